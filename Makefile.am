@@ -43,6 +43,8 @@ include cluster/local.mk
 include hypervisor/local.mk
 include zones/local.mk
 include migrate/local.mk
+include api/local.mk
+include daemon/local.mk
 include cli/local.mk
 include sim/local.mk
 include lab/local.mk

@@ -16,6 +16,7 @@ base_libbase_a_SOURCES = \
 	base/rpc_verbs.c \
 	base/scope.h \
 	base/siphash.c base/siphash.h \
+	base/table.c base/table.h \
 	base/text.c base/text.h \
 	base/wire.c base/wire.h \
 	base/worker.c base/worker.h

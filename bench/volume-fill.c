@@ -10,7 +10,7 @@
  * Prints one JSON object: files (how many it made), journal_bytes (in use at the end).  The host is the one that bench/lib.sh mounts as.
  */
 #include "vmfs/core.h"
-#include "vmfs/journal_private.h"
+#include "vmfs/meta/journal_private.h"
 #include "vmfs/vmfs.h"
 
 #include <errno.h>

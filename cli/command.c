@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "cli/table.h"
+#include "base/table.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -3,12 +3,12 @@
  * The verbs of the `botella` command.
  *
  * How to add one:
- *   1. write `int cmd_NOUN_VERB(struct command *command)` in cli/cmd_NOUN.c (guests have no noun: cmd_guest.c), and
- *      declare it in cli/cmd.h.  It reads its arguments from command->args and command_option(), mostly does one
+ *   1. write `int cmd_NOUN_VERB(struct command *command)` in cli/cmd/cmd_NOUN.c (guests have no noun: cmd_guest.c), and
+ *      declare it in cli/cmd/cmd.h.  It reads its arguments from command->args and command_option(), mostly does one
  *      command_call() to botellad, and returns command_show(), or an exit code;
  *   2. add one entry to the table in cli/verbs.c.
  * `--help`, `--json`, usage errors, the connection, progress and exit codes come by themselves.  On the other side
- * the call is served by a handler that a part of botellad added to agent->verbs (cli/agent.h).
+ * the call is served by a handler that a part of botellad added to agent->verbs (daemon/agent.h).
  */
 #ifndef BOTELLA_CLI_VERB_H
 #define BOTELLA_CLI_VERB_H

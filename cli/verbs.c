@@ -2,7 +2,7 @@
 /* The table of verbs; cli/verb.h tells how to add one. */
 #include "cli/verb.h"
 
-#include "cli/cmd.h"
+#include "cli/cmd/cmd.h"
 
 const struct verb verbs[] = {
     /* ---- Guests ---- */

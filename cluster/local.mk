@@ -9,7 +9,6 @@ cluster_libcluster_a_SOURCES = \
 	cluster/hint.c cluster/hint.h \
 	cluster/host.c cluster/host.h \
 	cluster/membership.c cluster/membership.h \
-	cluster/membership_loopback.c cluster/membership_loopback.h \
 	cluster/ping.c cluster/ping.h \
 	cluster/ping_step.c cluster/ping_step.h \
 	cluster/pki.c cluster/pki.h \

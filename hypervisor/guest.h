@@ -17,12 +17,12 @@
 #ifndef BOTELLA_HYPERVISOR_GUEST_H
 #define BOTELLA_HYPERVISOR_GUEST_H
 
-#include "hypervisor/accel.h"
-#include "hypervisor/guest_conf.h"
+#include "hypervisor/qemu/accel.h"
+#include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/guest_state.h"
-#include "hypervisor/netgate.h"
-#include "hypervisor/qemu_config.h"
-#include "hypervisor/qmp.h"
+#include "hypervisor/net/netgate.h"
+#include "hypervisor/qemu/qemu_config.h"
+#include "hypervisor/qemu/qmp.h"
 #include "hypervisor/run_record.h"
 
 #define GUEST_WHY_SIZE 1024

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Disks with backend = kernel: QEMU gets a disk of the kernel that leads past the mount (lun/bypass.h).
+ * Disks with backend = kernel: QEMU gets a disk of the kernel that leads past the mount (lun/block/bypass.h).
  *
  *      loop      mount.botella is asked whether the file can have one, and by which name it would know it
  *      volume    its thread opens the file and makes the disk

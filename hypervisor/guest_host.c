@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/console.h"
+#include "hypervisor/host/console.h"
 #include "lock/timeouts.h"
 
 #include <dirent.h>

@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/console.h"
+#include "hypervisor/host/console.h"
 
 #include <assert.h>
 #include <dirent.h>

@@ -14,7 +14,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/file_rights.h"
+#include "hypervisor/host/file_rights.h"
 
 #include <errno.h>
 #include <stdio.h>

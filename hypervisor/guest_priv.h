@@ -4,14 +4,14 @@
 #define BOTELLA_HYPERVISOR_GUEST_PRIV_H
 
 #include "base/worker.h"
-#include "hypervisor/cgroup.h"
+#include "hypervisor/host/cgroup.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/process.h"
-#include "hypervisor/qemu.h"
-#include "hypervisor/qemu_user.h"
-#include "hypervisor/tap.h"
-#include "lun/bypass.h"
+#include "hypervisor/host/process.h"
+#include "hypervisor/qemu/qemu.h"
+#include "hypervisor/qemu/qemu_user.h"
+#include "hypervisor/net/tap.h"
+#include "lun/block/bypass.h"
 
 #define GUEST_EVENTS_MAX 32
 #define GUEST_MOUNT_SIZE 80

@@ -7,7 +7,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/guest_define.h"
+#include "hypervisor/conf/guest_define.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc_priv.h"
 

@@ -69,7 +69,7 @@ array_lio_start() {
         lab_net_on array ip link set tap0 master br0 up
     fi
     : >"$dir/console.log"
-    # maxcpus=2: with one possible CPU, TCG leaves out memory barriers, and the virtio card stands still some day (hypervisor/qemu.c).
+    # maxcpus=2: with one possible CPU, TCG leaves out memory barriers, and the virtio card stands still some day (hypervisor/qemu/qemu.c).
     # cache=unsafe: data survives the end of this QEMU in the page cache, which is all a lab needs.
     lab_spawn array "$dir/qemu.log" qemu-system-x86_64 -name lab-array -machine q35 -accel tcg,thread=multi -cpu max \
         -smp 1,maxcpus=2 -m 256 -nodefaults -no-user-config -display none -no-reboot \

@@ -4,7 +4,7 @@
  *
  *      --disk FILE             the guest's disk, read after everything
  *      --console HOST=FILE     a console log; in the order in which the guest was on the hosts
- *      --writes FILE           what reached the LUN (lun/filter_record.c): START END HOST OP OFFSET LENGTH CRC32C RESULT
+ *      --writes FILE           what reached the LUN (lun/filter/filter_record.c): START END HOST OP OFFSET LENGTH CRC32C RESULT
  *      --cpus FILE             when QEMUs let the guest's CPUs run (lab/demo-witness.c): HOST QEMU|RESUME|STOP NS
  *      --dead HOST=NS          everything on HOST was dead then: its QEMU did not run on
  *      --least N               records that each host must have printed (0)

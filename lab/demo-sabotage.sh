@@ -3,10 +3,10 @@
 # The demo's proof that it can fail: one promise is broken in the running system, and lab/demo-check.c has to find it from outside.
 # Uses lab/demo.sh.
 #
-#   lost          h3 acknowledges a write of the guest and does not carry it out (lun/filter_drop.c)
+#   lost          h3 acknowledges a write of the guest and does not carry it out (lun/filter/filter_drop.c)
 #   double        a second QEMU really runs the guest on h1 while h3 runs it: same disk to boot from, what it writes kept apart
 #   two-writers   h1, which has given the guest away, goes on writing one of its records into the guest's disk on the LUN
-#                 (lun/filter_repeat.c); it still has its registration there, so the array lets it
+#                 (lun/filter/filter_repeat.c); it still has its registration there, so the array lets it
 
 readonly SABOTAGED_RECORD=100 RECORD_TEXT=otRecord      # how a record begins on the disk: lab/record.h
 

@@ -5,7 +5,7 @@
  * The Linux target stops to carry out compare-and-writes one after the other, for everybody and without a word, when one meets
  * a preempt or a reset (docs/lun.md).  Everything is done that none does; but if it happens, two hosts can own the same lock.
  * So after each fence that this host has made or seen, it tries in the volume's scratch area whether two of several
- * compare-and-writes sent at once win (lun/caw_check.h):
+ * compare-and-writes sent at once win (lun/probe/caw_check.h):
  *
  *      SOUND --a fence, made or seen--> DOUBTED --no two win--> SOUND
  *                                          |
@@ -21,7 +21,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
-#include "lun/caw_check.h"
+#include "lun/probe/caw_check.h"
 
 #include <errno.h>
 

@@ -10,7 +10,7 @@ lock_liblock_a_SOURCES = \
 	lock/join.c \
 	lock/life.h \
 	lock/locks.c \
-	lock/netlease.c lock/netlease.h lock/netlease_nft.c \
+	lock/netlease.c lock/netlease.h \
 	lock/lockspace.c lock/lockspace.h lock/lockspace_private.h \
 	lock/paths.c \
 	lock/power.c \
@@ -26,4 +26,4 @@ lock_liblock_a_SOURCES = \
 	lock/stray.c \
 	lock/take_step.c lock/take_step.h \
 	lock/timeouts.c lock/timeouts.h
-LOCK_LIBS = lock/liblock.a $(MNL_LIBS)
+LOCK_LIBS = lock/liblock.a

@@ -156,7 +156,7 @@ int lockspace_check(const struct lockspace *ls) BOT_CHECK_RESULT;
 bool lockspace_has_landed(const struct lockspace *ls);
 
 /*
- * For writes of this host that do not go through lockspace_queue(), and so know no lease (lun/bypass.h).
+ * For writes of this host that do not go through lockspace_queue(), and so know no lease (lun/block/bypass.h).
  *
  * lockspace_shuts_out(): whether the array refuses those of a fenced host at any time: also when it has lost its power, and when other hosts
  * leave.  Where it does not there may be no such writes.

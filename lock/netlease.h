@@ -2,7 +2,7 @@
 /*
  * The network lease: guests' frames leave this host only while its rights on their volume stand (docs/locking.md).
  *
- *      botellad (hypervisor/netgate.h)            table bridge botella
+ *      botellad (hypervisor/net/netgate.h)            table bridge botella
  *        makes the table                            set volume-UUID { type iface_type; flags timeout; }
  *        and a chain for each guest's tap           guest's chain: iiftype not in that set? drop
  *      mount.botella (here)

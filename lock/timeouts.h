@@ -151,8 +151,8 @@
  *    LOCK_DRAIN_MS pass.  What that does not cover: a block device whose kernel keeps a write for longer (io_unbounded).
  *
  *    For this host it is the same: what it lost may land where something else is by then.  So meanwhile it frees nothing either
- *    (vmfs/freeq_apply.c), and the places of writes that were lost before anything on the LUN spoke of them are nobody's (vmfs/alloc.c).  An
- *    UNMAP counts as a write.
+ *    (vmfs/space/freeq_apply.c), and the places of writes that were lost before anything on the LUN spoke of them are nobody's
+ *    (vmfs/space/alloc.c).  An UNMAP counts as a write.
  */
 #ifndef BOTELLA_LOCK_TIMEOUTS_H
 #define BOTELLA_LOCK_TIMEOUTS_H

@@ -52,7 +52,7 @@ enum lun_op {
     LUN_UNMAP,              /* offset, length; afterwards reads of it are undefined, zero where lbprz */
     LUN_CAW,                /* COMPARE AND WRITE of one block: iov[0] = expected, iov[1] = new, offset.  On a LUN that is
                              * reserved it is sent only by a queue that has registered (LUN_PR_REGISTER): one that meets a
-                             * reservation conflict or a unit attention damages the Linux target, see lun/iscsi_guard.c */
+                             * reservation conflict or a unit attention damages the Linux target, see lun/iscsi/iscsi_guard.c */
     LUN_CHECK,              /* TEST UNIT READY: fetches unit attentions */
     LUN_PR_READ_KEYS,       /* PERSISTENT RESERVE IN: pr.keys, pr.key_count, pr.generation */
     LUN_PR_READ_RESERVATION,/* pr.held, pr.key, pr.type */
@@ -283,7 +283,7 @@ int lun_path_allow(struct lun_queue *queue, unsigned path, bool allow) BOT_CHECK
  * what is written 'once' keeps to a path that is registered. */
 uint32_t lun_late_keys(struct lun_queue *queue);
 
-/* For so long after its login no session that has registered a key carries a compare-and-write (lun/iscsi_guard.c). */
+/* For so long after its login no session that has registered a key carries a compare-and-write (lun/iscsi/iscsi_guard.c). */
 #define LUN_CAW_QUIET_MS 1500
 
 /*

@@ -3,7 +3,7 @@
 #ifndef BOTELLA_MIGRATE_PLACE_CONF_H
 #define BOTELLA_MIGRATE_PLACE_CONF_H
 
-#include "hypervisor/guest_conf.h"
+#include "hypervisor/conf/guest_conf.h"
 #include "migrate/place.h"
 
 #define PLACE_HOSTS_MAX 16      /* in a guest's failover.hosts; what comes after them is left out */

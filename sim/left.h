@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * What the kernel of a host has under way of a daemon that is gone: its writes, which the kernel sends over whichever path it pleases, when it
- * pleases.  Who opens a queue to be alone there waits until nothing is left (lun/block.c); nor does a process end while a command that it has sent
- * itself, a compare-and-write, has no answer.
+ * pleases.  Who opens a queue to be alone there waits until nothing is left (lun/block/block.c); nor does a process end while a command that
+ * it has sent itself, a compare-and-write, has no answer.
  */
 #ifndef BOTELLA_SIM_LEFT_H
 #define BOTELLA_SIM_LEFT_H

@@ -12,7 +12,7 @@ bool op_writes(enum lun_op op);
 bool op_is_pr_in(enum lun_op op);
 /* It changes nothing. */
 bool op_is_question(enum lun_op op);
-/* It goes over a session that is not registered yet.  Of a kernel's that is all but what lun/block_scsi.c keeps back. */
+/* It goes over a session that is not registered yet.  Of a kernel's that is all but what lun/block/block_scsi.c keeps back. */
 bool op_goes_early(const struct lun_io *io);
 /* A kernel sends it by itself, over any path, and again after a unit attention, which nobody else hears of then. */
 bool op_is_the_kernels(const struct lun_io *io);

@@ -20,7 +20,7 @@
 #include <string.h>
 
 #define COMMANDS_MAX     512
-#define SILENCE_OF_LEASE 4              /* about what it is in lun/iscsi.c */
+#define SILENCE_OF_LEASE 4              /* about what it is in lun/iscsi/iscsi.c */
 
 static struct sim_queue queues[SIM_VOLUMES_MAX][SIM_HOSTS_MAX][SIM_ROLES];
 static struct queue_command commands[COMMANDS_MAX];
@@ -332,7 +332,7 @@ queue_again(struct queue_command *command)
     queue_dispatch(command);
 }
 
-/* A kernel's write was refused: if our key is there all the same, it took a path that is not registered (lun/block_data.c). */
+/* A kernel's write was refused: if our key is there all the same, it took a path that is not registered (lun/block/block_data.c). */
 static int
 queue_refused(struct sim_queue *q)
 {
@@ -486,7 +486,7 @@ queue_path_allow(struct lun_queue *queue, unsigned path, bool allow)
     if (!q->paths[path].up)
         return -ENODEV;
     if (allow && !keyed)
-        return 0;                       /* it has come since: lun/iscsi.c */
+        return 0;                       /* it has come since: lun/iscsi/iscsi.c */
     q->paths[path].allowed = allow;
     if (allow)
         queue_dispatch_waiting(q);

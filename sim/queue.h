@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A host's side of the LUN, as lun/iscsi*.c behaves (the table of outcomes stands in lun/iscsi_io.c): queues with a session for
+ * A host's side of the LUN, as lun/iscsi/ behaves (the table of outcomes stands in lun/iscsi/iscsi_io.c): queues with a session for
  * each path, what is tried again and what is unknown, events.
  */
 #ifndef BOTELLA_SIM_QUEUE_H

@@ -27,7 +27,7 @@
 
 #include "base/mutate.h"
 #include "lock/lockspace_private.h"
-#include "lun/reservation.h"
+#include "lun/emulated/reservation.h"
 #include "sim/fiber.h"
 
 #include <stdbool.h>

@@ -6,7 +6,7 @@
 #ifndef BOTELLA_SIM_STANDIN_H
 #define BOTELLA_SIM_STANDIN_H
 
-#include "lun/standin_step.h"
+#include "lun/iscsi/standin_step.h"
 #include "sim/array.h"
 
 struct sim_queue;

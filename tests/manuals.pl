@@ -162,12 +162,12 @@ sub check_keys {
     complain("$file: no keys were found") if !$keys;
 }
 
-check_program('mkfs.botella', 'mkfs.botella.8', 'vmfs/mkfs_main.c');
+check_program('mkfs.botella', 'mkfs.botella.8', 'vmfs/volume/mkfs_main.c');
 check_program('mount.botella', 'mount.botella.8', 'vmfs/mount/mount_options.c');
 check_program('fsck.botella', 'fsck.botella.8', 'vmfs/fsck/fsck_main.c');
-check_program('cli/botellad', 'botellad.8', 'cli/botellad.c');
+check_program('daemon/botellad', 'botellad.8', 'daemon/botellad.c');
 check_verbs(manual_of('botella.8'));
-check_keys('guest.conf.5', 'hypervisor/guest_key.c', general_keys => '', disk_keys => 'disk.N.', cdrom_keys => 'cdrom.N.', nic_keys => 'nic.N.');
+check_keys('guest.conf.5', 'hypervisor/conf/guest_key.c', general_keys => '', disk_keys => 'disk.N.', cdrom_keys => 'cdrom.N.', nic_keys => 'nic.N.');
 check_keys('botella.conf.5', 'cluster/host.c', known => '');
 check_keys('botella.conf.5', 'cluster/roster_file.c', known => '');
 check_setup();

@@ -7,13 +7,24 @@ use warnings;
 # What there is a budget of.  A function's lines are those between its braces, these included.
 my %budget = (function => 70, file => 720, testfile => 1000, width => 150);
 
-# A folder includes headers of itself and of those before it.  cluster/ and lun/ do not know each other.
-my @order = qw(base lun lock vmfs cluster hypervisor zones migrate cli);
+# A folder includes headers of itself and of those before it.  cluster/ and lun/ do not know each other, nor do the command and the daemon.
+my @order = qw(base lun lock vmfs cluster hypervisor zones migrate api daemon cli);
 my %rank = map { $order[$_] => $_ } 0 .. $#order;
-my %stranger = (cluster => { map { $_ => 1 } qw(lun lock vmfs) });
-# The same inside vmfs/: the filesystem itself knows none of these.
-my @rooms = qw(vhost fsck mount);
-my %room_rank = ('' => 0, map { $rooms[$_] => $_ + 1 } 0 .. $#rooms);
+my %stranger = (cluster => { map { $_ => 1 } qw(lun lock vmfs) }, cli => { daemon => 1 });
+# The same for subfolders; "." is the folder itself, and subfolders joined by "|" do not know each other.
+my %rooms = (
+    lun => [qw(. block|emulated|filter|iscsi|probe)],
+    vmfs => [qw(. format meta space tree inode data flock snapshot guest volume vhost fsck mount)],
+    hypervisor => [qw(conf host net qemu .)],
+);
+my %room_rank;
+for my $folder (keys %rooms) {
+    for my $n (0 .. $#{ $rooms{$folder} }) {
+        $room_rank{$folder}{$_} = $n for split /\|/, $rooms{$folder}[$n];
+    }
+}
+# The includes that point the other way.
+my %upward = map { $_ => 1 } ('vmfs/core.h vmfs/format/format.h', map { "vmfs/format/$_.c vmfs/inode/xattr.h" } qw(format xattr_format));
 
 # What has no bound of its own, no state of its own, or no error.
 my $banned = qr/\b(strcpy|strcat|stpcpy|sprintf|vsprintf|gets|strtok|atoi|atol|atoll|alloca|tmpnam|mktemp|rand|srand)\s*\(/;
@@ -81,9 +92,12 @@ sub check_includes {
             tell_wrong($file, $n + 1, "$folder/ may not include headers of $from/")
                 if !defined $rank{$from} || $rank{$from} > $rank{$folder} || $stranger{$folder}{$from};
         }
-        my $room = $file =~ m{^vmfs/(\w+)/} ? $1 : '';
-        tell_wrong($file, $n + 1, "vmfs/$room may not include headers of vmfs/$1/")
-            if $folder eq 'vmfs' && $lines[$n] =~ m{"vmfs/(\w+)/} && ($room_rank{$1} // 99) > ($room_rank{$room} // 99);
+        my $ranks = $room_rank{$folder} or next;
+        my ($header, $other) = $lines[$n] =~ m{"($folder/(?:(\w+)/)?[^"]*)"} or next;
+        my $room = $file =~ m{^$folder/(\w+)/} ? $1 : '.';
+        $other //= '.';
+        tell_wrong($file, $n + 1, "$folder/$room may not include headers of $folder/$other/" =~ s{/\.(?= )}{/}r)
+            if $other ne $room && ($ranks->{$other} // 99) >= ($ranks->{$room} // 99) && !$upward{"$file $header"};
     }
 }
 

@@ -31,7 +31,7 @@
 #include "base/err.h"
 #include "lock/lockspace.h"
 #include "lun/lun.h"
-#include "vmfs/format.h"
+#include "vmfs/format/format.h"
 #include "vmfs/relay.h"
 
 #include <pthread.h>

@@ -12,7 +12,7 @@ bin=$builddir/cli
 a() { "$bin/botella" "$@" --root "$dir/a"; }
 b() { "$bin/botella" "$@" --root "$dir/b"; }
 a_stranger() { "$bin/botella" "$@" --root "$dir/j"; }
-agent() { "$bin/botellad" --root "$dir/a" --stderr "$@"; }
+agent() { "$builddir/daemon/botellad" --root "$dir/a" --stderr "$@"; }
 
 # What may not change: all that botella was given, and all that it keeps.  Sockets and the log of events are not input.
 hashes() {
@@ -41,7 +41,7 @@ sys.exit(not (error["code"] == sys.argv[2] and error["message"] and isinstance(e
 }
 
 daemon() {
-    "$bin/botellad" --root "$dir/a" --stderr >>"$dir/a.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$dir/a" --stderr >>"$dir/a.log" 2>&1 &
     running[a]=$!
     wait_until test -S "$dir/a/run/botella/botellad.sock"
 }

@@ -28,7 +28,7 @@ one_json() {
 }
 
 daemon() {
-    "$bin/botellad" --root "$dir/$1" --stderr >>"$dir/$1.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$dir/$1" --stderr >>"$dir/$1.log" 2>&1 &
     running[$1]=$!
     wait_until "$1" host ls         # not only its socket, which outlives a daemon that was killed
 }
@@ -83,7 +83,7 @@ fi
 echo "# without a cluster"
 expect 1 "belongs to no cluster" a status
 expect 1 "belongs to no cluster" a check
-expect 1 "belongs to no cluster" "$bin/botellad" --root "$dir/a" --stderr
+expect 1 "belongs to no cluster" "$builddir/daemon/botellad" --root "$dir/a" --stderr
 expect 0 "VOLUME" a volume ls
 expect 2 "not a token" a join nonsense
 expect 2 "which token?" a join
@@ -136,7 +136,7 @@ done
 [[ $(stat -c %a "$dir/a/etc/corosync/authkey") == 400 ]] || fail "mode of corosync's key"
 expect 1 "botellad does not run" a status
 daemon a
-expect 1 "botellad runs already" "$bin/botellad" --root "$dir/a" --stderr
+expect 1 "botellad runs already" "$builddir/daemon/botellad" --root "$dir/a" --stderr
 expect 0 "alpha" a status
 expect 0 "no corosync" a status
 [[ $(stat -c %a "$(socket a)") == 600 ]] || fail "mode of the socket"
@@ -147,7 +147,7 @@ cat >"$dir/bin/systemctl" <<EOF
 #!/bin/sh
 echo "\$@" >>"$dir/systemctl"
 [ "\$1" = restart ] || exit 0
-"$bin/botellad" --root "$dir/s" --stderr >>"$dir/s.log" 2>&1 </dev/null &
+"$builddir/daemon/botellad" --root "$dir/s" --stderr >>"$dir/s.log" 2>&1 </dev/null &
 echo \$! >"$dir/s.pid"
 EOF
 chmod +x "$dir/bin/systemctl"
@@ -559,5 +559,5 @@ wait "${running[a]}" || fail "botellad does not end well"
 unset "running[a]"
 [[ ! -e $(socket a) ]] || fail "the socket stays"
 echo 'frob = 1' >>"$(find "$dir/a" -name botella.conf)"
-expect 1 "frob: unknown key" "$bin/botellad" --root "$dir/a" --stderr
+expect 1 "frob: unknown key" "$builddir/daemon/botellad" --root "$dir/a" --stderr
 echo "ok"

@@ -16,7 +16,7 @@ on() { local host=$1; shift; inside "$host" "$bin/botella" "$@" --root "$(root "
 run_dir() { echo "$(root "$1")/run/botella"; }
 
 botellad_start() {
-    inside_exec "$1" "$bin/botellad" --root "$(root "$1")" --stderr >>"$dir/$1.log" 2>&1 &
+    inside_exec "$1" "$builddir/daemon/botellad" --root "$(root "$1")" --stderr >>"$dir/$1.log" 2>&1 &
     running[botellad-$1]=$!
     wait_until test -S "$(run_dir "$1")/botellad.sock"
 }

@@ -23,7 +23,7 @@ is() { [[ $(botella show web --json | jq -r '.state + " " + (.paused_by | join("
 mkdir -p "$dir/guest" "$volume"
 sh "$source/tests/hypervisor/make-guest.sh" "$dir/guest" || skip "no kernel for a guest"
 botella init bottle --name alpha --address 127.0.85.1 --listen 127.0.85.1 --profile fast --zone here >/dev/null
-"$builddir/cli/botellad" --root "$root" --stderr >"$dir/botellad.log" 2>&1 &
+"$builddir/daemon/botellad" --root "$root" --stderr >"$dir/botellad.log" 2>&1 &
 running[agent]=$!
 wait_until test -S "$root/run/botella/botellad.sock"
 truncate -s 256M "$dir/lun"

@@ -15,7 +15,7 @@ export BOTELLA_ROOT=$dir/a
 a() { "$builddir/cli/botella" "$@"; }
 
 a init bottle --name alpha --address 127.0.0.1 --listen 127.0.0.1 >/dev/null
-"$builddir/cli/botellad" --stderr 2>"$dir/a.log" &
+"$builddir/daemon/botellad" --stderr 2>"$dir/a.log" &
 running[a]=$!
 wait_until a status
 BOTELLA_ROOT=$dir/b "$builddir/cli/botella" join "$(a join --token 2>/dev/null)" --name beta --address 127.0.0.2 >/dev/null

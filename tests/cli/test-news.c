@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What people read of an event. */
-#include "cli/news.h"
+#include "api/news.h"
 
 #include "tests/test.h"
 

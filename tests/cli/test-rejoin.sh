@@ -34,7 +34,7 @@ ln -sf "$builddir/mount.botella" /usr/sbin/mount.botella
 "$builddir/cli/botella" init bottle --root "$root" --name alpha --address 127.0.83.1 --listen 127.0.83.1 --port "$port" --profile fast \
     --zone here >/dev/null
 botellad() {
-    "$builddir/cli/botellad" --root "$root" --stderr >>"$dir/botellad.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$root" --stderr >>"$dir/botellad.log" 2>&1 &
     running[agent]=$!
     wait_until test -S "$root/run/botella/botellad.sock"
 }

@@ -11,7 +11,7 @@ run=$dir/root/run/botella
 
 botella() { "$builddir/cli/botella" "$@" --root "$dir/root"; }
 botellad() {
-    "$builddir/cli/botellad" --root "$dir/root" --stderr >>"$dir/botellad.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$dir/root" --stderr >>"$dir/botellad.log" 2>&1 &
     running[botellad]=$!
     wait_until botella host ls
 }

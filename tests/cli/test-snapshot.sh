@@ -16,7 +16,7 @@ b() { "$builddir/cli/botella" "$@" --root "$dir/b"; }
 # Host $2, below $dir/$1, gets its botellad, and mounts the volume.
 host_begins() {
     local root=$dir/$1
-    "$builddir/cli/botellad" --root "$root" --stderr >"$dir/$1.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$root" --stderr >"$dir/$1.log" 2>&1 &
     running[$1]=$!
     wait_until test -S "$root/run/botella/botellad.sock"
     mkdir -p "$root/volume"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* When a volume will be full, going by its history: what counts, what does not, and the file it is kept in. */
-#include "cli/space_history.h"
+#include "api/space_history.h"
 
 #include "tests/test.h"
 

@@ -5,6 +5,8 @@ check_PROGRAMS += $(cluster_tests)
 TESTS += $(cluster_tests)
 THREAD_TESTS += $(cluster_tests)
 tests_cluster_test_channel_LDADD = $(CLUSTER_LIBS) $(TEST_LIBS)
+tests_cluster_test_membership_SOURCES = tests/cluster/test-membership.c \
+	tests/cluster/membership_loopback.c tests/cluster/membership_loopback.h
 tests_cluster_test_membership_LDADD = $(CLUSTER_LIBS) $(TEST_LIBS)
 tests_cluster_test_ping_LDADD = $(CLUSTER_LIBS) $(TEST_LIBS)
 tests_cluster_test_pki_SOURCES = tests/cluster/test-pki.c $(SYNCS)

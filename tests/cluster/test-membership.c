@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "cluster/membership_loopback.h"
+#include "tests/cluster/membership_loopback.h"
 
 #include <errno.h>
 #include <stdatomic.h>

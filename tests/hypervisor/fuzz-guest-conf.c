@@ -3,7 +3,7 @@
 #include "tests/fuzz.h"
 
 #include "base/scope.h"
-#include "hypervisor/guest_conf.h"
+#include "hypervisor/conf/guest_conf.h"
 
 #include <assert.h>
 #include <stdlib.h>

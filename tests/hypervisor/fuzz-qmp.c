@@ -3,7 +3,7 @@
  * command that was given before. */
 #include "tests/fuzz.h"
 
-#include "hypervisor/qmp.h"
+#include "hypervisor/qemu/qmp.h"
 
 #include <assert.h>
 #include <poll.h>

@@ -34,8 +34,9 @@ tests_hypervisor_test_guest_gate_SOURCES = tests/hypervisor/test-guest-gate.c te
 tests_hypervisor_test_guest_gate_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_netgate_SOURCES = tests/hypervisor/test-netgate.c tests/hypervisor/wait.h
 tests_hypervisor_test_netgate_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
-tests_hypervisor_test_netlease_SOURCES = tests/hypervisor/test-netlease.c tests/hypervisor/wait.h
-tests_hypervisor_test_netlease_LDADD = $(HYPERVISOR_LIBS) $(LOCK_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+tests_hypervisor_test_netlease_SOURCES = tests/hypervisor/test-netlease.c tests/hypervisor/wait.h \
+	vmfs/mount/netlease_nft.c
+tests_hypervisor_test_netlease_LDADD = $(HYPERVISOR_LIBS) $(LOCK_LIBS) $(MNL_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_console_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_file_rights_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_guest_define_SOURCES = tests/hypervisor/test-guest-define.c $(SYNCS)

@@ -3,7 +3,7 @@
  * through the same boot sector here and now. */
 #include "tests/test.h"
 
-#include "hypervisor/accel.h"
+#include "hypervisor/qemu/accel.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "hypervisor/cgroup.h"
-#include "hypervisor/process.h"
+#include "hypervisor/host/cgroup.h"
+#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <signal.h>

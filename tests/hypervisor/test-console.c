@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "hypervisor/console.h"
+#include "hypervisor/host/console.h"
 
 #include <errno.h>
 #include <fcntl.h>

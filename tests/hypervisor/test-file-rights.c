@@ -2,7 +2,7 @@
 /* Files given to a user who is not to be trusted, out of a folder in which others have put links. */
 #include "tests/test.h"
 
-#include "hypervisor/file_rights.h"
+#include "hypervisor/host/file_rights.h"
 
 #include <errno.h>
 #include <fcntl.h>

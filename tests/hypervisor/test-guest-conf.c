@@ -3,8 +3,8 @@
 
 #include "base/file.h"
 #include "base/scope.h"
-#include "hypervisor/guest_conf.h"
-#include "hypervisor/guest_key.h"
+#include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_key.h"
 
 #include <errno.h>
 #include <stdio.h>

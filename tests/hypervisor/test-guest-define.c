@@ -2,7 +2,7 @@
 /* Definitions on a volume that is a folder here. */
 #include "tests/test.h"
 
-#include "hypervisor/guest_define.h"
+#include "hypervisor/conf/guest_define.h"
 #include "tests/base/syncs.h"
 
 #include <stdio.h>

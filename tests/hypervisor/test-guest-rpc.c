@@ -4,9 +4,9 @@
 
 #include "base/scope.h"
 #include "hypervisor/guest_rpc.h"
-#include "hypervisor/process.h"
-#include "hypervisor/qemu.h"
-#include "hypervisor/qemu_user.h"
+#include "hypervisor/host/process.h"
+#include "hypervisor/qemu/qemu.h"
+#include "hypervisor/qemu/qemu_user.h"
 #include "tests/hypervisor/fake_record.h"
 #include "tests/hypervisor/guests.h"
 #include "tests/hypervisor/wait.h"

@@ -7,8 +7,8 @@
 
 #include "base/scope.h"
 #include "hypervisor/guest.h"
-#include "hypervisor/qemu.h"
-#include "hypervisor/qemu_user.h"
+#include "hypervisor/qemu/qemu.h"
+#include "hypervisor/qemu/qemu_user.h"
 #include "tests/hypervisor/fake_record.h"
 #include "tests/hypervisor/guests.h"
 #include "tests/hypervisor/wait.h"

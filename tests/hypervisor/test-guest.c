@@ -10,10 +10,10 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "hypervisor/console.h"
+#include "hypervisor/host/console.h"
 #include "hypervisor/guest.h"
-#include "hypervisor/process.h"
-#include "hypervisor/qemu.h"
+#include "hypervisor/host/process.h"
+#include "hypervisor/qemu/qemu.h"
 #include "migrate/secret.h"
 #include "tests/hypervisor/fake_record.h"
 #include "tests/hypervisor/guests.h"

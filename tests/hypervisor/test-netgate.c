@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "hypervisor/netgate.h"
+#include "hypervisor/net/netgate.h"
 #include "tests/hypervisor/wait.h"
 
 #include <errno.h>

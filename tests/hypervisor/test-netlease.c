@@ -11,7 +11,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "hypervisor/netgate.h"
+#include "hypervisor/net/netgate.h"
 #include "lock/netlease.h"
 #include "tests/hypervisor/wait.h"
 

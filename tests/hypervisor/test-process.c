@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "hypervisor/process.h"
+#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <fcntl.h>

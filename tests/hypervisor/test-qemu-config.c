@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "hypervisor/qemu.h"
+#include "hypervisor/qemu/qemu.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -237,7 +237,7 @@ a_disk_of_the_kernel(void **state)
 }
 
 /* TCG leaves out memory barriers where there can be but one CPU, and loses writes on the way to another host where the memory is a
- * multiple of 64 pages (hypervisor/qemu.c). */
+ * multiple of 64 pages (hypervisor/qemu/qemu.c). */
 static void
 emulated_guests_are_kept_from_losing_writes(void **state)
 {

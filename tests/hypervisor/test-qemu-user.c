@@ -2,8 +2,8 @@
 /* Who QEMU runs as on hosts with all kinds of users: /etc/passwd and /etc/group are ours, in a mount namespace. */
 #include "tests/test.h"
 
-#include "hypervisor/process.h"
-#include "hypervisor/qemu_user.h"
+#include "hypervisor/host/process.h"
+#include "hypervisor/qemu/qemu_user.h"
 
 #include <sched.h>
 #include <stdio.h>

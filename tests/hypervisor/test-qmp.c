@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "hypervisor/qmp.h"
+#include "hypervisor/qemu/qmp.h"
 #include "tests/hypervisor/wait.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* Taps in a network namespace of our own. */
 #include "tests/test.h"
 
-#include "hypervisor/tap.h"
+#include "hypervisor/net/tap.h"
 
 #include <errno.h>
 #include <sched.h>

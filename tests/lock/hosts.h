@@ -6,8 +6,8 @@
 
 #include "lock/lockspace.h"
 #include "lock/slot.h"
-#include "lun/filter.h"
-#include "lun/memory.h"
+#include "lun/filter/filter.h"
+#include "tests/lun/memory.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -14,7 +14,7 @@
 #include "lock/lockspace_private.h"
 #include "lock/record.h"
 #include "lun/backend.h"
-#include "lun/block.h"
+#include "lun/block/block.h"
 #include "tests/lun/fake_sg.h"
 
 #include <errno.h>

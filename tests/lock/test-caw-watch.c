@@ -6,7 +6,7 @@
 
 #include "base/clock.h"
 #include "lock/lockspace_private.h"
-#include "lun/filter.h"
+#include "lun/filter/filter.h"
 
 #include <errno.h>
 #include <stdlib.h>

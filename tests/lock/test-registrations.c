@@ -6,7 +6,7 @@
 #include "base/scope.h"
 #include "lock/lockspace_private.h"
 #include "lun/backend.h"
-#include "lun/filter.h"
+#include "lun/filter/filter.h"
 #include "tests/lock/hosts.h"
 
 #include <errno.h>

@@ -404,7 +404,7 @@ reservation_of_type(enum lun_pr_type type)
     assert_int_equal(lun_read(c.data, 0, block, 4096), 0);
     if (has_caw) {
         uint8_t other[4096] = { 6 };
-        /* LIO must not be asked: a COMPARE AND WRITE that it refuses costs it their atomicity (lun/iscsi_guard.c). */
+        /* LIO must not be asked: a COMPARE AND WRITE that it refuses costs it their atomicity (lun/iscsi/iscsi_guard.c). */
         if (strcmp(c.lun->info.vendor, "LIO-ORG") != 0)
             assert_int_equal(lun_caw(c.data, 0, block, other), BOT_ERESERVED);
         assert_int_equal(lun_caw(b.data, 0, block, other), 0);

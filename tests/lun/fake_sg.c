@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/lun/fake_sg.h"
 
-#include "lun/block.h"
+#include "lun/block/block.h"
 
 #include <errno.h>
 #include <linux/fs.h>

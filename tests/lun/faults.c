@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "lun/caw_check.h"
+#include "lun/probe/caw_check.h"
 #include "tests/lun/hosts.h"
 
 #include <errno.h>

@@ -2,7 +2,7 @@
 /* Fuzz target for the names of iSCSI LUNs.  What is accepted can be written as one, and is the same when read again. */
 #include "tests/fuzz.h"
 
-#include "lun/iscsi_source.h"
+#include "lun/iscsi/iscsi_source.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -3,7 +3,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
-#include "lun/memory.h"
+#include "tests/lun/memory.h"
 #include "tests/lun/hosts.h"
 
 #include <errno.h>

@@ -19,7 +19,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "lun/backend.h"
-#include "lun/iscsi_queue.h"
+#include "lun/iscsi/iscsi_queue.h"
 #include "tests/lun/hosts.h"
 
 #include <errno.h>

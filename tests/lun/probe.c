@@ -2,7 +2,7 @@
 /* Probes a LUN and prints the verdict: probe SOURCE [OFFSET].  Destroys 1 MiB at OFFSET. */
 #include "base/clock.h"
 #include "base/text.h"
-#include "lun/probe.h"
+#include "lun/probe/probe.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "lun/backend.h"
-#include "lun/block.h"
+#include "lun/block/block.h"
 #include "tests/lun/fake_sg.h"
 
 #include <dirent.h>

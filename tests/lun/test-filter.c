@@ -4,8 +4,8 @@
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/scope.h"
-#include "lun/filter.h"
-#include "lun/memory.h"
+#include "lun/filter/filter.h"
+#include "tests/lun/memory.h"
 #include "tests/lun/hosts.h"
 
 #include <errno.h>

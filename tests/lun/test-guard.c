@@ -2,7 +2,7 @@
 /* Over which path a compare-and-write may go. */
 #include "tests/test.h"
 
-#include "lun/iscsi_queue.h"
+#include "lun/iscsi/iscsi_queue.h"
 
 static void
 use_paths(struct iscsi_queue *q)

@@ -2,7 +2,7 @@
 /* What a loss of power leaves of the memory LUN. */
 #include "tests/test.h"
 
-#include "lun/memory.h"
+#include "tests/lun/memory.h"
 
 #include <string.h>
 

@@ -4,10 +4,10 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "lun/caw_check.h"
-#include "lun/filter.h"
-#include "lun/memory.h"
-#include "lun/probe.h"
+#include "lun/probe/caw_check.h"
+#include "lun/filter/filter.h"
+#include "tests/lun/memory.h"
+#include "lun/probe/probe.h"
 
 #include <errno.h>
 #include <stdatomic.h>

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "lun/reservation.h"
+#include "lun/emulated/reservation.h"
 
 #include <errno.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 /* How long who opens a LUN waits for its paths. */
 #include "tests/test.h"
 
-#include "lun/iscsi_settle.h"
+#include "lun/iscsi/iscsi_settle.h"
 
 static void
 test_nobody_waits_for_a_dead_portal(void **unused)

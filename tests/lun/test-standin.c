@@ -6,7 +6,7 @@
 #include "tests/test.h"
 
 #include "base/clock.h"
-#include "lun/standin_step.h"
+#include "lun/iscsi/standin_step.h"
 
 #include <stdlib.h>
 #include <string.h>

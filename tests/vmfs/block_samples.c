@@ -4,8 +4,8 @@
 
 #include "base/crc32c.h"
 #include "base/scope.h"
-#include "vmfs/inode.h"
-#include "vmfs/xattr.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/inode/xattr.h"
 
 #include <endian.h>
 #include <linux/posix_acl.h>

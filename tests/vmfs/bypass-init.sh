@@ -99,7 +99,7 @@ result "both ways lead to the same bytes" same
 nothing_left() { ! dmsetup ls | grep -q BOTELLA && ! losetup -a | grep -q loop; }
 result "it ends when it is closed" until_true 10 nothing_left
 
-# QEMU gets it as hypervisor/qemu.c gives it; what it writes while it is on, off and on again is there, whichever way it is read.
+# QEMU gets it as hypervisor/qemu/qemu.c gives it; what it writes while it is on, off and on again is there, whichever way it is read.
 cat >/tmp/feed <<'END'
 io() {
     number=$((number + 1))

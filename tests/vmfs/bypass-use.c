@@ -4,7 +4,7 @@
  *
  *      bypass-use call SOCKET CALL [JSON]              one call, its answer on standard output
  *      bypass-use hold SOCKET FILE PATH PROGRAM...     makes the bypass of FILE, which is PATH on the volume, and runs PROGRAM with its
- *                                                      disk's name in DISK, and as hypervisor/qemu.c has them for QEMU, the
+ *                                                      disk's name in DISK, and as hypervisor/qemu/qemu.c has them for QEMU, the
  *                                                      descriptors in LOOP, READS and WRITES
  *      bypass-use load DISK                            writes to it and reads what it has written, until a signal comes; then reads
  *                                                      all of it.  0: everything was there; 1: something was not; 2: a write was refused
@@ -14,7 +14,7 @@
  */
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "lun/bypass.h"
+#include "lun/block/bypass.h"
 #include "lun/lun.h"
 
 #include <errno.h>

@@ -14,7 +14,7 @@
  */
 #include "base/crc32c.h"
 #include "base/scope.h"
-#include "vmfs/format.h"
+#include "vmfs/format/format.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -1,12 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/vmfs/fake_core.h"
 
-#include "vmfs/journal.h"
-#include "vmfs/tx.h"
+#include "vmfs/meta/journal.h"
+#include "vmfs/meta/tx.h"
 
 #include "base/crc32c.h"
 #include "base/scope.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/geometry.h"
 
 #include <endian.h>
 #include <errno.h>

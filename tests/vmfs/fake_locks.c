@@ -2,9 +2,9 @@
 #include "tests/vmfs/fake_locks.h"
 
 #include "base/scope.h"
-#include "vmfs/group.h"
-#include "vmfs/inode.h"
-#include "vmfs/vlock.h"
+#include "vmfs/space/group.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/meta/vlock.h"
 
 #include <assert.h>
 #include <errno.h>

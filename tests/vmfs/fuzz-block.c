@@ -11,7 +11,7 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/sample.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/geometry.h"
 
 #include <assert.h>
 #include <endian.h>

@@ -24,7 +24,7 @@
 #include "vmfs/fsck/debug.h"
 #include "vmfs/fsck/fsck_recover.h"
 #include "vmfs/fsck/repair.h"
-#include "vmfs/super.h"
+#include "vmfs/format/super.h"
 
 #include <assert.h>
 #include <endian.h>

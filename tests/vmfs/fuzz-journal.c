@@ -12,9 +12,9 @@
 
 #include "base/crc32c.h"
 #include "tests/vmfs/sample.h"
-#include "vmfs/geometry.h"
-#include "vmfs/journal_format.h"
-#include "vmfs/replay.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/meta/journal_format.h"
+#include "vmfs/meta/replay.h"
 
 #include <assert.h>
 #include <endian.h>

@@ -8,7 +8,7 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/sample.h"
-#include "vmfs/super.h"
+#include "vmfs/format/super.h"
 
 #include <assert.h>
 #include <endian.h>

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-VMFS_TEST_LIBS = vmfs/libvmfs.a $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS) $(TEST_LIBS)
+VMFS_TEST_LIBS = vmfs/libvmfs.a $(LOCK_LIBS) tests/lun/libmemory.a $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS) $(TEST_LIBS)
 vmfs_samples = tests/vmfs/sample.c tests/vmfs/sample.h
 vmfs_format_tests = tests/vmfs/test-format tests/vmfs/fuzz-block
 check_PROGRAMS += $(vmfs_format_tests)
@@ -16,8 +16,8 @@ include tests/vmfs/journal.mk
 vmfs_tree_fake = tests/vmfs/fake_core.c tests/vmfs/fake_core.h
 vmfs_tree_model = $(vmfs_tree_fake) tests/vmfs/tree_model.c tests/vmfs/tree_model.h \
 	tests/vmfs/tree_walk.c tests/vmfs/tree_walk.h
-vmfs_tree_sources = tests/vmfs/small.h vmfs/cut.c vmfs/dead.c vmfs/extents.c vmfs/leaf.c vmfs/list.c vmfs/node.c \
-	vmfs/snap.c vmfs/snapdiff.c vmfs/snaptable.c
+vmfs_tree_sources = tests/vmfs/small.h vmfs/tree/cut.c vmfs/tree/dead.c vmfs/tree/extents.c vmfs/tree/leaf.c vmfs/space/list.c vmfs/tree/node.c \
+	vmfs/tree/snap.c vmfs/tree/snapdiff.c vmfs/tree/snaptable.c
 vmfs_small_flags = -include $(srcdir)/tests/vmfs/small.h $(AM_CPPFLAGS)
 vmfs_tree_tests = tests/vmfs/test-extents tests/vmfs/test-extents-small tests/vmfs/test-snap tests/vmfs/test-snap-small \
 	tests/vmfs/test-dir tests/vmfs/test-dir-small
@@ -35,12 +35,12 @@ tests_vmfs_test_snap_small_CPPFLAGS = $(vmfs_small_flags)
 tests_vmfs_test_snap_small_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_dir_SOURCES = tests/vmfs/test-dir.c $(vmfs_tree_fake)
 tests_vmfs_test_dir_LDADD = $(VMFS_TEST_LIBS)
-tests_vmfs_test_dir_small_SOURCES = tests/vmfs/test-dir.c tests/vmfs/small_hash.c $(vmfs_tree_fake) $(vmfs_tree_sources) vmfs/dir.c
+tests_vmfs_test_dir_small_SOURCES = tests/vmfs/test-dir.c tests/vmfs/small_hash.c $(vmfs_tree_fake) $(vmfs_tree_sources) vmfs/tree/dir.c
 tests_vmfs_test_dir_small_CPPFLAGS = $(vmfs_small_flags)
 tests_vmfs_test_dir_small_LDADD = $(VMFS_TEST_LIBS)
 check_PROGRAMS += tests/vmfs/fuzz-tree
 TESTS += tests/vmfs/fuzz-tree
-tests_vmfs_fuzz_tree_SOURCES = tests/vmfs/fuzz-tree.c tests/vmfs/small_hash.c $(vmfs_tree_model) $(vmfs_tree_sources) vmfs/dir.c \
+tests_vmfs_fuzz_tree_SOURCES = tests/vmfs/fuzz-tree.c tests/vmfs/small_hash.c $(vmfs_tree_model) $(vmfs_tree_sources) vmfs/tree/dir.c \
 	$(FUZZ_DRIVER)
 tests_vmfs_fuzz_tree_CPPFLAGS = $(vmfs_small_flags)
 tests_vmfs_fuzz_tree_LDADD = $(VMFS_TEST_LIBS)

@@ -2,10 +2,10 @@
 #include "tests/test.h"
 #include "tests/vmfs/mount_fixture.h"
 
-#include "vmfs/freeq.h"
+#include "vmfs/space/freeq.h"
 #include "vmfs/fsck/fsck.h"
-#include "vmfs/group_private.h"
-#include "vmfs/mkfs.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/volume/mkfs.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -3,9 +3,9 @@
 
 #include "base/scope.h"
 #include "lock/timeouts.h"
-#include "vmfs/geometry.h"
-#include "vmfs/mkfs.h"
-#include "vmfs/super.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/volume/mkfs.h"
+#include "vmfs/format/super.h"
 
 #include <assert.h>
 #include <dirent.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Included before everything when the trees are compiled with small nodes: see vmfs/limits.h. */
+/* Included before everything when the trees are compiled with small nodes: see vmfs/format/limits.h. */
 #ifndef BOTELLA_TESTS_VMFS_SMALL_H
 #define BOTELLA_TESTS_VMFS_SMALL_H
 

@@ -2,8 +2,8 @@
 #include "tests/test.h"
 #include "tests/vmfs/space_check.h"
 
-#include "vmfs/bits.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/format/geometry.h"
 
 #include <endian.h>
 #include <stdlib.h>

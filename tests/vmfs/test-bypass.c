@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * When a file may be written past the mount.  The kernel's part (lun/bypass.h) is played here: one disk, whose writer goes straight to the
+ * When a file may be written past the mount.  The kernel's part (lun/block/bypass.h) is played here: one disk, whose writer goes straight to the
  * LUN while it is on, and through the mount else.
  */
 #include "tests/test.h"
@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/bypass.h"
+#include "vmfs/inode/bypass.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -9,9 +9,9 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/clone_model.h"
-#include "vmfs/buf.h"
-#include "vmfs/inode.h"
-#include "vmfs/vlock.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/meta/vlock.h"
 
 #include <endian.h>
 #include <errno.h>

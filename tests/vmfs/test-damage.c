@@ -7,11 +7,11 @@
 #include "tests/vmfs/mount_fixture.h"
 
 #include "base/clock.h"
-#include "vmfs/bits.h"
-#include "vmfs/freeq.h"
-#include "vmfs/geometry.h"
-#include "vmfs/super.h"
-#include "vmfs/volume.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/space/freeq.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/format/super.h"
+#include "vmfs/volume/volume.h"
 
 #include <endian.h>
 #include <errno.h>

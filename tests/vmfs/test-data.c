@@ -6,12 +6,12 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "lun/memory.h"
+#include "tests/lun/memory.h"
 #include "tests/vmfs/fake_core.h"
 #include "tests/vmfs/fake_locks.h"
-#include "vmfs/first.h"
-#include "vmfs/flow.h"
-#include "vmfs/inode.h"
+#include "vmfs/data/first.h"
+#include "vmfs/data/flow.h"
+#include "vmfs/inode/inode.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -5,7 +5,7 @@
 #include "base/scope.h"
 #include "tests/vmfs/block_samples.h"
 #include "vmfs/fsck/debug.h"
-#include "vmfs/super.h"
+#include "vmfs/format/super.h"
 
 #include <errno.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 
 #include "tests/vmfs/fake_core.h"
 
-#include "vmfs/limits.h"
+#include "vmfs/format/limits.h"
 
 #include <dirent.h>
 #include <endian.h>

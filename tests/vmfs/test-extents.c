@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "tests/vmfs/tree_model.h"
-#include "vmfs/extents.h"
+#include "vmfs/tree/extents.h"
 
 #include <endian.h>
 #include <errno.h>

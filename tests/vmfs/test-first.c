@@ -5,9 +5,9 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/freeq.h"
-#include "vmfs/group_private.h"
-#include "vmfs/inode.h"
+#include "vmfs/space/freeq.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/inode/inode.h"
 
 #include <errno.h>
 #include <semaphore.h>

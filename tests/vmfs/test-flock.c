@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/flock.h"
-#include "vmfs/inode.h"
+#include "vmfs/flock/flock.h"
+#include "vmfs/inode/inode.h"
 
 #include <errno.h>
 #include <pthread.h>

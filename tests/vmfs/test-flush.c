@@ -4,7 +4,7 @@
 
 #include "base/scope.h"
 #include "vmfs/core.h"
-#include "vmfs/flush.h"
+#include "vmfs/meta/flush.h"
 
 #include <errno.h>
 #include <string.h>

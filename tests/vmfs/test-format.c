@@ -7,7 +7,7 @@
 #include "tests/vmfs/sample.h"
 
 #include "base/scope.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/geometry.h"
 
 #include <dirent.h>
 #include <endian.h>

@@ -6,9 +6,9 @@
 #include "tests/test.h"
 
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/freeq.h"
+#include "vmfs/space/freeq.h"
 #include "vmfs/mount/fuse_data.h"
-#include "vmfs/vlock.h"
+#include "vmfs/meta/vlock.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,12 +5,12 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "vmfs/bits.h"
-#include "vmfs/freeq_private.h"
-#include "vmfs/geometry.h"
-#include "vmfs/group.h"
-#include "vmfs/group_private.h"
-#include "vmfs/reserve.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/space/freeq_private.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/space/group.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/space/reserve.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -3,11 +3,11 @@
 #include "tests/test.h"
 
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/geometry.h"
-#include "vmfs/group.h"
-#include "vmfs/grow.h"
-#include "vmfs/super.h"
-#include "vmfs/volume.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/space/group.h"
+#include "vmfs/volume/grow.h"
+#include "vmfs/format/super.h"
+#include "vmfs/volume/volume.h"
 
 #include <string.h>
 

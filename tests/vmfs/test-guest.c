@@ -4,7 +4,7 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/inode.h"
+#include "vmfs/inode/inode.h"
 
 #include <errno.h>
 #include <pthread.h>

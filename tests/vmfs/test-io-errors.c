@@ -10,9 +10,9 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/freeq_private.h"
-#include "vmfs/group_private.h"
-#include "vmfs/inode.h"
+#include "vmfs/space/freeq_private.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/inode/inode.h"
 #include "vmfs/iobatch.h"
 
 #include <errno.h>

@@ -17,10 +17,10 @@
 #include "tests/vmfs/volume_fixture.h"
 
 #include "lock/slot.h"
-#include "vmfs/buf.h"
-#include "vmfs/journal_format.h"
-#include "vmfs/tx.h"
-#include "vmfs/writeback.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/meta/journal_format.h"
+#include "vmfs/meta/tx.h"
+#include "vmfs/meta/writeback.h"
 
 #include <endian.h>
 #include <stdio.h>

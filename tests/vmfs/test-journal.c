@@ -4,8 +4,8 @@
 #include "tests/vmfs/volume_fixture.h"
 
 #include "base/clock.h"
-#include "vmfs/buf.h"
-#include "vmfs/journal_scan.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/meta/journal_scan.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/inode.h"
+#include "vmfs/inode/inode.h"
 
 #include <dirent.h>
 #include <errno.h>

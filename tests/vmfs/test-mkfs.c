@@ -6,10 +6,10 @@
 #include "base/scope.h"
 #include "base/siphash.h"
 #include "lock/slot.h"
-#include "vmfs/geometry.h"
-#include "vmfs/inuse.h"
-#include "vmfs/mkfs.h"
-#include "vmfs/super.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/volume/inuse.h"
+#include "vmfs/volume/mkfs.h"
+#include "vmfs/format/super.h"
 
 #include <dirent.h>
 #include <endian.h>

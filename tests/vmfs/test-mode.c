@@ -3,8 +3,8 @@
 #include "tests/test.h"
 
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/inode.h"
-#include "vmfs/xattr.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/inode/xattr.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -5,11 +5,11 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/freeq.h"
-#include "vmfs/group_private.h"
-#include "vmfs/inode.h"
-#include "vmfs/name.h"
-#include "vmfs/orphan_private.h"
+#include "vmfs/space/freeq.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/inode/name.h"
+#include "vmfs/inode/orphan_private.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Places for new inodes that are ready (vmfs/places.c): who makes a file changes no lock; who else wants the group, or the space, gets it;
+ * Places for new inodes that are ready (vmfs/space/places.c): who makes a file changes no lock; who else wants the group, or the space, gets it;
  * and whenever the host dies, what was synced is there and nothing is lost.
  *
  * VMFS_TEST_CUTS: how many cuts of each recording are tried (else 60).
@@ -10,12 +10,12 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/freeq.h"
-#include "vmfs/geometry.h"
-#include "vmfs/group_private.h"
-#include "vmfs/inode.h"
-#include "vmfs/places.h"
-#include "vmfs/vlock.h"
+#include "vmfs/space/freeq.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/space/places.h"
+#include "vmfs/meta/vlock.h"
 
 #include <errno.h>
 #include <stdio.h>

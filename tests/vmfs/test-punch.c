@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "lun/lun.h"
 #include "vmfs/core.h"
-#include "vmfs/mkfs.h"
+#include "vmfs/volume/mkfs.h"
 #include "vmfs/vmfs.h"
 
 #include <fcntl.h>

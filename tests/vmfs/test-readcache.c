@@ -3,9 +3,9 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "lun/filter.h"
-#include "lun/memory.h"
-#include "vmfs/readcache.h"
+#include "lun/filter/filter.h"
+#include "tests/lun/memory.h"
+#include "vmfs/fsck/readcache.h"
 
 #include <errno.h>
 #include <string.h>

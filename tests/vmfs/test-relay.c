@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/journal.h"
+#include "vmfs/meta/journal.h"
 #include "vmfs/relay.h"
 
 #include <errno.h>

@@ -5,9 +5,9 @@
 #include "base/scope.h"
 #include "lock/slot.h"
 #include "tests/vmfs/repair_fixture.h"
-#include "vmfs/bits.h"
-#include "vmfs/geometry.h"
-#include "vmfs/super.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <stdio.h>

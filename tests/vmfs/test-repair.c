@@ -12,7 +12,7 @@
 #include "lock/slot.h"
 #include "tests/vmfs/repair_fixture.h"
 #include "vmfs/fsck/fsck_recover.h"
-#include "vmfs/super.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -3,8 +3,8 @@
 #include "tests/test.h"
 #include "tests/vmfs/volume_fixture.h"
 
-#include "vmfs/buf.h"
-#include "vmfs/journal_scan.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/meta/journal_scan.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -4,10 +4,10 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/recover.h"
-#include "vmfs/resign.h"
-#include "vmfs/super.h"
-#include "vmfs/volume.h"
+#include "vmfs/volume/recover.h"
+#include "vmfs/volume/resign.h"
+#include "vmfs/format/super.h"
+#include "vmfs/volume/volume.h"
 
 #include <errno.h>
 #include <pthread.h>

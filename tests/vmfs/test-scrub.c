@@ -5,11 +5,11 @@
 #include "base/scope.h"
 #include "lock/slot.h"
 #include "tests/vmfs/block_samples.h"
-#include "vmfs/bits.h"
+#include "vmfs/format/bits.h"
 #include "vmfs/fsck/scrub.h"
-#include "vmfs/geometry.h"
-#include "vmfs/replay.h"
-#include "vmfs/super.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/meta/replay.h"
+#include "vmfs/format/super.h"
 
 #include <errno.h>
 #include <stdio.h>

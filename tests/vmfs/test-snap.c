@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "tests/vmfs/tree_model.h"
-#include "vmfs/limits.h"
+#include "vmfs/format/limits.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/freeq.h"
-#include "vmfs/inode.h"
+#include "vmfs/space/freeq.h"
+#include "vmfs/inode/inode.h"
 
 #include <endian.h>
 #include <errno.h>

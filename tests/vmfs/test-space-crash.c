@@ -10,9 +10,9 @@
 
 #include "base/scope.h"
 #include "lock/slot.h"
-#include "vmfs/freeq_private.h"
-#include "vmfs/geometry.h"
-#include "vmfs/group.h"
+#include "vmfs/space/freeq_private.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/space/group.h"
 
 #include <stdlib.h>
 #include <string.h>

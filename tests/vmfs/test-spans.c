@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
-#include "vmfs/spans.h"
+#include "vmfs/flock/spans.h"
 
 #include <errno.h>
 

@@ -5,7 +5,7 @@
 #include "tests/vmfs/sample.h"
 
 #include "base/scope.h"
-#include "vmfs/super.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <errno.h>

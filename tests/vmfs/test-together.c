@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/inode.h"
+#include "vmfs/inode/inode.h"
 
 #include <assert.h>
 #include <fcntl.h>

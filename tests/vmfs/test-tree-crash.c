@@ -18,10 +18,10 @@
 #include "tests/vmfs/tree_walk.h"
 
 #include "base/scope.h"
-#include "vmfs/freeq.h"
+#include "vmfs/space/freeq.h"
 #include "vmfs/fsck/fsck.h"
-#include "vmfs/group.h"
-#include "vmfs/inode.h"
+#include "vmfs/space/group.h"
+#include "vmfs/inode/inode.h"
 
 #include <dirent.h>
 #include <endian.h>

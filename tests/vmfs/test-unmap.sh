@@ -61,7 +61,7 @@ fallocate --punch-hole --offset 8M --length 24M "$dir/data"
 gives_back 24 "a hole"
 good "a hole in a file is one on the LUN"
 
-# With the block devices of a guest's disk (hypervisor/qemu.c), but no guest.
+# With the block devices of a guest's disk (hypervisor/qemu/qemu.c), but no guest.
 if command -v qemu-system-x86_64 >/dev/null; then
     full=$(taken)
     printf '%s\n' 'qemu-io disk "discard 40M 16M"' quit | timeout 60 qemu-system-x86_64 -machine none -nodefaults -display none -monitor stdio \

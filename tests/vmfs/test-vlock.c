@@ -6,8 +6,8 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "vmfs/buf.h"
-#include "vmfs/vlock_private.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/meta/vlock_private.h"
 
 #include <endian.h>
 #include <errno.h>

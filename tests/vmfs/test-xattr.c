@@ -4,7 +4,7 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
-#include "vmfs/xattr.h"
+#include "vmfs/inode/xattr.h"
 
 #include <errno.h>
 #include <stdio.h>

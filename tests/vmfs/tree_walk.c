@@ -3,7 +3,7 @@
 
 #include "tests/vmfs/tree_walk.h"
 
-#include "vmfs/node.h"
+#include "vmfs/tree/node.h"
 
 #include <endian.h>
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Walks all that belongs to a file: map, snapshots, dead lists.  Checks the shape of the trees and the invariants of
- * vmfs/snap.c on the way (cmocka asserts), and tells what it finds, so that the caller can hold that against what is
+ * vmfs/tree/snap.c on the way (cmocka asserts), and tells what it finds, so that the caller can hold that against what is
  * allocated.
  */
 #ifndef BOTELLA_TESTS_VMFS_TREE_WALK_H

@@ -2,11 +2,11 @@
 #include "tests/test.h"
 #include "tests/vmfs/volume_fixture.h"
 
-#include "vmfs/buf.h"
-#include "vmfs/flush.h"
-#include "vmfs/geometry.h"
-#include "vmfs/group.h"
-#include "vmfs/mkfs.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/meta/flush.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/space/group.h"
+#include "vmfs/volume/mkfs.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -13,9 +13,9 @@
 
 #include "tests/vmfs/fake_lockspace.h"
 #include "tests/vmfs/ram_lun.h"
-#include "vmfs/journal.h"
-#include "vmfs/replay.h"
-#include "vmfs/vlock.h"
+#include "vmfs/meta/journal.h"
+#include "vmfs/meta/replay.h"
+#include "vmfs/meta/vlock.h"
 
 struct volume_array {
     struct ram_lun *ram;

@@ -2,7 +2,7 @@
 #include "vmfs/fsck/debug.h"
 
 #include "base/scope.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/geometry.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -4,8 +4,8 @@
 
 #include "base/scope.h"
 #include "lock/slot.h"
-#include "vmfs/geometry.h"
-#include "vmfs/super.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <stdio.h>

@@ -7,8 +7,8 @@
 #include "vmfs/fsck/fsck_beat.h"
 #include "vmfs/fsck/fsck_overlay.h"
 #include "vmfs/fsck/fsck_private.h"
-#include "vmfs/replay.h"
-#include "vmfs/super.h"
+#include "vmfs/meta/replay.h"
+#include "vmfs/format/super.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -9,7 +9,7 @@
 
 #include "base/scope.h"
 #include "vmfs/fsck/fsck_overlay.h"
-#include "vmfs/xattr.h"
+#include "vmfs/inode/xattr.h"
 
 #include <endian.h>
 #include <errno.h>

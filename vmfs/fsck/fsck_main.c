@@ -5,7 +5,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
-#include "vmfs/find.h"
+#include "vmfs/volume/find.h"
 #include "vmfs/fsck/fsck_recover.h"
 #include "vmfs/fsck/repair.h"
 

@@ -3,7 +3,7 @@
 
 #include "base/scope.h"
 #include "lun/iov.h"
-#include "vmfs/readcache.h"
+#include "vmfs/fsck/readcache.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -5,7 +5,7 @@
 
 #include "lock/slot.h"
 #include "vmfs/fsck/fsck.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/geometry.h"
 #include "vmfs/iobatch.h"
 
 #define FSCK_NODES_AHEAD 8u     /* of a tree are told when one is read */

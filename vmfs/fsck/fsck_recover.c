@@ -6,9 +6,9 @@
 #include "lock/slot.h"
 #include "lock/timeouts.h"
 #include "vmfs/fsck/fsck_beat.h"
-#include "vmfs/recover.h"
-#include "vmfs/replay.h"
-#include "vmfs/super.h"
+#include "vmfs/volume/recover.h"
+#include "vmfs/meta/replay.h"
+#include "vmfs/format/super.h"
 
 #include <errno.h>
 #include <stdio.h>

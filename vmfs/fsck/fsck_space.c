@@ -3,7 +3,7 @@
 #include "vmfs/fsck/fsck_private.h"
 
 #include "base/scope.h"
-#include "vmfs/bits.h"
+#include "vmfs/format/bits.h"
 #include "vmfs/fsck/fsck_overlay.h"
 
 #include <endian.h>

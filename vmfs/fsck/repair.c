@@ -33,7 +33,7 @@
 #include "base/scope.h"
 #include "vmfs/fsck/fsck_overlay.h"
 #include "vmfs/fsck/repair_private.h"
-#include "vmfs/super.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <errno.h>

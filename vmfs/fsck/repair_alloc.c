@@ -3,7 +3,7 @@
 #include "vmfs/fsck/repair_private.h"
 
 #include "base/scope.h"
-#include "vmfs/bits.h"
+#include "vmfs/format/bits.h"
 
 #include <endian.h>
 #include <errno.h>

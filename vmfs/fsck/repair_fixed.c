@@ -4,9 +4,9 @@
 
 #include "base/scope.h"
 
-#include "vmfs/bits.h"
-#include "vmfs/journal_format.h"
-#include "vmfs/super.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/meta/journal_format.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <errno.h>

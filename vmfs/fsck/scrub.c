@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/scope.h"
-#include "vmfs/geometry.h"
-#include "vmfs/super.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <errno.h>

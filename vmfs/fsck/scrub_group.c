@@ -8,8 +8,8 @@
  */
 #include "vmfs/fsck/scrub_private.h"
 
-#include "vmfs/bits.h"
-#include "vmfs/geometry.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/format/geometry.h"
 
 #include <endian.h>
 #include <string.h>

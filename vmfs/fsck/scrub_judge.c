@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
-#include "vmfs/geometry.h"
-#include "vmfs/journal_scan.h"
-#include "vmfs/super.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/meta/journal_scan.h"
+#include "vmfs/format/super.h"
 
 #include <endian.h>
 #include <errno.h>

@@ -4,7 +4,7 @@
 
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "vmfs/bypass.h"
+#include "vmfs/inode/bypass.h"
 
 #include <errno.h>
 

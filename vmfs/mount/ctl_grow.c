@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/rpc.h"
-#include "vmfs/grow.h"
+#include "vmfs/volume/grow.h"
 
 #include <errno.h>
 

@@ -5,8 +5,8 @@
 #include "base/clock.h"
 #include "base/rpc.h"
 #include "base/scope.h"
-#include "vmfs/inode.h"
-#include "vmfs/vlock.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/meta/vlock.h"
 
 #include <errno.h>
 #include <stdio.h>

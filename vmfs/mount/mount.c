@@ -18,7 +18,7 @@
 #include "base/loop.h"
 #include "base/scope.h"
 #include "lock/netlease.h"
-#include "lun/filter.h"
+#include "lun/filter/filter.h"
 #include "vmfs/core.h"
 #include "vmfs/mount/ctl.h"
 #include "vmfs/mount/fuse.h"

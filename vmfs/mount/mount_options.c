@@ -11,7 +11,7 @@
 #include "base/conf.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "vmfs/find.h"
+#include "vmfs/volume/find.h"
 
 #include <errno.h>
 #include <getopt.h>

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the verbs of the table in cli/verbs.c do; each returns an exit code. */
+#ifndef BOTELLA_CLI_CMD_CMD_H
+#define BOTELLA_CLI_CMD_CMD_H
+
+struct command;
+
+int cmd_check(struct command *command);
+int cmd_events(struct command *command);
+int cmd_failover_arm(struct command *command);
+int cmd_failover_disarm(struct command *command);
+int cmd_failover_history(struct command *command);
+int cmd_failover_status(struct command *command);
+int cmd_evacuate(struct command *command);
+int cmd_guest_check(struct command *command);
+int cmd_guest_clone(struct command *command);
+int cmd_guest_console(struct command *command);
+int cmd_guest_create(struct command *command);
+int cmd_guest_delete(struct command *command);
+int cmd_guest_list(struct command *command);
+int cmd_guest_migrate(struct command *command);
+int cmd_guest_pause(struct command *command);
+int cmd_guest_reboot(struct command *command);
+int cmd_guest_reset(struct command *command);
+int cmd_guest_resume(struct command *command);
+int cmd_guest_rollback(struct command *command);
+int cmd_guest_set(struct command *command);
+int cmd_guest_show(struct command *command);
+int cmd_guest_shutdown(struct command *command);
+int cmd_guest_start(struct command *command);
+int cmd_guest_stop(struct command *command);
+int cmd_host_fence(struct command *command);
+int cmd_host_ls(struct command *command);
+int cmd_host_maintenance(struct command *command);
+int cmd_host_release(struct command *command);
+int cmd_host_remove(struct command *command);
+int cmd_host_show(struct command *command);
+int cmd_init(struct command *command);
+int cmd_join(struct command *command);
+int cmd_lock_break(struct command *command);
+int cmd_lock_ls(struct command *command);
+int cmd_lock_show(struct command *command);
+int cmd_snapshot_create(struct command *command);
+int cmd_snapshot_delete(struct command *command);
+int cmd_snapshot_diff(struct command *command);
+int cmd_snapshot_ls(struct command *command);
+int cmd_status(struct command *command);
+int cmd_volume_df(struct command *command);
+int cmd_volume_scrub(struct command *command);
+int cmd_volume_grow(struct command *command);
+int cmd_volume_id(struct command *command);
+int cmd_volume_restart(struct command *command);
+int cmd_volume_probe(struct command *command);
+int cmd_volume_ls(struct command *command);
+int cmd_volume_reservations(struct command *command);
+int cmd_volume_resign(struct command *command);
+int cmd_volume_debug(struct command *command);
+int cmd_volume_scan(struct command *command);
+int cmd_volume_show(struct command *command);
+int cmd_zone_ls(struct command *command);
+int cmd_zone_show(struct command *command);
+
+#endif

@@ -1,0 +1,189 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * botella check: looks for what would hurt later.  Each finding is ok, warn or FAIL with what to do; any FAIL makes
+ * the exit code 1.  Nothing is changed.
+ */
+#include "cli/cmd/cmd.h"
+#include "cli/command.h"
+#include "base/table.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+#include "cluster/corosync_conf.h"
+#include "cluster/ping.h"
+#include "cluster/pki.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/timex.h>
+
+#define EXPIRES_SOON_S (60 * PKI_DAY_S)
+
+enum verdict { OK, WARN, FAIL };
+
+struct findings {
+    json_t *list;
+    bool failed;
+};
+
+__attribute__((format(printf, 4, 5))) static void
+find(struct findings *findings, enum verdict verdict, const char *what, const char *format, ...)
+{
+    static const char *const names[] = { "ok", "warn", "FAIL" };
+    char text[500];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(text, sizeof text, format, list);
+    va_end(list);
+    findings->failed = findings->failed || verdict == FAIL;
+    json_array_append_new(findings->list, json_pack("{s:s,s:s,s:o}", "verdict", names[verdict], "what", what, "text",
+                                                    rpc_json_text(text)));
+}
+
+/* A secret must be readable by root alone. */
+static void
+check_secret(struct findings *findings, const char *folder, const char *name, bool needed)
+{
+    char path[HOST_PATH_SIZE + 32];
+    struct stat st;
+    if (stat(host_path(folder, name, path, sizeof path), &st)) {
+        if (needed)
+            find(findings, FAIL, name, "%s cannot be read: %s", path, strerror(errno));
+    } else if (st.st_mode & 077) {
+        find(findings, FAIL, name, "others can read %s (mode %03o): chmod 600 %s", path, st.st_mode & 0777, path);
+    } else {
+        find(findings, OK, name, "only its owner can read %s", path);
+    }
+}
+
+static void
+check_certificate(struct findings *findings, const struct host *host)
+{
+    char pki[HOST_PATH_SIZE + 16];
+    struct pki_identity identity;
+    time_t now = time(NULL);
+    char why[256] = "it cannot be read";
+    host_path(host->conf_dir, "pki", pki, sizeof pki);
+    if (pki_check(pki, host->name, host->uuid, now, why, sizeof why) || pki_host_identity(pki, &identity))
+        find(findings, FAIL, "certificate", "%s; put it back from a copy, or remove this host and join again", why);
+    else if (identity.until - now < EXPIRES_SOON_S)
+        find(findings, WARN, "certificate", "it expires in %lld days: remove this host and join again before that",
+             (long long)(identity.until - now) / PKI_DAY_S);
+    else
+        find(findings, OK, "certificate", "valid for %lld more days", (long long)(identity.until - now) / PKI_DAY_S);
+}
+
+static void
+check_clock(struct findings *findings)
+{
+    struct timex timex = { 0 };
+    int state = adjtimex(&timex);
+    if (state < 0)
+        find(findings, WARN, "clock", "whether it is synchronised cannot be found out: %s", strerror(errno));
+    else if (state == TIME_ERROR || (timex.status & STA_UNSYNC))
+        find(findings, WARN, "clock", "it is not synchronised: install chrony or systemd-timesyncd (certificates and "
+                                      "time stamps need it; locks do not)");
+    else
+        find(findings, OK, "clock", "synchronised");
+}
+
+static void
+check_corosync_conf(struct findings *findings, const struct host *host)
+{
+    char path[HOST_PATH_SIZE + 32];
+    CLEANUP_FREE char *want = corosync_conf_text(host->roster), *have = NULL;
+    size_t size;
+    if (!host->corosync_dir[0]) {
+        find(findings, WARN, "corosync.conf", "not ours to write (corosync-dir is empty)");
+        return;
+    }
+    int error = file_read(host_path(host->corosync_dir, "corosync.conf", path, sizeof path), 1u << 20, &have, &size);
+    if (error)
+        find(findings, FAIL, "corosync.conf", "%s cannot be read: %s", path, bot_strerror(error));
+    else if (!want || strcmp(want, have))
+        find(findings, WARN, "corosync.conf", "%s is not what the roster says; botellad writes it when it starts",
+             path);
+    else
+        find(findings, OK, "corosync.conf", "as the roster says");
+}
+
+/* What botellad knows. */
+static void
+check_agent(struct command *command, struct findings *findings, const struct host *host)
+{
+    char path[HOST_PATH_SIZE + 32];
+    struct rpc_client *client;
+    json_t *status, *alarm;
+    size_t i;
+    int error = rpc_client_open(host_path(host->run_dir, "botellad.sock", path, sizeof path), &client);
+    (void)command;
+    if (error) {
+        find(findings, FAIL, "botellad", "it does not run: %s: %s", path, bot_strerror(error));
+        return;
+    }
+    error = rpc_client_call(client, "status", NULL, 5000, NULL, &status);
+    if (error) {
+        find(findings, FAIL, "botellad", "it does not answer: %s", rpc_client_message(client));
+        rpc_client_close(client);
+        return;
+    }
+    find(findings, OK, "botellad", "runs, version %s", json_text(status, "version"));
+    const json_t *net_lease = json_object_get(status, "net_lease");
+    if (json_is_true(json_object_get(net_lease, "works")))
+        find(findings, OK, "network lease", "guests of this host can be bound to it");
+    else if (net_lease)
+        find(findings, WARN, "network lease", "%s", strcmp(json_text(net_lease, "mode"), "off") ? json_text(net_lease, "why")
+             : "botella.conf says network-lease = off: a host that stands still and goes on may show its guests' addresses");
+    json_array_foreach(json_object_get(status, "alarms"), i, alarm)
+        find(findings, WARN, "alarm", "%s", json_string_value(alarm));
+    json_decref(status);
+    rpc_client_close(client);
+}
+
+static void
+show_findings(const json_t *list)
+{
+    struct table *table = table_new("VERDICT|WHAT|");
+    size_t i;
+    json_t *finding;
+    json_array_foreach(list, i, finding)
+        table_row(table, "%s|%s|%s", json_text(finding, "verdict"), json_text(finding, "what"),
+                  json_text(finding, "text"));
+    table_print(table);
+}
+
+int
+cmd_check(struct command *command)
+{
+    struct host host;
+    char pki[HOST_PATH_SIZE + 16], path[HOST_PATH_SIZE + 32];
+    uint8_t key[PING_KEY_SIZE];
+    if (command->arg_count)
+        return cmd_guest_check(command);
+    int code = command_host(command, &host);
+    if (code)
+        return code;
+    struct findings findings = { .list = json_array() };
+    if (host.self)
+        find(&findings, OK, "roster", "generation %llu, %u hosts", (unsigned long long)host.roster->generation,
+             host.roster->host_count);
+    else
+        find(&findings, FAIL, "roster", "this host is not in it (any more): was it removed?");
+    host_path(host.conf_dir, "pki", pki, sizeof pki);
+    check_secret(&findings, pki, "host.key", true);
+    check_secret(&findings, pki, "ca.key", !strcmp(host.roster->ca_host, host.name));
+    check_secret(&findings, host.conf_dir, "cluster.key", true);
+    int error = ping_key_read(host_path(host.conf_dir, "cluster.key", path, sizeof path), key);
+    if (error && error != -ENOENT)
+        find(&findings, FAIL, "cluster.key", "%s cannot be used: %s", path, bot_strerror(error));
+    check_certificate(&findings, &host);
+    check_clock(&findings);
+    check_corosync_conf(&findings, &host);
+    check_agent(command, &findings, &host);
+    host_clear(&host);
+    code = command_show(command, findings.list, show_findings);
+    return code ? code : findings.failed ? EXIT_FAILED : EXIT_DONE;
+}

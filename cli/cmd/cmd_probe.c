@@ -1,0 +1,134 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * botella volume probe: finds out by trying what a LUN can do.
+ *
+ * It writes to the scratch area that every Botella volume keeps free for this (vmfs/format/format.h), so it harms no volume;
+ * anything else that may be on the LUN would be harmed, so it is looked for first.
+ */
+#include "cli/cmd/cmd.h"
+#include "cli/cmd/volumes_here.h"
+#include "base/table.h"
+
+#include "base/scope.h"
+#include "lun/probe/probe.h"
+#include "vmfs/format/format.h"
+#include "vmfs/volume/inuse.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define WHY_SIZE 600
+
+static void
+show_step(void *arg, const char *step)
+{
+    (void)arg;
+    fprintf(stderr, "%s\n", step);
+}
+
+/* Says what was found on the LUN, and whether to go on.  Returns 0 or an exit code. */
+static int
+judge_findings(struct command *command, const struct vmfs_findings *findings)
+{
+    bool live = false;
+    for (unsigned i = 0; i < findings->count; i++) {
+        fprintf(stderr, "%s\n", findings->item[i].text);
+        live = live || findings->item[i].kind == VMFS_FOUND_LIVE;
+    }
+    if (live)
+        return command_fail(command, BOT_EREFUSED, "the LUN is in use now: probing it would disturb its users");
+    if (findings->count && !command_has(command, "force"))
+        return command_fail(command, BOT_EREFUSED, "the LUN is not empty: probing overwrites %u MiB at %u MiB; a "
+                            "Botella volume keeps that place free and --force does it no harm, anything else is "
+                            "damaged", LUN_PROBE_SCRATCH_MIN >> 20, (unsigned)(VMFS_SCRATCH_OFFSET >> 20));
+    return 0;
+}
+
+/* Looks at the LUN before anything is written. */
+static int
+look_first(struct command *command, const char *source, const struct lun_options *options)
+{
+    const struct lun_queue_options queue_options = { .role = "tool" };
+    struct vmfs_findings findings = { 0 };
+    struct lun *lun;
+    struct lun_queue *queue;
+    char why[WHY_SIZE] = "";
+    int error = lun_open(source, options, &lun, why, sizeof why);
+    if (error)
+        return command_fail(command, error, "%s: %s", source, *why ? why : bot_strerror(error));
+    error = lun_queue_open(lun, &queue_options, &queue);
+    if (!error) {
+        error = vmfs_inuse_look(lun, queue, &findings);
+        lun_queue_close(queue);
+    }
+    lun_close(lun);
+    if (error)
+        return command_fail(command, error, "the LUN cannot be looked at: %s", bot_strerror(error));
+    return judge_findings(command, &findings);
+}
+
+static const char *
+lockop_name(enum lun_lockop lockop)
+{
+    return lockop == LUN_LOCKOP_CAW ? "caw" : lockop == LUN_LOCKOP_RESERVE6 ? "reserve6" : "none";
+}
+
+static json_t *
+verdict_json(const char *source, const struct lun_verdict *verdict)
+{
+    json_t *json = json_pack("{s:o,s:s,s:s,s:b,s:b,s:i,s:b,s:b,s:i}", "source", rpc_json_text(source), "lockop",
+                             lockop_name(verdict->lockop), "fence", verdict->fence == LUN_FENCE_PR ? "pr" : "time",
+                             "caw", verdict->caw, "reserve6", verdict->reserve6, "pr_type", (int)verdict->pr_type,
+                             "preempt_abort", verdict->preempt_abort, "fence_needs_reset", verdict->fence_needs_reset,
+                             "fence_wait_ms", (int)verdict->fence_wait_ms);
+    json_t *more = json_pack("{s:b,s:b,s:b,s:b,s:i,s:i,s:o}", "aptpl", verdict->aptpl, "registrations_end",
+                             verdict->registrations_end, "unmap", verdict->unmap,
+                             "zero_after_unmap", verdict->zero_after_unmap, "unmap_granule_bytes",
+                             (int)verdict->unmap_granule_bytes, "late_writes", (int)verdict->late_writes, "reasons",
+                             rpc_json_text(verdict->reasons));
+    json_object_update(json, more);
+    json_decref(more);
+    return json;
+}
+
+static void
+show_verdict(const json_t *verdict)
+{
+    bool usable = strcmp(json_text(verdict, "lockop"), "none") != 0;
+    printf("%s\n", json_text(verdict, "reasons"));
+    if (!usable) {
+        printf("Verdict: this LUN cannot carry a Botella volume: locks cannot be changed safely on it.\n");
+        return;
+    }
+    printf("Verdict: locks by %s, fencing by %s", json_text(verdict, "lockop"), json_text(verdict, "fence"));
+    if (json_number(verdict, "pr_type"))
+        printf(" (reservation type %lld%s)", json_number(verdict, "pr_type"),
+               json_is_true(json_object_get(verdict, "fence_needs_reset")) ? ", LUN RESET after each preempt" : "");
+    if (json_number(verdict, "fence_wait_ms"))
+        printf(", waiting %lld ms after it", json_number(verdict, "fence_wait_ms"));
+    printf(".\n");
+}
+
+int
+cmd_volume_probe(struct command *command)
+{
+    int code = volume_source(command, false);
+    if (code)
+        return code;
+    const char *source = command->args[0];
+    const struct lun_options options = { .initiator = command_option(command, "initiator"),
+                                         .secret_file = command_option(command, "secret-file") };
+    const struct lun_probe_options probe = { .offset = VMFS_SCRATCH_OFFSET, .length = LUN_PROBE_SCRATCH_MIN,
+                                             .progress = show_step };
+    struct lun_verdict verdict;
+    char why[WHY_SIZE] = "";
+    code = look_first(command, source, &options);
+    if (code)
+        return code;
+    int error = lun_probe(source, &options, &probe, &verdict, why, sizeof why);
+    if (error)
+        return command_fail(command, error, "the probe has failed: %s", *why ? why : bot_strerror(error));
+    code = command_show(command, verdict_json(source, &verdict), show_verdict);
+    return code ? code : verdict.lockop == LUN_LOCKOP_NONE ? EXIT_FAILED : EXIT_DONE;
+}

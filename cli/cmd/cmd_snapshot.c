@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Snapshots and clones of guests, for which daemon/part_snapshots.c answers, and of files. */
+#include "cli/cmd/cmd.h"
+#include "cli/command.h"
+#include "cli/cmd/file_snapshots.h"
+#include "base/table.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+/* GUEST, and what the second argument is. */
+static json_t *
+args_of(const struct command *command, const char *second)
+{
+    json_t *args = json_pack("{s:s}", "guest", command->args[0]);
+    if (command->arg_count > 1)
+        json_object_set_new(args, second, json_string(command->args[1]));
+    if (command_option(command, "volume"))
+        json_object_set_new(args, "volume", json_string(command_option(command, "volume")));
+    if (command_has(command, "dry-run"))
+        json_object_set_new(args, "dry_run", json_true());
+    return args;
+}
+
+static int
+call(struct command *command, const char *verb, json_t *args, json_t **ret_result)
+{
+    return (file_is_meant(command) ? file_call : command_call)(command, verb, args, ret_result);
+}
+
+/* The guest or file that 'result' is about. */
+static const char *
+subject(const json_t *result)
+{
+    return json_text(result, json_object_get(result, "guest") ? "guest" : "path");
+}
+
+static int
+simple(struct command *command, const char *verb, json_t *args, void (*show)(const json_t *result))
+{
+    json_t *result;
+    int code = call(command, verb, args, &result);
+    return code ? code : command_show(command, result, show);
+}
+
+/* --- taking, deleting ---------------------------------------------------------------------------------------------------------- */
+
+static void
+show_created(const json_t *result)
+{
+    printf("%s: snapshot %s of %zu files; writes waited for %.1f ms\n", subject(result), json_text(result, "snapshot"),
+           json_array_size(json_object_get(result, "files")), (double)json_number(result, "held_ns") / 1e6);
+}
+
+int
+cmd_snapshot_create(struct command *command)
+{
+    return simple(command, "snapshot.create", args_of(command, "snapshot"), show_created);
+}
+
+static void
+show_deleted(const json_t *result)
+{
+    printf("%s: snapshot %s %s\n", subject(result), json_text(result, "snapshot"),
+           json_object_get(result, "dry_run") ? "would be deleted" : "deleted");
+}
+
+int
+cmd_snapshot_delete(struct command *command)
+{
+    return simple(command, "snapshot.delete", args_of(command, "snapshot"), show_deleted);
+}
+
+/* --- listing --------------------------------------------------------------------------------------------------------------------- */
+
+static void
+show_list(const json_t *snapshots)
+{
+    struct table *table = table_new("SNAPSHOT|TAKEN|>FILES|>SIZE|>CLONES");
+    const json_t *snapshot, *file;
+    size_t i, n;
+    json_array_foreach(snapshots, i, snapshot) {
+        const json_t *files = json_object_get(snapshot, "files");
+        uint64_t bytes = 0;
+        long long clones = 0;
+        char taken[32], size[32];
+        time_t seconds = (time_t)(json_number(snapshot, "created_ns") / 1000000000);
+        struct tm local;
+        json_array_foreach(files, n, file) {
+            bytes += (uint64_t)json_number(file, "size_bytes");
+            clones = MAX_OF(clones, json_number(file, "clones"));
+        }
+        strftime(taken, sizeof taken, "%Y-%m-%d %H:%M:%S", localtime_r(&seconds, &local));
+        table_row(table, "%s|%s|%zu|%s|%lld", json_text(snapshot, "snapshot"), taken, json_array_size(files),
+                  text_format_size(bytes, size, sizeof size), clones);
+    }
+    table_print(table);
+}
+
+int
+cmd_snapshot_ls(struct command *command)
+{
+    return simple(command, "snapshot.list", args_of(command, "snapshot"), show_list);
+}
+
+/* --- what has changed ------------------------------------------------------------------------------------------------------------- */
+
+static void
+show_diff(const json_t *result)
+{
+    struct table *table = table_new("FILE|>OFFSET|>LENGTH");
+    const json_t *file, *range;
+    uint64_t total = 0;
+    size_t i, n;
+    char text[32];
+    json_array_foreach(json_object_get(result, "files"), i, file)
+        json_array_foreach(json_object_get(file, "ranges"), n, range) {
+            json_int_t length = json_integer_value(json_array_get(range, 1));
+            table_row(table, "%s|%lld|%lld", json_text(file, "file"), (long long)json_integer_value(json_array_get(range, 0)),
+                      (long long)length);
+            total += (uint64_t)length;
+        }
+    table_print(table);
+    printf("%s have changed.\n", text_format_size(total, text, sizeof text));
+}
+
+/* A long answer comes in parts: gets the rest of 'file'. */
+static int
+get_rest(struct command *command, const json_t *args, json_t *file)
+{
+    while (json_is_integer(json_object_get(file, "next"))) {
+        json_t *more = json_copy((json_t *)(uintptr_t)args), *result;
+        json_object_set(more, "file", json_object_get(file, "file"));
+        json_object_set(more, "offset", json_object_get(file, "next"));
+        int code = call(command, "snapshot.diff", more, &result);
+        if (code)
+            return code;
+        const json_t *part = json_array_get(json_object_get(result, "files"), 0);
+        json_array_extend(json_object_get(file, "ranges"), json_object_get(part, "ranges"));
+        json_object_set(file, "next", part ? json_object_get(part, "next") : json_null());
+        json_decref(result);
+    }
+    json_object_del(file, "next");
+    return 0;
+}
+
+int
+cmd_snapshot_diff(struct command *command)
+{
+    json_t *args = args_of(command, "snapshot"), *result, *file;
+    size_t i;
+    if (command->arg_count > 2)
+        json_object_set_new(args, "to", json_string(command->args[2]));
+    int code = call(command, "snapshot.diff", json_incref(args), &result);
+    if (!code) {
+        json_array_foreach(json_object_get(result, "files"), i, file)
+            if (!code)
+                code = get_rest(command, args, file);
+        if (code)
+            json_decref(result);
+    }
+    json_decref(args);
+    return code ? code : command_show(command, result, show_diff);
+}
+
+/* --- going back, cloning ------------------------------------------------------------------------------------------------------------ */
+
+static void
+show_rolled_back(const json_t *result)
+{
+    bool is_guest = json_object_get(result, "guest");
+    printf("%s: %s %s what %s in snapshot %s\n", subject(result), is_guest ? "its disks" : "it",
+           json_object_get(result, "dry_run") ? "would be" : is_guest ? "are" : "is", is_guest ? "they were" : "it was",
+           json_text(result, "snapshot"));
+}
+
+int
+cmd_guest_rollback(struct command *command)
+{
+    const char *question = file_is_meant(command) ? "Give up what this file is now?" : "Give up what the disks of this guest are now?";
+    if (!command_has(command, "dry-run") && !command_confirm(command, command_has(command, "yes"), question))
+        return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
+    return simple(command, "snapshot.rollback", args_of(command, "snapshot"), show_rolled_back);
+}
+
+static void
+show_cloned(const json_t *result)
+{
+    printf("%s: made from %s on %s\n", json_text(result, "clone"), subject(result), json_text(result, "volume"));
+}
+
+int
+cmd_guest_clone(struct command *command)
+{
+    json_t *args = args_of(command, "to");
+    if (command_option(command, "snapshot"))
+        json_object_set_new(args, "snapshot", json_string(command_option(command, "snapshot")));
+    return simple(command, "snapshot.clone", args, show_cloned);
+}

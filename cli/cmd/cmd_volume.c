@@ -1,0 +1,290 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella volume: the daemons of the mounted volumes are asked directly, so this works without botellad and without
+ * cluster. */
+#include "cli/cmd/cmd.h"
+#include "base/table.h"
+#include "cli/cmd/volumes_here.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+#include "vmfs/volume/find.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <string.h>
+
+#define STATUS_TIMEOUT_MS 3000
+
+/* Asks the daemon behind 'path'; NULL: there is none any more, or it does not answer. */
+static json_t *
+ask_status(struct command *command, const char *path)
+{
+    json_t *status;
+    int error = command_ask_socket(command, path, "volume.status", NULL, STATUS_TIMEOUT_MS, &status);
+    if (!error) {
+        json_object_set_new(status, "socket", json_string(path));
+        return status;
+    }
+    if (error != -ENOENT && error != -ECONNREFUSED) {
+        fprintf(stderr, "botella: the daemon of a volume does not answer on %s (%s): nothing is known of that volume\n", path,
+                bot_strerror(error));
+        command->incomplete = true;
+    }
+    return NULL;
+}
+
+json_t *
+volumes_here(struct command *command, const struct host *host)
+{
+    char pattern[HOST_PATH_SIZE + 32];
+    glob_t found = { 0 };
+    json_t *volumes = json_array(), *status;
+    host_path(host->run_dir, "volume-*.sock", pattern, sizeof pattern);
+    if (glob(pattern, 0, NULL, &found) == 0)
+        for (size_t i = 0; i < found.gl_pathc; i++)
+            if ((status = ask_status(command, found.gl_pathv[i])))
+                json_array_append_new(volumes, status);
+    globfree(&found);
+    return volumes;
+}
+
+int
+volumes_host(struct command *command, struct host *host)
+{
+    struct conf_error why;
+    int error = host_init(host, command->root);
+    if (error)
+        return command_fail(command, error, "the path given with --root is too long");
+    error = host_read(host, &why);
+    if (!error || error == -ENOENT)
+        return 0;
+    host_clear(host);
+    return command_fail(command, error, "%s", why.text);
+}
+
+int
+volumes_get(struct command *command, json_t **ret_volumes)
+{
+    struct host host;
+    int code = volumes_host(command, &host);
+    if (code)
+        return code;
+    *ret_volumes = volumes_here(command, &host);
+    host_clear(&host);
+    return 0;
+}
+
+bool
+volume_is(const json_t *volume, const char *name)
+{
+    const char *tag = vmfs_tag_text(name);
+    return !strcmp(json_text(volume, "label"), tag ? tag : name) || !strcasecmp(json_text(volume, "uuid"), tag ? tag : name) ||
+           !strcmp(json_text(volume, "mount_point"), name);
+}
+
+int
+volume_here(struct command *command, const char *name, json_t **ret_volume)
+{
+    json_t *volumes, *volume, *found = NULL;
+    size_t i;
+    int code = volumes_get(command, &volumes);
+    if (code)
+        return code;
+    json_array_foreach(volumes, i, volume) {
+        if (!volume_is(volume, name))
+            continue;
+        if (found)
+            code = command_fail(command, BOT_EREFUSED, "the volumes mounted on %s and on %s are both called %s: say which by its mount point",
+                                json_text(found, "mount_point"), json_text(volume, "mount_point"), name);
+        else
+            found = json_incref(volume);
+    }
+    json_decref(volumes);
+    if (code) {
+        json_decref(found);
+        return code;
+    }
+    *ret_volume = found;
+    if (!found)
+        return command_fail(command, -ENOENT, "no volume %s is mounted on this host%s", name,
+                            command->incomplete ? ", unless it is the one that does not answer" : "");
+    command->incomplete = false;
+    return 0;
+}
+
+static const char *
+state_of(const json_t *volume)
+{
+    if (json_is_object(json_object_get(volume, "lost")))
+        return "LOST";
+    return json_is_true(json_object_get(volume, "read_only")) ? "read-only" : "mounted";
+}
+
+void
+volumes_show(const json_t *volumes)
+{
+    struct table *table = table_new("VOLUME|ZONE|>SIZE|>FREE|STATE|MOUNTED ON|SOURCE");
+    size_t i;
+    json_t *volume;
+    char size[32], left[32];
+    json_array_foreach(volumes, i, volume) {
+        json_t *space = json_object_get(volume, "space");
+        table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(volume, "label"), json_text(volume, "zone"),
+                  text_format_size((uint64_t)json_number(volume, "size_bytes"), size, sizeof size),
+                  space ? text_format_size((uint64_t)json_number(space, "free_bytes"), left, sizeof left) : "-",
+                  state_of(volume), json_text(volume, "mount_point"), json_text(volume, "source"));
+    }
+    table_print(table);
+}
+
+int
+cmd_volume_ls(struct command *command)
+{
+    json_t *volumes;
+    int code = volumes_get(command, &volumes);
+    return code ? code : command_show(command, volumes, volumes_show);
+}
+
+/* What is to be said of a slot: whose recovery it is in, a heartbeat that stands still. */
+static const char *
+slot_note(const json_t *volume, const json_t *slot, char *to, size_t size)
+{
+    const json_t *beat = json_object_get(slot, "beat_age_ms");
+    to[0] = '\0';
+    if (json_is_true(json_object_get(slot, "mine")))
+        snprintf(to, size, "this host");
+    else if (!strcmp(json_text(slot, "state"), "recovering"))
+        snprintf(to, size, "being recovered by slot %lld", json_number(slot, "recoverer"));
+    else if (!json_is_true(json_object_get(slot, "beat_matches")))
+        snprintf(to, size, "NO BEAT of this life yet");
+    else if (json_is_integer(beat) && json_integer_value(beat) >= json_number(volume, "suspect_ms"))
+        snprintf(to, size, "LATE: its heartbeat stands still");
+    return to;
+}
+
+static void
+show_slots(const json_t *volume)
+{
+    struct table *table = table_new(">SLOT|HOST|STATE|>LIFE|LAST BEAT|KEY|");
+    const json_t *slots = json_object_get(volume, "slots");
+    size_t i;
+    unsigned free_slots = 0;
+    json_t *slot;
+    char age[32], note[64];
+    json_array_foreach(slots, i, slot) {
+        json_t *beat = json_object_get(slot, "beat_age_ms");
+        if (!strcmp(json_text(slot, "state"), "free")) {
+            free_slots++;
+            continue;
+        }
+        table_row(table, "%lld|%s|%s|%lld.%lld|%s|%s|%s", json_number(slot, "slot"), json_text(slot, "host"),
+                  json_text(slot, "state"), json_number(slot, "generation"), json_number(slot, "incarnation"),
+                  json_is_integer(beat) ? text_duration((unsigned long long)json_integer_value(beat), age, sizeof age)
+                                        : "none yet",
+                  json_text(slot, "key"), slot_note(volume, slot, note, sizeof note));
+    }
+    table_print(table);
+    printf("%u of %zu slots are free.\n", free_slots, json_array_size(slots));
+}
+
+static void
+show_lost(const json_t *volume, const json_t *lost)
+{
+    char since[32];
+    unsigned long long ms = (unsigned long long)(json_number(volume, "now_ns") - json_number(lost, "since_ns")) / 1000000;
+    printf("Lost:       %s ago: %s (%s)\n", text_duration(ms, since, sizeof since), json_text(lost, "why"),
+           json_text(lost, "code"));
+    if (json_is_string(json_object_get(volume, "rejoin")))
+        printf("To return:  botellad mounts it again by itself (option rejoin); if botellad does not run:\n");
+    printf("To return:  stop what still uses %s, umount it, mount it again; no reboot is needed\n",
+           json_text(volume, "mount_point"));
+}
+
+/* What the network lease means for guests of this host. */
+static const char *
+net_lease_text(const json_t *net_lease)
+{
+    static const struct { const char *state, *text; } texts[] = {
+        { "held", "held: its guests on this host may be heard" },
+        { "unused", "unused: no gate asks for it; see botella check" },
+        { "failed", "FAILED: the kernel refuses" },
+        { "over", "over: its guests on this host are mute" },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
+        if (!strcmp(texts[i].state, json_text(net_lease, "state")))
+            return texts[i].text;
+    return json_text(net_lease, "state");
+}
+
+static void
+show_net_lease(const json_t *net_lease)
+{
+    const char *why = json_text(net_lease, "why");
+    bool tell = why[0] && strcmp(why, "-");
+    printf("Network:    %s%s%s%s\n", net_lease_text(net_lease), tell ? " (" : "", tell ? why : "", tell ? ")" : "");
+}
+
+static void
+show_scrubbed(const json_t *volume, const json_t *scrubbed)
+{
+    char since[32];
+    unsigned long long ms = (unsigned long long)(json_number(volume, "now_ns") - json_number(scrubbed, "ended_ns")) / 1000000;
+    printf("Scrubbed:   %s ago, %lld blocks, %lld damaged\n", text_duration(ms, since, sizeof since), json_number(scrubbed, "blocks"),
+           json_number(scrubbed, "damaged"));
+}
+
+static void
+show_volume(const json_t *volume)
+{
+    char text[32];
+    const json_t *space = json_object_get(volume, "space"), *lost = json_object_get(volume, "lost");
+    printf("Volume:     %s (%s)\n", json_text(volume, "label"), json_text(volume, "uuid"));
+    printf("Zone:       %s\n", json_text(volume, "zone"));
+    printf("Source:     %s\n", json_text(volume, "source"));
+    printf("Mounted on: %s (%s)\n", json_text(volume, "mount_point"), state_of(volume));
+    if (json_is_object(lost))
+        show_lost(volume, lost);
+    printf("Size:       %s", text_format_size((uint64_t)json_number(volume, "size_bytes"), text, sizeof text));
+    if (json_is_object(space))
+        printf(", %s free", text_format_size((uint64_t)json_number(space, "free_bytes"), text, sizeof text));
+    printf("\nLocks:      %s, fencing by %s\n", json_text(volume, "lockop"), json_text(volume, "fence"));
+    printf("Times:      beat every %lld ms, suspected after %lld ms, lease %lld ms\n",
+           json_number(volume, "beat_interval_ms"), json_number(volume, "suspect_ms"), json_number(volume, "lease_ms"));
+    bool read_only = json_is_true(json_object_get(volume, "read_only"));
+    if (!read_only && json_is_object(json_object_get(volume, "net_lease")))
+        show_net_lease(json_object_get(volume, "net_lease"));
+    if (json_is_object(json_object_get(volume, "scrubbed")))
+        show_scrubbed(volume, json_object_get(volume, "scrubbed"));
+    printf("\n");
+    if (read_only)
+        printf("Mounted read-only, this host has no slot; those that have one know who uses the volume.\n");
+    else
+        show_slots(volume);
+    if (json_is_object(json_object_get(volume, "registrations"))) {
+        printf("\n");
+        reservations_show(json_object_get(volume, "registrations"));
+    }
+}
+
+/* Adds what is registered at the array, where that is what fences. */
+static void
+add_reservations(struct command *command, json_t *volume)
+{
+    json_t *answer;
+    if (!strcmp(json_text(volume, "fence"), "pr") && !json_is_true(json_object_get(volume, "read_only")) &&
+        !json_is_object(json_object_get(volume, "lost")) &&
+        command_ask_socket(command, json_text(volume, "socket"), "volume.registrations", NULL, STATUS_TIMEOUT_MS, &answer) == 0)
+        json_object_set_new(volume, "registrations", answer);
+}
+
+int
+cmd_volume_show(struct command *command)
+{
+    json_t *volume;
+    int code = volume_here(command, command->args[0], &volume);
+    if (code)
+        return code;
+    add_reservations(command, volume);
+    return command_show(command, volume, show_volume);
+}

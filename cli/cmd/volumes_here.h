@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The volumes mounted on this host, asked from their daemons, without botellad. */
+#ifndef BOTELLA_CLI_CMD_VOLUMES_HERE_H
+#define BOTELLA_CLI_CMD_VOLUMES_HERE_H
+
+#include "cli/command.h"
+
+/* Asks every RUNDIR/volume-*.sock for "volume.status".  Returns a new array of the answers; a daemon that does not
+ * answer is told on stderr and left out, and makes 'command' incomplete; what a dead one has left is passed over. */
+json_t *volumes_here(struct command *command, const struct host *host);
+
+/* Reads the host's configuration, as command_host() does; a host needs no cluster for that. */
+int volumes_host(struct command *command, struct host *host);
+/* volumes_here() of that host.  Each has its socket's path as "socket".  Returns 0 or an exit code, after words. */
+int volumes_get(struct command *command, json_t **ret_volumes);
+/* Is 'name' its label, uuid or mount point, or LABEL= or UUID= with these? */
+bool volume_is(const json_t *volume, const char *name);
+/* The one of these that 'name' means, as a new reference.  Returns 0 or an exit code, after words. */
+int volume_here(struct command *command, const char *name, json_t **ret_volume);
+
+/* Puts the source in the place of a first argument that says LABEL=NAME or UUID=UUID: that of a copy made by the array, or of a volume that is
+ * none.  Returns 0 or an exit code, after words. */
+int volume_source(struct command *command, bool copy);
+
+/* Shows what a volume's daemon says of registrations. */
+void reservations_show(const json_t *answer);
+
+/* Adds to each host of a status how it is judged: "state", "state_since_ms", "quarantined", "quarantined_ms", "deaths_in_hour". */
+void hosts_join_states(json_t *status);
+
+/* Show a list of hosts or volumes, for people. */
+void hosts_show(const json_t *hosts);
+void volumes_show(const json_t *volumes);
+
+#endif

@@ -1,0 +1,372 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Starts and ends what botellad consists of, and passes news to its parts.  See daemon/agent.h. */
+#include "daemon/agent.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "cluster/hint.h"
+#include "cluster/token.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+void
+agent_tell(struct agent *agent, const char *event, json_t *body, const char *format, ...)
+{
+    char text[400];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(text, sizeof text, format, list);
+    va_end(list);
+    log_note("%s: %s", event, text);
+    json_t *full = body ? body : json_object();
+    if (!full)
+        return;
+    json_object_set_new(full, "event", json_string(event));
+    json_object_set_new(full, "text", rpc_json_text(text));
+    json_object_set_new(full, "host", rpc_json_text(agent->host.name));
+    json_object_set_new(full, "time_ms", json_integer(clock_wall_ns() / (json_int_t)NS_PER_MS));
+    agent_events_add(agent->events, full);
+    if (agent->server)
+        rpc_server_event(agent->server, event, json_incref(full));
+    json_decref(full);
+}
+
+void
+agent_alarm(json_t *status, const char *format, ...)
+{
+    char text[300];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(text, sizeof text, format, list);
+    va_end(list);
+    json_array_append_new(json_object_get(status, "alarms"), rpc_json_text(text));
+}
+
+/* Something that should be there could not be started. */
+__attribute__((format(printf, 2, 3))) static void
+start_alarm(struct agent *agent, const char *format, ...)
+{
+    va_list list;
+    if (agent->alarm_count == ARRAY_SIZE(agent->alarms))
+        return;
+    char *text = agent->alarms[agent->alarm_count++];
+    va_start(list, format);
+    vsnprintf(text, sizeof agent->alarms[0], format, list);
+    va_end(list);
+    log_err("%s", text);
+}
+
+/* ---- news, passed to the parts ---- */
+
+static void
+on_ping(void *data, const char *name, bool silent)
+{
+    struct agent *agent = data;
+    const struct roster_host *host = roster_find(agent->host.roster, name);
+    if (!host)
+        return;
+    if (!silent && agent->channel)
+        channel_heard(agent->channel, name);
+    agent_tell(agent, silent ? "host.silent" : "host.heard", json_pack("{s:s}", "which", name),
+               "host %s is %s on the network", name, silent ? "silent" : "heard");
+    AGENT_FOR_PARTS(agent, network, host, silent);
+}
+
+static void
+on_corosync(void *data, bool up)
+{
+    struct agent *agent = data;
+    agent_tell(agent, up ? "corosync.up" : "corosync.down", NULL, "%s",
+               up ? "corosync is there" : "no corosync: hints do not go; nothing else changes");
+    if (agent->ring)
+        ring_look(agent->ring);
+}
+
+static void
+on_joined(void *data, uint32_t id)
+{
+    struct agent *agent = data;
+    const struct roster_host *host = roster_find_id(agent->host.roster, id);
+    if (!host || host == agent->host.self)
+        return;
+    if (agent->channel)
+        channel_heard(agent->channel, host->name);
+    agent_tell(agent, "corosync.joined", json_pack("{s:s}", "which", host->name), "host %s is in the ring", host->name);
+}
+
+static void
+on_left(void *data, uint32_t id, enum membership_left why)
+{
+    struct agent *agent = data;
+    const struct roster_host *host = roster_find_id(agent->host.roster, id);
+    if (!host || host == agent->host.self)
+        return;
+    agent_tell(agent, "corosync.left", json_pack("{s:s,s:s}", "which", host->name, "why", membership_left_name(why)),
+               "host %s is gone from the group: %s", host->name, membership_left_name(why));
+}
+
+static void
+on_hint(void *data, uint32_t id, const void *bytes, size_t size)
+{
+    struct agent *agent = data;
+    const struct roster_host *from = roster_find_id(agent->host.roster, id);
+    if (!from || from == agent->host.self)
+        return;
+    json_t *hint = hint_parse(bytes, size);
+    if (hint) {
+        AGENT_FOR_PARTS(agent, hint, from, hint);
+    } else {
+        log_warn("what host %s sent through corosync is no hint", from->name);
+    }
+    json_decref(hint);
+}
+
+void
+agent_hint(struct agent *agent, json_t *hint)
+{
+    char *text = json_dumps(hint, JSON_COMPACT);
+    json_decref(hint);
+    if (!text)
+        return;
+    int error = membership_send(agent->membership, text, strlen(text));
+    if (error)                          /* hints may be lost: the lock layer asks through the LUN, too */
+        log_debug("a hint was not sent: %s", bot_strerror(error));
+    free(text);
+}
+
+static void
+on_channel_up(void *data, const char *host)
+{
+    struct agent *agent = data;
+    AGENT_FOR_PARTS(agent, channel, host, true);
+}
+
+static void
+on_channel_down(void *data, const char *host, const char *why)
+{
+    struct agent *agent = data;
+    (void)why;
+    AGENT_FOR_PARTS(agent, channel, host, false);
+}
+
+static bool
+strangers_welcome(void *data)
+{
+    struct agent *agent = data;
+    char folder[HOST_PATH_SIZE + 16];
+    host_path(agent->host.state_dir, "tokens", folder, sizeof folder);
+    return token_count(folder, clock_wall_ns() / (int64_t)NS_PER_S) > 0;
+}
+
+/* ---- the roster ---- */
+
+static void
+on_ring_reloaded(void *data, int error)
+{
+    struct agent *agent = data;
+    unsigned tries;
+    (void)ring_state(agent->ring, &tries);
+    if (tries <= RING_TRIES_ALARM)      /* then it becomes an alarm of `botella status` */
+        agent_tell(agent, "corosync.reload", NULL, "corosync had other hosts than the roster and was told to read its configuration%s%s",
+                   error ? ", which failed: " : "", error ? bot_strerror(error) : "");
+}
+
+int
+agent_set_roster(struct agent *agent, struct roster *roster)
+{
+    char path[HOST_PATH_SIZE + 16];
+    int error = roster_write(roster, host_path(agent->host.conf_dir, "cluster.conf", path, sizeof path));
+    if (error) {
+        log_err("cannot write %s: %s; the old roster stays", path, bot_strerror(error));
+        roster_free(roster);
+        return error;
+    }
+    host_set_roster(&agent->host, roster);
+    agent_tell(agent, "roster.changed", json_pack("{s:I}", "generation", (json_int_t)roster->generation),
+               "roster %llu is in force: %u hosts", (unsigned long long)roster->generation, roster->host_count);
+    if (!agent->host.self)
+        agent_tell(agent, "roster.removed", NULL, "this host was removed from the cluster");
+    if (agent->ring)
+        ring_look(agent->ring);
+    if (agent->channel)
+        channel_roster_changed(agent->channel);
+    if (agent->ping)
+        ping_roster_changed(agent->ping);
+    AGENT_FOR_PARTS(agent, roster);
+    return 0;
+}
+
+void
+agent_reload(struct agent *agent)
+{
+    char path[HOST_PATH_SIZE + 16];
+    struct conf_error why;
+    struct roster *roster;
+    int error = roster_read(host_path(agent->host.conf_dir, "cluster.conf", path, sizeof path), &roster, &why);
+    if (error) {
+        log_err("%s; the old roster stays", why.text);
+        return;
+    }
+    if (roster->generation <= agent->host.roster->generation) {
+        log_note("the roster in %s is not newer than the one in force", path);
+        roster_free(roster);
+        return;
+    }
+    (void)agent_set_roster(agent, roster);      /* has told what went wrong */
+}
+
+/* ---- start and end ---- */
+
+static void
+start_channel(struct agent *agent)
+{
+    char pki[HOST_PATH_SIZE + 16];
+    struct channel_config config = {
+        .loop = agent->loop, .pki_folder = host_path(agent->host.conf_dir, "pki", pki, sizeof pki),
+        .host = &agent->host, .verbs = agent->peer_verbs, .stranger_verbs = agent->stranger_verbs,
+        .strangers_welcome = strangers_welcome,
+        .up = on_channel_up, .down = on_channel_down, .data = agent,
+    };
+    char why[256];
+    int error = channel_open(&config, &agent->channel);
+    if (pki_check(pki, agent->host.name, agent->host.uuid, time(NULL), why, sizeof why))
+        start_alarm(agent, "no commands between hosts: %s; put it back from a copy, or remove this host and join again", why);
+    else if (error)
+        start_alarm(agent, "no commands between hosts: the keys in %.100s cannot be used: %s", pki, bot_strerror(error));
+}
+
+static void
+start_ping(struct agent *agent)
+{
+    char path[HOST_PATH_SIZE + 16];
+    struct ping_config config = { .loop = agent->loop, .host = &agent->host, .changed = on_ping, .data = agent };
+    int error = ping_key_read(host_path(agent->host.conf_dir, "cluster.key", path, sizeof path), config.key);
+    if (!error)
+        error = ping_open(&config, &agent->ping);
+    if (error)
+        start_alarm(agent, "no ping, failures of hosts are not noticed: %.100s: %s; each host has the same: copy it from another",
+                    path, bot_strerror(error));
+}
+
+static void
+start_ring(struct agent *agent)
+{
+    struct ring_config config = { .loop = agent->loop, .host = &agent->host, .reloaded = on_ring_reloaded, .data = agent };
+    if (!agent->host.corosync_dir[0])
+        return;
+    int error = ring_open(&config, &agent->ring);
+    if (error)
+        start_alarm(agent, "corosync does not learn of changes of the roster: %s", bot_strerror(error));
+}
+
+static void
+start_parts(struct agent *agent)
+{
+    for (unsigned i = 0; agent_parts[i]; i++) {
+        void *self = NULL;
+        assert(i < AGENT_PARTS_MAX);
+        int error = agent_parts[i]->open(agent, &self);
+        if (error) {
+            start_alarm(agent, "%s does not start: %s", agent_parts[i]->name, bot_strerror(error));
+            continue;
+        }
+        agent->parts[agent->part_count].part = agent_parts[i];
+        agent->parts[agent->part_count++].self = self;
+    }
+}
+
+/* Makes what has to be there in any case. */
+static int
+start_core(struct agent *agent)
+{
+    char path[HOST_PATH_SIZE + 32];
+    int error = file_make_folder(agent->host.run_dir, 0755);
+    if (!error)
+        error = file_make_folder(agent->host.state_dir, 0700);
+    if (!error)
+        error = loop_inbox_open(agent->loop, &agent->inbox);
+    agent->verbs = rpc_verbs_new();
+    agent->peer_verbs = rpc_verbs_new();
+    agent->stranger_verbs = rpc_verbs_new();
+    if (!error && (!agent->verbs || !agent->peer_verbs || !agent->stranger_verbs))
+        error = -ENOMEM;
+    if (!error)
+        error = agent_add_verbs(agent);
+    if (!error)
+        error = rpc_server_open(agent->loop, host_path(agent->host.run_dir, "botellad.sock", path, sizeof path),
+                                agent->verbs, &agent->server);
+    if (error)
+        return error;
+    agent->events = agent_events_open(host_path(agent->host.state_dir, "events.jsonl", path, sizeof path));
+    if (!agent->events)
+        return -ENOMEM;
+    struct membership_config config = {
+        .loop = agent->loop, .state = on_corosync, .joined = on_joined, .left = on_left, .hint = on_hint, .data = agent,
+    };
+    return membership_open(&config, &agent->membership);
+}
+
+int
+agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct conf_error *why)
+{
+    struct agent *agent = calloc(1, sizeof *agent);
+    if (!agent)
+        return -ENOMEM;
+    agent->loop = loop;
+    agent->started_ms = clock_now_ms();
+    int error = host_init(&agent->host, root);
+    if (!error)
+        error = host_read(&agent->host, why);
+    else
+        snprintf(why->text, sizeof why->text, "the root folder's path is too long");
+    if (!error) {
+        error = start_core(agent);
+        if (error)
+            snprintf(why->text, sizeof why->text, "%.100s: %s", agent->host.run_dir,
+                     error == -EADDRINUSE ? "botellad runs already" : bot_strerror(error));
+    }
+    if (error) {
+        agent_close(agent);
+        return error;
+    }
+    start_ring(agent);
+    start_parts(agent);                 /* before the network: their verbs must be there */
+    start_channel(agent);
+    start_ping(agent);
+    agent_tell(agent, "botellad.started", NULL, "botellad %s of host %s", PACKAGE_VERSION, agent->host.name);
+    *ret_agent = agent;
+    return 0;
+}
+
+void
+agent_close(struct agent *agent)
+{
+    if (!agent)
+        return;
+    ping_close(agent->ping);
+    agent->ping = NULL;
+    channel_close(agent->channel);
+    agent->channel = NULL;
+    rpc_server_close(agent->server);
+    agent->server = NULL;
+    while (agent->part_count) {
+        agent->part_count--;
+        if (agent->parts[agent->part_count].part->close)
+            agent->parts[agent->part_count].part->close(agent->parts[agent->part_count].self);
+    }
+    ring_close(agent->ring);
+    membership_close(agent->membership);
+    loop_inbox_close(agent->inbox);
+    agent_events_close(agent->events);
+    rpc_verbs_free(agent->verbs);
+    rpc_verbs_free(agent->peer_verbs);
+    rpc_verbs_free(agent->stranger_verbs);
+    host_clear(&agent->host);
+    free(agent);
+}

@@ -1,0 +1,123 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * botellad, the agent of a host: what its parts share.
+ *
+ *      botella -> rpc server (UNIX socket) -> verbs        \
+ *      other hosts -> channel (TLS)        -> peer_verbs    > parts: roster, relay, guests, migration, failover ...
+ *      corosync, ping, volumes' daemons    -> hooks        /
+ *
+ * How to add a part: write a struct agent_part (below) in daemon/part_NAME.c, and name it in the list in daemon/parts.c.
+ * Its open() adds its verbs to agent->verbs (for `botella`) and agent->peer_verbs (for other hosts), takes what it
+ * needs from the agent, and keeps no copies: rosters and volumes change, hooks tell when.  Folders below cli/ know
+ * nothing of the agent: a part is the glue.
+ *
+ * Everything runs on one loop in one thread and must not block it: pings go out from it, too.  What blocks is done in
+ * a thread and comes back through agent->inbox (base/loop.h).
+ *
+ * Parts open in the order of the list and close in the reverse one.  A part that cannot open is told in the log and in
+ * `botella status` as an alarm; the others go on.
+ */
+#ifndef BOTELLA_DAEMON_AGENT_H
+#define BOTELLA_DAEMON_AGENT_H
+
+#include "base/loop.h"
+#include "base/rpc.h"
+#include "cluster/channel.h"
+#include "cluster/host.h"
+#include "cluster/membership.h"
+#include "cluster/ping.h"
+#include "cluster/ring.h"
+#include "migrate/volumes.h"
+
+#define AGENT_PARTS_MAX 16
+
+struct agent;
+struct agent_events;
+
+struct agent_part {
+    const char *name;
+    /* Starts the part.  '*ret_self' is given to the others.  Returns 0 or a negative error. */
+    int (*open)(struct agent *agent, void **ret_self);
+    void (*close)(void *self);
+    /* The rest may be NULL. */
+    /* The network's word: 'host' has fallen silent, or is heard (again).  clock_now_ns() is the time. */
+    void (*network)(void *self, const struct roster_host *host, bool silent);
+    /* The roster has changed (agent->host.roster). */
+    void (*roster)(void *self);
+    /* A hint of another host came through corosync. */
+    void (*hint)(void *self, const struct roster_host *from, const json_t *hint);
+    /* Our channel to 'host' is up (calls go), or down. */
+    void (*channel)(void *self, const char *host, bool up);
+    /* Adds its members to the answer of "status", and texts to its array "alarms". */
+    void (*status)(void *self, json_t *status);
+};
+
+/* The list, ended by NULL (daemon/parts.c). */
+extern const struct agent_part *const agent_parts[];
+
+/* Calls 'hook' of all parts of 'agent' that have it. */
+#define AGENT_FOR_PARTS(agent, hook, ...)                                                                              \
+    for (unsigned i_ = 0; i_ < (agent)->part_count; i_++)                                                              \
+        if ((agent)->parts[i_].part->hook)                                                                             \
+            (agent)->parts[i_].part->hook((agent)->parts[i_].self __VA_OPT__(,) __VA_ARGS__)
+
+struct agent {
+    qb_loop_t *loop;
+    struct loop_inbox *inbox;
+    struct host host;
+    struct rpc_verbs *verbs;            /* for the host itself */
+    struct rpc_verbs *peer_verbs;       /* for other hosts */
+    struct rpc_verbs *stranger_verbs;   /* for who has only an invitation */
+    struct rpc_server *server;
+    struct channel *channel;            /* NULL: our keys cannot be loaded */
+    struct membership *membership;
+    struct ping *ping;                  /* NULL: no key */
+    struct ring *ring;                  /* NULL: corosync's configuration is not ours */
+    struct agent_events *events;
+    struct volumes *volumes;            /* mounted here; set by the part "guests" */
+    uint64_t started_ms;
+    char alarms[8][400];                /* from starting */
+    unsigned alarm_count;
+    struct { const struct agent_part *part; void *self; } parts[AGENT_PARTS_MAX];
+    unsigned part_count;
+    int exit_code;
+};
+
+/* Starts everything for 'root' (NULL: $BOTELLA_ROOT).  Returns 0; -ENOENT if this host belongs to no cluster,
+ * -EADDRINUSE if a botellad runs already, or another error, with '*why'. */
+int agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct conf_error *why) BOT_CHECK_RESULT;
+void agent_close(struct agent *agent);
+/* Reads the configuration again (SIGHUP). */
+void agent_reload(struct agent *agent);
+
+/* Tells an event: to the log, to those who follow, to the list of `botella events`.  'text' is for people; 'body' (an
+ * object, taken over, may be NULL) for programs. */
+void agent_tell(struct agent *agent, const char *event, json_t *body, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* Sends a hint (an object, taken over) to the agents of the other hosts through corosync.  Lost when there is none. */
+void agent_hint(struct agent *agent, json_t *hint);
+
+/* Adds a text to the alarms of a status that is being built. */
+void agent_alarm(json_t *status, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Makes 'roster' (taken over) ours: written, in force, corosync told, parts told.  Returns 0 or a negative error;
+ * then the old one stays. */
+int agent_set_roster(struct agent *agent, struct roster *roster);
+
+/* ---- daemon/agent_events.c ---- */
+
+/* Keeps the last events, also in the file 'path' over restarts.  Returns NULL without memory. */
+struct agent_events *agent_events_open(const char *path);
+void agent_events_close(struct agent_events *events);
+/* 'event' is borrowed. */
+void agent_events_add(struct agent_events *events, json_t *event);
+/* Returns the last 'limit' events, oldest first, as a new array. */
+json_t *agent_events_last(const struct agent_events *events, size_t limit);
+
+/* ---- daemon/agent_verbs.c ---- */
+
+/* Adds "status", "events.list". */
+int agent_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
+
+#endif

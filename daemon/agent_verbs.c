@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What botellad answers about itself and the hosts. */
+#include "daemon/agent.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+
+#include <errno.h>
+
+static json_t *
+json_zones(const struct roster_zones *zones)
+{
+    json_t *list = json_array();
+    for (unsigned i = 0; list && i < zones->count; i++)
+        json_array_append_new(list, json_string(zones->names[i]));
+    return list;
+}
+
+/* Adds what network, corosync and channel know of another host. */
+static void
+add_reachability(struct agent *agent, const struct roster_host *host, json_t *json, json_t *status)
+{
+    struct ping_status ping;
+    struct channel_status channel;
+    uint64_t now_ms = clock_now_ms();
+    if (agent->ping && ping_status(agent->ping, host->name, &ping)) {
+        json_object_set_new(json, "network",
+                            json_string(!ping.silent ? "heard" : ping.ever ? "silent" : "never heard"));
+        json_object_set_new(json, "heard_ms_ago",
+                            ping.ever ? json_integer((json_int_t)(now_ms - ping.heard_ms)) : json_null());
+        if (ping.silent)
+            agent_alarm(status, "host %s is %s on the network", host->name, ping.ever ? "silent" : "not heard");
+    }
+    if (agent->channel && channel_status(agent->channel, host->name, &channel)) {
+        json_object_set_new(json, "channel", json_string(redial_state_name(channel.state)));
+        json_object_set_new(json, "channel_since_ms", json_integer((json_int_t)(now_ms - channel.since_ms)));
+        json_object_set_new(json, "channel_why", rpc_json_text(channel.why));
+        if (channel.state != REDIAL_UP && channel.why[0])
+            agent_alarm(status, "no connection to host %s: %s", host->name, channel.why);
+    }
+}
+
+static json_t *
+json_hosts(struct agent *agent, json_t *status)
+{
+    json_t *list = json_array();
+    for (unsigned i = 0; list && i < agent->host.roster->host_count; i++) {
+        const struct roster_host *host = &agent->host.roster->hosts[i];
+        json_t *json = json_pack("{s:s,s:s,s:i,s:s,s:s,s:o,s:b,s:b,s:b}", "name", host->name, "uuid", host->uuid, "id",
+                                 (int)host->id, "address", host->address[0], "address2", host->address[1], "zones",
+                                 json_zones(&host->zones), "standby", host->standby, "self", host == agent->host.self,
+                                 "in_ring", membership_has(agent->membership, host->id));
+        if (json && host != agent->host.self)
+            add_reachability(agent, host, json, status);
+        json_array_append_new(list, json);
+    }
+    return list;
+}
+
+/* Whether corosync knows the roster's hosts. */
+static void
+add_ring(struct agent *agent, json_t *status)
+{
+    unsigned tries;
+    enum ring_state state = agent->ring ? ring_state(agent->ring, &tries) : RING_UNKNOWN;
+    if (state == RING_DIFFERS && tries > RING_TRIES_ALARM)
+        agent_alarm(status, "corosync has other hosts than the roster, and reading %s/corosync.conf again does not help: "
+                    "restart corosync (guests go on)", agent->host.corosync_dir);
+    if (state == RING_FOREIGN)
+        agent_alarm(status, "corosync runs for another cluster: restart it, so that it reads %s/corosync.conf (guests go on)",
+                    agent->host.corosync_dir);
+}
+
+static json_t *
+build_status(struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    json_t *status = json_pack("{s:s,s:s,s:s,s:s,s:I,s:s,s:b,s:b,s:I,s:s,s:[]}", "host", agent->host.name, "cluster",
+                               roster->cluster, "cluster_uuid", roster->uuid, "profile",
+                               roster_profile_name(roster->profile), "generation", (json_int_t)roster->generation,
+                               "ca_host", roster->ca_host, "corosync", membership_up(agent->membership), "listening",
+                               agent->channel && channel_listening(agent->channel), "up_ms",
+                               (json_int_t)(clock_now_ms() - agent->started_ms), "version", PACKAGE_VERSION, "alarms");
+    if (!status)
+        return NULL;
+    for (unsigned i = 0; i < agent->alarm_count; i++)
+        agent_alarm(status, "%s", agent->alarms[i]);
+    if (!agent->host.self)
+        agent_alarm(status, "this host was removed from the cluster: to be in it again it has to join anew (botella join --help)");
+    if (!membership_up(agent->membership))
+        agent_alarm(status, "no corosync: locks move slowly between hosts; nothing else is lost");
+    add_ring(agent, status);
+    if (agent->channel && !channel_listening(agent->channel))
+        agent_alarm(status, "port %u is taken by another program: other hosts cannot connect", roster->port);
+    json_object_set_new(status, "hosts", json_hosts(agent, status));
+    AGENT_FOR_PARTS(agent, status, status);
+    return status;
+}
+
+static void
+handle_status(struct rpc_request *request, json_t *args, void *data)
+{
+    (void)args;
+    rpc_request_result(request, build_status(data));
+}
+
+static void
+handle_events_list(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    json_t *limit = json_object_get(args, "limit");
+    json_int_t count = limit ? json_integer_value(limit) : 50;
+    if (count < 1 || count > 1000)
+        rpc_request_error(request, -EINVAL, "events.list wants a limit from 1 to 1000");
+    else
+        rpc_request_result(request, json_pack("{s:o}", "events", agent_events_last(agent->events, (size_t)count)));
+}
+
+int
+agent_add_verbs(struct agent *agent)
+{
+    int error = rpc_verbs_add(agent->verbs, "status", handle_status, agent);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "events.list", handle_events_list, agent);
+    return error;
+}

@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Guests in `botella status`: what runs, what is wrong, since when, and the way back. */
+#include "daemon/guests_private.h"
+
+#include "daemon/net_lease.h"
+#include "api/news.h"
+#include "base/table.h"
+
+#include "base/clock.h"
+#include "hypervisor/guest_rpc.h"
+#include "migrate/failover.h"
+#include "migrate/migration.h"
+
+static void
+add_one(void *arg, struct guest *guest)
+{
+    json_array_append_new(arg, guest_to_json(guest, false));
+}
+
+const char *
+guests_pause_reason(const struct guest *guest)
+{
+    const struct guest_machine *machine = guest_machine(guest);
+    if (machine->state != GUEST_PAUSED || machine->paused_by & GUEST_PAUSED_ADMIN)
+        return "";
+    if (machine->paused_by & GUEST_PAUSED_ERROR)
+        return "a disk gives I/O errors; it is tried again every 30 s";
+    return machine->paused_by & GUEST_PAUSED_SPACE ? "its volume is full; it goes on by itself when there is room" : "";
+}
+
+static void
+alarm_guest(void *arg, struct guest *guest)
+{
+    const char *reason = guests_pause_reason(guest);
+    if (reason[0])
+        agent_alarm(arg, "guest %s stands still: %s", guest_name(guest), reason);
+    if (guest_machine(guest)->state == GUEST_CRASHED)
+        agent_alarm(arg, "guest %s is down, as its QEMU died again and again: see %s.qemu.log in /var/lib/botella/log, then botella start %s",
+                    guest_name(guest), guest_name(guest), guest_name(guest));
+}
+
+/* What is wrong, since when, and the way back. */
+static void
+add_alarms(struct guests *guests, json_t *status)
+{
+    const json_t *host;
+    uint64_t now_ns = clock_now_ns();
+    char age[32];
+    size_t i;
+    for (const struct volume *volume = volumes_first(guests->agent->volumes); volume; volume = volume->next)
+        if (volume->known && volume->lost)
+            agent_alarm(status, "this host has lost volume %s %s ago: %s; to come back: umount %s, then mount it again",
+                        volume->label, text_duration((now_ns - volume->lost_ns) / NS_PER_MS, age, sizeof age),
+                        volume->lost_why, volume->mount_point);
+    json_array_foreach(json_object_get(json_object_get(status, "failover"), "hosts"), i, host)
+        if (json_is_true(json_object_get(host, "quarantined")))
+            agent_alarm(status, "host %s is in quarantine for %s, as it died three times in an hour: it gets no guests until "
+                        "`botella host release %s`", json_text(host, "host"),
+                        text_duration((unsigned long long)json_number(host, "quarantined_ms"), age, sizeof age),
+                        json_text(host, "host"));
+}
+
+/* Guests that stay down though they are wanted. */
+static void
+alarm_orphans(json_t *status, const json_t *orphans)
+{
+    const json_t *orphan;
+    size_t i;
+    json_array_foreach(orphans, i, orphan) {
+        const char *reason = rpc_args_text(orphan, "reason");
+        if (reason && reason[0] && !json_is_true(json_object_get(orphan, "starting")))
+            agent_alarm(status, "guest %s is wanted and runs nowhere: %s", rpc_args_text(orphan, "guest"), reason);
+    }
+}
+
+/* Guests that failover cannot see. */
+static void
+alarm_unseen(json_t *status, const json_t *unseen)
+{
+    const json_t *of_volume;
+    char text[280];
+    size_t i;
+    json_array_foreach(unseen, i, of_volume)
+        agent_alarm(status, "%s", news_text("failover.unseen", of_volume, text, sizeof text));
+}
+
+/* What `botella host ls` shows of this host as the others show it of theirs. */
+static void
+add_maintenance(const struct guests *guests, json_t *status)
+{
+    json_t *host;
+    char age[32];
+    size_t i;
+    bool on = maintenance_is_on(&guests->maintenance);
+    json_array_foreach(json_object_get(status, "hosts"), i, host)
+        if (json_is_true(json_object_get(host, "self")))
+            json_object_set_new(host, "maintenance", json_boolean(on));
+    if (on)
+        agent_alarm(status, "this host is in maintenance for %s: it gets no guests until `botella host maintenance %s off`",
+                    text_duration(maintenance_age_ms(&guests->maintenance), age, sizeof age), guests->agent->host.name);
+}
+
+void
+guests_add_status(void *self, json_t *status)
+{
+    struct guests *guests = self;
+    json_t *list = json_array();
+    guest_host_each(guests->host, add_one, list);
+    json_object_set_new(status, "guests", list);
+    json_object_set_new(status, "migrations", migrations_list(guests->migrations));
+    json_t *orphans = failover_orphans(guests->failover), *unseen = failover_unseen(guests->failover);
+    json_object_set_new(status, "failover", json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",
+                                                      failover_status(guests->failover), "orphans", orphans, "unseen", unseen));
+    alarm_orphans(status, orphans);
+    alarm_unseen(status, unseen);
+    net_lease_status(guests->net_lease, status);
+    if (!failover_is_armed(guests->failover))
+        agent_alarm(status, "failover is disarmed on this host");
+    guest_host_each(guests->host, alarm_guest, status);
+    add_maintenance(guests, status);
+    add_alarms(guests, status);
+}

@@ -1,0 +1,415 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Snapshots and clones of guests: which volume has the guest, which host may do it, and the definition of a clone.
+ *
+ *      botella -> each volume: snapshot.list -> the guest's volume: snapshot.create, delete, diff, clone, rollback
+ *                                                        | locked by another host: the guest runs there
+ *                                                        v
+ *                                       guest.show says which -> the same call to its botellad
+ *
+ * The volume's daemon decides, by its locks; what is said here before is for people.
+ */
+#include "daemon/parts.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+#include "base/worker.h"
+#include "hypervisor/conf/guest_clone.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#define LIST_MS 10000
+#define WORK_MS (24 * 3600 * 1000ull)   /* a rollback writes all that has changed */
+
+static const char *const verbs[] = {
+    "snapshot.create", "snapshot.list", "snapshot.delete", "snapshot.diff", "snapshot.rollback", "snapshot.clone",
+};
+
+struct snapshots {
+    struct agent *agent;
+    struct worker *worker;              /* reads and writes definitions */
+};
+
+struct ask {
+    struct snapshots *part;             /* not after an error: it may be closed */
+    struct agent *agent;
+    struct rpc_request *request;
+    json_t *args;
+    const char *verb;
+    bool from_host;                     /* passed on by another host: not passed on again */
+    char guest[64], snapshot[64];
+    unsigned next;                      /* volume to be looked at */
+    char asked[37];                     /* the one that is */
+    char label[64], uuid[37], mount_point[VOLUME_PATH_SIZE];    /* the guest's volume; "" until it is found */
+    json_t *list;                       /* its snapshots */
+    char *text;                         /* clone: its definition */
+    int error;                          /* of the worker */
+    char why[1024];
+    json_t *result;
+};
+
+static void
+ask_free(void *data)
+{
+    struct ask *ask = data;
+    json_decref(ask->args);
+    json_decref(ask->list);
+    json_decref(ask->result);
+    free(ask->text);
+    free(ask);
+}
+
+#define REFUSE(ask, error, ...)                                                                                          \
+    do {                                                                                                                \
+        rpc_request_error((ask)->request, (error), __VA_ARGS__);                                                        \
+        ask_free(ask);                                                                                                  \
+    } while (0)
+
+static bool
+is(const struct ask *ask, const char *verb)
+{
+    return strcmp(ask->verb, verb) == 0;
+}
+
+/* --- doing it ------------------------------------------------------------------------------------------------------------------ */
+
+static void
+tell(const struct ask *ask)
+{
+    static const struct { const char *verb, *event, *text; } events[] = {
+        { "snapshot.create", "guest.snapshot", "snapshot taken:" },
+        { "snapshot.delete", "guest.snapshot_deleted", "snapshot deleted:" },
+        { "snapshot.rollback", "guest.rollback", "rolled back to snapshot" },
+        { "snapshot.clone", "guest.cloned", "cloned as" },
+    };
+    const char *what = is(ask, "snapshot.clone") ? rpc_args_text(ask->args, "to") : ask->snapshot;
+    for (size_t i = 0; i < ARRAY_SIZE(events); i++)
+        if (is(ask, events[i].verb))
+            agent_tell(ask->agent, events[i].event, json_pack("{s:s, s:s, s:s}", "guest", ask->guest, "volume", ask->label, "what", what),
+                       "guest %s: %s %s", ask->guest, events[i].text, what);
+}
+
+static void
+finish(struct ask *ask)
+{
+    json_t *result = json_is_object(ask->result) ? json_incref(ask->result) : json_object();
+    if (json_is_array(ask->result))
+        json_object_set(result, "files", ask->result);
+    json_object_set_new(result, "guest", json_string(ask->guest));
+    json_object_set_new(result, "volume", json_string(ask->label));
+    if (ask->snapshot[0])
+        json_object_set_new(result, "snapshot", json_string(ask->snapshot));
+    if (is(ask, "snapshot.clone"))
+        json_object_set(result, "clone", json_object_get(ask->args, "to"));
+    tell(ask);
+    rpc_request_result(ask->request, result);
+    ask_free(ask);
+}
+
+static void
+passed_on(void *data, const struct rpc_answer *answer)
+{
+    struct ask *ask = data;
+    if (answer->error)
+        rpc_request_error(ask->request, answer->error, "%s", answer->message);
+    else
+        rpc_request_result(ask->request, json_incref(answer->result));
+    ask_free(ask);
+}
+
+/* Another host has the guest's disks: it does what is asked, unless nobody may have them. */
+static void
+owner_shown(void *data, const struct rpc_answer *answer)
+{
+    struct ask *ask = data;
+    const json_t *owner = answer->error ? NULL : json_object_get(answer->result, "owner");
+    const char *host = json_is_object(owner) ? rpc_args_text(owner, "host") : NULL;
+    const struct rpc_callback callback = { .done = passed_on, .data = ask };
+    if (answer->error || !host || ask->from_host || strcmp(host, ask->agent->host.name) == 0) {
+        REFUSE(ask, BOT_ELOCKED, "guest %s: its disks are on their way to another host; try again", ask->guest);
+        return;
+    }
+    if (is(ask, "snapshot.rollback")) {
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down before", ask->guest, host);
+        return;
+    }
+    json_t *args = json_copy(ask->args);
+    json_object_set_new(args, "volume", json_string(ask->uuid));
+    int error = -ENOTCONN;
+    if (ask->agent->channel)
+        error = channel_call(ask->agent->channel, host, ask->verb, json_incref(args), WORK_MS, &callback);
+    json_decref(args);
+    if (error)
+        REFUSE(ask, error, "guest %s runs on host %s, which cannot be reached: %s", ask->guest, host, bot_strerror(error));
+}
+
+static void
+define(void *data)
+{
+    struct ask *ask = data;
+    ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
+}
+
+static void
+defined(void *data)
+{
+    struct ask *ask = data;
+    if (ask->error)
+        REFUSE(ask, ask->error, "%s", ask->why);
+    else
+        finish(ask);
+}
+
+static void
+done(void *data, const struct rpc_answer *answer)
+{
+    struct ask *ask = data;
+    struct volume *volume = answer->error == BOT_ELOCKED ? volumes_find(ask->agent->volumes, ask->uuid) : NULL;
+    const struct rpc_callback callback = { .done = owner_shown, .data = ask };
+    if (volume && !volume_call(volume, "guest.show", json_pack("{s:s}", "name", ask->guest), LIST_MS, &callback))
+        return;
+    if (answer->error == BOT_ERUNNING)
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on this host: shut it down before", ask->guest);
+    else if (answer->error == -EBUSY)
+        REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or was not rolled back to the end", ask->guest);
+    else if (answer->error == -E2BIG)
+        REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest, ask->mount_point, ask->guest);
+    else if (answer->error == -EEXIST && is(ask, "snapshot.clone"))
+        REFUSE(ask, -EEXIST, "there is a guest %s on volume %s already", rpc_args_text(ask->args, "to"), ask->label);
+    else if (answer->error == -EINVAL && is(ask, "snapshot.diff") && rpc_args_text(ask->args, "to"))
+        REFUSE(ask, -EINVAL, "guest %s: snapshot %s is not younger than %s", ask->guest, rpc_args_text(ask->args, "to"), ask->snapshot);
+    else if (answer->error)
+        REFUSE(ask, answer->error, "guest %s: %s", ask->guest, answer->message);
+    else {
+        ask->result = json_incref(answer->result);
+        if (!ask->text)
+            finish(ask);
+        else if (worker_submit(ask->part->worker, define, defined, ask_free, ask))
+            REFUSE(ask, -ENOMEM, "out of memory");
+    }
+}
+
+static void
+act(struct ask *ask)
+{
+    struct volume *volume = volumes_find(ask->agent->volumes, ask->uuid);
+    const struct rpc_callback callback = { .done = done, .data = ask };
+    int error = volume ? volume_call(volume, ask->verb, json_incref(ask->args), WORK_MS, &callback) : -ENODEV;
+    if (error)
+        REFUSE(ask, error, "guest %s: volume %s cannot be asked: %s", ask->guest, ask->label, bot_strerror(error));
+}
+
+/* --- a clone's definition ------------------------------------------------------------------------------------------------------- */
+
+static void
+prepare(void *data)
+{
+    struct ask *ask = data;
+    ask->error = guest_clone_text(ask->mount_point, ask->guest, rpc_args_text(ask->args, "to"), &ask->text, ask->why, sizeof ask->why);
+}
+
+static void
+prepared(void *data)
+{
+    struct ask *ask = data;
+    if (ask->error)
+        REFUSE(ask, ask->error, "guest %s cannot be cloned: %s", ask->guest, ask->why);
+    else
+        act(ask);
+}
+
+/* --- what can be said before ------------------------------------------------------------------------------------------------------ */
+
+static const json_t *
+find(const struct ask *ask, const char *name)
+{
+    size_t i;
+    json_t *entry;
+    json_array_foreach(ask->list, i, entry)
+        if (strcmp(rpc_args_text(entry, "snapshot"), name) == 0)
+            return entry;
+    return NULL;
+}
+
+/* Refuses a snapshot that is not there, telling which are. */
+static bool
+refuse_missing(struct ask *ask, const char *name)
+{
+    char names[600] = "";
+    size_t i, used = 0;
+    json_t *entry;
+    if (find(ask, name))
+        return false;
+    json_array_foreach(ask->list, i, entry)
+        if (used < sizeof names - 80)
+            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", rpc_args_text(entry, "snapshot"));
+    REFUSE(ask, -ENOENT, "guest %s has no snapshot %s; it has %s", ask->guest, name, *names ? names : "none");
+    return true;
+}
+
+/* A name that nobody has given: the time, and what makes it the only one. */
+static void
+name_snapshot(struct ask *ask)
+{
+    char stamp[32];
+    time_t now = time(NULL);
+    struct tm utc;
+    strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&now, &utc));
+    snprintf(ask->snapshot, sizeof ask->snapshot, "%s", stamp);
+    for (unsigned n = 2; find(ask, ask->snapshot); n++)
+        snprintf(ask->snapshot, sizeof ask->snapshot, "%s-%u", stamp, n);
+    json_object_set_new(ask->args, "snapshot", json_string(ask->snapshot));
+}
+
+/* The guest's volume and snapshots are known. */
+static void
+proceed(struct ask *ask)
+{
+    const char *to = rpc_args_text(ask->args, "to");
+    if (is(ask, "snapshot.list")) {
+        rpc_request_result(ask->request, json_incref(ask->list));
+        ask_free(ask);
+        return;
+    }
+    if (is(ask, "snapshot.create")) {
+        if (!ask->snapshot[0])
+            name_snapshot(ask);
+        else if (find(ask, ask->snapshot)) {
+            REFUSE(ask, -EEXIST, "guest %s has a snapshot %s already", ask->guest, ask->snapshot);
+            return;
+        }
+    } else if (ask->snapshot[0] && refuse_missing(ask, ask->snapshot)) {
+        return;
+    }
+    if (is(ask, "snapshot.diff") && to && refuse_missing(ask, to))
+        return;
+    if (json_is_true(json_object_get(ask->args, "dry_run"))) {
+        rpc_request_result(ask->request, json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot",
+                                                   ask->snapshot, "dry_run", true));
+        ask_free(ask);
+    } else if (!is(ask, "snapshot.clone")) {
+        act(ask);
+    } else if (worker_submit(ask->part->worker, prepare, prepared, ask_free, ask)) {
+        REFUSE(ask, -ENOMEM, "out of memory");
+    }
+}
+
+/* --- finding the guest ------------------------------------------------------------------------------------------------------------ */
+
+static void look(struct ask *ask);
+
+static void
+looked(void *data, const struct rpc_answer *answer)
+{
+    struct ask *ask = data;
+    if (answer->error && answer->error != -ENOENT) {
+        REFUSE(ask, answer->error, "guest %s: %s", ask->guest, answer->message);
+        return;
+    }
+    const struct volume *volume = volumes_find(ask->agent->volumes, ask->asked);
+    if (!answer->error && volume) {
+        if (ask->uuid[0]) {
+            REFUSE(ask, BOT_EREFUSED, "guest %s is on volumes %s and %s: say which with --volume", ask->guest, ask->label, volume->label);
+            return;
+        }
+        text_copy(ask->label, volume->label);
+        text_copy(ask->uuid, volume->uuid);
+        text_copy(ask->mount_point, volume->mount_point);
+        ask->list = json_incref(answer->result);
+    }
+    look(ask);
+}
+
+/* Asks the next volume, until all were. */
+static void
+look(struct ask *ask)
+{
+    const char *only = rpc_args_text(ask->args, "volume");
+    const struct rpc_callback callback = { .done = looked, .data = ask };
+    struct volume *volume = volumes_first(ask->agent->volumes);
+    for (unsigned n = 0; volume; volume = volume->next, n++) {
+        if (n < ask->next || !volume->known || volume->lost || (only && volumes_find(ask->agent->volumes, only) != volume))
+            continue;
+        ask->next = n + 1;
+        text_copy(ask->asked, volume->uuid);
+        int error = volume_call(volume, "snapshot.list", json_pack("{s:s}", "guest", ask->guest), LIST_MS, &callback);
+        if (error)
+            REFUSE(ask, error, "volume %s cannot be asked: %s", volume->label, bot_strerror(error));
+        return;
+    }
+    if (ask->uuid[0])
+        proceed(ask);
+    else
+        REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest, only ? only : "a volume mounted here");
+}
+
+/* Returns what is wrong with the arguments, or NULL. */
+static const char *
+check(const char *verb, const json_t *args)
+{
+    const char *guest = rpc_args_text(args, "guest"), *snapshot = rpc_args_text(args, "snapshot"), *to = rpc_args_text(args, "to");
+    bool optional = !strcmp(verb, "snapshot.create") || !strcmp(verb, "snapshot.clone") || !strcmp(verb, "snapshot.list");
+    if (!guest || text_check_name(guest))
+        return "which guest?";
+    if (snapshot ? text_check_name(snapshot) : !optional)
+        return "a snapshot has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no dot or dash";
+    if (!strcmp(verb, "snapshot.clone") && (!to || text_check_name(to)))
+        return "a guest has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no dot or dash";
+    return NULL;
+}
+
+static void
+on_call(struct rpc_request *request, json_t *args, void *data)
+{
+    struct snapshots *part = data;
+    const char *wrong = check(rpc_request_verb(request), args), *snapshot = rpc_args_text(args, "snapshot");
+    struct ask *ask = wrong ? NULL : calloc(1, sizeof *ask);
+    if (!ask) {
+        rpc_request_error(request, wrong ? -EINVAL : -ENOMEM, "%s", wrong ? wrong : "out of memory");
+        return;
+    }
+    *ask = (struct ask){ .part = part, .agent = part->agent, .request = request, .args = json_copy(args),
+                         .from_host = rpc_request_peer(request)->kind == RPC_PEER_HOST };
+    for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
+        if (strcmp(verbs[i], rpc_request_verb(request)) == 0)
+            ask->verb = verbs[i];
+    text_copy(ask->guest, rpc_args_text(args, "guest"));
+    text_copy(ask->snapshot, snapshot ? snapshot : "");
+    look(ask);
+}
+
+/* --- the part ------------------------------------------------------------------------------------------------------------------------ */
+
+static void
+close_part(void *self)
+{
+    struct snapshots *part = self;
+    worker_close(part->worker);
+    free(part);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct snapshots *part = calloc(1, sizeof *part);
+    if (!part)
+        return -ENOMEM;
+    part->agent = agent;
+    int error = worker_open(agent->loop, &part->worker);
+    for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++) {
+        error = rpc_verbs_add(agent->verbs, verbs[i], on_call, part);
+        if (!error)
+            error = rpc_verbs_add(agent->peer_verbs, verbs[i], on_call, part);
+    }
+    if (error) {
+        close_part(part);
+        return error;
+    }
+    *ret_self = part;
+    return 0;
+}
+
+const struct agent_part part_snapshots = { .name = "snapshots", .open = open_part, .close = close_part };

@@ -1,0 +1,10 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/parts.h"
+
+const struct agent_part *const agent_parts[] = {
+    &part_roster,
+    &part_guests,
+    &part_snapshots,
+    &part_space,
+    NULL,
+};

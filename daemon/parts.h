@@ -1,0 +1,13 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The parts of botellad; their list is in daemon/parts.c. */
+#ifndef BOTELLA_DAEMON_PARTS_H
+#define BOTELLA_DAEMON_PARTS_H
+
+#include "daemon/agent.h"
+
+extern const struct agent_part part_roster;
+extern const struct agent_part part_guests;
+extern const struct agent_part part_snapshots;
+extern const struct agent_part part_space;
+
+#endif

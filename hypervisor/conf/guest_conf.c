@@ -1,0 +1,455 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Reading, checking and writing guest.conf.  base/conf.c knows lines, guest_key.c knows keys, this file knows the
+ * whole.
+ *
+ * All wrong keys and values of a file are told in one go; what is only visible with the whole file (missing keys,
+ * topology, buses, duplicates) is checked when every line could be read.
+ */
+#include "hypervisor/conf/guest_conf.h"
+
+#include "base/conf.h"
+#include "base/file.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define KEYS_MAX 512    /* more than all keys with all numbers */
+
+/* What was found so far: which keys in which line, and how many errors. */
+struct reader {
+    const char *file;
+    const struct guest_conf_report *report;
+    int error;
+    size_t seen_count;
+    struct {
+        struct guest_key_ref ref;
+        unsigned line;
+    } seen[KEYS_MAX];
+};
+
+void
+guest_conf_collect(void *arg, const char *message)
+{
+    struct guest_conf_text *text = arg;
+    if (text->used < text->size)
+        text->used += (size_t)snprintf(text->text + text->used, text->size - text->used, "%s%s", text->used ? "\n" : "",
+                                       message);
+}
+
+void
+guest_conf_defaults(struct guest_conf *conf)
+{
+    *conf = (struct guest_conf){
+        .version = GUEST_CONF_VERSION,
+        .cpu_count = 1, .cpu_threads = 1, .cpu_sockets = 1, .cpu_weight = 100, .cpu_model = "zone",
+        .boot_order = "disk,cdrom,network",
+        .serial = true, .rng = true, .display = GUEST_DISPLAY_VNC,
+        .failover = GUEST_FAILOVER_RESTART, .failover_priority = 100, .failover_limit = 3,
+        .start = GUEST_START_MANUAL, .start_order = 100, .shutdown_timeout_ms = 120000,
+        .migrate = GUEST_MIGRATE_LIVE, .migrate_downtime_ms = 300,
+    };
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        conf->disks[n].discard = true;
+}
+
+/* Tells an error in 'line' (0: of the whole file). */
+static void __attribute__((format(printf, 3, 4)))
+tell(struct reader *reader, unsigned line, const char *format, ...)
+{
+    char message[2048];
+    size_t used = (size_t)(line ? snprintf(message, sizeof message, "%.256s:%u: ", reader->file, line)
+                                : snprintf(message, sizeof message, "%.256s: ", reader->file));
+    va_list args;
+    va_start(args, format);
+    vsnprintf(message + used, sizeof message - used, format, args);
+    va_end(args);
+    if (!reader->error)
+        reader->error = BOT_ECONFIG;
+    if (reader->report && reader->report->say)
+        reader->report->say(reader->report->arg, message);
+}
+
+/* Returns the line in which 'name' was set, or 0. */
+static unsigned
+line_of(const struct reader *reader, const char *name)
+{
+    char have[64];
+    for (size_t i = 0; i < reader->seen_count; i++)
+        if (!strcmp(guest_key_name(&reader->seen[i].ref, have, sizeof have), name))
+            return reader->seen[i].line;
+    return 0;
+}
+
+static unsigned
+line_of_number(const struct reader *reader, const char *prefix, unsigned number, const char *key)
+{
+    char name[64];
+    snprintf(name, sizeof name, "%s.%u.%s", prefix, number, key);
+    return line_of(reader, name);
+}
+
+/* Returns the line of the first key of 'group' with 'number'. */
+static unsigned
+line_of_group(const struct reader *reader, enum guest_key_group group, unsigned number)
+{
+    for (size_t i = 0; i < reader->seen_count; i++)
+        if (reader->seen[i].ref.group == group && reader->seen[i].ref.number == number)
+            return reader->seen[i].line;
+    return 0;
+}
+
+/* --- what only the whole shows ------------------------------------------------------------------------------------ */
+
+static void
+check_general(struct reader *reader, const struct guest_conf *conf)
+{
+    if (!conf->uuid[0])
+        tell(reader, 0, "uuid is missing: put one in, as uuidgen(1) prints it, and never change it");
+    if (!conf->name[0])
+        tell(reader, 0, "name is missing");
+    if (!conf->memory_bytes)
+        tell(reader, 0, "memory is missing: put in a size such as 2G");
+    else if (conf->memory_bytes % (1u << 20))
+        tell(reader, line_of(reader, "memory"), "memory must be a whole number of MiB");
+    uint64_t per_core = conf->cpu_sockets * conf->cpu_threads;
+    if (conf->cpu_count % per_core)
+        tell(reader, line_of(reader, conf->cpu_sockets > 1 ? "cpu.sockets" : "cpu.threads"),
+             "cpu.count (%u) must be a multiple of cpu.sockets (%u) times cpu.threads (%u)", (unsigned)conf->cpu_count,
+             (unsigned)conf->cpu_sockets, (unsigned)conf->cpu_threads);
+    if (conf->boot_initrd[0] && !conf->boot_kernel[0])
+        tell(reader, line_of(reader, "boot.initrd"), "boot.initrd needs boot.kernel");
+    if (conf->boot_append[0] && !conf->boot_kernel[0])
+        tell(reader, line_of(reader, "boot.append"), "boot.append needs boot.kernel");
+}
+
+static void
+check_disk(struct reader *reader, const struct guest_conf *conf, unsigned n)
+{
+    const struct guest_disk *disk = &conf->disks[n];
+    if (!disk->file[0]) {
+        tell(reader, line_of_group(reader, GUEST_KEYS_DISK, n), "disk.%u has no file: put in disk.%u.file = NAME", n,
+             n);
+        return;
+    }
+    if (disk->bus == GUEST_BUS_IDE && conf->machine != GUEST_MACHINE_PC)
+        tell(reader, line_of_number(reader, "disk", n, "bus"), "disk.%u.bus = ide needs machine = pc", n);
+    if (disk->bus == GUEST_BUS_SATA && conf->machine != GUEST_MACHINE_Q35)
+        tell(reader, line_of_number(reader, "disk", n, "bus"), "disk.%u.bus = sata needs machine = q35", n);
+    if (disk->readonly && (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE))
+        tell(reader, line_of_number(reader, "disk", n, "readonly"),
+             "disk.%u.readonly: %s disks cannot be read-only; use virtio-blk or scsi", n,
+             disk->bus == GUEST_BUS_IDE ? "IDE" : "SATA");
+    for (unsigned m = 0; m < n; m++)
+        if (conf->disks[m].present && !strcmp(conf->disks[m].file, disk->file))
+            tell(reader, line_of_number(reader, "disk", n, "file"), "disk.%u.file is the same as disk.%u.file", n, m);
+}
+
+/* What QEMU does not do itself it cannot limit either, and memory that others see, too, is not merged.  Where the kernel writes, the array may
+ * refuse a write for a moment. */
+static void
+check_backend(struct reader *reader, const struct guest_conf *conf, unsigned n)
+{
+    const struct guest_disk *disk = &conf->disks[n];
+    unsigned line = line_of_number(reader, "disk", n, "backend");
+    if (disk->backend == GUEST_BACKEND_KERNEL && disk->readonly)
+        tell(reader, line, "disk.%u.backend = kernel is for disks that are written", n);
+    if (disk->backend == GUEST_BACKEND_KERNEL && disk->on_error != GUEST_ON_ERROR_STOP)
+        tell(reader, line, "disk.%u.backend = kernel needs disk.%u.on-error = stop", n, n);
+    if (disk->backend != GUEST_BACKEND_VHOST_USER)
+        return;
+    if (disk->bus != GUEST_BUS_VIRTIO_BLK)
+        tell(reader, line, "disk.%u.backend = vhost-user needs disk.%u.bus = virtio-blk", n, n);
+    if (disk->iops || disk->bandwidth)
+        tell(reader, line, "disk.%u.backend = vhost-user knows no limits: take out disk.%u.iops and disk.%u.bandwidth", n, n, n);
+    if (conf->memory_share)
+        tell(reader, line, "disk.%u.backend = vhost-user needs memory.share = no", n);
+}
+
+/* SATA and IDE have six and four places, and CD-ROMs need theirs. */
+static void
+check_ports(struct reader *reader, const struct guest_conf *conf)
+{
+    unsigned used = 0;
+    unsigned places = conf->machine == GUEST_MACHINE_Q35 ? 6 : 4;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        used += conf->disks[n].present && (conf->disks[n].bus == GUEST_BUS_SATA || conf->disks[n].bus == GUEST_BUS_IDE);
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
+        used += conf->cdroms[n].present;
+        if (conf->cdroms[n].present && !conf->cdroms[n].file[0])
+            tell(reader, line_of_group(reader, GUEST_KEYS_CDROM, n), "cdrom.%u has no file", n);
+    }
+    if (used > places)
+        tell(reader, 0, "%u disks and CD-ROMs on %s, which has %u places: put disks on virtio-blk or scsi", used,
+             places == 6 ? "SATA" : "IDE", places);
+}
+
+static void
+check_nic(struct reader *reader, const struct guest_conf *conf, unsigned n)
+{
+    const struct guest_nic *nic = &conf->nics[n];
+    if (!nic->network[0])
+        tell(reader, line_of_group(reader, GUEST_KEYS_NIC, n), "nic.%u has no network: put in nic.%u.network = NAME", n,
+             n);
+    if (nic->model == GUEST_NIC_E1000E && conf->machine != GUEST_MACHINE_Q35)
+        tell(reader, line_of_number(reader, "nic", n, "model"), "nic.%u.model = e1000e needs machine = q35", n);
+    for (unsigned m = 0; m < n && nic->mac[0]; m++)
+        if (conf->nics[m].present && !strcasecmp(conf->nics[m].mac, nic->mac))
+            tell(reader, line_of_number(reader, "nic", n, "mac"), "nic.%u.mac is the same as nic.%u.mac", n, m);
+}
+
+static void
+check_whole(struct reader *reader, const struct guest_conf *conf)
+{
+    check_general(reader, conf);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present)
+            check_disk(reader, conf, n), check_backend(reader, conf, n);
+    check_ports(reader, conf);
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present)
+            check_nic(reader, conf, n);
+}
+
+int
+guest_conf_check(const struct guest_conf *conf, const char *file, const struct guest_conf_report *report)
+{
+    CLEANUP_FREE struct reader *reader = calloc(1, sizeof *reader);
+    if (!reader)
+        return -ENOMEM;
+    reader->file = file;
+    reader->report = report;
+    check_whole(reader, conf);
+    return reader->error;
+}
+
+/* --- lines -------------------------------------------------------------------------------------------------------- */
+
+static void
+read_entry(struct reader *reader, struct guest_conf *conf, const struct conf_entry *entry)
+{
+    char why[1536];
+    struct guest_key_ref ref;
+    if (guest_key_find(entry->key, &ref, why, sizeof why)) {
+        tell(reader, entry->line, "%s", why);
+        return;
+    }
+    unsigned earlier = line_of(reader, entry->key);
+    if (earlier) {
+        tell(reader, entry->line, "%s was already set in line %u", entry->key, earlier);
+        return;
+    }
+    assert(reader->seen_count < KEYS_MAX);
+    reader->seen[reader->seen_count].ref = ref;
+    reader->seen[reader->seen_count++].line = entry->line;
+    if (guest_key_set(conf, &ref, entry->value, why, sizeof why))
+        tell(reader, entry->line, "%s", why);
+}
+
+/* The version decides how the rest is to be read, so it goes first, wherever it stands. */
+static int
+read_version(struct reader *reader, const struct conf *lines)
+{
+    const struct conf_entry *entry = conf_find(lines, "version");
+    uint64_t version = 0;
+    if (!entry) {
+        tell(reader, 0, "version is missing: put in version = %d", GUEST_CONF_VERSION);
+    } else if (text_u64(entry->value, &version) == 0 && version > GUEST_CONF_VERSION) {
+        tell(reader, entry->line, "version %.20s was written by a newer Botella; this one knows version %d",
+             entry->value,
+             GUEST_CONF_VERSION);
+        return BOT_EVERSION;
+    }
+    return 0;
+}
+
+static int
+read_all(struct reader *reader, struct guest_conf *conf, const struct conf *lines)
+{
+    int error = read_version(reader, lines);
+    for (size_t i = 0; i < lines->count && !error; i++)
+        read_entry(reader, conf, &lines->entries[i]);
+    if (!error && !reader->error)
+        check_whole(reader, conf);
+    return error ? error : reader->error;
+}
+
+int
+guest_conf_parse(const char *text, size_t size, const char *file, const struct guest_conf_report *report,
+                 struct guest_conf *ret_conf)
+{
+    CLEANUP_FREE struct reader *reader = calloc(1, sizeof *reader);
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!reader || !conf)
+        return -ENOMEM;
+    reader->file = file;
+    reader->report = report;
+    guest_conf_defaults(conf);
+    if (size > GUEST_CONF_BYTES_MAX) {
+        tell(reader, 0, "the file has %zu bytes; at most %d are allowed", size, GUEST_CONF_BYTES_MAX);
+        return reader->error;
+    }
+    struct conf *lines = NULL;
+    struct conf_error why;
+    int error = conf_parse(file, text, size, &lines, &why);
+    if (error) {
+        if (report && report->say)
+            report->say(report->arg, why.text);
+        return error;
+    }
+    error = read_all(reader, conf, lines);
+    conf_free(lines);
+    if (!error)
+        *ret_conf = *conf;
+    return error;
+}
+
+int
+guest_conf_read(const char *path, const struct guest_conf_report *report, struct guest_conf *ret_conf)
+{
+    CLEANUP_FREE char *text = NULL;
+    size_t size = 0;
+    int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
+    if (error) {
+        char message[1024];
+        snprintf(message, sizeof message, "%.512s: cannot be read: %s", path, bot_strerror(error));
+        if (report && report->say)
+            report->say(report->arg, message);
+        return error;
+    }
+    return guest_conf_parse(text, size, path, report, ret_conf);
+}
+
+/* --- writing ------------------------------------------------------------------------------------------------------ */
+
+struct writer {
+    FILE *to;
+    bool failed;
+    const struct guest_conf *conf, *defaults;
+};
+
+/* Writes a line; returns false without memory. */
+static bool
+write_line(FILE *to, const char *key, const char *value)
+{
+    char *quoted = conf_quote(value);
+    bool good = quoted && fprintf(to, "%s = %s\n", key, quoted) > 0;
+    free(quoted);
+    return good;
+}
+
+static void
+write_key(void *arg, const struct guest_key_ref *ref)
+{
+    struct writer *writer = arg;
+    const struct guest_conf *conf = writer->conf;
+    bool there = ref->group == GUEST_KEYS_GENERAL || (ref->group == GUEST_KEYS_DISK &&
+                                                      conf->disks[ref->number].present) ||
+                 (ref->group == GUEST_KEYS_CDROM && conf->cdroms[ref->number].present) ||
+                 (ref->group == GUEST_KEYS_NIC && conf->nics[ref->number].present);
+    if (!there || ref->key->kind == GUEST_KEY_UNSUPPORTED)
+        return;
+    char name[64], value[GUEST_TEXT_SIZE], normal[GUEST_TEXT_SIZE];
+    guest_key_name(ref, name, sizeof name);
+    guest_key_value(conf, ref, value);
+    guest_key_value(writer->defaults, ref, normal);
+    if (*value && (strcmp(value, normal) || !strcmp(name, "version")))
+        writer->failed = !write_line(writer->to, name, value) || writer->failed;
+}
+
+char *
+guest_conf_format(const struct guest_conf *conf)
+{
+    CLEANUP_FREE struct guest_conf *defaults = malloc(sizeof *defaults);
+    char *text = NULL;
+    size_t size;
+    FILE *to = open_memstream(&text, &size);
+    if (!defaults || !to) {
+        if (to)
+            fclose(to);
+        free(text);
+        return NULL;
+    }
+    guest_conf_defaults(defaults);
+    struct writer writer = { to, false, conf, defaults };
+    guest_key_walk(write_key, &writer);
+    if (fclose(to) || writer.failed) {
+        free(text);
+        return NULL;
+    }
+    return text;
+}
+
+/* Whether the line at 'start' sets 'key'. */
+static bool
+line_sets(const char *start, const char *end, const char *key)
+{
+    size_t length = strlen(key);
+    while (start < end && (*start == ' ' || *start == '\t'))
+        start++;
+    if ((size_t)(end - start) < length || strncmp(start, key, length))
+        return false;
+    for (start += length; start < end && (*start == ' ' || *start == '\t'); start++)
+        ;
+    return start < end && *start == '=';
+}
+
+/* Copies 'text' to 'to' with the line of 'key' replaced, left out if 'value' is NULL, or added.  Returns 0, -ENOENT
+ * if there is none to leave out, -ENOMEM. */
+static int
+copy_edited(FILE *to, const char *text, const char *key, const char *value)
+{
+    bool found = false, good = true;
+    for (const char *start = text, *end; *start; start = *end ? end + 1 : end) {
+        end = strchrnul(start, '\n');
+        if (!line_sets(start, end, key))
+            good = fprintf(to, "%.*s\n", (int)(end - start), start) > 0 && good;
+        else if (value && !found)
+            good = write_line(to, key, value) && good;
+        found = found || line_sets(start, end, key);
+    }
+    if (!found && value)
+        good = write_line(to, key, value) && good;
+    return !found && !value ? -ENOENT : good ? 0 : -ENOMEM;
+}
+
+int
+guest_conf_edit(const char *text, const char *key, const char *value, const char *file,
+                const struct guest_conf_report *report, char **ret_text)
+{
+    char why[1536];
+    struct guest_key_ref ref;
+    int error = guest_key_find(key, &ref, why, sizeof why);
+    if (error) {
+        if (report && report->say)
+            report->say(report->arg, why);
+        return error;
+    }
+    if (value && strchr(value, '\n'))
+        return -EINVAL;
+    CLEANUP_FREE char *edited = NULL;
+    size_t size;
+    FILE *to = open_memstream(&edited, &size);
+    if (!to)
+        return -ENOMEM;
+    error = copy_edited(to, text, key, value);
+    if (fclose(to))
+        error = -ENOMEM;
+    if (error)
+        return error;
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf)
+        return -ENOMEM;
+    error = guest_conf_parse(edited, size, file, report, conf);
+    if (error)
+        return error;
+    *ret_text = edited;
+    edited = NULL;
+    return 0;
+}

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * guest.conf: what a guest is.  One "key = value" per line as base/conf.h reads it; guest.conf(5) has the keys.
+ *
+ * The file is made to be edited by people, so reading it says everything that is wrong, each with file and line and
+ * with what is allowed there, and accepts nothing it does not know.  A key that is known but that this version cannot
+ * honour is refused too, unless its value asks for nothing ("tpm = no"): a guest never runs with less than its file
+ * says.
+ *
+ *      guest.conf --guest_conf_read()--> struct guest_conf --qemu_resolve()--> struct qemu_config --> argv
+ *
+ * Not in it: where the guest runs and what is wanted of it (run record), secrets.
+ */
+#ifndef BOTELLA_HYPERVISOR_CONF_GUEST_CONF_H
+#define BOTELLA_HYPERVISOR_CONF_GUEST_CONF_H
+
+#include "base/err.h"
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define GUEST_CONF_VERSION 1
+#define GUEST_CONF_NAME "guest.conf"
+#define GUEST_CONF_BYTES_MAX (256 * 1024)
+
+#define GUEST_NAME_SIZE 64
+#define GUEST_PATH_SIZE 512
+#define GUEST_TEXT_SIZE 1024
+#define GUEST_DISKS_MAX 14  /* a PCI slot each: see qemu.c */
+#define GUEST_CDROMS_MAX 2
+#define GUEST_NICS_MAX 8
+#define GUEST_CPUS_MAX 255
+
+enum guest_machine_type { GUEST_MACHINE_Q35, GUEST_MACHINE_PC };
+enum guest_firmware { GUEST_FIRMWARE_BIOS };
+enum guest_os { GUEST_OS_LINUX, GUEST_OS_WINDOWS, GUEST_OS_OTHER };
+enum guest_rtc { GUEST_RTC_UTC, GUEST_RTC_LOCAL };
+enum guest_display { GUEST_DISPLAY_VNC, GUEST_DISPLAY_NONE };
+enum guest_bus { GUEST_BUS_VIRTIO_BLK, GUEST_BUS_SCSI, GUEST_BUS_SATA, GUEST_BUS_IDE };
+enum guest_backend { GUEST_BACKEND_FILE, GUEST_BACKEND_VHOST_USER, GUEST_BACKEND_KERNEL };
+enum guest_on_error { GUEST_ON_ERROR_STOP, GUEST_ON_ERROR_REPORT };
+enum guest_nic_model { GUEST_NIC_VIRTIO, GUEST_NIC_E1000E, GUEST_NIC_E1000, GUEST_NIC_RTL8139 };
+enum guest_link { GUEST_LINK_UP, GUEST_LINK_DOWN };
+enum guest_watchdog { GUEST_WATCHDOG_NONE, GUEST_WATCHDOG_RESET, GUEST_WATCHDOG_PAUSE };
+enum guest_failover { GUEST_FAILOVER_RESTART, GUEST_FAILOVER_OFF };
+enum guest_start_mode { GUEST_START_MANUAL, GUEST_START_AUTO };
+enum guest_migrate { GUEST_MIGRATE_LIVE, GUEST_MIGRATE_OFF };
+
+struct guest_disk {
+    bool present;
+    char file[GUEST_PATH_SIZE];     /* relative to the guest's directory */
+    enum guest_bus bus;
+    char serial[21];                /* what virtio-blk can carry; empty: none */
+    bool discard;
+    uint64_t iops;                  /* per second, 0: no limit */
+    uint64_t bandwidth;             /* bytes per second, 0: no limit */
+    bool readonly;
+    enum guest_on_error on_error;
+    enum guest_backend backend;     /* who reads and writes the file: QEMU, mount.botella for it, or the kernel */
+};
+
+struct guest_cdrom {
+    bool present;
+    char file[GUEST_PATH_SIZE];     /* absolute, or relative to the guest's directory */
+};
+
+struct guest_nic {
+    bool present;
+    char network[GUEST_NAME_SIZE];  /* a bridge that every host has under this name */
+    char mac[18];                   /* empty: derived from the UUID, the same on every host */
+    enum guest_nic_model model;
+    enum guest_link link;
+};
+
+struct guest_conf {
+    uint64_t version;
+    char uuid[37];
+    char name[GUEST_NAME_SIZE];
+    char description[GUEST_TEXT_SIZE];
+    char tags[GUEST_TEXT_SIZE];
+    char zone[GUEST_NAME_SIZE];     /* empty: the volume's */
+
+    uint64_t cpu_count, cpu_sockets, cpu_threads;
+    char cpu_model[GUEST_NAME_SIZE];/* "zone" or a model of QEMU */
+    uint64_t cpu_weight;            /* 1 to 10000, 100 is normal */
+    uint64_t cpu_limit_percent;     /* of one CPU: 150 = one and a half; 0: none */
+    char cpu_pin[GUEST_NAME_SIZE];  /* "0-3,6"; empty: none */
+    uint64_t memory_bytes;
+    bool memory_share;              /* let KSM merge equal pages */
+
+    enum guest_machine_type machine;
+    enum guest_firmware firmware;
+    enum guest_os os;
+    enum guest_rtc rtc;
+    char boot_order[GUEST_NAME_SIZE];   /* "disk,cdrom,network" in any order */
+    char boot_kernel[GUEST_PATH_SIZE];
+    char boot_initrd[GUEST_PATH_SIZE];
+    char boot_append[GUEST_TEXT_SIZE];
+
+    enum guest_display display;
+    bool serial;
+    enum guest_watchdog watchdog;
+    bool rng;
+    bool usb;
+
+    enum guest_failover failover;
+    uint64_t failover_priority;     /* 0 to 1000, the highest goes first */
+    char failover_hosts[GUEST_TEXT_SIZE];   /* names separated by commas; empty: any */
+    uint64_t failover_limit;        /* hosts in a row that may die soon after its start; 0: any number */
+    enum guest_start_mode start;
+    uint64_t start_order;
+    uint64_t start_delay_ms;
+    uint64_t shutdown_timeout_ms;
+    enum guest_migrate migrate;
+    uint64_t migrate_downtime_ms;   /* the longest pause that a migration may plan */
+    uint64_t migrate_bandwidth;     /* bytes per second, 0: no limit */
+    char qemu_args[GUEST_TEXT_SIZE];/* unsupported */
+
+    struct guest_disk disks[GUEST_DISKS_MAX];
+    struct guest_cdrom cdroms[GUEST_CDROMS_MAX];
+    struct guest_nic nics[GUEST_NICS_MAX];
+};
+
+/* Hears what is wrong: called once per error with a whole sentence ("vms/a/guest.conf:3: ..."). */
+struct guest_conf_report {
+    void (*say)(void *arg, const char *message);
+    void *arg;
+};
+
+/* A report that collects into a text of 'size' bytes, one line per error; begin with used = 0. */
+struct guest_conf_text {
+    char *text;
+    size_t size, used;
+};
+/* The 'say' of a guest_conf_report whose arg is a struct guest_conf_text; what does not fit is dropped. */
+void guest_conf_collect(void *text, const char *message);
+
+/* Sets every field to its default; uuid, name and memory have none. */
+void guest_conf_defaults(struct guest_conf *conf);
+
+/*
+ * Reads 'size' bytes of 'text', which came from 'file' (for messages only), into '*ret_conf'.  All errors are told to
+ * 'report'.  Returns 0, BOT_EVERSION (written by a newer program) or BOT_ECONFIG; '*ret_conf' is written on success
+ * only. No I/O, from any thread.
+ */
+int guest_conf_parse(const char *text, size_t size, const char *file, const struct guest_conf_report *report,
+                     struct guest_conf *ret_conf) BOT_CHECK_RESULT;
+
+/* Reads and parses the file 'path'.  Returns as above or a negative errno of opening and reading (told too). */
+int guest_conf_read(const char *path, const struct guest_conf_report *report, struct guest_conf *ret_conf)
+    BOT_CHECK_RESULT;
+
+/* Checks what one key alone does not show (CPU topology, buses, twice the same file or address); part of
+ * guest_conf_parse(), public for definitions that were made by a program. */
+int guest_conf_check(const struct guest_conf *conf, const char *file, const struct guest_conf_report *report)
+    BOT_CHECK_RESULT;
+
+/* Returns 'conf' as text with every key that is not at its default; malloc()ed, NULL when out of memory. */
+char *guest_conf_format(const struct guest_conf *conf) BOT_CHECK_RESULT;
+
+/*
+ * Sets 'key' to 'value' in 'text' (NUL-terminated) and leaves comments, order and everything else as it is; a 'value'
+ * of NULL takes the key out.  The result is parsed and checked.  On success '*ret_text' is malloc()ed.  Errors as for
+ * guest_conf_parse(), -ENOMEM; -ENOENT if a key to take out is not there; -EINVAL for a value of several lines.
+ */
+int guest_conf_edit(const char *text, const char *key, const char *value, const char *file,
+                    const struct guest_conf_report *report, char **ret_text) BOT_CHECK_RESULT;
+
+#endif

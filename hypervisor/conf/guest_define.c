@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/conf/guest_define.h"
+
+#include "base/conf.h"
+#include "base/file.h"
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <uuid/uuid.h>
+
+#define PATH_SIZE 2048
+#define RUN_RECORD_NAME "run.json"      /* vmfs/guest/guest.c: the file whose lock is the run record */
+
+static int __attribute__((format(printf, 4, 5)))
+complain(int error, char *why, size_t why_size, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why, why_size, format, args);
+    va_end(args);
+    return error;
+}
+
+/* --- making ------------------------------------------------------------------------------------------------------- */
+
+/* Takes size and file of element 'n' of 'disks'. */
+static int
+read_disk(const json_t *disk, unsigned n, uint64_t *ret_size, char file[GUEST_PATH_SIZE], char *why, size_t why_size)
+{
+    const json_t *size = json_is_object(disk) ? json_object_get(disk, "size") : disk;
+    const char *name = json_is_object(disk) ? json_string_value(json_object_get(disk, "file")) : NULL;
+    uint64_t bytes = 0;
+    if (json_is_integer(size))
+        bytes = json_integer_value(size) > 0 ? (uint64_t)json_integer_value(size) : 0;
+    else if (!json_is_string(size) || text_size(json_string_value(size), &bytes))
+        bytes = 0;
+    if (!bytes || bytes % 4096 || bytes > INT64_MAX)
+        return complain(-EINVAL, why, why_size, "disk %u needs a size, a multiple of 4096 bytes such as 10G", n);
+    *ret_size = bytes;
+    if (name)
+        snprintf(file, GUEST_PATH_SIZE, "%s", name);
+    else
+        snprintf(file, GUEST_PATH_SIZE, "disk%u.img", n);
+    return 0;
+}
+
+static int
+write_key(FILE *to, const char *key, const char *value)
+{
+    char *quoted = conf_quote(value);
+    bool good = quoted && !strpbrk(key, "\n=#") && !strchr(value, '\n') && fprintf(to, "%s = %s\n", key, quoted) > 0;
+    free(quoted);
+    return good ? 0 : -EINVAL;
+}
+
+/* Writes the definition as text; '*ret_text' is malloc()ed. */
+static int
+make_text(const char *name, json_t *conf, json_t *disks, char **ret_text, char *why, size_t why_size)
+{
+    char *text = NULL, uuid[37], file[GUEST_PATH_SIZE], key_name[32];
+    size_t size, n;
+    uuid_t binary;
+    const char *key;
+    json_t *value;
+    FILE *to = open_memstream(&text, &size);
+    if (!to)
+        return -ENOMEM;
+    uuid_generate(binary);
+    uuid_unparse_lower(binary, uuid);
+    fprintf(to, "version = %d\nname = %s\n", GUEST_CONF_VERSION, name);
+    if (!json_object_get(conf, "uuid"))
+        fprintf(to, "uuid = %s\n", uuid);
+    int error = 0;
+    json_object_foreach (conf, key, value)
+        if (!error && (!json_is_string(value) || write_key(to, key, json_string_value(value))))
+            error = complain(-EINVAL, why, why_size, "\"conf\": %.64s must be a text of one line", key);
+    json_array_foreach (disks, n, value) {
+        uint64_t bytes;
+        snprintf(key_name, sizeof key_name, "disk.%zu.file", n);
+        if (!error)
+            error = read_disk(value, (unsigned)n, &bytes, file, why, why_size);
+        if (!error && !json_object_get(conf, key_name))
+            error = write_key(to, key_name, file);
+    }
+    if (fclose(to))
+        error = -ENOMEM;
+    if (error) {
+        free(text);
+        return error;
+    }
+    *ret_text = text;
+    return 0;
+}
+
+static int
+make_disks(const char *directory, const struct guest_conf *conf, json_t *disks, char *why, size_t why_size)
+{
+    size_t n;
+    json_t *disk;
+    json_array_foreach (disks, n, disk) {
+        uint64_t bytes = 0;
+        char path[PATH_SIZE], file[GUEST_PATH_SIZE];
+        int error = read_disk(disk, (unsigned)n, &bytes, file, why, why_size);
+        if (error)
+            return error;
+        if (n >= GUEST_DISKS_MAX || !conf->disks[n].present)
+            return complain(-EINVAL, why, why_size, "there is no disk.%zu to be made", n);
+        snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
+        CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+        if (fd < 0 || ftruncate(fd, (off_t)bytes) || fsync(fd))
+            return complain(-errno, why, why_size, "%s: %s", path, strerror(errno));
+    }
+    return 0;
+}
+
+/* Takes away again what was made. */
+static void
+undo(const char *directory, const struct guest_conf *conf)
+{
+    char path[PATH_SIZE];
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present) {
+            snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
+            (void)unlink(path);
+        }
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
+    (void)unlink(path);
+    (void)rmdir(directory);
+}
+
+/* A guest has that name, or one that was deleted has left something. */
+static int
+complain_taken(const char *directory, const char *name, const char *volume, char *why, size_t why_size)
+{
+    char path[PATH_SIZE];
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
+    return access(path, F_OK) ? complain(-EEXIST, why, why_size, "there is a folder %s already, without guest.conf: move or remove it", directory)
+                              : complain(-EEXIST, why, why_size, "there is a guest %s on %s already", name, volume);
+}
+
+int
+guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, char *why, size_t why_size)
+{
+    char directory[PATH_SIZE / 2], path[PATH_SIZE], said[4096] = "";
+    CLEANUP_FREE char *text = NULL;
+    CLEANUP_FREE struct guest_conf *parsed = malloc(sizeof *parsed);
+    struct guest_conf_text collected = { said, sizeof said, 0 };
+    struct guest_conf_report report = { guest_conf_collect, &collected };
+    if (!parsed)
+        return -ENOMEM;
+    if (text_check_name(name))
+        return complain(-EINVAL, why, why_size, "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
+    if ((conf && !json_is_object(conf)) || (disks && !json_is_array(disks)))
+        return complain(-EINVAL, why, why_size, "\"conf\" is no object, or \"disks\" no array");
+    int error = make_text(name, conf, disks, &text, why, why_size);
+    if (error)
+        return error;
+    error = guest_conf_parse(text, strlen(text), "the definition", &report, parsed);
+    if (error)      /* of what the caller gave, not of a file */
+        return complain(error == BOT_ECONFIG ? -EINVAL : error, why, why_size, "%s", said);
+    snprintf(path, sizeof path, "%s/vms", volume);
+    error = file_make_folder(path, 0755);
+    if (error)
+        return complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
+    snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
+    if (mkdir(directory, 0750))
+        return errno == EEXIST ? complain_taken(directory, name, volume, why, why_size)
+                               : complain(-errno, why, why_size, "%s: %s", directory, strerror(errno));
+    error = make_disks(directory, parsed, disks, why, why_size);
+    if (!error) {
+        /* Last: a directory without it is not a guest. */
+        snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
+        error = file_replace(path, text, strlen(text), 0640);
+        if (error)
+            (void)complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
+    }
+    if (error)
+        undo(directory, parsed);
+    return error;
+}
+
+/* --- removing ----------------------------------------------------------------------------------------------------- */
+
+static int
+remove_one(const char *path, bool dry_run, json_t *removed, char *why, size_t why_size)
+{
+    if (dry_run ? access(path, F_OK) : unlink(path))
+        return errno == ENOENT ? 0 : complain(-errno, why, why_size, "%s: %s", path, strerror(errno));
+    return json_array_append_new(removed, json_string(path)) ? -ENOMEM : 0;
+}
+
+/* Removes 'name' in the folder 'parent' with all that is in it.  QEMU's user may write there meanwhile: no link leads out of it. */
+static int
+remove_tree(int parent, const char *name)
+{
+    const struct dirent *entry;
+    int error = 0;
+    if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
+        return 0;
+    int fd = errno == EISDIR ? openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
+    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
+    if (!dir) {
+        error = -errno;
+        if (fd >= 0)
+            close(fd);
+        return error;
+    }
+    while (!error && (entry = readdir(dir)))
+        if (strcmp(entry->d_name, ".") && strcmp(entry->d_name, ".."))
+            error = remove_tree(fd, entry->d_name);
+    closedir(dir);
+    return error ? error : unlinkat(parent, name, AT_REMOVEDIR) ? -errno : 0;
+}
+
+static bool
+is_in(const json_t *paths, const char *path)
+{
+    const json_t *one;
+    size_t i;
+    json_array_foreach(paths, i, one)
+        if (!strcmp(json_string_value(one), path))
+            return true;
+    return false;
+}
+
+/* What else is in the folder: nobody has named it, so it stays, and is told; unless 'all' is to go. */
+static int
+look_after_rest(const char *directory, bool all, bool dry_run, json_t *removed, json_t *left, char *why, size_t why_size)
+{
+    char path[PATH_SIZE];
+    const struct dirent *entry;
+    int error = 0;
+    DIR *dir = opendir(directory);
+    if (!dir)
+        return errno == ENOENT ? 0 : complain(-errno, why, why_size, "%s: %s", directory, strerror(errno));
+    while (!error && (entry = readdir(dir))) {
+        const char *name = entry->d_name;
+        snprintf(path, sizeof path, "%s/%s", directory, name);
+        if (!strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, GUEST_CONF_NAME) || !strcmp(name, RUN_RECORD_NAME) ||
+            is_in(removed, path))
+            continue;
+        if (all && !dry_run)
+            error = remove_tree(dirfd(dir), name);
+        if (error)
+            (void)complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
+        else
+            (void)json_array_append_new(all ? removed : left, rpc_json_text(path));
+    }
+    closedir(dir);
+    return error;
+}
+
+int
+guest_undefine(const char *volume, const char *name, const struct guest_conf *conf, enum guest_undefine_what what, bool dry_run,
+               json_t **ret_files, char *why, size_t why_size)
+{
+    char directory[PATH_SIZE / 2], path[PATH_SIZE];
+    json_t *removed = json_array(), *left = json_array();
+    snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
+    /* First: from then on nobody can start it. */
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
+    int error = remove_one(path, dry_run, removed, why, why_size);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && what != GUEST_UNDEFINE_CONF && !error; n++)
+        if (conf->disks[n].present) {
+            snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
+            error = remove_one(path, dry_run, removed, why, why_size);
+        }
+    if (!error)
+        error = look_after_rest(directory, what == GUEST_UNDEFINE_ALL, dry_run, removed, left, why, why_size);
+    json_t *files = json_pack("{s:o, s:o}", "removed", removed, "left", left);
+    if (error) {
+        json_decref(files);
+        return error;
+    }
+    *ret_files = files;
+    return 0;
+}
+
+int
+guest_undefine_rest(const char *volume, const char *name)
+{
+    char record[PATH_SIZE], directory[PATH_SIZE / 2];
+    snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
+    snprintf(record, sizeof record, "%s/" RUN_RECORD_NAME, directory);
+    (void)unlink(record);
+    bool stays = rmdir(directory) && errno != ENOENT;       /* disks that were kept, or files of somebody's, are in it */
+    return file_sync_folder_of(stays ? record : directory);
+}

@@ -1,0 +1,532 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The table of guest.conf's keys, and how the value of each kind is read, written and refused.  What can go wrong is
+ * always the file's fault, so every failure ends in a sentence that says what was there and what is allowed.
+ */
+#include "hypervisor/conf/guest_key.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#define FIELD(s, f) offsetof(struct s, f), sizeof(((struct s *)NULL)->f)
+#define TIB (1ull << 40)
+#define GBIT_PER_S (125000000ull)
+#define YESNO "no|yes"
+
+static const struct guest_key general_keys[] = {
+    { "version", GUEST_KEY_NUMBER, FIELD(guest_conf, version), 1, UINT32_MAX },
+    { "uuid", GUEST_KEY_UUID, FIELD(guest_conf, uuid) },
+    { "name", GUEST_KEY_NAME, FIELD(guest_conf, name) },
+    { "description", GUEST_KEY_TEXT, FIELD(guest_conf, description) },
+    { "tags", GUEST_KEY_NAMES, FIELD(guest_conf, tags) },
+    { "owner", GUEST_KEY_UNSUPPORTED, .reason = "rights of groups are not checked yet" },
+    { "zone", GUEST_KEY_NAME, FIELD(guest_conf, zone) },
+    { "cpu.count", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_count), 1, GUEST_CPUS_MAX },
+    { "cpu.sockets", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_sockets), 1, GUEST_CPUS_MAX },
+    { "cpu.threads", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_threads), 1, 8 },
+    { "cpu.model", GUEST_KEY_MODEL, FIELD(guest_conf, cpu_model) },
+    { "cpu.weight", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_weight), 1, 10000 },
+    { "cpu.limit", GUEST_KEY_CPU_LIMIT, FIELD(guest_conf, cpu_limit_percent), 0, GUEST_CPUS_MAX * 100 },
+    { "cpu.pin", GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin) },
+    { "memory", GUEST_KEY_SIZE, FIELD(guest_conf, memory_bytes), 16ull << 20, 4 * TIB },
+    { "memory.max", GUEST_KEY_UNSUPPORTED, .reason = "memory cannot be added to a running guest yet" },
+    { "memory.hugepages", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "huge pages are not reserved yet" },
+    { "memory.share", GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO },
+    { "machine", GUEST_KEY_WORD, FIELD(guest_conf, machine), .words = "q35|pc" },
+    { "firmware", GUEST_KEY_WORD, FIELD(guest_conf, firmware), .words = "bios" },
+    { "secure-boot", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "it needs UEFI firmware, which comes later" },
+    { "tpm", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "TPM state is not kept on the volume yet" },
+    { "os", GUEST_KEY_WORD, FIELD(guest_conf, os), .words = "linux|windows|other" },
+    { "rtc", GUEST_KEY_WORD, FIELD(guest_conf, rtc), .words = "utc|local" },
+    { "boot.order", GUEST_KEY_ORDER, FIELD(guest_conf, boot_order), .words = "disk|cdrom|network" },
+    { "boot.kernel", GUEST_KEY_PATH, FIELD(guest_conf, boot_kernel) },
+    { "boot.initrd", GUEST_KEY_PATH, FIELD(guest_conf, boot_initrd) },
+    { "boot.append", GUEST_KEY_TEXT, FIELD(guest_conf, boot_append) },
+    { "cloud-init", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "no cloud-init disk is made yet" },
+    { "display", GUEST_KEY_WORD, FIELD(guest_conf, display), .words = "vnc|none" },
+    { "serial", GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO },
+    { "agent", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "nothing here talks to a guest agent yet" },
+    { "watchdog", GUEST_KEY_WORD, FIELD(guest_conf, watchdog), .words = "none|reset|pause" },
+    { "rng", GUEST_KEY_YESNO, FIELD(guest_conf, rng), .words = YESNO },
+    { "usb", GUEST_KEY_YESNO, FIELD(guest_conf, usb), .words = YESNO },
+    { "passthrough", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "devices of the host cannot be handed on yet" },
+    { "failover", GUEST_KEY_WORD, FIELD(guest_conf, failover), .words = "restart|off" },
+    { "failover.priority", GUEST_KEY_NUMBER, FIELD(guest_conf, failover_priority), 0, 1000 },
+    { "failover.limit", GUEST_KEY_NUMBER, FIELD(guest_conf, failover_limit), 0, 100 },
+    { "failover.hosts", GUEST_KEY_NAMES, FIELD(guest_conf, failover_hosts) },
+    { "start", GUEST_KEY_WORD, FIELD(guest_conf, start), .words = "manual|auto" },
+    { "start.order", GUEST_KEY_NUMBER, FIELD(guest_conf, start_order), 0, 1000 },
+    { "start.delay", GUEST_KEY_TIME, FIELD(guest_conf, start_delay_ms), 0, 3600000 },
+    { "shutdown.timeout", GUEST_KEY_TIME, FIELD(guest_conf, shutdown_timeout_ms), 1000, 86400000 },
+    { "together", GUEST_KEY_UNSUPPORTED, .reason = "placement rules are not followed yet" },
+    { "apart", GUEST_KEY_UNSUPPORTED, .reason = "placement rules are not followed yet" },
+    { "migrate", GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off" },
+    { "migrate.max-downtime", GUEST_KEY_TIME, FIELD(guest_conf, migrate_downtime_ms), 1, 60000 },
+    { "migrate.bandwidth", GUEST_KEY_SIZE, FIELD(guest_conf, migrate_bandwidth), 0, 800 * GBIT_PER_S },
+    { "qemu.args", GUEST_KEY_TEXT, FIELD(guest_conf, qemu_args) },
+};
+
+static const struct guest_key disk_keys[] = {
+    { "file", GUEST_KEY_FILE, FIELD(guest_disk, file) },
+    { "volume", GUEST_KEY_UNSUPPORTED, .reason = "a guest's disks must be on its own volume for now" },
+    { "lun", GUEST_KEY_UNSUPPORTED, .reason = "a LUN cannot be handed to a guest yet" },
+    { "bus", GUEST_KEY_WORD, FIELD(guest_disk, bus), .words = "virtio-blk|scsi|sata|ide" },
+    { "serial", GUEST_KEY_TEXT, FIELD(guest_disk, serial) },
+    { "discard", GUEST_KEY_YESNO, FIELD(guest_disk, discard), .words = YESNO },
+    { "iops", GUEST_KEY_NUMBER, FIELD(guest_disk, iops), 0, 10000000 },
+    { "bandwidth", GUEST_KEY_SIZE, FIELD(guest_disk, bandwidth), 0, 800 * GBIT_PER_S },
+    { "readonly", GUEST_KEY_YESNO, FIELD(guest_disk, readonly), .words = YESNO },
+    { "shared", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "a disk has one writer" },
+    { "backup", GUEST_KEY_UNSUPPORTED, .reason = "there are no backups yet" },
+    { "on-error", GUEST_KEY_WORD, FIELD(guest_disk, on_error), .words = "stop|report" },
+    { "backend", GUEST_KEY_WORD, FIELD(guest_disk, backend), .words = "file|vhost-user|kernel", .later = true },
+};
+
+static const struct guest_key cdrom_keys[] = {
+    { "file", GUEST_KEY_PATH, FIELD(guest_cdrom, file) },
+};
+
+static const struct guest_key nic_keys[] = {
+    { "network", GUEST_KEY_NAME, FIELD(guest_nic, network) },
+    { "mac", GUEST_KEY_MAC, FIELD(guest_nic, mac) },
+    { "model", GUEST_KEY_WORD, FIELD(guest_nic, model), .words = "virtio-net|e1000e|e1000|rtl8139" },
+    { "limit", GUEST_KEY_UNSUPPORTED, .reason = "traffic is not limited yet" },
+    { "link", GUEST_KEY_WORD, FIELD(guest_nic, link), .words = "up|down" },
+    { "filter", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "traffic is not filtered yet" },
+};
+
+static const struct {
+    const char *prefix;
+    const struct guest_key *keys;
+    size_t count;
+    unsigned numbers;
+    size_t offset, size;        /* of the array in struct guest_conf, and of one element */
+} groups[GUEST_KEY_GROUPS] = {
+    [GUEST_KEYS_GENERAL] = { "", general_keys, ARRAY_SIZE(general_keys), 1, 0, 0 },
+    [GUEST_KEYS_DISK] = { "disk", disk_keys, ARRAY_SIZE(disk_keys), GUEST_DISKS_MAX, offsetof(struct guest_conf, disks),
+                          sizeof(struct guest_disk) },
+    [GUEST_KEYS_CDROM] = { "cdrom", cdrom_keys, ARRAY_SIZE(cdrom_keys), GUEST_CDROMS_MAX,
+                           offsetof(struct guest_conf, cdroms), sizeof(struct guest_cdrom) },
+    [GUEST_KEYS_NIC] = { "nic", nic_keys, ARRAY_SIZE(nic_keys), GUEST_NICS_MAX, offsetof(struct guest_conf, nics),
+                         sizeof(struct guest_nic) },
+};
+
+/* --- finding ------------------------------------------------------------------------------------------------------ */
+
+const char *
+guest_key_name(const struct guest_key_ref *ref, char *to, size_t size)
+{
+    if (ref->group == GUEST_KEYS_GENERAL)
+        snprintf(to, size, "%s", ref->key->name);
+    else
+        snprintf(to, size, "%s.%u.%s", groups[ref->group].prefix, ref->number, ref->key->name);
+    return to;
+}
+
+void
+guest_key_walk(void (*each)(void *arg, const struct guest_key_ref *ref), void *arg)
+{
+    for (int g = 0; g < GUEST_KEY_GROUPS; g++)
+        for (unsigned n = 0; n < groups[g].numbers; n++)
+            for (size_t k = 0; k < groups[g].count; k++)
+                each(arg, &(struct guest_key_ref){ &groups[g].keys[k], (enum guest_key_group)g, n });
+}
+
+static const struct guest_key *
+find_in_group(int group, const char *name)
+{
+    for (size_t k = 0; k < groups[group].count; k++)
+        if (!strcmp(groups[group].keys[k].name, name))
+            return &groups[group].keys[k];
+    return NULL;
+}
+
+/* Says which names the group has, for an unknown key. */
+static void
+say_names(int group, const char *what, char *why, size_t why_size)
+{
+    size_t used = (size_t)snprintf(why, why_size, "unknown key \"%.64s\"; %s", what,
+                                   group == GUEST_KEYS_GENERAL ? "known are " : "");
+    if (group != GUEST_KEYS_GENERAL && used < why_size)
+        used += (size_t)snprintf(why + used, why_size - used, "%s.N has ", groups[group].prefix);
+    for (size_t k = 0; k < groups[group].count && used < why_size; k++)
+        used += (size_t)snprintf(why + used, why_size - used, "%s%s", k ? ", " : "", groups[group].keys[k].name);
+    if (group == GUEST_KEYS_GENERAL && used < why_size)
+        snprintf(why + used, why_size - used, ", disk.N..., cdrom.N..., nic.N...");
+}
+
+/* Reads "N." at 'text' (no leading zeros).  Returns the place after the dot, or NULL. */
+static const char *
+read_number(const char *text, unsigned *ret_number)
+{
+    size_t digits = strspn(text, "0123456789");
+    if (digits < 1 || digits > 4 || text[digits] != '.' || (digits > 1 && text[0] == '0'))
+        return NULL;
+    *ret_number = (unsigned)strtoul(text, NULL, 10);
+    return text + digits + 1;
+}
+
+int
+guest_key_find(const char *name, struct guest_key_ref *ret_ref, char *why, size_t why_size)
+{
+    for (int g = GUEST_KEYS_GENERAL + 1; g < GUEST_KEY_GROUPS; g++) {
+        size_t length = strlen(groups[g].prefix);
+        if (strncmp(name, groups[g].prefix, length) || name[length] != '.')
+            continue;
+        unsigned number = 0;
+        const char *rest = read_number(name + length + 1, &number);
+        if (!rest || number >= groups[g].numbers) {
+            snprintf(why, why_size, "\"%.64s\": %s is followed by a number from 0 to %u, as in %s.0.%s", name,
+                     groups[g].prefix, groups[g].numbers - 1, groups[g].prefix, groups[g].keys[0].name);
+            return BOT_ECONFIG;
+        }
+        const struct guest_key *key = find_in_group(g, rest);
+        if (!key) {
+            say_names(g, name, why, why_size);
+            return BOT_ECONFIG;
+        }
+        *ret_ref = (struct guest_key_ref){ key, (enum guest_key_group)g, number };
+        return 0;
+    }
+    const struct guest_key *key = find_in_group(GUEST_KEYS_GENERAL, name);
+    if (!key) {
+        say_names(GUEST_KEYS_GENERAL, name, why, why_size);
+        return BOT_ECONFIG;
+    }
+    *ret_ref = (struct guest_key_ref){ key, GUEST_KEYS_GENERAL, 0 };
+    return 0;
+}
+
+/* --- reading values: each returns true and stores, or false ------------------------------------------------------- */
+
+/* Returns the index of 'value' among 'words' ("a|b|c"), or -1. */
+static int
+word_index(const char *words, const char *value)
+{
+    size_t length = strlen(value);
+    int index = 0;
+    for (const char *word = words; word && length; index++) {
+        const char *end = strchrnul(word, '|');
+        if ((size_t)(end - word) == length && !strncmp(word, value, length))
+            return index;
+        word = *end ? end + 1 : NULL;
+    }
+    return -1;
+}
+
+static bool
+names_ok(const char *value, const char *words)
+{
+    char copy[GUEST_TEXT_SIZE];
+    if (strlen(value) >= sizeof copy)
+        return false;
+    text_copy(copy, value);
+    for (char *rest = copy, *name; (name = strsep(&rest, ",")) != NULL;) {
+        name += strspn(name, " ");
+        for (size_t end = strlen(name); end && name[end - 1] == ' '; end--)
+            name[end - 1] = '\0';
+        if (words ? word_index(words, name) < 0 : text_check_name(name) != 0)
+            return false;
+    }
+    return true;
+}
+
+static bool
+mac_ok(const char *value)
+{
+    if (strlen(value) != 17)
+        return false;
+    for (int i = 0; i < 17; i++)
+        if (i % 3 == 2 ? value[i] != ':' : !isxdigit((unsigned char)value[i]))
+            return false;
+    unsigned first = (unsigned)strtoul(value, NULL, 16);
+    return !(first & 1) && strcmp(value, "00:00:00:00:00:00") != 0;
+}
+
+static bool
+cpus_ok(const char *value)
+{
+    while (true) {
+        unsigned long bounds[2];
+        for (int i = 0; i < 2; i++) {
+            size_t digits = strspn(value, "0123456789");
+            if (digits < 1 || digits > 4)
+                return false;
+            bounds[i] = strtoul(value, NULL, 10);
+            value += digits;
+            if (i == 0 && *value != '-') {
+                bounds[1] = bounds[0];
+                break;
+            }
+            if (i == 0)
+                value++;
+        }
+        if (bounds[1] < bounds[0] || bounds[1] >= 1024)
+            return false;
+        if (!*value)
+            return true;
+        if (*value++ != ',')
+            return false;
+    }
+}
+
+/* A path without "." and ".." and empty parts; 'relative_only': not from the root. */
+static bool
+path_ok(const char *value, bool relative_only)
+{
+    if (*value == '/') {
+        if (relative_only)
+            return false;
+        value++;
+    }
+    while (true) {
+        size_t length = strcspn(value, "/");
+        if (length == 0 || (length == 1 && value[0] == '.') || (length == 2 && value[0] == '.' && value[1] == '.'))
+            return false;
+        if (!value[length])
+            return true;
+        value += length + 1;
+    }
+}
+
+static bool
+model_ok(const char *value)
+{
+    return isalnum((unsigned char)*value) &&
+           strspn(value, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-+,=") == strlen(value);
+}
+
+/* "1.5" CPUs or "150%". */
+static bool
+read_cpu_limit(const char *value, uint64_t *ret_percent)
+{
+    size_t whole = strspn(value, "0123456789");
+    if (whole < 1 || whole > 5)
+        return false;
+    uint64_t percent = strtoull(value, NULL, 10);
+    const char *rest = value + whole;
+    if (!strcmp(rest, "%")) {
+        *ret_percent = percent;
+        return true;
+    }
+    percent *= 100;
+    if (*rest == '.' && isdigit((unsigned char)rest[1])) {
+        percent += (uint64_t)(rest[1] - '0') * 10;
+        rest += 2;
+        if (isdigit((unsigned char)*rest))
+            percent += (uint64_t)(*rest++ - '0');
+    }
+    *ret_percent = percent;
+    return *rest == '\0';
+}
+
+static bool
+read_time(const char *value, uint64_t *ret_ms)
+{
+    static const struct { const char *unit; uint64_t ms; } units[] = {
+        { "", 1000 }, { "ms", 1 }, { "s", 1000 }, { "m", 60000 }, { "h", 3600000 },
+    };
+    size_t digits = strspn(value, "0123456789");
+    if (digits < 1 || digits > 9)
+        return false;
+    for (size_t i = 0; i < ARRAY_SIZE(units); i++)
+        if (!strcmp(value + digits, units[i].unit)) {
+            *ret_ms = strtoull(value, NULL, 10) * units[i].ms;
+            return true;
+        }
+    return false;
+}
+
+static bool
+uuid_ok(const char *value)
+{
+    uuid_t uuid;
+    return strlen(value) == 36 && uuid_parse(value, uuid) == 0 && !uuid_is_null(uuid);
+}
+
+static bool
+read_number_kind(const struct guest_key *key, const char *value, uint64_t *ret_number)
+{
+    uint64_t number = 0;
+    bool ok = key->kind == GUEST_KEY_NUMBER      ? text_u64(value, &number) == 0
+              : key->kind == GUEST_KEY_SIZE      ? text_size(value, &number) == 0
+              : key->kind == GUEST_KEY_CPU_LIMIT ? read_cpu_limit(value, &number)
+                                                 : read_time(value, &number);
+    if (!ok || number < key->minimum || number > key->maximum)
+        return false;
+    *ret_number = number;
+    return true;
+}
+
+static bool
+text_kind_ok(const struct guest_key *key, const char *value)
+{
+    if (!*value || strlen(value) >= key->size)
+        return false;
+    switch (key->kind) {
+    case GUEST_KEY_NAME: return text_check_name(value) == 0;
+    case GUEST_KEY_NAMES: return names_ok(value, NULL);
+    case GUEST_KEY_ORDER: return names_ok(value, key->words);
+    case GUEST_KEY_UUID: return uuid_ok(value);
+    case GUEST_KEY_MODEL: return model_ok(value);
+    case GUEST_KEY_FILE: return path_ok(value, true);
+    case GUEST_KEY_PATH: return path_ok(value, false);
+    case GUEST_KEY_MAC: return mac_ok(value);
+    case GUEST_KEY_CPUS: return cpus_ok(value);
+    default: return true;
+    }
+}
+
+/* --- messages ----------------------------------------------------------------------------------------------------- */
+
+/* Writes what is allowed for 'key' into 'to'. */
+static void
+say_allowed(const struct guest_key *key, char *to, size_t size)
+{
+    char low[32], high[32];
+    switch (key->kind) {
+    case GUEST_KEY_TEXT: snprintf(to, size, "a text of 1 to %zu bytes", key->size - 1); break;
+    case GUEST_KEY_NAME: snprintf(to, size, "a name: 1 to 63 of A-Z a-z 0-9 . _ -, not beginning with . or -"); break;
+    case GUEST_KEY_NAMES: snprintf(to, size, "names of A-Z a-z 0-9 . _ - separated by commas"); break;
+    case GUEST_KEY_ORDER: snprintf(to, size, "some of disk, cdrom, network, separated by commas"); break;
+    case GUEST_KEY_UUID: snprintf(to, size, "a UUID, as uuidgen(1) prints it"); break;
+    case GUEST_KEY_MODEL: snprintf(to, size, "\"zone\", or a CPU model that QEMU knows"); break;
+    case GUEST_KEY_FILE: snprintf(to, size, "a file in the guest's directory, without \"..\""); break;
+    case GUEST_KEY_PATH: snprintf(to, size,
+                                  "a file in the guest's directory or an absolute path, without \"..\""); break;
+    case GUEST_KEY_MAC: snprintf(to, size, "six bytes in hexadecimal with colons, not a multicast address"); break;
+    case GUEST_KEY_CPUS: snprintf(to, size, "CPUs of the host such as 0-3,6"); break;
+    case GUEST_KEY_CPU_LIMIT: snprintf(to, size, "a number of CPUs such as 1.5, or 150%%"); break;
+    case GUEST_KEY_NUMBER:
+        snprintf(to, size, "a number from %" PRIu64 " to %" PRIu64, key->minimum, key->maximum);
+        break;
+    case GUEST_KEY_SIZE:
+        snprintf(to, size, "a size such as 512M or 2G, from %s to %s", text_format_size(key->minimum, low, sizeof low),
+                 text_format_size(key->maximum, high, sizeof high));
+        break;
+    case GUEST_KEY_TIME:
+        snprintf(to, size, "a time such as 90s, 2m or 300ms, from %" PRIu64 " to %" PRIu64 " ms", key->minimum,
+                 key->maximum);
+        break;
+    case GUEST_KEY_YESNO: snprintf(to, size, "yes or no"); break;
+    case GUEST_KEY_WORD: snprintf(to, size, "one of %s", key->words); break;
+    case GUEST_KEY_UNSUPPORTED: snprintf(to, size, "%s", key->words ? key->words : "nothing"); break;
+    }
+}
+
+/* --- setting and showing ------------------------------------------------------------------------------------------ */
+
+static char *
+group_element(const struct guest_conf *conf, const struct guest_key_ref *ref)
+{
+    return (char *)conf + groups[ref->group].offset + ref->number * groups[ref->group].size;
+}
+
+static bool
+set_field(char *field, const struct guest_key *key, const char *value)
+{
+    uint64_t number;
+    int index;
+    switch (key->kind) {
+    case GUEST_KEY_NUMBER:
+    case GUEST_KEY_SIZE:
+    case GUEST_KEY_CPU_LIMIT:
+    case GUEST_KEY_TIME:
+        if (!read_number_kind(key, value, &number))
+            return false;
+        *(uint64_t *)(void *)field = number;
+        return true;
+    case GUEST_KEY_YESNO:
+        if ((index = word_index(key->words, value)) < 0)
+            return false;
+        *(bool *)field = index == 1;
+        return true;
+    case GUEST_KEY_WORD:
+        if ((index = word_index(key->words, value)) < 0)
+            return false;
+        assert(key->size == sizeof(int));
+        *(int *)(void *)field = index;
+        return true;
+    case GUEST_KEY_UNSUPPORTED:
+        return key->words && word_index(key->words, value) >= 0;
+    default:
+        if (!text_kind_ok(key, value))
+            return false;
+        text_copy_into(field, key->size, value);
+        return true;
+    }
+}
+
+int
+guest_key_set(struct guest_conf *conf, const struct guest_key_ref *ref, const char *value, char *why, size_t why_size)
+{
+    char *element = group_element(conf, ref);
+    if (set_field(element + ref->key->offset, ref->key, value)) {
+        switch (ref->group) {
+        case GUEST_KEYS_DISK: conf->disks[ref->number].present = true; break;
+        case GUEST_KEYS_CDROM: conf->cdroms[ref->number].present = true; break;
+        case GUEST_KEYS_NIC: conf->nics[ref->number].present = true; break;
+        default: break;
+        }
+        return 0;
+    }
+    char name[64], allowed[256];
+    guest_key_name(ref, name, sizeof name);
+    say_allowed(ref->key, allowed, sizeof allowed);
+    if (ref->key->kind == GUEST_KEY_UNSUPPORTED)
+        snprintf(why, why_size, "%s = %.64s cannot be honoured by this version: %s; %s%s", name, value,
+                 ref->key->reason,
+                 ref->key->words ? "allowed is: " : "take the line out", ref->key->words ? allowed : "");
+    else
+        snprintf(why, why_size, "%s = \"%.64s\" is not allowed; it must be %s", name, value, allowed);
+    return BOT_ECONFIG;
+}
+
+static void
+word_at(const char *words, int index, char *to, size_t size)
+{
+    for (; index > 0 && words; index--)
+        words = strchr(words, '|') ? strchr(words, '|') + 1 : NULL;
+    assert(words);
+    snprintf(to, size, "%.*s", (int)strcspn(words, "|"), words);
+}
+
+void
+guest_key_value(const struct guest_conf *conf, const struct guest_key_ref *ref, char *to)
+{
+    const char *field = group_element(conf, ref) + ref->key->offset;
+    uint64_t number = 0;
+    if (ref->key->size == sizeof number)
+        memcpy(&number, field, sizeof number);
+    switch (ref->key->kind) {
+    case GUEST_KEY_NUMBER: snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64, number); break;
+    case GUEST_KEY_CPU_LIMIT: snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64 "%%", number); break;
+    case GUEST_KEY_SIZE: {
+        int unit = -1;
+        while (number && number % 1024 == 0 && unit < 3) {
+            number /= 1024;
+            unit++;
+        }
+        snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64 "%.1s", number, unit < 0 ? "" : &"KMGT"[unit]);
+        break;
+    }
+    case GUEST_KEY_TIME:
+        if (number % 1000)
+            snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64 "ms", number);
+        else
+            snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64 "s", number / 1000);
+        break;
+    case GUEST_KEY_YESNO: snprintf(to, GUEST_TEXT_SIZE, "%s", *(const bool *)field ? "yes" : "no"); break;
+    case GUEST_KEY_WORD: word_at(ref->key->words, *(const int *)(const void *)field, to, GUEST_TEXT_SIZE); break;
+    case GUEST_KEY_UNSUPPORTED: *to = '\0'; break;
+    default: snprintf(to, GUEST_TEXT_SIZE, "%s", field); break;
+    }
+}

@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The keys of guest.conf: one table says name, kind, place in struct guest_conf, limits; reading, writing and messages
+ * come from it.  Internal to guest_conf.c.
+ */
+#ifndef BOTELLA_HYPERVISOR_CONF_GUEST_KEY_H
+#define BOTELLA_HYPERVISOR_CONF_GUEST_KEY_H
+
+#include "hypervisor/conf/guest_conf.h"
+
+enum guest_key_kind {
+    GUEST_KEY_TEXT,         /* char[size] */
+    GUEST_KEY_NAME,         /* char[size]: text_check_name() */
+    GUEST_KEY_NAMES,        /* char[size]: names separated by commas */
+    GUEST_KEY_UUID,         /* char[37] */
+    GUEST_KEY_MODEL,        /* char[size]: a CPU model with optional +feature,-feature */
+    GUEST_KEY_FILE,         /* char[size]: relative to the guest's directory */
+    GUEST_KEY_PATH,         /* char[size]: absolute, or relative to the guest's directory */
+    GUEST_KEY_MAC,          /* char[18] */
+    GUEST_KEY_CPUS,         /* char[size]: "0-3,6" */
+    GUEST_KEY_ORDER,        /* char[size]: some of disk, cdrom, network */
+    GUEST_KEY_NUMBER,       /* uint64_t within minimum and maximum */
+    GUEST_KEY_CPU_LIMIT,    /* uint64_t, percent: "1.5" CPUs or "150%" */
+    GUEST_KEY_SIZE,         /* uint64_t, bytes, within minimum and maximum */
+    GUEST_KEY_TIME,         /* uint64_t, milliseconds, within minimum and maximum: "90", "90s", "2m", "300ms" */
+    GUEST_KEY_YESNO,        /* bool */
+    GUEST_KEY_WORD,         /* enum: index into words */
+    GUEST_KEY_UNSUPPORTED,  /* only 'words' (values that ask for nothing) are accepted; reason says why */
+};
+
+enum guest_key_group { GUEST_KEYS_GENERAL, GUEST_KEYS_DISK, GUEST_KEYS_CDROM, GUEST_KEYS_NIC, GUEST_KEY_GROUPS };
+
+struct guest_key {
+    const char *name;       /* within its group: "memory", or "bus" of disk.N.bus */
+    enum guest_key_kind kind;
+    size_t offset, size;    /* in struct guest_conf, or guest_disk, ... */
+    uint64_t minimum, maximum;
+    const char *words;      /* separated by | */
+    const char *reason;     /* UNSUPPORTED: what is missing */
+    bool later;             /* WORD that older hosts do not know: they are sent it only if it is not the first one, the default */
+};
+
+/* A key as found in a file: which one and, for disks and so on, which number. */
+struct guest_key_ref {
+    const struct guest_key *key;
+    enum guest_key_group group;
+    unsigned number;
+};
+
+/* Finds 'name' ("disk.0.bus").  Returns 0 or BOT_ECONFIG with a sentence in 'why' that says what is allowed. */
+int guest_key_find(const char *name, struct guest_key_ref *ret_ref, char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* Sets the field of 'ref' in 'conf' from 'value'.  Returns 0 or BOT_ECONFIG with a sentence in 'why'. */
+int guest_key_set(struct guest_conf *conf, const struct guest_key_ref *ref, const char *value, char *why,
+                  size_t why_size) BOT_CHECK_RESULT;
+
+/* Writes the value of 'ref' in 'conf' as text into 'to' of GUEST_TEXT_SIZE bytes. */
+void guest_key_value(const struct guest_conf *conf, const struct guest_key_ref *ref, char *to);
+
+/* Calls 'each' for every key that may be in a file, in the order of the table, for every number of its group. */
+void guest_key_walk(void (*each)(void *arg, const struct guest_key_ref *ref), void *arg);
+
+/* Writes the full name of 'ref' ("disk.0.bus") into 'to' of 'size' bytes; returns 'to'. */
+const char *guest_key_name(const struct guest_key_ref *ref, char *to, size_t size);
+
+#endif

@@ -1,0 +1,93 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Taps by ioctl: TUNSETIFF on /dev/net/tun, SIOCBRADDIF and friends on any socket. */
+#include "hypervisor/net/tap.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/if_tun.h>
+#include <linux/sockios.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
+static int
+complain(const char *what, const char *name, char *why, size_t why_size)
+{
+    int error = -errno;
+    snprintf(why, why_size, "%s %s: %s", what, name, bot_strerror(error));
+    return error;
+}
+
+/* The host shall have no address on it: what it sends there would be seen by the guest. */
+static void
+disable_ipv6(const char *name)
+{
+    char path[128];
+    snprintf(path, sizeof path, "/proc/sys/net/ipv6/conf/%s/disable_ipv6", name);
+    CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd >= 0)
+        (void)!write(fd, "1", 1); /* a kernel without IPv6 has no such file */
+}
+
+static int
+join(int control, const char *bridge, const char *name, char *why, size_t why_size)
+{
+    struct ifreq request = { 0 };
+    text_copy(request.ifr_name, bridge);
+    if (ioctl(control, SIOCGIFMTU, &request))
+        return complain("there is no bridge", bridge, why, why_size);
+    text_copy(request.ifr_name, name);
+    if (ioctl(control, SIOCSIFMTU, &request))
+        return complain("cannot set the MTU of", name, why, why_size);
+    memset(&request, 0, sizeof request);
+    text_copy(request.ifr_name, bridge);
+    request.ifr_ifindex = (int)if_nametoindex(name);
+    if (ioctl(control, SIOCBRADDIF, &request))
+        return complain("cannot join the bridge", bridge, why, why_size);
+    disable_ipv6(name);
+    memset(&request, 0, sizeof request);
+    text_copy(request.ifr_name, name);
+    if (ioctl(control, SIOCGIFFLAGS, &request))
+        return complain("cannot read the state of", name, why, why_size);
+    request.ifr_flags |= IFF_UP;
+    if (ioctl(control, SIOCSIFFLAGS, &request))
+        return complain("cannot bring up", name, why, why_size);
+    return 0;
+}
+
+int
+tap_open(const char *bridge, struct tap *ret_tap, char *why, size_t why_size)
+{
+    if (!*bridge || strlen(bridge) >= IFNAMSIZ) {
+        snprintf(why, why_size, "\"%.32s\" cannot be a bridge", bridge);
+        return -ENODEV;
+    }
+    CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    CLEANUP_CLOSE int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC | O_NONBLOCK);
+    if (control < 0 || fd < 0)
+        return complain("cannot open", control < 0 ? "a socket" : "/dev/net/tun", why, why_size);
+    /* With a header for offloads, which virtio-net uses; QEMU asks the descriptor for it. */
+    struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR };
+    text_copy(request.ifr_name, "guest%d");
+    if (ioctl(fd, TUNSETIFF, &request))
+        return complain("cannot make", "a tap", why, why_size);
+    int error = join(control, bridge, request.ifr_name, why, why_size);
+    if (error)
+        return error;
+    ret_tap->fd = fd;
+    fd = -1;
+    text_copy(ret_tap->name, request.ifr_name);
+    return 0;
+}
+
+void
+tap_close(struct tap *tap)
+{
+    if (tap->fd >= 0)
+        close(tap->fd);
+    tap->fd = -1;
+}

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * From a resolved configuration to a QEMU command line.
+ *
+ * Two kinds of things meet here: what the guest sees (struct qemu_config: the same on every host) and where it is on
+ * this host (struct qemu_place: directories, descriptors).  Only the first decides what the machine is, so that a QEMU
+ * that waits for a migration differs from the one that sends it in -incoming and paths alone.
+ *
+ * Every QEMU is started with -S (its CPUs stand still until QMP says `cont`), -no-shutdown (a guest that powers off
+ * leaves QEMU there to tell so; a QEMU that is gone has died), and sandboxed.  Devices are given as JSON: no name needs
+ * escaping.
+ */
+#ifndef BOTELLA_HYPERVISOR_QEMU_QEMU_H
+#define BOTELLA_HYPERVISOR_QEMU_QEMU_H
+
+#include "hypervisor/qemu/qemu_config.h"
+#include "lun/block/bypass.h"
+
+#define QEMU_PROGRAM "/usr/bin/qemu-system-x86_64"
+#define QEMU_FD_FIRST 3                 /* descriptors are handed to QEMU from here on,
+    in the order of qemu_command.fds */
+#define QEMU_FDS_MAX (3 + GUEST_NICS_MAX + 3 * GUEST_DISKS_MAX)
+
+enum qemu_aio { QEMU_AIO_IO_URING, QEMU_AIO_THREADS };
+
+struct qemu_place {
+    const char *program;                /* QEMU_PROGRAM */
+    const char *guest_directory;        /* vms/NAME on the mounted volume */
+    const char *io_directory;           /* QEMU may write here: the VNC socket */
+    int qmp_fd, serial_fd;              /* listening UNIX sockets; serial_fd -1 if the guest has no serial port */
+    int console_log_fd;                 /* gets all serial output; -1: none */
+    char disk_sockets[GUEST_DISKS_MAX][108];    /* of disks that mount.botella serves */
+    int nic_fds[GUEST_NICS_MAX];        /* taps */
+    struct bypass bypasses[GUEST_DISKS_MAX];    /* for disks with backend = kernel; BYPASS_NONE: the file is opened */
+    enum qemu_aio aio;
+    bool incoming;                      /* -incoming defer */
+};
+
+/* A command line and the descriptors that go with it (still the caller's). */
+struct qemu_command {
+    char **argv;                        /* NULL at the end */
+    size_t argc, size;
+    int fds[QEMU_FDS_MAX];
+    size_t fd_count;
+    bool failed;                        /* out of memory */
+};
+
+/* Builds the command line.  Returns 0, -ENOMEM, or BOT_ECONFIG with a sentence in 'why' (a path that QEMU cannot
+ * take, quotes in qemu.args that do not end).  On success free with qemu_command_free(). */
+int qemu_command_build(const struct qemu_config *config, const struct qemu_place *place,
+                       struct qemu_command *ret_command,
+                       char *why, size_t why_size) BOT_CHECK_RESULT;
+void qemu_command_free(struct qemu_command *command);
+
+/* Asks 'program' which exact machine types "q35" and "pc" stand for.  Blocks for some 50 ms.  Returns 0 or a
+ * negative error. */
+int qemu_machine_types(const char *program, char ret_q35[GUEST_NAME_SIZE],
+                       char ret_pc[GUEST_NAME_SIZE]) BOT_CHECK_RESULT;
+
+/* Whether this process may use io_uring (the kernel may have it switched off). */
+enum qemu_aio qemu_aio_here(void);
+
+/* Names of things inside QEMU that others need: "disk0" is the device and the node of disk.0, "nic0" device and
+ * netdev. */
+#define QEMU_ID_DISK "disk%u"
+#define QEMU_ID_NIC "nic%u"
+
+#endif

@@ -1,0 +1,662 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * I/O over the paths of a queue: splitting, choosing a path, time-outs, and what may be tried again.
+ *
+ *      outcome         read, check, PR in      write, unmap        flush           caw, PR out, RESERVE(6), reset
+ *      attention       again                   again               again           BOT_EATTENTION   (check, too)
+ *      busy            later                   later               later           later
+ *      standby         over another path       another path        another path    another path
+ *      aborted         again                   again               again           BOT_EUNKNOWN
+ *      lost            again, any path         once it can land    again           BOT_EUNKNOWN
+ *                                              no more
+ *      too late        -ETIMEDOUT if it was never sent or certainly not carried out, else BOT_EUNKNOWN; a write's session ends
+ *                      then, so that the next one ends what is left of it
+ *
+ * "Lost" writes wait because the old session may still deliver them; a login with the same ISID ends it (iscsi_session.h): over the
+ * same portal, or over another one of its portal group (standin_step.h).  Then they go over any path.
+ * An error of an earlier command is told like an attention (cdb.c).
+ * With io->once nothing is tried again.  Before a compare-and-write iscsi_guard.c may ask questions.
+ */
+#include "lun/iscsi/iscsi_queue.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "lun/backend.h"
+#include "lun/iov.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define BUSY_FIRST_MS   4
+#define BUSY_MAX_MS     100
+#define SCAN_NS         (10 * NS_PER_MS)
+
+struct iscsi_io;
+
+/* One SCSI command's worth of an I/O. */
+struct iscsi_part {
+    struct iscsi_command command;   /* first */
+    struct iscsi_io *owner;
+    struct iscsi_part *prev, *next; /* of the waiting or the sent list */
+    int only_path;                  /* -1: any */
+    unsigned path;                  /* sent over */
+    bool maybe_done;                /* lost once: may have been carried out */
+    int blocked_path;               /* -1: none; else: wait until that path has a new session ... */
+    uint64_t blocked_life;          /* ... after this life */
+    uint64_t not_before_ns;
+    uint32_t busy_ms;
+    uint64_t offset, length;
+    struct iovec *slice;            /* own pieces, if they are not the I/O's */
+    struct iovec parameters_iov;
+    uint8_t parameters[CDB_PR_OUT_BYTES];
+    enum iscsi_guard_step guard;    /* compare-and-write: what is being asked before it is sent */
+};
+
+struct iscsi_io {
+    struct iscsi_queue *queue;
+    struct lun_io *io;
+    uint64_t deadline_ns, nearly_ns;
+    int result;                     /* the worst so far */
+    unsigned left;                  /* parts not done */
+    bool flushing;                  /* the flush that makes a write durable is under way */
+    uint8_t *data;                  /* PERSISTENT RESERVE IN, also the guard's */
+    uint32_t part_count;
+    struct iscsi_part parts[];
+};
+
+_Static_assert(CDB_PR_OUT_BYTES >= CDB_UNMAP_BYTES, "parameters hold either");
+
+/* --- lists ----------------------------------------------------------------------------------------------------------------- */
+
+static void
+list_append(struct iscsi_part_list *list, struct iscsi_part *part)
+{
+    part->next = NULL;
+    part->prev = list->last;
+    *(list->last ? &list->last->next : &list->first) = part;
+    list->last = part;
+}
+
+static void
+list_remove(struct iscsi_part_list *list, struct iscsi_part *part)
+{
+    *(part->prev ? &part->prev->next : &list->first) = part->next;
+    *(part->next ? &part->next->prev : &list->last) = part->prev;
+}
+
+/* --- completion -------------------------------------------------------------------------------------------------------------- */
+
+static void on_outcome(struct iscsi_command *command, const struct scsi_outcome *o);
+
+static bool
+is_read(enum lun_op op)
+{
+    return op == LUN_READ || op == LUN_CHECK || op == LUN_PR_READ_KEYS || op == LUN_PR_READ_RESERVATION ||
+           op == LUN_PR_CAPABILITIES;
+}
+
+static bool
+is_plain(enum lun_op op)
+{
+    return op == LUN_READ || op == LUN_WRITE || op == LUN_FLUSH || op == LUN_UNMAP;
+}
+
+static void
+io_free(struct iscsi_io *i)
+{
+    for (uint32_t n = 0; n < i->part_count; n++)
+        free(i->parts[n].slice);
+    free(i->data);
+    free(i);
+}
+
+static void
+io_complete(struct iscsi_io *i)
+{
+    struct lun_io *io = i->io;
+    int result = i->result;
+    if (result == 0 && (io->op == LUN_FLUSH || i->flushing) && i->queue->writes_lost)
+        result = -EIO;
+    if (result == 0 && (io->op == LUN_READ || io->op == LUN_WRITE))
+        result = (int)io->length;
+    if (result == -ENODEV)
+        iscsi_queue_tell(i->queue, LUN_EVENT_GONE, 0);
+    i->queue->io_count--;
+    io_free(i);
+    io->done(io, result);
+}
+
+/* A durable write to a unit that knows no FUA: everything is written, now flush. */
+static void
+start_flush(struct iscsi_io *i)
+{
+    struct iscsi_part *part = &i->parts[0];
+    free(part->slice);
+    *part = (struct iscsi_part){ .owner = i, .only_path = -1, .blocked_path = -1 };
+    part->command = (struct iscsi_command){ .cdb = cdb_synchronize_cache16(), .op = LUN_FLUSH, .done = on_outcome };
+    i->flushing = true;
+    i->left = 1;
+    list_append(&i->queue->waiting, part);
+}
+
+/* 'part' (in no list any more) has ended with 'result'. */
+static void
+part_end(struct iscsi_part *part, int result)
+{
+    struct iscsi_io *i = part->owner;
+    const struct iscsi_lun *lun = (const struct iscsi_lun *)i->queue->queue.lun;
+    if (result == BOT_EUNKNOWN || (result < 0 && i->result == 0))
+        i->result = result;
+    assert(i->left > 0);
+    if (--i->left > 0)
+        return;
+    bool durable = i->io->op != LUN_WRITE || !i->io->fua || lun->lun.info.fua_works || !lun->lun.info.volatile_cache || i->flushing;
+    if (i->result == 0 && !durable)
+        start_flush(i);
+    else
+        io_complete(i);
+}
+
+/* --- outcomes ------------------------------------------------------------------------------------------------------------------ */
+
+static void
+again(struct iscsi_part *part, uint32_t delay_ms)
+{
+    part->not_before_ns = delay_ms ? clock_now_ns() + delay_ms * NS_PER_MS : 0;
+    list_append(&part->owner->queue->waiting, part);
+}
+
+static void
+on_lost(struct iscsi_part *part)
+{
+    struct iscsi_io *i = part->owner;
+    enum lun_op op = part->command.op;
+    struct iscsi_path *path = &i->queue->paths[part->path];
+    if (i->io->once || !(is_read(op) || is_plain(op))) {
+        part_end(part, BOT_EUNKNOWN);
+        return;
+    }
+    if (part->only_path >= 0) {     /* CHECK of a path that is gone */
+        part_end(part, 0);
+        return;
+    }
+    if (op == LUN_WRITE || op == LUN_UNMAP) {
+        part->maybe_done = true;
+        part->blocked_path = (int)part->path;
+        part->blocked_life = path->session.lives;
+    }
+    again(part, 0);
+}
+
+/* What was registered over this path; lun/ remembers, but never registers by itself. */
+static void
+remember_key(struct iscsi_queue *q, struct iscsi_path *path, const struct lun_pr *pr)
+{
+    q->registers = pr->new_key != 0;
+    path->key = pr->new_key;
+    path->key_is_sure = true;
+}
+
+static int
+done_result(struct iscsi_part *part, const struct scsi_outcome *o)
+{
+    struct iscsi_io *i = part->owner;
+    enum lun_op op = part->command.op;
+    if (op == LUN_PR_REGISTER)
+        remember_key(i->queue, &i->queue->paths[part->path], i->io->pr);
+    if ((op == LUN_READ || op == LUN_WRITE) && o->transferred != part->length)
+        return -EIO;
+    if (op >= LUN_PR_READ_KEYS && op <= LUN_PR_CAPABILITIES)
+        return cdb_decode_pr_in(op, i->data, o->transferred, i->io->pr);
+    return 0;
+}
+
+static void send(struct iscsi_queue *q, struct iscsi_part *part, unsigned path);
+
+/* The question before a compare-and-write was answered.  Returns true if that was dealt with here. */
+static bool
+guard_outcome(struct iscsi_part *part, const struct scsi_outcome *o)
+{
+    struct iscsi_queue *q = part->owner->queue;
+    if (o->kind == SCSI_ATTENTION || o->kind == SCSI_BUSY || o->kind == SCSI_STANDBY)
+        return false;       /* as if the compare-and-write had met it */
+    if (o->kind == SCSI_LOST || o->kind == SCSI_ABORTED) {
+        part->guard = ISCSI_GUARD_NONE;
+        again(part, 0);     /* it was not sent */
+        return true;
+    }
+    int error = iscsi_guard_answer(&q->paths[part->path], &part->guard, o, part->owner->data);
+    if (error < 0) {
+        part_end(part, error);
+        return true;
+    }
+    list_append(&q->waiting, part);
+    send(q, part, part->path);
+    return true;
+}
+
+static void
+on_busy(struct iscsi_part *part)
+{
+    part->busy_ms = part->busy_ms ? MIN_OF(part->busy_ms * 2, (uint32_t)BUSY_MAX_MS) : BUSY_FIRST_MS;
+    if (part->owner->io->once)
+        part_end(part, -EBUSY);
+    else
+        again(part, part->busy_ms);
+}
+
+/* The array carries nothing over the path now.  What was to go over this one only: it has no news; and a key that cannot be registered there is
+ * when the path is back, as with one that is down. */
+static void
+on_standby(struct iscsi_part *part)
+{
+    struct iscsi_queue *q = part->owner->queue;
+    if (q->preferred == part->path)
+        q->preferred = (part->path + 1) % q->path_count;
+    if (part->only_path < 0) {
+        on_busy(part);
+        return;
+    }
+    bool asked_for = part->command.op == LUN_PR_REGISTER && part->owner->io->pr->only_path > 0;
+    if (part->command.op == LUN_PR_REGISTER && !asked_for)
+        iscsi_session_give_up(&q->paths[part->path].session, "no key can be registered there now");
+    part_end(part, asked_for ? -EBUSY : 0);
+}
+
+static void
+on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
+{
+    struct iscsi_part *part = (struct iscsi_part *)command;
+    struct iscsi_io *i = part->owner;
+    enum lun_op op = command->op;
+    bool retry = !i->io->once;
+    list_remove(&i->queue->sent, part);
+    if (part->guard != ISCSI_GUARD_NONE) {
+        command->op = op = LUN_CAW;
+        if (guard_outcome(part, o))
+            return;
+        part->guard = ISCSI_GUARD_NONE;
+    }
+    switch (o->kind) {
+    case SCSI_DONE:
+        part_end(part, done_result(part, o));
+        break;
+    case SCSI_FAILED:
+        if (o->error == BOT_ERESERVED)      /* the unit attention may have gone to another session of this name */
+            i->queue->paths[part->path].key_is_sure = false;
+        part_end(part, o->error);
+        break;
+    case SCSI_ATTENTION:
+        if (retry && is_plain(op))
+            again(part, 0);
+        else
+            part_end(part, BOT_EATTENTION);
+        break;
+    case SCSI_BUSY:
+        on_busy(part);
+        break;
+    case SCSI_STANDBY:
+        on_standby(part);
+        break;
+    case SCSI_ABORTED:
+        if (retry && (is_plain(op) || is_read(op)))
+            again(part, 0);
+        else
+            part_end(part, BOT_EUNKNOWN);
+        break;
+    case SCSI_LOST:
+        on_lost(part);
+        break;
+    }
+}
+
+/* --- paths ---------------------------------------------------------------------------------------------------------------------- */
+
+/* Whether path 'n' can be taken now; 'strict': only if it may carry writes. */
+static bool
+may_take(const struct iscsi_queue *q, unsigned n, bool strict)
+{
+    const struct iscsi_path *path = &q->paths[n];
+    return iscsi_path_has_room(path) && (path->allowed || !strict);
+}
+
+/* Whether 'part' was lost with a path, and may land still. */
+static bool
+may_land(const struct iscsi_queue *q, const struct iscsi_part *part)
+{
+    if (part->blocked_path < 0)
+        return false;
+    unsigned path = (unsigned)part->blocked_path;
+    if (!((const struct iscsi_lun *)q->queue.lun)->logins_end)
+        return true;
+    return q->paths[path].session.lives <= part->blocked_life && !standin_has_ended(&q->standin.step, path, part->blocked_life);
+}
+
+bool
+iscsi_io_waits_for(const struct iscsi_queue *q, unsigned path)
+{
+    for (const struct iscsi_part *part = q->waiting.first; part; part = part->next)
+        if (part->blocked_path == (int)path && may_land(q, part))
+            return true;
+    return false;
+}
+
+static int
+choose(struct iscsi_queue *q, const struct iscsi_part *part)
+{
+    if (may_land(q, part))
+        return -1;
+    if (part->only_path >= 0)
+        return may_take(q, (unsigned)part->only_path, false) ? part->only_path : -1;
+    for (unsigned n = 0; n < q->path_count; n++) {
+        unsigned path = (q->preferred + n) % q->path_count;
+        if (may_take(q, path, true) && !iscsi_queue_passes_by(q, path)) {
+            if (!iscsi_path_is_up(&q->paths[q->preferred]))
+                q->preferred = path;
+            return (int)path;
+        }
+    }
+    for (unsigned n = 0; n < q->path_count && is_read(part->command.op); n++)
+        if (may_take(q, n, false) && !iscsi_queue_passes_by(q, n))
+            return (int)n;
+    return -1;
+}
+
+/* A reset would overtake what the path has not sent yet, and nobody would know of that whether it has ended. */
+static bool
+must_wait_for_others(struct iscsi_queue *q, const struct iscsi_part *part, int path)
+{
+    return part->command.op == LUN_RESET && path >= 0 && !iscsi_session_has_sent_all(&q->paths[path].session);
+}
+
+/* Makes the command of a compare-and-write: the thing itself, or the guard's question. */
+static int
+prepare_caw(struct iscsi_part *part)
+{
+    struct iscsi_io *i = part->owner;
+    const struct iscsi_lun *lun = (const struct iscsi_lun *)i->queue->queue.lun;
+    struct iscsi_command *c = &part->command;
+    if (part->guard == ISCSI_GUARD_NONE) {
+        c->op = LUN_CAW;
+        c->cdb = cdb_compare_and_write(i->io->offset / lun->lun.info.block_bytes, lun->lun.info.block_bytes,
+                                       i->io->fua && lun->lun.info.fua_works);
+        c->iov = i->io->iov;
+        c->iovcnt = i->io->iovcnt;
+        return 0;
+    }
+    if (!i->data && !(i->data = calloc(1, CDB_PR_IN_BYTES)))
+        return -ENOMEM;
+    c->op = part->guard == ISCSI_GUARD_READY ? LUN_CHECK : LUN_PR_READ_KEYS;
+    c->cdb = iscsi_guard_command(part->guard);
+    part->parameters_iov = (struct iovec){ i->data, c->cdb.transfer_bytes };
+    c->iov = &part->parameters_iov;
+    c->iovcnt = c->cdb.transfer_bytes > 0;
+    return 0;
+}
+
+static void
+send(struct iscsi_queue *q, struct iscsi_part *part, unsigned path)
+{
+    list_remove(&q->waiting, part);
+    part->path = path;
+    part->blocked_path = -1;
+    list_append(&q->sent, part);
+    struct iscsi_session *session = &q->paths[path].session;
+    if (session->doomed || session->state != ISCSI_UP) {    /* it broke since the guard's question */
+        list_remove(&q->sent, part);
+        part->guard = ISCSI_GUARD_NONE;
+        again(part, 0);
+        return;
+    }
+    if (part->owner->io->op == LUN_CAW && prepare_caw(part) < 0) {
+        list_remove(&q->sent, part);
+        part_end(part, -ENOMEM);
+        return;
+    }
+    int error = part->command.op == LUN_CAW ? iscsi_session_absorb(session) : 0;
+    if (error == 0)
+        error = part->command.op == LUN_RESET ? iscsi_session_reset_unit(session, &part->command) :
+                iscsi_session_send(session, &part->command);
+    if (error < 0) {
+        list_remove(&q->sent, part);
+        part_end(part, error);
+    }
+}
+
+/* A part that goes to one path only, and the path is down: it needs no answer (PATH_BACK will tell). */
+static bool
+path_is_gone(const struct iscsi_queue *q, const struct iscsi_part *part)
+{
+    return part->only_path >= 0 && !iscsi_path_is_up(&q->paths[part->only_path]);
+}
+
+/* Whether the session ends if 'part' gets no answer. */
+static bool
+ends_session(const struct iscsi_part *part)
+{
+    return part->command.op == LUN_WRITE || part->command.op == LUN_UNMAP;
+}
+
+static void
+end_late(struct iscsi_queue *q, uint64_t now)
+{
+    if (now < q->scan_ns)
+        return;
+    q->scan_ns = now + SCAN_NS;
+    for (unsigned n = 0; n < q->path_count; n++)
+        q->paths[n].nearly_late = false;
+    for (struct iscsi_part *part = q->sent.first, *next; part; part = next) {
+        struct iscsi_path *path = &q->paths[part->path];
+        next = part->next;
+        path->nearly_late |= ends_session(part) && now >= part->owner->nearly_ns;
+        if (now < part->owner->deadline_ns)
+            continue;
+        iscsi_command_abandon(&part->command);
+        if (ends_session(part))
+            iscsi_session_give_up(&path->session, "a write had no answer in time");
+        list_remove(&q->sent, part);
+        part_end(part, BOT_EUNKNOWN);
+    }
+}
+
+uint64_t
+iscsi_io_pump(struct iscsi_queue *q, uint64_t now)
+{
+    uint64_t wake = UINT64_MAX;
+    for (struct iscsi_part *part = q->waiting.first, *next; part; part = next) {
+        next = part->next;
+        if (now >= part->owner->deadline_ns) {
+            list_remove(&q->waiting, part);
+            part_end(part, part->maybe_done ? BOT_EUNKNOWN : part->busy_ms ? -EBUSY : -ETIMEDOUT);
+            continue;
+        }
+        wake = MIN_OF(wake, part->owner->deadline_ns);
+        if (path_is_gone(q, part)) {
+            list_remove(&q->waiting, part);
+            part_end(part, 0);
+            continue;
+        }
+        if (now < part->not_before_ns) {
+            wake = MIN_OF(wake, part->not_before_ns);
+            continue;
+        }
+        bool caw = part->owner->io->op == LUN_CAW;
+        int path = caw ? iscsi_guard_path(q, now, &wake) : choose(q, part);
+        if (path < 0 || must_wait_for_others(q, part, path))
+            continue;
+        if (caw && !iscsi_guard_passes(&q->paths[path], now))
+            part->guard = iscsi_guard_first(&q->paths[path]);
+        send(q, part, (unsigned)path);
+    }
+    end_late(q, now);
+    return q->sent.first ? MIN_OF(wake, q->scan_ns) : wake;
+}
+
+/* --- beginning ------------------------------------------------------------------------------------------------------------------- */
+
+/* Number of commands that 'io' takes, each of at most 'step' bytes. */
+static uint32_t
+count_parts(struct iscsi_queue *q, const struct lun_io *io, uint64_t *ret_step)
+{
+    const struct iscsi_lun *lun = (const struct iscsi_lun *)q->queue.lun;
+    const struct lun_info *info = &lun->lun.info;
+    uint64_t step = io->op == LUN_UNMAP ? (uint64_t)lun->unmap_max_blocks * info->block_bytes :
+                    ROUND_DOWN(info->transfer_max_bytes, info->block_bytes);
+    if (io->op == LUN_UNMAP)
+        step = MIN_OF(step, (uint64_t)1 << 30);
+    *ret_step = step;
+    if (io->op == LUN_READ || io->op == LUN_WRITE || io->op == LUN_UNMAP)
+        return (uint32_t)((io->length + step - 1) / step);
+    if (io->op == LUN_PR_REGISTER && io->pr->only_path > 0)
+        return 1;
+    return io->op == LUN_PR_REGISTER || io->op == LUN_CHECK ? q->path_count : 1;
+}
+
+static int
+prepare_data(struct iscsi_io *i, struct iscsi_part *part)
+{
+    const struct lun_info *info = &i->queue->queue.lun->info;
+    const struct lun_io *io = i->io;
+    uint64_t lba = part->offset / info->block_bytes;
+    uint32_t blocks = (uint32_t)(part->length / info->block_bytes);
+    bool fua = io->fua && info->fua_works;
+    struct iscsi_command *c = &part->command;
+    c->cdb = io->op == LUN_READ ? cdb_read16(lba, blocks, info->block_bytes) :
+             cdb_write16(lba, blocks, info->block_bytes, fua);
+    c->iov = io->iov;
+    c->iovcnt = io->iovcnt;
+    if (i->part_count > 1) {
+        part->slice = calloc((size_t)io->iovcnt, sizeof *part->slice);
+        if (!part->slice)
+            return -ENOMEM;
+        c->iov = part->slice;
+        c->iovcnt = iov_slice(io->iov, io->iovcnt, part->offset - io->offset, part->length, part->slice);
+    }
+    return 0;
+}
+
+static void
+use_parameters(struct iscsi_part *part)
+{
+    part->parameters_iov = (struct iovec){ part->parameters, part->command.cdb.transfer_bytes };
+    part->command.iov = &part->parameters_iov;
+    part->command.iovcnt = 1;
+}
+
+static int
+prepare_pr_in(struct iscsi_io *i, struct iscsi_part *part)
+{
+    i->data = calloc(1, CDB_PR_IN_BYTES);
+    if (!i->data)
+        return -ENOMEM;
+    part->command.cdb = cdb_pr_in(i->io->op, CDB_PR_IN_BYTES);
+    part->parameters_iov = (struct iovec){ i->data, CDB_PR_IN_BYTES };
+    part->command.iov = &part->parameters_iov;
+    part->command.iovcnt = 1;
+    return 0;
+}
+
+static int
+prepare(struct iscsi_io *i, struct iscsi_part *part)
+{
+    const struct lun_info *info = &i->queue->queue.lun->info;
+    const struct lun_io *io = i->io;
+    struct iscsi_command *c = &part->command;
+    c->op = io->op;
+    c->done = on_outcome;
+    switch (io->op) {
+    case LUN_READ: case LUN_WRITE:
+        return prepare_data(i, part);
+    case LUN_UNMAP:
+        c->cdb = cdb_unmap();
+        cdb_unmap_parameters(part->offset / info->block_bytes, (uint32_t)(part->length / info->block_bytes), part->parameters);
+        use_parameters(part);
+        return 0;
+    case LUN_CAW:
+        return 0;       /* prepare_caw() */
+    case LUN_FLUSH:
+        c->cdb = cdb_synchronize_cache16();
+        return 0;
+    case LUN_CHECK:
+        c->cdb = cdb_test_unit_ready();
+        return 0;
+    case LUN_RESERVE6:
+        c->cdb = cdb_reserve6();
+        return 0;
+    case LUN_RELEASE6:
+        c->cdb = cdb_release6();
+        return 0;
+    case LUN_PR_READ_KEYS: case LUN_PR_READ_RESERVATION: case LUN_PR_CAPABILITIES:
+        return prepare_pr_in(i, part);
+    case LUN_RESET:
+        return 0;
+    default:
+        c->cdb = cdb_pr_out(io->op, io->pr);
+        cdb_pr_out_parameters(io->op, io->pr, part->parameters);
+        use_parameters(part);
+        return 0;
+    }
+}
+
+static struct iscsi_io *
+io_new(struct iscsi_queue *q, struct lun_io *io)
+{
+    uint64_t step;
+    uint32_t count = count_parts(q, io, &step);
+    struct iscsi_io *i = calloc(1, sizeof *i + count * sizeof i->parts[0]);
+    if (!i)
+        return NULL;
+    i->queue = q;
+    i->io = io;
+    i->part_count = i->left = count;
+    uint64_t timeout_ns = (io->timeout_ms ? io->timeout_ms : q->timeout_ms) * NS_PER_MS;
+    i->deadline_ns = clock_now_ns() + timeout_ns;
+    i->nearly_ns = i->deadline_ns - timeout_ns / 5;
+    bool every_path = io->op == LUN_PR_REGISTER || io->op == LUN_CHECK;
+    for (uint32_t n = 0; n < count; n++) {
+        struct iscsi_part *part = &i->parts[n];
+        part->owner = i;
+        part->blocked_path = -1;
+        part->only_path = every_path ? (int)n : -1;
+        if (io->op == LUN_PR_REGISTER && io->pr->only_path > 0)
+            part->only_path = io->pr->only_path - 1;
+        part->offset = io->offset + n * step;
+        part->length = every_path ? 0 : MIN_OF(step, io->length - n * step);
+        if (prepare(i, part) < 0) {
+            io_free(i);
+            return NULL;
+        }
+    }
+    return i;
+}
+
+void
+iscsi_io_begin(struct iscsi_queue *q, struct lun_io *io)
+{
+    int error = lun_io_check(q->queue.lun, io);
+    if (error == 0 && io->op == LUN_UNMAP && !q->queue.lun->info.can_unmap)
+        error = -EOPNOTSUPP;
+    if (error < 0 || io->op == LUN_NOTHING) {
+        io->done(io, error);
+        return;
+    }
+    struct iscsi_io *i = io_new(q, io);
+    if (!i) {
+        io->done(io, -ENOMEM);
+        return;
+    }
+    q->io_count++;
+    bool any_up = false;
+    for (unsigned n = 0; n < q->path_count; n++)
+        any_up |= iscsi_path_is_up(&q->paths[n]);
+    for (uint32_t n = 0; n < i->part_count; n++) {
+        /* with no path at all it waits for the first one that comes back */
+        if (!any_up && i->part_count == q->path_count && i->parts[n].only_path > 0) {
+            i->left--;
+            continue;
+        }
+        list_append(&q->waiting, &i->parts[n]);
+    }
+}

@@ -1,0 +1,121 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A queue of the iSCSI backend: one session for each path and the I/O that travels over them.  Everything below the mutex
+ * belongs to the queue's thread (iscsi.c); iscsi_io.c decides which command goes over which path, and what its outcome
+ * means.
+ *
+ *      lun_io --iscsi_io_begin()--> iscsi_io with parts --> waiting list --iscsi_io_pump()--> session --> outcome
+ *                                                              ^                                          |
+ *                                                              +---------- carried out for certain not ---+
+ */
+#ifndef BOTELLA_LUN_ISCSI_ISCSI_QUEUE_H
+#define BOTELLA_LUN_ISCSI_ISCSI_QUEUE_H
+
+#include "lun/iscsi/iscsi.h"
+#include "lun/iscsi/iscsi_session.h"
+#include "lun/iscsi/iscsi_settle.h"
+#include "lun/iscsi/iscsi_standin.h"
+
+#include <pthread.h>
+
+#define ISCSI_PER_PATH_MAX 64        /* commands under way */
+
+struct iscsi_part;
+
+struct iscsi_part_list {
+    struct iscsi_part *first, *last;
+};
+
+struct iscsi_path {
+    struct iscsi_session session;
+    bool allowed;                   /* for what changes something */
+    bool ever_up, failed;           /* since the queue was opened */
+    bool given_up;                  /* lun_path_allow(false) */
+    uint64_t key;                   /* registered over this session; 0: none */
+    bool key_is_sure;               /* and nothing has been heard since that may have removed it */
+    bool nearly_late;               /* a write there is soon given up, and the session with it */
+};
+
+struct iscsi_queue {
+    struct lun_queue queue;
+    struct lun_queue_options options;
+    uint32_t timeout_ms;
+    pthread_t thread;
+    int event_fd;
+
+    pthread_mutex_t mutex;          /* guards what follows, down to the masks */
+    pthread_cond_t settled_cond;
+    struct lun_io *first, *last;    /* submitted */
+    bool signalled, stopping;
+    _Atomic int watches;            /* epoll of lun_queue_watch(); -1: there was none */
+    _Atomic bool settled;           /* who opens it waits no longer (also read by the thread, without the mutex) */
+    uint32_t allow_mask, deny_mask; /* lun_path_allow() asked for */
+
+    unsigned path_count;
+    struct iscsi_path paths[ISCSI_PATHS_MAX];
+    struct iscsi_settle settle;
+    unsigned preferred;             /* path that I/O takes while it works */
+    struct iscsi_part_list waiting; /* to be sent, in order */
+    struct iscsi_part_list sent;
+    bool registers;                 /* a key was registered over some session: no other carries writes */
+    bool again;                     /* the thread itself has submitted something since it last looked */
+    unsigned io_count;              /* begun and not done */
+    uint64_t scan_ns;               /* when to look for I/O that takes too long */
+    uint64_t down_since_ns;         /* no path up since; 0: some is */
+    bool told_gone;
+    bool writes_lost;               /* LUN_EVENT_WRITES_LOST, and nobody listens */
+    struct iscsi_standin standin;   /* ends what dead paths have under way, over a living one */
+};
+
+/* Whether 'path' works and has room for one more command. */
+static inline bool
+iscsi_path_is_up(const struct iscsi_path *path)
+{
+    return path->session.state == ISCSI_UP && !path->session.doomed;
+}
+
+static inline bool
+iscsi_path_has_room(const struct iscsi_path *path)
+{
+    return iscsi_path_is_up(path) && path->session.outstanding < ISCSI_PER_PATH_MAX;
+}
+
+/* Whether path 'n' is left alone, as the array carries nothing over it now and does over another one.  It is asked again when it has had nothing
+ * to do for a while. */
+static inline bool
+iscsi_queue_passes_by(const struct iscsi_queue *q, unsigned n)
+{
+    if (!q->paths[n].session.standby)
+        return false;
+    for (unsigned i = 0; i < q->path_count; i++)
+        if (iscsi_path_is_up(&q->paths[i]) && q->paths[i].allowed && !q->paths[i].session.standby)
+            return true;
+    return false;
+}
+
+/* The path that a compare-and-write may take now; -1: none, and '*wake' is lowered to when there will be one. */
+int iscsi_guard_path(const struct iscsi_queue *q, uint64_t now_ns, uint64_t *wake);
+/* Whether a compare-and-write may go over 'path' at once; iscsi_guard.c says why it must not always. */
+bool iscsi_guard_passes(const struct iscsi_path *path, uint64_t now_ns);
+
+enum iscsi_guard_step { ISCSI_GUARD_NONE, ISCSI_GUARD_READY, ISCSI_GUARD_RESERVATION, ISCSI_GUARD_KEYS };
+
+/* The first question to ask before a compare-and-write over 'path'. */
+enum iscsi_guard_step iscsi_guard_first(const struct iscsi_path *path);
+/* The command that asks it; 'data' is room for its answer. */
+struct cdb iscsi_guard_command(enum iscsi_guard_step step);
+/* What the answer means: 0 and '*step' is ISCSI_GUARD_NONE (go) or the next question, or an error for the
+ * compare-and-write, which was not sent. */
+int iscsi_guard_answer(struct iscsi_path *path, enum iscsi_guard_step *step, const struct scsi_outcome *o,
+                       const uint8_t *data) BOT_CHECK_RESULT;
+
+/* Begins 'io'. */
+void iscsi_io_begin(struct iscsi_queue *q, struct lun_io *io);
+/* Sends what can be sent, ends what took too long; returns when to call again at the latest. */
+uint64_t iscsi_io_pump(struct iscsi_queue *q, uint64_t now_ns);
+/* Whether a write that was lost with 'path' waits to hear that it has ended. */
+bool iscsi_io_waits_for(const struct iscsi_queue *q, unsigned path);
+/* Tells the queue's user. */
+void iscsi_queue_tell(struct iscsi_queue *q, enum lun_event event, unsigned path);
+
+#endif

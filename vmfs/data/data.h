@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What data.c (reading, and writing in place), first.c and slow.c (writing what needs transactions) share. */
+#ifndef BOTELLA_VMFS_DATA_DATA_H
+#define BOTELLA_VMFS_DATA_DATA_H
+
+#include "vmfs/inode/inode.h"
+
+/* A piece of an I/O: contiguous on the LUN, and in memory until it is sent. */
+struct vmfs_segment {
+    struct vmfs_io *parent;
+    struct lun_io lun;
+    struct iovec iov;
+    size_t bytes;
+};
+
+/* Ends 'io', whose data has been moved or io->error set: out of the gate, end of the lock, done(). */
+void vmfs_data_answer(struct vmfs_io *io);
+/* Makes one of segments that are next to each other on the LUN.  Without memory for that (-ENOMEM) they stay as they are, which those of
+ * io->iov must not: they may be less than blocks. */
+int vmfs_data_gather(struct vmfs_io *io);
+/* For vmfs_flow_leave(). */
+void vmfs_data_send(struct vmfs_io *io);
+
+/* Writes 'size' bytes at 'offset' whatever it takes; inside the gate, the lock begun for WRITE.  Returns how many were
+ * written, fewer than 'size' only if space ran out, or an error. */
+ssize_t vmfs_data_write(struct vmfs_inode *inode, uint64_t offset, const uint8_t *data, size_t size) BOT_CHECK_RESULT;
+
+/* Makes the written part of [from, to), which lies in one unit, read as zero; the gate closed or entered, lock begun. */
+int vmfs_data_zero(struct vmfs_inode *inode, uint64_t from, uint64_t to) BOT_CHECK_RESULT;
+
+/* Reads [from, to) of the file: whole blocks, without regard to its size; the gate entered or closed, lock begun. */
+int vmfs_data_read(struct vmfs_inode *inode, uint64_t from, uint64_t to, uint8_t *data) BOT_CHECK_RESULT;
+/* Writes whole blocks of clusters that are mapped and not shared, whether written before or not. */
+int vmfs_data_write_mapped(struct vmfs_inode *inode, uint64_t from, uint64_t to, const uint8_t *data) BOT_CHECK_RESULT;
+
+/* Maps what is a hole in clusters [*from, to), with nothing written; makes no other cluster writable unless 'copy': then shared
+ * ones are copied.  '*from' becomes how far it has got. */
+int vmfs_data_allocate(struct vmfs_inode *inode, uint64_t *from, uint64_t to, bool copy) BOT_CHECK_RESULT;
+
+#endif

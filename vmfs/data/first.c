@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "vmfs/data/first_private.h"
+
+#include "vmfs/data/flow.h"
+
+#include <errno.h>
+
+/* --- moving the data ------------------------------------------------------------------------------------------------------------ */
+
+/* Begins again with those who have followed. */
+static void
+go_on(struct vmfs_firsts *firsts, struct vmfs_io *followers)
+{
+    while (followers) {
+        struct vmfs_io *io = followers;
+        followers = io->next;
+        if (!vmfs_io_try(io))
+            first_help(firsts, io);
+    }
+}
+
+static void
+leave(struct vmfs_firsts *firsts)
+{
+    SCOPED_LOCK(&firsts->mutex);
+    if (--firsts->under_way == 0)
+        pthread_cond_broadcast(&firsts->ended);
+}
+
+void
+first_finish(struct vmfs_first *first, int error)
+{
+    struct vmfs_io *io = first->io;
+    struct vmfs_firsts *firsts = io->inode->vol->firsts;
+    struct vmfs_io *followers = vmfs_ranges_unlock(&io->inode->ranges, &first->range);
+    first_free(first);
+    io->error = error;
+    io->length = io->size;
+    vmfs_data_answer(io);
+    go_on(firsts, followers);
+    leave(firsts);
+}
+
+/* One part has ended; true: it was the last one. */
+static bool
+part_done(struct vmfs_first *first, const struct first_run *run, int result)
+{
+    uint64_t size = 0;
+    for (int i = 0; i < run->lun.iovcnt; i++)
+        size += run->iov[i].iov_len;
+    if (result < 0 || (uint64_t)result != size)
+        first->io->error = result < 0 ? result : -EIO;
+    return atomic_fetch_sub(&first->pending, 1) == 1;
+}
+
+static void
+written(struct lun_io *lun, int result)
+{
+    struct vmfs_first *first = lun->arg;
+    struct vmfs_io *io = first->io;
+    first->lost = first->lost || result == BOT_EUNKNOWN;
+    if (!part_done(first, CONTAINER_OF(lun, struct first_run, lun), result))
+        return;
+    if (io->flow_bytes)
+        vmfs_flow_leave(io->inode->vol->flow, io->flow_bytes, vmfs_data_send);
+    if (first->changes)
+        first_hand_over(first);
+    else
+        first_finish(first, io->error);
+}
+
+/* Adds bytes [from, to) of the file, which are at 'data', to what is written. */
+static void
+add_part(struct first_run *run, uint64_t from, uint64_t to, void *data)
+{
+    if (from < to)
+        run->iov[run->lun.iovcnt++] = (struct iovec){ .iov_base = data, .iov_len = to - from };
+}
+
+static void
+plan_write(struct vmfs_first *first, struct first_run *run)
+{
+    unsigned shift = first->io->inode->vol->super.cluster_shift;
+    uint64_t begin = run->logical << shift, from, to;
+    uint8_t *data = first_part_of(first, run, &from, &to);
+    run->lun = (struct lun_io){ .op = LUN_WRITE, .iov = run->iov, .done = written, .arg = first };
+    run->lun.offset = first_home_of(run, run->place, run->copy ? MIN_OF(from, run->from) : from, shift);
+    if (run->copy)
+        add_part(run, run->from, from, run->copy + (run->from - begin));
+    add_part(run, from, to, data);
+    if (run->copy)
+        add_part(run, to, run->to, run->copy + (to - begin));
+}
+
+/* Whether 'run' goes on where 'last', which has no copy either, ends: then it became a part of that. */
+static bool
+joins(struct first_run *last, const struct first_run *run)
+{
+    if (!last || last->copy || run->copy || last->lun.offset + last->iov->iov_len != run->lun.offset)
+        return false;
+    last->iov->iov_len += run->iov->iov_len;
+    return true;
+}
+
+void
+vmfs_first_send(struct vmfs_io *io)
+{
+    struct vmfs_first *first = io->first;
+    struct lun_queue *queue = io->inode->vol->queue;
+    struct first_run *last = NULL;
+    unsigned count = 0, all = first->count;
+    for (unsigned i = 0; i < all; i++) {
+        struct first_run *run = &first->runs[i];
+        plan_write(first, run);
+        if (joins(last, run)) {
+            run->lun.iovcnt = 0;
+            continue;
+        }
+        last = run;
+        count++;
+    }
+    first->pending = count;
+    for (unsigned i = 0; count; i++)            /* after the last one 'first' may be gone */
+        if (first->runs[i].lun.iovcnt) {
+            count--;
+            lun_submit(queue, &first->runs[i].lun);
+        }
+}
+
+static void
+write_out(struct vmfs_first *first)
+{
+    struct vmfs_io *io = first->io;
+    struct vmfs_flow *flow = io->inode->vol->flow;
+    io->flow_bytes = flow && io->size > VMFS_FLOW_SHORT ? io->size : 0;
+    if (!io->flow_bytes || vmfs_flow_enter(flow, io))
+        vmfs_first_send(io);
+}
+
+static void
+was_read(struct lun_io *lun, int result)
+{
+    struct vmfs_first *first = lun->arg;
+    if (!part_done(first, CONTAINER_OF(lun, struct first_run, lun), result))
+        return;
+    if (first->io->error)
+        first_hand_over(first);
+    else
+        write_out(first);
+}
+
+/* Reads what is copied, then writes. */
+static void
+start(struct vmfs_first *first)
+{
+    struct lun_queue *queue = first->io->inode->vol->queue;
+    unsigned shift = first->io->inode->vol->super.cluster_shift, count = 0;
+    for (unsigned i = 0; i < first->count; i++)
+        count += first->runs[i].copy != NULL;
+    if (!count) {
+        write_out(first);
+        return;
+    }
+    first->pending = count;
+    for (unsigned i = 0; count; i++) {          /* after the last one 'first' may be gone */
+        struct first_run *run = &first->runs[i];
+        if (!run->copy)
+            continue;
+        count--;
+        run->iov[0] = (struct iovec){ .iov_base = run->copy + (run->from - (run->logical << shift)), .iov_len = run->to - run->from };
+        run->lun = (struct lun_io){ .op = LUN_READ, .iov = run->iov, .iovcnt = 1, .done = was_read, .arg = first };
+        run->lun.offset = first_home_of(run, run->old, run->from, shift);
+        lun_submit(queue, &run->lun);
+    }
+}
+
+/* --- beginning ------------------------------------------------------------------------------------------------------------------ */
+
+/* It has not begun: 'io' is the caller's. */
+static void
+withdraw(struct vmfs_first *first)
+{
+    struct vmfs_inode *inode = first->io->inode;
+    struct vmfs_firsts *firsts = inode->vol->firsts;
+    struct vmfs_io *followers = vmfs_ranges_unlock(&inode->ranges, &first->range);
+    first_free(first);
+    go_on(firsts, followers);
+    leave(firsts);
+}
+
+bool
+vmfs_first_follow(struct vmfs_io *io)
+{
+    unsigned shift = io->inode->vol->super.cluster_shift;
+    uint64_t to = io->offset + io->size;
+    return io->inode->vol->firsts
+        && vmfs_ranges_follow(&io->inode->ranges, io, io->offset >> shift << shift, ((to - 1) >> shift << shift) + (1ull << shift));
+}
+
+bool
+vmfs_first_begin(struct vmfs_io *io, bool wait)
+{
+    struct vmfs_inode *inode = io->inode;
+    struct vmfs_firsts *firsts = inode->vol->firsts;
+    if (!firsts || (io->flags & VMFS_IO_APPEND) || (io->offset | io->size) % VMFS_UNIT_BYTES)
+        return false;
+    struct vmfs_first *first = first_new(io);
+    if (!first)
+        return false;
+    if (wait) {
+        vmfs_ranges_lock(&inode->ranges, &first->range, first->range.from, first->range.to);
+    } else if (!vmfs_ranges_try_lock(&inode->ranges, &first->range, first->range.from, first->range.to)) {
+        free(first);
+        return false;
+    }
+    {
+        SCOPED_LOCK(&firsts->mutex);
+        firsts->under_way++;
+    }
+    if (first_plan(first, wait)) {
+        withdraw(first);
+        return false;
+    }
+    io->first = first;
+    io->error = 0;
+    start(first);
+    return true;
+}

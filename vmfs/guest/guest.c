@@ -1,0 +1,694 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Guests: run records and the disks that belong to them.
+ *
+ *      vms/NAME/run.json       its lock record is the run record; its content the configuration the guest runs with
+ *      vms/NAME/disk.img ...   their lock records have the run record as parent: who holds it holds them
+ *
+ * A run record is taken by pinning it: only then does it say that the guest runs here.  All steps of a hand-over are one
+ * compare-and-write each (lock/lockspace.h); what must be true before a step is made so here.
+ *
+ * Failure modes: any call may fail with BOT_EFENCED or BOT_ELEASE at any point; the record on the LUN then says who owns it.
+ */
+#include "vmfs/inode/inode.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "vmfs/guest/guest_app.h"
+#include "vmfs/inode/name.h"
+#include "vmfs/meta/vlock.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define GUESTS_DIR "vms"
+#define RUN_NAME   "run.json"
+#define CONFIG_MAX (1u << 20)
+#define DRAIN_MS   10000u           /* how long writes under way may take to land before a hand-over is given up */
+#define LIST_MS    1000u            /* how long a list waits for locks, for all guests together: failover waits for it */
+
+/* --- what is wanted -------------------------------------------------------------------------------------------------------------- */
+
+/* Is it not a person who wants it? */
+static bool
+is_automatic(const char *by)
+{
+    static const char *const ours[] = { "failover", "start = auto", "volume is back", "botellad" };
+    for (size_t i = 0; i < ARRAY_SIZE(ours); i++)
+        if (strcmp(by, ours[i]) == 0)
+            return true;
+    return false;
+}
+
+/* --- finding ------------------------------------------------------------------------------------------------------------------ */
+
+static int
+run_inode(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
+{
+    struct vmfs_inode *dir;
+    int err = vmfs_guest_dir(vol, name, &dir);
+    if (err)
+        return err;
+    err = vmfs_lookup(dir, RUN_NAME, ret_run);
+    vmfs_inode_put(dir);
+    return err;
+}
+
+/* Finds 'name' in 'dir', or makes it. */
+static int
+need(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what, struct vmfs_inode **ret_inode)
+{
+    int err = vmfs_lookup(dir, name, ret_inode);
+    if (err != -ENOENT)
+        return err;
+    err = vmfs_make(dir, name, what, ret_inode);
+    return err == -EEXIST ? vmfs_lookup(dir, name, ret_inode) : err;
+}
+
+static int
+need_guest(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_dir, struct vmfs_inode **ret_run)
+{
+    const struct vmfs_new dir_new = { .mode = S_IFDIR | 0755 };
+    const struct vmfs_new run_new = { .mode = S_IFREG | 0640, .flags = VMFS_INODE_GUEST_RUN };
+    struct vmfs_inode *root, *guests = NULL, *dir = NULL;
+    if (text_check_name(name))
+        return -EINVAL;
+    int err = vmfs_inode_get(vol, vmfs_root(vol), 0, &root);
+    if (err)
+        return err;
+    err = need(root, GUESTS_DIR, &dir_new, &guests);
+    vmfs_inode_put(root);
+    if (!err) {
+        err = need(guests, name, &dir_new, &dir);
+        vmfs_inode_put(guests);
+    }
+    if (!err)
+        err = need(dir, RUN_NAME, &run_new, ret_run);
+    if (err)
+        vmfs_inode_put(dir);
+    else
+        *ret_dir = dir;
+    return err;
+}
+
+/* --- preparing ---------------------------------------------------------------------------------------------------------------- */
+
+struct flag_change {
+    uint32_t set, clear;
+};
+
+static int
+change_flags(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
+{
+    const struct flag_change *change = arg;
+    uint32_t old = le32toh(tree->inode->inode->flags), new = (old | change->set) & ~change->clear;
+    if (!S_ISREG(le32toh(tree->inode->inode->mode)))
+        return -EINVAL;
+    if (new != old)
+        vmfs_tx_set(tx, tree->inode, inode->flags, htole32(new));
+    return 0;
+}
+
+/* Makes 'disk' belong to 'run', or ('run' NULL) to nobody but itself. */
+static int
+tie(struct vmfs_inode *disk, struct vmfs_inode *run)
+{
+    struct vmfs_volume *vol = disk->vol;
+    uint64_t parent = run ? run->lock->address : 0;
+    struct flag_change change = { .set = run ? VMFS_INODE_GUEST_DISK : 0, .clear = run ? 0 : VMFS_INODE_GUEST_DISK };
+    uint32_t timeout_ms = vmfs_inodes_lock_timeout(vol);
+    if (disk == run)
+        return -EINVAL;
+    bool disk_first = run && disk->number < run->number;        /* ascending order */
+    int err = disk_first ? vmfs_lock_begin(vol, disk->lock, VMFS_LOCK_WRITE, timeout_ms) : 0;
+    if (err)
+        return err;
+    if (run)
+        err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, timeout_ms);
+    if (err)
+        goto end_disk;
+    if (!disk_first)
+        err = vmfs_lock_begin(vol, disk->lock, VMFS_LOCK_WRITE, timeout_ms);
+    if (err)
+        goto end_run;
+    disk_first = true;
+    err = vmfs_inode_change_begun(disk, change_flags, &change);
+    if (!err && disk->lock->record.parent != parent)
+        err = vmfs_lock_set_parent(vol, disk->lock, parent);
+end_run:
+    if (run)
+        vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+end_disk:
+    if (disk_first)
+        vmfs_lock_close(vol, disk->lock, VMFS_LOCK_WRITE);
+    return err;
+}
+
+struct untie_args {
+    struct vmfs_inode *dir;
+    const char *const *disks;
+    unsigned count;
+    int err;
+};
+
+static int
+read_flags(const struct vmfs_tree *tree, void *arg)
+{
+    *(uint32_t *)arg = le32toh(tree->inode->inode->flags);
+    return 0;
+}
+
+/* A disk that the guest no longer has belongs to nobody but itself. */
+static bool
+untie_entry(void *arg, const char *name, uint64_t number, uint32_t generation, uint8_t type, uint64_t cookie)
+{
+    struct untie_args *args = arg;
+    struct vmfs_inode *inode;
+    uint32_t flags;
+    (void)cookie;
+    if (type != DT_REG)
+        return true;
+    for (unsigned i = 0; i < args->count; i++)
+        if (strcmp(args->disks[i], name) == 0)
+            return true;
+    args->err = vmfs_inode_get(args->dir->vol, number, generation, &inode);
+    if (args->err)
+        return false;
+    args->err = vmfs_inode_read(inode, read_flags, &flags);
+    if (!args->err && (flags & VMFS_INODE_GUEST_DISK))
+        args->err = tie(inode, NULL);
+    vmfs_inode_put(inode);
+    return args->err == 0;
+}
+
+static int
+set_app(struct vmfs_inode *run, const struct vmfs_guest_app *app)
+{
+    struct vmfs_volume *vol = run->vol;
+    uint8_t bytes[VMFS_LOCK_APP_BYTES];
+    vmfs_guest_app_encode(app, bytes);
+    if (memcmp(run->lock->record.app, bytes, sizeof bytes) == 0)
+        return 0;
+    return vmfs_lock_set_app(vol, run->lock, bytes);
+}
+
+#define LOOKED_TIMEOUT_MS 1000          /* for a lock whose dead owner has just been seen to be recovered */
+
+/* The host that has it may have been recovered by another one a moment ago, and that asks for the guest to be started here. */
+static int
+begin_run(struct vmfs_inode *run)
+{
+    struct vmfs_volume *vol = run->vol;
+    int err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
+    if (err != BOT_ELOCKED || lockspace_look(vol->ls))
+        return err;
+    return vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, LOOKED_TIMEOUT_MS);
+}
+
+static int
+prepare_run(struct vmfs_inode *run, const uint8_t uuid[16])
+{
+    static const uint8_t none[16];
+    struct vmfs_volume *vol = run->vol;
+    struct flag_change change = { .set = VMFS_INODE_GUEST_RUN };
+    struct vmfs_guest_app app;
+    int err = begin_run(run);
+    if (err)
+        return err;
+    vmfs_guest_app_decode(run->lock->record.app, &app);
+    if (memcmp(app.uuid, none, sizeof none) && memcmp(app.uuid, uuid, sizeof none))
+        err = BOT_EREFUSED;                 /* the record of another guest */
+    memcpy(app.uuid, uuid, sizeof app.uuid);
+    if (!err)
+        err = vmfs_inode_change_begun(run, change_flags, &change);
+    if (!err)
+        err = set_app(run, &app);
+    vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+    return err;
+}
+
+int
+vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
+                   unsigned disk_count)
+{
+    struct vmfs_inode *dir, *run;
+    if (vol->read_only)
+        return -EROFS;
+    int err = need_guest(vol, name, &dir, &run);
+    if (err)
+        return err;
+    struct untie_args args = { .dir = dir, .disks = disks, .count = disk_count };
+    err = prepare_run(run, uuid);
+    if (!err)
+        err = vmfs_readdir(dir, 0, untie_entry, &args);
+    if (!err)
+        err = args.err;
+    for (unsigned i = 0; !err && i < disk_count; i++) {
+        struct vmfs_inode *disk;
+        err = vmfs_lookup(dir, disks[i], &disk);
+        if (err)
+            break;
+        err = tie(disk, run);
+        vmfs_inode_put(disk);
+    }
+    if (!err)
+        err = vmfs_sync(vol, 0);
+    vmfs_inode_put(run);
+    vmfs_inode_put(dir);
+    return err;
+}
+
+int
+vmfs_guest_renew(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *by)
+{
+    struct vmfs_guest_app app = { .wanted = VMFS_WANTED_STOPPED, .since_ns = clock_wall_ns() };
+    struct vmfs_inode *dir, *run;
+    int err = need_guest(vol, name, &dir, &run);
+    if (err)
+        return err;
+    memcpy(app.uuid, uuid, sizeof app.uuid);
+    snprintf(app.by, sizeof app.by, "%s", by);
+    err = vmfs_truncate(run, 0);
+    if (!err)
+        err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
+    if (!err) {
+        err = set_app(run, &app);
+        if (!err && run->lock->pinned)
+            err = vmfs_lock_pin(vol, run->lock, false);
+        vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+    }
+    vmfs_inode_put(run);
+    vmfs_inode_put(dir);
+    return err;
+}
+
+/* --- taking and releasing -------------------------------------------------------------------------------------------------------- */
+
+/* A record that is pinned and that nobody here holds: a host's life, or our daemon's, ended with the guest. */
+static int
+count_death(struct vmfs_inode *run)
+{
+    struct vmfs_guest_app app;
+    vmfs_guest_app_decode(run->lock->record.app, &app);
+    app.deaths = vmfs_guest_app_deaths_next(&app);
+    return set_app(run, &app);
+}
+
+/* Its lock is begun. */
+static int
+take_run(struct vmfs_inode *run, bool changing)
+{
+    int err = vmfs_inode_take_guest(run, changing);     /* another call may have been faster */
+    if (err)
+        return err;
+    if (run->lock->pinned)
+        err = count_death(run);
+    if (!err)
+        err = vmfs_lock_pin(run->vol, run->lock, true);
+    if (err)
+        vmfs_inode_set_guest_held(run, false);
+    return err;
+}
+
+int
+vmfs_guest_take_for(struct vmfs_volume *vol, const char *name, bool changing)
+{
+    struct vmfs_inode *run;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    err = vmfs_inode_guest_taken(run);
+    if (!err)
+        err = begin_run(run);
+    if (!err) {
+        err = take_run(run, changing);
+        vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+    }
+    vmfs_inode_put(run);
+    return err;
+}
+
+int
+vmfs_guest_take(struct vmfs_volume *vol, const char *name)
+{
+    return vmfs_guest_take_for(vol, name, false);
+}
+
+/* The run record of a guest that this daemon holds; 'changing': for itself. */
+static int
+held_run(struct vmfs_volume *vol, const char *name, bool changing, struct vmfs_inode **ret_run)
+{
+    struct vmfs_inode *run;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    if (vmfs_inode_guest_taken(run) != (changing ? -EBUSY : BOT_ERUNNING)) {
+        vmfs_inode_put(run);
+        return BOT_ENOTRUNNING;
+    }
+    *ret_run = run;
+    return 0;
+}
+
+int
+vmfs_guest_release_from(struct vmfs_volume *vol, const char *name, bool changing)
+{
+    struct vmfs_inode *run;
+    int err = held_run(vol, name, changing, &run);
+    if (err)
+        return err;
+    err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
+    if (!err) {
+        err = vmfs_lock_pin(vol, run->lock, false);
+        vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+    }
+    if (!err)
+        vmfs_inode_set_guest_held(run, false);
+    else if (changing)
+        vmfs_inode_guest_changed(run);
+    /* Unpinned is enough for others to get it; giving it back at once only saves them from asking. */
+    if (!err && vmfs_lock_release(vol, run->lock) == BOT_ELOCKED)
+        err = vmfs_checkpoint(vol, run->lock);
+    vmfs_inode_put(run);
+    return err;
+}
+
+int
+vmfs_guest_release(struct vmfs_volume *vol, const char *name)
+{
+    return vmfs_guest_release_from(vol, name, false);
+}
+
+/* --- handing over ------------------------------------------------------------------------------------------------------------------ */
+
+static int
+find_host(struct vmfs_volume *vol, const uint8_t uuid[16], struct lock_host *ret_host)
+{
+    CLEANUP_FREE struct lock_slot_info *slots = calloc(LOCK_SLOTS_MAX, sizeof *slots);
+    if (!slots)
+        return -ENOMEM;
+    int count = lockspace_slots(vol->ls, slots, LOCK_SLOTS_MAX);
+    for (int i = 0; i < count; i++) {
+        if (slots[i].state == LOCK_SLOT_ACTIVE && memcmp(slots[i].host_uuid, uuid, 16) == 0) {
+            *ret_host = (struct lock_host){ .slot = (uint16_t)i, .generation = slots[i].generation };
+            return 0;
+        }
+    }
+    return count < 0 ? count : -EHOSTUNREACH;
+}
+
+int
+vmfs_guest_checkpoint(struct vmfs_volume *vol, const char *name)
+{
+    struct vmfs_inode *run;
+    int err = held_run(vol, name, false, &run);
+    if (err)
+        return err;
+    err = vmfs_checkpoint(vol, run->lock);
+    vmfs_inode_put(run);
+    return err;
+}
+
+int
+vmfs_guest_grant(struct vmfs_volume *vol, const char *name, const uint8_t to_uuid[16])
+{
+    struct vmfs_inode *run;
+    struct lock_host to;
+    int err = held_run(vol, name, false, &run);
+    if (err)
+        return err;
+    err = find_host(vol, to_uuid, &to);
+    if (!err && lockspace_self(vol->ls).slot == to.slot)
+        err = -EINVAL;
+    if (!err)
+        err = vmfs_lock_grant(vol, run->lock, to, DRAIN_MS);
+    if (!err)
+        vmfs_inode_set_guest_held(run, false);
+    vmfs_inode_put(run);
+    return err;
+}
+
+static int
+hand_over(struct vmfs_volume *vol, const char *name, int (*step)(struct vmfs_volume *vol, struct vmfs_lock *lock), bool held)
+{
+    struct vmfs_inode *run;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    err = step(vol, run->lock);
+    if (!err && held) {
+        vmfs_inode_set_guest_held(run, true);
+        err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, 0);
+        if (!err) {
+            if (!run->lock->pinned)
+                err = vmfs_lock_pin(vol, run->lock, true);
+            vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+        }
+    }
+    vmfs_inode_put(run);
+    return err;
+}
+
+int
+vmfs_guest_accept(struct vmfs_volume *vol, const char *name)
+{
+    return hand_over(vol, name, vmfs_lock_accept, true);
+}
+
+int
+vmfs_guest_give_back(struct vmfs_volume *vol, const char *name)
+{
+    return hand_over(vol, name, vmfs_lock_return, false);
+}
+
+int
+vmfs_guest_take_back(struct vmfs_volume *vol, const char *name)
+{
+    return hand_over(vol, name, vmfs_lock_take_back, true);
+}
+
+/* --- telling ---------------------------------------------------------------------------------------------------------------------- */
+
+static int
+show_run(struct vmfs_inode *run, const char *name, struct vmfs_guest_info *ret_info)
+{
+    struct vmfs_volume *vol = run->vol;
+    struct vmfs_guest_info info = { 0 };
+    struct lock_record record;
+    struct vmfs_guest_app app;
+    int err = lockspace_read(vol->ls, run->lock->address, &record);
+    if (err)
+        return err;
+    vmfs_guest_app_decode(record.app, &app);
+    snprintf(info.name, sizeof info.name, "%s", name);
+    memcpy(info.uuid, app.uuid, sizeof info.uuid);
+    info.address = record.address;
+    info.sequence = record.sequence;
+    info.phase = record.phase;
+    info.owner = record.owner;
+    info.other = record.other;
+    /* Held without being pinned is only a lock in somebody's cache: the guest runs nowhere. */
+    info.owned = record.mode == LOCK_EXCLUSIVE &&
+                 ((record.app[VMFS_LOCK_APP_FLAGS] & VMFS_LOCK_PINNED) || record.phase != LOCK_PHASE_HELD);
+    if (!vol->read_only) {
+        info.alive = info.owned && lockspace_is_alive(vol->ls, record.owner);
+        info.mine = info.owned && lock_host_equal(record.owner, lockspace_self(vol->ls));
+    }
+    int taken = vmfs_inode_guest_taken(run);
+    info.held = taken != 0;
+    info.changing = taken == -EBUSY;
+    info.wanted = app.wanted;
+    memcpy(info.wanted_by, app.by, sizeof app.by);
+    info.wanted_since_ns = app.since_ns;
+    info.deaths = app.deaths;
+    info.deaths_next = info.owned && !info.held ? vmfs_guest_app_deaths_next(&app) : app.deaths;
+    *ret_info = info;
+    return 0;
+}
+
+int
+vmfs_guest_show(struct vmfs_volume *vol, const char *name, struct vmfs_guest_info *ret_info)
+{
+    struct vmfs_inode *run;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    err = show_run(run, name, ret_info);
+    vmfs_inode_put(run);
+    return err;
+}
+
+struct guest_list {
+    struct vmfs_volume *vol;
+    uint64_t until_ms;
+    struct vmfs_guest_info *infos;
+    unsigned count, room;
+    uint64_t cookie;
+    unsigned seen;
+    int err;
+};
+
+/* A host that is not recovered may hold the folders of some guests for hours.  None gets more than a quarter of the time that is left, so
+ * that those of living hosts, who let go when they are asked, get some. */
+static int
+show_listed(const struct guest_list *list, uint64_t number, uint32_t generation, const char *name, struct vmfs_guest_info *ret_info)
+{
+    uint64_t now_ms = clock_now_ms(), left_ms = list->until_ms > now_ms ? list->until_ms - now_ms : 0;
+    struct vmfs_inode *dir, *run;
+    struct vmfs_dirent entry;
+    int err = vmfs_inode_get(list->vol, number, generation, &dir);
+    if (err)
+        return err;
+    err = vmfs_name_find_within(dir, RUN_NAME, (uint32_t)(left_ms / 4), &entry);
+    vmfs_inode_put(dir);
+    if (!err)
+        err = vmfs_inode_get(list->vol, entry.inode, entry.generation, &run);
+    if (err)
+        return err;
+    err = show_run(run, name, ret_info);
+    vmfs_inode_put(run);
+    return err;
+}
+
+static bool
+list_guest(void *arg, const char *name, uint64_t number, uint32_t generation, uint8_t type, uint64_t cookie)
+{
+    struct guest_list *list = arg;
+    list->cookie = cookie;
+    list->seen++;
+    if (type != DT_DIR || text_check_name(name))
+        return true;
+    if (list->count == list->room) {
+        unsigned room = list->room ? 2 * list->room : 64;
+        struct vmfs_guest_info *infos = realloc(list->infos, room * sizeof *infos);
+        if (!infos) {
+            list->err = -ENOMEM;
+            return false;
+        }
+        list->infos = infos;
+        list->room = room;
+    }
+    struct vmfs_guest_info *info = &list->infos[list->count];
+    int err = show_listed(list, number, generation, name, info);
+    if (err == -ENOENT || err == -ENOTDIR || err == -ESTALE)
+        return true;
+    if (err) {      /* the others are there all the same: failover goes by this list */
+        *info = (struct vmfs_guest_info){ .error = err };
+        snprintf(info->name, sizeof info->name, "%s", name);
+    }
+    list->count++;
+    return true;
+}
+
+int
+vmfs_guest_list(struct vmfs_volume *vol, struct vmfs_guest_info **ret_infos, unsigned *ret_count)
+{
+    struct guest_list list = { .vol = vol };
+    struct vmfs_inode *guests;
+    int err = vmfs_walk(vol, GUESTS_DIR, &guests);
+    if (err == -ENOENT) {
+        *ret_infos = NULL;
+        *ret_count = 0;
+        return 0;
+    }
+    if (err)
+        return err;
+    list.until_ms = clock_now_ms() + LIST_MS;
+    do {
+        list.seen = 0;
+        err = vmfs_readdir(guests, list.cookie, list_guest, &list);
+    } while (!err && !list.err && list.seen > 0);
+    vmfs_inode_put(guests);
+    err = err ? err : list.err;
+    if (err) {
+        free(list.infos);
+        return err;
+    }
+    *ret_infos = list.infos;
+    *ret_count = list.count;
+    return 0;
+}
+
+int
+vmfs_guest_set_wanted(struct vmfs_volume *vol, const char *name, enum vmfs_guest_wanted wanted, const char *by)
+{
+    struct vmfs_inode *run;
+    struct vmfs_guest_app app;
+    if (wanted > VMFS_WANTED_STOPPED)
+        return -EINVAL;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
+    if (!err) {
+        vmfs_guest_app_decode(run->lock->record.app, &app);
+        app.wanted = (uint8_t)wanted;
+        if (wanted == VMFS_WANTED_RUNNING && !is_automatic(by ? by : ""))
+            app.deaths = 0;                 /* a person starts it, knowing what it did */
+        app.since_ns = clock_wall_ns();
+        memset(app.by, 0, sizeof app.by);
+        snprintf(app.by, sizeof app.by, "%s", by ? by : "");
+        err = set_app(run, &app);
+        vmfs_lock_close(vol, run->lock, VMFS_LOCK_WRITE);
+    }
+    vmfs_inode_put(run);
+    return err;
+}
+
+/* --- the configuration it runs with ---------------------------------------------------------------------------------------------- */
+
+int
+vmfs_guest_write_config(struct vmfs_volume *vol, const char *name, const char *text, size_t size)
+{
+    struct vmfs_inode *run;
+    if (size > CONFIG_MAX)
+        return -EFBIG;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    err = vmfs_truncate(run, 0);
+    if (!err) {
+        ssize_t written = vmfs_write(run, 0, text, size);
+        err = written < 0 ? (int)written : (size_t)written < size ? -ENOSPC : 0;
+    }
+    if (!err)
+        err = vmfs_fsync(run, false);
+    vmfs_inode_put(run);
+    return err;
+}
+
+int
+vmfs_guest_read_config(struct vmfs_volume *vol, const char *name, char **ret_text, size_t *ret_size)
+{
+    struct vmfs_inode *run;
+    struct stat st;
+    char *text = NULL;
+    ssize_t size = 0;
+    int err = run_inode(vol, name, &run);
+    if (err)
+        return err;
+    err = vmfs_stat(run, &st);
+    if (!err && st.st_size > CONFIG_MAX)
+        err = BOT_ECORRUPT;
+    if (!err) {
+        text = calloc(1, (size_t)st.st_size + 1);
+        err = text ? 0 : -ENOMEM;
+    }
+    if (!err) {
+        size = vmfs_read(run, 0, text, (size_t)st.st_size);
+        err = size < 0 ? (int)size : 0;
+    }
+    vmfs_inode_put(run);
+    if (err) {
+        free(text);
+        return err;
+    }
+    text[size] = '\0';
+    *ret_text = text;
+    *ret_size = (size_t)size;
+    return 0;
+}

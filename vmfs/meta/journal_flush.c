@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The journal's threads.
+ *
+ * The flusher takes all that waits and writes it as one commit; meanwhile more can gather, so that the slower the LUN is, the
+ * more share a commit.  With a volatile cache in the array: flush (whatever data the transactions point to is durable before
+ * them, as it was written before they were committed), then the commit with FUA.
+ *
+ * The writer brings blocks home: what is older than two of its periods, so that replay stays short; and when the ring or the
+ * cache fills, until there is room again.
+ */
+#include "vmfs/meta/journal.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/meta/flush.h"
+#include "vmfs/meta/journal_private.h"
+#include "vmfs/pool.h"
+#include "vmfs/meta/writeback.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+/* --- commits ------------------------------------------------------------------------------------------------------------------------ */
+
+uint64_t
+journal_tail_now(struct vmfs_journal *journal)
+{
+    uint64_t first = vmfs_cache_first_lsn(journal->vol);
+
+    return MIN_OF(first, journal->lsn_last + 1);
+}
+
+uint64_t
+journal_position_of(const struct vmfs_journal *journal, uint64_t lsn, uint64_t none)
+{
+    for (unsigned i = 0; i < journal->index_count; i++) {
+        const struct journal_index *entry = &journal->index[(journal->index_first + i) % journal->index_room];
+
+        if (entry->last_lsn >= lsn)
+            return entry->position;
+    }
+    return none;
+}
+
+bool
+journal_may_publish(const struct vmfs_journal *journal)
+{
+    uint64_t ring = journal_ring_bytes(&journal->place);
+
+    /* An empty commit takes a block: it must free one, or there is plenty. */
+    return journal->published_lsn < journal->lsn_tail &&
+           (journal_used(journal) < ring / 2 ||
+            journal_position_of(journal, journal->lsn_tail, journal->head_position) > journal->published_position);
+}
+
+static int
+journal_write_at(struct vmfs_volume *vol, uint64_t offset, const uint8_t *data, uint64_t bytes, bool fua)
+{
+    unsigned tries = 0;
+    int r;
+
+    do
+        r = lun_write(vol->queue, offset, data, bytes, fua);
+    while (vmfs_pool_again(vol, r, &tries));
+    return r;
+}
+
+static int
+journal_write(struct vmfs_journal *journal, uint64_t position, uint64_t bytes)
+{
+    struct vmfs_volume *vol = journal->vol;
+    uint64_t ring = journal_ring_bytes(&journal->place), first = MIN_OF(bytes, ring - position % ring);
+    bool fua = vol->lun->info.volatile_cache;
+    int r = 0;
+
+    if (fua)
+        r = vmfs_flush_all(vol);
+    if (r == 0)
+        r = journal_write_at(vol, journal_offset_of(&journal->place, position), journal->commit_data, first, fua);
+    if (r == 0 && first < bytes)
+        r = journal_write_at(vol, journal_offset_of(&journal->place, position + first), journal->commit_data + first, bytes - first,
+                             fua);
+    return r;
+}
+
+/* Now and then, so that reading begins near the end.  An older one is good enough, but what is not flushed counts as something that the host
+ * can lose with the array's power. */
+static int
+journal_write_anchor(struct vmfs_journal *journal, uint64_t position, uint64_t last_lsn)
+{
+    uint64_t ring = journal_ring_bytes(&journal->place);
+
+    if (journal->anchor_position != UINT64_MAX && position - journal->anchor_position < ring / 8)
+        return 0;
+    journal_anchor_encode(&journal->place, position, last_lsn, journal->commit_data);
+    journal->anchor_position = position;
+    return journal_write_at(journal->vol, journal->place.offset, journal->commit_data, VMFS_BLOCK_BYTES,
+                            journal->vol->lun->info.volatile_cache);
+}
+
+/* The commit is durable: what it published counts. */
+static void
+journal_written(struct vmfs_journal *journal, const struct journal_commit *commit)
+{
+    struct journal_index *entry;
+
+    assert(journal->index_count < journal->index_room);
+    entry = &journal->index[(journal->index_first + journal->index_count) % journal->index_room];
+    entry->position = commit->position;
+    entry->last_lsn = commit->last_lsn;
+    journal->index_count++;
+    journal->published_lsn = commit->tail_lsn;
+    journal->published_position = commit->tail_position;
+    while (journal->index[journal->index_first].position < commit->tail_position) {
+        journal->index_first = (journal->index_first + 1) % journal->index_room;
+        journal->index_count--;
+    }
+    journal->lsn_durable = commit->last_lsn;
+    journal->stats.commits++;
+    journal->stats.tail_commits += commit->records == 0;
+    journal->stats.bytes += journal_commit_bytes(commit->stream_bytes);
+}
+
+int
+journal_flush_one(struct vmfs_journal *journal)
+{
+    struct journal_fill taken = journal->fill;
+    struct journal_commit commit = {
+        .incarnation = lockspace_incarnation(journal->vol->ls),
+        .position = journal->head_position,
+        .previous = journal->previous_position,
+        .first_lsn = taken.first_lsn ? taken.first_lsn : journal->lsn_last + 1,
+        .last_lsn = journal->lsn_last,
+        .stream_bytes = taken.bytes,
+        .records = taken.records,
+    };
+    uint64_t bytes = journal_commit_bytes(commit.stream_bytes);
+    int r;
+
+    journal->lsn_tail = commit.tail_lsn = journal_tail_now(journal);
+    commit.tail_position = journal_position_of(journal, commit.tail_lsn, commit.position);
+    /* One block stays free for the mark of who replays this journal. */
+    assert(commit.position + bytes + VMFS_BLOCK_BYTES - journal->published_position <= journal_ring_bytes(&journal->place));
+    journal->fill = journal->flushing;
+    journal->fill.bytes = journal->fill.records = 0;
+    journal->fill.first_lsn = journal->fill.last_lsn = 0;
+    journal->flushing = taken;
+    journal->head_position += bytes;
+    journal->previous_position = commit.position;
+    journal->publish_wanted = false;
+    pthread_mutex_unlock(&journal->mutex);
+    journal_commit_encode(&journal->place, &commit, taken.stream, journal->commit_data);
+    r = journal_write(journal, commit.position, bytes);
+    if (r == 0)
+        r = journal_write_anchor(journal, commit.position, commit.last_lsn);
+    pthread_mutex_lock(&journal->mutex);
+    if (r == 0)
+        journal_written(journal, &commit);
+    return r;
+}
+
+static void
+cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, uint32_t ms)
+{
+    struct timespec until = clock_monotonic_after_ms(ms);
+
+    pthread_cond_timedwait(cond, mutex, &until);
+}
+
+static bool
+flusher_has_work(const struct vmfs_journal *journal)
+{
+    return journal->publish_wanted || journal->lsn_wanted > journal->lsn_durable ||
+           (journal->fill.bytes > 0 && (journal->space_waiters > 0 || journal->fill.bytes >= journal->fill_room / 2));
+}
+
+static void *
+flusher_thread(void *arg)
+{
+    struct vmfs_journal *journal = arg;
+
+    pthread_mutex_lock(&journal->mutex);
+    while (!journal->stopping) {
+        int r;
+
+        if (atomic_load(&journal->vol->failed)) {
+            pthread_cond_wait(&journal->flush_work, &journal->mutex);
+            continue;
+        }
+        if (!flusher_has_work(journal)) {
+            if (journal->options.no_background || journal->fill.bytes == 0)
+                pthread_cond_wait(&journal->flush_work, &journal->mutex);
+            else
+                cond_wait_ms(&journal->flush_work, &journal->mutex, journal->options.commit_ms);
+            if (journal->stopping || atomic_load(&journal->vol->failed) ||
+                (!flusher_has_work(journal) && (journal->options.no_background || journal->fill.bytes == 0)))
+                continue;
+        }
+        r = journal_flush_one(journal);
+        if (r < 0) {
+            pthread_mutex_unlock(&journal->mutex);
+            vmfs_volume_fail(journal->vol, r);
+            pthread_mutex_lock(&journal->mutex);
+        }
+        pthread_cond_broadcast(&journal->changed);
+    }
+    pthread_mutex_unlock(&journal->mutex);
+    return NULL;
+}
+
+/* --- the writer --------------------------------------------------------------------------------------------------------------------- */
+
+/* Up to which LSN blocks shall go home now; 0: none. */
+static uint64_t
+writer_goal(struct vmfs_journal *journal, bool period_over)
+{
+    uint64_t ring = journal_ring_bytes(&journal->place), used = journal_used(journal);
+
+    if (period_over && !journal->options.no_background) {
+        journal->lsn_old = journal->lsn_looked;
+        journal->lsn_looked = journal->lsn_last;
+    }
+    /* Enough to get well below the mark: the older half of what the ring holds. */
+    if (journal->space_waiters > 0 ||
+        (!journal->options.no_background && (used > ring / 2 || vmfs_cache_is_crowded(journal->vol))))
+        return journal->lsn_tail + (journal->lsn_last + 1 - journal->lsn_tail) / 2;
+    return journal->lsn_old;
+}
+
+/* One round; with the mutex held, released meanwhile.  Returns whether anything moved.  The tail is published when room is
+ * short, and at leisure when a period is over, so that what was freed can be used again. */
+static bool
+writer_round(struct vmfs_journal *journal, uint64_t goal, bool period_over)
+{
+    struct vmfs_volume *vol = journal->vol;
+    uint64_t tail = journal->published_lsn, ring = journal_ring_bytes(&journal->place);
+    bool left = false, publish = period_over || journal->space_waiters > 0 || journal_used(journal) > ring / 4;
+    int r;
+
+    pthread_mutex_unlock(&journal->mutex);
+    r = vmfs_writeback_round(vol, journal->writeback, NULL, goal, &left);
+    if (r == 0)
+        r = vmfs_journal_advance(vol, publish);
+    if (r < 0)
+        vmfs_volume_fail(vol, r);
+    pthread_mutex_lock(&journal->mutex);
+    return left || journal->published_lsn != tail;
+}
+
+static void *
+writer_thread(void *arg)
+{
+    struct vmfs_journal *journal = arg;
+    uint64_t period_ms = journal->options.write_back_ms, next_ms = clock_now_ms() + period_ms;
+
+    pthread_mutex_lock(&journal->mutex);
+    while (!journal->writer_stopping) {
+        bool over = clock_now_ms() >= next_ms;
+        uint64_t goal = atomic_load(&journal->vol->failed) ? 0 : writer_goal(journal, over);
+
+        if (over)
+            next_ms = clock_now_ms() + period_ms;
+        if (goal > 0 && (goal >= journal->lsn_tail || (over && journal->published_lsn < journal->lsn_tail)) &&
+            writer_round(journal, goal, over))
+            continue;
+        if (journal->writer_stopping)
+            break;
+        if (journal->options.no_background || atomic_load(&journal->vol->failed))
+            pthread_cond_wait(&journal->write_work, &journal->mutex);
+        else
+            cond_wait_ms(&journal->write_work, &journal->mutex, (uint32_t)period_ms);
+    }
+    pthread_mutex_unlock(&journal->mutex);
+    return NULL;
+}
+
+/* --- start and stop ------------------------------------------------------------------------------------------------------------------ */
+
+int
+journal_threads_start(struct vmfs_journal *journal)
+{
+    int r = pthread_create(&journal->flusher, NULL, flusher_thread, journal);
+
+    if (r)
+        return -r;
+    journal->flusher_started = true;
+    r = pthread_create(&journal->writer, NULL, writer_thread, journal);
+    if (r) {
+        journal_threads_stop(journal);
+        return -r;
+    }
+    journal->writer_started = true;
+    return 0;
+}
+
+void
+journal_threads_stop(struct vmfs_journal *journal)
+{
+    /* The writer first: it may wait for the flusher. */
+    pthread_mutex_lock(&journal->mutex);
+    journal->writer_stopping = true;
+    pthread_cond_broadcast(&journal->write_work);
+    pthread_mutex_unlock(&journal->mutex);
+    if (journal->writer_started)
+        pthread_join(journal->writer, NULL);
+    pthread_mutex_lock(&journal->mutex);
+    journal->stopping = true;
+    pthread_cond_broadcast(&journal->flush_work);
+    pthread_mutex_unlock(&journal->mutex);
+    if (journal->flusher_started)
+        pthread_join(journal->flusher, NULL);
+    journal->writer_started = journal->flusher_started = false;
+}

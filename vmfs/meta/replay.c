@@ -1,0 +1,681 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Replay, in passes:
+ *
+ *      1  find the end; read all commits from its tail on into memory              (journal_scan.c)
+ *      2  read the lock record of every lock that is named, judge each (lock, sequence)
+ *      3  build the final image of each block from the records that count, in order
+ *      4  check all images; read what is at home; write what is newer; flush
+ *      5  write the mark: an empty commit with flag REPLAYED
+ *
+ * A record counts if its lock is still the dead host's, in the same tenure; then nobody else can have changed the block since.
+ * Nothing is written before every image has been built and found valid.
+ *
+ * Why the mark: after replay, and before the slot is free, the recoverer changes blocks under the dead host's own name (its
+ * free queue, its orphans).  If it dies in that, the next recoverer must not bring the older images back.
+ *
+ * Why versions are not enough: a block that got a new life (FRESH) begins to count anew, so the version at home may be higher
+ * and yet of an older life.
+ */
+#include "vmfs/meta/replay.h"
+
+#include "base/scope.h"
+#include "lock/slot.h"
+#include "vmfs/iobatch.h"
+#include "vmfs/meta/journal_scan.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REPLAY_BUCKETS 4096u
+#define REPLAY_CHUNK   128u
+
+struct replay_commit {
+    struct replay_commit *next;
+    struct journal_commit commit;
+    uint8_t *stream;
+};
+
+struct replay_lock {
+    struct replay_lock *next;           /* in its bucket */
+    uint64_t address;
+    uint64_t sequence;                  /* with which it is the dead host's; UINT64_MAX: it is not */
+    uint64_t named;                     /* the highest one in the journal */
+};
+
+struct replay_image {
+    struct replay_image *next;          /* in its bucket */
+    uint64_t block, version;
+    uint16_t type;
+    bool fresh;
+    bool wanted;                        /* not yet at home */
+    uint8_t *data;
+};
+
+struct replay {
+    struct lun_queue *queue;
+    const struct vmfs_super *super;
+    const struct lock_slot_info *info;
+    unsigned slot;
+    struct journal_place place;
+    struct journal_end end;
+    struct journal_window window;
+    struct replay_commit *commits;
+    struct replay_lock *locks[REPLAY_BUCKETS];
+    struct replay_image *images[REPLAY_BUCKETS];
+    struct replay_image **all;          /* the images in order of block number */
+    unsigned lock_count, image_count;
+    unsigned trust;                     /* enum vmfs_replay_trust */
+    struct vmfs_replay_report report;
+    char *why;
+    size_t why_size;
+};
+
+__attribute__((format(printf, 3, 4))) static int
+replay_fail(struct replay *replay, int error, const char *format, ...)
+{
+    va_list args;
+
+    if (replay->why && replay->why_size) {
+        va_start(args, format);
+        vsnprintf(replay->why, replay->why_size, format, args);
+        va_end(args);
+    }
+    return error;
+}
+
+static void
+replay_free(struct replay *replay)
+{
+    while (replay->commits) {
+        struct replay_commit *commit = replay->commits;
+
+        replay->commits = commit->next;
+        free(commit->stream);
+        free(commit);
+    }
+    for (unsigned i = 0; i < REPLAY_BUCKETS; i++) {
+        while (replay->locks[i]) {
+            struct replay_lock *lock = replay->locks[i];
+
+            replay->locks[i] = lock->next;
+            free(lock);
+        }
+        while (replay->images[i]) {
+            struct replay_image *image = replay->images[i];
+
+            replay->images[i] = image->next;
+            free(image->data);
+            free(image);
+        }
+    }
+    journal_window_free(&replay->window);
+    free(replay->all);
+    free(replay);
+}
+
+/* --- pass 1: commits ---------------------------------------------------------------------------------------------------------------- */
+
+static int
+replay_read_commits(struct replay *replay)
+{
+    struct replay_commit **tail = &replay->commits;
+    uint64_t position = replay->end.commit.tail_position;
+
+    while (position < replay->end.next_position) {
+        struct replay_commit *commit = calloc(1, sizeof(*commit));
+        int r;
+
+        if (!commit)
+            return -ENOMEM;
+        r = journal_scan_commit(replay->queue, &replay->place, &replay->window, position, &commit->commit, &commit->stream);
+        if (r < 0) {
+            free(commit);
+            if (r == -ENOMEM || r > BOT_ECHECKSUM || r < BOT_ECORRUPT)
+                return r;
+            return replay_fail(replay, BOT_ECORRUPT, "journal of slot %u: no whole commit at position %llu, between its tail "
+                               "and its end (%s)", replay->slot, (unsigned long long)position, bot_strerror(r));
+        }
+        *tail = commit;
+        tail = &commit->next;
+        position += journal_commit_bytes(commit->commit.stream_bytes);
+        replay->report.commits++;
+    }
+    return 0;
+}
+
+/* Calls 'visit' for every record that is not before the tail. */
+static int
+replay_each(struct replay *replay, int (*visit)(struct replay *replay, const struct journal_record *record))
+{
+    for (struct replay_commit *commit = replay->commits; commit; commit = commit->next) {
+        struct journal_record record;
+        size_t at = 0;
+        int r;
+
+        while ((r = journal_record_next(&commit->commit, replay->super->size_bytes, commit->stream, &at, &record)) > 0) {
+            if (record.lsn < replay->end.commit.tail_lsn)
+                continue;
+            r = visit(replay, &record);
+            if (r < 0)
+                return r;
+        }
+        if (r < 0)
+            return replay_fail(replay, r, "journal of slot %u: a record of the commit at position %llu makes no sense",
+                               replay->slot, (unsigned long long)commit->commit.position);
+    }
+    return 0;
+}
+
+/* --- pass 2: locks ------------------------------------------------------------------------------------------------------------------ */
+
+static unsigned
+replay_bucket(uint64_t n)
+{
+    return (unsigned)((n * 0x9e3779b97f4a7c15ull) >> 40) % REPLAY_BUCKETS;
+}
+
+static struct replay_lock *
+replay_find_lock(const struct replay *replay, uint64_t address)
+{
+    struct replay_lock *lock = replay->locks[replay_bucket(address)];
+
+    while (lock && lock->address != address)
+        lock = lock->next;
+    return lock;
+}
+
+static int
+replay_note_lock(struct replay *replay, const struct journal_record *record)
+{
+    unsigned bucket = replay_bucket(record->lock);
+    struct replay_lock *lock = replay_find_lock(replay, record->lock);
+
+    replay->report.records++;
+    if (lock) {
+        lock->named = MAX_OF(lock->named, record->lock_sequence);
+        return 0;
+    }
+    lock = calloc(1, sizeof(*lock));
+    if (!lock)
+        return -ENOMEM;
+    lock->address = record->lock;
+    lock->sequence = UINT64_MAX;
+    lock->named = record->lock_sequence;
+    lock->next = replay->locks[bucket];
+    replay->locks[bucket] = lock;
+    replay->lock_count++;
+    return 0;
+}
+
+/* The lock at a slot's STATE: the dead host's own slot, or one that it was recovering when it died. */
+static int
+replay_judge_slot(struct replay *replay, struct replay_lock *lock, const uint8_t *data)
+{
+    unsigned slot = (unsigned)((lock->address - VMFS_STATE_OFFSET) / VMFS_BLOCK_BYTES);
+    struct slot_state state;
+    int r;
+
+    if (slot == replay->slot) {
+        lock->sequence = replay->info->generation;
+        return 0;
+    }
+    r = slot_state_decode(data, (uint16_t)slot, replay->super->volume_key, &state);
+    if (r < 0)
+        return replay_fail(replay, BOT_ECORRUPT, "state of slot %u, named in the journal of slot %u: %s", slot, replay->slot,
+                           bot_strerror(r));
+    if (state.state == LOCK_SLOT_RECOVERING && state.recoverer.slot == replay->slot &&
+        state.recoverer.generation == replay->info->generation)
+        lock->sequence = state.generation;
+    return 0;
+}
+
+static int
+replay_judge(struct replay *replay, struct replay_lock *lock, const uint8_t *data)
+{
+    struct lock_host dead = { .slot = (uint16_t)replay->slot, .generation = replay->info->generation };
+    struct lock_record record;
+    int r;
+
+    if (lock->address < VMFS_STATE_OFFSET + (uint64_t)replay->super->slot_count * VMFS_BLOCK_BYTES)
+        return replay_judge_slot(replay, lock, data);
+    r = lock_record_decode(data, lock->address, &record);
+    if (r < 0 && replay->trust & VMFS_TRUST_LOCKS) {
+        lock->sequence = lock->named;
+        return 0;
+    }
+    if (r < 0)
+        return replay_fail(replay, BOT_ECORRUPT, "lock record at byte %llu, named in the journal of slot %u: %s",
+                           (unsigned long long)lock->address, replay->slot, bot_strerror(r));
+    if (record.mode == LOCK_EXCLUSIVE && record.phase == LOCK_PHASE_HELD && record.parent == 0 &&
+        lock_record_is_held_by(&record, dead))
+        lock->sequence = record.sequence;
+    return 0;
+}
+
+struct replay_io {
+    struct vmfs_io_item items[REPLAY_CHUNK];
+    void *whose[REPLAY_CHUNK];
+    uint8_t *pages;
+    unsigned count;
+};
+
+static struct replay_io *
+replay_io_alloc(void)
+{
+    struct replay_io *io = calloc(1, sizeof(*io));
+
+    if (!io)
+        return NULL;
+    io->pages = aligned_alloc(VMFS_BLOCK_BYTES, REPLAY_CHUNK * VMFS_BLOCK_BYTES);
+    if (!io->pages) {
+        free(io);
+        return NULL;
+    }
+    return io;
+}
+
+static void
+replay_io_free(struct replay_io *io)
+{
+    if (!io)
+        return;
+    free(io->pages);
+    free(io);
+}
+
+/* Adds a block to the batch; 'data' NULL: the batch's own page. */
+static void
+replay_io_add(struct replay_io *io, uint64_t offset, void *data, void *whose)
+{
+    io->items[io->count].offset = offset;
+    io->items[io->count].data = data ? data : io->pages + (size_t)io->count * VMFS_BLOCK_BYTES;
+    io->items[io->count].size = VMFS_BLOCK_BYTES;
+    io->whose[io->count] = whose;
+    io->count++;
+}
+
+static int
+replay_judge_batch(struct replay *replay, struct replay_io *io)
+{
+    int r = vmfs_iobatch_run(replay->queue, LUN_READ, io->items, io->count);
+
+    if (r == BOT_EMEDIUM && replay->trust & VMFS_TRUST_LOCKS)
+        r = 0;
+    for (unsigned i = 0; i < io->count && r == 0; i++) {
+        bool lost = io->items[i].result == BOT_EMEDIUM;
+
+        r = lost ? 0 : io->items[i].result;
+        if (lost)
+            memset(io->items[i].data, 0, VMFS_BLOCK_BYTES);         /* no record */
+        if (r == 0)
+            r = replay_judge(replay, io->whose[i], io->items[i].data);
+    }
+    io->count = 0;
+    return r;
+}
+
+static int
+replay_judge_locks(struct replay *replay)
+{
+    struct replay_io *io = replay_io_alloc();
+    int r = io ? replay_each(replay, replay_note_lock) : -ENOMEM;
+
+    for (unsigned i = 0; i < REPLAY_BUCKETS && r == 0; i++)
+        for (struct replay_lock *lock = replay->locks[i]; lock && r == 0; lock = lock->next) {
+            replay_io_add(io, lock->address, NULL, lock);
+            if (io->count == REPLAY_CHUNK)
+                r = replay_judge_batch(replay, io);
+        }
+    if (r == 0)
+        r = replay_judge_batch(replay, io);
+    replay_io_free(io);
+    return r;
+}
+
+/* --- pass 3: images ------------------------------------------------------------------------------------------------------------------ */
+
+static struct replay_image *
+replay_find_image(const struct replay *replay, uint64_t block)
+{
+    struct replay_image *image = replay->images[replay_bucket(block)];
+
+    while (image && image->block != block)
+        image = image->next;
+    return image;
+}
+
+static struct replay_image *
+replay_new_image(struct replay *replay, uint64_t block)
+{
+    struct replay_image *image = calloc(1, sizeof(*image));
+    unsigned bucket = replay_bucket(block);
+
+    if (!image)
+        return NULL;
+    image->block = block;
+    image->data = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
+    if (!image->data) {
+        free(image);
+        return NULL;
+    }
+    image->next = replay->images[bucket];
+    replay->images[bucket] = image;
+    replay->image_count++;
+    return image;
+}
+
+static int
+replay_apply(struct replay *replay, const struct journal_record *record)
+{
+    struct replay_image *image = replay_find_image(replay, record->block);
+
+    if (replay_find_lock(replay, record->lock)->sequence != record->lock_sequence) {
+        replay->report.foreign++;
+        return 0;
+    }
+    if (record->lines != JOURNAL_LINES_FULL) {
+        if (!image) {
+            replay->report.relics++;
+            return 0;
+        }
+        if (record->version != image->version + 1 || record->type != image->type)
+            return replay_fail(replay, BOT_ECORRUPT, "journal of slot %u: record of block %llu does not follow the one "
+                               "before it (version %llu after %llu)", replay->slot, (unsigned long long)record->block,
+                               (unsigned long long)record->version, (unsigned long long)image->version);
+    } else if (!image) {
+        image = replay_new_image(replay, record->block);
+        if (!image)
+            return -ENOMEM;
+    }
+    journal_record_apply(record, image->data);
+    image->version = record->version;
+    image->type = record->type;
+    image->fresh |= record->flags & JOURNAL_RECORD_FRESH;
+    return 0;
+}
+
+static int
+replay_compare_images(const void *a, const void *b)
+{
+    const struct replay_image *const *x = a, *const *y = b;
+
+    return (*x)->block < (*y)->block ? -1 : (*x)->block > (*y)->block;
+}
+
+/* Seals and checks every image, and sorts them. */
+static int
+replay_check_images(struct replay *replay)
+{
+    unsigned count = 0;
+
+    replay->all = calloc(replay->image_count + 1ul, sizeof(struct replay_image *));
+    if (!replay->all)
+        return -ENOMEM;
+    for (unsigned i = 0; i < REPLAY_BUCKETS; i++)
+        for (struct replay_image *image = replay->images[i]; image; image = image->next) {
+            const char *what = "";
+            int r;
+
+            vmfs_block_seal(image->data);
+            r = vmfs_block_check(replay->super, image->data, image->block, image->type, &what);
+            if (r < 0)
+                return replay_fail(replay, BOT_ECORRUPT, "journal of slot %u: its image of block %llu is not valid: %s",
+                                   replay->slot, (unsigned long long)image->block, what ? what : bot_strerror(r));
+            replay->all[count++] = image;
+        }
+    qsort(replay->all, count, sizeof(*replay->all), replay_compare_images);
+    replay->report.blocks = count;
+    return 0;
+}
+
+/* --- pass 4: home -------------------------------------------------------------------------------------------------------------------- */
+
+/* Whether 'image' must be written over what is at home, which could be read or not. */
+static bool
+replay_is_newer(const struct replay *replay, const struct replay_image *image, const uint8_t *home, int read_result)
+{
+    const struct vmfs_disk_header *header = (const struct vmfs_disk_header *)home;
+
+    if (read_result < 0 || vmfs_block_check(replay->super, home, image->block, image->type, NULL) < 0)
+        return true;
+    if (image->fresh)
+        return memcmp(home, image->data, VMFS_BLOCK_BYTES) != 0;
+    return le64toh(header->sequence) < image->version;
+}
+
+/* A block that is lost at home is written anew. */
+static bool
+replay_is_lost(int read_result)
+{
+    return read_result == -EIO || read_result == BOT_EMEDIUM;
+}
+
+static int
+replay_home_batch(struct replay *replay, struct replay_io *io, struct replay_image **images, unsigned count)
+{
+    unsigned wanted = 0;
+    int r;
+
+    io->count = 0;
+    for (unsigned i = 0; i < count; i++)
+        replay_io_add(io, images[i]->block << VMFS_BLOCK_SHIFT, NULL, images[i]);
+    r = vmfs_iobatch_run(replay->queue, LUN_READ, io->items, count);
+    if (r < 0 && !replay_is_lost(r))
+        return r;
+    for (unsigned i = 0; i < count; i++) {
+        if (io->items[i].result < 0 && !replay_is_lost(io->items[i].result))
+            return io->items[i].result;
+        images[i]->wanted = replay_is_newer(replay, images[i], io->items[i].data, io->items[i].result);
+    }
+    io->count = 0;
+    for (unsigned i = 0; i < count; i++)
+        if (images[i]->wanted) {
+            replay_io_add(io, images[i]->block << VMFS_BLOCK_SHIFT, images[i]->data, images[i]);
+            wanted++;
+        }
+    r = vmfs_iobatch_run(replay->queue, LUN_WRITE, io->items, wanted);
+    replay->report.written += wanted;
+    return r;
+}
+
+static int
+replay_write_home(struct replay *replay)
+{
+    struct replay_io *io = replay_io_alloc();
+    unsigned left = replay->image_count;
+    int r = io ? 0 : -ENOMEM;
+
+    for (struct replay_image **at = replay->all; left > 0 && r == 0;) {
+        unsigned count = MIN_OF(left, REPLAY_CHUNK);
+
+        r = replay_home_batch(replay, io, at, count);
+        at += count;
+        left -= count;
+    }
+    replay_io_free(io);
+    if (r == 0 && replay->queue->lun->info.volatile_cache)
+        r = lun_flush(replay->queue);
+    return r;
+}
+
+/* --- pass 5 -------------------------------------------------------------------------------------------------------------------------- */
+
+static int
+replay_write_mark(struct replay *replay)
+{
+    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
+    struct journal_commit mark = {
+        .flags = JOURNAL_COMMIT_REPLAYED,
+        .incarnation = replay->end.commit.incarnation,
+        .position = replay->end.next_position,
+        .previous = replay->end.commit.position,
+        .first_lsn = replay->end.last_lsn + 1,
+        .last_lsn = replay->end.last_lsn,
+        .tail_position = replay->end.next_position,
+        .tail_lsn = replay->end.last_lsn + 1,
+    };
+
+    if (!data)
+        return -ENOMEM;
+    journal_commit_encode(&replay->place, &mark, data, data);
+    return lun_write(replay->queue, journal_offset_of(&replay->place, mark.position), data, VMFS_BLOCK_BYTES, true);
+}
+
+/* --- all together -------------------------------------------------------------------------------------------------------------------- */
+
+/* Finds the end; '*ret_dirty' false if nothing is left to replay. */
+static int
+replay_open(struct replay *replay, bool *ret_dirty)
+{
+    int r;
+
+    *ret_dirty = false;
+    if (replay->info->journal_bytes == 0)
+        return 0;
+    memcpy(replay->place.volume, vmfs_super_made_as(replay->super), sizeof(replay->place.volume));
+    replay->place.slot = (uint16_t)replay->slot;
+    replay->place.generation = replay->info->generation;
+    replay->place.offset = replay->info->journal_offset;
+    replay->place.bytes = replay->info->journal_bytes;
+    if (!journal_place_is_valid(&replay->place, replay->super->size_bytes))
+        return replay_fail(replay, BOT_ECORRUPT, "slot %u: its journal cannot be at byte %llu, %llu bytes long", replay->slot,
+                           (unsigned long long)replay->info->journal_offset,
+                           (unsigned long long)replay->info->journal_bytes);
+    r = journal_scan_end(replay->queue, &replay->place, &replay->window, &replay->end);
+    if (r < 0)
+        return r;
+    *ret_dirty = !replay->end.empty && replay->end.commit.tail_lsn <= replay->end.last_lsn;
+    return 0;
+}
+
+/* The chain of commits was followed until one could not be read.  That one was being written when the host died, unless there is
+ * another one after it. */
+static int
+replay_check_end(struct replay *replay)
+{
+    bool more = false;
+    int r = 0;
+
+    if (replay->info->journal_bytes && !(replay->trust & VMFS_TRUST_END))
+        r = journal_scan_beyond(replay->queue, &replay->place, &replay->window, &replay->end, JOURNAL_COMMIT_MAX, &more);
+    if (r == 0 && more)
+        r = replay_fail(replay, BOT_ECORRUPT, "the journal of slot %u is damaged in its midst: run fsck.botella", replay->slot);
+    return r;
+}
+
+static int
+replay_run(struct replay *replay)
+{
+    bool dirty;
+    int r = replay_open(replay, &dirty);
+
+    if (r == 0)
+        r = replay_check_end(replay);
+    if (r == 0 && dirty)
+        r = replay_read_commits(replay);
+    if (r == 0 && dirty)
+        r = replay_judge_locks(replay);
+    if (r == 0 && dirty)
+        r = replay_each(replay, replay_apply);
+    if (r == 0 && dirty)
+        r = replay_check_images(replay);
+    if (r == 0 && dirty)
+        r = replay_write_home(replay);
+    if (r == 0 && dirty)
+        r = replay_write_mark(replay);
+    return r;
+}
+
+static struct replay *
+replay_new(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info, char *why,
+           size_t why_size)
+{
+    struct replay *replay = calloc(1, sizeof(*replay));
+
+    if (!replay)
+        return NULL;
+    replay->queue = queue;
+    replay->super = super;
+    replay->slot = slot;
+    replay->info = info;
+    replay->why = why;
+    replay->why_size = why_size;
+    return replay;
+}
+
+static int
+replay_all(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info,
+           unsigned trust, struct vmfs_replay_report *ret_report, char *why, size_t why_size)
+{
+    struct replay *replay = replay_new(queue, super, slot, info, why, why_size);
+    int r;
+
+    if (!replay)
+        return -ENOMEM;
+    replay->trust = trust;
+    replay->window.forgives = trust & VMFS_TRUST_END;
+    (void)replay_fail(replay, 0, "%s", "");
+    r = replay_run(replay);
+    if (r < 0 && why && why_size && why[0] == '\0')
+        (void)replay_fail(replay, r, "replaying the journal of slot %u: %s", slot, bot_strerror(r));
+    if (r == 0 && ret_report)
+        *ret_report = replay->report;
+    replay_free(replay);
+    return r;
+}
+
+int
+vmfs_replay(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info,
+            struct vmfs_replay_report *ret_report, char *why, size_t why_size)
+{
+    return replay_all(queue, super, slot, info, 0, ret_report, why, why_size);
+}
+
+int
+vmfs_replay_trusting(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info,
+                     unsigned trust, struct vmfs_replay_report *ret_report, char *why, size_t why_size)
+{
+    return replay_all(queue, super, slot, info, trust, ret_report, why, why_size);
+}
+
+int
+vmfs_replay_needed(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info,
+                   bool *ret_dirty)
+{
+    struct replay *replay = replay_new(queue, super, slot, info, NULL, 0);
+    bool dirty;
+    int r;
+
+    if (!replay)
+        return -ENOMEM;
+    r = replay_open(replay, &dirty);
+    if (r == 0)
+        *ret_dirty = dirty;
+    replay_free(replay);
+    return r;
+}
+
+int
+vmfs_replay_whole(struct lun_queue *queue, const struct vmfs_super *super, unsigned slot, const struct lock_slot_info *info,
+                  bool *ret_whole)
+{
+    struct replay *replay = replay_new(queue, super, slot, info, NULL, 0);
+    bool dirty, more = false;
+    int r;
+
+    if (!replay)
+        return -ENOMEM;
+    replay->window.forgives = true;
+    r = replay_open(replay, &dirty);
+    if (r == 0 && info->journal_bytes)
+        r = journal_scan_beyond(queue, &replay->place, &replay->window, &replay->end, UINT64_MAX, &more);
+    if (r == 0)
+        *ret_whole = !more;
+    replay_free(replay);
+    return r;
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Bringing dirty blocks home, a round at a time:
+ *
+ *      copy under the cache's mutex -> records durable (vmfs_sync) -> seal, write all -> flush -> clean
+ *
+ * The copy is what goes home, so that blocks can be changed again meanwhile; the next change then records a full image, as
+ * the home block may be torn by a crash in the middle of this write.  Rounds of one volume follow each other, never overlap:
+ * two writes of one block can not overtake each other.
+ *
+ * Failure: a block that cannot be written holds the journal's tail for ever, so the volume has failed.
+ */
+#include "vmfs/meta/writeback.h"
+
+#include "base/scope.h"
+#include "vmfs/meta/buf.h"
+#include "vmfs/iobatch.h"
+#include "vmfs/meta/journal.h"
+#include "vmfs/pool.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+#define ROUND_BLOCKS 128u
+#define TX_WAIT_MS   20u
+
+struct vmfs_writeback {
+    pthread_mutex_t mutex;              /* one round at a time */
+    struct vmfs_cache_copy copies[ROUND_BLOCKS];
+    struct vmfs_io_item items[ROUND_BLOCKS];
+    uint8_t *pages;
+};
+
+int
+vmfs_writeback_open(struct vmfs_writeback **ret_wb)
+{
+    struct vmfs_writeback *wb = calloc(1, sizeof(*wb));
+
+    if (!wb)
+        return -ENOMEM;
+    wb->pages = aligned_alloc(VMFS_BLOCK_BYTES, ROUND_BLOCKS * VMFS_BLOCK_BYTES);
+    if (!wb->pages) {
+        free(wb);
+        return -ENOMEM;
+    }
+    pthread_mutex_init(&wb->mutex, NULL);
+    for (unsigned i = 0; i < ROUND_BLOCKS; i++)
+        wb->copies[i].data = wb->pages + i * VMFS_BLOCK_BYTES;
+    *ret_wb = wb;
+    return 0;
+}
+
+void
+vmfs_writeback_close(struct vmfs_writeback *wb)
+{
+    if (!wb)
+        return;
+    pthread_mutex_destroy(&wb->mutex);
+    free(wb->pages);
+    free(wb);
+}
+
+static int
+writeback_write(struct vmfs_volume *vol, struct vmfs_writeback *wb, unsigned count)
+{
+    unsigned tries = 0;
+    int r;
+
+    for (unsigned i = 0; i < count; i++) {
+        vmfs_block_seal(wb->copies[i].data);
+        r = vmfs_block_check(&vol->super, wb->copies[i].data, wb->copies[i].block, 0, NULL);
+        if (r < 0)
+            return r;                   /* a bug of ours must not reach the disk */
+        wb->items[i].offset = wb->copies[i].block << VMFS_BLOCK_SHIFT;
+        wb->items[i].data = wb->copies[i].data;
+        wb->items[i].size = VMFS_BLOCK_BYTES;
+    }
+    do
+        r = vmfs_iobatch_run(vol->queue, LUN_WRITE, wb->items, count);
+    while (vmfs_pool_again(vol, r, &tries));
+    if (r == 0 && vol->lun->info.volatile_cache)
+        r = lun_flush(vol->queue);
+    return r;
+}
+
+int
+vmfs_writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct vmfs_vlock *vlock, uint64_t lsn_max,
+                     bool *ret_left)
+{
+    unsigned count, skipped;
+    uint64_t lsn;
+    int r;
+
+    SCOPED_LOCK(&wb->mutex);
+    r = atomic_load(&vol->failed);
+    if (r < 0)
+        return r;
+    count = vmfs_cache_copy(vol, vlock, lsn_max, wb->copies, ROUND_BLOCKS, &lsn, &skipped);
+    if (count == 0) {
+        if (skipped)
+            vmfs_cache_wait(vol, TX_WAIT_MS);
+        *ret_left = skipped > 0;
+        return 0;
+    }
+    r = vmfs_sync(vol, lsn);
+    if (r == 0)
+        r = writeback_write(vol, wb, count);
+    vmfs_cache_copied(vol, wb->copies, count, r == 0);
+    if (r < 0)
+        vmfs_volume_fail(vol, r);
+    else
+        *ret_left = skipped > 0 || count == ROUND_BLOCKS;
+    return r;
+}

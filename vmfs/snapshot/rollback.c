@@ -1,0 +1,145 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Going back to a snapshot.  What differs between it and the file is written over, or punched out; all snapshots stay, younger ones too,
+ * and the present state is lost unless one was taken of it.
+ *
+ *      rollback_epoch = its epoch -> durable -> size -> { a range that differs: holes are punched, data is copied } ... -> durable -> 0
+ *
+ * Owner, permissions and extended attributes are no part of a snapshot: they stay as they are, but for the rights of programs.
+ *
+ * What the file has written since its last snapshot is overwritten in place, so in the usual case no space is needed.
+ *
+ * Failure modes: interrupted anywhere (crash, no space), the file is a mixture.  Its rollback_epoch says so, and it cannot be opened, nor a
+ * snapshot taken of it; to do it again finishes it.
+ */
+#include "vmfs/inode/xattr.h"
+
+#include "base/scope.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <linux/falloc.h>
+
+#define COPY_BYTES (1u << 20)
+
+struct back {
+    struct vmfs_inode *inode;
+    const char *name;
+    struct vmfs_disk_snapshot snapshot;
+    __le32 before;              /* rollback_epoch: not 0 if an earlier one was interrupted */
+    uint64_t at;                /* cluster: before it all is done */
+    uint64_t length;            /* what comes next */
+    bool hole;
+    uint8_t *data;
+};
+
+static int
+mark(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
+{
+    struct back *back = arg;
+    if (!S_ISREG(le32toh(tree->inode->inode->mode)))
+        return S_ISDIR(le32toh(tree->inode->inode->mode)) ? -EISDIR : -EINVAL;
+    int err = vmfs_snap_find(tree, back->name, 0, &back->snapshot);
+    back->before = tree->inode->inode->rollback_epoch;
+    if (!err)
+        vmfs_tx_set(tx, tree->inode, inode->rollback_epoch, back->snapshot.epoch);
+    return err;
+}
+
+static int
+unmark(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
+{
+    vmfs_tx_set(tx, tree->inode, inode->rollback_epoch, *(__le32 *)arg);
+    vmfs_inode_touch(tx, tree, true, true);
+    return 0;
+}
+
+static int
+finish(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
+{
+    __le32 done = 0;
+    (void)arg;
+    int err = vmfs_rights_take(tx, tree, true);         /* they were given to what was in the file before */
+    return err ? err : unmark(tx, tree, &done);
+}
+
+/* Finds the next piece that differs, all of it data or hole in the snapshot.  -ENOENT: there is none. */
+static int
+find_next(const struct vmfs_tree *tree, void *arg)
+{
+    struct back *back = arg;
+    struct vmfs_extent extent;
+    uint64_t begin, length;
+    int err = vmfs_snap_diff(tree, &back->snapshot, NULL, back->at, &begin, &length);
+    if (!err)
+        err = vmfs_snap_lookup(tree, &back->snapshot, begin, length, &extent);
+    if (err)
+        return err;
+    back->hole = !extent.physical || !extent.mask;
+    back->length = MIN_OF(extent.length, length);
+    back->at = begin;           /* all before it is equal, also if this is tried again */
+    return 0;
+}
+
+static int
+copy(struct back *back, uint64_t from, uint64_t to)
+{
+    while (from < to) {
+        ssize_t size = vmfs_snapshot_read(back->inode, le32toh(back->snapshot.epoch), from, back->data,
+                                          MIN_OF(to - from, (uint64_t)COPY_BYTES));
+        if (size <= 0)
+            return size ? (int)size : BOT_ECORRUPT;
+        ssize_t written = vmfs_write(back->inode, from, back->data, (size_t)size);
+        if (written != size)
+            return written < 0 ? (int)written : -ENOSPC;
+        from += (uint64_t)size;
+    }
+    return 0;
+}
+
+static int
+restore(struct back *back)
+{
+    unsigned shift = back->inode->vol->super.cluster_shift;
+    uint64_t size = le64toh(back->snapshot.size);
+    int err = vmfs_truncate(back->inode, size);
+    while (!err && back->at << shift < size) {
+        err = vmfs_inode_read(back->inode, find_next, back);
+        uint64_t from = back->at << shift, to = MIN_OF((back->at + back->length) << shift, size);
+        if (err == -ENOENT || from >= size)
+            return err == -ENOENT ? 0 : err;
+        if (!err && back->hole)
+            err = vmfs_fallocate(back->inode, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, ROUND_UP(to, 1ull << shift) - from);
+        else if (!err)
+            err = copy(back, from, to);
+        back->at += back->length;
+    }
+    return err;
+}
+
+int
+vmfs_rollback(struct vmfs_inode *inode, const char *snapshot)
+{
+    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, COPY_BYTES);
+    struct back back = { .inode = inode, .name = snapshot, .data = data };
+    if (!data)
+        return -ENOMEM;
+    SCOPED_LOCK(&inode->append);        /* one at a time */
+    /* Marked first: who opens it from now on is refused, who did before is seen. */
+    int err = vmfs_inode_change(inode, mark, &back);
+    if (err)
+        return err;
+    if (vmfs_inode_is_open(inode)) {
+        err = vmfs_inode_change(inode, unmark, &back.before);
+        return err ? err : -EBUSY;
+    }
+    /* What is written in place must not be there before the mark is. */
+    err = vmfs_sync(inode->vol, 0);
+    if (!err)
+        err = restore(&back);
+    if (!err)
+        err = vmfs_fsync(inode, false);
+    if (!err)
+        err = vmfs_inode_change(inode, finish, NULL);
+    return err ? err : vmfs_sync(inode->vol, 0);
+}

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Giving space back to the array.
+ *
+ * An array frees whole granules only, at places of its own.  Where a granule is larger than a cluster, parts of it come free at different
+ * times, and none of them could be unmapped:
+ *
+ *      granule     |               |               |               |
+ *      run freed           ########################
+ *      unmapped                    ################
+ *      retaken     ................                    if all of it is free now: used again, and queued as one run
+ *
+ * So the part that makes a granule free brings it back into the queue, and it is unmapped as a whole next time.
+ *
+ * Arrays serve nobody well while they unmap much.  What was just unmapped is owed as a time: as long as much is owed, nothing more is, unless
+ * somebody needs the space.
+ */
+#include "vmfs/space/freeq_private.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "vmfs/format/bits.h"
+#include "vmfs/format/geometry.h"
+
+#include <endian.h>
+
+#define MIB_PER_MS      1u              /* unmapped at most */
+#define SHARE           4u              /* at most this part of the time is spent with unmapping */
+#define OWED_MAX_MS     200u            /* more is worked off first */
+
+/* The array's granule: as it says, else as mkfs.botella has found by trying; 0: not known. */
+static uint64_t
+granule_bytes(const struct vmfs_volume *vol)
+{
+    uint64_t stated = vol->lun->info.unmap_granule_bytes;
+    return stated ? stated : vol->super.unmap_granule_bytes;
+}
+
+/* Unmaps what is whole granules of a run of clusters: '*ret_bytes'. */
+static int
+unmap_run(struct vmfs_volume *vol, const struct vmfs_disk_run *run, uint64_t *ret_bytes)
+{
+    const struct lun_info *info = &vol->lun->info;
+    uint64_t granule = MAX_OF(granule_bytes(vol), (uint64_t)info->block_bytes);
+    uint64_t start = le64toh(run->start) << vol->super.cluster_shift, offset = info->unmap_alignment_bytes % granule;
+    uint64_t end = start + ((uint64_t)le32toh(run->count) << vol->super.cluster_shift);
+    uint64_t from = ROUND_UP(start - MIN_OF(start, offset), granule) + offset, to = ROUND_DOWN(end - offset, granule) + offset;
+    *ret_bytes = from < to ? to - from : 0;
+    if (!*ret_bytes)
+        return 0;
+    int err = lun_unmap(vol->queue, from, *ret_bytes);
+    if (err && !atomic_load(&vol->failed))
+        log_info("volume %s: unmapping %lu bytes at %lu: %s; the space is free all the same%s", vol->super.label,
+                 (unsigned long)*ret_bytes, (unsigned long)from, bot_strerror(err), err == BOT_EUNKNOWN ? ", in a while" : "");
+    return err;
+}
+
+int
+vmfs_freeq_unmap(struct vmfs_freeq *freeq, const struct vmfs_disk_run *run)
+{
+    if (!freeq->vol->lun->info.can_unmap || run->kind != htole32(VMFS_RUN_CLUSTERS))
+        return 0;
+    uint64_t began_ms = clock_now_ms(), bytes;
+    int err = unmap_run(freeq->vol, run, &bytes);
+    uint64_t now_ms = clock_now_ms();
+    uint64_t cost_ms = MAX_OF((now_ms - began_ms) * (SHARE - 1), bytes / VMFS_MIB / MIB_PER_MS);
+    freeq->owed_until_ms = MAX_OF(freeq->owed_until_ms, now_ms) + cost_ms;
+    return err == BOT_EUNKNOWN ? err : 0;
+}
+
+bool
+vmfs_freeq_rests(struct vmfs_freeq *freeq)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (freeq->owed_until_ms <= now_ms)
+        freeq->rests = false;
+    else if (freeq->owed_until_ms - now_ms > OWED_MAX_MS)
+        freeq->rests = true;
+    return freeq->rests;
+}
+
+/* Clusters of a granule, and from which on they are counted.  False: clusters are no smaller, or do not fit. */
+static bool
+granule_clusters(const struct vmfs_volume *vol, uint64_t *ret_size, uint64_t *ret_from)
+{
+    const struct lun_info *info = &vol->lun->info;
+    uint64_t cluster = 1ull << vol->super.cluster_shift, granule = granule_bytes(vol);
+    uint64_t offset = granule ? info->unmap_alignment_bytes % granule : 0;
+    *ret_size = granule / cluster;
+    *ret_from = offset / cluster;
+    return info->can_unmap && granule > cluster && granule % cluster == 0 && offset % cluster == 0;
+}
+
+uint64_t
+vmfs_freeq_round_down(const struct vmfs_volume *vol, uint64_t cluster)
+{
+    uint64_t size, from;
+    return granule_clusters(vol, &size, &from) && cluster >= from ? ROUND_DOWN(cluster - from, size) + from : cluster;
+}
+
+bool
+vmfs_freeq_find_granule(const struct vmfs_volume *vol, const uint8_t *bits, const struct vmfs_disk_run *run, bool at_end,
+                        struct vmfs_disk_run *ret_granule)
+{
+    uint64_t start = le64toh(run->start), end = start + le32toh(run->count), size, before;
+    uint64_t first = vmfs_group_first_cluster(&vol->super, vmfs_group_of_cluster(&vol->super, start));
+    if (!granule_clusters(vol, &size, &before))
+        return false;
+    uint64_t from = vmfs_freeq_round_down(vol, at_end ? end - 1 : start), to = from + size;
+    if ((from >= start && to <= end) || from <= first || to > first + vol->super.group_clusters)
+        return false;
+    if (bits_find(bits, (uint32_t)(from - first), (uint32_t)(to - first), true) != to - first)
+        return false;
+    *ret_granule = (struct vmfs_disk_run){ .start = htole64(from), .count = htole32((uint32_t)size), .kind = run->kind };
+    return true;
+}

@@ -1,0 +1,525 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Which groups are ours, and counters.
+ *
+ *      table[number] -> struct vmfs_group      made when first looked at
+ *      owned list                              lock begun, bitmap, summary and chunk map referenced
+ *
+ * A group stays owned until another host wants it, or the volume is closed: taking a group costs I/O, so hosts keep to
+ * different ones.  Failure modes: a group whose blocks cannot be read or are damaged is never used again by this host (fsck
+ * tells more); all others go on.
+ */
+#include "vmfs/space/group_private.h"
+#include "vmfs/meta/vlock.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+
+#include <assert.h>
+#include <endian.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SPACE_PATIENCE_MS   5000u       /* how long a write waits for what hosts are freeing */
+#define SPACE_FULL_MS       1000u       /* ... and when none is seen to: their queues may not be at home yet */
+#define SPACE_LOOK_MS       100u
+
+struct vmfs_group *
+vmfs_group_find(struct vmfs_groups *groups, uint64_t number)
+{
+    assert(number < groups->vol->super.group_count);
+    SCOPED_LOCK(&groups->mutex);
+    struct vmfs_group *group = groups->table[number];
+    if (group)
+        return group;
+    group = calloc(1, sizeof *group);
+    if (!group)
+        return NULL;
+    group->number = number;
+    groups->table[number] = group;
+    return group;
+}
+
+struct vmfs_group *
+vmfs_group_if_owned(struct vmfs_groups *groups, uint64_t number)
+{
+    if (number == VMFS_GROUP_NONE)
+        return NULL;
+    SCOPED_LOCK(&groups->mutex);
+    struct vmfs_group *group = groups->table[number];
+    return group && group->owned ? group : NULL;
+}
+
+void
+vmfs_group_end_lock(struct vmfs_volume *vol, struct vmfs_lock *lock)
+{
+    int err = vmfs_lock_end(vol, lock, VMFS_LOCK_WRITE);
+    assert(err == 0 || atomic_load(&vol->failed));      /* the end of a WRITE does not fail */
+    vmfs_lock_put(vol, lock);
+}
+
+/* --- owning ----------------------------------------------------------------------------------------------------------------- */
+
+static void
+put_buffers(struct vmfs_volume *vol, struct vmfs_group *group)
+{
+    vmfs_buf_put(vol, group->bitmap);
+    vmfs_buf_put(vol, group->summary);
+    vmfs_buf_put(vol, group->chunkmap);
+    group->bitmap = group->summary = group->chunkmap = NULL;
+}
+
+bool
+vmfs_group_fits(const struct vmfs_super *super, const struct vmfs_disk_bitmap *bitmap, const struct vmfs_disk_summary *summary,
+                const struct vmfs_disk_bitmap *chunkmap)
+{
+    uint32_t clusters = super->group_clusters, chunks = bits_count(chunkmap->bits, 0, clusters);
+    for (uint32_t n = 0; n < clusters; n += 64)
+        if (bits_word(chunkmap->bits, n) & ~bits_word(bitmap->bits, n))
+            return false;
+    return le32toh(summary->clusters_free) <= clusters - bits_count(bitmap->bits, 0, clusters)
+        && le32toh(summary->inode_items_free) <= chunks * vmfs_chunk_items(super, VMFS_CHUNK_INODES)
+        && le32toh(summary->node_items_free) <= chunks * vmfs_chunk_items(super, VMFS_CHUNK_NODES);
+}
+
+static int
+get_buffers(struct vmfs_volume *vol, struct vmfs_group *group, struct vmfs_lock *lock)
+{
+    const struct vmfs_super *super = &vol->super;
+    uint64_t number = group->number;
+    int err = vmfs_buf_get(vol, lock, vmfs_group_block(super, number, VMFS_GROUP_BITMAP), VMFS_BLOCK_BITMAP, number,
+                           &group->bitmap);
+    if (!err)
+        err = vmfs_buf_get(vol, lock, vmfs_group_block(super, number, VMFS_GROUP_SUMMARY), VMFS_BLOCK_SUMMARY, number,
+                           &group->summary);
+    if (!err)
+        err = vmfs_buf_get(vol, lock, vmfs_group_block(super, number, VMFS_GROUP_CHUNKMAP), VMFS_BLOCK_CHUNKMAP, number,
+                           &group->chunkmap);
+    if (!err && !vmfs_group_fits(super, group->bitmap->bitmap, group->summary->summary, group->chunkmap->bitmap))
+        err = BOT_ECORRUPT;
+    if (err)
+        put_buffers(vol, group);
+    return err;
+}
+
+int
+vmfs_group_own(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs_lock *lock)
+{
+    struct vmfs_volume *vol = groups->vol;
+    uint32_t mibs = vol->super.group_clusters / vmfs_mib_clusters(&vol->super);
+    assert(!group->owned);
+    size_t size = ROUND_UP(vol->super.group_clusters, 64u) / 8;
+    uint8_t *reserved = calloc(1, ROUND_UP(mibs, 64u) / 8), *promised = calloc(1, size), *lost = calloc(1, size);
+    int err = reserved && promised && lost ? get_buffers(vol, group, lock) : -ENOMEM;
+    if (err) {
+        free(reserved);
+        free(promised);
+        free(lost);
+        if (err == -ENOMEM)
+            return err;
+        if (!atomic_load(&vol->failed)) {
+            log_err("group %lu cannot be used: %s; run fsck.botella", (unsigned long)group->number, bot_strerror(err));
+            SCOPED_LOCK(&groups->mutex);
+            group->damaged = true;
+        }
+        return err;
+    }
+    SCOPED_LOCK(&groups->mutex);
+    group->mib_reserved = reserved;
+    group->promised = promised;
+    group->lost = lost;
+    group->promised_count = 0;
+    group->lock = lock;
+    group->owned = true;
+    group->unready_hint = 0;
+    group->mib_hint = group->chunk_hint[VMFS_CHUNK_INODES] = group->chunk_hint[VMFS_CHUNK_NODES] = 0;
+    TAILQ_INSERT_TAIL(&groups->owned, group, link);
+    groups->owned_count++;
+    return 0;
+}
+
+void
+vmfs_group_disown(struct vmfs_groups *groups, struct vmfs_group *group)
+{
+    struct vmfs_volume *vol = groups->vol;
+    struct vmfs_lock *lock = group->lock;
+    assert(group->owned);
+    vmfs_reservations_drop(groups, group);
+    pthread_mutex_lock(&groups->mutex);
+    TAILQ_REMOVE(&groups->owned, group, link);
+    groups->owned_count--;
+    group->owned = false;
+    group->wanted = false;
+    group->seen = true;
+    group->seen_taken = false;
+    group->seen_free = vmfs_group_free(group);
+    group->seen_inodes = vmfs_group_items_free(group, VMFS_CHUNK_INODES);
+    group->seen_chunks = vmfs_group_inode_chunks(group);
+    group->lock = NULL;
+    put_buffers(vol, group);
+    free(group->mib_reserved);
+    free(group->promised);
+    free(group->lost);
+    group->mib_reserved = group->promised = group->lost = NULL;
+    pthread_mutex_unlock(&groups->mutex);
+    vmfs_locks_unready(vol, lock->address, lock->address + ((uint64_t)vol->super.group_clusters << vol->super.cluster_shift));
+    vmfs_group_end_lock(vol, lock);
+}
+
+uint64_t
+vmfs_groups_owned_free(const struct vmfs_groups *groups)
+{
+    const struct vmfs_group *group;
+    uint64_t clusters = 0;
+    TAILQ_FOREACH(group, &groups->owned, link)
+        clusters += vmfs_group_left(group);
+    return clusters;
+}
+
+uint64_t
+vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind)
+{
+    const struct vmfs_group *group;
+    uint64_t items = 0;
+    TAILQ_FOREACH(group, &groups->owned, link)
+        items += vmfs_group_items_free(group, kind);
+    return items;
+}
+
+uint64_t
+vmfs_groups_low_clusters(const struct vmfs_groups *groups)
+{
+    const struct vmfs_super *super = &groups->vol->super;
+    uint64_t low = GROUPS_LOW_BYTES >> super->cluster_shift, half = super->group_clusters / 2;
+    return MIN_OF(low, half) + GROUPS_FLOOR_CLUSTERS;
+}
+
+/* --- giving up -------------------------------------------------------------------------------------------------------------- */
+
+void
+vmfs_groups_wanted(struct vmfs_volume *vol, uint64_t address)
+{
+    struct vmfs_groups *groups = vol->groups;
+    uint64_t number = vmfs_group_of_cluster(&vol->super, address >> vol->super.cluster_shift);
+    if (!groups || number == VMFS_GROUP_NONE || vmfs_group_lock_address(&vol->super, number) != address)
+        return;
+    SCOPED_LOCK(&groups->mutex);
+    struct vmfs_group *group = groups->table[number];
+    if (!group || !group->owned)
+        return;
+    group->wanted = true;
+    groups->asked_ms = clock_now_ms();
+    groups->kicked = true;
+    pthread_cond_broadcast(&groups->work);
+}
+
+/* The next group that another host wants and can have, or NULL. */
+static struct vmfs_group *
+next_wanted(struct vmfs_groups *groups)
+{
+    struct vmfs_group *group;
+    SCOPED_LOCK(&groups->mutex);
+    TAILQ_FOREACH(group, &groups->owned, link)
+        if (group->wanted && !group->promised_count)
+            return group;
+    return NULL;
+}
+
+/* Does not take 'group' again just because it is free, for a while. */
+static void
+leave_alone(struct vmfs_groups *groups, struct vmfs_group *group)
+{
+    SCOPED_LOCK(&groups->mutex);
+    group->not_before_ms = clock_now_ms() + GROUPS_RETRY_MS;
+}
+
+int
+vmfs_groups_give(struct vmfs_groups *groups)
+{
+    struct vmfs_group *group;
+    while ((group = next_wanted(groups))) {
+        struct vmfs_tx *tx;
+        int err = vmfs_tx_begin(groups->vol, 1, &tx);   /* nobody is allocating from it now */
+        if (err)
+            return err;
+        bool gives = group->owned && !group->promised_count;
+        if (gives)
+            vmfs_group_disown(groups, group);
+        (void)vmfs_tx_commit(tx);
+        if (gives)
+            leave_alone(groups, group);
+    }
+    return 0;
+}
+
+/* The owned group with the most free clusters, if the others have plenty without it; in an open transaction. */
+static struct vmfs_group *
+find_surplus(struct vmfs_groups *groups)
+{
+    uint64_t plenty = GROUPS_PLENTY * vmfs_groups_low_clusters(groups), all = vmfs_groups_owned_free(groups);
+    struct vmfs_group *group, *best = NULL;
+    TAILQ_FOREACH(group, &groups->owned, link)
+        if (!group->promised_count && (!best || vmfs_group_free(group) > vmfs_group_free(best)))
+            best = group;
+    return best && all - vmfs_group_free(best) >= plenty ? best : NULL;
+}
+
+int
+vmfs_groups_shed(struct vmfs_groups *groups)
+{
+    struct vmfs_volume *vol = groups->vol;
+    for (;;) {
+        struct vmfs_lock *lock;
+        struct vmfs_tx *tx;
+        int err = vmfs_tx_begin(vol, 1, &tx);
+        if (err)
+            return err;
+        struct vmfs_group *group = find_surplus(groups);
+        if (group) {
+            err = vmfs_lock_get(vol, vmfs_group_lock_address(&vol->super, group->number), &lock);
+            if (!err) {
+                vmfs_group_disown(groups, group);
+                leave_alone(groups, group);
+            }
+        }
+        (void)vmfs_tx_commit(tx);
+        if (!group || err)
+            return err;
+        /* Who allocates may have taken it again already, and keeps it: then it is not to spare. */
+        err = vmfs_lock_try_release(vol, lock);
+        vmfs_lock_put(vol, lock);
+        if (err)
+            return err;
+    }
+}
+
+int
+vmfs_group_ask_lock(struct vmfs_groups *groups, struct vmfs_lock *lock, uint64_t timeout_ms)
+{
+    uint64_t until_ms = clock_now_ms() + timeout_ms;
+    for (;;) {
+        uint64_t now_ms = clock_now_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 0;
+        int err = vmfs_lock_begin(groups->vol, lock, VMFS_LOCK_WRITE, MIN_OF(left_ms, (uint64_t)GROUPS_ASK_SLICE_MS));
+        if (err != BOT_ELOCKED || left_ms == 0)
+            return err;
+        err = vmfs_groups_give(groups);
+        if (err)
+            return err;
+    }
+}
+
+/* --- the thread's ear ------------------------------------------------------------------------------------------------------- */
+
+void
+vmfs_groups_kick(struct vmfs_groups *groups, bool hungry)
+{
+    SCOPED_LOCK(&groups->mutex);
+    groups->kicked = groups->active = true;
+    groups->hungry = groups->hungry || hungry;
+    pthread_cond_broadcast(&groups->work);
+}
+
+/* Whether a host that is there, we included, has something in its free queue, or files to destroy. */
+static bool
+somebody_is_freeing(struct vmfs_volume *vol)
+{
+    size_t size = vol->super.slot_count * (size_t)VMFS_BLOCK_BYTES;
+    CLEANUP_FREE uint8_t *roots = aligned_alloc(VMFS_BLOCK_BYTES, size);
+    CLEANUP_FREE struct lock_slot_info *infos = calloc(LOCK_SLOTS_MAX, sizeof *infos);
+    if (!roots || !infos || lun_read(vol->queue, VMFS_SLOT_OFFSET, roots, size))
+        return false;
+    int count = lockspace_slots(vol->ls, infos, LOCK_SLOTS_MAX);
+    for (int n = 0; n < count; n++) {
+        const struct vmfs_disk_slot *root = (const void *)(roots + (unsigned)n * VMFS_BLOCK_BYTES);
+        uint64_t block = (VMFS_SLOT_OFFSET >> VMFS_BLOCK_SHIFT) + (unsigned)n;
+        if (infos[n].state == LOCK_SLOT_ACTIVE && !vmfs_block_check(&vol->super, root, block, VMFS_BLOCK_SLOT, NULL)
+            && (root->queue_entries || root->orphan_head))
+            return true;
+    }
+    return false;
+}
+
+/* Waits for two rounds of the thread (the one under way may have begun before what we would like it to see), or until the
+ * owned groups have plenty.  Returns whether there is something now that was not there before. */
+static bool
+wait_for_rounds(struct vmfs_groups *groups)
+{
+    SCOPED_LOCK(&groups->mutex);
+    uint64_t until = groups->rounds + 2;
+    uint64_t nodes = vmfs_groups_owned_items(groups, VMFS_CHUNK_NODES);
+    uint64_t inodes = vmfs_groups_owned_items(groups, VMFS_CHUNK_INODES);
+    while (groups->rounds < until && !atomic_load(&groups->vol->failed)) {
+        groups->hungry = groups->kicked = true;
+        pthread_cond_broadcast(&groups->work);
+        pthread_cond_wait(&groups->progress, &groups->mutex);
+        if (vmfs_groups_owned_free(groups) >= vmfs_groups_low_clusters(groups))
+            break;
+    }
+    return vmfs_groups_owned_free(groups) > GROUPS_FLOOR_CLUSTERS
+        || (nodes == 0 && vmfs_groups_owned_items(groups, VMFS_CHUNK_NODES) > 0)
+        || (inodes == 0 && vmfs_groups_owned_items(groups, VMFS_CHUNK_INODES) > 0);
+}
+
+int
+vmfs_space_wait(struct vmfs_volume *vol)
+{
+    uint64_t began_ms = clock_now_ms();
+    bool freeing = false;
+    for (;;) {
+        freeing = freeing || somebody_is_freeing(vol);
+        bool better = wait_for_rounds(vol->groups);
+        int failed = atomic_load(&vol->failed);
+        if (failed || better)
+            return failed;
+        if (clock_now_ms() - began_ms >= (freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS))
+            return -ENOSPC;
+        clock_sleep_ms(SPACE_LOOK_MS);
+    }
+}
+
+/* --- counters --------------------------------------------------------------------------------------------------------------- */
+
+int
+vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
+{
+    struct vmfs_groups *groups = vol->groups;
+    const struct vmfs_super *super = &vol->super;
+    uint64_t usable = super->group_clusters - 1;
+    /* Those never looked at: all of them at the first call, later ones as the thread goes round. */
+    pthread_mutex_lock(&groups->mutex);
+    bool all = groups->looked >= groups->begun;
+    uint64_t begun = groups->begun;
+    pthread_mutex_unlock(&groups->mutex);
+    int err = all ? 0 : vmfs_groups_look(groups, (unsigned)MIN_OF(begun, (uint64_t)4096));
+    if (err)
+        return err;
+    SCOPED_LOCK(&groups->mutex);
+    uint64_t count = MAX_OF(groups->usable, groups->begun), chunks = 0;
+    struct vmfs_space space = { .clusters = count * usable, .groups = count };
+    space.groups_begun = groups->begun;
+    space.groups_owned = groups->owned_count;
+    space.clusters_free = (count - groups->begun) * usable;
+    for (uint64_t n = 0; n < groups->begun; n++) {
+        const struct vmfs_group *group = groups->table[n];
+        if (group && group->owned) {
+            space.clusters_free += vmfs_group_free(group);
+            space.inodes_free += vmfs_group_items_free(group, VMFS_CHUNK_INODES);
+            chunks += vmfs_group_inode_chunks(group);
+        } else if (group && group->seen && !group->damaged) {
+            space.clusters_free += group->seen_free;
+            space.inodes_free += group->seen_inodes;
+            chunks += group->seen_chunks;
+        }
+    }
+    space.clusters_for_data = space.clusters_free - MIN_OF(space.clusters_free, (uint64_t)GROUPS_FLOOR_CLUSTERS);
+    uint64_t inodes = chunks * vmfs_chunk_items(super, VMFS_CHUNK_INODES);
+    space.inodes_used = inodes > space.inodes_free ? inodes - space.inodes_free : 0;        /* others change them meanwhile */
+    *ret_space = space;
+    return 0;
+}
+
+/* --- opening and closing ---------------------------------------------------------------------------------------------------- */
+
+/* How many groups are begun, as the LUN says without locking; the volume block may be a little old. */
+static int
+read_begun(struct vmfs_volume *vol, uint64_t *ret_begun)
+{
+    CLEANUP_FREE struct vmfs_disk_volume *volume = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
+    uint64_t block = (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1;
+    if (!volume)
+        return -ENOMEM;
+    int err = BOT_ECHECKSUM;
+    for (unsigned round = 0; round < 3 && err; round++) {       /* somebody may be writing it */
+        err = lun_read(vol->queue, block << VMFS_BLOCK_SHIFT, volume, VMFS_BLOCK_BYTES);
+        if (!err)
+            err = vmfs_block_check(&vol->super, volume, block, VMFS_BLOCK_VOLUME, NULL);
+    }
+    if (!err)
+        *ret_begun = le64toh(volume->groups_begun);
+    return err;
+}
+
+int
+vmfs_groups_open(struct vmfs_volume *vol)
+{
+    struct vmfs_groups *groups = calloc(1, sizeof *groups);
+    if (!groups)
+        return -ENOMEM;
+    groups->vol = vol;
+    groups->usable = vmfs_groups_usable(&vol->super);
+    groups->table = calloc(vol->super.group_count, sizeof *groups->table);
+    int err = groups->table ? read_begun(vol, &groups->begun) : -ENOMEM;
+    if (err) {
+        free(groups->table);
+        free(groups);
+        return err;
+    }
+    pthread_condattr_t attr;
+    pthread_condattr_init(&attr);
+    pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
+    pthread_cond_init(&groups->work, &attr);
+    pthread_condattr_destroy(&attr);
+    pthread_cond_init(&groups->progress, NULL);
+    pthread_mutex_init(&groups->mutex, NULL);
+    TAILQ_INIT(&groups->owned);
+    /* Hosts begin to look at different places, so that they do not all try the same groups. */
+    if (vol->ls && !vol->read_only)
+        groups->cursor = groups->begun * lockspace_self(vol->ls).slot / vol->super.slot_count;
+    vol->groups = groups;
+    return 0;
+}
+
+/* Others look at these without a lock: each is larger than it was, or the same. */
+static void
+set_size(struct vmfs_super *mine, const struct vmfs_super *super)
+{
+    mine->size_bytes = super->size_bytes;
+    mine->super2_offset = super->super2_offset;
+    mine->group_count = super->group_count;
+}
+
+int
+vmfs_groups_follow(struct vmfs_volume *vol, const struct vmfs_super *super)
+{
+    struct vmfs_groups *groups = vol->groups;
+    uint64_t known = vol->super.group_count, usable = vmfs_groups_usable(super);
+    if (super->group_count < known || usable < vmfs_groups_usable(&vol->super))
+        return 0;
+    if (groups && super->group_count > known) {
+        SCOPED_LOCK(&groups->mutex);
+        struct vmfs_group **table = reallocarray(groups->table, super->group_count, sizeof *table);
+        if (!table)
+            return -ENOMEM;
+        memset(table + known, 0, (super->group_count - known) * sizeof *table);
+        groups->table = table;
+    }
+    if (super->group_count > known)
+        set_size(&vol->super, super);
+    vol->super.groups_closed = super->groups_closed;
+    if (groups) {
+        SCOPED_LOCK(&groups->mutex);
+        groups->usable = usable;
+    }
+    return 0;
+}
+
+void
+vmfs_groups_close(struct vmfs_volume *vol)
+{
+    struct vmfs_groups *groups = vol->groups;
+    struct vmfs_group *group;
+    if (!groups)
+        return;
+    while ((group = TAILQ_FIRST(&groups->owned)))
+        vmfs_group_disown(groups, group);
+    vol->groups = NULL;
+    for (uint64_t n = 0; n < vol->super.group_count; n++)
+        free(groups->table[n]);
+    pthread_cond_destroy(&groups->work);
+    pthread_cond_destroy(&groups->progress);
+    pthread_mutex_destroy(&groups->mutex);
+    free(groups->table);
+    free(groups);
+}

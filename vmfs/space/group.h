@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Space: groups of clusters, and who allocates from them.
+ *
+ * A host allocates only from groups it owns: whose cluster lock it holds and keeps begun.  vmfs_alloc_*() (core.h) run inside
+ * the open transaction and never wait for another host; a thread (freeq.c's) sees to it that there is enough to allocate from:
+ * it begins new groups, takes those that nobody holds, asks other hosts last, and gives back what they want.
+ *
+ *      alloc.c      clusters; soft reservations of a MiB of the volume for a MiB of a file
+ *      chunk.c      metadata items: nodes and inodes
+ *      group.c      which groups are ours; counters
+ *      group_take.c getting more of them; beginning those that were never used
+ *      journal_place.c  room for the journal of a slot, before there is a journal
+ */
+#ifndef BOTELLA_VMFS_SPACE_GROUP_H
+#define BOTELLA_VMFS_SPACE_GROUP_H
+
+#include "vmfs/core.h"
+
+/* Opens the volume's groups ('vol->groups'); locks, cache and journal are open.  Takes nothing yet. */
+int vmfs_groups_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
+/* Gives all groups back to vlock.c (which releases their locks when it closes); frees.  No transaction may be open, and
+ * vmfs_freeq_close() comes before.  NULL is fine. */
+void vmfs_groups_close(struct vmfs_volume *vol);
+
+/* The volume has become larger, or more of its groups may be begun, as 'super' says: from now on we know them ('vol->super'), also before
+ * vmfs_groups_open().  What is smaller than what we know is an older superblock: nothing changes.  One call at a time. */
+int vmfs_groups_follow(struct vmfs_volume *vol, const struct vmfs_super *super) BOT_CHECK_RESULT;
+
+/* For lockspace_ops.wanted, beside vmfs_locks_wanted(): another host wants the lock at 'address'.  If it is a group of ours the
+ * thread gives it up soon.  Any address will do.  Does not block. */
+void vmfs_groups_wanted(struct vmfs_volume *vol, uint64_t address);
+
+/*
+ * After an allocation has failed with -ENOSPC and its transaction is aborted: waits until the thread has tried everything
+ * (freed what waits to be freed, taken groups, asked other hosts), up to 5 s as long as any host is freeing something.
+ * 0: try again; -ENOSPC: the volume is full.
+ * No transaction and no lock of a group may be begun by the caller; other cluster locks may.
+ */
+int vmfs_space_wait(struct vmfs_volume *vol) BOT_CHECK_RESULT;
+
+/* Counters for statfs: of the whole volume, as far as this host knows; other hosts' groups are looked at without locking. */
+struct vmfs_space {
+    uint64_t clusters, clusters_free;
+    uint64_t clusters_for_data;     /* of those free: the last ones are for metadata */
+    uint64_t inodes_free;           /* places that exist; more are made from clusters */
+    uint64_t inodes_used;           /* 0 on a volume from before VMFS_INCOMPAT_INODE_COUNT */
+    uint64_t groups, groups_begun, groups_owned;
+};
+int vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space) BOT_CHECK_RESULT;
+
+/*
+ * Finds room for this host's journal (super.journal_bytes, in one group) and notes it in our STATE; for a slot that has
+ * none.  Called when the lockspace is joined and before locks, cache and journal are opened: uses 'vol->ls', 'vol->queue' and
+ * 'vol->super' only.  '*ret_offset' in bytes.  A crash at any write is completed by vmfs_journal_place_finish().
+ */
+int vmfs_journal_place(struct vmfs_volume *vol, uint64_t *ret_offset) BOT_CHECK_RESULT;
+/*
+ * Completes what a host that died in vmfs_journal_place() has left: its STATE names the journal but the clusters may not be
+ * marked yet.  Called for a dead host after its journal is replayed, before its slot is freed; and for our own slot when its
+ * life is taken over.  Idempotent.  'offset' 0: nothing to do.
+ */
+int vmfs_journal_place_finish(struct vmfs_volume *vol, struct lock_host host, uint64_t offset, uint64_t bytes)
+    BOT_CHECK_RESULT;
+
+#endif

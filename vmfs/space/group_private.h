@@ -1,0 +1,184 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What group.c, group_take.c, alloc.c, chunk.c, freeq.c and freeq_apply.c share.
+ *
+ * Who may touch what
+ *   - the set of owned groups, their buffers and hints, and the reservations: whoever has the open transaction;
+ *   - the set is changed with 'mutex' held as well, so that counters can be read under 'mutex' alone;
+ *   - the table, 'seen_*', 'wanted' and the thread's flags: under 'mutex'.
+ */
+#ifndef BOTELLA_VMFS_SPACE_GROUP_PRIVATE_H
+#define BOTELLA_VMFS_SPACE_GROUP_PRIVATE_H
+
+#include "vmfs/format/bits.h"
+#include "vmfs/core.h"
+#include "vmfs/format/geometry.h"
+#include "vmfs/space/group.h"
+
+#include <sys/queue.h>
+
+#define GROUPS_FLOOR_CLUSTERS   16u     /* of the owned groups, that data leaves alone: for metadata */
+#define GROUPS_LOW_BYTES        (64ull * VMFS_MIB)      /* the thread gets more when owned groups have less */
+#define GROUPS_PLENTY           4u      /* it releases groups when there is more than so many times that */
+#define GROUPS_NODES_LOW        32u     /* it makes chunks when there are fewer items */
+#define GROUPS_INODES_LOW       8u
+#define GROUPS_RETRY_MS         1000u   /* a group that could not be taken is left alone for so long */
+#define GROUPS_LEFT             4u      /* so many groups are left to other hosts unless there is nothing else */
+#define GROUPS_ASK_MS           3000u   /* how long another host is asked for a group ... */
+#define GROUPS_ASK_SLICE_MS     100u    /* ... and how often we look meanwhile what it wants of us */
+
+#define RESERVATION_SETS 256u
+#define RESERVATION_WAYS 4u
+
+struct vmfs_group {
+    uint64_t number;
+    /* while owned: */
+    _Atomic bool owned;                 /* changed by whoever has the transaction, under the mutex: each alone may look */
+    struct vmfs_lock *lock;             /* begun for WRITE */
+    struct vmfs_buf *bitmap, *summary, *chunkmap;
+    uint8_t *mib_reserved;              /* bit per MiB: reserved for a MiB of a file */
+    uint8_t *promised;                  /* bit per cluster: alloc.c */
+    _Atomic uint32_t promised_count;    /* the group stays ours until it is 0 */
+    uint8_t *lost;                      /* bit per cluster: promised to nobody, but a write that was lost may land there */
+    uint32_t mib_hint;                  /* where the last wholly free MiB was */
+    uint32_t chunk_hint[3];             /* by kind: where the last item was found */
+    uint32_t unready_hint;              /* where the last place for an inode was found whose lock was not ready */
+    TAILQ_ENTRY(vmfs_group) link;
+    /* under the mutex: */
+    bool wanted;                        /* by another host */
+    bool damaged;                       /* cannot be used: fsck's */
+    bool seen;                          /* looked at without the lock: */
+    bool seen_taken;                    /* a live host held it */
+    uint32_t seen_free, seen_inodes, seen_chunks;
+    uint64_t not_before_ms;             /* after a failed attempt to take it */
+};
+
+/* A MiB of the volume, for what a file has in one of its MiB. */
+struct vmfs_reservation {
+    uint64_t inode;                     /* 0: none */
+    uint64_t mib;                       /* of the file */
+    uint64_t base;                      /* its first cluster */
+    uint64_t used;                      /* the clock when it was used last */
+};
+
+struct vmfs_groups {
+    struct vmfs_volume *vol;
+    pthread_mutex_t mutex;
+    pthread_cond_t work;                /* for the thread: something to do */
+    pthread_cond_t progress;            /* a round of the thread has ended */
+    struct vmfs_group **table;          /* by number; made when first asked for */
+    uint64_t usable;                    /* groups that may be begun: vmfs_groups_usable() */
+    TAILQ_HEAD(vmfs_group_list, vmfs_group) owned;      /* the first is allocated from first */
+    unsigned owned_count;
+    uint64_t begun;                     /* groups begun, as far as known */
+    uint64_t cursor;                    /* where looking goes on */
+    uint64_t looked;                    /* groups looked at since all were */
+    bool kicked;                        /* the thread shall look what there is to do */
+    bool hungry;                        /* somebody waits for space */
+    uint64_t asked_ms;                  /* when another host last wanted a group of ours: it may be hungry */
+    _Atomic unsigned ahead;             /* so many places for inodes shall be ready: places.c */
+    bool active;                        /* something was allocated since the volume was opened */
+    _Atomic bool lost;                  /* some group has such clusters */
+    bool head_lost;                     /* the same of a group that was to be begun; the thread's */
+    uint64_t rounds;                    /* of the thread, while hungry */
+    uint64_t clock;                     /* of the reservations */
+    struct vmfs_reservation reservations[RESERVATION_SETS][RESERVATION_WAYS];
+};
+
+/* Counters of an owned group, in an open transaction or, while that goes on changing them, under the mutex. */
+static inline uint32_t
+vmfs_group_free(const struct vmfs_group *group)
+{
+    return le32toh(__atomic_load_n(&group->summary->summary->clusters_free, __ATOMIC_RELAXED));
+}
+
+/* The same without what is promised. */
+static inline uint32_t
+vmfs_group_left(const struct vmfs_group *group)
+{
+    uint32_t free_clusters = vmfs_group_free(group), promised = group->promised_count;
+    return free_clusters > promised ? free_clusters - promised : 0;
+}
+
+static inline uint32_t
+vmfs_group_items_free(const struct vmfs_group *group, uint32_t kind)
+{
+    const struct vmfs_disk_summary *summary = group->summary->summary;
+    return le32toh(__atomic_load_n(kind == VMFS_CHUNK_INODES ? &summary->inode_items_free : &summary->node_items_free,
+                                   __ATOMIC_RELAXED));
+}
+
+static inline uint32_t
+vmfs_group_inode_chunks(const struct vmfs_group *group)
+{
+    return le32toh(__atomic_load_n(&group->summary->summary->inode_chunks, __ATOMIC_RELAXED));
+}
+
+/* --- group.c --- */
+
+/* Begins 'lock' for WRITE, asking other hosts for up to 'timeout_ms'; gives them what they want of us meanwhile, so that two
+ * hosts that wait for each other get on.  For the thread, outside of transactions.  BOT_ELOCKED. */
+int vmfs_group_ask_lock(struct vmfs_groups *groups, struct vmfs_lock *lock, uint64_t timeout_ms) BOT_CHECK_RESULT;
+/* Ends the use for WRITE of a lock and drops the reference. */
+void vmfs_group_end_lock(struct vmfs_volume *vol, struct vmfs_lock *lock);
+
+/* The group in memory; NULL: no memory.  Takes the mutex. */
+struct vmfs_group *vmfs_group_find(struct vmfs_groups *groups, uint64_t number);
+/* The group 'number' (VMFS_GROUP_NONE: none) if it is one of ours, or NULL; in an open transaction.  Takes the mutex. */
+struct vmfs_group *vmfs_group_if_owned(struct vmfs_groups *groups, uint64_t number);
+/* Makes 'group', whose 'lock' (referenced) is begun for WRITE by the caller, one of ours; in an open transaction.  On an error
+ * the lock stays the caller's.  BOT_ECHECKSUM and the like: 'damaged' is noted. */
+int vmfs_group_own(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs_lock *lock) BOT_CHECK_RESULT;
+/* Ends that; in an open transaction, which has not changed the group. */
+void vmfs_group_disown(struct vmfs_groups *groups, struct vmfs_group *group);
+/* Whether the blocks of a group, each valid by itself, fit together as far as who changes them relies on it: then the changed ones are
+ * valid, too, and no chunk is given away as free space.  Under the group's lock, in an open transaction. */
+bool vmfs_group_fits(const struct vmfs_super *super, const struct vmfs_disk_bitmap *bitmap, const struct vmfs_disk_summary *summary,
+                     const struct vmfs_disk_bitmap *chunkmap);
+/* Clusters that can be allocated from the owned groups; in an open transaction. */
+uint64_t vmfs_groups_owned_free(const struct vmfs_groups *groups);
+/* Items of chunks of 'kind' in the owned groups. */
+uint64_t vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind);
+/* Wakes the thread; 'hungry': somebody has got -ENOSPC. */
+void vmfs_groups_kick(struct vmfs_groups *groups, bool hungry);
+/* How many clusters the owned groups should have together. */
+uint64_t vmfs_groups_low_clusters(const struct vmfs_groups *groups);
+/* Releases groups as long as those that are left have plenty; for the thread. */
+int vmfs_groups_shed(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+/* Gives up the groups that other hosts want; for the thread. */
+int vmfs_groups_give(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+
+/* --- group_take.c --- */
+
+/* Tries to own one more group with free clusters, without waiting for anybody; in an open transaction.  -ENOSPC: none. */
+int vmfs_groups_try_more(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+/* Whether there are enough groups that nobody holds for this host to take one more just because it would be nice. */
+bool vmfs_groups_are_left(struct vmfs_groups *groups);
+/* Gets one more group; 'ask' other hosts, too.  For the thread, outside of transactions.  -ENOSPC: there is none. */
+int vmfs_groups_gain(struct vmfs_groups *groups, bool ask) BOT_CHECK_RESULT;
+/* Looks at up to 'count' groups without locking them, going round. */
+int vmfs_groups_look(struct vmfs_groups *groups, unsigned count) BOT_CHECK_RESULT;
+/* Fills in the first cluster of group 'number' at 'to' (VMFS_GROUP_HEAD_BYTES, zeroed): lock place, bitmap, summary, chunk map of
+ * a group that was never used. */
+#define VMFS_GROUP_HEAD_BYTES (4u * VMFS_BLOCK_BYTES)
+void vmfs_group_format(const struct vmfs_super *super, uint64_t number, uint8_t *to);
+
+/* --- alloc.c --- */
+
+/* Marks 'count' clusters from 'from' on (in the group) as used in 'tx'; BOT_ECORRUPT if one is already. */
+int vmfs_group_mark(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t count) BOT_CHECK_RESULT;
+/* A free cluster of the group for a chunk: where a MiB is broken already, if possible.  0: none. */
+uint32_t vmfs_group_find_chunk_place(const struct vmfs_groups *groups, const struct vmfs_group *group);
+/* Lets go of the clusters of vmfs_alloc_lost() once nothing can land there any more; for the thread. */
+int vmfs_groups_landed(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+/* Forgets the reservations in 'group'. */
+void vmfs_reservations_drop(struct vmfs_groups *groups, struct vmfs_group *group);
+
+/* --- chunk.c --- */
+
+/* Makes a chunk of 'kind' in an owned group, in 'tx'.  -ENOSPC. */
+int vmfs_chunk_make(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t kind) BOT_CHECK_RESULT;
+/* Makes one of cluster 'from' (in the group), whose bit is already set. */
+int vmfs_chunk_make_at(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t kind) BOT_CHECK_RESULT;
+
+#endif

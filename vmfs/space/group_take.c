@@ -1,0 +1,366 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Getting groups to allocate from, the cheapest first:
+ *
+ *      1. one that is begun, has much free, and that nobody holds
+ *      2. a new one: written first, then counted in the volume block (under the volume's lock)
+ *      3. one with anything free that nobody holds
+ *      4. one that another live host holds: it is asked
+ *      5. one of another live host that looks full: it may have freed something that is not at home yet, and being asked tells
+ *         it that somebody is short of space
+ *
+ * Looking at a group costs one read of its first 12 KiB (lock place, bitmap, summary), without its lock: what is seen may be
+ * old, so it only says where to try.
+ *
+ * Beginning a group.  Its first cluster is written directly and made durable; then the volume block says that it is begun, in
+ * a transaction, which is made durable before the group is used.  A crash in between leaves a group that the next one writes
+ * again: nobody has looked at it.  (Nor may anybody else write it before all that we have lost has landed: the volume's lock stays here.)
+ */
+#include "vmfs/space/group_private.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+
+#include <assert.h>
+#include <endian.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LOOK_BYTES (3u * VMFS_BLOCK_BYTES)
+
+/* --- looking ------------------------------------------------------------------------------------------------------------------ */
+
+static bool
+is_taken(struct vmfs_volume *vol, const uint8_t *place, uint64_t address)
+{
+    struct lock_record record;
+    if (lock_record_decode(place, address, &record))
+        return false;           /* being written, or damaged: trying will tell */
+    return record.mode == LOCK_EXCLUSIVE && (!vol->ls || (!lock_host_equal(record.owner, lockspace_self(vol->ls))
+                                                          && lockspace_is_alive(vol->ls, record.owner)));
+}
+
+/* Looks at one group. */
+static int
+look_at(struct vmfs_groups *groups, uint64_t number, uint8_t *data)
+{
+    struct vmfs_volume *vol = groups->vol;
+    const struct vmfs_disk_summary *summary = (const void *)(data + VMFS_GROUP_SUMMARY * VMFS_BLOCK_BYTES);
+    uint64_t address = vmfs_group_lock_address(&vol->super, number);
+    struct vmfs_group *group = vmfs_group_find(groups, number);
+    if (!group)
+        return -ENOMEM;
+    if (group->owned)
+        return 0;
+    int err = lun_read(vol->queue, address, data, LOOK_BYTES);
+    if (err)
+        return err;
+    bool taken = is_taken(vol, data, address);
+    bool valid = !vmfs_block_check(&vol->super, summary, vmfs_group_block(&vol->super, number, VMFS_GROUP_SUMMARY),
+                                   VMFS_BLOCK_SUMMARY, NULL);
+    SCOPED_LOCK(&groups->mutex);
+    group->seen = true;
+    group->seen_taken = taken;
+    group->seen_free = valid ? le32toh(summary->clusters_free) : 0;
+    group->seen_inodes = valid ? le32toh(summary->inode_items_free) : 0;
+    group->seen_chunks = valid ? le32toh(summary->inode_chunks) : 0;
+    return 0;
+}
+
+int
+vmfs_groups_look(struct vmfs_groups *groups, unsigned count)
+{
+    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, LOOK_BYTES);
+    if (!data)
+        return -ENOMEM;
+    int err = 0;
+    for (unsigned n = 0; n < count && !err; n++) {
+        pthread_mutex_lock(&groups->mutex);
+        uint64_t number = groups->cursor < groups->begun ? groups->cursor : 0;
+        groups->cursor = number + 1;
+        if (groups->looked < groups->begun)
+            groups->looked++;
+        pthread_mutex_unlock(&groups->mutex);
+        err = look_at(groups, number, data);
+    }
+    return err;
+}
+
+/* --- choosing ----------------------------------------------------------------------------------------------------------------- */
+
+enum choice { CHOOSE_ROOMY, CHOOSE_FREE, CHOOSE_HELD, CHOOSE_HELD_FULL };
+
+/* Whether 'group' fits 'choice' now; under the mutex.  The last few clusters of another host are left to it, unless we have
+ * none at all. */
+static bool
+fits(const struct vmfs_groups *groups, const struct vmfs_group *group, enum choice choice, uint64_t now_ms)
+{
+    if (!group || group->owned || group->damaged || !group->seen)
+        return false;
+    if (choice == CHOOSE_HELD_FULL)
+        return group->seen_taken && group->not_before_ms <= now_ms;
+    if (!group->seen_free)
+        return false;
+    if (choice == CHOOSE_HELD && group->seen_free <= GROUPS_FLOOR_CLUSTERS && vmfs_groups_owned_free(groups))
+        return false;
+    if (choice != CHOOSE_HELD && (group->seen_taken || group->not_before_ms > now_ms))
+        return false;
+    return choice != CHOOSE_ROOMY || group->seen_free >= groups->vol->super.group_clusters / 8;
+}
+
+/* The best group for 'choice' of those that were looked at: the first from the cursor on; of held ones that with most free. */
+static struct vmfs_group *
+choose(struct vmfs_groups *groups, enum choice choice)
+{
+    uint64_t now_ms = clock_now_ms();
+    struct vmfs_group *best = NULL;
+    SCOPED_LOCK(&groups->mutex);
+    for (uint64_t n = 0; n < groups->begun; n++) {
+        struct vmfs_group *group = groups->table[(groups->cursor + n) % groups->begun];
+        if (!fits(groups, group, choice, now_ms))
+            continue;
+        if (choice != CHOOSE_HELD)
+            return group;               /* the cursor moves, so it is another one each time */
+        if (!best || group->seen_free > best->seen_free)
+            best = group;
+    }
+    return best;
+}
+
+bool
+vmfs_groups_are_left(struct vmfs_groups *groups)
+{
+    uint64_t now_ms = clock_now_ms();
+    SCOPED_LOCK(&groups->mutex);
+    uint64_t left = groups->usable - MIN_OF(groups->begun, groups->usable);
+    for (uint64_t n = 0; n < groups->begun && left <= GROUPS_LEFT; n++)
+        left += fits(groups, groups->table[n], CHOOSE_ROOMY, now_ms);
+    return left > GROUPS_LEFT;
+}
+
+/* --- taking ------------------------------------------------------------------------------------------------------------------- */
+
+static void
+note_failure(struct vmfs_groups *groups, struct vmfs_group *group)
+{
+    SCOPED_LOCK(&groups->mutex);
+    group->not_before_ms = clock_now_ms() + GROUPS_RETRY_MS;
+    group->seen_taken = true;
+}
+
+/* Takes 'group''s lock, asking for up to 'timeout_ms' (0 in a transaction); on 0 the lock is begun and referenced. */
+static int
+take_lock(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms, struct vmfs_lock **ret_lock)
+{
+    struct vmfs_volume *vol = groups->vol;
+    struct vmfs_lock *lock;
+    int err = vmfs_lock_get(vol, vmfs_group_lock_address(&vol->super, group->number), &lock);
+    if (err)
+        return err;
+    err = timeout_ms ? vmfs_group_ask_lock(groups, lock, timeout_ms) : vmfs_lock_begin(vol, lock, VMFS_LOCK_WRITE, 0);
+    if (err) {
+        vmfs_lock_put(vol, lock);
+        note_failure(groups, group);
+        return err;
+    }
+    *ret_lock = lock;
+    return 0;
+}
+
+/* In an open transaction: makes the group whose lock is begun ours, or gives the lock back.  1: it is full. */
+static int
+own_or_end(struct vmfs_groups *groups, struct vmfs_group *group, struct vmfs_lock *lock)
+{
+    int err = group->owned ? -EALREADY : vmfs_group_own(groups, group, lock);
+    if (err) {
+        vmfs_group_end_lock(groups->vol, lock);
+        return err;
+    }
+    if (vmfs_group_free(group))
+        return 0;
+    vmfs_group_disown(groups, group);
+    return 1;
+}
+
+/* Errors of one group that do not mean that others cannot be used. */
+static bool
+is_of_group(struct vmfs_volume *vol, int err)
+{
+    return !atomic_load(&vol->failed) && (err == BOT_ELOCKED || err == -EALREADY || err == BOT_ECORRUPT || err == BOT_EMAGIC
+                                          || err == BOT_ECHECKSUM || err == BOT_EADDRESS || err == BOT_EVERSION);
+}
+
+int
+vmfs_groups_try_more(struct vmfs_groups *groups)
+{
+    struct vmfs_group *group;
+    if (vmfs_in_hurry())
+        return -EAGAIN;
+    for (unsigned tries = 0; tries < 4; tries++) {
+        group = choose(groups, CHOOSE_ROOMY);
+        if (!group)
+            group = choose(groups, CHOOSE_FREE);
+        if (!group)
+            break;
+        struct vmfs_lock *lock;
+        int err = take_lock(groups, group, 0, &lock);
+        if (!err)
+            err = own_or_end(groups, group, lock);
+        if (err <= 0 && (!err || !is_of_group(groups->vol, err)))
+            return err;
+    }
+    return -ENOSPC;
+}
+
+/* The same outside of a transaction, with time. */
+static int
+take(struct vmfs_groups *groups, struct vmfs_group *group, uint64_t timeout_ms)
+{
+    struct vmfs_lock *lock;
+    struct vmfs_tx *tx;
+    int err = take_lock(groups, group, timeout_ms, &lock);
+    if (err)
+        return err;
+    err = vmfs_tx_begin(groups->vol, 1, &tx);
+    if (err) {
+        vmfs_group_end_lock(groups->vol, lock);
+        return err;
+    }
+    err = own_or_end(groups, group, lock);
+    (void)vmfs_tx_commit(tx);
+    return err;
+}
+
+/* --- beginning a new group ---------------------------------------------------------------------------------------------------- */
+
+/* BOT_ELOCKED: an earlier attempt was lost.  Were the group in use when it lands it would be empty again, and its lock nobody's. */
+static int
+write_new(struct vmfs_groups *groups, uint64_t number)
+{
+    struct vmfs_volume *vol = groups->vol;
+    if (groups->head_lost && !lockspace_has_landed(vol->ls))
+        return BOT_ELOCKED;
+    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_GROUP_HEAD_BYTES);
+    if (!data)
+        return -ENOMEM;
+    memset(data, 0, VMFS_GROUP_HEAD_BYTES);
+    vmfs_group_format(&vol->super, number, data);
+    int err = lun_write(vol->queue, vmfs_group_lock_address(&vol->super, number), data, VMFS_GROUP_HEAD_BYTES, true);
+    groups->head_lost = err == BOT_EUNKNOWN;
+    return err ? err : lun_flush(vol->queue);
+}
+
+/* With the volume's lock begun: begins the next group; -ENOSPC if all are begun. */
+static int
+begin_next(struct vmfs_groups *groups, struct vmfs_lock *lock, uint64_t *ret_number)
+{
+    struct vmfs_volume *vol = groups->vol;
+    struct vmfs_buf *buf;
+    struct vmfs_tx *tx;
+    int err = vmfs_buf_get(vol, lock, (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1, VMFS_BLOCK_VOLUME, 0, &buf);
+    if (err)
+        return err;
+    uint64_t begun = le64toh(buf->volume->groups_begun);
+    pthread_mutex_lock(&groups->mutex);
+    bool known = groups->begun >= begun;
+    groups->begun = MAX_OF(groups->begun, begun);
+    bool all = begun >= groups->usable;
+    pthread_mutex_unlock(&groups->mutex);
+    /* Others have begun some that we have not looked at: look at those first. */
+    err = !known ? -EAGAIN : all ? -ENOSPC : write_new(groups, begun);
+    if (!err)
+        err = vmfs_tx_begin(vol, 1, &tx);
+    if (!err) {
+        vmfs_tx_set(tx, buf, volume->groups_begun, htole64(begun + 1));
+        err = vmfs_sync(vol, vmfs_tx_commit(tx));
+    }
+    vmfs_buf_put(vol, buf);
+    if (!err) {
+        pthread_mutex_lock(&groups->mutex);
+        groups->begun = MAX_OF(groups->begun, begun + 1);
+        pthread_mutex_unlock(&groups->mutex);
+        *ret_number = begun;
+    }
+    return err;
+}
+
+static int
+begin_new(struct vmfs_groups *groups)
+{
+    struct vmfs_volume *vol = groups->vol;
+    struct vmfs_lock *lock;
+    uint64_t number = 0;
+    int err = vmfs_lock_get(vol, VMFS_VOLUME_OFFSET, &lock);
+    if (err)
+        return err;
+    err = vmfs_group_ask_lock(groups, lock, GROUPS_ASK_MS);
+    if (err) {
+        vmfs_lock_put(vol, lock);
+        return err;
+    }
+    err = begin_next(groups, lock, &number);
+    vmfs_group_end_lock(vol, lock);
+    if (err)
+        return err;
+    struct vmfs_group *group = vmfs_group_find(groups, number);
+    return group ? take(groups, group, 0) : -ENOMEM;
+}
+
+/* --- all together --------------------------------------------------------------------------------------------------------------- */
+
+/* Tries groups that fit 'choice' until one is ours.  -ENOSPC: none is left. */
+static int
+gain_begun(struct vmfs_groups *groups, enum choice choice)
+{
+    struct vmfs_group *group;
+    bool held = choice == CHOOSE_HELD || choice == CHOOSE_HELD_FULL;
+    for (unsigned tries = choice == CHOOSE_HELD_FULL ? 7 : 0; tries < 8 && (group = choose(groups, choice)); tries++) {
+        int err = take(groups, group, held ? GROUPS_ASK_MS : 0);
+        if (err == 1 || (err < 0 && is_of_group(groups->vol, err))) {
+            if (held) {
+                group->seen_free = 0;   /* not again before it is looked at again */
+                note_failure(groups, group);
+            }
+            continue;
+        }
+        return err;
+    }
+    return -ENOSPC;
+}
+
+/* Looks at the volume piece by piece until a group that nobody holds is found and taken. */
+static int
+gain_looking(struct vmfs_groups *groups, enum choice choice)
+{
+    int err = gain_begun(groups, choice);
+    for (uint64_t done = 0; err == -ENOSPC && done < groups->begun; done += 64) {
+        err = vmfs_groups_look(groups, (unsigned)MIN_OF(groups->begun, (uint64_t)64));
+        if (!err)
+            err = gain_begun(groups, choice);
+    }
+    return err;
+}
+
+int
+vmfs_groups_gain(struct vmfs_groups *groups, bool ask)
+{
+    int err = -ENOSPC;
+    for (unsigned round = 0; round < 3 && err == -ENOSPC; round++) {
+        err = gain_looking(groups, CHOOSE_ROOMY);
+        if (err != -ENOSPC)
+            return err;
+        err = begin_new(groups);
+        if (err != -EAGAIN)             /* another host has begun groups meanwhile: they may be free */
+            break;
+        err = -ENOSPC;
+    }
+    if (err == -ENOSPC || err == BOT_ELOCKED)
+        err = gain_looking(groups, CHOOSE_FREE);
+    if (err == -ENOSPC && ask)
+        err = gain_begun(groups, CHOOSE_HELD);
+    if (err == -ENOSPC && ask)
+        err = gain_begun(groups, CHOOSE_HELD_FULL);
+    return err;
+}

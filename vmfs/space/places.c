@@ -1,0 +1,229 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Places for new inodes, ahead of time: who makes a file finds a free place whose lock is ready (vlock.h), and does no I/O.
+ *
+ *      1. free places of our groups      their locks are taken anew, one by one
+ *      2. new chunks                     several at once, their lock places written with our name in them; not if space is short
+ *
+ * How many: four times as many when most of them were used before the thread came, half as many when none was.
+ *
+ * A chunk stays one for ever, and groups go from host to host.  So what counts is also how many free places a group has: none are made ahead
+ * where they take up 1/SHARE of it already.
+ *
+ * Failure modes: what cannot be had ahead is done by whoever makes the file (create.c), or by the next round.
+ */
+#include "vmfs/space/places.h"
+
+#include "base/scope.h"
+#include "vmfs/space/chunk.h"
+#include "vmfs/space/group_private.h"
+#include "vmfs/iobatch.h"
+#include "vmfs/meta/vlock.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define AHEAD_MAX   512u        /* places */
+#define SPARE_MAX   1024u       /* free places whose locks are not ready */
+#define CHUNKS_MAX  16u         /* made by one transaction */
+#define SHARE       32u         /* of a group's clusters */
+#define TX_BLOCKS   (CHUNKS_MAX + 8u)
+
+/* --- lock places of new chunks ---------------------------------------------------------------------------------------------- */
+
+/* Without the chunk's header. */
+static size_t
+places_bytes(const struct vmfs_super *super)
+{
+    return (size_t)(vmfs_cluster_blocks(super) - 1) * VMFS_BLOCK_BYTES;
+}
+
+static uint64_t
+place_address(const struct vmfs_places *places, unsigned n, uint32_t item)
+{
+    return vmfs_chunk_item_block(&places->vol->super, places->cluster[n], VMFS_CHUNK_INODES, item) << VMFS_BLOCK_SHIFT;
+}
+
+/* Where in 'data' it is. */
+static uint8_t *
+place_data(const struct vmfs_places *places, unsigned n, uint32_t item)
+{
+    uint64_t first = place_address(places, n, 0);
+    return places->data + n * places_bytes(&places->vol->super) + (place_address(places, n, item) - first);
+}
+
+int
+vmfs_places_write(struct vmfs_tx *tx, struct vmfs_places *places)
+{
+    struct vmfs_volume *vol = places->vol;
+    size_t size = places_bytes(&vol->super);
+    struct vmfs_io_item items[CHUNKS_MAX] = { 0 };
+    assert(places->clusters <= CHUNKS_MAX);
+    if (vmfs_in_hurry())
+        return -EAGAIN;
+    places->data = aligned_alloc(VMFS_BLOCK_BYTES, places->clusters * size);
+    if (!places->data)
+        return -ENOMEM;
+    memset(places->data, 0, places->clusters * size);
+    for (unsigned n = 0; n < places->clusters; n++) {
+        for (uint32_t item = 0; item < vmfs_chunk_items(&vol->super, VMFS_CHUNK_INODES); item++) {
+            struct lock_record record;
+            if (places->ours)
+                lockspace_record_new(vol->ls, place_address(places, n, item), LOCK_KIND_INODE, &record);
+            else
+                lock_record_init(&record, place_address(places, n, item), LOCK_KIND_INODE);
+            lock_record_encode(&record, place_data(places, n, item));
+        }
+        items[n] = (struct vmfs_io_item){ .offset = place_address(places, n, 0), .data = place_data(places, n, 0),
+                                          .size = (uint32_t)size };
+    }
+    int err = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, places->clusters);
+    for (unsigned n = 0; n < places->clusters; n++)
+        if (items[n].result == BOT_EUNKNOWN)
+            vmfs_alloc_lost(tx, places->cluster[n], 1);
+    return err ? err : lun_flush(vol->queue);
+}
+
+void
+vmfs_places_tell(const struct vmfs_places *places)
+{
+    for (unsigned n = 0; n < places->clusters; n++)
+        for (uint32_t item = 0; item < vmfs_chunk_items(&places->vol->super, VMFS_CHUNK_INODES); item++) {
+            struct lock_record record;
+            int err = lock_record_decode(place_data(places, n, item), place_address(places, n, item), &record);
+            assert(!err);
+            vmfs_lock_written(places->vol, &record);
+        }
+}
+
+/* --- ahead ------------------------------------------------------------------------------------------------------------------- */
+
+/* Finds up to 'room' free places of our groups whose locks are not ready. */
+static int
+find_free(struct vmfs_volume *vol, uint64_t *ret_inodes, unsigned room, unsigned *ret_count)
+{
+    struct vmfs_group *group;
+    struct vmfs_tx *tx;
+    int err = vmfs_tx_begin(vol, 1, &tx);
+    if (err)
+        return err;
+    unsigned count = 0;
+    if (vmfs_groups_owned_items(vol->groups, VMFS_CHUNK_INODES) > vmfs_locks_ready(vol))
+        TAILQ_FOREACH(group, &vol->groups->owned, link) {
+            if (!err && count < room && vmfs_group_items_free(group, VMFS_CHUNK_INODES))
+                err = vmfs_chunk_find_unready(vol, group, ret_inodes, room, &count);
+        }
+    vmfs_tx_abort(tx);
+    *ret_count = count;
+    return err;
+}
+
+/* Takes the locks of free places. */
+static int
+prepare(struct vmfs_volume *vol, unsigned want)
+{
+    uint64_t inodes[64];
+    unsigned count;
+    int err = find_free(vol, inodes, MIN_OF(want, (unsigned)ARRAY_SIZE(inodes)), &count);
+    for (unsigned n = 0; n < count && !err; n++) {
+        err = vmfs_lock_prepare(vol, inodes[n] << VMFS_BLOCK_SHIFT);
+        if (err == BOT_ELOCKED)         /* another host has looked there, or still has it from before: a later round */
+            err = 0;
+    }
+    return err;
+}
+
+/* In chunks. */
+static uint32_t
+share(const struct vmfs_super *super)
+{
+    return MAX_OF(super->group_clusters / SHARE, 1u);
+}
+
+static bool
+has_room(const struct vmfs_super *super, const struct vmfs_group *group, unsigned chunks)
+{
+    return vmfs_group_left(group) > chunks + GROUPS_FLOOR_CLUSTERS &&
+           vmfs_group_items_free(group, VMFS_CHUNK_INODES) < share(super) * vmfs_chunk_items(super, VMFS_CHUNK_INODES);
+}
+
+/* In an open transaction: the group that the next 'chunks' chunks go to, whose clusters are marked; NULL: there is not enough room. */
+static struct vmfs_group *
+mark_chunks(struct vmfs_tx *tx, struct vmfs_groups *groups, unsigned chunks, uint64_t *ret_clusters, int *ret_err)
+{
+    const struct vmfs_super *super = &groups->vol->super;
+    struct vmfs_group *group;
+    TAILQ_FOREACH(group, &groups->owned, link)
+        if (has_room(super, group, chunks))
+            break;
+    for (unsigned n = 0; group && n < chunks && !*ret_err; n++) {
+        uint32_t from = vmfs_group_find_chunk_place(groups, group);
+        *ret_err = from ? vmfs_group_mark(tx, group, from, 1) : BOT_ECORRUPT;
+        ret_clusters[n] = vmfs_group_first_cluster(super, group->number) + from;
+    }
+    return group;
+}
+
+/* Makes chunks with so many places, if that is not too much at once, which are ready. */
+static int
+make_chunks(struct vmfs_volume *vol, unsigned want)
+{
+    uint64_t clusters[CHUNKS_MAX];
+    uint32_t items = vmfs_chunk_items(&vol->super, VMFS_CHUNK_INODES);
+    unsigned most = MIN_OF(share(&vol->super), CHUNKS_MAX), chunks = MIN_OF((want + items - 1) / items, most);
+    struct vmfs_places places = { .vol = vol, .clusters = chunks, .ours = true, .cluster = clusters };
+    struct vmfs_tx *tx;
+    int err = vmfs_tx_begin(vol, TX_BLOCKS, &tx);
+    if (err)
+        return err;
+    struct vmfs_group *group = NULL;
+    if (vmfs_groups_owned_free(vol->groups) > vmfs_groups_low_clusters(vol->groups) + chunks)
+        group = mark_chunks(tx, vol->groups, chunks, clusters, &err);
+    if (group && !err)
+        err = vmfs_places_write(tx, &places);
+    for (unsigned n = 0; group && n < chunks && !err; n++)
+        err = vmfs_chunk_add(tx, group, clusters[n], VMFS_CHUNK_INODES);
+    if (group && !err)
+        vmfs_places_tell(&places);
+    if (group && !err)
+        (void)vmfs_tx_commit(tx);
+    else
+        vmfs_tx_abort(tx);
+    free(places.data);
+    return err;
+}
+
+/* In our groups, ready or not. */
+static uint32_t
+free_places(struct vmfs_volume *vol)
+{
+    SCOPED_LOCK(&vol->groups->mutex);
+    return vmfs_groups_owned_items(vol->groups, VMFS_CHUNK_INODES);
+}
+
+/* Whether to make chunks though there are free places: taking their locks would not keep up.  They are not so many that chunks are made
+ * again and again. */
+static bool
+is_in_need(struct vmfs_volume *vol, unsigned ready, unsigned ahead)
+{
+    return ready < ahead / 2 && free_places(vol) < ready + SPARE_MAX;
+}
+
+int
+vmfs_places_stock(struct vmfs_volume *vol)
+{
+    struct vmfs_groups *groups = vol->groups;
+    unsigned ready = vmfs_locks_ready(vol), ahead = groups->ahead;
+    ahead = ready <= ahead / 4 ? ahead * 4 : ready >= ahead ? ahead / 2 : ahead;
+    ahead = MIN_OF(ahead, AHEAD_MAX);
+    groups->ahead = ahead = MAX_OF(ahead, VMFS_PLACES_LOW);
+    int err = is_in_need(vol, ready, ahead) ? make_chunks(vol, ahead - ready) : 0;
+    ready = vmfs_locks_ready(vol);
+    if (!err && ready < ahead)
+        err = prepare(vol, ahead - ready);
+    /* Places that are free are taken first: in the next round, if there was no time for all of them in this one. */
+    ready = vmfs_locks_ready(vol);
+    return err || ready >= ahead || free_places(vol) > ready ? err : make_chunks(vol, ahead - ready);
+}
