@@ -34,6 +34,9 @@ AM_TESTS_ENVIRONMENT = CMOCKA_MESSAGE_OUTPUT=TAP; export CMOCKA_MESSAGE_OUTPUT; 
 TESTS =
 SYSTEM_TESTS =
 THREAD_TESTS =
+# Tiers: a test is quick unless it is in LONG_TESTS; one of SYSTEM_TESTS is long unless it is also in QUICK_SYSTEM_TESTS.
+LONG_TESTS =
+QUICK_SYSTEM_TESTS =
 
 include base/local.mk
 include lun/local.mk
@@ -57,7 +60,7 @@ TESTS += $(SYSTEM_TESTS)
 # come too late.
 ALONE = tests/base/test-loop tests/base/test-rpc tests/base/test-worker tests/lun/test-file tests/lun/conform-% \
 	tests/lock/test-lockspace tests/lock/test-voice tests/lock/hammer-% tests/cluster/test-% tests/hypervisor/test-% \
-	tests/migrate/test-migration tests/cli/%
+	tests/migrate/test-migration tests/cli/% tests/daemon/%.sh
 
 # The parts of `make check`, each with summaries of its own: first what may run side by side, then what may not.
 check-unit:
@@ -74,4 +77,7 @@ list-together:
 	@echo '$(filter-out $(ALONE) $(SYSTEM_TESTS),$(TESTS))'
 check-system:
 	+@$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(SYSTEM_TESTS)'
-.PHONY: check-unit check-two-ways check-system check-threads list-together
+# The compiler's arguments for clang-tidy, one per line.
+print-lint-flags:
+	@printf '%s\n' $(DEFS) $(DEFAULT_INCLUDES) $(AM_CPPFLAGS) $(filter-out $(WARN_CFLAGS) $(SAN_CFLAGS),$(AM_CFLAGS))
+.PHONY: print-lint-flags check-unit check-two-ways check-system check-threads list-together

@@ -2,9 +2,10 @@
 # One test program per source file: tests/FOLDER/test-NOUN.c; each folder adds its own in tests/FOLDER/local.mk.
 TEST_LIBS = $(CMOCKA_LIBS)
 FUZZ_DRIVER = tests/fuzz.c tests/fuzz.h
-dist_check_SCRIPTS = tests/test-style.sh tests/test-manuals.sh
-TESTS += tests/test-style.sh tests/test-manuals.sh
+dist_check_SCRIPTS = tests/test-style.sh tests/test-manuals.sh tests/test-lint.sh
+TESTS += tests/test-style.sh tests/test-manuals.sh tests/test-lint.sh
 EXTRA_DIST += tests/fuzz.sh tests/test.h tests/yields.h tests/style.pl tests/manuals.pl
+EXTRA_DIST += tests/lint.sh tests/lint-exempt tests/.clang-tidy .clang-format .clang-tidy .shellcheckrc
 include tests/base/local.mk
 include tests/lun/local.mk
 include tests/lock/local.mk
@@ -13,6 +14,8 @@ include tests/cluster/local.mk
 include tests/hypervisor/local.mk
 include tests/zones/local.mk
 include tests/migrate/local.mk
+include tests/api/local.mk
+include tests/daemon/local.mk
 include tests/cli/local.mk
 include tests/sim/local.mk
 include tests/lab/local.mk

@@ -1,0 +1,131 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Runs clang-format and clang-tidy on C files and shellcheck on scripts, except for the files in
+# tests/lint-exempt.  `./setup lint` calls it.
+#
+#     lint.sh TREE BUILD [--fix] [FILE...]
+#
+# BUILD is a configured build directory.  Exit status: 0 clean, 1 findings, 2 usage.
+set -euo pipefail
+
+readonly COLUMNS_MAX=100 EXEMPT_LIST=tests/lint-exempt
+declare -A exempt
+failed=0
+
+die_usage() {
+    echo "lint: $*" >&2
+    exit 2
+}
+
+# Prints "c" or "shell", or nothing for a file that no linter reads.
+language_of() {
+    local first=
+    case ${1##*/} in
+    *.c | *.h) echo c ;;
+    *.sh | *.bash) echo shell ;;
+    *.*) ;;
+    *)
+        IFS= read -r -n 80 first <"$1" || true
+        [[ ! $first =~ ^#!.*[/\ ](ba|da)?sh( |$) ]] || echo shell
+        ;;
+    esac
+}
+
+# Every file of the tree but generated ones and fuzzing corpora.  Needs no git.
+list_tree() {
+    find . \( -name .git -o -name corpus -o -path ./build -o -path './build-*' \
+        -o -path ./autom4te.cache -o -path ./configure -o -path './configure~' \
+        -o -type d ! -path . -exec test -e '{}/config.status' \; \) -prune \
+        -o -type f -printf '%P\n' | LC_ALL=C sort
+}
+
+read_exempt_list() {
+    local file
+    while IFS= read -r file; do
+        [[ $file && $file != '#'* ]] || continue
+        exempt[$file]=1
+        [[ ! -f $file ]] || continue
+        echo "$EXEMPT_LIST: $file does not exist: enter its new name, or delete the line"
+        failed=1
+    done <"$EXEMPT_LIST"
+}
+
+# clang-format leaves long strings and very large initializers as they are.
+check_width() {
+    perl -CSD -lne 'BEGIN { $max = shift }
+        if (length > $max) { print "$ARGV:$.: longer than $max columns"; $wide = 1 }
+        END { exit !!$wide }' "$COLUMNS_MAX" "$1"
+}
+
+run_clang_tidy() {
+    local options=(--quiet)
+    # clang 14 ignores the cleanup attribute and would report each such variable as a leak.
+    if grep -qE 'CLEANUP_FREE|\(cleanup\(' "$1"; then
+        options+=(--checks=-clang-analyzer-unix.Malloc)
+    fi
+    (cd "$build" && clang-tidy "${options[@]}" "$tree/$1" -- -x c "${compiler_flags[@]}" \
+        -fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=50000)
+}
+
+# lint_file LANGUAGE FILE: prints the findings in one piece, as several files run in parallel.
+lint_file() {
+    local findings status=0
+    findings=$(
+        exec 2>&1
+        if [[ $1 == c ]]; then
+            [[ -z $fix ]] || clang-format -i "$2" || status=1
+            clang-format --dry-run --Werror --ferror-limit=3 "$2" || status=1
+            run_clang_tidy "$2" || status=1
+        else
+            shellcheck --format=gcc "$2" || status=1
+        fi
+        check_width "$2" || status=1
+        exit $status
+    ) || status=1
+    [[ -z $findings ]] || echo "$findings"
+    return $status
+}
+
+(($# >= 2)) || die_usage "usage: lint.sh TREE BUILD [--fix] [FILE...]"
+tree=$(realpath "$1") build=$(realpath "$2") fix='' files=()
+shift 2
+for argument; do
+    case $argument in
+    --fix) fix=1 ;;
+    -*) die_usage "unknown option $argument; see ./setup --help" ;;
+    *)
+        [[ -f $argument ]] || die_usage "$argument: no such file"
+        files+=("$(realpath --relative-base="$tree" "$argument")")
+        [[ ${files[-1]} != /* ]] || die_usage "$argument is outside the source tree"
+        ;;
+    esac
+done
+cd "$tree"
+read_exempt_list
+((${#files[@]})) || mapfile -t files < <(list_tree)
+flags=$(make -C "$build" -s --no-print-directory print-lint-flags)
+mapfile -t compiler_flags <<<"$flags"
+
+checked=0 skipped=0 running=() jobs_max=$(nproc)
+for file in "${files[@]}"; do
+    if [[ ${exempt[$file]:-} ]]; then
+        skipped=$((skipped + 1))
+        continue
+    fi
+    language=$(language_of "$file")
+    [[ $language ]] || continue
+    if ((${#running[@]} >= jobs_max)); then
+        wait "${running[0]}" || failed=1
+        running=("${running[@]:1}")
+    fi
+    lint_file "$language" "$file" &
+    running+=($!)
+    checked=$((checked + 1))
+done
+for job in "${running[@]}"; do
+    wait "$job" || failed=1
+done
+result=clean
+((failed == 0)) || result="FAILED (./setup lint --fix corrects the C formatting)"
+echo "lint: $checked files checked, $skipped exempt: $result"
+exit $failed

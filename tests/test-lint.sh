@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# tests/lint.sh reports each kind of fault in a new file, ignores exempt files and keeps the list of
+# exempt files current.  Runs on a small tree of its own.
+set -euo pipefail
+: "${srcdir:?}" "${builddir:?}"
+for tool in clang-format clang-tidy shellcheck; do
+    command -v "$tool" >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
+done
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+mkdir tests base build
+cp "$srcdir"/{.clang-format,.clang-tidy,.shellcheckrc} .
+: >tests/lint-exempt
+
+# expect STATUS PATTERN [ARGUMENT...]
+expect() {
+    local status=0 output
+    output=$("$srcdir/tests/lint.sh" "$work" "$builddir" "${@:3}" 2>&1) || status=$?
+    [[ $status != "$1" || ! $output =~ $2 ]] || return 0
+    printf 'lint %s: expected status %s and "%s", got %s:\n%s\n' "${*:3}" "$1" "$2" $status \
+        "$output"
+    exit 1
+}
+
+printf 'int\ngood(int n)\n{\n    return n + 1;\n}\n' >base/good.c
+printf '#!/bin/sh\necho good\n' >base/good.sh
+printf 'int  generated ;\n' >build/config.h
+expect 0 '2 files checked, 0 exempt: clean'
+
+printf 'int format(int n) { return n+1; }\n' >tests/format.c
+printf 'int\ntidy(void)\n{\n    int *p = 0;\n    return *p;\n}\n' >base/tidy.c
+printf '#define TWICE(n) n * 2\n' >base/macro.h
+printf '#!/bin/sh\ncd /tmp\n' | tee base/script.sh >base/no-suffix
+printf '#!/bin/sh\necho %0100d\n' 0 >base/wide.sh
+expect 1 'tests/format.c:1:.*clang-format' tests/format.c
+expect 1 'base/tidy.c:5:.*NullDereference' base/tidy.c
+expect 1 'base/macro.h:1:.*macro-parentheses' base/macro.h
+expect 1 'base/script.sh:2:.*SC2164' base/script.sh
+expect 1 'base/no-suffix:2:.*SC2164' base/no-suffix
+expect 1 'base/wide.sh:2: longer than 100 columns' base/wide.sh
+expect 1 '8 files checked, 0 exempt: FAILED'
+
+printf '%s\n' tests/format.c base/{tidy.c,macro.h,script.sh,no-suffix,wide.sh} >tests/lint-exempt
+expect 0 '2 files checked, 6 exempt: clean' --fix
+expect 0 '0 files checked, 1 exempt: clean' --fix tests/format.c
+grep -q 'n+1' tests/format.c || { echo "--fix changed an exempt file"; exit 1; }
+
+mv tests/format.c tests/moved.c
+expect 1 'tests/format.c does not exist' base/good.sh
+sed -i /format.c/d tests/lint-exempt
+expect 0 '1 files checked, 0 exempt: clean' --fix tests/moved.c
+grep -q 'n + 1' tests/moved.c || { echo "--fix did not format a new file"; exit 1; }
+
+expect 2 'no such file' base/absent.c
+expect 2 'outside the source tree' "$srcdir/setup"
+expect 2 'unknown option --nonsense' --nonsense
