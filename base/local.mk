@@ -11,6 +11,7 @@ base_libbase_a_SOURCES = \
 	base/loop.c base/loop.h \
 	base/rpc.c base/rpc.h base/rpc_private.h \
 	base/rpc_client.c \
+	base/rpc_local.c \
 	base/rpc_message.c base/rpc_message.h \
 	base/rpc_server.c \
 	base/rpc_verbs.c \

@@ -43,16 +43,6 @@ struct pending {
     bool timed;
 };
 
-struct rpc_request {
-    struct rpc_request *next;   /* in conn->requests */
-    struct rpc_conn *conn;
-    enum rpc_peer_kind from;
-    struct rpc_message message;
-    json_t *args;               /* own reference */
-    void (*gone)(void *data);
-    void *gone_data;
-};
-
 struct rpc_conn {
     unsigned magic;
     unsigned references;
@@ -231,7 +221,7 @@ conn_send_answer(struct rpc_conn *conn, enum rpc_kind kind, json_int_t id, json_
     size_t size;
     int error = rpc_message_line(kind, id, NULL, body, &line, &size);
     if (error == -EMSGSIZE)
-        error = rpc_message_line(RPC_ERROR, id, NULL, rpc_error_body(error, "the answer is too long for a message"),
+        error = rpc_message_line(RPC_ERROR, id, NULL, rpc_error_body(error, "the answer exceeds the message limit of 1 MiB"),
                                  &line, &size);
     if (!error)
         error = conn_send_line(conn, line, size);
@@ -307,9 +297,10 @@ void
 rpc_request_result(struct rpc_request *request, json_t *result)
 {
     if (request->conn)
-        conn_send_answer(request->conn, RPC_RESULT, request->message.id, result);
-    else
-        json_decref(result);
+        conn_send_answer(request->conn, RPC_RESULT, request->message.id, json_incref(result));
+    else if (request->local.done)
+        request->local.done(request->local.data, &(struct rpc_answer){ 0, "", result ? result : json_null() });
+    json_decref(result);
     request_free(request);
 }
 
@@ -324,6 +315,8 @@ rpc_request_error(struct rpc_request *request, int error, const char *format, ..
     assert(error < 0);
     if (request->conn)
         conn_send_answer(request->conn, RPC_ERROR, request->message.id, rpc_error_body(error, text));
+    else if (request->local.done)
+        request->local.done(request->local.data, &(struct rpc_answer){ error, text, NULL });
     request_free(request);
 }
 
@@ -333,6 +326,8 @@ rpc_request_progress(struct rpc_request *request, json_t *progress)
     char *line;
     size_t size;
     struct rpc_conn *conn = request->conn;
+    if (request->local.progress && progress)
+        request->local.progress(request->local.data, progress);
     if (!conn || rpc_buffer_pending(&conn->out) >= RPC_OUT_PAUSE) {
         json_decref(progress);
         return;
@@ -347,6 +342,8 @@ rpc_request_peer(const struct rpc_request *request)
 #define NOBODY(kind_) [kind_] = { .kind = (kind_), .pid = -1, .uid = (uid_t)-1, .gid = (gid_t)-1 }
     static const struct rpc_peer gone[] = { NOBODY(RPC_PEER_LOCAL), NOBODY(RPC_PEER_HOST), NOBODY(RPC_PEER_STRANGER) };
 #undef NOBODY
+    if (request->local.done)
+        return &request->peer;
     return request->conn ? &request->conn->config.peer : &gone[request->from];
 }
 
@@ -464,7 +461,7 @@ conn_lines(struct rpc_conn *conn)
         size_t size = rpc_buffer_pending(&conn->in);
         char *newline = size > conn->scanned ? memchr(front + conn->scanned, '\n', size - conn->scanned) : NULL;
         if ((newline ? (size_t)(newline - front) : size) >= RPC_LINE_MAX) {
-            conn_refuse(conn, "a line is longer than a message may be");
+            conn_refuse(conn, "the request exceeds the message limit of 1 MiB");
             return;
         }
         if (!newline) {

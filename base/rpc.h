@@ -67,6 +67,7 @@ struct rpc_peer {
     gid_t gid;
     char host[64];              /* HOST: name and UUID in its certificate */
     char host_uuid[37];
+    char user[33];              /* rpc_verbs_call() only: on whose behalf; 'host' and 'uid' are then those of that user */
 };
 
 /* ---- verbs: what can be called ---- */
@@ -159,6 +160,13 @@ struct rpc_callback {
  * called. */
 int rpc_conn_call(struct rpc_conn *conn, const char *verb, json_t *args, uint64_t timeout_ms,
                   const struct rpc_callback *callback) BOT_CHECK_RESULT;
+
+/* Calls the handler of 'verb' in this process, on behalf of 'peer'; 'args' (an object) is taken over.  The callbacks may run before
+ * this returns, 'done' exactly once.  '*ret_request' (may be NULL) is set before the handler runs and is valid until 'done'. */
+void rpc_verbs_call(struct rpc_verbs *verbs, const char *verb, json_t *args, const struct rpc_peer *peer,
+                    const struct rpc_callback *callback, struct rpc_request **ret_request);
+/* Asks the handler of such a request to give up, through its rpc_request_on_gone() hook.  Returns false if it has none. */
+bool rpc_request_cancel(struct rpc_request *request);
 
 /* Sends an event; 'body' is taken over.  If the peer does not read, it is dropped and counted. */
 void rpc_conn_event(struct rpc_conn *conn, const char *name, json_t *body);

@@ -213,7 +213,7 @@ rpc_client_call(struct rpc_client *client, const char *verb, json_t *args, uint6
     json_int_t id = client->next_id++;
     int error = rpc_message_line(RPC_CALL, id, verb, args, &line, &size);
     if (error)
-        return say(client, error, "the call cannot be put into a message");
+        return say(client, error, error == -EMSGSIZE ? "the request exceeds the message limit of 1 MiB" : "the request cannot be encoded");
     uint64_t deadline_ms = timeout_ms ? clock_now_ms() + timeout_ms : 0;
     error = send_line(client, line, size, deadline_ms);
     free(line);

@@ -73,7 +73,10 @@ rpc_message_parse(const char *line, size_t size, struct rpc_message *ret_message
     message.root = json_loadb(line, size, JSON_REJECT_DUPLICATES, &error);
     const char *why = NULL;
     if (!message.root)
-        why = "not JSON";
+        why = json_error_code(&error) == json_error_stack_overflow ? "the request exceeds the nesting limit of 2048 levels"
+              : json_error_code(&error) == json_error_duplicate_key ? "a key occurs twice"
+              : json_error_code(&error) == json_error_invalid_utf8  ? "not JSON: invalid UTF-8"
+                                                                    : "not JSON";
     else if (!json_is_object(message.root))
         why = "not an object";
     else if (find_kind(&message))

@@ -4,6 +4,19 @@
 #define BOTELLA_BASE_RPC_PRIVATE_H
 
 #include "base/rpc.h"
+#include "base/rpc_message.h"
+
+struct rpc_request {
+    struct rpc_request *next;   /* in conn->requests */
+    struct rpc_conn *conn;
+    enum rpc_peer_kind from;
+    struct rpc_message message;
+    json_t *args;               /* own reference */
+    void (*gone)(void *data);
+    void *gone_data;
+    struct rpc_callback local;  /* of rpc_verbs_call(): gets the answer in place of a connection */
+    struct rpc_peer peer;       /* the same: its caller */
+};
 
 struct sockaddr_un;
 

@@ -109,8 +109,9 @@ on_connect(int32_t listen_fd, int32_t events, void *data)
         return 0;
     }
     if (server->count >= RPC_CONNS_MAX) {
+        _Static_assert(RPC_CONNS_MAX == 64, "the message names the limit");
         static const char full[] = "{\"id\":null,\"error\":{\"code\":\"EAGAIN\",\"number\":-11,"
-                                   "\"message\":\"too many clients\"}}\n";
+                                   "\"message\":\"too many clients: the limit is 64 connections\"}}\n";
         (void)!send(fd, full, sizeof full - 1, MSG_NOSIGNAL | MSG_DONTWAIT); /* best effort: it is refused anyway */
         close(fd);
         return 0;
