@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 noinst_LIBRARIES += api/libapi.a
 api_libapi_a_SOURCES = \
+	api/args.c api/args.h \
 	api/news.c api/news.h \
-	api/space_history.c api/space_history.h
+	api/space_history.c api/space_history.h \
+	api/verb.c api/verb.h api/verbs.h \
+	api/verbs_cluster.c api/verbs_guests.c api/verbs_moving.c api/verbs_storage.c
 API_LIBS = api/libapi.a

@@ -15,6 +15,7 @@
 
 #include "cluster/pki.h"
 
+#define TOKEN_HOURS_MAX (24 * 30)
 #define TOKEN_SECRET_BYTES 16
 #define TOKEN_SECRET_SIZE  (2 * TOKEN_SECRET_BYTES + 1)
 #define TOKEN_TEXT_SIZE    256

@@ -30,7 +30,6 @@
 
 #define HELLO_TIMEOUT_MS  5000
 #define HELLO_AGAIN_MS    30000
-#define TOKEN_HOURS_MAX   (24 * 30)
 
 struct roster_part {
     struct agent *agent;

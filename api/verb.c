@@ -1,0 +1,58 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Lookups in the verb table. */
+#include "api/verbs.h"
+
+#include "base/scope.h"
+
+#include <string.h>
+
+const struct api_verb *
+api_verb_at(size_t index)
+{
+    static const struct api_verb *const sections[] = {
+        api_guest_verbs,
+        api_moving_verbs,
+        api_cluster_verbs,
+        api_storage_verbs,
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(sections); i++)
+        for (const struct api_verb *verb = sections[i]; verb->summary; verb++)
+            if (index-- == 0)
+                return verb;
+    return NULL;
+}
+
+static bool
+same(const char *a, const char *b)
+{
+    return a && b ? strcmp(a, b) == 0 : a == b;
+}
+
+const struct api_verb *
+api_verb_by_name(const char *noun, const char *name)
+{
+    const struct api_verb *verb;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        if (verb->name && same(verb->name, name) && same(verb->noun, noun))
+            break;
+    return verb;
+}
+
+const struct api_verb *
+api_verb_by_call(const char *call)
+{
+    const struct api_verb *verb;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        if (verb->call && same(verb->call, call))
+            break;
+    return verb;
+}
+
+const struct api_param *
+api_verb_param(const struct api_verb *verb, const char *key)
+{
+    for (const struct api_param *param = verb->params; param->key; param++)
+        if (strcmp(param->key, key) == 0)
+            return param;
+    return NULL;
+}

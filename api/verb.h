@@ -1,0 +1,112 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The verb table: everything that a user can ask of Botella, as data.
+ *
+ * The command line, --help, bash completion and the synopses in botella(8) are derived from it.
+ * botellad's dispatcher uses the same entries to validate, authorize, route and audit a call.
+ *
+ * To add a verb, add one entry to api/verbs_*.c and register one handler for its call in
+ * agent->verbs (daemon/agent.h).
+ */
+#ifndef BOTELLA_API_VERB_H
+#define BOTELLA_API_VERB_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define API_PARAMS_MAX 12
+#define API_TEXT_MAX 4096 /* bytes of a text */
+#define API_ITEMS_MAX 512 /* members of a list or of settings */
+
+enum api_type {
+    API_TEXT,
+    API_BOOL,
+    API_INT,      /* from 'min' to 'max' */
+    API_LIST,     /* a JSON array; as an argument, all remaining words */
+    API_SETTINGS, /* a JSON object; as an argument, all remaining KEY=VALUE words */
+};
+
+/* A parameter that is neither API_ARG nor API_OPTION exists on the socket only. */
+enum api_param_flags {
+    API_ARG = 1 << 0,      /* positional on the command line, in the order of the table */
+    API_OPTION = 1 << 1,   /* --option on the command line */
+    API_REQUIRED = 1 << 2, /* must be given */
+    API_CLIENT = 1 << 3,   /* used by the command itself; not part of the call */
+    API_PRIVATE = 1 << 4,  /* may hold a secret: never logged or stored */
+};
+
+struct api_param {
+    const char *key; /* member of the call's arguments; NULL ends the list */
+    enum api_type type;
+    unsigned flags;
+    const char *value; /* placeholder in usage lines: "GUEST"; NULL for a switch */
+    const char *help;
+    const char *option; /* option name if it is not 'key' with dashes for underscores */
+    int64_t min, max;
+};
+
+/* Each right includes the ones before it. */
+enum api_right {
+    API_RIGHT_NONE,
+    API_RIGHT_VIEW,
+    API_RIGHT_OPERATE,
+    API_RIGHT_OWN,
+    API_RIGHT_ADMIN,
+};
+
+/* What a verb acts on. */
+enum api_object {
+    API_OBJECT_CLUSTER,
+    API_OBJECT_GUEST,
+    API_OBJECT_HOST,
+    API_OBJECT_VOLUME,
+    API_OBJECT_ZONE,
+    API_OBJECT_TASK,
+};
+
+/* Where a verb runs. */
+enum api_route {
+    API_ROUTE_LOCAL,   /* on the host that is asked */
+    API_ROUTE_OWNER,   /* where "guest" runs; if it runs nowhere, as API_ROUTE_GUEST */
+    API_ROUTE_GUEST,   /* on a host that has the volume of "guest" mounted, preferably this one */
+    API_ROUTE_VOLUME,  /* on a host that has "volume" mounted, preferably this one */
+    API_ROUTE_HOST,    /* on "host" */
+    API_ROUTE_TASK,    /* on the host that runs "task" */
+    API_ROUTE_ALL,     /* on every host; the answers are merged */
+    API_ROUTE_OFFLINE, /* in the command, without botellad */
+};
+
+enum api_verb_flags {
+    API_MUTATES = 1 << 0,   /* audited; answered once the other hosts know of the change */
+    API_TASK = 1 << 1,      /* runs as a task: has an id, and outlives its caller */
+    API_RESUMES = 1 << 2,   /* after a restart of botellad its handler gets "resumed": true */
+    API_ANY_HOST = 1 << 3,  /* API_ROUTE_OWNER: tried elsewhere if the owner is unreachable */
+    API_SHOWS = 1 << 4,     /* the result is a guest; the inventory adds where it runs */
+    API_NO_DAEMON = 1 << 5, /* for root it also works while botellad is not running */
+};
+
+struct api_verb {
+    const char *noun;    /* "host"; NULL at the top level */
+    const char *name;    /* "ls"; NULL: the call has no command */
+    const char *call;    /* "host.list"; NULL for API_ROUTE_OFFLINE */
+    const char *summary; /* one line, no full stop */
+    const char *help;    /* further lines; may be NULL */
+    const char *confirm; /* question that the command asks unless --yes is given; may be NULL */
+    enum api_right right;
+    enum api_object object;
+    enum api_route route;
+    unsigned flags;
+    struct api_param params[API_PARAMS_MAX + 1];
+};
+
+/* Returns the verb at 'index', in the order of --help, or NULL past the last one. */
+const struct api_verb *api_verb_at(size_t index);
+/* Returns the verb of a command ('noun' is NULL at the top level), or NULL. */
+const struct api_verb *api_verb_by_name(const char *noun, const char *name);
+/* Returns the verb of a call, or NULL. */
+const struct api_verb *api_verb_by_call(const char *call);
+/* Returns the parameter 'key' of 'verb', or NULL. */
+const struct api_param *api_verb_param(const struct api_verb *verb, const char *key);
+
+#endif

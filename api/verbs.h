@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The sections of the verb table, and parameters that many verbs share. */
+#ifndef BOTELLA_API_VERBS_H
+#define BOTELLA_API_VERBS_H
+
+#include "api/verb.h"
+
+/* Each ends with an entry that has no summary. */
+extern const struct api_verb api_guest_verbs[];
+extern const struct api_verb api_moving_verbs[];
+extern const struct api_verb api_cluster_verbs[];
+extern const struct api_verb api_storage_verbs[];
+
+/* clang-format off */
+#define ARG(key, value, help) { key, API_TEXT, API_ARG | API_REQUIRED, value, help }
+#define OPTIONAL_ARG(key, value, help) { key, API_TEXT, API_ARG, value, help }
+#define OPTION(key, value, help) { key, API_TEXT, API_OPTION, value, help }
+#define SWITCH(key, help) { key, API_BOOL, API_OPTION, NULL, help }
+#define CLIENT_OPTION(key, value, help) { key, API_TEXT, API_OPTION | API_CLIENT, value, help }
+#define CLIENT_SWITCH(key, help) { key, API_BOOL, API_OPTION | API_CLIENT, NULL, help }
+/* clang-format on */
+
+#define GUEST_ARG ARG("guest", "GUEST", "name or UUID of the guest")
+#define HOST_ARG ARG("host", "HOST", "name or UUID of the host")
+#define VOLUME_OPTION OPTION("volume", "VOLUME", "the guest's volume: label, UUID or mount point")
+#define NO_WAIT_SWITCH SWITCH("no_wait", "return once the task has started; see botella tasks")
+#define DRY_RUN_SWITCH SWITCH("dry_run", "only show what would be done")
+#define YES_SWITCH CLIENT_SWITCH("yes", "do not ask for confirmation")
+
+#endif

@@ -1,0 +1,181 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The verb table: the cluster, its hosts and its zones. */
+#include "api/verbs.h"
+
+#include "cluster/token.h"
+
+/* clang-format off */
+const struct api_verb api_cluster_verbs[] = {
+    {
+        .name = "init",
+        .summary = "create a cluster with this host as its first member",
+        .help = "Creates the cluster's CA, this host's certificate, the keys for ping and\n"
+                "corosync, and corosync.conf.  This host holds the CA: hosts join and leave\n"
+                "through it.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_OFFLINE,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("cluster", "CLUSTER", "name of the cluster"),
+            CLIENT_OPTION("name", "HOST", "name of this host (default: its short host name)"),
+            CLIENT_OPTION("address", "ADDRESS",
+                          "numeric address (default: the only one, or the default route's)"),
+            CLIENT_OPTION("address2", "ADDRESS", "address on a second network"),
+            CLIENT_OPTION("zone", "ZONE[,ZONE]", "zones of this host (default: default)"),
+            CLIENT_OPTION("profile", "fast|safe",
+                          "suspect a silent host after about 1 s or 3 s (default: safe)"),
+            CLIENT_OPTION("listen", "ADDRESS", "listen on this address only (default: on all)"),
+            CLIENT_OPTION("port", "PORT", "TCP and UDP port between hosts (default: 7421)"),
+            CLIENT_SWITCH("standby", "this host is a standby"),
+        },
+    },
+    {
+        .name = "join",
+        .call = "host.invite",
+        .summary = "join a cluster; with --token, create a token for a new host",
+        .help = "On the host that holds the CA, `botella join --token` prints a token.  On\n"
+                "the new host, run `botella join TOKEN`.  A token works once and expires.\n"
+                "With TOKEN -, it is read from standard input.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            { "secret", API_TEXT, API_ARG | API_CLIENT | API_PRIVATE, "TOKEN", "the token" },
+            CLIENT_SWITCH("token", "create a token (on the host that holds the CA)"),
+            { "zones", API_TEXT, API_OPTION, "ZONE[,ZONE]",
+              "with --token: zones of the new host (default: default)", "zone" },
+            SWITCH("standby", "with --token: the new host is a standby"),
+            { "hours", API_INT, API_OPTION, "N",
+              "with --token: it expires after N hours (default: 2)",
+              .min = 1, .max = TOKEN_HOURS_MAX },
+            CLIENT_OPTION("name", "HOST", "name of this host (default: its short host name)"),
+            CLIENT_OPTION("address", "ADDRESS",
+                          "numeric address (default: the one that reaches the cluster)"),
+            CLIENT_OPTION("address2", "ADDRESS", "address on a second network"),
+            CLIENT_OPTION("listen", "ADDRESS", "listen on this address only (default: on all)"),
+        },
+    },
+    {
+        .name = "status",
+        .call = "status",
+        .summary = "one screen: hosts, volumes, guests, alarms",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+    },
+    {
+        .name = "check",
+        .call = "guest.check",
+        .summary = "check keys, clocks and corosync; or check a guest.conf",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_GUEST,
+        .params = { OPTIONAL_ARG("guest", "GUEST", "name or UUID of the guest"), VOLUME_OPTION },
+    },
+    {
+        .name = "events",
+        .call = "events.list",
+        .summary = "show the events of the cluster",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .params = {
+            CLIENT_SWITCH("follow", "keep printing new events"),
+            { "limit", API_INT, API_OPTION, "N",
+              "the last N events (default: 50)", .min = 1, .max = 1000 },
+            OPTION("host", "HOST", "only events reported by this host"),
+            OPTION("guest", "GUEST", "only events about the guest of this name"),
+        },
+    },
+    {
+        .noun = "host",
+        .name = "ls",
+        .call = "host.list",
+        .summary = "list the hosts of the cluster",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_LOCAL,
+    },
+    {
+        .noun = "host",
+        .name = "show",
+        .call = "host.show",
+        .summary = "show one host (default: this one)",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_LOCAL,
+        .params = { OPTIONAL_ARG("host", "HOST", "name or UUID of the host") },
+    },
+    {
+        .noun = "host",
+        .name = "remove",
+        .call = "host.remove",
+        .summary = "remove a host from the cluster permanently",
+        .help = "Its certificate is revoked and the other hosts disconnect it.  This neither\n"
+                "stops its guests nor unmounts its volumes: evacuate it and unmount there\n"
+                "first.  It can join again as a new host.",
+        .confirm = "Remove this host from the cluster permanently?",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("name", "HOST", "name of the host"),
+            YES_SWITCH,
+            CLIENT_SWITCH("dry_run", "only show what would be done"),
+        },
+    },
+    {
+        .noun = "host",
+        .name = "maintenance",
+        .call = "host.maintenance",
+        .summary = "turn maintenance mode of a host on or off",
+        .help = "No guest starts on or migrates to a host in maintenance; those that run\n"
+                "there stay.  The mode survives a reboot.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = {
+            HOST_ARG,
+            { "mode", API_TEXT, API_ARG | API_REQUIRED | API_CLIENT, "on|off", "the new mode" },
+            { "on", API_BOOL, .help = "true: on; false or absent: off" },
+        },
+    },
+    {
+        .noun = "host",
+        .name = "release",
+        .call = "host.release",
+        .summary = "end a host's quarantine",
+        .help = "A host that was recovered three times in an hour gets no guests until it is\n"
+                "released.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_ALL,
+        .flags = API_MUTATES,
+        .params = { HOST_ARG },
+    },
+    {
+        .noun = "zone",
+        .name = "ls",
+        .call = "zone.list",
+        .summary = "list the zones",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_ZONE,
+        .route = API_ROUTE_LOCAL,
+    },
+    {
+        .noun = "zone",
+        .name = "show",
+        .call = "zone.show",
+        .summary = "show the hosts and volumes of a zone",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_ZONE,
+        .route = API_ROUTE_LOCAL,
+        .params = { ARG("zone", "ZONE", "name of the zone") },
+    },
+    { 0 },
+};
+/* clang-format on */
