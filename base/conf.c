@@ -74,7 +74,7 @@ read_quoted(const char *at, const char *end, char **ret_value)
     const char *wrong = at == end ? "the closing quote is missing" : NULL;
     for (at++; !wrong && at < end && *at != '#'; at++)
         if (!is_blank(*at))
-            wrong = "something stands behind the closing quote";
+            wrong = "unexpected text after the closing quote";
     if (wrong)
         free(value);
     else
@@ -133,7 +133,7 @@ read_line(const char *at, const char *end, struct conf_entry *entry)
     while (key_end > at && is_blank(key_end[-1]))
         key_end--;
     if (!good_key(at, (size_t)(key_end - at)))
-        return "the key before = is no key";
+        return "the key before = is not valid";
     char *value = NULL;
     const char *wrong = read_value(equals + 1, end, &value);
     if (wrong)
@@ -261,7 +261,7 @@ conf_check(const struct conf *conf, const struct conf_known *known, size_t count
             return conf_complain(conf, entry, why, "unknown key");
         const struct conf_entry *first = conf_find(conf, entry->key);
         if (first != entry && !known[k].repeat)
-            return conf_complain(conf, entry, why, "given before, on line %u", first->line);
+            return conf_complain(conf, entry, why, "already set on line %u", first->line);
     }
     return 0;
 }
@@ -291,7 +291,7 @@ conf_number(const struct conf *conf, const char *key, uint64_t min, uint64_t max
     if (!entry)
         return 0;
     if (text_u64(entry->value, &number) || number < min || number > max)
-        return conf_complain(conf, entry, why, "\"%.40s\" is no number from %llu to %llu", entry->value,
+        return conf_complain(conf, entry, why, "\"%.40s\" is not a number from %llu to %llu", entry->value,
                              (unsigned long long)min, (unsigned long long)max);
     *value = number;
     return 0;

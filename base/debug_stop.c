@@ -25,6 +25,6 @@ debug_stop_here(const char *run_dir, const char *place)
     /* First the file: who sees the process stopped need not wonder whether it will stop again. */
     if (unlink(path))
         log_warn("%s cannot be removed: %m", path);
-    log_note("stops at %s, as %s said; SIGCONT lets it go on", place, path);
+    log_note("stopping at %s, as requested by %s; send SIGCONT to continue", place, path);
     (void)raise(SIGSTOP);
 }

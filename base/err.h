@@ -10,12 +10,12 @@
 
 #define BOT_ERRORS(X)                                                                                                   \
     X(BOT_EUNKNOWN,    -1000, "outcome unknown: the operation may or may not have been carried out")                    \
-    X(BOT_EMISCOMPARE, -1001, "compare-and-write found other data")                                                     \
+    X(BOT_EMISCOMPARE, -1001, "compare-and-write miscompare")                                                     \
     X(BOT_ERESERVED,   -1002, "reservation conflict")                                                                   \
     X(BOT_EATTENTION,  -1003, "unit attention: the operation was not carried out")                                      \
     X(BOT_EIDENTITY,   -1004, "the LUN is not the one expected (another device, or a copy made by the array)")          \
     X(BOT_ECAW,        -1005, "the array's compare-and-write is not atomic any more: its target must be restarted")         \
-    X(BOT_EMEDIUM,     -1006, "medium error: the array has lost what this block held")                                  \
+    X(BOT_EMEDIUM,     -1006, "medium error: the array cannot read this block")                                  \
     X(BOT_ECHECKSUM,   -1010, "checksum does not match")                                                                \
     X(BOT_EMAGIC,      -1011, "not a structure of the expected kind")                                                   \
     X(BOT_EADDRESS,    -1012, "structure belongs to another address")                                                   \
@@ -25,7 +25,7 @@
     X(BOT_EBLOCKSIZE,  -1016, "block size does not fit the volume")                                                     \
     X(BOT_ESHRUNK,     -1017, "LUN is smaller than the volume on it")                                                   \
     X(BOT_EFENCED,     -1020, "this host was fenced from the volume")                                                   \
-    X(BOT_ELEASE,      -1021, "lease ran out")                                                                          \
+    X(BOT_ELEASE,      -1021, "lease expired")                                                                          \
     X(BOT_EPOWER,      -1025, "the array has lost writes that it had confirmed")                                        \
     X(BOT_ELOCKED,     -1022, "locked by another host")                                                                 \
     X(BOT_ESTALE,      -1023, "changed by another host meanwhile")                                                      \
@@ -36,8 +36,8 @@
     X(BOT_ENOTRUNNING, -1033, "guest is not running")                                                                   \
     X(BOT_EPEER,       -1040, "the other host refused or failed")                                                       \
     X(BOT_EPROTO,      -1041, "malformed message")                                                                      \
-    X(BOT_EAUTH,       -1042, "the other side is not who it should be")                                                 \
-    X(BOT_ECONFIG,     -1050, "configuration is wrong")                                                                 \
+    X(BOT_EAUTH,       -1042, "peer authentication failed")                                                 \
+    X(BOT_ECONFIG,     -1050, "invalid configuration")                                                                 \
     X(BOT_EQEMU,       -1051, "QEMU refused or failed")
 
 enum bot_error {

@@ -60,11 +60,11 @@ log_console(const char *format, ...)
     strftime(stamp, sizeof stamp, "%Y-%m-%d %H:%M:%S", &tm);
     int fd = open(path && *path ? path : "/dev/console", O_WRONLY | O_APPEND | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0) {
-        log_info("there is no console to say so: %s", strerror(errno));
+        log_info("cannot open the console: %s", strerror(errno));
         return;
     }
     if (dprintf(fd, "\r\nbotella: %s: %s\r\n", stamp, text) < 0)
-        log_info("the console takes nothing: %s", strerror(errno));
+        log_info("cannot write to the console: %s", strerror(errno));
     close(fd);
 }
 

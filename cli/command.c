@@ -166,8 +166,8 @@ connect_agent(struct command *command, struct rpc_client **ret_client)
     host_clear(&host);
     int error = rpc_client_open(path, ret_client);
     if (error == -ENOENT || error == -ECONNREFUSED)
-        return command_fail(command, error, "botellad does not run on this host (nobody listens on %s); try: "
-                            "systemctl start botellad", path);
+        return command_fail(command, error, "botellad is not running on this host (no listener on %s); try: systemctl start "
+                            "botellad", path);
     if (error)
         return command_fail(command, error, "cannot talk to botellad on %s: %s", path, bot_strerror(error));
     return 0;
@@ -284,7 +284,7 @@ command_host(struct command *command, struct host *host)
     error = host_read(host, &why);
     if (error == -ENOENT)
         return command_fail(command, error, "this host belongs to no cluster (no %s/botella.conf): use `botella init` "
-                            "to begin one, or `botella join` to join one", host->conf_dir);
+                            "to create one, or `botella join` to join one", host->conf_dir);
     if (error) {
         host_clear(host);
         return command_fail(command, error, "%s", why.text);

@@ -11,7 +11,7 @@
 
 static const struct verb_option common[] = {
     { "json", NULL, "print the result as JSON" },
-    { "help", NULL, "print this" },
+    { "help", NULL, "print this help" },
     { "root", "DIR", "all files are below DIR (also $BOTELLA_ROOT)" },
 };
 
@@ -51,7 +51,7 @@ print_overview(FILE *to, const char *noun)
         if (!noun || (verbs[i].noun && !strcmp(verbs[i].noun, noun)))
             print_verb_line(to, &verbs[i]);
     if (!noun)
-        fprintf(to, "\n`botella VERB --help` tells more; botella(8) all of it.\n"
+        fprintf(to, "\n`botella VERB --help` shows details; see also botella(8).\n"
                     "Exit codes: 0 done, 1 failed, 2 usage, 3 refused, 4 unknown outcome.\n");
 }
 
@@ -82,7 +82,7 @@ usage_error(struct command *command, const char *what, const char *which)
 {
     const struct verb *verb = command->verb;
     command_fail(command, -EINVAL, "%s%s%s", what, *which ? ": " : "", which);
-    fprintf(stderr, "Usage: botella %s%s%s %s   (--help tells more)\n", verb->noun ? verb->noun : "",
+    fprintf(stderr, "Usage: botella %s%s%s %s   (see --help)\n", verb->noun ? verb->noun : "",
             verb->noun ? " " : "", verb->name, verb->args);
     return EXIT_USAGE;
 }

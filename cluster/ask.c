@@ -42,7 +42,7 @@ on_closed(void *data, int error)
     struct asking *asking = data;
     asking->conn = NULL;
     if (error == BOT_EAUTH)
-        finish(asking, BOT_EAUTH, "the other host refuses: is the token used up or expired?");
+        finish(asking, BOT_EAUTH, "the other host refused the connection: is the token used or expired?");
 }
 
 static void

@@ -76,7 +76,7 @@ peer_schedule(struct peer *peer)
     int error = qb_loop_timer_add(peer->channel->config.loop, QB_LOOP_MED, wait_ms * NS_PER_MS, peer, on_tick,
                                   &peer->timer);
     if (error)
-        log_err("no timer to dial %s again: %s", peer->name, bot_strerror(error));
+        log_err("no timer to reconnect to %s: %s", peer->name, bot_strerror(error));
     peer->timed = !error;
 }
 

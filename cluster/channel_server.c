@@ -100,8 +100,8 @@ judge(const struct channel *channel, const struct tls_peer *who)
     if (who->stranger) {
         if (!channel->config.stranger_verbs || !channel->config.strangers_welcome ||
             !channel->config.strangers_welcome(channel->config.data))
-            return "it has no certificate, and nobody is invited";
-        return count_callers(channel, true) < CHANNEL_STRANGERS_MAX ? NULL : "too many without certificate";
+            return "it has no certificate, and no join token is outstanding";
+        return count_callers(channel, true) < CHANNEL_STRANGERS_MAX ? NULL : "too many connections without a certificate";
     }
     if (roster_is_removed(channel->config.host->roster, who->identity.uuid))
         return "it was removed from the cluster";
@@ -113,7 +113,7 @@ on_stranger_late(void *data)
 {
     struct caller *caller = data;
     caller->timed = false;
-    log_note("somebody without certificate was connected for too long: cut off");
+    log_note("closed a connection without a certificate: time limit exceeded");
     caller_free(caller);
 }
 
@@ -196,7 +196,7 @@ on_accept(int32_t listen_fd, int32_t events, void *data)
         error = caller_open(channel, fd);
     }
     if (error) {
-        log_warn("a connection of another host is turned away: %s", bot_strerror(error));
+        log_warn("rejected a connection from another host: %s", bot_strerror(error));
         close(fd);
     }
     return 0;
@@ -255,7 +255,7 @@ channel_server_recheck(struct channel *channel)
         if (!caller->conn || caller->who.stranger ||
             !roster_is_removed(channel->config.host->roster, caller->who.identity.uuid))
             continue;
-        log_note("host %s was removed from the cluster: its connection is cut", caller->who.identity.name);
+        log_note("host %s was removed from the cluster: its connection is closed", caller->who.identity.name);
         caller_free(caller);
     }
 }

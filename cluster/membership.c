@@ -407,7 +407,7 @@ membership_close(struct membership *membership)
     clock_gettime(CLOCK_REALTIME, &until);
     until.tv_sec += STUCK_S;
     if (pthread_timedjoin_np(membership->thread, NULL, &until)) {
-        log_warn("corosync does not answer; its thread is left behind");
+        log_warn("corosync does not respond; its thread is abandoned");
         pthread_detach(membership->thread);
         return;                         /* and so is what it uses */
     }
@@ -421,6 +421,6 @@ membership_close(struct membership *membership)
 const char *
 membership_left_name(enum membership_left why)
 {
-    static const char *const names[] = { "left", "its botellad died", "the host is gone from the ring" };
+    static const char *const names[] = { "left", "its botellad died", "the host has left the ring" };
     return names[why];
 }

@@ -141,9 +141,9 @@ on_look(void *data)
     ping->timed = qb_loop_timer_add(ping->config.loop, QB_LOOP_HIGH, ping->times.interval_ms * NS_PER_MS / PING_LOOKS,
                                     ping, on_look, &ping->timer) == 0;
     if (!ping->timed)
-        log_err("no timer for the ping: other hosts will believe that this one is silent");
+        log_err("no timer for the ping: other hosts will consider this one unreachable");
     if (ping_look(&ping->self, &ping->times, now_ms)) {
-        log_warn("this process was not running for a while: nobody is judged by that");
+        log_warn("this process was stalled: no host is marked unreachable for that period");
         for (unsigned i = 0; i < ping->count; i++)
             ping_spare(&ping->peers[i].host, now_ms);
     }

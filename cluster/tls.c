@@ -300,7 +300,7 @@ on_timeout(void *data)
 {
     struct tls_stream *stream = data;
     stream->timed = false;
-    stream_fail(stream, -ETIMEDOUT, stream->connecting ? "no answer" : "the handshake takes too long");
+    stream_fail(stream, -ETIMEDOUT, stream->connecting ? "no response" : "the handshake timed out");
 }
 
 /* Makes the session; stream->session is set even on failure if it needs to be freed. */

@@ -19,7 +19,7 @@ static const char usage[] =
     "  --log FILE    log to FILE, too\n"
     "  --stderr      log to standard error instead of syslog (the default on a terminal)\n"
     "  --help, --version\n"
-    "It stays in the foreground.  SIGHUP: read cluster.conf again; SIGTERM: end; guests go on.\n";
+    "It stays in the foreground.  SIGHUP: read cluster.conf again; SIGTERM: exit; guests keep running.\n";
 
 struct options {
     const char *root, *log;
@@ -105,7 +105,7 @@ main(int argc, char **argv)
         code = 1;
     } else {
         qb_loop_run(loop);
-        log_note("ends; guests go on");
+        log_note("exiting; guests keep running");
         code = agent->exit_code;
         agent_close(agent);
     }

@@ -21,8 +21,8 @@ refuse_quarantined(struct guests *guests, struct rpc_request *request, const cha
     char age[32];
     if (!since_ns)
         return false;
-    rpc_request_error(request, BOT_EREFUSED, "host %s is in quarantine for %s, as it died three times in an hour; when its trouble "
-                      "is over: botella host release %s", to,
+    rpc_request_error(request, BOT_EREFUSED, "host %s is in quarantine for %s, as it died three times in an hour; after fixing "
+                      "the cause: botella host release %s", to,
                       text_duration((clock_now_ns() - since_ns) / NS_PER_MS, age, sizeof age), to);
     return true;
 }
@@ -51,7 +51,7 @@ migrate(struct guests *guests, struct rpc_request *request, struct guest *guest,
         to = rpc_args_text(planned, "to");
     if (!to) {
         const char *reason = rpc_args_text(planned, "why");
-        rpc_request_error(request, BOT_EREFUSED, "guest %s can go nowhere: %s", guest_name(guest), reason ? reason : "its volume is away");
+        rpc_request_error(request, BOT_EREFUSED, "no host can take guest %s: %s", guest_name(guest), reason ? reason : "its volume is unavailable");
     } else if (may_go_to(guests, request, guest, to)) {
         int error = dry_run ? migrations_check(guests->migrations, guest, to, why, sizeof why)
                             : migrations_start(guests->migrations, guest, to, request, why, sizeof why);
@@ -78,7 +78,7 @@ cancel(struct guests *guests, struct rpc_request *request, const char *name, jso
     else if (error == -EALREADY)
         rpc_request_error(request, error, "the migration of guest %s is being cancelled already", name);
     else if (error && ((guest && guest_machine(guest)->held) || rpc_request_peer(request)->kind == RPC_PEER_HOST))
-        rpc_request_error(request, BOT_EREFUSED, "guest %s is not being moved", name);
+        rpc_request_error(request, BOT_EREFUSED, "guest %s is not being migrated", name);
     else if (error)
         guests_pass_on(guests, request, name, args);
 }
@@ -91,7 +91,7 @@ on_migrate(struct rpc_request *request, json_t *args, void *data)
     const char *name = rpc_args_text(args, "guest"), *to = rpc_args_text(args, "to"), *from = rpc_args_text(args, "from");
     struct guest *guest = name ? guest_find(guests->host, name) : NULL;
     if (!name)
-        rpc_request_error(request, -EINVAL, "which guest?");
+        rpc_request_error(request, -EINVAL, "a guest name is required");
     else if (json_is_true(json_object_get(args, "cancel")))
         cancel(guests, request, name, args);
     else if (to && !roster_find(guests->agent->host.roster, to))
@@ -101,7 +101,7 @@ on_migrate(struct rpc_request *request, json_t *args, void *data)
     else if (guest && guest_machine(guest)->qemu)
         migrate(guests, request, guest, to, json_is_true(json_object_get(args, "dry_run")));
     else if (from || rpc_request_peer(request)->kind == RPC_PEER_HOST)
-        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s does not run on %s", name, guests->agent->host.name);
+        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running on %s", name, guests->agent->host.name);
     else
         guests_pass_on(guests, request, name, args);
 }
@@ -141,8 +141,8 @@ on_maintenance(struct rpc_request *request, json_t *args, void *data)
     if (!on)
         start_waiting(guests);
     if (on != was)
-        agent_tell(guests->agent, "host.maintenance", json_pack("{s:b}", "on", on), "this host %s", on ? "is in maintenance: it gets no guests"
-                                                                                                   : "gets guests again");
+        agent_tell(guests->agent, "host.maintenance", json_pack("{s:b}", "on", on), "this host %s", on ? "is in maintenance: it accepts no guests"
+                                                                                                   : "accepts guests again");
     rpc_request_result(request, json_pack("{s:s, s:b, s:b}", "host", guests->agent->host.name, "on", on, "was", was));
 }
 
@@ -179,7 +179,7 @@ on_failover_arm(struct rpc_request *request, json_t *args, void *data)
     bool armed = json_is_true(json_object_get(args, "armed"));
     failover_arm(guests->failover, armed);
     agent_tell(guests->agent, armed ? "failover.armed" : "failover.disarmed", NULL, "failover: this host %s",
-               armed ? "acts again" : "does not act");
+               armed ? "is armed again" : "is disarmed");
     rpc_request_result(request, NULL);
 }
 
@@ -207,7 +207,7 @@ on_release(struct rpc_request *request, json_t *args, void *data)
         if (strcmp(roster->hosts[i].name, guests->agent->host.name) != 0)
             (void)!guests_call_host(guests, roster->hosts[i].name, "host.release", json_pack("{s:s}", "host", host), SHOW_MS, &callback);
     if (!error && was)
-        agent_tell(guests->agent, "host.released", json_pack("{s:s}", "which", host), "host %s: its quarantine has ended", host);
+        agent_tell(guests->agent, "host.released", json_pack("{s:s}", "which", host), "host %s: released from quarantine", host);
     rpc_request_result(request, json_pack("{s:s, s:b}", "host", host, "was_quarantined", was));
 }
 

@@ -24,8 +24,8 @@ guests_pause_reason(const struct guest *guest)
     if (machine->state != GUEST_PAUSED || machine->paused_by & GUEST_PAUSED_ADMIN)
         return "";
     if (machine->paused_by & GUEST_PAUSED_ERROR)
-        return "a disk gives I/O errors; it is tried again every 30 s";
-    return machine->paused_by & GUEST_PAUSED_SPACE ? "its volume is full; it goes on by itself when there is room" : "";
+        return "a disk returns I/O errors; retrying every 30 s";
+    return machine->paused_by & GUEST_PAUSED_SPACE ? "its volume is full; it resumes automatically when space is available" : "";
 }
 
 static void
@@ -33,9 +33,9 @@ alarm_guest(void *arg, struct guest *guest)
 {
     const char *reason = guests_pause_reason(guest);
     if (reason[0])
-        agent_alarm(arg, "guest %s stands still: %s", guest_name(guest), reason);
+        agent_alarm(arg, "guest %s is paused: %s", guest_name(guest), reason);
     if (guest_machine(guest)->state == GUEST_CRASHED)
-        agent_alarm(arg, "guest %s is down, as its QEMU died again and again: see %s.qemu.log in /var/lib/botella/log, then botella start %s",
+        agent_alarm(arg, "guest %s is down, as its QEMU crashed repeatedly: see %s.qemu.log in /var/lib/botella/log, then botella start %s",
                     guest_name(guest), guest_name(guest), guest_name(guest));
 }
 
@@ -49,12 +49,12 @@ add_alarms(struct guests *guests, json_t *status)
     size_t i;
     for (const struct volume *volume = volumes_first(guests->agent->volumes); volume; volume = volume->next)
         if (volume->known && volume->lost)
-            agent_alarm(status, "this host has lost volume %s %s ago: %s; to come back: umount %s, then mount it again",
+            agent_alarm(status, "this host has lost volume %s %s ago: %s; to recover: umount %s, then mount it again",
                         volume->label, text_duration((now_ns - volume->lost_ns) / NS_PER_MS, age, sizeof age),
                         volume->lost_why, volume->mount_point);
     json_array_foreach(json_object_get(json_object_get(status, "failover"), "hosts"), i, host)
         if (json_is_true(json_object_get(host, "quarantined")))
-            agent_alarm(status, "host %s is in quarantine for %s, as it died three times in an hour: it gets no guests until "
+            agent_alarm(status, "host %s is in quarantine for %s, as it died three times in an hour: it accepts no guests until "
                         "`botella host release %s`", json_text(host, "host"),
                         text_duration((unsigned long long)json_number(host, "quarantined_ms"), age, sizeof age),
                         json_text(host, "host"));
@@ -69,7 +69,7 @@ alarm_orphans(json_t *status, const json_t *orphans)
     json_array_foreach(orphans, i, orphan) {
         const char *reason = rpc_args_text(orphan, "reason");
         if (reason && reason[0] && !json_is_true(json_object_get(orphan, "starting")))
-            agent_alarm(status, "guest %s is wanted and runs nowhere: %s", rpc_args_text(orphan, "guest"), reason);
+            agent_alarm(status, "guest %s is down (desired state: running): %s", rpc_args_text(orphan, "guest"), reason);
     }
 }
 
@@ -96,7 +96,7 @@ add_maintenance(const struct guests *guests, json_t *status)
         if (json_is_true(json_object_get(host, "self")))
             json_object_set_new(host, "maintenance", json_boolean(on));
     if (on)
-        agent_alarm(status, "this host is in maintenance for %s: it gets no guests until `botella host maintenance %s off`",
+        agent_alarm(status, "this host is in maintenance for %s: it accepts no guests until `botella host maintenance %s off`",
                     text_duration(maintenance_age_ms(&guests->maintenance), age, sizeof age), guests->agent->host.name);
 }
 

@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CONSEQUENCE "a host that stands still and goes on may show its guests' addresses beside those of the guests that were " \
-                    "started elsewhere, until it hears from the array or its lease ends and botellad has stopped them"
+#define CONSEQUENCE "a host that stalls and resumes may send frames with the addresses of guests that were restarted elsewhere, " \
+                    "until the array rejects its I/O or its lease expires and botellad has stopped them"
 
 struct net_lease {
     struct agent *agent;
@@ -86,7 +86,7 @@ net_lease_volume(struct net_lease *lease, const struct volume *volume)
         return;
     if (!strcmp(state, "failed"))
         agent_tell(lease->agent, "net_lease.failed", json_pack("{s:s, s:s}", "volume", volume->label, "why", volume->net_lease_why),
-                   "network lease: the daemon of volume %s cannot keep it: %s; its guests are not bound to it; " CONSEQUENCE,
+                   "network lease: the daemon of volume %s cannot maintain it: %s; its guests are not bound to it; " CONSEQUENCE,
                    volume->label, volume->net_lease_why);
     if (!state[0])                      /* a daemon that knows of none */
         netgate_volume_gone(lease->gate, volume->uuid);
@@ -125,8 +125,8 @@ net_lease_allows(struct net_lease *lease, const struct volume *volume, const str
     if (works && !strcmp(volume->net_lease, "held"))
         return 0;
     if (works)
-        reason = volume->net_lease_why[0] ? volume->net_lease_why : "the volume's daemon does not keep it (yet)";
-    snprintf(why, why_size, "botella.conf wants a network lease (network-lease = required), which cannot be had: %s", reason);
+        reason = volume->net_lease_why[0] ? volume->net_lease_why : "the volume's daemon does not maintain it (yet)";
+    snprintf(why, why_size, "botella.conf requires a network lease (network-lease = required), which is unavailable: %s", reason);
     return BOT_EREFUSED;
 }
 

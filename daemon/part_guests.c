@@ -153,7 +153,7 @@ closed(void *context, char *why, size_t why_size)
 {
     const struct guests *guests = context;
     const char *self = guests->agent->host.name;
-    snprintf(why, why_size, "host %s is in maintenance; it gets guests again by: botella host maintenance %s off", self, self);
+    snprintf(why, why_size, "host %s is in maintenance; to let it accept guests again: botella host maintenance %s off", self, self);
     return maintenance_is_on(&guests->maintenance);
 }
 
@@ -177,7 +177,7 @@ crashed(void *context, struct guest *guest, bool again, const char *how)
     struct guests *guests = context;
     agent_tell(guests->agent, "guest.crashed",
                json_pack("{s:s, s:b, s:s}", "guest", guest_name(guest), "again", again, "how", how),
-               "guest %s: its QEMU died (%s)%s", guest_name(guest), how, again ? "; it is started again" : "");
+               "guest %s: its QEMU died (%s)%s", guest_name(guest), how, again ? "; restarting it" : "");
 }
 
 static void
@@ -189,7 +189,7 @@ qmp_seen(void *context, struct guest *guest, const struct qmp_event *event)
         agent_tell(guests->agent, "guest.cpus",
                    json_pack("{s:s, s:s, s:I}", "guest", guest_name(guest), "what", event->name, "now_ns",
                              (json_int_t)event->seen_ns),
-                   "guest %s: CPUs %s", guest_name(guest), event->name[0] == 'S' ? "stand still" : "run");
+                   "guest %s: CPUs %s", guest_name(guest), event->name[0] == 'S' ? "stopped" : "running");
 }
 
 static int
@@ -320,7 +320,7 @@ volume_resumed(struct guests *guests, struct volume *volume, const json_t *body)
 {
     long long away_ms = json_integer_value(json_object_get(body, "away_ms"));
     agent_tell(guests->agent, "volume.resumed", json_pack("{s:s, s:I}", "volume", volume->label, "away_ms", (json_int_t)away_ms),
-               "volume %s: mount.botella has ended, and another one went on after %lld ms; its guests stood still meanwhile",
+               "volume %s: mount.botella exited, and a new one took over after %lld ms; its guests' I/O was paused meanwhile",
                volume->label, away_ms);
     net_lease_volume(guests->net_lease, volume);
     rejoin_volume_added(guests->rejoin, volume);
@@ -333,7 +333,7 @@ disk_waits(struct guests *guests, const struct volume *volume, const json_t *bod
     const char *guest = rpc_args_text(body, "guest"), *why = rpc_args_text(body, "why");
     agent_tell(guests->agent, "guest.disk", json_pack("{s:s, s:s, s:b}", "guest", guest ? guest : "", "volume", volume->label, "waits",
                                                       why != NULL),
-               "guest %s: requests to its disk %s%s", guest ? guest : "?", why ? "wait until they can be done: " : "go on", why ? why : "");
+               "guest %s: requests to its disk %s%s", guest ? guest : "?", why ? "are on hold: " : "have resumed", why ? why : "");
 }
 
 static void
@@ -358,7 +358,7 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
         disk_waits(guests, volume, body);
     else if (strcmp(name, "file_misled") == 0)
         agent_tell(guests->agent, "volume.damage", json_pack("{s:s, s:O}", "volume", volume->label, "found", body),
-                   "volume %s: metadata of inode %lld is damaged: what needs it fails", volume->label,
+                   "volume %s: metadata of inode %lld is damaged: operations that need it fail", volume->label,
                    (long long)json_integer_value(json_object_get(body, "inode")));
 }
 
@@ -466,7 +466,7 @@ adopt(struct guests *guests)
 {
     int found = guest_host_adopt(guests->host);
     if (found > 0)
-        log_note("%d guests of an earlier botellad found", found);
+        log_note("found %d guests of a previous botellad", found);
     migrations_adopt(guests->migrations);
     net_lease_settled(guests->net_lease);
 }

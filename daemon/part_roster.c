@@ -48,7 +48,7 @@ refuse_elsewhere(struct agent *agent, struct rpc_request *request)
 {
     if (is_ca_host(agent))
         return false;
-    rpc_request_error(request, BOT_EREFUSED, "only host %s can do that: it keeps the cluster's CA",
+    rpc_request_error(request, BOT_EREFUSED, "only host %s can do that: it holds the cluster's CA",
                       agent->host.roster->ca_host);
     return true;
 }
@@ -200,7 +200,7 @@ handle_invite(struct rpc_request *request, json_t *args, void *data)
     if (refuse_elsewhere(agent, request))
         return;
     if (!zones || roster_zones_parse(zones, &grant.zones) || hours < 1 || hours > TOKEN_HOURS_MAX) {
-        rpc_request_error(request, -EINVAL, "zones must be names with commas between, hours from 1 to %d",
+        rpc_request_error(request, -EINVAL, "zones must be a comma-separated list of names, and hours from 1 to %d",
                           TOKEN_HOURS_MAX);
         return;
     }
@@ -214,10 +214,10 @@ handle_invite(struct rpc_request *request, json_t *args, void *data)
     if (!error)
         error = token_create(tokens_folder(agent, folder), &grant, &token);
     if (error) {
-        rpc_request_error(request, error, "the token cannot be made: %s", bot_strerror(error));
+        rpc_request_error(request, error, "the token cannot be created: %s", bot_strerror(error));
         return;
     }
-    agent_tell(agent, "host.invited", NULL, "a token for a host of zone %s was made", zones);
+    agent_tell(agent, "host.invited", NULL, "a token for a host of zone %s was created", zones);
     rpc_request_result(request, json_pack("{s:s,s:I}", "token", token_text(&token, text), "expires_s",
                                           (json_int_t)grant.expires_s));
 }
@@ -236,8 +236,8 @@ read_join(struct agent *agent, struct rpc_request *request, json_t *args, struct
         return false;
     }
     if (token_look(tokens_folder(agent, folder), secret, clock_wall_ns() / (int64_t)NS_PER_S, &grant)) {
-        log_warn("somebody who calls itself %.60s wants to join with a token that is none, used or expired", name);
-        rpc_request_error(request, BOT_EAUTH, "the token is not valid (any more): make a new one on host %s",
+        log_warn("rejected a join request from %.60s: its token is unknown, used or expired", name);
+        rpc_request_error(request, BOT_EAUTH, "the token is invalid or expired: create a new one on host %s",
                           agent->host.name);
         return false;
     }
@@ -349,9 +349,9 @@ handle_remove(struct rpc_request *request, json_t *args, void *data)
     if (error) {
         roster_free(roster);
         rpc_request_error(request, error == -EBUSY ? BOT_EREFUSED : error, "%s",
-                          error == -EINVAL ? "which host?" :
+                          error == -EINVAL ? "a host name is required" :
                           error == -ENOENT ? "there is no such host in the cluster" :
-                          error == -EBUSY  ? "this host keeps the cluster's CA and cannot be removed" :
+                          error == -EBUSY  ? "this host holds the cluster's CA and cannot be removed" :
                                              bot_strerror(error));
         return;
     }

@@ -70,7 +70,7 @@ forecast_text(const struct watched *watched, char *to, size_t size)
 {
     to[0] = '\0';
     if (watched->has_forecast)
-        snprintf(to, size, ", full in %u days if it goes on like this", watched->days);
+        snprintf(to, size, ", full in %u days at the current rate", watched->days);
     return to;
 }
 
@@ -91,7 +91,7 @@ find(struct space *space, const struct volume *volume)
     int error = space_history_read(space_history_path(space->agent->host.state_dir, volume->uuid, path, sizeof path),
                                    &watched->history);
     if (error)
-        log_warn("volume %s: what was used so far is not known: %s: %s", volume->label, path, bot_strerror(error));
+        log_warn("volume %s: cannot read the usage history: %s: %s", volume->label, path, bot_strerror(error));
     if (watched->history.count) {
         const struct space_sample *last = &watched->history.sample[watched->history.count - 1];
         watched->level = level_of(percent_of(last->used_bytes, last->total_bytes), 0);
@@ -111,7 +111,7 @@ note(struct space *space, const struct volume *volume, struct watched *watched, 
     int error = space_history_write(space_history_path(space->agent->host.state_dir, volume->uuid, path, sizeof path),
                                     &watched->history);
     if (error)
-        log_warn("volume %s: what is used is not kept: %s: %s", volume->label, path, bot_strerror(error));
+        log_warn("volume %s: cannot save the usage history: %s: %s", volume->label, path, bot_strerror(error));
 }
 
 static void
@@ -145,7 +145,7 @@ look_at(struct space *space, const struct volume *volume)
         note(space, volume, watched, &now);
     if (watched->pool_full != volume->pool_full)
         agent_tell(space->agent, "volume.pool", json_pack("{s:s, s:b}", "volume", volume->label, "full", volume->pool_full),
-                   "volume %s: the array %s", volume->label, volume->pool_full ? "has no room left for it" : "has room for it again");
+                   "volume %s: the array %s", volume->label, volume->pool_full ? "has no space left for it" : "has space for it again");
     watched->pool_full = volume->pool_full;
     if (watched->level != before)
         tell_level(space, volume, watched, watched->level > before);
@@ -165,7 +165,7 @@ on_timer(void *data)
         if (is_known(volume))
             look_at(space, volume);
     if (qb_loop_timer_add(space->agent->loop, QB_LOOP_LOW, LOOK_MS * NS_PER_MS, space, on_timer, &space->timer))
-        log_err("nobody looks at the volumes' space any more: no timer");
+        log_err("free space monitoring has stopped: no timer");
 }
 
 /* --- the part ------------------------------------------------------------------------------------------------------------- */
@@ -178,7 +178,7 @@ add_status(void *self, json_t *status)
     for (const struct volume *volume = volumes_first(space->agent->volumes); volume; volume = volume->next) {
         const struct watched *watched = is_known(volume) ? find(space, volume) : NULL;
         if (watched && volume->pool_full)
-            agent_alarm(status, "the array has no room left for volume %s: its guests stand still until the array's pool is larger",
+            agent_alarm(status, "the array has no space left for volume %s: its guests are paused until the array's pool is extended",
                         volume->label);
         if (watched && (watched->level >= ALARM_PERCENT || (watched->has_forecast && watched->days < ALARM_DAYS)))
             agent_alarm(status, "volume %s is %u %% full: %s are free%s; guests pause when it is full: botella volume df %s",

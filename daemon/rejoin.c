@@ -94,7 +94,7 @@ run(struct attempt *attempt, char *const *argv)
     attempt->why[got > 0 ? got : 0] = '\0';
     attempt->why[strcspn(attempt->why, "\n")] = '\0';
     if (error && !attempt->why[0])
-        snprintf(attempt->why, sizeof attempt->why, "%s: %s", argv[0], error == -ETIMEDOUT ? "it does not end" : "it failed");
+        snprintf(attempt->why, sizeof attempt->why, "%s: %s", argv[0], error == -ETIMEDOUT ? "it does not exit" : "it failed");
     return error;
 }
 
@@ -103,7 +103,7 @@ wait_for_daemon(struct attempt *attempt)
 {
     for (unsigned waited_ms = 0; kill(attempt->daemon, 0) == 0; waited_ms += 50) {
         if (waited_ms >= DAEMON_MS) {
-            snprintf(attempt->why, sizeof attempt->why, "mount.botella (process %d) does not end: something still uses %.200s",
+            snprintf(attempt->why, sizeof attempt->why, "mount.botella (process %d) does not exit: something still uses %.200s",
                      (int)attempt->daemon, attempt->mount_point);
             return -EBUSY;
         }
@@ -136,7 +136,7 @@ tell(const struct entry *entry, const struct attempt *attempt)
     if (attempt->error)
         agent_tell(agent, "volume.rejoin_failed", json_pack("{s:s, s:s, s:s}", "volume", entry->label, "mount_point",
                                                             entry->mount_point, "why", attempt->why),
-                   "volume %s cannot be mounted again yet: %s; this host goes on trying", entry->label, attempt->why);
+                   "volume %s cannot be mounted again yet: %s; retrying", entry->label, attempt->why);
     else
         agent_tell(agent, "volume.rejoined", json_pack("{s:s, s:s}", "volume", entry->label, "mount_point", entry->mount_point),
                    "volume %s, which was lost, is mounted again on %s", entry->label, entry->mount_point);
@@ -207,7 +207,7 @@ on_timer(void *arg)
         if (entry->wanted && !entry->busy && clock_now_ms() >= entry->at_ms && !has_guests(entry))
             try(entry);
     if (qb_loop_timer_add(rejoin->agent->loop, QB_LOOP_LOW, TICK_MS * NS_PER_MS, rejoin, on_timer, &rejoin->timer))
-        log_err("volumes are not mounted again any more: no timer");
+        log_err("automatic remounting has stopped: no timer");
 }
 
 static struct entry *

@@ -34,7 +34,7 @@ keep(const struct guest *guest)
 {
     bool here = !guest_is_down(guest) && guest->machine.state != GUEST_TAKING && guest->machine.state != GUEST_RELEASING;
     if (here && !guest->owning && guest_save(guest))
-        log_warn("guest %s: its state cannot be kept for a restart of botellad", guest->name);
+        log_warn("guest %s: its state cannot be saved for a restart of botellad", guest->name);
 }
 
 const struct guest_conf *
@@ -60,7 +60,7 @@ tell_crash(struct guest *guest)
     const struct guest_host_config *config = &guest->host->config;
     bool again = guest->machine.state == GUEST_LAUNCHING;
     log_err("guest %s: %s; %s", guest->name, guest->why[0] ? guest->why : "QEMU died",
-            again ? "it is started again" : "too often within ten minutes, it stays down");
+            again ? "restarting it" : "too often within ten minutes, it stays down");
     if (config->ops && config->ops->crashed)
         config->ops->crashed(config->context, guest, again, guest->why);
 }
@@ -194,7 +194,7 @@ void
 guest_feed(struct guest *guest, enum guest_event event)
 {
     if (guest->queued == GUEST_EVENTS_MAX) {
-        log_err("guest %s: %s is lost: too many events", guest->name, guest_event_name(event));
+        log_err("guest %s: %s was dropped: too many events", guest->name, guest_event_name(event));
         return;
     }
     guest->queue[guest->queued++] = event;
@@ -225,7 +225,7 @@ refusal(const struct guest *guest, enum guest_event event, int error, char *text
     if (error == BOT_EREFUSED && (event == GUEST_EV_SHUTDOWN || event == GUEST_EV_REBOOT))
         return "it is paused and cannot power off: resume it, or stop it";
     if ((error == BOT_ERUNNING || error == -EBUSY) && state == GUEST_INCOMING)
-        return "it is just arriving here by a migration";
+        return "it is being migrated to this host";
     if (error == BOT_ERUNNING) {
         snprintf(text, size, "it is held by %s: %s for %llu s", guest->host->name, guest_state_name(state),
                  (unsigned long long)(clock_now_ms() - guest->machine.entered_ms) / 1000);
@@ -255,7 +255,7 @@ goal_of(enum guest_event event)
 int
 guest_check_idle(const struct guest *guest, char *why, size_t why_size)
 {
-    char text[GUEST_WHY_SIZE] = "its files are just being changed";
+    char text[GUEST_WHY_SIZE] = "its files are being modified";
     int error = guest->editing ? -EBUSY : guest_check_alone(guest, text, sizeof text);
     if (error)
         snprintf(why, why_size, "guest %s: %s", guest->name, text);
@@ -324,7 +324,7 @@ guest_open_incoming(struct guest *guest, const struct qemu_config *config, bool 
                     size_t why_size)
 {
     if (strcmp(config->conf.name, guest->name)) {
-        snprintf(why, why_size, "guest %s: what comes is %s", guest->name, config->conf.name);
+        snprintf(why, why_size, "guest %s: the incoming guest is %s", guest->name, config->conf.name);
         return BOT_ECONFIG;
     }
     int error = guest_may_start(guest, &config->conf, why, why_size);
@@ -357,7 +357,7 @@ guest_stays(const struct guest *guest)
 {
     if (guest->conf.migrate == GUEST_MIGRATE_OFF)
         return "migrate = off in its guest.conf";
-    return guest->machine.asleep ? "it was paused when it came here, and QEMU can send it on only after it has run: resume it" : NULL;
+    return guest->machine.asleep ? "it was paused when it was migrated here, and QEMU can migrate it again only after it has run: resume it" : NULL;
 }
 
 int
@@ -379,7 +379,7 @@ guest_reload(struct guest *guest, char *why, size_t why_size)
     const struct guest_look *look = guest_files_see(guest->host, guest->volume, guest->name);
     int error = !look ? -ENOENT : look->error ? look->error : look->conf_error;
     if (error == -ETIMEDOUT)
-        snprintf(why, why_size, "guest %s: its volume %s does not answer", guest->name, guest->volume);
+        snprintf(why, why_size, "guest %s: its volume %s does not respond", guest->name, guest->volume);
     else if (error)
         snprintf(why, why_size, "%s", look && look->wrong ? look->wrong : bot_strerror(error));
     if (error)
@@ -429,7 +429,7 @@ guest_free(struct guest *guest)
     while (guest->waiters) {
         struct guest_waiter *waiter = guest->waiters;
         guest->waiters = waiter->next;
-        finish(waiter, -ECANCELED, "botellad is ending");
+        finish(waiter, -ECANCELED, "botellad is shutting down");
     }
     free(guest->resolved);
     free(guest);

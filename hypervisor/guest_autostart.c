@@ -80,7 +80,7 @@ guest_autostart_note(struct guest_host *host)
     for (struct guest_volume *volume = host->volumes; volume; volume = volume->next) {
         int error = volume->mount[0] && !volume->noted ? write_note(host, volume, path) : 0;
         if (error)
-            log_warn("%s cannot be written: %s; a botellad after this one may start guests that were shut down", path, bot_strerror(error));
+            log_warn("%s cannot be written: %s; the next botellad may start guests that were shut down", path, bot_strerror(error));
         volume->noted = true;
     }
 }
@@ -103,10 +103,10 @@ autostart_failed(struct guest *guest, int error, const char *why)
     if (error == BOT_ELOCKED || error == BOT_ESTALE) {
         log_info("guest %s: not started here: %s", guest->name, why);
     } else if (again) {
-        log_warn("guest %s cannot be started by itself yet: %s", guest->name, why);
+        log_warn("guest %s cannot be started automatically yet: %s", guest->name, why);
         guest->autostart_ms = clock_now_ms() + RETRY_MS;
     } else if (error != BOT_ERUNNING) {
-        log_err("guest %s cannot be started by itself: %s", guest->name, why);
+        log_err("guest %s cannot be started automatically: %s", guest->name, why);
     }
 }
 
@@ -154,9 +154,9 @@ waits_for_person(const struct guest *guest, const struct run_record_state *state
 {
     uint64_t limit = guest->conf.failover_limit;
     if (state->copied)
-        return "it came with a copy of a volume, and the one that it was copied from may run";
+        return "it is on a copy of a volume, and the original guest may be running";
     if (state->given_up || (limit && state->deaths > limit))
-        return "too many hosts died soon after they had started it; first find out why";
+        return "too many hosts died soon after they had started it; investigate the cause first";
     return NULL;
 }
 
@@ -174,12 +174,12 @@ autostart_asked(void *arg, int error, const struct run_record_state *state, cons
     }
     if (!error && guest->autostart_again && state->stopped) {
         free(start);
-        autostart_failed(guest, BOT_ESTALE, "somebody has stopped it meanwhile");
+        autostart_failed(guest, BOT_ESTALE, "it was stopped in the meantime");
         return;
     }
     const char *reason = error ? NULL : waits_for_person(guest, state);
     if (reason) {
-        log_warn("guest %s is not started by itself, only by `botella start %s`: %s", guest->name, guest->name, reason);
+        log_warn("guest %s is not started automatically, only by `botella start %s`: %s", guest->name, guest->name, reason);
         set_autostarting(guest, false);
         free(start);
         return;

@@ -175,7 +175,7 @@ looking_end(struct looking *looking)
         struct guest_look *look = new_look(&looking->seen, looking->waits_for[i], "");
         if (look)
             look->error = -ETIMEDOUT;
-        log_warn("volume %s does not answer: what guests it has cannot be seen", looking->waits_for[i]);
+        log_warn("volume %s does not respond: its guests cannot be listed", looking->waits_for[i]);
     }
     const struct guest_look *before = host->looks;
     bool looked = host->looked;
@@ -378,7 +378,7 @@ guest_files_volume_gone(struct guest_host *host, const char *mountpoint)
         if (!looking->open) {
             (void)qb_loop_timer_del(host->loop, looking->timer);
             if (loop_soon(host->loop, on_late, looking, &looking->timer))
-                log_err("a look at guests does not end: no timer");
+                log_err("a scan of guests cannot finish: no timer");
         }
     }
     works_cancel(host, mountpoint);
@@ -409,7 +409,7 @@ guest_files_see(struct guest_host *host, const char *mountpoint, const char *nam
         return look ? look : guest_host_looked(host, mountpoint, "");
     }
     if (!host->config.reads_at_once) {
-        log_err("guest %s on %s: not looked at before (a defect of botellad)", name, mountpoint);
+        log_err("guest %s on %s: not scanned before use (a bug in botellad)", name, mountpoint);
         return &nothing;
     }
     guest_files_forget(host);

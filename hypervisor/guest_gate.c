@@ -49,7 +49,7 @@ guest_gate(struct guest *guest)
     if (!config->netgate || !config->ops || !config->ops->volume_uuid)
         return;
     if (config->ops->volume_uuid(config->context, guest->volume, guest->volume_uuid))
-        log_warn("guest %s: its volume %s is not there: its frames are not bound to the network lease", guest->name, guest->volume);
+        log_warn("guest %s: its volume %s is not mounted: its frames are not bound to the network lease", guest->name, guest->volume);
     else
         add_taps(guest, gated);
 }

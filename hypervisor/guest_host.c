@@ -48,12 +48,12 @@ prepare(struct guest_host *host, char *why, size_t why_size)
     if (!error)
         error = make_directory(host->log_directory, 0751);
     if (error) {
-        snprintf(why, why_size, "%s and %s cannot be made: %s", path, host->log_directory, bot_strerror(error));
+        snprintf(why, why_size, "%s and %s cannot be created: %s", path, host->log_directory, bot_strerror(error));
         return error;
     }
     error = qemu_machine_types(host->qemu, host->machine_q35, host->machine_pc);
     if (error)
-        snprintf(why, why_size, "%s cannot be asked for its machine types: %s", host->qemu, bot_strerror(error));
+        snprintf(why, why_size, "cannot query %s for its machine types: %s", host->qemu, bot_strerror(error));
     /* What is wrong with the user is said when a guest is to start: the rest works without. */
     else if (host->config.unprivileged && qemu_user_find(&host->user, host->no_user, sizeof host->no_user))
         log_err("guests cannot be started here: %s", host->no_user);
@@ -185,7 +185,7 @@ tick(void *arg)
     }
     guest_autostart_note(host);
     if (qb_loop_timer_add(host->loop, QB_LOOP_LOW, TICK_MS * NS_PER_MS, host, tick, &host->timer))
-        log_err("guests are not looked after any more: no timer");
+        log_err("guest monitoring has stopped: no timer");
 }
 
 /* --- volumes ------------------------------------------------------------------------------------------------------ */
@@ -247,7 +247,7 @@ void
 guest_host_remove_volume(struct guest_host *host, const char *mountpoint, bool lost)
 {
     if (lost) {
-        log_note("volume %s is not here any more: its guests on this host are ended", mountpoint);
+        log_note("volume %s is no longer available: stopping its guests on this host", mountpoint);
         feed_all(host, mountpoint, GUEST_EV_VOLUME_LOST);
     }
     struct guest_volume **link = guest_host_find_volume(host, mountpoint), *volume = *link;
@@ -307,7 +307,7 @@ not_found(struct guest_host *host, const char *name, const char *silent, char *w
     if (host->closing)
         return -ECANCELED;
     if (silent) {
-        snprintf(why, why_size, "guest %s was not found, and volume %s does not answer", name, silent);
+        snprintf(why, why_size, "guest %s was not found, and volume %s does not respond", name, silent);
         return -ETIMEDOUT;
     }
     snprintf(why, why_size, "there is no guest %s", name);
@@ -343,7 +343,7 @@ guest_get(struct guest_host *host, const char *name, const char *volume, struct 
         if (error)
             continue;
         if (found) {
-            snprintf(why, why_size, "guest %s is on %s and on %s: say which", name, found, v->mountpoint);
+            snprintf(why, why_size, "guest %s is on %s and on %s: specify the volume", name, found, v->mountpoint);
             return BOT_EREFUSED;
         }
         found = v->mountpoint;

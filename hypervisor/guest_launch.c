@@ -280,7 +280,7 @@ prepare_and_run(struct guest *guest, struct start *start)
     /* Before there is a QEMU: one that the next botellad knows nothing of would be nobody's. */
     error = guest_save(guest);
     if (error)
-        guest_say(guest, error, "its state cannot be kept in %s/guests for a restart of botellad", guest->host->run_directory);
+        guest_say(guest, error, "its state cannot be saved in %s/guests for a restart of botellad", guest->host->run_directory);
     return error ? error : run(guest, start);
 }
 
@@ -341,7 +341,7 @@ say_rights(struct guest *guest, bool kvm)
     size_t length = strlen(guest->why);
     snprintf(guest->why + length, sizeof guest->why - length, ". QEMU runs as user %d, not as root: %s", (int)guest->host->user.uid,
              kvm ? "/dev/kvm must belong to a group that may read and write it, as group kvm"
-                 : "let all read the file and enter the folders above it, or put it into the guest's folder");
+                 : "make the file and its parent directories world-readable, or put it into the guest's directory");
 }
 
 void
@@ -386,13 +386,13 @@ on_process(int32_t fd, int32_t revents, void *arg)
         return 0;
     guest_unwatch_process(guest);
     process_forget(&guest->process);
-    snprintf(what, sizeof what, "QEMU ended with %s", process_status_text(status, text, sizeof text));
+    snprintf(what, sizeof what, "QEMU exited with %s", process_status_text(status, text, sizeof text));
     log_info("guest %s: %s", guest->name, what);
     if (guest->machine.state != GUEST_STOPPING)
         guest_say_log(guest, what);
     guest_disconnect(guest);
     if (refused_io_uring(guest)) {
-        log_note("guest %s: QEMU cannot use io_uring here (%s); with threads then", guest->name, guest->why);
+        log_note("guest %s: QEMU cannot use io_uring here (%s); falling back to threads", guest->name, guest->why);
         guest->aio = guest->host->aio = QEMU_AIO_THREADS;
         guest_clean(guest);
         if (guest_launch(guest, guest->machine.state == GUEST_INCOMING))

@@ -96,7 +96,7 @@ published(void *arg, int error, const struct run_record_state *state, const char
 {
     (void)arg, (void)state;
     if (error)
-        log_info("other hosts see later whose a guest's disks are: %s", why);
+        log_info("other hosts will see the new owner of a guest's disks with a delay: %s", why);
 }
 
 static void
@@ -111,11 +111,11 @@ owned(void *arg, int error)
     if (owning->changed && !owning->incoming)
         guest->host->config.record->publish(guest->host->config.record_context, guest->volume, guest->name, published, NULL);
     if (guest->as_root)
-        log_warn("guest %s: its disks are not user %d's, as the host that it comes from runs QEMU as another one: here its QEMU runs as "
-                 "root until the guest is stopped and started", guest->name, (int)owning->user.uid);
+        log_warn("guest %s: its disks are not owned by user %d, as the source host runs QEMU as another user: here its QEMU runs "
+                 "as root until the guest is stopped and started", guest->name, (int)owning->user.uid);
     bool wanted = guest->machine.state == GUEST_LAUNCHING || guest->machine.state == GUEST_INCOMING;
     if (error)
-        guest_say(guest, error, "its volume went away");
+        guest_say(guest, error, "its volume became unavailable");
     else if (owning->error)
         guest_say(guest, owning->error, "%s", owning->why);
     if (!error && !owning->error && wanted)

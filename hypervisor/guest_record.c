@@ -91,7 +91,7 @@ on_wish_read(void *arg, int error, const struct run_record_state *state, const c
         return;
     }
     if (guest->rescuing && state->stopped) {
-        guest_say(guest, BOT_ESTALE, "somebody has stopped it meanwhile");
+        guest_say(guest, BOT_ESTALE, "it was stopped in the meantime");
         guest_feed(guest, GUEST_EV_STOP);
     }
     guest->rescuing = guest->rescuing || (state->wanted && guest->machine.wanted == GUEST_WANT_RUNNING);
@@ -115,7 +115,7 @@ on_taken(void *arg, int error, const struct run_record_state *state, const char 
     if (!guest)
         return;
     if (error == -EBUSY)
-        guest_say(guest, error, "its files are just being changed");
+        guest_say(guest, error, "its files are being modified");
     else if (error)
         say_record(guest, "take", error, state, why);
     if (error)
@@ -168,7 +168,7 @@ on_released(void *arg, int error, const struct run_record_state *state, const ch
         return;
     bool gone = !error || is_not_ours(error);
     if (!gone)
-        log_warn("guest %s: its run record cannot be released: %s; tried again", guest->name, why);
+        log_warn("guest %s: its run record cannot be released: %s; retrying", guest->name, why);
     guest_feed(guest, gone ? GUEST_EV_RELEASED : GUEST_EV_RELEASE_FAILED);
 }
 
@@ -233,7 +233,7 @@ on_wanted(void *arg, int error, const struct run_record_state *state, const char
         return;
     guest->wanted_call = NULL;
     if (error) {
-        log_warn("guest %s: its run record does not say what is wanted of it: %s", guest->name, why);
+        log_warn("guest %s: its desired state cannot be written to its run record: %s", guest->name, why);
         guest->told = false;
     }
     bool waits = guest->release_waits && guest->machine.state == GUEST_RELEASING;
@@ -355,9 +355,9 @@ on_freed(void *arg, int error, const struct run_record_state *state, const char 
     const struct guest *guest = arg;
     (void)state;
     if (error)
-        log_warn("guest %s: its run record, which was left behind, cannot be freed: %s", guest->name, why);
+        log_warn("guest %s: its stale run record cannot be released: %s", guest->name, why);
     else
-        log_note("guest %s: its run record was left behind, and is free now", guest->name);
+        log_note("guest %s: its stale run record was released", guest->name);
 }
 
 static void

@@ -262,7 +262,7 @@ add_running(void *arg, struct guest *guest)
 {
     const struct silent_volume *silent = arg;
     if (!strcmp(guest_volume(guest), silent->volume) && !guest_is_down(guest))
-        add_entry(silent->listing, guest, false, "its volume does not answer");
+        add_entry(silent->listing, guest, false, "its volume does not respond");
 }
 
 static void

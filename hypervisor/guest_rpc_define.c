@@ -76,7 +76,7 @@ went_wrong(struct edit *edit, int error)
     if (error == -ENOMEM)
         rpc_request_error(edit->request, error, "out of memory");
     else if (error)
-        rpc_request_error(edit->request, error, "guest %s: volume %s went away meanwhile", edit->name, edit->volume);
+        rpc_request_error(edit->request, error, "guest %s: volume %s became unavailable", edit->name, edit->volume);
     else if (edit->error)
         rpc_request_error(edit->request, edit->error, "%s", *edit->why ? edit->why : bot_strerror(edit->error));
     return error || edit->error;
@@ -139,9 +139,9 @@ guest_rpc_check(struct rpc_request *request, json_t *args, void *data)
     for (; line; line = strtok_r(NULL, "\n", &save))
         (void)json_array_append_new(errors, rpc_json_text(line));
     if (error && !lines)
-        (void)json_array_append_new(errors, rpc_json_text(look ? bot_strerror(error) : "its volume does not answer"));
+        (void)json_array_append_new(errors, rpc_json_text(look ? bot_strerror(error) : "its volume does not respond"));
     if (!error && strcmp(look->conf.name, guest_name(guest)))
-        (void)json_array_append_new(errors, rpc_json_text("name is not that of its directory"));
+        (void)json_array_append_new(errors, rpc_json_text("name does not match its directory"));
     if (!error && guest_may_start(guest, &look->conf, why, sizeof why))
         (void)json_array_append_new(errors, rpc_json_text(why));
     rpc_request_result(request, json_pack("{s:b, s:o}", "good", !error && json_array_size(errors) == 0, "errors", errors));
@@ -185,7 +185,7 @@ guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -EINVAL, "%s",
                           !name          ? "\"guest\" is missing"
                           : !*volume     ? "no volume is mounted on this host (mount -t botella SOURCE DIR)"
-                          : *volume == '?' ? "several volumes are mounted: say which"
+                          : *volume == '?' ? "several volumes are mounted: specify one"
                                            : "that is not a volume mounted on this host");
         return;
     }
@@ -237,11 +237,11 @@ guest_rpc_set(struct rpc_request *request, json_t *args, void *host)
     const char *key = rpc_args_text(args, "key");
     const json_t *value = json_object_get(args, "value");
     if (!key || (!json_is_string(value) && !json_is_null(value))) {
-        rpc_request_error(request, -EINVAL, "\"key\" must be a text, and \"value\" a text or null");
+        rpc_request_error(request, -EINVAL, "\"key\" must be a string, and \"value\" a string or null");
         return;
     }
     if (!strcmp(key, "name") || !strcmp(key, "uuid")) {
-        rpc_request_error(request, BOT_EREFUSED, "a guest keeps its name and its uuid");
+        rpc_request_error(request, BOT_EREFUSED, "a guest's name and uuid cannot be changed");
         return;
     }
     struct edit *edit = new_edit(request, host, guest_name(guest), guest_volume(guest));
@@ -296,7 +296,7 @@ on_delete_released(void *arg, int error, const struct run_record_state *state, c
     (void)state;
     struct edit *edit = arg;
     if (error)
-        log_warn("guest %s: deleted, but its run record was not given back: %s", edit->name, why);
+        log_warn("guest %s: deleted, but its run record was not released: %s", edit->name, why);
     begin(edit, delete_rest_work, deleted);
 }
 
@@ -305,7 +305,7 @@ on_given_back(void *arg, int error, const struct run_record_state *state, const 
 {
     (void)arg, (void)state;
     if (error)
-        log_warn("a run record was not given back: %s", why);
+        log_warn("a run record was not released: %s", why);
 }
 
 /* An edit goes on after its first work: with what the thread has left. */

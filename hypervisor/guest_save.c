@@ -119,7 +119,7 @@ read_resolved(struct guest *guest)
     json_t *json = json_load_file(path, 0, NULL);
     guest->resolved = calloc(1, sizeof *guest->resolved);
     if (!json || !guest->resolved || qemu_config_from_json(json, guest->resolved, why, sizeof why)) {
-        log_warn("guest %s: %s: %s; it runs on, but is not restarted in place with what it had", guest->name, path,
+        log_warn("guest %s: %s: %s; it keeps running, but cannot be restarted in place with the same configuration", guest->name, path,
                  why);
         free(guest->resolved);
         guest->resolved = NULL;
@@ -138,7 +138,7 @@ guest_adopt(struct guest_host *host, const char *name)
     snprintf(path, sizeof path, "%.400s/guests/%.64s/state.json", host->run_directory, name);
     json_t *json = json_load_file(path, 0, NULL);
     if (!json || !read_saved(json, &saved) || text_check_name(name)) {
-        log_warn("%s cannot be read: what it says of guest %s is lost", path, name);
+        log_warn("%s cannot be read: the saved state of guest %s is lost", path, name);
     } else if (strcmp(saved.boot, host->boot_id)) {
         log_info("%s is from another boot", path);
     } else if ((guest = guest_new(host, name, saved.volume)) != NULL) {
@@ -155,8 +155,8 @@ guest_adopt(struct guest_host *host, const char *name)
         int error = process_find(saved.pid, saved.start_ticks, &guest->process);
         if (!error)
             error = guest_watch_process(guest);
-        log_note("guest %s: found again, %s, QEMU %d%s", name, guest_state_name(saved.machine.state), (int)saved.pid,
-                 error ? " has ended" : "");
+        log_note("guest %s: reattached, %s, QEMU %d%s", name, guest_state_name(saved.machine.state), (int)saved.pid,
+                 error ? " has exited" : "");
         struct guest_step step = guest_machine_adopt(&guest->machine, &saved.machine, !error, clock_now_ms());
         guest_perform(guest, step.actions);
     }

@@ -171,7 +171,7 @@ send_call(struct call *call, const char *verb, json_t *args)
     if (!error)
         return;
     call->error = error;
-    snprintf(call->why, sizeof call->why, "mount.botella of %.160s cannot be asked: %s", call->volume,
+    snprintf(call->why, sizeof call->why, "mount.botella of %.160s cannot be reached: %s", call->volume,
              bot_strerror(error));
     if (loop_soon(call->rpc->loop, not_sent, call, NULL))
         not_sent(call);
@@ -277,7 +277,7 @@ on_bypass(void *data, const struct rpc_answer *answer)
 static void
 no_bypass(void *data)
 {
-    on_bypass(data, &(struct rpc_answer){ .error = -ENOTCONN, .message = "mount.botella cannot be asked" });
+    on_bypass(data, &(struct rpc_answer){ .error = -ENOTCONN, .message = "mount.botella cannot be reached" });
 }
 
 static void

@@ -101,7 +101,7 @@ remember(struct failover *failover, const char *host, const struct judge *judge)
 {
     int error = quarantine_note(failover->quarantine, host, judge, clock_now_ns(), clock_wall_ns());
     if (error)
-        log_warn("host %s: its deaths and its quarantine are forgotten when botellad restarts: %s", host, bot_strerror(error));
+        log_warn("host %s: its failure count and its quarantine will be lost when botellad restarts: %s", host, bot_strerror(error));
 }
 
 /* --- guests of the dead ----------------------------------------------------------------------------------------------- */

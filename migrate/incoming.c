@@ -66,7 +66,7 @@ listening(void *arg, int error, json_t *result, const char *why)
     const char *address = config->net->address(config->net_context, in->migrations->self);
     in->calls--;
     if (error || !port || !address) {
-        open_failed(in, error ? why : "QEMU does not say where it listens");
+        open_failed(in, error ? why : "QEMU did not report its listening address");
         return;
     }
     char uri[128];
@@ -117,7 +117,7 @@ opened(void *arg, int error, const char *why)
         error = migration_secret_use(guest, in->id, in->secret, true, step_failed, in, &commands);
     in->calls += commands;
     if (error) {
-        open_failed(in, "no key for the transfer of memory could be made");
+        open_failed(in, "cannot create a key for the memory transfer");
         return;
     }
     if (!send_command(in, guest, "migrate-set-capabilities", migration_capabilities(false), step_failed) ||
@@ -208,7 +208,7 @@ started(void *arg, int error, const char *why)
     struct incoming *in = arg;
     in->calls--;
     if (error)
-        log_warn("guest %s from %s: letting it go on: %s", in->guest, in->from, why);
+        log_warn("guest %s from %s: resuming it: %s", in->guest, in->from, why);
     feed(in, error ? DEST_EV_CONT_FAILED : DEST_EV_RUNS);
 }
 
@@ -478,7 +478,7 @@ on_prepare(struct rpc_request *request, json_t *args, void *data)
     else if (guest_host_is_open(migrations->config.guests, why, sizeof why))
         rpc_request_error(request, BOT_EREFUSED, "%s", why);
     else if (find(migrations, guest))
-        rpc_request_error(request, -EALREADY, "guest %s is coming to %s already", guest, migrations->self);
+        rpc_request_error(request, -EALREADY, "guest %s is already being migrated to %s", guest, migrations->self);
     else
         prepare(migrations, request, args, volume);
 }
@@ -514,7 +514,7 @@ stray_returned(void *arg, int error, const struct run_record_state *state, const
 {
     struct rpc_request *request = arg;
     (void)error, (void)state, (void)why;
-    rpc_request_error(request, BOT_EREFUSED, "no such migration here; the guest was given back");
+    rpc_request_error(request, BOT_EREFUSED, "no such migration here; the guest was returned to its source");
 }
 
 /* A call about a migration that this botellad does not know: what may have been granted to us goes back. */
@@ -554,7 +554,7 @@ on_abort(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     rpc_request_result(request, NULL);
-    say(in, "the source gave up");
+    say(in, "the source aborted the migration");
     feed(in, DEST_EV_ABORT);
 }
 
@@ -620,9 +620,9 @@ incoming_stop(struct migrations *migrations)
 {
     for (struct incoming *in = migrations->incoming; in; in = in->next) {
         if (in->prepare)
-            rpc_request_error(in->prepare, -ECANCELED, "botellad ends");
+            rpc_request_error(in->prepare, -ECANCELED, "botellad is shutting down");
         if (in->accept)
-            rpc_request_error(in->accept, BOT_EUNKNOWN, "botellad ends");
+            rpc_request_error(in->accept, BOT_EUNKNOWN, "botellad is shutting down");
         in->prepare = in->accept = NULL;
     }
 }

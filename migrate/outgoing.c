@@ -60,7 +60,7 @@ is_lost(int error)
 static void
 lost(struct outgoing *out)
 {
-    outgoing_say(out, "the other host is silent");
+    outgoing_say(out, "the other host does not respond");
     outgoing_feed(out, SOURCE_EV_D_LOST);
 }
 
@@ -214,7 +214,7 @@ cancel_qemu(struct outgoing *out)
     struct qmp *qmp = guest ? guest_qmp(guest) : NULL;
     int error = qmp ? qmp_send_at_once(qmp, "yank", json_pack("{s:[{s:s}]}", "instances", "type", "migration"), 0, NULL, NULL) : -ENOTCONN;
     if (error)
-        log_info("guest %s: migration: its connection is not ended at once: %s", out->guest, bot_strerror(error));
+        log_info("guest %s: migration: its connection cannot be closed immediately: %s", out->guest, bot_strerror(error));
     send_command(out, "migrate_cancel", NULL, command_sent);
 }
 
@@ -345,7 +345,7 @@ quit(void *arg, int error, const char *why)
     struct outgoing *out = arg;
     out->calls--;
     if (error)
-        log_warn("guest %s: QEMU here does not end after its migration: %s", out->guest, why);
+        log_warn("guest %s: QEMU here does not exit after its migration: %s", out->guest, why);
 }
 
 static void
@@ -588,7 +588,7 @@ migrations_check(struct migrations *migrations, struct guest *guest, const char 
         return BOT_EREFUSED;
     }
     if (find(migrations, guest_name(guest))) {
-        snprintf(why, why_size, "guest %s is being moved already", guest_name(guest));
+        snprintf(why, why_size, "guest %s is already being migrated", guest_name(guest));
         return -EALREADY;
     }
     return 0;
@@ -664,7 +664,7 @@ outgoing_adopt(struct migrations *migrations, struct guest *guest)
         out = outgoing_new(migrations, guest, OUTGOING_TO_UNKNOWN);
     if (!out)
         return;
-    outgoing_say(out, "botellad was restarted on the way");
+    outgoing_say(out, "botellad was restarted during the migration");
     out->adopting = true;
 }
 
@@ -674,7 +674,7 @@ adopt_soon(struct outgoing *out)
 {
     struct guest *guest = guest_of(out);
     if (!guest || guest_machine(guest)->state != GUEST_MIGRATING) {
-        migration_why(out->why, "its volume is not here any more");
+        migration_why(out->why, "its volume is no longer available");
         out->step.outcome = SOURCE_STOPPED;
         outgoing_report(out);
     } else if (!guest_machine(guest)->qemu) {
@@ -690,11 +690,11 @@ outgoing_stop(struct migrations *migrations)
 {
     for (struct outgoing *out = migrations->outgoing; out; out = out->next) {
         if (out->request)
-            rpc_request_error(out->request, -ECANCELED, "botellad ends; the migration of %s goes on and is finished or undone by "
-                              "the next one", out->guest);
+            rpc_request_error(out->request, -ECANCELED, "botellad is shutting down; the migration of %s continues and is "
+                              "completed or rolled back after the restart", out->guest);
         if (out->canceller)
-            rpc_request_error(out->canceller, -ECANCELED, "botellad ends; the migration of %s is finished or undone by the next one",
-                              out->guest);
+            rpc_request_error(out->canceller, -ECANCELED, "botellad is shutting down; the migration of %s is completed or "
+                              "rolled back after the restart", out->guest);
         out->request = out->canceller = NULL;
     }
 }

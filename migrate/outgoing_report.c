@@ -23,8 +23,8 @@ outgoing_progress(struct outgoing *out, const json_t *migration)
     if (!out->request || !ram)
         return;
     if (slowed_percent)             /* it writes faster than its memory can be sent: auto-converge */
-        snprintf(slowed, sizeof slowed, ", slowed down by %d %%", slowed_percent);
-    snprintf(text, sizeof text, "%s: its memory goes to %s%s", out->guest, out->to, slowed);
+        snprintf(slowed, sizeof slowed, ", throttled by %d %%", slowed_percent);
+    snprintf(text, sizeof text, "%s: transferring memory to %s%s", out->guest, out->to, slowed);
     rpc_request_progress(out->request, json_pack("{s:s, s:s, s:I, s:I, s:I, s:i, s:I, s:I}", "text", text, "state", state ? state : "",
                                                  "transferred", (json_int_t)out->memory_bytes, "remaining", remaining, "total", total,
                                                  "slowed_percent", slowed_percent, "done_bytes", total - remaining, "total_bytes",
@@ -36,7 +36,7 @@ report_success(struct outgoing *out)
 {
     uint64_t now_ns = clock_now_ns();
     double total_ms = (double)(now_ns - out->began_ns) / 1e6;
-    char stood[64] = "for how long it stood still is not known";
+    char stood[64] = "downtime unknown";
     json_t *body = json_pack("{s:s, s:s, s:s, s:f, s:n, s:I, s:b}", "guest", out->guest, "from", out->migrations->self, "to", out->to,
                              "total_ms", total_ms, "downtime_ms", "memory_bytes", (json_int_t)out->memory_bytes, "paused", out->paused);
     int64_t downtime_ns;
@@ -44,9 +44,9 @@ report_success(struct outgoing *out)
         snprintf(stood, sizeof stood, "it stays paused there");
     else if (source_downtime(out->stop_ns, out->told_ns, out->timed ? &out->took_ns : NULL, &downtime_ns)) {
         json_object_set_new(body, "downtime_ms", json_real((double)downtime_ns / 1e6));
-        snprintf(stood, sizeof stood, "it stood still for %.1f ms", (double)downtime_ns / 1e6);
+        snprintf(stood, sizeof stood, "downtime %.1f ms", (double)downtime_ns / 1e6);
     }
-    log_note("guest %s: moved to %s in %.0f ms; %s", out->guest, out->to, total_ms, stood);
+    log_note("guest %s: migrated to %s in %.0f ms; %s", out->guest, out->to, total_ms, stood);
     migration_tell(out->migrations, "migrate.done", json_incref(body));
     if (out->request)
         rpc_request_result(out->request, json_incref(body));
@@ -57,11 +57,11 @@ static void
 report_failure(struct outgoing *out, const char *outcome)
 {
     int error = out->off ? BOT_ENOTRUNNING : out->step.outcome == SOURCE_CANCELLED ? -ECANCELED : out->refusal ? out->refusal : BOT_EPEER;
-    log_warn("guest %s: not moved to %s: %s%s%s", out->guest, out->to, outcome, out->why[0] ? ": " : "", out->why);
+    log_warn("guest %s: not migrated to %s: %s%s%s", out->guest, out->to, outcome, out->why[0] ? ": " : "", out->why);
     migration_tell(out->migrations, "migrate.failed", json_pack("{s:s, s:s, s:s, s:s}", "guest", out->guest, "to", out->to, "outcome",
                                                                 outcome, "why", out->why));
     if (out->request)
-        rpc_request_error(out->request, error, "guest %s was not moved to %s: %s%s%s", out->guest, out->to, outcome,
+        rpc_request_error(out->request, error, "guest %s was not migrated to %s: %s%s%s", out->guest, out->to, outcome,
                           out->why[0] ? ": " : "", out->why);
 }
 
@@ -72,12 +72,12 @@ answer_canceller(struct outgoing *out, const char *outcome)
     if (!out->canceller)
         return;
     if (out->step.outcome == SOURCE_MOVED)
-        rpc_request_error(out->canceller, BOT_EREFUSED, "it was too late to cancel that: guest %s has moved to %s", out->guest, out->to);
+        rpc_request_error(out->canceller, BOT_EREFUSED, "it was too late to cancel: guest %s has migrated to %s", out->guest, out->to);
     else if (out->step.outcome == SOURCE_CANCELLED || out->step.outcome == SOURCE_KEPT)
         rpc_request_result(out->canceller, json_pack("{s:s, s:s, s:s, s:b}", "guest", out->guest, "from", out->migrations->self, "to",
                                                      out->to, "cancelled", true));
     else
-        rpc_request_error(out->canceller, BOT_EQEMU, "guest %s was not moved to %s: %s", out->guest, out->to, outcome);
+        rpc_request_error(out->canceller, BOT_EQEMU, "guest %s was not migrated to %s: %s", out->guest, out->to, outcome);
     out->canceller = NULL;
 }
 
@@ -85,9 +85,9 @@ static const char *
 outcome_of(const struct outgoing *out)
 {
     static const char *const outcomes[] = { "", "it runs here as before", "it was cancelled and runs here as before",
-                                            "its QEMU died on the way", "it is stopped here and could not be resumed" };
+                                            "its QEMU died during the migration", "it is stopped here and could not be resumed" };
     bool runs = out->step.outcome == SOURCE_KEPT || out->step.outcome == SOURCE_CANCELLED;
-    return out->off ? "it has powered off" : out->died && runs ? "its QEMU died on the way, and it was started again here"
+    return out->off ? "it has powered off" : out->died && runs ? "its QEMU died during the migration, and it was restarted here"
                                                                : outcomes[out->step.outcome];
 }
 

@@ -44,7 +44,7 @@ hindrance(const struct plan *plan, const struct guest *guest, bool *ret_soon)
     enum guest_state state = guest_machine(guest)->state;
     *ret_soon = state != GUEST_RUNNING && state != GUEST_PAUSED;
     if (!volumes_find(plan->failover->config.volumes, guest_volume(guest)))
-        return "its volume is away";
+        return "its volume is unavailable";
     if (*ret_soon)
         return guest_state_name(state);
     return guest_stays(guest);

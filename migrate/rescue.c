@@ -139,7 +139,7 @@ start_ended(struct start *start, int error, const char *why)
     else if (error == BOT_ESTALE)
         log_note("failover: guest %s is not started on %s: %s", start->guest, start->to, why);
     else if (error == -ENOENT)
-        log_note("failover: guest %s is not started on %s: it, or a file of it, is not there any more: %s", start->guest, start->to, why);
+        log_note("failover: guest %s is not started on %s: it, or a file of it, no longer exists: %s", start->guest, start->to, why);
     else
         log_err("failover: guest %s does not start on %s: %s", start->guest, start->to, why);
     if (orphan) {
@@ -249,15 +249,15 @@ given_up(void *data, const struct rpc_answer *answer)
 {
     CLEANUP_FREE char *guest = data;
     if (answer->error)
-        log_warn("failover: guest %s: its run record does not say that it stays down: %s; told again", guest, answer->message);
+        log_warn("failover: guest %s: cannot write to its run record that it stays down: %s; retrying", guest, answer->message);
 }
 
 /* It may be what its hosts died of: the record says that it stays down, so that no other host, and no start = auto, tries. */
 static void
 give_up(struct rescue *rescue, struct volume *volume, struct orphan *orphan)
 {
-    stays_down(rescue, orphan, "as many hosts in a row as its failover.limit allows died soon after they had started it, so it may be "
-               "what kills them; when that is cleared up, `botella start` starts it");
+    stays_down(rescue, orphan, "failover.limit was reached: that many hosts in a row died soon after starting it, so it may be "
+               "the cause; after investigating, start it with `botella start`");
     char *kept = strdup(orphan->step.guest);
     const struct rpc_callback callback = { .done = given_up, .data = kept };
     if (!kept || volume_call(volume, "guest.set_wanted", json_pack("{s:s, s:s, s:s}", "name", orphan->step.guest, "wanted", "stopped",
@@ -275,7 +275,7 @@ free_record(struct rescue *rescue, const struct volume *volume, struct orphan *o
     if (!error)
         error = guest_free_record(guest, why, sizeof why);
     if (error)
-        log_warn("guest %s: its run record, which was left behind, is not freed: %s", orphan->step.guest, why[0] ? why : bot_strerror(error));
+        log_warn("guest %s: its stale run record cannot be released: %s", orphan->step.guest, why[0] ? why : bot_strerror(error));
     rescue_failed(&orphan->step, NULL, clock_now_ns());
 }
 
@@ -337,7 +337,7 @@ place_and_start(void *arg)
         return;
     placing->host_count = rescue->config.hosts(rescue->config.context, volume, placing->hosts, VOLUME_SLOTS_MAX);
     place_guests(placing->guests, placing->guest_count, placing->hosts, placing->host_count);
-    log_note("failover: volume %s: %zu guests want a host", volume->label, placing->guest_count);
+    log_note("failover: volume %s: %zu guests need a host", volume->label, placing->guest_count);
     for (size_t n = 0; n < placing->guest_count; n++) {
         const struct place_guest *guest = &placing->guests[n];
         struct orphan *orphan = find_orphan(rescue, volume->uuid, guest->name);

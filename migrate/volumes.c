@@ -115,7 +115,7 @@ come_back(struct volume *volume, const json_t *status)
     volume->away_ns = 0;
     if (!same) {
         volume->known = false;
-        volume->volumes->ops->gone(volume->volumes->context, volume, false, "its daemon has ended");
+        volume->volumes->ops->gone(volume->volumes->context, volume, false, "its daemon has exited");
         return;
     }
     take_status(volume, status);
@@ -207,7 +207,7 @@ on_closed(void *data, int error)
     volume->conn = NULL;
     volume->asking = false;
     if (!is_supervised(volume)) {
-        end(volume, error ? bot_strerror(error) : "its daemon has ended");
+        end(volume, error ? bot_strerror(error) : "its daemon has exited");
         return;
     }
     if (!volume->away_ns)
@@ -233,7 +233,7 @@ connect_volume(struct volume *volume)
         return err;
     const struct rpc_callback callback = { .done = events_on_done, .data = volume };
     if (rpc_conn_call(volume->conn, "rpc.events", json_pack("{s:b}", "on", true), CALL_MS, &callback))
-        log_warn("volume at %s: cannot ask for events", volume->path);
+        log_warn("volume at %s: cannot subscribe to events", volume->path);
     ask_status(volume);
     return 0;
 }
@@ -264,7 +264,7 @@ look_for_next(struct volumes *volumes)
         if (volume->conn || connect_volume(volume) == 0)
             continue;
         if (!is_supervised(volume))
-            end(volume, "its daemon has ended");
+            end(volume, "its daemon has exited");
         else if (clock_now_ns() - volume->away_ns >= volume->lease_ms * NS_PER_MS)
             end(volume, "its daemon has died, and no other has taken over within the lease: other hosts may have its guests");
         else

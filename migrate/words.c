@@ -43,7 +43,7 @@ answered(void *data, const struct rpc_answer *answer)
 {
     (void)data;
     if (answer->error)
-        log_warn("a volume did not take the network's word: %s", answer->message);
+        log_warn("a volume did not accept a host's network state: %s", answer->message);
 }
 
 /* Tells 'volume' that the host is silent until 'until_ns'; 0: that it is not. */

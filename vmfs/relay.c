@@ -135,5 +135,5 @@ relay_drop(struct relay *relay, void *from, uint64_t bytes)
 {
     off_t offset = (uint8_t *)from - relay->base;
     if (fallocate(relay->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, (off_t)bytes))     /* madvise() does not if it is locked */
-        log_debug("memory cannot be given back: %s", strerror(errno));
+        log_debug("memory cannot be released: %s", strerror(errno));
 }

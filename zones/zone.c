@@ -105,7 +105,7 @@ int
 zone_unlatch(struct zone_host *host, unsigned guests, char *why, size_t why_size)
 {
     if (guests) {
-        snprintf(why, why_size, "host %s runs %u guests of zone %s: move or stop them first", host->name, guests,
+        snprintf(why, why_size, "host %s runs %u guests of zone %s: migrate or stop them first", host->name, guests,
                  host->serving.name);
         return BOT_EREFUSED;
     }

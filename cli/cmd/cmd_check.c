@@ -68,7 +68,7 @@ check_certificate(struct findings *findings, const struct host *host)
     char why[256] = "it cannot be read";
     host_path(host->conf_dir, "pki", pki, sizeof pki);
     if (pki_check(pki, host->name, host->uuid, now, why, sizeof why) || pki_host_identity(pki, &identity))
-        find(findings, FAIL, "certificate", "%s; put it back from a copy, or remove this host and join again", why);
+        find(findings, FAIL, "certificate", "%s; restore it from a backup, or remove this host and join again", why);
     else if (identity.until - now < EXPIRES_SOON_S)
         find(findings, WARN, "certificate", "it expires in %lld days: remove this host and join again before that",
              (long long)(identity.until - now) / PKI_DAY_S);
@@ -82,7 +82,7 @@ check_clock(struct findings *findings)
     struct timex timex = { 0 };
     int state = adjtimex(&timex);
     if (state < 0)
-        find(findings, WARN, "clock", "whether it is synchronised cannot be found out: %s", strerror(errno));
+        find(findings, WARN, "clock", "cannot determine whether it is synchronised: %s", strerror(errno));
     else if (state == TIME_ERROR || (timex.status & STA_UNSYNC))
         find(findings, WARN, "clock", "it is not synchronised: install chrony or systemd-timesyncd (certificates and "
                                       "time stamps need it; locks do not)");
@@ -97,17 +97,17 @@ check_corosync_conf(struct findings *findings, const struct host *host)
     CLEANUP_FREE char *want = corosync_conf_text(host->roster), *have = NULL;
     size_t size;
     if (!host->corosync_dir[0]) {
-        find(findings, WARN, "corosync.conf", "not ours to write (corosync-dir is empty)");
+        find(findings, WARN, "corosync.conf", "not managed by botella (corosync-dir is empty)");
         return;
     }
     int error = file_read(host_path(host->corosync_dir, "corosync.conf", path, sizeof path), 1u << 20, &have, &size);
     if (error)
         find(findings, FAIL, "corosync.conf", "%s cannot be read: %s", path, bot_strerror(error));
     else if (!want || strcmp(want, have))
-        find(findings, WARN, "corosync.conf", "%s is not what the roster says; botellad writes it when it starts",
+        find(findings, WARN, "corosync.conf", "%s does not match the roster; botellad rewrites it when it starts",
              path);
     else
-        find(findings, OK, "corosync.conf", "as the roster says");
+        find(findings, OK, "corosync.conf", "matches the roster");
 }
 
 /* What botellad knows. */
@@ -121,22 +121,22 @@ check_agent(struct command *command, struct findings *findings, const struct hos
     int error = rpc_client_open(host_path(host->run_dir, "botellad.sock", path, sizeof path), &client);
     (void)command;
     if (error) {
-        find(findings, FAIL, "botellad", "it does not run: %s: %s", path, bot_strerror(error));
+        find(findings, FAIL, "botellad", "it is not running: %s: %s", path, bot_strerror(error));
         return;
     }
     error = rpc_client_call(client, "status", NULL, 5000, NULL, &status);
     if (error) {
-        find(findings, FAIL, "botellad", "it does not answer: %s", rpc_client_message(client));
+        find(findings, FAIL, "botellad", "it does not respond: %s", rpc_client_message(client));
         rpc_client_close(client);
         return;
     }
-    find(findings, OK, "botellad", "runs, version %s", json_text(status, "version"));
+    find(findings, OK, "botellad", "running, version %s", json_text(status, "version"));
     const json_t *net_lease = json_object_get(status, "net_lease");
     if (json_is_true(json_object_get(net_lease, "works")))
         find(findings, OK, "network lease", "guests of this host can be bound to it");
     else if (net_lease)
         find(findings, WARN, "network lease", "%s", strcmp(json_text(net_lease, "mode"), "off") ? json_text(net_lease, "why")
-             : "botella.conf says network-lease = off: a host that stands still and goes on may show its guests' addresses");
+             : "botella.conf has network-lease = off: a host that stalls and resumes may send frames with its guests' addresses");
     json_array_foreach(json_object_get(status, "alarms"), i, alarm)
         find(findings, WARN, "alarm", "%s", json_string_value(alarm));
     json_decref(status);
@@ -171,7 +171,7 @@ cmd_check(struct command *command)
         find(&findings, OK, "roster", "generation %llu, %u hosts", (unsigned long long)host.roster->generation,
              host.roster->host_count);
     else
-        find(&findings, FAIL, "roster", "this host is not in it (any more): was it removed?");
+        find(&findings, FAIL, "roster", "this host is not in the roster: was it removed?");
     host_path(host.conf_dir, "pki", pki, sizeof pki);
     check_secret(&findings, pki, "host.key", true);
     check_secret(&findings, pki, "ca.key", !strcmp(host.roster->ca_host, host.name));

@@ -83,7 +83,7 @@ read_words(struct command *command, uint64_t *ret_number)
     *ret_number = text ? strtoull(text, &end, 0) : 0;
     if (alone ? text != NULL : !text || !*text || *end || errno || *text == '-')
         return command_fail(command, -EINVAL,
-                            "what to show is SUPER, SLOT n, GROUP n, INODE n, BLOCK n or a path beginning with /");
+                            "expected SUPER, SLOT n, GROUP n, INODE n, BLOCK n or a path beginning with /");
     return 0;
 }
 

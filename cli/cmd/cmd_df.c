@@ -23,12 +23,12 @@ show_promised(const json_t *usage)
 {
     long long promised = json_number(usage, "promised_bytes"), total = json_number(usage, "total_bytes");
     char text[32];
-    printf("Promised:    %s to guests", size_of(usage, "promised_bytes", text));
+    printf("Provisioned: %s to guests", size_of(usage, "promised_bytes", text));
     if (promised > total)
         printf(": OVER-COMMITTED by %s", text_format_size((uint64_t)(promised - total), text, sizeof text));
-    printf("\nReclaimable: %s that only snapshots have\n", size_of(usage, "held_bytes", text));
+    printf("\nReclaimable: %s held only by snapshots\n", size_of(usage, "held_bytes", text));
     if (json_number(usage, "freeing"))
-        printf("Freeing:     %lld deleted pieces; their space comes back by itself\n", json_number(usage, "freeing"));
+        printf("Freeing:     %lld deleted items; their space is reclaimed in the background\n", json_number(usage, "freeing"));
 }
 
 static void
@@ -36,7 +36,7 @@ show_forecast(const json_t *usage)
 {
     const json_t *days = json_object_get(usage, "days_to_full");
     if (json_is_integer(days))
-        printf("Full in:     %lld days, if it goes on like this\n", (long long)json_integer_value(days));
+        printf("Full in:     %lld days at the current rate\n", (long long)json_integer_value(days));
     else
         printf("Full in:     -\n");
 }
@@ -99,7 +99,7 @@ add_usage(struct command *command, const struct host *host, const json_t *volume
     json_t *usage;
     int error = command_ask_socket(command, json_text(volume, "socket"), "volume.usage", NULL, USAGE_TIMEOUT_MS, &usage);
     if (error)
-        return command_fail(command, error, "volume %s does not tell what is used: %s", label, bot_strerror(error));
+        return command_fail(command, error, "volume %s does not report its usage: %s", label, bot_strerror(error));
     json_object_set_new(usage, "label", json_string(label));
     json_object_set_new(usage, "uuid", json_string(json_text(volume, "uuid")));
     json_object_set_new(usage, "days_to_full", days_to_full(host, json_text(volume, "uuid"),

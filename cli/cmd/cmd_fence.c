@@ -51,17 +51,17 @@ may_fence(struct command *command, const json_t *volume, const json_t *slot)
         return command_fail(command, BOT_EREFUSED, "%s is this host: it cannot fence itself; unmount %s, or fence it from another "
                             "host", host, json_text(volume, "mount_point"));
     if (json_is_object(json_object_get(volume, "lost")))
-        return command_fail(command, BOT_EREFUSED, "this host has lost volume %s itself (%s): fence from another one", label,
+        return command_fail(command, BOT_EREFUSED, "this host has lost volume %s itself (%s): fence from another host", label,
                             json_text(json_object_get(volume, "lost"), "why"));
     if (!beats(volume, slot))
         return 0;
     text_duration((unsigned long long)json_number(slot, "beat_age_ms"), age, sizeof age);
     if (!force)
-        return command_fail(command, BOT_EREFUSED, "host %s lives: its last heartbeat on volume %s came %s ago. With --force it "
-                            "is shut out all the same, and its guests there die and start elsewhere", host, label, age);
+        return command_fail(command, BOT_EREFUSED, "host %s is alive: its last heartbeat on volume %s was %s ago. With --force "
+                            "it is fenced anyway, and its guests there are killed and restarted elsewhere", host, label, age);
     if (strcmp(json_text(volume, "fence"), "pr"))
-        return command_fail(command, BOT_EREFUSED, "host %s lives (heartbeat %s ago) and volume %s is fenced by time: nothing "
-                            "would keep it from writing. Switch that host off", host, age, label);
+        return command_fail(command, BOT_EREFUSED, "host %s is alive (heartbeat %s ago) and volume %s is fenced by time: nothing "
+                            "would keep it from writing. Power that host off", host, age, label);
     return 0;
 }
 
@@ -87,12 +87,12 @@ fence(struct command *command, const json_t *volume, const json_t *slot)
         return 0;
     if (error == BOT_EREFUSED)
         return command_fail(command, error, "volume %s: host %s is not known to be dead: that takes %lld ms without a heartbeat, "
-                            "or %lld ms if the network does not hear it either. Wait, or use --force", label, command->args[0],
+                            "or %lld ms if it is also unreachable on the network. Wait, or use --force", label, command->args[0],
                             json_number(volume, "lease_ms") * 9 / 8 + json_number(volume, "beat_interval_ms"),
                             json_number(volume, "suspect_ms"));
     if (error == -ETIMEDOUT)
-        return command_fail(command, BOT_EUNKNOWN, "volume %s: the recovery of host %s goes on; look with `botella volume show "
-                            "%s`", label, command->args[0], label);
+        return command_fail(command, BOT_EUNKNOWN, "volume %s: the recovery of host %s is still in progress; see `botella volume "
+                            "show %s`", label, command->args[0], label);
     return command_fail(command, error, "volume %s: host %s cannot be fenced: %s", label, command->args[0], bot_strerror(error));
 }
 
@@ -102,12 +102,12 @@ show_fenced(const json_t *result)
     char text[400];
     size_t count = json_array_size(json_object_get(result, "volumes"));
     if (json_is_true(json_object_get(result, "dry_run"))) {
-        printf("%s would be shut out of %zu volume%s: %s.\n", json_text(result, "host"), count, count == 1 ? "" : "s",
+        printf("%s would be fenced from %zu volume%s: %s.\n", json_text(result, "host"), count, count == 1 ? "" : "s",
                json_list(result, "volumes", text, sizeof text));
         return;
     }
-    printf("Host %s is shut out of %s; what it had there is free.\n"
-           "It comes back by unmounting and mounting there again.\n", json_text(result, "host"),
+    printf("Host %s is fenced from %s; its locks there are free.\n"
+           "To rejoin, unmount and mount the volumes again on that host.\n", json_text(result, "host"),
            json_list(result, "volumes", text, sizeof text));
 }
 
@@ -144,7 +144,7 @@ fence_checked(struct command *command, const json_t *list)
         if (code)
             return code;
     }
-    snprintf(question, sizeof question, "Shut host %.60s out of %zu volume%s? Its guests there are lost to it.", command->args[0],
+    snprintf(question, sizeof question, "Fence host %.60s from %zu volume%s? It loses its guests there.", command->args[0],
              json_array_size(list), json_array_size(list) == 1 ? "" : "s");
     if (!command_has(command, "dry-run") && !command_confirm(command, command_has(command, "yes"), question))
         return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
@@ -175,7 +175,7 @@ static void
 show_released(const json_t *result)
 {
     printf("Host %s %s.\n", json_text(result, "host"),
-           json_is_true(json_object_get(result, "was_quarantined")) ? "gets guests again" : "was not in quarantine here");
+           json_is_true(json_object_get(result, "was_quarantined")) ? "accepts guests again" : "was not in quarantine here");
 }
 
 int

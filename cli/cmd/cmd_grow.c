@@ -46,7 +46,7 @@ show_grown(const json_t *result)
            text_format_size((uint64_t)json_number(result, "old_bytes"), from, sizeof from),
            text_format_size((uint64_t)json_number(result, "size_bytes"), to, sizeof to));
     if (!dry_run && !json_is_true(json_object_get(result, "finished")))
-        printf("The new room can be used when it is mounted and this host, which did not leave it, is recovered: %s\n",
+        printf("The new space can be used once the volume is mounted and this host, which did not unmount cleanly, is recovered: %s\n",
                hosts_of(result, hosts, sizeof hosts));
 }
 
@@ -80,7 +80,7 @@ ask(struct command *command, const json_t *volume, long long size_bytes, json_t 
     json_t *args = json_pack("{s:b, s:I}", "dry_run", command_has(command, "dry-run"), "size_bytes", (json_int_t)size_bytes);
     int error = command_ask_socket(command, json_text(volume, "socket"), "volume.grow", args, GROW_TIMEOUT_MS, ret_result);
     if (error)
-        return command_fail(command, error, "volume %s does not grow: %s; its log tells more", json_text(volume, "label"),
+        return command_fail(command, error, "volume %s cannot grow: %s; see its log", json_text(volume, "label"),
                             bot_strerror(error));
     if (!json_object_get(*ret_result, "refused"))
         return 0;
@@ -102,8 +102,8 @@ grow_mounted(struct command *command, const json_t *volume)
         memcpy(told, hosts, sizeof told);
         if (clock_now_ms() >= end_ms) {
             json_decref(result);
-            return command_fail(command, -ETIMEDOUT, "the new room of volume %s cannot be used yet: these hosts have not noticed that it "
-                                "has grown: %s. It can be as soon as they have, or are unmounted; their logs tell more",
+            return command_fail(command, -ETIMEDOUT, "the new space of volume %s cannot be used until these hosts detect the new "
+                                "size or unmount the volume: %s. See their logs",
                                 json_text(volume, "label"), hosts);
         }
         clock_sleep_ms(GROW_LOOK_MS);
@@ -134,8 +134,8 @@ look(struct command *command, struct lun *lun, struct lun_queue *queue, struct v
         return command_fail(command, error, "%s: %s", command->args[0], *why ? why : bot_strerror(error));
     for (unsigned i = 0; i < findings.count; i++)
         if (findings.item[i].kind == VMFS_FOUND_LIVE)
-            return command_fail(command, BOT_EREFUSED, "volume %s is in use, but not mounted on this host; do it on one that has it "
-                                "mounted: %s", super->label, findings.item[i].text);
+            return command_fail(command, BOT_EREFUSED, "volume %s is in use, but not mounted on this host; run this on a host "
+                                "that has it mounted: %s", super->label, findings.item[i].text);
     return 0;
 }
 
@@ -154,7 +154,7 @@ grow(struct command *command, struct lun *lun, struct lun_queue *queue)
     if (!error && !dry_run)
         error = vmfs_grow_finish(queue, lun->info.size_bytes, &growth);
     if (error == BOT_ERESERVED)
-        return command_fail(command, BOT_EREFUSED, "the LUN is reserved by somebody who does not use it: botella volume reservations "
+        return command_fail(command, BOT_EREFUSED, "the LUN has a stale reservation; clear it with: botella volume reservations "
                             "%s --clear", command->args[0]);
     if (error && *why)
         return command_fail(command, error, "%s", why);

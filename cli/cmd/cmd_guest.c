@@ -109,7 +109,7 @@ show_check(const json_t *result)
     size_t i;
     json_array_foreach(json_object_get(result, "errors"), i, text)
         printf("%s\n", json_string_value(text));
-    puts(json_is_true(json_object_get(result, "good")) ? "good" : "not good");
+    puts(json_is_true(json_object_get(result, "good")) ? "good" : "not valid");
 }
 
 int
@@ -148,7 +148,7 @@ conf_words(struct command *command, json_t **ret_conf)
 static void
 show_created(const json_t *guest)
 {
-    printf("%s: made on %s\n", json_text(guest, "name"), json_text(guest, "volume"));
+    printf("%s: created on %s\n", json_text(guest, "name"), json_text(guest, "volume"));
 }
 
 int
@@ -261,8 +261,8 @@ cmd_guest_console(struct command *command)
         return command_show(command, result, show_console);
     if (!json_is_string(json_object_get(result, "serial"))) {
         json_decref(result);
-        return command_fail(command, BOT_ENOTRUNNING, "guest %s does not run on this host, or has no serial port; `botella list` says where "
-                            "it runs: its console is there", command->args[0]);
+        return command_fail(command, BOT_ENOTRUNNING, "guest %s is not running on this host, or has no serial port; open its "
+                            "console on the host that `botella list` shows", command->args[0]);
     }
     fprintf(stderr, "connected to %s; leave with ctrl-]\n", command->args[0]);
     enum console_end end;
@@ -285,7 +285,7 @@ orphan_reason(const json_t *orphan)
 static void
 show_failover(const json_t *status)
 {
-    struct table *table = table_new("HOST|STATE|BEAT|NETWORK|QUARANTINED");
+    struct table *table = table_new("HOST|STATE|HEARTBEAT|NETWORK|QUARANTINED");
     const json_t *host, *unseen;
     char text[400];
     size_t i;
@@ -297,7 +297,7 @@ show_failover(const json_t *status)
                   json_is_true(json_object_get(host, "quarantined")) ? "yes" : "-");
     table_print(table);
     json_array_foreach(json_object_get(status, "orphans"), i, host)
-        printf("guest %s is wanted and runs nowhere for %lld s: %s\n", json_text(host, "guest"),
+        printf("guest %s is down (desired state: running) for %lld s: %s\n", json_text(host, "guest"),
                (long long)json_integer_value(json_object_get(host, "since_ms")) / 1000,
                orphan_reason(host));
     json_array_foreach(json_object_get(status, "unseen"), i, unseen)
@@ -332,7 +332,7 @@ show_history(const json_t *history)
         const char *guest;
         json_t *of_guest, *first = json_object_get(times, "last_beat");
         json_int_t zero_ns = json_integer_value(first ? first : json_object_get(times, "suspect"));
-        printf("host %s, from its last beat on:\n", json_text(entry, "host"));
+        printf("host %s, since its last heartbeat:\n", json_text(entry, "host"));
         show_times("", times, zero_ns);
         json_object_foreach(json_object_get(entry, "guests"), guest, of_guest) {
             printf("  guest %s, to %s\n", guest, json_text(of_guest, "to"));

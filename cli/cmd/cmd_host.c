@@ -75,7 +75,7 @@ show_state(const json_t *host)
 {
     char text[40];
     if (!json_is_string(json_object_get(host, "state"))) {
-        printf("State:     not judged: no volume is mounted both there and here\n");
+        printf("State:     unknown: no volume is mounted both there and here\n");
         return;
     }
     printf("State:     %s for %s", json_text(host, "state"),
@@ -84,7 +84,7 @@ show_state(const json_t *host)
         printf("; died %lld times in the last hour", json_number(host, "deaths_in_hour"));
     printf("\n");
     if (json_is_true(json_object_get(host, "quarantined")))
-        printf("Quarantine: for %s; it gets no guests until: botella host release %s\n",
+        printf("Quarantine: for %s; it accepts no guests until: botella host release %s\n",
                text_duration((unsigned long long)json_number(host, "quarantined_ms"), text, sizeof text),
                json_text(host, "name"));
 }
@@ -103,7 +103,7 @@ show_host(const json_t *host)
     printf("\nZones:     %s\n", json_list(host, "zones", text, sizeof text));
     printf("Standby:   %s\n", json_yes(host, "standby"));
     if (json_is_true(json_object_get(host, "maintenance")))
-        printf("Maintenance: it gets no guests until: botella host maintenance %s off\n", json_text(host, "name"));
+        printf("Maintenance: it accepts no guests until: botella host maintenance %s off\n", json_text(host, "name"));
     printf("In ring:   %s\n", json_yes(host, "in_ring"));
     if (json_is_true(json_object_get(host, "self")))
         return;
@@ -142,9 +142,9 @@ static void
 show_removed(const json_t *result)
 {
     if (json_is_true(json_object_get(result, "dry_run")))
-        printf("Host %s would be removed from the roster, and its connections cut.\n", json_text(result, "removed"));
+        printf("Host %s would be removed from the roster, and its connections closed.\n", json_text(result, "removed"));
     else
-        printf("Host %s was removed; its certificate no longer counts.\n", json_text(result, "removed"));
+        printf("Host %s was removed; its certificate is revoked.\n", json_text(result, "removed"));
 }
 
 int
@@ -154,7 +154,7 @@ cmd_host_remove(struct command *command)
     json_t *result;
     if (command_has(command, "dry-run"))
         return command_show(command, json_pack("{s:s, s:b}", "removed", command->args[0], "dry_run", true), show_removed);
-    snprintf(question, sizeof question, "Remove host %.60s from the cluster for ever?", command->args[0]);
+    snprintf(question, sizeof question, "Permanently remove host %.60s from the cluster?", command->args[0]);
     if (!command_confirm(command, command_has(command, "yes"), question))
         return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
     int code = command_call(command, "host.remove", json_pack("{s:s}", "name", command->args[0]), &result);

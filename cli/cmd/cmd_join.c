@@ -91,7 +91,7 @@ fresh_host(struct command *command, struct host *host)
     if (error == -ENOENT)
         return 0;
     if (error)
-        return command_fail(command, BOT_EREFUSED, "there is a configuration already, and it is wrong: %s", why.text);
+        return command_fail(command, BOT_EREFUSED, "the existing configuration is invalid: %s", why.text);
     int code = command_fail(command, BOT_EREFUSED, "this host is host %s of cluster %s already; if it was removed from there, delete "
                             "%s/botella.conf and try again", host->name, host->roster->cluster, host->conf_dir);
     host_clear(host);
@@ -107,7 +107,7 @@ self_from_options(struct command *command, const char *towards, struct host *hos
     const char *address2 = command_option(command, "address2"), *listen = command_option(command, "listen");
     if (!name) {
         if (gethostname(host_name, sizeof host_name - 1))
-            return command_fail(command, -errno, "the name of this host cannot be found out; use --name");
+            return command_fail(command, -errno, "cannot determine the name of this host; use --name");
         host_name[strcspn(host_name, ".")] = '\0';
         name = host_name;
     }
@@ -116,10 +116,10 @@ self_from_options(struct command *command, const char *towards, struct host *hos
                             name);
     text_copy(self->name, name);
     if (!address && address_towards(towards, self->address[0]) && only_address(self->address[0]))
-        return command_fail(command, -EHOSTUNREACH, "which address is for the traffic between hosts? use --address");
+        return command_fail(command, -EHOSTUNREACH, "no address for cluster traffic was given; use --address");
     if ((address && !roster_address_good(address, NULL)) || (address2 && !roster_address_good(address2, NULL)) ||
         (listen && !roster_address_good(listen, NULL)))
-        return command_fail(command, -EINVAL, "--address, --address2 and --listen want a numeric address");
+        return command_fail(command, -EINVAL, "--address, --address2 and --listen need a numeric address");
     if (listen)
         text_copy(host->listen, listen);
     if (address)
@@ -171,10 +171,10 @@ start_services(const struct command *command, const struct host *host)
     fflush(to);
     snprintf(line, sizeof line, "(%s) >/dev/null 2>&1", commands);
     if (system(line) || !agent_answers(host)) {
-        fprintf(to, "corosync and botellad could not be started (systemctl status corosync botellad tells why). Then:\n  %s\n", commands);
+        fprintf(to, "corosync and botellad could not be started (systemctl status corosync botellad shows why). Then:\n  %s\n", commands);
         return "failed";
     }
-    fprintf(to, "corosync and botellad run, and will after a restart of this host.\n");
+    fprintf(to, "corosync and botellad are running and enabled at boot.\n");
     return "started";
 }
 
@@ -191,13 +191,13 @@ first_roster(struct command *command, struct host *host, struct roster *roster, 
         return command_fail(command, -EINVAL, "\"%s\" cannot be a cluster's name: letters, digits, . - _, at most 63",
                             command->args[0]);
     if (roster_zones_parse(zones ? zones : "default", &self->zones))
-        return command_fail(command, -EINVAL, "--zone wants names with commas between, at most %d", ROSTER_ZONES_MAX);
+        return command_fail(command, -EINVAL, "--zone needs a comma-separated list of at most %d names", ROSTER_ZONES_MAX);
     if (profile && roster_profile_parse(profile, &roster->profile))
         return command_fail(command, -EINVAL, "--profile is fast or safe");
     if (self->zones.count > 1 && !command_has(command, "standby"))
         return command_fail(command, BOT_EZONE, "only a standby may be in several zones");
     if (port && (text_u64(port, &number) || number < 1 || number > 65535))
-        return command_fail(command, -EINVAL, "--port wants a number from 1 to 65535");
+        return command_fail(command, -EINVAL, "--port needs a number from 1 to 65535");
     int code = self_from_options(command, "192.0.2.1", host, self);
     if (code)
         return code;
@@ -221,8 +221,7 @@ make_keys(struct command *command, const struct host *host, const struct roster_
     host_path(host->conf_dir, "pki", pki, sizeof pki);
     int error = pki_ca_create(pki, command->args[0]);
     if (error == -EEXIST)
-        return command_fail(command, BOT_EREFUSED, "%s has a CA already, of a cluster that was begun before; move it "
-                            "away first", pki);
+        return command_fail(command, BOT_EREFUSED, "%s already has the CA of an earlier cluster; move it away first", pki);
     if (!error)
         error = pki_request(pki, self->name, &request);
     if (!error)
@@ -236,7 +235,7 @@ make_keys(struct command *command, const struct host *host, const struct roster_
     free(certificate);
     free(ca);
     if (error)
-        return command_fail(command, error, "the certificates cannot be made in %s: %s", pki, bot_strerror(error));
+        return command_fail(command, error, "the certificates cannot be created in %s: %s", pki, bot_strerror(error));
     host_path(host->conf_dir, "cluster.key", path, sizeof path);
     error = ping_key_create(path);
     if (error && error != -EEXIST)
@@ -290,7 +289,7 @@ cmd_init(struct command *command)
                                                self.uuid, "address", self.address[0], "services",
                                                start_services(command, &host)), NULL);
     } else if (!code) {
-        printf("Cluster %s has begun, with host %s at %s, zone %s.\n", roster->cluster, self.name, self.address[0],
+        printf("Cluster %s was created, with host %s at %s, zone %s.\n", roster->cluster, self.name, self.address[0],
                self.zones.names[0]);
         printf("This host keeps the CA: keep a copy of %s/pki/ca.key in a safe place.\n", host.conf_dir);
         (void)start_services(command, &host);
@@ -316,9 +315,9 @@ make_token(struct command *command)
     uint64_t number = 2;
     json_t *result;
     if (command->arg_count)
-        return command_fail(command, -EINVAL, "either --token or a token");
+        return command_fail(command, -EINVAL, "give either --token or a token, not both");
     if (hours && text_u64(hours, &number))
-        return command_fail(command, -EINVAL, "--hours wants a number");
+        return command_fail(command, -EINVAL, "--hours needs a number");
     int code = command_call(command, "host.invite",
                             json_pack("{s:s,s:I,s:b}", "zones", zone ? zone : "default", "hours", (json_int_t)number,
                                       "standby", (int)command_has(command, "standby")), &result);
@@ -360,7 +359,7 @@ read_token(struct command *command, struct token *token)
     char text[TOKEN_TEXT_SIZE] = "";
     const char *from = command->args[0];
     if (!command->arg_count)
-        return command_fail(command, -EINVAL, "which token? (`botella join --token` on the first host makes one)");
+        return command_fail(command, -EINVAL, "a token is required (create one with `botella join --token` on the first host)");
     if (!strcmp(from, "-")) {
         if (!fgets(text, sizeof text, stdin))
             return command_fail(command, -EINVAL, "no token on standard input");
@@ -384,7 +383,7 @@ join_with(struct command *command, struct host *host, const struct token *token)
         return code;
     int error = pki_request(host_path(host->conf_dir, "pki", pki, sizeof pki), self.name, &request);
     if (error)
-        return command_fail(command, error, "cannot make a key in %s: %s", pki, bot_strerror(error));
+        return command_fail(command, error, "cannot create a key in %s: %s", pki, bot_strerror(error));
     struct ask ask = {
         .address = token->address, .port = token->port, .pin = token->fingerprint, .verb = "join.request",
         .timeout_ms = JOIN_TIMEOUT_MS,
@@ -415,7 +414,7 @@ cmd_join(struct command *command)
     if (command_has(command, "token"))
         return make_token(command);
     if (command_has(command, "zone") || command_has(command, "standby") || command_has(command, "hours"))
-        return command_fail(command, -EINVAL, "--zone, --standby and --hours belong to --token: the cluster decides");
+        return command_fail(command, -EINVAL, "--zone, --standby and --hours are only valid with --token: the token carries these settings");
     int code = fresh_host(command, &host);
     if (!code)
         code = read_token(command, &token);

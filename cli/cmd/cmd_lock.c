@@ -26,7 +26,7 @@
 static void
 show_guest_locks(const json_t *guests)
 {
-    struct table *table = table_new("GUEST|HELD BY|PHASE|WANTED|");
+    struct table *table = table_new("GUEST|HELD BY|PHASE|DESIRED STATE|");
     size_t i;
     json_t *guest;
     json_array_foreach(guests, i, guest) {
@@ -55,7 +55,7 @@ show_own_locks(const json_t *locks)
         bool is_held = json_is_true(json_object_get(lock, "held"));
         snprintf(note, sizeof note, "%s", json_is_true(json_object_get(lock, "pinned")) ? "a running guest's" : "");
         if (json_number(lock, "wanted_ms"))
-            snprintf(note, sizeof note, "another host wants it, for %s",
+            snprintf(note, sizeof note, "requested by another host for %s",
                      text_duration((unsigned long long)json_number(lock, "wanted_ms"), wanted, sizeof wanted));
         table_row(table, "%lld|%s|%s|%lld|%s", json_number(lock, "address"), json_text(lock, "kind"),
                   !is_held                       ? "not held"
@@ -199,7 +199,7 @@ show_lock(const json_t *lock)
     if (json_is_object(owner))
         printf("Held by:  %s\n", holder_text(owner, text, sizeof text));
     if (json_is_object(other))
-        printf("Phase:    %s, the other side is %s\n", json_text(lock, "phase"), holder_text(other, text, sizeof text));
+        printf("Phase:    %s, the peer is %s\n", json_text(lock, "phase"), holder_text(other, text, sizeof text));
     json_array_foreach(json_object_get(lock, "sharers"), i, sharer)
         printf("Shared by %s\n", holder_text(sharer, text, sizeof text));
     printf("Sequence: %lld\n", json_number(lock, "sequence"));
@@ -237,9 +237,9 @@ find_holder(const json_t *lock, const char **ret_why)
     const json_t *owner = json_object_get(lock, "owner"), *holder;
     const json_t *holders = json_object_get(lock, "sharers");
     size_t i;
-    *ret_why = "nobody holds it";
+    *ret_why = "it is not held";
     if (json_is_object(owner)) {
-        *ret_why = "its holder has left or was recovered: it counts as free, and is taken by the next who wants it";
+        *ret_why = "its holder has left or was recovered: it counts as free, and the next host that requests it gets it";
         return json_is_true(json_object_get(owner, "gone")) ? NULL : owner;
     }
     json_array_foreach(holders, i, holder) {
@@ -261,13 +261,13 @@ recover(struct command *command, const json_t *volume, const json_t *holder)
     int error = command_ask_socket(command, json_text(volume, "socket"), "host.recover", args, RECOVER_MS + CALL_MS, &result);
     json_decref(result);
     if (error == BOT_EREFUSED)
-        return command_fail(command, error, "not broken: it is held by %s, which is not known to be dead yet. That is known "
-                            "%lld ms after its last heartbeat, or %lld ms if the network does not hear it either; "
-                            "`botella host fence %s` says how to be sooner", holder_text(holder, text, sizeof text),
+        return command_fail(command, error, "not broken: it is held by %s, which is not known to be dead yet. That takes %lld ms "
+                            "after its last heartbeat, or %lld ms if it is also unreachable on the network; see `botella host "
+                            "fence %s` to fence it sooner", holder_text(holder, text, sizeof text),
                             json_number(volume, "lease_ms") * 9 / 8 + json_number(volume, "beat_interval_ms"),
                             json_number(volume, "suspect_ms"), json_text(holder, "host"));
     if (error == -ETIMEDOUT)
-        return command_fail(command, BOT_EUNKNOWN, "the recovery of %s goes on; look with `botella volume show %s`",
+        return command_fail(command, BOT_EUNKNOWN, "the recovery of %s is still in progress; see `botella volume show %s`",
                             holder_text(holder, text, sizeof text), json_text(volume, "label"));
     return error ? command_fail(command, error, "%s cannot be recovered: %s", holder_text(holder, text, sizeof text),
                                 bot_strerror(error)) : 0;
@@ -284,18 +284,17 @@ break_lock(struct command *command, const json_t *volume, const json_t *lock)
     holder_text(holder, text, sizeof text);
     const json_t *age = json_object_get(holder, "beat_age_ms");
     if (json_is_true(json_object_get(holder, "mine")))
-        return command_fail(command, BOT_EREFUSED, "this host holds it: stop the guest or the program that uses it, then it is "
-                            "given back by itself");
+        return command_fail(command, BOT_EREFUSED, "this host holds it: stop the guest or the program that uses it, and it is "
+                            "released automatically");
     if (json_is_integer(age) && json_integer_value(age) < json_number(volume, "suspect_ms"))
-        return command_fail(command, BOT_EREFUSED, "it is held by %s: that host lives, and the lock of a host that lives is "
-                            "never broken. Stop there what uses it, or take that host off the volume: botella host fence %s "
-                            "--force", text, json_text(holder, "host"));
+        return command_fail(command, BOT_EREFUSED, "it is held by %s: that host is alive, and the lock of a live host is never "
+                            "broken. Stop what uses it there, or fence that host: botella host fence %s --force", text, json_text(holder, "host"));
     snprintf(words, sizeof words, "It is held by %s. That host would be fenced and its journal replayed: all of its locks on %s "
              "are free then.", text, json_text(volume, "label"));
     if (command_has(command, "dry-run"))
         return done(command, false, words);
     fprintf(stderr, "%s\n", words);
-    if (!command_confirm(command, command_has(command, "yes"), "Go on?"))
+    if (!command_confirm(command, command_has(command, "yes"), "Continue?"))
         return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
     int code = recover(command, volume, holder);
     snprintf(words, sizeof words, "%s is recovered; the lock is free", text);

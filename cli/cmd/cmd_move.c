@@ -25,27 +25,27 @@ interrupted(void *arg)
     move->interrupted = true;
     if (!move->guest)
         return;
-    fprintf(stderr, "cancelling the migration of %s; Ctrl-C again does not wait for that\n", move->guest);
+    fprintf(stderr, "cancelling the migration of %s; press Ctrl-C again to exit without waiting\n", move->guest);
     if (command_call_aside(move->command, "guest.migrate", json_pack("{s:s, s:b, s:b}", "guest", move->guest, "cancel", true, "no_wait", true)))
-        fprintf(stderr, "it goes on; another Ctrl-C only ends this command\n");
+        fprintf(stderr, "the migration continues; another Ctrl-C only exits this command\n");
 }
 
 static void
 show_moved(const json_t *result)
 {
     if (json_object_get(result, "possible")) {
-        printf("%s would be moved from %s to %s\n", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"));
+        printf("%s would be migrated from %s to %s\n", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"));
         return;
     }
     const json_t *downtime = json_object_get(result, "downtime_ms");
-    printf("%s: moved from %s to %s in %.0f ms", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"),
+    printf("%s: migrated from %s to %s in %.0f ms", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"),
            json_number_value(json_object_get(result, "total_ms")));
     if (json_is_true(json_object_get(result, "paused")))
         printf(", where it stays paused\n");
     else if (json_is_number(downtime))
-        printf(", stood still for %.1f ms\n", json_number_value(downtime));
+        printf(", downtime %.1f ms\n", json_number_value(downtime));
     else
-        printf("; it has not said since when it runs there\n");
+        printf("; downtime unknown\n");
 }
 
 static void
@@ -60,7 +60,7 @@ cancel(struct command *command)
 {
     json_t *result;
     if (command->arg_count > 1 || command_has(command, "dry-run"))
-        return command_fail(command, -EINVAL, "--cancel goes with a guest only");
+        return command_fail(command, -EINVAL, "--cancel takes only a guest");
     int code = command_call(command, "guest.migrate", json_pack("{s:s, s:b}", "guest", command->args[0], "cancel", true), &result);
     return code ? code : command_show(command, result, show_cancelled);
 }
@@ -94,10 +94,10 @@ show_maintenance(const json_t *result)
 {
     const char *host = json_text(result, "host");
     if (json_is_true(json_object_get(result, "on")))
-        printf("Host %s is in maintenance: it gets no guests until: botella host maintenance %s off\n"
-               "Those that run there stay; this moves them: botella evacuate %s\n", host, host, host);
+        printf("Host %s is in maintenance: it accepts no guests until: botella host maintenance %s off\n"
+               "Its running guests stay; to migrate them: botella evacuate %s\n", host, host, host);
     else
-        printf("Host %s gets guests%s.\n", host, json_is_true(json_object_get(result, "was")) ? " again" : ", as before");
+        printf("Host %s accepts guests%s.\n", host, json_is_true(json_object_get(result, "was")) ? " again" : ", as before");
 }
 
 int
@@ -106,7 +106,7 @@ cmd_host_maintenance(struct command *command)
     json_t *result;
     bool on = strcmp(command->args[1], "on") == 0;
     if (!on && strcmp(command->args[1], "off") != 0)
-        return command_fail(command, -EINVAL, "host maintenance: on or off, not %s", command->args[1]);
+        return command_fail(command, -EINVAL, "host maintenance: expected on or off, not %s", command->args[1]);
     int code = set_maintenance(command, on, &result);
     return code ? code : command_show(command, result, show_maintenance);
 }
@@ -196,7 +196,7 @@ move_all(struct move *move, json_t *moved, json_t **ret_left)
         if ((why = json_object_get(tried, json_text(left, "guest"))))
             json_object_set(left, "why", why);
         else if (json_is_string(json_object_get(left, "to")))
-            json_object_set_new(left, "why", json_string("not tried any more"));
+            json_object_set_new(left, "why", json_string("not attempted"));
         json_object_del(left, "to");
         json_object_del(left, "soon");
     }
@@ -211,11 +211,11 @@ show_plan(const json_t *plan)
     size_t i;
     json_array_foreach(plan, i, guest)
         if (json_is_string(json_object_get(guest, "to")))
-            printf("%s would be moved to %s\n", json_text(guest, "guest"), json_text(guest, "to"));
+            printf("%s would be migrated to %s\n", json_text(guest, "guest"), json_text(guest, "to"));
         else
             printf("%s would stay: %s\n", json_text(guest, "guest"), json_text(guest, "why"));
     if (!json_array_size(plan))
-        puts("no guest runs there");
+        puts("no guest is running there");
 }
 
 static void
@@ -227,9 +227,9 @@ show_evacuated(const json_t *result)
     json_array_foreach(left, i, guest)
         printf("%s is still on %s: %s\n", json_text(guest, "guest"), host, json_text(guest, "why"));
     if (json_array_size(left))
-        printf("Host %s is not empty. When what hinders is gone: botella evacuate %s\n", host, host);
+        printf("Host %s is not empty. Fix the cause, then repeat: botella evacuate %s\n", host, host);
     else
-        printf("Host %s has no guests, and gets none until: botella host maintenance %s off\n", host, host);
+        printf("Host %s has no guests, and accepts none until: botella host maintenance %s off\n", host, host);
 }
 
 int

@@ -39,9 +39,9 @@ judge_findings(struct command *command, const struct vmfs_findings *findings)
     if (live)
         return command_fail(command, BOT_EREFUSED, "the LUN is in use now: probing it would disturb its users");
     if (findings->count && !command_has(command, "force"))
-        return command_fail(command, BOT_EREFUSED, "the LUN is not empty: probing overwrites %u MiB at %u MiB; a "
-                            "Botella volume keeps that place free and --force does it no harm, anything else is "
-                            "damaged", LUN_PROBE_SCRATCH_MIN >> 20, (unsigned)(VMFS_SCRATCH_OFFSET >> 20));
+        return command_fail(command, BOT_EREFUSED, "the LUN is not empty: probing overwrites %u MiB at %u MiB; a Botella volume "
+                            "keeps that place free and --force is safe for it, "
+                            "but any other data is damaged", LUN_PROBE_SCRATCH_MIN >> 20, (unsigned)(VMFS_SCRATCH_OFFSET >> 20));
     return 0;
 }
 
@@ -64,7 +64,7 @@ look_first(struct command *command, const char *source, const struct lun_options
     }
     lun_close(lun);
     if (error)
-        return command_fail(command, error, "the LUN cannot be looked at: %s", bot_strerror(error));
+        return command_fail(command, error, "the LUN cannot be inspected: %s", bot_strerror(error));
     return judge_findings(command, &findings);
 }
 
@@ -98,7 +98,7 @@ show_verdict(const json_t *verdict)
     bool usable = strcmp(json_text(verdict, "lockop"), "none") != 0;
     printf("%s\n", json_text(verdict, "reasons"));
     if (!usable) {
-        printf("Verdict: this LUN cannot carry a Botella volume: locks cannot be changed safely on it.\n");
+        printf("Verdict: this LUN cannot hold a Botella volume: locks cannot be changed safely on it.\n");
         return;
     }
     printf("Verdict: locks by %s, fencing by %s", json_text(verdict, "lockop"), json_text(verdict, "fence"));

@@ -43,9 +43,9 @@ reservations_show(const json_t *answer)
             snprintf(slot, sizeof slot, "%lld", json_number(key, "slot"));
         table_row(table, "%s|%s|%s|%lld|%s", json_text(key, "key"), json_text(key, "host"), slot, json_number(key, "paths"),
                   json_is_true(json_object_get(key, "in_use"))   ? ""
-                  : json_is_true(json_object_get(key, "joins"))   ? "FORGOTTEN, unless a host is joining or leaving right now"
-                  : json_is_integer(json_object_get(key, "slot")) ? "FORGOTTEN: of an earlier life of a host, or left to keep a fenced one out"
-                                                                  : "FORGOTTEN: not of this volume");
+                  : json_is_true(json_object_get(key, "joins"))   ? "STALE, unless a host is joining or leaving right now"
+                  : json_is_integer(json_object_get(key, "slot")) ? "STALE: from an earlier generation of a host, or kept to block a fenced host"
+                                                                  : "STALE: not of this volume");
     }
     table_print(table);
 }
@@ -62,13 +62,13 @@ forget(struct command *command, const json_t *volume, json_t *answer)
         count += !json_is_true(json_object_get(key, "in_use"));
         keep += json_is_true(json_object_get(key, "keeps"));
     }
-    snprintf(question, sizeof question, "Remove %u forgotten registration%s from the array?", count, count == 1 ? "" : "s");
+    snprintf(question, sizeof question, "Remove %u stale registration%s from the array?", count, count == 1 ? "" : "s");
     if (!count || command_has(command, "dry-run"))
         return command_show(command, json_incref(answer), reservations_show);
     if (!command->json)
         reservations_show(answer);
     if (keep)
-        fprintf(stderr, "A host that was fenced, and has only stood still since, could write again once the last host has unmounted:\n"
+        fprintf(stderr, "A host that was fenced, and has only been stalled since, could write again once the last host has unmounted:\n"
                         "make sure that all hosts that were fenced are off or have been restarted.\n");
     if (!command_confirm(command, command_has(command, "yes"), question))
         return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
@@ -136,7 +136,7 @@ look(struct command *command, const char *source, struct look *look)
         error = lun_run(look->queue, &io);
     for (unsigned i = 0; i < look->findings.count; i++)
         look->live = look->live || look->findings.item[i].kind == VMFS_FOUND_LIVE;
-    return error < 0 ? command_fail(command, error, "%s: what is reserved cannot be read: %s", source, bot_strerror(error)) : 0;
+    return error < 0 ? command_fail(command, error, "%s: cannot read the reservations: %s", source, bot_strerror(error)) : 0;
 }
 
 static json_t *
@@ -180,10 +180,10 @@ clear(struct command *command, const struct look *look)
         command_show(command, json_incref(answer), show_look);
     json_decref(answer);
     if (look->live)
-        return command_fail(command, BOT_EREFUSED, "the LUN is in use now (see above): what its users have registered protects it");
+        return command_fail(command, BOT_EREFUSED, "the LUN is in use now (see above): the registrations of its hosts protect it");
     if (command_has(command, "dry-run"))
         return EXIT_DONE;
-    fprintf(stderr, "Nobody beats on this LUN. A host that is frozen, or has lost its network, could write again once nothing is "
+    fprintf(stderr, "No active heartbeats on this LUN. A host that is frozen, or has lost its network, could write again once nothing is "
                     "reserved:\nmake sure that each host named above is off, and that all that were fenced are off or have been restarted.\n");
     if (!command_confirm(command, command_has(command, "yes"), "Clear all registrations and the reservation?"))
         return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");

@@ -16,7 +16,7 @@
 static void
 show_restarted(const json_t *result)
 {
-    printf("Volume %s: another mount.botella has taken over after %lld ms. Whoever used the volume meanwhile had to wait, no more.\n",
+    printf("Volume %s: a new mount.botella took over after %lld ms. I/O was delayed meanwhile, and none failed.\n",
            json_text(result, "label"), json_number(result, "away_ms"));
 }
 
@@ -36,7 +36,7 @@ wait_for_next(struct command *command, const json_t *volume, long long old)
             return command_show(command, json_pack("{s:s, s:I}", "label", json_text(volume, "label"), "away_ms",
                                                    (json_int_t)(clock_now_ms() - began_ms)), show_restarted);
     }
-    return command_fail(command, -ETIMEDOUT, "volume %s: no other mount.botella has taken over within %u s; the system's log tells why",
+    return command_fail(command, -ETIMEDOUT, "volume %s: no other mount.botella has taken over within %u s; see the system log",
                         json_text(volume, "label"), RESTART_MS / 1000);
 }
 
@@ -55,8 +55,8 @@ cmd_volume_restart(struct command *command)
              : wait_for_next(command, volume, json_number(volume, "pid"));
         json_decref(result);
     } else {
-        code = command_fail(command, BOT_EREFUSED, "nobody would start another mount.botella for volume %s: it was started in the "
-                            "foreground, or its botella-keeper has died. Unmount it and mount it again", json_text(volume, "label"));
+        code = command_fail(command, BOT_EREFUSED, "automatic restart is unavailable for volume %s: it was mounted in the "
+                            "foreground, or its supervisor (botella-keeper) has died. Unmount it and mount it again", json_text(volume, "label"));
     }
     json_decref(volume);
     return code;

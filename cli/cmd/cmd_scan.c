@@ -98,7 +98,7 @@ show_found(const json_t *volumes)
     char size[32];
     size_t i;
     if (!json_array_size(volumes)) {
-        printf("No volume was found. Portals are looked at when they are named, here or by \"scan\" in botella.conf.\n");
+        printf("No volume was found. iSCSI portals are scanned only if given here or as \"scan\" in botella.conf.\n");
         return;
     }
     struct table *table = table_new("VOLUME|UUID|ZONE|>SIZE|SOURCE|STATE");
@@ -107,7 +107,7 @@ show_found(const json_t *volumes)
         table_row(table, "%s|%s|%s|%s|%s|%s%s", json_text(volume, "label"), json_text(volume, "uuid"), json_text(volume, "zone"),
                   text_format_size((uint64_t)json_number(volume, "size_bytes"), size, sizeof size), json_text(volume, "source"),
                   state_of(volume, state, sizeof state),
-                  is_repeated(volumes, volume) ? "; its UUID is there more than once" : "");
+                  is_repeated(volumes, volume) ? "; duplicate UUID" : "");
     }
     table_print(table);
     json_array_foreach(volumes, i, volume)

@@ -37,7 +37,7 @@ show_result(const json_t *result)
     else
         printf("none is damaged\n");
     if (undecided)
-        printf("%lld more cannot be judged: a host may still have them in its journal; scrub again when no slot in\n"
+        printf("%lld more cannot be verified: a host may still have them in its journal; scrub again when no slot in\n"
                "botella volume show %s is LATE or recovering\n", undecided, json_text(result, "label"));
     if (damaged)
         show_damage(result);
@@ -65,7 +65,7 @@ rate(struct command *command, json_t *args)
     errno = 0;
     long mib = strtol(text, &end, 10);
     if (errno || end == text || *end || mib < 1 || mib > 100000)
-        return command_fail(command, -EINVAL, "--rate is a number of MiB in a second, 1 to 100000, not '%s'", text);
+        return command_fail(command, -EINVAL, "--rate is in MiB per second, 1 to 100000, not '%s'", text);
     json_object_set_new(args, "rate_mib", json_integer(mib));
     return 0;
 }
@@ -80,7 +80,7 @@ scrub(struct command *command, const json_t *volume, const json_t *args, json_t 
     if (error == -EBUSY)
         return command_fail(command, error, "volume %s is being scrubbed already", label);
     if (error)
-        return command_fail(command, error, "volume %s was not scrubbed to its end: %s", label, bot_strerror(error));
+        return command_fail(command, error, "the scrub of volume %s did not finish: %s", label, bot_strerror(error));
     json_object_set_new(result, "label", json_string(label));
     json_array_append_new(results, result);
     return 0;

@@ -53,7 +53,7 @@ simple(struct command *command, const char *verb, json_t *args, void (*show)(con
 static void
 show_created(const json_t *result)
 {
-    printf("%s: snapshot %s of %zu files; writes waited for %.1f ms\n", subject(result), json_text(result, "snapshot"),
+    printf("%s: snapshot %s of %zu files; writes were paused for %.1f ms\n", subject(result), json_text(result, "snapshot"),
            json_array_size(json_object_get(result, "files")), (double)json_number(result, "held_ns") / 1e6);
 }
 
@@ -182,7 +182,8 @@ show_rolled_back(const json_t *result)
 int
 cmd_guest_rollback(struct command *command)
 {
-    const char *question = file_is_meant(command) ? "Give up what this file is now?" : "Give up what the disks of this guest are now?";
+    const char *question = file_is_meant(command) ? "Discard the current contents of this file?"
+                                                  : "Discard the current contents of this guest's disks?";
     if (!command_has(command, "dry-run") && !command_confirm(command, command_has(command, "yes"), question))
         return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
     return simple(command, "snapshot.rollback", args_of(command, "snapshot"), show_rolled_back);
@@ -191,7 +192,7 @@ cmd_guest_rollback(struct command *command)
 static void
 show_cloned(const json_t *result)
 {
-    printf("%s: made from %s on %s\n", json_text(result, "clone"), subject(result), json_text(result, "volume"));
+    printf("%s: cloned from %s on %s\n", json_text(result, "clone"), subject(result), json_text(result, "volume"));
 }
 
 int

@@ -31,7 +31,7 @@ show_status(const json_t *status)
     size_t i;
     json_t *alarm, *alarms = json_object_get(status, "alarms"), *guests = json_object_get(status, "guests");
     json_t *volumes = json_object_get(status, "volumes");
-    printf("Cluster %s (%s), seen from host %s; botellad runs for %s\n\n", json_text(status, "cluster"),
+    printf("Cluster %s (%s), seen from host %s; botellad uptime %s\n\n", json_text(status, "cluster"),
            json_text(status, "profile"), json_text(status, "host"),
            text_duration((unsigned long long)json_number(status, "up_ms"), up, sizeof up));
     hosts_show(json_object_get(status, "hosts"));
@@ -119,7 +119,7 @@ follow(struct command *command)
     while (rpc_client_wait(command->client, 0, &hooks) == 0)
         if (ferror(stdout))
             return EXIT_DONE;
-    return command_fail(command, -ECONNRESET, "botellad has ended");
+    return command_fail(command, -ECONNRESET, "botellad has exited");
 }
 
 int
@@ -129,7 +129,7 @@ cmd_events(struct command *command)
     uint64_t number = 50;
     json_t *result;
     if (limit && (text_u64(limit, &number) || number < 1 || number > 1000))
-        return command_fail(command, -EINVAL, "--limit wants a number from 1 to 1000");
+        return command_fail(command, -EINVAL, "--limit needs a number from 1 to 1000");
     int code = command_call(command, "events.list", json_pack("{s:I}", "limit", (json_int_t)number), &result);
     if (code)
         return code;

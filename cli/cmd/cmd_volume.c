@@ -27,7 +27,7 @@ ask_status(struct command *command, const char *path)
         return status;
     }
     if (error != -ENOENT && error != -ECONNREFUSED) {
-        fprintf(stderr, "botella: the daemon of a volume does not answer on %s (%s): nothing is known of that volume\n", path,
+        fprintf(stderr, "botella: the daemon of a volume does not respond on %s (%s): the state of that volume is unknown\n", path,
                 bot_strerror(error));
         command->incomplete = true;
     }
@@ -95,7 +95,7 @@ volume_here(struct command *command, const char *name, json_t **ret_volume)
         if (!volume_is(volume, name))
             continue;
         if (found)
-            code = command_fail(command, BOT_EREFUSED, "the volumes mounted on %s and on %s are both called %s: say which by its mount point",
+            code = command_fail(command, BOT_EREFUSED, "the volumes mounted on %s and on %s are both called %s: specify the mount point",
                                 json_text(found, "mount_point"), json_text(volume, "mount_point"), name);
         else
             found = json_incref(volume);
@@ -108,7 +108,7 @@ volume_here(struct command *command, const char *name, json_t **ret_volume)
     *ret_volume = found;
     if (!found)
         return command_fail(command, -ENOENT, "no volume %s is mounted on this host%s", name,
-                            command->incomplete ? ", unless it is the one that does not answer" : "");
+                            command->incomplete ? ", unless it is the one that does not respond" : "");
     command->incomplete = false;
     return 0;
 }
@@ -157,16 +157,16 @@ slot_note(const json_t *volume, const json_t *slot, char *to, size_t size)
     else if (!strcmp(json_text(slot, "state"), "recovering"))
         snprintf(to, size, "being recovered by slot %lld", json_number(slot, "recoverer"));
     else if (!json_is_true(json_object_get(slot, "beat_matches")))
-        snprintf(to, size, "NO BEAT of this life yet");
+        snprintf(to, size, "NO HEARTBEAT in this generation yet");
     else if (json_is_integer(beat) && json_integer_value(beat) >= json_number(volume, "suspect_ms"))
-        snprintf(to, size, "LATE: its heartbeat stands still");
+        snprintf(to, size, "LATE: its heartbeat has stopped");
     return to;
 }
 
 static void
 show_slots(const json_t *volume)
 {
-    struct table *table = table_new(">SLOT|HOST|STATE|>LIFE|LAST BEAT|KEY|");
+    struct table *table = table_new(">SLOT|HOST|STATE|>GENERATION|LAST HEARTBEAT|KEY|");
     const json_t *slots = json_object_get(volume, "slots");
     size_t i;
     unsigned free_slots = 0;
@@ -196,8 +196,8 @@ show_lost(const json_t *volume, const json_t *lost)
     printf("Lost:       %s ago: %s (%s)\n", text_duration(ms, since, sizeof since), json_text(lost, "why"),
            json_text(lost, "code"));
     if (json_is_string(json_object_get(volume, "rejoin")))
-        printf("To return:  botellad mounts it again by itself (option rejoin); if botellad does not run:\n");
-    printf("To return:  stop what still uses %s, umount it, mount it again; no reboot is needed\n",
+        printf("To recover: botellad remounts it automatically (option rejoin); if botellad is not running:\n");
+    printf("To recover: stop what still uses %s, umount it, mount it again; no reboot is needed\n",
            json_text(volume, "mount_point"));
 }
 
@@ -206,10 +206,10 @@ static const char *
 net_lease_text(const json_t *net_lease)
 {
     static const struct { const char *state, *text; } texts[] = {
-        { "held", "held: its guests on this host may be heard" },
-        { "unused", "unused: no gate asks for it; see botella check" },
-        { "failed", "FAILED: the kernel refuses" },
-        { "over", "over: its guests on this host are mute" },
+        { "held", "held: its guests on this host may send traffic" },
+        { "unused", "unused: no network gate uses it; see botella check" },
+        { "failed", "FAILED: rejected by the kernel" },
+        { "over", "expired: traffic from its guests on this host is blocked" },
     };
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (!strcmp(texts[i].state, json_text(net_lease, "state")))
@@ -249,7 +249,7 @@ show_volume(const json_t *volume)
     if (json_is_object(space))
         printf(", %s free", text_format_size((uint64_t)json_number(space, "free_bytes"), text, sizeof text));
     printf("\nLocks:      %s, fencing by %s\n", json_text(volume, "lockop"), json_text(volume, "fence"));
-    printf("Times:      beat every %lld ms, suspected after %lld ms, lease %lld ms\n",
+    printf("Times:      heartbeat every %lld ms, suspected after %lld ms, lease %lld ms\n",
            json_number(volume, "beat_interval_ms"), json_number(volume, "suspect_ms"), json_number(volume, "lease_ms"));
     bool read_only = json_is_true(json_object_get(volume, "read_only"));
     if (!read_only && json_is_object(json_object_get(volume, "net_lease")))
@@ -258,7 +258,7 @@ show_volume(const json_t *volume)
         show_scrubbed(volume, json_object_get(volume, "scrubbed"));
     printf("\n");
     if (read_only)
-        printf("Mounted read-only, this host has no slot; those that have one know who uses the volume.\n");
+        printf("Mounted read-only: this host has no slot. Run this on a read-write host to see who uses the volume.\n");
     else
         show_slots(volume);
     if (json_is_object(json_object_get(volume, "registrations"))) {

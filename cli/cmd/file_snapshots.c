@@ -93,18 +93,18 @@ explain(struct command *command, const char *verb, const json_t *args, int error
     const char *file = command->args[0], *snapshot = json_text(args, "snapshot");
     bool is_clone = strcmp(verb, "snapshot.clone") == 0, is_diff = strcmp(verb, "snapshot.diff") == 0;
     if (error == BOT_ELOCKED || error == BOT_ERUNNING)
-        return command_fail(command, error, "%s is a disk of a guest that runs: name the guest", file);
+        return command_fail(command, error, "%s is a disk of a running guest: specify the guest instead", file);
     if (error == -EEXIST)
-        return is_clone ? command_fail(command, error, "%s is there already", command->args[1])
+        return is_clone ? command_fail(command, error, "%s already exists", command->args[1])
                         : command_fail(command, error, "%s has a snapshot %s already", file, snapshot);
     if (error == -ENOENT && json_object_get(args, "to") && is_diff)
         return command_fail(command, error, "%s does not have both snapshots, %s and %s", file, snapshot, json_text(args, "to"));
     if (error == -ENOENT)
         return command_fail(command, error, "%s has no snapshot %s", file, snapshot);
     if (error == -EINVAL && is_diff)
-        return command_fail(command, error, "%s: snapshot %s is not younger than %s", file, json_text(args, "to"), snapshot);
+        return command_fail(command, error, "%s: snapshot %s is not newer than %s", file, json_text(args, "to"), snapshot);
     if (error == -EBUSY)
-        return command_fail(command, error, "%s is open, or was not rolled back to the end", file);
+        return command_fail(command, error, "%s is open, or its rollback did not finish", file);
     return command_fail(command, error, "%s: %s", file, bot_strerror(error));
 }
 

@@ -111,11 +111,11 @@ static void
 check_general(struct reader *reader, const struct guest_conf *conf)
 {
     if (!conf->uuid[0])
-        tell(reader, 0, "uuid is missing: put one in, as uuidgen(1) prints it, and never change it");
+        tell(reader, 0, "uuid is missing: add one, as uuidgen(1) prints it, and never change it");
     if (!conf->name[0])
         tell(reader, 0, "name is missing");
     if (!conf->memory_bytes)
-        tell(reader, 0, "memory is missing: put in a size such as 2G");
+        tell(reader, 0, "memory is missing: add a size such as 2G");
     else if (conf->memory_bytes % (1u << 20))
         tell(reader, line_of(reader, "memory"), "memory must be a whole number of MiB");
     uint64_t per_core = conf->cpu_sockets * conf->cpu_threads;
@@ -134,7 +134,7 @@ check_disk(struct reader *reader, const struct guest_conf *conf, unsigned n)
 {
     const struct guest_disk *disk = &conf->disks[n];
     if (!disk->file[0]) {
-        tell(reader, line_of_group(reader, GUEST_KEYS_DISK, n), "disk.%u has no file: put in disk.%u.file = NAME", n,
+        tell(reader, line_of_group(reader, GUEST_KEYS_DISK, n), "disk.%u has no file: add disk.%u.file = NAME", n,
              n);
         return;
     }
@@ -159,7 +159,7 @@ check_backend(struct reader *reader, const struct guest_conf *conf, unsigned n)
     const struct guest_disk *disk = &conf->disks[n];
     unsigned line = line_of_number(reader, "disk", n, "backend");
     if (disk->backend == GUEST_BACKEND_KERNEL && disk->readonly)
-        tell(reader, line, "disk.%u.backend = kernel is for disks that are written", n);
+        tell(reader, line, "disk.%u.backend = kernel needs a writable disk", n);
     if (disk->backend == GUEST_BACKEND_KERNEL && disk->on_error != GUEST_ON_ERROR_STOP)
         tell(reader, line, "disk.%u.backend = kernel needs disk.%u.on-error = stop", n, n);
     if (disk->backend != GUEST_BACKEND_VHOST_USER)
@@ -167,7 +167,7 @@ check_backend(struct reader *reader, const struct guest_conf *conf, unsigned n)
     if (disk->bus != GUEST_BUS_VIRTIO_BLK)
         tell(reader, line, "disk.%u.backend = vhost-user needs disk.%u.bus = virtio-blk", n, n);
     if (disk->iops || disk->bandwidth)
-        tell(reader, line, "disk.%u.backend = vhost-user knows no limits: take out disk.%u.iops and disk.%u.bandwidth", n, n, n);
+        tell(reader, line, "disk.%u.backend = vhost-user does not support I/O limits: remove disk.%u.iops and disk.%u.bandwidth", n, n, n);
     if (conf->memory_share)
         tell(reader, line, "disk.%u.backend = vhost-user needs memory.share = no", n);
 }
@@ -186,7 +186,7 @@ check_ports(struct reader *reader, const struct guest_conf *conf)
             tell(reader, line_of_group(reader, GUEST_KEYS_CDROM, n), "cdrom.%u has no file", n);
     }
     if (used > places)
-        tell(reader, 0, "%u disks and CD-ROMs on %s, which has %u places: put disks on virtio-blk or scsi", used,
+        tell(reader, 0, "%u disks and CD-ROMs on %s, which has %u ports: put disks on virtio-blk or scsi", used,
              places == 6 ? "SATA" : "IDE", places);
 }
 
@@ -195,7 +195,7 @@ check_nic(struct reader *reader, const struct guest_conf *conf, unsigned n)
 {
     const struct guest_nic *nic = &conf->nics[n];
     if (!nic->network[0])
-        tell(reader, line_of_group(reader, GUEST_KEYS_NIC, n), "nic.%u has no network: put in nic.%u.network = NAME", n,
+        tell(reader, line_of_group(reader, GUEST_KEYS_NIC, n), "nic.%u has no network: add nic.%u.network = NAME", n,
              n);
     if (nic->model == GUEST_NIC_E1000E && conf->machine != GUEST_MACHINE_Q35)
         tell(reader, line_of_number(reader, "nic", n, "model"), "nic.%u.model = e1000e needs machine = q35", n);
@@ -259,7 +259,7 @@ read_version(struct reader *reader, const struct conf *lines)
     const struct conf_entry *entry = conf_find(lines, "version");
     uint64_t version = 0;
     if (!entry) {
-        tell(reader, 0, "version is missing: put in version = %d", GUEST_CONF_VERSION);
+        tell(reader, 0, "version is missing: add version = %d", GUEST_CONF_VERSION);
     } else if (text_u64(entry->value, &version) == 0 && version > GUEST_CONF_VERSION) {
         tell(reader, entry->line, "version %.20s was written by a newer Botella; this one knows version %d",
              entry->value,

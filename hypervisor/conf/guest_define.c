@@ -82,7 +82,7 @@ make_text(const char *name, json_t *conf, json_t *disks, char **ret_text, char *
     int error = 0;
     json_object_foreach (conf, key, value)
         if (!error && (!json_is_string(value) || write_key(to, key, json_string_value(value))))
-            error = complain(-EINVAL, why, why_size, "\"conf\": %.64s must be a text of one line", key);
+            error = complain(-EINVAL, why, why_size, "\"conf\": %.64s must be a single-line string", key);
     json_array_foreach (disks, n, value) {
         uint64_t bytes;
         snprintf(key_name, sizeof key_name, "disk.%zu.file", n);
@@ -113,7 +113,7 @@ make_disks(const char *directory, const struct guest_conf *conf, json_t *disks, 
         if (error)
             return error;
         if (n >= GUEST_DISKS_MAX || !conf->disks[n].present)
-            return complain(-EINVAL, why, why_size, "there is no disk.%zu to be made", n);
+            return complain(-EINVAL, why, why_size, "there is no disk.%zu to create", n);
         snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
         CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
         if (fd < 0 || ftruncate(fd, (off_t)bytes) || fsync(fd))
@@ -160,7 +160,7 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
     if (text_check_name(name))
         return complain(-EINVAL, why, why_size, "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
     if ((conf && !json_is_object(conf)) || (disks && !json_is_array(disks)))
-        return complain(-EINVAL, why, why_size, "\"conf\" is no object, or \"disks\" no array");
+        return complain(-EINVAL, why, why_size, "\"conf\" is not an object, or \"disks\" is not an array");
     int error = make_text(name, conf, disks, &text, why, why_size);
     if (error)
         return error;

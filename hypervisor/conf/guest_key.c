@@ -27,7 +27,7 @@ static const struct guest_key general_keys[] = {
     { "name", GUEST_KEY_NAME, FIELD(guest_conf, name) },
     { "description", GUEST_KEY_TEXT, FIELD(guest_conf, description) },
     { "tags", GUEST_KEY_NAMES, FIELD(guest_conf, tags) },
-    { "owner", GUEST_KEY_UNSUPPORTED, .reason = "rights of groups are not checked yet" },
+    { "owner", GUEST_KEY_UNSUPPORTED, .reason = "group permissions are not enforced yet" },
     { "zone", GUEST_KEY_NAME, FIELD(guest_conf, zone) },
     { "cpu.count", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_count), 1, GUEST_CPUS_MAX },
     { "cpu.sockets", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_sockets), 1, GUEST_CPUS_MAX },
@@ -42,7 +42,7 @@ static const struct guest_key general_keys[] = {
     { "memory.share", GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO },
     { "machine", GUEST_KEY_WORD, FIELD(guest_conf, machine), .words = "q35|pc" },
     { "firmware", GUEST_KEY_WORD, FIELD(guest_conf, firmware), .words = "bios" },
-    { "secure-boot", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "it needs UEFI firmware, which comes later" },
+    { "secure-boot", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "it needs UEFI firmware, which is not supported yet" },
     { "tpm", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "TPM state is not kept on the volume yet" },
     { "os", GUEST_KEY_WORD, FIELD(guest_conf, os), .words = "linux|windows|other" },
     { "rtc", GUEST_KEY_WORD, FIELD(guest_conf, rtc), .words = "utc|local" },
@@ -50,14 +50,14 @@ static const struct guest_key general_keys[] = {
     { "boot.kernel", GUEST_KEY_PATH, FIELD(guest_conf, boot_kernel) },
     { "boot.initrd", GUEST_KEY_PATH, FIELD(guest_conf, boot_initrd) },
     { "boot.append", GUEST_KEY_TEXT, FIELD(guest_conf, boot_append) },
-    { "cloud-init", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "no cloud-init disk is made yet" },
+    { "cloud-init", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "cloud-init disks are not supported yet" },
     { "display", GUEST_KEY_WORD, FIELD(guest_conf, display), .words = "vnc|none" },
     { "serial", GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO },
-    { "agent", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "nothing here talks to a guest agent yet" },
+    { "agent", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "guest agents are not supported yet" },
     { "watchdog", GUEST_KEY_WORD, FIELD(guest_conf, watchdog), .words = "none|reset|pause" },
     { "rng", GUEST_KEY_YESNO, FIELD(guest_conf, rng), .words = YESNO },
     { "usb", GUEST_KEY_YESNO, FIELD(guest_conf, usb), .words = YESNO },
-    { "passthrough", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "devices of the host cannot be handed on yet" },
+    { "passthrough", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "host device passthrough is not supported yet" },
     { "failover", GUEST_KEY_WORD, FIELD(guest_conf, failover), .words = "restart|off" },
     { "failover.priority", GUEST_KEY_NUMBER, FIELD(guest_conf, failover_priority), 0, 1000 },
     { "failover.limit", GUEST_KEY_NUMBER, FIELD(guest_conf, failover_limit), 0, 100 },
@@ -66,8 +66,8 @@ static const struct guest_key general_keys[] = {
     { "start.order", GUEST_KEY_NUMBER, FIELD(guest_conf, start_order), 0, 1000 },
     { "start.delay", GUEST_KEY_TIME, FIELD(guest_conf, start_delay_ms), 0, 3600000 },
     { "shutdown.timeout", GUEST_KEY_TIME, FIELD(guest_conf, shutdown_timeout_ms), 1000, 86400000 },
-    { "together", GUEST_KEY_UNSUPPORTED, .reason = "placement rules are not followed yet" },
-    { "apart", GUEST_KEY_UNSUPPORTED, .reason = "placement rules are not followed yet" },
+    { "together", GUEST_KEY_UNSUPPORTED, .reason = "placement rules are not enforced yet" },
+    { "apart", GUEST_KEY_UNSUPPORTED, .reason = "placement rules are not enforced yet" },
     { "migrate", GUEST_KEY_WORD, FIELD(guest_conf, migrate), .words = "live|off" },
     { "migrate.max-downtime", GUEST_KEY_TIME, FIELD(guest_conf, migrate_downtime_ms), 1, 60000 },
     { "migrate.bandwidth", GUEST_KEY_SIZE, FIELD(guest_conf, migrate_bandwidth), 0, 800 * GBIT_PER_S },
@@ -77,7 +77,7 @@ static const struct guest_key general_keys[] = {
 static const struct guest_key disk_keys[] = {
     { "file", GUEST_KEY_FILE, FIELD(guest_disk, file) },
     { "volume", GUEST_KEY_UNSUPPORTED, .reason = "a guest's disks must be on its own volume for now" },
-    { "lun", GUEST_KEY_UNSUPPORTED, .reason = "a LUN cannot be handed to a guest yet" },
+    { "lun", GUEST_KEY_UNSUPPORTED, .reason = "LUN passthrough is not supported yet" },
     { "bus", GUEST_KEY_WORD, FIELD(guest_disk, bus), .words = "virtio-blk|scsi|sata|ide" },
     { "serial", GUEST_KEY_TEXT, FIELD(guest_disk, serial) },
     { "discard", GUEST_KEY_YESNO, FIELD(guest_disk, discard), .words = YESNO },
@@ -154,7 +154,7 @@ static void
 say_names(int group, const char *what, char *why, size_t why_size)
 {
     size_t used = (size_t)snprintf(why, why_size, "unknown key \"%.64s\"; %s", what,
-                                   group == GUEST_KEYS_GENERAL ? "known are " : "");
+                                   group == GUEST_KEYS_GENERAL ? "valid keys are " : "");
     if (group != GUEST_KEYS_GENERAL && used < why_size)
         used += (size_t)snprintf(why + used, why_size - used, "%s.N has ", groups[group].prefix);
     for (size_t k = 0; k < groups[group].count && used < why_size; k++)
@@ -393,7 +393,7 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
 {
     char low[32], high[32];
     switch (key->kind) {
-    case GUEST_KEY_TEXT: snprintf(to, size, "a text of 1 to %zu bytes", key->size - 1); break;
+    case GUEST_KEY_TEXT: snprintf(to, size, "a string of 1 to %zu bytes", key->size - 1); break;
     case GUEST_KEY_NAME: snprintf(to, size, "a name: 1 to 63 of A-Z a-z 0-9 . _ -, not beginning with . or -"); break;
     case GUEST_KEY_NAMES: snprintf(to, size, "names of A-Z a-z 0-9 . _ - separated by commas"); break;
     case GUEST_KEY_ORDER: snprintf(to, size, "some of disk, cdrom, network, separated by commas"); break;
@@ -484,7 +484,7 @@ guest_key_set(struct guest_conf *conf, const struct guest_key_ref *ref, const ch
     if (ref->key->kind == GUEST_KEY_UNSUPPORTED)
         snprintf(why, why_size, "%s = %.64s cannot be honoured by this version: %s; %s%s", name, value,
                  ref->key->reason,
-                 ref->key->words ? "allowed is: " : "take the line out", ref->key->words ? allowed : "");
+                 ref->key->words ? "allowed values: " : "remove the line", ref->key->words ? allowed : "");
     else
         snprintf(why, why_size, "%s = \"%.64s\" is not allowed; it must be %s", name, value, allowed);
     return BOT_ECONFIG;

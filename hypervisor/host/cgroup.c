@@ -220,7 +220,7 @@ cgroup_create(const struct cgroup *group, const struct cgroup_limits *limits, ch
             error = make_path(group->directories[i].path, group->directories[i].mount_length,
                               group->directories[i].uses);
         if (error) {
-            snprintf(why, why_size, "cannot make the control group %s: %s", group->directories[i].path,
+            snprintf(why, why_size, "cannot create the control group %s: %s", group->directories[i].path,
                      bot_strerror(error));
             return error;
         }

@@ -152,7 +152,7 @@ tell(struct netgate *gate, int error, const char *why)
         gate->config.told(gate->config.context, works, gate->why);
     if (error && !gate->retry &&
         qb_loop_timer_add(gate->config.loop, QB_LOOP_LOW, RETRY_MS * NS_PER_MS, gate, on_retry, &gate->retry))
-        log_err("network lease: no timer: it is tried again at the next change only");
+        log_err("network lease: no timer: retrying at the next change only");
 }
 
 /* A volume that is not mounted any more is forgotten with the last tap that it gates. */
@@ -233,7 +233,7 @@ change(struct netgate *gate)
 {
     gate->changes++;
     if (!gate->job && !gate->soon && loop_soon(gate->config.loop, begin, gate, &gate->soon))
-        log_err("network lease: no timer: what has changed follows with the next change");
+        log_err("network lease: no timer: pending changes are applied with the next change");
 }
 
 static struct gate_volume *
@@ -254,7 +254,7 @@ netgate_volume(struct netgate *gate, const char *uuid, bool keeps)
     if (!volume) {
         volume = strlen(uuid) == NETGATE_UUID_SIZE - 1 ? calloc(1, sizeof *volume) : NULL;
         if (!volume) {
-            log_err("network lease: volume %s cannot be taken in", uuid);
+            log_err("network lease: volume %s cannot be added", uuid);
             return;
         }
         text_copy(volume->wish.uuid, uuid);
@@ -366,7 +366,7 @@ remove_table(struct netgate *gate)
     while (gate->job && !gate->job->worked && clock_now_ms() < end_ms)
         clock_sleep_ms(5);
     if (gate->job && !gate->job->worked)
-        log_warn("network lease: nft does not answer: its table stays; without guests it does nothing");
+        log_warn("network lease: nft does not respond: its table stays; without guests it does nothing");
     else if ((gate->made || (gate->job && gate->job->made)) &&
              gate->config.ops->apply(gate->config.ops_context, netgate_removal, false, why, sizeof why))
         log_warn("network lease: its table stays: %s; without guests it does nothing", why);

@@ -34,7 +34,7 @@ run(char *const *argv, char **ret_text, char *why, size_t why_size)
         if (line)
             snprintf(why, why_size, "nft: %.*s", (int)(line < 200 ? line : 200), text);
         else
-            snprintf(why, why_size, "nft ended with %s", process_status_text(status, ended, sizeof ended));
+            snprintf(why, why_size, "nft exited with %s", process_status_text(status, ended, sizeof ended));
         return -EIO;
     }
     *ret_text = text;

@@ -74,7 +74,7 @@ tap_open(const char *bridge, struct tap *ret_tap, char *why, size_t why_size)
     struct ifreq request = { .ifr_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR };
     text_copy(request.ifr_name, "guest%d");
     if (ioctl(fd, TUNSETIFF, &request))
-        return complain("cannot make", "a tap", why, why_size);
+        return complain("cannot create", "a tap", why, why_size);
     int error = join(control, bridge, request.ifr_name, why, why_size);
     if (error)
         return error;

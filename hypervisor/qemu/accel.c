@@ -183,20 +183,20 @@ run_qemu(const char *qemu, enum accel accel, uint32_t limit_ms, struct accel_ver
     process_forget(&process);
     if (!ended) {
         because(verdict,
-                "a guest of %s did not get through its first %u ms: it does not run at the speed of the hardware",
+                "a test guest with %s did not finish within %u ms: it does not run at hardware speed",
                 accel_name(accel), limit_ms);
         return BOT_EQEMU;
     }
     if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_GOOD) {
         verdict->accel = accel;
-        because(verdict, "a guest of %s counted in long mode within %u ms", accel_name(accel),
+        because(verdict, "a test guest with %s ran in long mode within %u ms", accel_name(accel),
                 (unsigned)verdict->took_ms);
         return 0;
     }
     char said[160];
     last_line(messages, said, sizeof said);
-    because(verdict, "QEMU with %s ended with status %#x: %s", accel_name(accel), (unsigned)status,
-            *said ? said : "it said nothing");
+    because(verdict, "QEMU with %s exited with status %#x: %s", accel_name(accel), (unsigned)status,
+            *said ? said : "no output");
     return BOT_EQEMU;
 }
 

@@ -512,7 +512,7 @@ add_extra(struct builder *builder)
         }
         word[length] = '\0';
         if (quoted) {
-            refuse(builder, "qemu.args: a quote does not end");
+            refuse(builder, "qemu.args: unterminated quote");
             return;
         }
         add(builder, "%s", word);

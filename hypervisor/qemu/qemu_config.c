@@ -174,7 +174,7 @@ conf_from_json(json_t *object, struct guest_conf *ret_conf, char *why, size_t wh
     if (fclose(to))
         return -ENOMEM;
     if (!good) {
-        snprintf(why, why_size, "\"conf\" is not an object of texts");
+        snprintf(why, why_size, "\"conf\" is not an object of strings");
         return BOT_ECONFIG;
     }
     struct guest_conf_text collected = { why, why_size, 0 };

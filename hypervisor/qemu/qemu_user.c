@@ -27,7 +27,7 @@ take_fixed(struct qemu_user *user, char *why, size_t why_size)
     const struct passwd *other = getpwuid(QEMU_USER_ID);
     const struct group *others = other ? NULL : getgrgid(QEMU_USER_ID);
     if (other || others) {
-        snprintf(why, why_size, "QEMU would run as user and group %d, and that is %s %s here: on every host make a user " QEMU_USER
+        snprintf(why, why_size, "QEMU would run as user and group %d, and that is %s %s here: on every host create a user " QEMU_USER
                  " with a group of its own, with the same numbers everywhere", QEMU_USER_ID, other ? "user" : "group",
                  other ? other->pw_name : others->gr_name);
         return BOT_ECONFIG;

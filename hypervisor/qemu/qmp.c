@@ -231,7 +231,7 @@ send_waiting(struct qmp *qmp)
         command->text = NULL;
     }
     if (error)
-        end(qmp, error, "too much waits to be sent to QEMU");
+        end(qmp, error, "the send queue to QEMU is full");
     else
         flush_out(qmp);
 }
@@ -243,7 +243,7 @@ on_command_deadline(void *arg)
     struct qmp *qmp = command->qmp;
     command->timer = 0;
     enter(qmp);
-    finish_command(command, command->sent ? BOT_EUNKNOWN : -ECANCELED, NULL, "QEMU did not answer in time");
+    finish_command(command, command->sent ? BOT_EUNKNOWN : -ECANCELED, NULL, "QEMU did not respond in time");
     leave(qmp);
 }
 
@@ -348,7 +348,7 @@ on_greeting(struct qmp *qmp, json_t *greeting)
     if (qmp->greeted || json_unpack(greeting, "{s:{s:{s:i, s:i, s:i}}}", "version", "qemu", "major", &major, "minor",
                                     &minor,
                                     "micro", &micro)) {
-        end(qmp, BOT_EPROTO, "QEMU's greeting is not one");
+        end(qmp, BOT_EPROTO, "invalid QMP greeting from QEMU");
         return;
     }
     qmp->greeted = true;
@@ -392,7 +392,7 @@ on_answer(struct qmp *qmp, json_t *message, json_t *result, json_t *error)
 {
     json_t *id = json_object_get(message, "id");
     if (!json_is_integer(id)) {
-        end(qmp, BOT_EPROTO, "QEMU answered a command that nobody sent");
+        end(qmp, BOT_EPROTO, "QEMU replied to a command that was not sent");
         return;
     }
     struct command *command = qmp->commands;
@@ -402,7 +402,7 @@ on_answer(struct qmp *qmp, json_t *message, json_t *result, json_t *error)
         return; /* too late: its deadline is over */
     if (error) {
         const char *text = json_string_value(json_object_get(error, "desc"));
-        finish_command(command, BOT_EQEMU, NULL, text ? text : "QEMU refused and did not say why");
+        finish_command(command, BOT_EQEMU, NULL, text ? text : "QEMU refused without a reason");
     } else {
         finish_command(command, 0, result, NULL);
     }
@@ -499,7 +499,7 @@ on_open_deadline(void *arg)
 {
     struct qmp *qmp = arg;
     qmp->timer = 0;
-    end(qmp, -ETIMEDOUT, "QEMU did not greet in time");
+    end(qmp, -ETIMEDOUT, "QEMU did not send its greeting in time");
 }
 
 /* Connects; returns 0 or -errno. */

@@ -51,14 +51,14 @@ wrong_lines_are_named(void **state)
     (void)state;
     static const struct { const char *text, *why; } cases[] = {
         { "a = 1\nhello\n", "guest.conf:2: not of the form key = value" },
-        { "a = 1\n\n= 2", "guest.conf:3: the key before = is no key" },
-        { "a..b = 2", "guest.conf:1: the key before = is no key" },
-        { ".a = 2", "guest.conf:1: the key before = is no key" },
-        { "a b = 2", "guest.conf:1: the key before = is no key" },
+        { "a = 1\n\n= 2", "guest.conf:3: the key before = is not valid" },
+        { "a..b = 2", "guest.conf:1: the key before = is not valid" },
+        { ".a = 2", "guest.conf:1: the key before = is not valid" },
+        { "a b = 2", "guest.conf:1: the key before = is not valid" },
         { "a = \"x", "guest.conf:1: the closing quote is missing" },
         { "a = \"x\\", "guest.conf:1: only \\\" and \\\\ are known in quotes" },
         { "a = \"x\\n\"", "guest.conf:1: only \\\" and \\\\ are known in quotes" },
-        { "a = \"x\" y", "guest.conf:1: something stands behind the closing quote" },
+        { "a = \"x\" y", "guest.conf:1: unexpected text after the closing quote" },
         { "a = \xff", "guest.conf:1: not UTF-8 text, or a control character" },
         { "a = \x01", "guest.conf:1: not UTF-8 text, or a control character" },
     };
@@ -104,7 +104,7 @@ unknown_and_repeated_keys(void **state)
     conf_free(conf);
     conf = parse("name = a\n# x\nname = d\n");
     assert_int_equal(conf_check(conf, known, ARRAY_SIZE(known), &why), BOT_ECONFIG);
-    assert_string_equal(why.text, "guest.conf:3: name: given before, on line 1");
+    assert_string_equal(why.text, "guest.conf:3: name: already set on line 1");
     conf_free(conf);
 }
 
@@ -118,7 +118,7 @@ typed_values(void **state)
     assert_int_equal(conf_number(conf, "n", 1, 17, &n, &why), 0);
     assert_int_equal(n, 17);
     assert_int_equal(conf_number(conf, "n", 1, 16, &n, &why), BOT_ECONFIG);
-    assert_string_equal(why.text, "guest.conf:1: n: \"17\" is no number from 1 to 16");
+    assert_string_equal(why.text, "guest.conf:1: n: \"17\" is not a number from 1 to 16");
     assert_int_equal(conf_number(conf, "missing", 1, 16, &other, &why), 0);
     assert_int_equal(other, 5);
     assert_int_equal(conf_number(conf, "bad", 1, 16, &other, &why), BOT_ECONFIG);

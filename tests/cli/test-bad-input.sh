@@ -100,7 +100,7 @@ for words in list "show web" "create web" "set web memory=1G" "check web" "start
     "failover disarm" status events "host ls" "host show" "host release alpha" "host remove beta --yes" "zone ls" "zone show dmz" \
     "join --token"; do
     # shellcheck disable=SC2086
-    expect 1 "botellad does not run on this host" a $words
+    expect 1 "botellad is not running on this host" a $words
     says "systemctl start botellad"
 done
 error_object 1 ENOENT a list
@@ -112,7 +112,7 @@ lines=$(wc -l <"$conf")
 damaged "$conf" "botella.conf:$((lines + 1)): frob: unknown key" 'frob = 1\n'
 damaged "$conf" "botella.conf:$((lines + 1)): not of the form key = value" 'nonsense\n'
 damaged "$conf" "botella.conf:$((lines + 1)): not UTF-8 text" '\0377\0376\0001\n'
-damaged "$conf" "botella.conf:$((lines + 1)): host: given before, on line" 'host = beta\n'
+damaged "$conf" "botella.conf:$((lines + 1)): host: already set on line" 'host = beta\n'
 damaged "$conf" "botella.conf:$((lines + 1)): network-lease: \"maybe\" is none of on, required, off" 'network-lease = maybe\n'
 damaged "$conf" "botella.conf:$((lines + 1)): the closing quote is missing" 'listen = "127\n'
 cp "$conf" "$dir/good.conf"
@@ -149,7 +149,7 @@ damaged "$roster" "cluster.conf:$((lines + 1)): not UTF-8 text" 'x = \0200\n'
 damaged "$roster" "host.beta.id is missing" 'host.beta.uuid = 33c246a2-5569-4839-bf1b-5f0e8bed9f4b\n'
 cp "$roster" "$dir/good.roster"
 sed 's/^generation = .*/generation = x/' "$dir/good.roster" >"$roster"
-refused '"x" is no number from 1'
+refused '"x" is not a number from 1'
 sed 's/^version = .*/version = 9/' "$dir/good.roster" >"$roster"
 refused "version 9 is not known"
 sed 's/^ca-host = .*/ca-host = nix/' "$dir/good.roster" >"$roster"
@@ -206,16 +206,16 @@ not_joined 2 "this is not a token" "${token:0:40}"
 not_joined 2 "this is not a token" "${token/#b/c}"
 not_joined 2 "this is not a token" "$token$token$token$token"
 wrong=${token%?}; [[ $token == *0 ]] && wrong+=1 || wrong+=0
-not_joined 3 "the token is not valid" "$wrong"
+not_joined 3 "the token is invalid" "$wrong"
 expect 2 "no token on standard input" a_stranger join -
 expired=$(a join --token 2>/dev/null)
 grant=$(find "$dir/a/var/lib/botella/tokens" -type f -newer "$dir/init.log" -printf '%T@ %p\n' | sort -n | tail -n 1 | cut -d ' ' -f 2)
 sed -i 's/^expires = .*/expires = 1000/' "$grant"
-not_joined 3 "the token is not valid" "$expired"
+not_joined 3 "the token is invalid" "$expired"
 "$bin/botella" join "$token" --name beta --address 127.0.83.2 --listen 127.0.83.2 --root "$dir/k" >"$dir/last.out" 2>&1 || fail "a good token"
-not_joined 3 "is the token used up or expired" "$token"
+not_joined 3 "is the token used or expired" "$token"
 expect 2 "hours from 1" a join --token --hours 0
-expect 2 "--hours wants a number" a join --token --hours soon
+expect 2 "--hours needs a number" a join --token --hours soon
 expect 2 "either --token or a token" a join --token "$token"
 
 echo "# guests: no volume"
@@ -259,7 +259,7 @@ expect 2 "expected KEY=VALUE" a set web memory
 expect 2 "frob" a set web frob=1
 expect 2 "memory" a set web memory=lots
 expect 2 "migrate.bandwidth" a set web migrate.bandwidth=-1
-expect 3 "a guest keeps its name and its uuid" a set web name=other
+expect 3 "a guest's name and uuid cannot be changed" a set web name=other
 expect 3 "not confirmed" a delete web
 expect 1 "there is no guest nix" a set nix memory=1G
 expect 1 "there is no guest nix" a migrate nix alpha
@@ -295,7 +295,7 @@ head -c 2000000 /dev/zero | tr '\0' '#' >"$guest"
 expect 1 "guest.conf" a check web
 cp "$dir/good.guest" "$guest"
 sed -i 's/^name = .*/name = other/' "$guest"
-expect 1 "name is not that of its directory" a check web
+expect 1 "name does not match its directory" a check web
 cp "$dir/good.guest" "$guest"
 printf 'zone = lan\n' >>"$guest"
 expect 1 "lan" a check web

@@ -86,7 +86,7 @@ expect 1 "belongs to no cluster" a check
 expect 1 "belongs to no cluster" "$builddir/daemon/botellad" --root "$dir/a" --stderr
 expect 0 "VOLUME" a volume ls
 expect 2 "not a token" a join nonsense
-expect 2 "which token?" a join
+expect 2 "a token is required" a join
 
 truncate -s 64M "$dir/lun"
 expect 0 "Verdict: locks by caw" a volume probe "$dir/lun"
@@ -100,7 +100,7 @@ truncate -s 256M "$dir/found"
 cp --sparse=always "$dir/found" "$dir/copy"
 expect 0 "not mounted here" a volume scan "$dir/found"
 expect 0 "COPY of another LUN" a volume scan "$dir/found" "$dir/copy"
-expect 0 "its UUID is there more than once" a volume scan "$dir/found" "$dir/copy"
+expect 0 "duplicate UUID" a volume scan "$dir/found" "$dir/copy"
 one_json 0 '.dry_run and .copy and .label == "found"' a volume resign "$dir/copy" --dry-run
 one_json 0 '.label == "found"' a volume id "$dir/found" --udev
 expect 0 "" a volume scan "$dir/lun"
@@ -134,7 +134,7 @@ for line in "crypto_cipher: aes256" "crypto_hash: sha256" "token: [0-9]*" "token
     grep -qx " *$line" "$dir/a/etc/corosync/corosync.conf" || fail "no \"$line\" in corosync.conf"
 done
 [[ $(stat -c %a "$dir/a/etc/corosync/authkey") == 400 ]] || fail "mode of corosync's key"
-expect 1 "botellad does not run" a status
+expect 1 "botellad is not running" a status
 daemon a
 expect 1 "botellad runs already" "$builddir/daemon/botellad" --root "$dir/a" --stderr
 expect 0 "alpha" a status
@@ -166,18 +166,18 @@ token=$(a join --token --zone dmz,lan --standby 2>/dev/null)
 expect 3 "only a standby may be in several zones" a join --token --zone dmz,lan
 expect 2 "hours from 1" a join --token --hours 0
 wrong=${token%?}; [[ $token == *0 ]] && wrong+=1 || wrong+=0
-expect 3 "the token is not valid" b join "$wrong" --name beta --address 127.0.81.2
+expect 3 "the token is invalid" b join "$wrong" --name beta --address 127.0.81.2
 IFS=/ read -r magic address tport print secret <<<"$token"
 expect 3 "another CA than the token says" b join "$magic/$address/$tport/${print//[0-7]/8}/$secret" --name beta
 expect 1 "Connection refused" b join "$magic/127.0.81.9/$tport/$print/$secret" --name beta
 expect 1 "already; choose others with --name" b join "$token" --name alpha --address 127.0.81.2
 expect 1 "already" b join "$token" --name beta --address 127.0.81.1
-expect 2 "belong to --token" b join "$token" --zone lan
+expect 2 "only valid with --token" b join "$token" --zone lan
 expect 0 "This is now host beta of cluster bottle" b join "$token" --name beta --address 127.0.81.2 --listen 127.0.81.2
 expect 3 "already" b join "$token"
 "$bin/botella" join "$token" --root "$dir/c" --name gamma --address 127.0.81.3 >"$dir/last.out" 2>&1 &&
     fail "a used token"
-grep -qE "refuses|not valid" "$dir/last.out" || fail "a used token: $(cat "$dir/last.out")"
+grep -qE "refused the connection|token is invalid" "$dir/last.out" || fail "a used token: $(cat "$dir/last.out")"
 [[ ! -e $dir/c/etc/botella/botella.conf ]]
 
 echo "# both see each other"
@@ -278,11 +278,11 @@ kill -STOP "${running[hung]}"
 expect 1 "volume-hung.sock" c volume ls
 grep -q "^good" "$dir/last.out" || fail "the other volume is not shown"
 expect 0 "Volume:     good" c volume show good
-expect 1 "unless it is the one that does not answer" c volume show hung
+expect 1 "unless it is the one that does not respond" c volume show hung
 kill_hard good
 for verb in "volume scrub" "volume df" "lock ls"; do
     # shellcheck disable=SC2086
-    expect 1 "nothing is known of that volume" c $verb
+    expect 1 "the state of that volume is unknown" c $verb
     [[ ! -s $dir/last.out ]] || fail "$verb: says more than it knows"
 done
 kill_hard hung
@@ -306,15 +306,15 @@ expect 0 "OVER-COMMITTED by 4.0 GiB" a volume df fast
 expect 0 "Reclaimable: 512.0 MiB" a volume df fast
 grep -q "^Full in: *-$" "$dir/last.out" || fail "a forecast from nothing"
 echo 'host {"slot":0,"state":"active","generation":1,"host":"alpha","event":"pool_low","now_ns":1}' >&"$events"
-runs_low() { grep -q "volume fast: .*the pool below the LUN runs low" <(a events); }
+runs_low() { grep -q "volume fast: .*storage pool is low on space" <(a events); }
 wait_until runs_low
 sed -i 's/"available_bytes":1/"available_bytes":1,"pool_full":true/' "$dir/volume.json"
-pool_is_full() { grep -q "^  the array has no room left for volume fast" <(a status); }
-pool_was_full() { grep -q "volume fast: the array has no room left for it" <(a events); }
+pool_is_full() { grep -q "^  the array has no space left for volume fast" <(a status); }
+pool_was_full() { grep -q "volume fast: the array has no space left for it" <(a events); }
 wait_until pool_was_full
 pool_is_full || fail "no alarm"
 sed -i 's/,"pool_full":true//' "$dir/volume.json"
-pool_is_good() { grep -q "the array has room for it again" <(a events); }
+pool_is_good() { grep -q "the array has space for it again" <(a events); }
 wait_until pool_is_good
 ! pool_is_full || fail "an alarm that does not end"
 kill_hard a
@@ -351,16 +351,16 @@ expect 0 "until: botella host release beta" a host show beta
 expect 0 "QUARANTINED" a host ls
 expect 0 "host beta is in quarantine" a status
 expect 0 "it is quarantined, as it died three times" a events
-expect 0 "shut out of the volume" a events
+expect 0 "fenced from the volume" a events
 kill_hard a
 daemon a
 wait_until mounted
 still_quarantined() { grep -q "until: botella host release beta" <(a host show beta); }
 wait_until still_quarantined
 expect 1 "there is no host nix" a host release nix
-expect 0 "Host beta gets guests again" a host release beta
+expect 0 "Host beta accepts guests again" a host release beta
 expect 0 "was not in quarantine" a host release beta
-expect 0 "its quarantine has ended" a events
+expect 0 "released from quarantine" a events
 a host show beta >"$dir/last.out"
 ! grep -q Quarantine "$dir/last.out" || fail "still quarantined"
 tell_of_beta active 4 joined "has mounted it"
@@ -368,7 +368,7 @@ tell_of_beta active 4 joined "has mounted it"
 echo "# who recovers a host sees to its guests at once, also before the volume has read the slots again"
 echo '[{"name":"web","wanted":"running","mine":false,"held":false,"phase":"held","owner":{"slot":1,"generation":4,"alive":false},"other":null}]' \
     >"$dir/guests.json"
-tell_of_beta active 4 recovered "its slot is free, everything it held is free; by this host"
+tell_of_beta active 4 recovered "its slot and all its locks were freed by this host"
 urgent() { grep -q '"urgent": *true' <(a status --json); }
 wait_until urgent
 
@@ -376,11 +376,11 @@ echo "# a guest whose run record is damaged keeps no other from being started, a
 echo '[{"name":"old","error":"structure is damaged"},
  {"name":"mail","wanted":"running","mine":false,"held":false,"phase":"held","owner":{"slot":1,"generation":4,"alive":false},"other":null}]' \
     >"$dir/guests.json"
-sees_mail() { grep -q "guest mail is wanted and runs nowhere" <(a status); }
+sees_mail() { grep -q "guest mail is down (desired state: running)" <(a status); }
 wait_until sees_mail
 misses_old() { grep -q "no failover for old" <(a status); }
 wait_until misses_old
-expect 0 "volume fast: no failover for old: what the volume says of it cannot be read: structure is damaged" a status
+expect 0 "volume fast: no failover for old: its run record cannot be read: structure is damaged" a status
 expect 0 "failover.unseen" a events
 expect 0 "no failover for old" a failover status
 echo 'no JSON' >"$dir/guests.json"
@@ -401,14 +401,14 @@ expect 0 "0 of 1 slots are free" a volume show fast
 expect 1 "there is no host nix" a migrate web nix
 expect 1 "there is no host nix" a migrate web nix --dry-run
 expect 1 "there is no guest mail" a migrate mail --cancel
-expect 2 "--cancel goes with a guest only" a migrate web beta --cancel
+expect 2 "--cancel takes only a guest" a migrate web beta --cancel
 expect 3 "guest web is not running" a migrate web --cancel
 printf 'version = 1\nuuid = 6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162\nname = web\nmemory = 64M\n' >"$dir/vmfs/fast/vms/web/guest.conf"
 one_json 0 '.name == "web"' a set web memory=128M cpu.count=2
 grep -qx "memory = 128M" "$dir/vmfs/fast/vms/web/guest.conf" || fail "nothing was set"
 echo '[{"name":"web","wanted":"running","phase":"held","owner":{"slot":1,"generation":5,"alive":true,"host":"beta"},"other":null}]' \
     >"$dir/guests.json"
-expect 3 "guest web is not being moved" a migrate web --cancel
+expect 3 "guest web is not being migrated" a migrate web --cancel
 
 kill -9 "${running[volume]}"
 unset "running[volume]"
@@ -466,7 +466,7 @@ begin evacuate alpha --json
 wait_until asked migrate db
 kill -INT "${running[command]}"
 ends 1 "guest db was cancelled"
-grep -qF "not tried any more" "$dir/last.out" || fail "the evacuation went on"
+grep -qF "not attempted" "$dir/last.out" || fail "the evacuation went on"
 ! asked migrate mail || fail "the evacuation went on"
 kill_hard agent
 agent deaf
@@ -475,7 +475,7 @@ wait_until asked migrate web
 kill -INT "${running[command]}"
 wait_until asked cancel web
 kill -INT "${running[command]}"
-ends 130 "Ctrl-C again does not wait for that"
+ends 130 "press Ctrl-C again to exit without waiting"
 kill_hard agent
 daemon a
 wait_until up a beta
@@ -513,13 +513,13 @@ ca_moves() {
 }
 ca_moves a b beta
 expect 0 "botella1/127.0.81.2" b join --token
-expect 3 "keeps the cluster's CA" b host remove beta --yes
+expect 3 "holds the cluster's CA" b host remove beta --yes
 ca_moves b a alpha
 
 echo "# removing"
 expect 3 "not confirmed" a host remove beta
 expect 0 "would be removed" a host remove beta --dry-run
-expect 3 "keeps the cluster's CA" a host remove alpha --yes
+expect 3 "holds the cluster's CA" a host remove alpha --yes
 expect 1 "no such host" a host remove nix --yes
 expect 3 "only host alpha can do that" b host remove alpha --yes
 expect 0 "was removed" a host remove beta --yes

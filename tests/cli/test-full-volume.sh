@@ -50,13 +50,13 @@ says status "guests pause when it is full" || fail "no alarm"
 echo "# it pauses"
 wait_until is "paused no-space"
 says events "guest web: paused: its volume is full" || fail "nobody said why"
-says status "guest web stands still: its volume is full" || fail "no alarm for the guest"
+says status "guest web is paused: its volume is full" || fail "no alarm for the guest"
 
 echo "# something is deleted: it goes on by itself"
 rm "$volume/filler" "$volume/filler.more" || fail "nothing can be deleted"
 wait_until is "running "
 wait_until has_written 150
-! says status "guest web stands still" || fail "an alarm that does not end"
+! says status "guest web is paused" || fail "an alarm that does not end"
 for n in 0 64 127 128 129; do has_written "$n" || fail "block $n has \"$(block "$n")\""; done
 botella stop web >/dev/null
 umount "$volume"

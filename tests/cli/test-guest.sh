@@ -32,7 +32,7 @@ wait_until a list
 echo "# making one"
 expect 2 "cannot be a guest's name" a create "my web" memory=64M
 expect 2 "memory is missing" a create web
-expect 0 "web: made on" a create web memory=64M migrate=off shutdown.timeout=1s --disk 64M
+expect 0 "web: created on" a create web memory=64M migrate=off shutdown.timeout=1s --disk 64M
 expect 0 "web: running" a start web
 expect 3 "is held by host alpha" a start web
 
@@ -48,10 +48,10 @@ expect 1 "did not power off in time" a shutdown web
 expect 0 "web: stopped" a shutdown web --force
 expect 0 "" a set web migrate=
 expect 0 "web: running" a start web
-expect 0 "web would be moved from alpha to beta" a migrate web beta --dry-run
+expect 0 "web would be migrated from alpha to beta" a migrate web beta --dry-run
 
 echo "# another mount.botella goes on below it"
-expect 0 "another mount.botella has taken over" a volume restart here
+expect 0 "a new mount.botella took over" a volume restart here
 expect 0 "web: running" a reset web
 
 echo "# a QEMU that dies again and again"
@@ -65,7 +65,7 @@ for death in 1 2 3 4; do
     ((death == 4)) || wait_until is_listed running
 done
 wait_until is_listed crashed
-expect 0 "guest web is down, as its QEMU died again and again" a status
+expect 0 "guest web is down, as its QEMU crashed repeatedly" a status
 expect 0 "web: running" a start web
 a status >"$dir/last.out"
 ! grep -q "is down" "$dir/last.out" || fail "an alarm that does not end"

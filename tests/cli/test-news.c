@@ -8,9 +8,9 @@ static void
 a_migration_that_failed_says_what_became_of_the_guest(void **state)
 {
     static const struct { const char *outcome, *why, *text; } cases[] = {
-        { "it has powered off", "", "guest web was not moved to h2: it has powered off" },
-        { "it runs here as before", "the other host is silent",
-          "guest web was not moved to h2: it runs here as before: the other host is silent" },
+        { "it has powered off", "", "guest web was not migrated to h2: it has powered off" },
+        { "it runs here as before", "the other host does not respond",
+          "guest web was not migrated to h2: it runs here as before: the other host does not respond" },
     };
     char text[200];
     (void)state;

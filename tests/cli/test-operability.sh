@@ -44,13 +44,13 @@ expect 0 "2 of 4 slots are free" a volume show ops
 grep -Eq '^ *[0-9]+  a +active +1\.1 +[0-9.]+ m?s +[0-9a-f]{16}  this host' "$dir/last.out" || fail "our slot"
 grep -Eq '^ *[0-9]+  b +active +1\.1 +[0-9.]+ m?s +[0-9a-f]{16} *$' "$dir/last.out" || fail "the slot of b"
 expect 0 "Reserved:   yes" b volume show ops
-prints_not FORGOTTEN
+prints_not STALE
 expect 1 "no volume nix is mounted" a volume show nix
-expect 3 "started in the foreground" a volume restart ops
+expect 3 "mounted in the foreground" a volume restart ops
 
 echo "# volume df: the same on both"
-expect 0 "Promised:" a volume df ops
-expect 0 "Promised:" b volume df
+expect 0 "Provisioned:" a volume df ops
+expect 0 "Provisioned:" b volume df
 expect 1 "no volume nix is mounted" a volume df nix
 a volume show ops --json | jq -e '.registrations.keys | length == 2 and all(.in_use)' >/dev/null || fail "volume show --json"
 
@@ -85,19 +85,19 @@ sync "$dir/mnt-a/data/file"
 echo "# fencing is refused where it must be"
 expect 1 "has none of the volumes" a host fence nix
 expect 3 "cannot fence itself" a host fence a
-expect 3 "lives: its last heartbeat" b host fence a --yes
-expect 0 "would be shut out of 1 volume" b host fence a --force --dry-run
+expect 3 "is alive: its last heartbeat" b host fence a --yes
+expect 0 "would be fenced from 1 volume" b host fence a --force --dry-run
 expect 3 "not confirmed" b host fence a --force
 expect 0 "active" a volume show ops
 [[ ! -s $dir/a.console ]] || fail "a says something on its console"
 
 echo "# a host that lives is shut out by force, says so, and comes back"
-expect 0 "Host a is shut out of ops" b host fence a --force --yes
-wait_until grep -q "volume ops is lost since now: this host was fenced" "$dir/a.console"
+expect 0 "Host a is fenced from ops" b host fence a --force --yes
+wait_until grep -q "volume ops is lost: this host was fenced" "$dir/a.console"
 grep -q "umount $dir/mnt-a" "$dir/a.console" || fail "the console does not say how it comes back"
 grep -q "volume ops is lost" "$dir/a.log" || fail "the log does not say so"
 if echo lost >>"$dir/mnt-a/data/file"; then fail "it writes still"; fi
-expect 0 "To return:" a volume show ops
+expect 0 "To recover:" a volume show ops
 expect 0 "LOST" a volume ls
 expect 3 "has lost volume ops itself" a host fence b --yes
 expect 1 "has none of the volumes" b host fence a
@@ -128,13 +128,13 @@ wait_until sees a b
 
 echo "# forgotten reservations"
 "$builddir/tests/cli/leave-key" "$lun" deadbeef
-expect 0 "FORGOTTEN: not of this volume" a volume show ops
+expect 0 "STALE: not of this volume" a volume show ops
 expect 0 "00000000deadbeef" a volume reservations ops
 expect 3 "not confirmed" a volume reservations ops --clear
-expect 0 "FORGOTTEN" a volume reservations ops --clear --dry-run
+expect 0 "STALE" a volume reservations ops --clear --dry-run
 expect 0 "1 registration removed" a volume reservations ops --clear --yes
 expect 0 "Reserved:   yes" a volume reservations ops
-prints_not FORGOTTEN
+prints_not STALE
 expect 0 "active" b volume show ops
 touch "$dir/mnt-b/still-works" "$dir/mnt-a/still-works-too"
 expect 1 "no volume nix is mounted" a volume reservations nix
@@ -177,7 +177,7 @@ truncate -s 1G "$dir/one"
 "$builddir/mkfs.botella" -q -L one --slots 1 --profile fast "$dir/one"
 mount_one() { "$builddir/mount.botella" "$dir/one" "$dir/mnt-$1" -o "host=$1,run-dir=$dir/$1/run/botella,hostid=$2"; }
 expect 0 "" mount_one a 00000097-0000-4000-8000-000000000000
-expect 0 "another mount.botella has taken over" a volume restart one
+expect 0 "a new mount.botella took over" a volume restart one
 expect 32 "all slots of the volume are in use, by a" mount_one b 00000098-0000-4000-8000-000000000000
 echo content >"$dir/mnt-a/file"
 sync "$dir/mnt-a/file"
@@ -190,7 +190,7 @@ pid=$(a volume show one --json | jq .pid)
 kill -9 "$(a volume show one --json | jq .supervisor)"     # it would start another one
 is_alone() { a volume show one --json | jq -e '.supervisor == null'; }
 wait_until is_alone
-expect 3 "its botella-keeper has died" a volume restart one
+expect 3 "its supervisor (botella-keeper) has died" a volume restart one
 [[ $(<"$dir/mnt-a/file") == content ]] || fail "what a has written, without its keeper"
 kill -9 "$pid"
 umount -l "$dir/mnt-a"

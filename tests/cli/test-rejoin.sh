@@ -90,7 +90,7 @@ mv "$lun" "$lun.away"
 # shellcheck disable=SC2046
 kill -KILL $(both)
 wait_until has volume.rejoin_failed 1
-grep -q "goes on trying" <(events volume.rejoin_failed) || fail "the failure is not told"
+grep -q "; retrying" <(events volume.rejoin_failed) || fail "the failure is not told"
 events volume.rejoin_failed | tail -n 1
 ! mountpoint -q "$volume" || fail "mounted without its LUN"
 mv "$lun.away" "$lun"

@@ -92,7 +92,7 @@ mkdir "$run/guests/moved/state.json.new"        # no QEMU is to start here
 volume fast null "[$(guest moved running 3)]"
 botellad
 wait_until grep -q '^guest.take_back {"name":"moved"}' "$dir/fast.calls"
-wait_until says "guest moved: its QEMU died .*; it is started again"
+wait_until says "guest moved: its QEMU died .*; restarting it"
 
 echo "# a migration is cancelled before anybody knows how far it was, and then the volume is lost: who has cancelled it is told"
 kill_hard botellad

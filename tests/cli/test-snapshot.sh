@@ -59,7 +59,7 @@ expect 0 "monday" b snapshot ls web
 expect 0 "64.0 KiB have changed" a snapshot diff web monday
 [[ $(a snapshot diff web monday --json | jq -c '.files[0].ranges') == "[[0,65536]]" ]] || fail "the range that has changed"
 
-expect 2 "snapshot monday is not younger than 20" a snapshot diff web "$(a snapshot ls web --json | jq -r '.[1].snapshot')" monday
+expect 2 "snapshot monday is not newer than 20" a snapshot diff web "$(a snapshot ls web --json | jq -r '.[1].snapshot')" monday
 
 echo "# a single file"
 file=$dir/a/volume/template.img
@@ -69,10 +69,10 @@ expect 1 "has a snapshot first already" a snapshot create "$file" first
 expect 0 "first" b snapshot ls "$dir/b/volume/template.img"
 put "$file" two
 expect 0 "3 B have changed" a snapshot diff "$file" first
-expect 0 "made from" a clone "$file" "$dir/a/volume/now.img"
-expect 0 "made from" a clone "$file" "$dir/a/volume/then.img" --snapshot first
+expect 0 "cloned from" a clone "$file" "$dir/a/volume/now.img"
+expect 0 "cloned from" a clone "$file" "$dir/a/volume/then.img" --snapshot first
 [[ $(<"$dir/b/volume/now.img")$(<"$dir/b/volume/then.img") == twoone ]] || fail "what the clones of a file have"
-expect 1 "now.img is there already" a clone "$file" "$dir/a/volume/now.img"
+expect 1 "now.img already exists" a clone "$file" "$dir/a/volume/now.img"
 expect 1 "is not on volume here" a clone "$file" "$dir/now.img"
 expect 1 "is on no volume" a snapshot ls "$dir/lun"
 expect 1 "has no snapshot second" a rollback "$file" second --dry-run
@@ -92,8 +92,8 @@ put "$dir/a/volume/$disk" 3
 expect 3 "runs on host alpha: shut it down before" b rollback web monday --yes
 expect 3 "runs on this host: shut it down before" a rollback web monday --yes
 expect 3 "not confirmed" a rollback web monday
-expect 0 "copy: made from web on here" b clone web copy
-expect 0 "old: made from web on here" b clone web old --snapshot monday
+expect 0 "copy: cloned from web on here" b clone web copy
+expect 0 "old: cloned from web on here" b clone web old --snapshot monday
 expect 1 "there is a guest copy on volume here already" b clone web copy
 expect 1 "web has no snapshot none" b clone web new --snapshot none
 [[ $(byte "$dir/b/volume/vms/copy/disk0.img")$(byte "$dir/b/volume/vms/old/disk0.img") == 31 ]] || fail "what the clones have"

@@ -50,7 +50,7 @@ wait_for "$dir/n1.out" '^joined 3$' 2
 echo "# kill -9 of a corosync"
 kill_hard corosync-n3
 wait_for "$dir/n3.out" '^down$'
-for host in n1 n2; do wait_for "$dir/$host.out" '^left 3: the host is gone from the ring$'; done
+for host in n1 n2; do wait_for "$dir/$host.out" '^left 3: the host has left the ring$'; done
 ! grep -q '^left' "$dir/n3.out" || fail "without corosync nobody is known to have left"
 echo "nobody hears this" >&"${input[n3]}"
 wait_for "$dir/n3.out" '^not sent: '
@@ -68,7 +68,7 @@ for host in "${hosts[@]}"; do wait_for "$dir/$host.out" '^hint 3: back again$'; 
 
 echo "# a stopped corosync holds nobody up but itself"
 kill -STOP "${running[corosync-n2]}"
-wait_for "$dir/n1.out" '^left 2: the host is gone from the ring$'
+wait_for "$dir/n1.out" '^left 2: the host has left the ring$'
 kill -CONT "${running[corosync-n2]}"
 wait_for "$dir/n1.out" '^joined 2$' 2
 

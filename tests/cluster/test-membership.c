@@ -153,7 +153,7 @@ coming_and_going(void **state)
     assert_string_equal(nodes[1].transcript, "up;+1;+2;+3;-3(left);");
     loopback_set(bus, 2, false);
     assert_true(run(one_alone, 3000));
-    assert_string_equal(nodes[1].transcript, "up;+1;+2;+3;-3(left);-2(the host is gone from the ring);");
+    assert_string_equal(nodes[1].transcript, "up;+1;+2;+3;-3(left);-2(the host has left the ring);");
 }
 
 static void

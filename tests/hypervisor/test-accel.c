@@ -30,7 +30,7 @@ what_does_not_end_is_killed_in_time(void **state)
     struct accel_verdict verdict;
     assert_int_equal(accel_try(qemu, ACCEL_TCG, 20, &verdict), BOT_EQEMU);
     assert_int_equal(verdict.accel, ACCEL_TCG);
-    assert_non_null(strstr(verdict.why, "did not get through"));
+    assert_non_null(strstr(verdict.why, "did not finish within"));
 }
 
 static void

@@ -96,7 +96,7 @@ each_error_has_its_line_and_what_is_allowed(void **state)
         { HEAD "version = 1\n", BOT_ECONFIG, "guest.conf:5: version was already set in line 1" },
         { "version = 1\nname = a\nmemory = 1G\n", BOT_ECONFIG, "uuid is missing" },
         { "version = 1\nuuid = 6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162\nname = a\n", BOT_ECONFIG, "memory is missing" },
-        { HEAD "colour = red\n", BOT_ECONFIG, "guest.conf:5: unknown key \"colour\"; known are version, uuid" },
+        { HEAD "colour = red\n", BOT_ECONFIG, "guest.conf:5: unknown key \"colour\"; valid keys are version, uuid" },
         { HEAD "disk.0.size = 3\n", BOT_ECONFIG, "guest.conf:5: unknown key \"disk.0.size\"; disk.N has file, volume" },
         { HEAD "disk.14.file = x\n", BOT_ECONFIG, "disk is followed by a number from 0 to 13, as in disk.0.file" },
         { HEAD "disk.file = x\n", BOT_ECONFIG, "disk is followed by a number" },
@@ -111,7 +111,7 @@ each_error_has_its_line_and_what_is_allowed(void **state)
         { HEAD "serial = maybe\n", BOT_ECONFIG, "it must be yes or no" },
         { HEAD "firmware = uefi\n", BOT_ECONFIG, "it must be one of bios" },
         { HEAD "tpm = yes\n", BOT_ECONFIG, "tpm = yes cannot be honoured by this version: TPM state" },
-        { HEAD "owner = admins\n", BOT_ECONFIG, "take the line out" },
+        { HEAD "owner = admins\n", BOT_ECONFIG, "remove the line" },
         { HEAD "shutdown.timeout = 5 minutes\n", BOT_ECONFIG, "a time such as 90s" },
         { HEAD "disk.0.bus = scsi\n", BOT_ECONFIG, "guest.conf:5: disk.0 has no file" },
         { HEAD "disk.0.file = ../x\n", BOT_ECONFIG, "a file in the guest's directory" },
@@ -122,18 +122,18 @@ each_error_has_its_line_and_what_is_allowed(void **state)
           "guest.conf:6: disk.0.bus = ide needs machine = pc" },
         { HEAD "disk.0.file = a\ndisk.0.backend = vhost-user\ndisk.0.bus = scsi\n", BOT_ECONFIG,
           "guest.conf:6: disk.0.backend = vhost-user needs disk.0.bus = virtio-blk" },
-        { HEAD "disk.0.file = a\ndisk.0.backend = vhost-user\ndisk.0.iops = 7\n", BOT_ECONFIG, "vhost-user knows no limits" },
+        { HEAD "disk.0.file = a\ndisk.0.backend = vhost-user\ndisk.0.iops = 7\n", BOT_ECONFIG, "vhost-user does not support I/O limits" },
         { HEAD "disk.0.file = a\ndisk.0.backend = vhost-user\nmemory.share = yes\n", BOT_ECONFIG, "needs memory.share = no" },
         { HEAD "disk.0.file = a\ndisk.0.backend = kernel\ndisk.0.on-error = report\n", BOT_ECONFIG,
           "guest.conf:6: disk.0.backend = kernel needs disk.0.on-error = stop" },
-        { HEAD "disk.0.file = a\ndisk.0.backend = kernel\ndisk.0.readonly = yes\n", BOT_ECONFIG, "is for disks that are written" },
+        { HEAD "disk.0.file = a\ndisk.0.backend = kernel\ndisk.0.readonly = yes\n", BOT_ECONFIG, "needs a writable disk" },
         { HEAD "nic.0.mac = 52:54:00:00:00:01\n", BOT_ECONFIG, "nic.0 has no network" },
         { HEAD "nic.0.mac = 01:00:5e:00:00:01\n", BOT_ECONFIG, "not a multicast address" },
         { HEAD "nic.0.network = a\nnic.0.mac = 52:54:00:00:00:aa\nnic.1.network = a\nnic.1.mac = 52:54:00:00:00:AA\n",
           BOT_ECONFIG, "guest.conf:8: nic.1.mac is the same as nic.0.mac" },
         { HEAD "boot.initrd = x\n", BOT_ECONFIG, "boot.initrd needs boot.kernel" },
         { HEAD "just words\n", BOT_ECONFIG, "guest.conf:5: not of the form key = value" },
-        { HEAD "= 3\n", BOT_ECONFIG, "the key before = is no key" },
+        { HEAD "= 3\n", BOT_ECONFIG, "the key before = is not valid" },
         { HEAD "zone =\n", BOT_ECONFIG, "zone = \"\" is not allowed" },
         { HEAD "zone = a\x01" "b\n", BOT_ECONFIG, "control character" },
         { HEAD "memory = 1G\n", BOT_ECONFIG, "memory was already set in line 4" },
@@ -175,7 +175,7 @@ lines_end_where_they_end(void **state)
     memset(longest + strlen(longest), 'x', 8000 - strlen(longest));
     longest[8000] = '\0';
     assert_int_equal(parse(longest, &conf), BOT_ECONFIG);
-    assert_non_null(strstr(said, "a text of 1 to 1023 bytes"));
+    assert_non_null(strstr(said, "a string of 1 to 1023 bytes"));
     free(longest);
 }
 

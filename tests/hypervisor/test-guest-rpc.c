@@ -154,7 +154,7 @@ guests_are_made(void **state)
     refused("guest.create", "{'guest':'web2','conf':{'memory':'64M','colour':'red'}}", -EINVAL,
             "unknown key \"colour\"");
     refused("guest.create", "{'guest':'web2','conf':{}}", -EINVAL, "memory is missing");
-    refused("guest.create", "{'guest':'web2','conf':{'memory':64}}", -EINVAL, "must be a text");
+    refused("guest.create", "{'guest':'web2','conf':{'memory':64}}", -EINVAL, "must be a single-line string");
     refused("guest.create", "{'guest':'web2','conf':{'memory':'64M'},'disks':['1000']}", -EINVAL, "a multiple of 4096");
     refused("guest.create", "{'guest':'web2','conf':{'memory':'64M'},'disks':['1M',{'file':'x','size':'7'}]}", -EINVAL,
             "disk 1");
@@ -174,8 +174,8 @@ definitions_are_checked_and_changed(void **state)
     must("guest.set", "{'guest':'web1','key':'cpu.count','value':'2'}");
     assert_int_equal(json_integer_value(json_object_get(last.result, "cpus")), 2);
     refused("guest.set", "{'guest':'web1','key':'cpu.count','value':'many'}", -EINVAL, "cpu.count = \"many\"");
-    refused("guest.set", "{'guest':'web1','key':'name','value':'web9'}", BOT_EREFUSED, "keeps its name");
-    refused("guest.set", "{'guest':'web1','key':'cpu.count','value':3}", -EINVAL, "\"value\" a text");
+    refused("guest.set", "{'guest':'web1','key':'name','value':'web9'}", BOT_EREFUSED, "name and uuid cannot be changed");
+    refused("guest.set", "{'guest':'web1','key':'cpu.count','value':3}", -EINVAL, "\"value\" a string");
     must("guest.set", "{'guest':'web1','key':'cpu.count','value':null}");
     assert_int_equal(json_integer_value(json_object_get(last.result, "cpus")), 1);
     zone_says_no = true;
@@ -258,7 +258,7 @@ nothing_is_started_that_could_not_be_found_again(void **state)
     assert_int_equal(mkdir(path, 0755), 0);
     strcat(path, "/state.json.new");
     assert_int_equal(mkdir(path, 0755), 0);         /* where a file is to be written */
-    refused("guest.start", "{'guest':'web1'}", -EIO, "cannot be kept");
+    refused("guest.start", "{'guest':'web1'}", -EIO, "cannot be saved");
     assert_int_equal(rmdir(path), 0);
     must("guest.start", "{'guest':'web1'}");
     must("guest.stop", "{'guest':'web1'}");
@@ -374,7 +374,7 @@ a_volume_that_hangs_stops_nobody(void **state)
     must("guest.start", "{'guest':'web1'}");
     hang(true);
     beat(&beats);
-    refused("guest.start", "{'guest':'far2'}", -ETIMEDOUT, "does not answer");
+    refused("guest.start", "{'guest':'far2'}", -ETIMEDOUT, "does not respond");
     assert_true(beats.count > 10);                  /* of about 80: it went on meanwhile */
     assert_true(hanging == 1);
     must("guest.list", "{}");
@@ -393,7 +393,7 @@ a_volume_that_hangs_stops_nobody(void **state)
     hang(true);
     qb_loop_timer_handle leaving;
     assert_int_equal(qb_loop_timer_add(loop, QB_LOOP_LOW, 50 * NS_PER_MS, second, leave, &leaving), 0);
-    refused("guest.create", with("{'guest':'far4','volume':'", second, "','conf':{'memory':'64M'}}"), -ECANCELED, "went away");
+    refused("guest.create", with("{'guest':'far4','volume':'", second, "','conf':{'memory':'64M'}}"), -ECANCELED, "became unavailable");
     assert_false(guest_host_has_volume(host, second));
     hang(false);
     beats.stop = true;
@@ -440,7 +440,7 @@ what_is_being_deleted_is_not_started(void **state)
     must("guest.start", "{'guest':'web2'}");
     must("guest.stop", "{'guest':'web2'}");
     assert_int_equal(rpc_conn_call(conn, "guest.delete", json_pack("{s:s}", "guest", "web2"), 60000, &callback), 0);
-    refused("guest.start", "{'guest':'web2'}", -EBUSY, "its files are just being changed");
+    refused("guest.start", "{'guest':'web2'}", -EBUSY, "its files are being modified");
     assert_true(wait_until(loop, wait_flag, &deleted, 60000));
     assert_false(exists("web2"));
 }

@@ -133,7 +133,7 @@ what_is_closed_to_it_is_named(void **state)
     define(more);
     struct result result = wish(GUEST_EV_START);
     assert_int_equal(result.error, BOT_EQEMU);
-    if (!strstr(result.why, "closed/cd.iso': Permission denied. QEMU runs as user 74210, not as root: let all read the file"))
+    if (!strstr(result.why, "closed/cd.iso': Permission denied. QEMU runs as user 74210, not as root: make the file and its parent"))
         fail_msg("%s", result.why);
     shell("chmod 711 %s/closed", top);
     must(GUEST_EV_START);

@@ -930,7 +930,7 @@ a_failover_does_not_start_what_was_stopped_meanwhile(void **state)
     assert_int_equal(guest_rescue(guest, "failover", on_done, &result, result.why, sizeof result.why), 0);
     assert_true(wait_until(loop, wait_flag, &result.done, BOOT_MS));
     assert_int_equal(result.error, BOT_ESTALE);
-    assert_string_equal(result.why, "somebody has stopped it meanwhile");
+    assert_string_equal(result.why, "it was stopped in the meantime");
     assert_int_equal(guest_machine(guest)->state, GUEST_STOPPED);
     assert_string_equal(fake_record_owner(&disk, "auto1"), "");
     assert_false(disk.records[at].wanted_running);

@@ -22,7 +22,7 @@ on h1 60 botella create idle memory=64M boot.kernel=vmlinuz boot.initrd=initrd.g
     failover.hosts=h1,h2 failover.limit=0 --disk 64M
 on h1 60 cp "$LAB_DIR/guest/vmlinuz" "$LAB_DIR/guest/initrd.gz" "$VOLUME/vms/idle/"
 on h1 60 botella start idle
-until_true 30 "what h2 says of its memory" eval '[[ $(on h1 20 botella evacuate h1 --dry-run | grep -c "would be moved to h2") == 2 ]]'
+until_true 30 "what h2 says of its memory" eval '[[ $(on h1 20 botella evacuate h1 --dry-run | grep -c "would be migrated to h2") == 2 ]]'
 
 test_say "the first host is emptied, as the third one asks for"
 on h3 240 botella evacuate h1 || test_fail "botella evacuate"

@@ -82,7 +82,7 @@ lab kill h2
 until_true 60 "h1 to give it up" gave_up
 event h1 'select(.event == "failover.guest" and (.why | test("failover.limit"))) | "   " + .text' | tail -n 1
 on_again h2
-until_true 60 "h2 to leave it alone" grep -q 'is not started by itself' "$LAB_DIR/h2/log/botellad.log"
+until_true 60 "h2 to leave it alone" grep -q 'is not started automatically' "$LAB_DIR/h2/log/botellad.log"
 sleep 12
 for host in h1 h2; do
     gone "$host" qemu-system || test_fail "the guest was started again on $host"

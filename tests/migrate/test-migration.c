@@ -380,7 +380,7 @@ fall_silent(struct answer *moved)
     migrations_network(H1->migrations, "h2", true);
     await(moved);
     assert_int_equal(moved->error, BOT_EPEER);
-    assert_non_null(strstr(moved->message, "the other host is silent"));
+    assert_non_null(strstr(moved->message, "the other host does not respond"));
     is_running(H1);
     migrations_network(H1->migrations, "h2", false);
     cut = false;
@@ -444,7 +444,7 @@ a_qemu_that_dies_on_the_way_is_started_again(void **state)
     assert_int_equal(kill(guest_pid(web(H1)), SIGKILL), 0);
     await(&moved);
     assert_int_equal(moved.error, BOT_EPEER);
-    if (!strstr(moved.message, "its QEMU died on the way, and it was started again here"))
+    if (!strstr(moved.message, "its QEMU died during the migration, and it was restarted here"))
         fail_msg("%s", moved.message);
     is_running(H1);
     cut = false;
@@ -502,7 +502,7 @@ wait_until_it_lives(void)
 static bool
 is_slowed(void *arg)
 {
-    return strstr(((struct answer *)arg)->progress, "web: its memory goes to h2, slowed down by ") != NULL;
+    return strstr(((struct answer *)arg)->progress, "web: transferring memory to h2, throttled by ") != NULL;
 }
 
 /* Else it would never get away. */
@@ -568,7 +568,7 @@ a_guest_that_powers_off_on_the_way_stays_off(void **state)
     begin_slow_migration(&moved);
     assert_true(wait_until(loop, press_until_over, &moved, WAIT_MS));
     assert_int_equal(moved.error, BOT_ENOTRUNNING);
-    assert_string_equal(moved.message, "guest web was not moved to h2: it has powered off");
+    assert_string_equal(moved.message, "guest web was not migrated to h2: it has powered off");
     wait_state(H1, GUEST_STOPPED);
     wait_state(H2, GUEST_STOPPED);
     assert_string_equal(fake_record_owner(&disk, "web"), "");

@@ -89,8 +89,8 @@ fsck_it "one copy is damaged" "super" 4
 mkfs_it "one copy is damaged" "holds Botella volume 'test'"
 
 fresh && "$exercise" super "$lun" crc
-mount_it "all copies of the superblock are damaged" "no copy of its superblock is whole"
-fsck_it "all copies are damaged" "no copy of its superblock is whole" 8
+mount_it "all copies of the superblock are damaged" "no copy of its superblock is intact"
+fsck_it "all copies are damaged" "no copy of its superblock is intact" 8
 mkfs_it "all copies are damaged" "superblock cannot be used"
 
 fresh && truncate -s 1500K "$lun"
@@ -113,8 +113,8 @@ mkfs_it "an unknown incompatible feature" "holds Botella volume"
 fresh && "$exercise" super "$lun" ro_compat
 mount_it "an unknown feature that must not be written" "mount it with -o ro"
 fresh && "$exercise" super "$lun" block_bytes
-mount_it "another block size" "blocks of [0-9]+ bytes but .* made with [0-9]+"
-fsck_it "another block size" "blocks of [0-9]+ bytes but .* made with [0-9]+" 8
+mount_it "another block size" "blocks of [0-9]+ bytes but .* created with [0-9]+"
+fsck_it "another block size" "blocks of [0-9]+ bytes but .* created with [0-9]+" 8
 
 truncate -s 0 "$lun" && truncate -s 300M "$lun"
 mount_it "nothing on it" "there is no Botella volume"
@@ -135,8 +135,8 @@ mkfs_it "no LUN" "[Nn]o such file"
 echo "# copies"
 fresh
 cp --sparse=always "$lun" "$lun.copy" && rm "$lun" && mv "$lun.copy" "$lun"
-mount_it "a copy" "made on another LUN.*botella volume resign"
-fsck_it "a copy" "made on another LUN" 8
+mount_it "a copy" "created on another LUN.*botella volume resign"
+fsck_it "a copy" "created on another LUN" 8
 mkfs_it "a copy" "holds Botella volume 'test'"
 expect "resign: not without being told" 3 "not confirmed; use --yes" "$builddir/cli/botella" volume resign "$lun"
 if "$builddir/cli/botella" volume resign "$lun" --yes >"$dir/said" 2>&1 && up 1 a && down a \

@@ -79,7 +79,7 @@ cmp -n $((400 << 20)) /dev/zero "$work/b/vms/web/disk0.img" || fail "the other h
 truncate -s 2G "$work/a/vms/web/disk0.img"
 expect 0 "OVER-COMMITTED by" df grown
 down a
-expect 3 "do it on one that has it mounted" grow "$lun"
+expect 3 "run this on a host that has it mounted" grow "$lun"
 down b
 
 truncate -s 900M "$lun"

@@ -40,7 +40,7 @@ refused "$dir/lun" "cannot be a name" -L a/b "$dir/lun"
 refused "$dir/lun" "not caw or reserve6" --lockop scsi "$dir/lun"
 refused "$dir/lun" "exclude" --lockop reserve6 --fence pr "$dir/lun"
 before=$(image_sum "$dir/lun")
-"$mkfs" -n -L try "$dir/lun" | grep -q 'would be made' || fail "--dry-run"
+"$mkfs" -n -L try "$dir/lun" | grep -q 'would be created' || fail "--dry-run"
 [[ $before == "$(image_sum "$dir/lun")" ]] || fail "--dry-run changed the file"
 
 truncate -s 100M "$dir/small"

@@ -266,7 +266,7 @@ others_have_taken_over(void **state)
     struct vmfs_mount_options options = { .host_name = "test", .relay = relay };
     memset(options.host_uuid, 2, sizeof options.host_uuid);
     assert_int_equal(vmfs_mount(&ram->lun, &options, &vol, why, sizeof why), BOT_EFENCED);
-    assert_non_null(strstr(why, "others have taken over"));
+    assert_non_null(strstr(why, "other hosts have taken over"));
     mount_down(&other);
     relay_close(relay);
     mount_lun_check_and_free(ram);

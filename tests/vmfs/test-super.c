@@ -189,7 +189,7 @@ test_all_copies_damaged(void **state)
     up(&f);
     for (unsigned n = 0; n < VMFS_SUPER_COPIES; n++)
         copy_at(&f, n)[200] ^= 1;
-    expect_error(&f, BOT_ECHECKSUM, "no copy of its superblock is whole");
+    expect_error(&f, BOT_ECHECKSUM, "no copy of its superblock is intact");
     down(&f);
 }
 

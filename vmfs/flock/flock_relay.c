@@ -38,7 +38,7 @@ put(struct vmfs_flocks *flocks, const struct flock_file *file, enum vmfs_flock_k
     uint32_t max, *begun = &relay_head(flocks->vol->relay)->flocks, new = flocks->left_free;
     struct relay_flock *entries = entries_of(flocks, &max);
     if (!new && *begun + 1 >= max) {
-        log_warn("inode %lu: there are too many locks of programs: if mount.botella dies this one is lost", (unsigned long)file->number);
+        log_warn("inode %lu: too many file locks: if mount.botella dies, this one is lost", (unsigned long)file->number);
         return next;
     }
     if (new)

@@ -114,8 +114,8 @@ vmfs_super_fields_check(const struct vmfs_disk_super *disk, const char **why)
     if (super.incompat & ~VMFS_INCOMPAT_KNOWN)
         return 0;               /* what follows may mean something else: vmfs_super_judge() refuses it */
     bool made_as = super.incompat & VMFS_INCOMPAT_MADE_AS;
-    REQUIRE(made_as != vmfs_is_zero(disk->made_as, sizeof disk->made_as), "uuid when it was made");
-    REQUIRE(memcmp(disk->made_as, disk->uuid, sizeof disk->uuid), "uuid when it was made");
+    REQUIRE(made_as != vmfs_is_zero(disk->made_as, sizeof disk->made_as), "original uuid");
+    REQUIRE(memcmp(disk->made_as, disk->uuid, sizeof disk->uuid), "original uuid");
     REQUIRE(super.block_bytes == 512 || super.block_bytes == 4096, "block size");
     REQUIRE(disk->fence_needs_reset <= 1, "fence");
     REQUIRE(super.unmap_granule_bytes % 512 == 0, "granule of unmap");
@@ -278,7 +278,7 @@ none_is_valid(const struct vmfs_super_copy *copies, char *why, size_t why_size)
             VMFS_VERSION);
         break;
     case BOT_ECHECKSUM: case BOT_EADDRESS: case BOT_ECORRUPT:
-        say(why, why_size, "no copy of its superblock is whole; the one at byte %llu: %s (%s)",
+        say(why, why_size, "no copy of its superblock is intact; the one at byte %llu: %s (%s)",
             (unsigned long long)worst->offset, bot_strerror(worst->error), worst->why);
         break;
     default:
@@ -330,8 +330,8 @@ judge_identity(const struct vmfs_super *super, const struct lun_info *info, char
         return 0;
     if (info->id_length == super->lun_id_length && !memcmp(info->id, super->lun_id, info->id_length))
         return 0;
-    say(why, why_size, "volume '%s' was made on another LUN: this one is a copy (a snapshot or a clone made by the array, or a "
-        "copied file). `botella volume resign` makes it a volume of its own", super->label);
+    say(why, why_size, "volume '%s' was created on another LUN: this one is a copy (an array snapshot or clone, or a copied "
+        "file). Resignature it with `botella volume resign`", super->label);
     return BOT_EIDENTITY;
 }
 
@@ -349,17 +349,17 @@ vmfs_super_judge(const struct vmfs_super *super, const struct lun_info *info, bo
         return BOT_EFEATURE;
     }
     if (super->incompat & VMFS_INCOMPAT_RESIGN) {
-        say(why, why_size, "volume '%s' is a copy that is not a volume of its own yet: do `botella volume resign` again", super->label);
+        say(why, why_size, "volume '%s' is a copy whose resignature did not finish: run `botella volume resign` again", super->label);
         return BOT_EFEATURE;
     }
     if (info->size_bytes < super->size_bytes) {
-        say(why, why_size, "the LUN has %llu bytes but volume '%s' needs %llu: it has shrunk (give it back its size), or "
+        say(why, why_size, "the LUN has %llu bytes but volume '%s' needs %llu: it has shrunk (restore its size), or "
             "this host does not see yet that it has grown",
             (unsigned long long)info->size_bytes, super->label, (unsigned long long)super->size_bytes);
         return BOT_ESHRUNK;
     }
     if (info->block_bytes != super->block_bytes) {
-        say(why, why_size, "the LUN has blocks of %u bytes but volume '%s' was made with %u: all hosts must see the same size",
+        say(why, why_size, "the LUN has blocks of %u bytes but volume '%s' was created with %u: all hosts must see the same size",
             info->block_bytes, super->label, super->block_bytes);
         return BOT_EBLOCKSIZE;
     }

@@ -249,7 +249,7 @@ fsck_list(struct fsck *fsck, uint64_t head, uint64_t tail, uint64_t entries, uin
     }
     if ((found != entries && entries != UINT64_MAX) || (last != tail && tail != UINT64_MAX))
         fsck_tell(fsck, FSCK_ERROR, "list-count", head, inode,
-                  "list of %llu has %llu entries and ends in block %llu; %llu and %llu are written down",
+                  "list of %llu has %llu entries and ends in block %llu; %llu and %llu are recorded",
                   (unsigned long long)owner, (unsigned long long)found, (unsigned long long)last, (unsigned long long)entries,
                   (unsigned long long)tail);
 }
@@ -406,7 +406,7 @@ replay_journals(struct fsck *fsck)
         bool whole = true;
         if (!vmfs_replay_whole(fsck->queue, &fsck->super, i, &info, &whole) && !whole)
             fsck_tell(fsck, FSCK_ERROR, "journal-damaged", state->journal_offset >> VMFS_BLOCK_SHIFT, 0,
-                      "journal of slot %u (host %s) is damaged in its midst: what was done after that is lost", i, state->host_name);
+                      "journal of slot %u (host %s) is damaged in the middle: later changes are lost", i, state->host_name);
         int error = vmfs_replay_trusting(fsck->queue, &fsck->super, i, &info, VMFS_TRUST_END, &report, why, sizeof why);
         if (error) {
             tell_journal(fsck, state, error, why);
@@ -414,7 +414,7 @@ replay_journals(struct fsck *fsck)
         }
         fsck->result->journals_replayed++;
         fsck_tell(fsck, FSCK_NOTE, "journal", 0, 0,
-                  "host %s did not leave the volume cleanly; its journal was replayed in memory (the next mount does it for good)",
+                  "host %s did not leave the volume cleanly; its journal was replayed in memory (the next mount replays it on disk)",
                   state->host_name);
     }
 }

@@ -155,7 +155,7 @@ check_directory(struct fsck *fsck, struct fsck_inode *dir, const struct vmfs_dis
         check_entries(&walk, disk->inline_area, le16toh(disk->root.bytes), 0, UINT64_MAX);
     if (walk.entries != le64toh(disk->dir_entries))
         fsck_tell(fsck, FSCK_ERROR, "dir-count", 0, dir->number,
-                  "directory %llu: %llu entries are written down, %llu were found", (unsigned long long)dir->number,
+                  "directory %llu: %llu entries are recorded, %llu were found", (unsigned long long)dir->number,
                   (unsigned long long)le64toh(disk->dir_entries), (unsigned long long)walk.entries);
 }
 
@@ -167,7 +167,7 @@ check_links(struct fsck *fsck, const struct fsck_inode *inode)
     bool linked = inode->entries || inode->number == fsck->super.root_inode;
     uint64_t expected = dir && linked ? 2 + inode->subdirs : inode->entries;
     if (inode->readable && inode->nlink != expected)
-        fsck_tell(fsck, FSCK_ERROR, "inode-links", 0, inode->number, "inode %llu: %u links are written down, %llu were found",
+        fsck_tell(fsck, FSCK_ERROR, "inode-links", 0, inode->number, "inode %llu: %u links are recorded, %llu were found",
                   (unsigned long long)inode->number, inode->nlink, (unsigned long long)expected);
 }
 
@@ -233,14 +233,14 @@ fsck_directories(struct fsck *fsck)
     if (!root)
         fsck_dangling(fsck, fsck->super.root_inode, 0);
     if (!root || !is_directory(root))
-        fsck_tell(fsck, FSCK_ERROR, "root-missing", 0, fsck->super.root_inode, "the root directory (inode %llu) is not there",
+        fsck_tell(fsck, FSCK_ERROR, "root-missing", 0, fsck->super.root_inode, "the root directory (inode %llu) is missing",
                   (unsigned long long)fsck->super.root_inode);
     check_directories(fsck);
     for (size_t i = 0; i < fsck->inodes.count; i++) {
         check_links(fsck, &inodes[i]);
         check_parent(fsck, &inodes[i]);
         if (is_directory(&inodes[i]) && inodes[i].parent && !reaches_root(fsck, &inodes[i]))
-            fsck_tell(fsck, FSCK_ERROR, "dir-loop", 0, inodes[i].number, "directory %llu does not hang on the root",
+            fsck_tell(fsck, FSCK_ERROR, "dir-loop", 0, inodes[i].number, "directory %llu is not connected to the root",
                       (unsigned long long)inodes[i].number);
     }
 }

@@ -455,7 +455,7 @@ check_clones(struct walk *walk, uint32_t epoch, uint32_t clones)
         all[i].inode->origin_seen = true;
     if (found != clones || epoch <= walk->inode->origin_epoch)
         fsck_tell(fsck, FSCK_ERROR, "snapshot-clones", 0, walk->inode->number,
-                  "inode %llu: snapshot of epoch %u: %u clones are written down, %u were found",
+                  "inode %llu: snapshot of epoch %u: %u clones are recorded, %u were found",
                   (unsigned long long)walk->inode->number, epoch, clones, found);
 }
 
@@ -507,7 +507,7 @@ find_family(struct fsck *fsck, struct fsck_inode *inode)
         if (top->origin && !origin)
             fsck_dangling(fsck, top->origin, top->number);
         if (top->origin && (!origin || origin->generation != top->origin_generation)) {
-            fsck_tell(fsck, FSCK_ERROR, "origin-missing", 0, top->number, "inode %llu is a clone of inode %llu, which is not there",
+            fsck_tell(fsck, FSCK_ERROR, "origin-missing", 0, top->number, "inode %llu is a clone of inode %llu, which is missing",
                       (unsigned long long)top->number, (unsigned long long)top->origin);
             break;
         }
@@ -581,10 +581,10 @@ check_rollback(const struct walk *walk, uint32_t epoch)
     uint64_t number = walk->inode->number;
     if (walk->rollback_epoch && walk->inode->nlink)
         fsck_tell(walk->fsck, FSCK_ERROR, "rollback-snapshot", 0, number,
-                  "inode %llu was being rolled back to its snapshot of epoch %u, which is not there", (unsigned long long)number, epoch);
+                  "inode %llu was being rolled back to its snapshot of epoch %u, which is missing", (unsigned long long)number, epoch);
     else if (epoch)
         fsck_tell(walk->fsck, FSCK_NOTE, "rollback", 0, number,
-                  "inode %llu was not rolled back to the end: do it again, it cannot be used before", (unsigned long long)number);
+                  "inode %llu has an unfinished rollback: repeat the rollback before using it", (unsigned long long)number);
 }
 
 static void
@@ -609,7 +609,7 @@ check_file(struct walk *walk, const struct vmfs_disk_inode *disk)
     check_rollback(walk, le32toh(disk->rollback_epoch));
     if (count != le32toh(disk->snapshot_count))
         fsck_tell(fsck, FSCK_ERROR, "snapshots-count", 0, walk->inode->number,
-                  "inode %llu: %u snapshots are written down, %u were found", (unsigned long long)walk->inode->number,
+                  "inode %llu: %u snapshots are recorded, %u were found", (unsigned long long)walk->inode->number,
                   le32toh(disk->snapshot_count), count);
     if (le32toh(disk->shared_epoch) != walk->last_epoch)
         fsck_tell(fsck, FSCK_ERROR, "inode-shared", 0, walk->inode->number,
@@ -627,11 +627,11 @@ check_file(struct walk *walk, const struct vmfs_disk_inode *disk)
     walk->inode->shared_found = walk->last_epoch;
     if (complete && head != le64toh(disk->clusters))
         fsck_tell(fsck, FSCK_ERROR, "inode-clusters", 0, walk->inode->number,
-                  "inode %llu: %llu clusters are written down, %llu were found", (unsigned long long)walk->inode->number,
+                  "inode %llu: %llu clusters are recorded, %llu were found", (unsigned long long)walk->inode->number,
                   (unsigned long long)le64toh(disk->clusters), (unsigned long long)head);
     if (complete && walk->inode->dead_found != le64toh(disk->dead_clusters))
         fsck_tell(fsck, FSCK_ERROR, "inode-dead", 0, walk->inode->number,
-                  "inode %llu: its snapshots alone have %llu clusters as written down, %llu were found",
+                  "inode %llu: its snapshots alone have %llu clusters as recorded, %llu were found",
                   (unsigned long long)walk->inode->number, (unsigned long long)le64toh(disk->dead_clusters),
                   (unsigned long long)walk->inode->dead_found);
 }
@@ -702,7 +702,7 @@ fsck_inodes(struct fsck *fsck)
         const struct fsck_inode *clone = &inodes[i];
         if (clone->origin && !clone->origin_seen)
             fsck_tell(fsck, FSCK_ERROR, "origin-snapshot", 0, clone->number,
-                      "inode %llu is a clone of a snapshot of inode %llu that is not there", (unsigned long long)clone->number,
+                      "inode %llu is a clone of a snapshot of inode %llu that is missing", (unsigned long long)clone->number,
                       (unsigned long long)clone->origin);
     }
     free(walk.visited.table);

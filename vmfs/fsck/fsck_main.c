@@ -43,11 +43,11 @@ static const char usage_text[] =
     "says what a repair would change and asks; where it cannot ask, it changes nothing.\n"
     "\n"
     "  -n          change nothing\n"
-    "  -p, -a      repair without asking if nothing is lost by it\n"
-    "  -y          repair without asking, whatever is lost: what is damaged cannot be got back\n"
+    "  -p, -a      repair without asking if no data is lost\n"
+    "  -y          repair without asking, even if data is lost: damaged data cannot be recovered\n"
     "  -f          check even if a host has the volume mounted (changes nothing): what it changes meanwhile looks like damage\n"
     "  -q          print the result only\n"
-    "  -v          tell more\n"
+    "  -v          verbose output\n"
     "  --json      print what was found and changed as JSON\n"
     "  --initiator NAME   iSCSI initiator name\n"
     "  --secret-file FILE CHAP: file (mode 0600) with user:password\n"
@@ -144,7 +144,7 @@ ask(const struct repair_result *plan)
 {
     char answer[16] = "";
     fflush(stdout);
-    fprintf(stderr, "Make these %llu changes? By %llu of them something is lost. [y/N] ", (unsigned long long)plan->changes,
+    fprintf(stderr, "Make these %llu changes? %llu of them lose data. [y/N] ", (unsigned long long)plan->changes,
             (unsigned long long)plan->losses);
     return fgets(answer, sizeof answer, stdin) && (answer[0] == 'y' || answer[0] == 'Y');
 }
@@ -156,7 +156,7 @@ agree(void *arg, const struct repair_result *plan)
     bool yes = settings->mode == MODE_ALL || (settings->mode == MODE_SAFE && !plan->losses) ||
                (settings->mode == MODE_ASK && ask(plan));
     if (settings->mode == MODE_SAFE && !yes)
-        fprintf(stderr, "fsck.botella: %s: something would be lost by the repair: look at it with -n, then use -y\n",
+        fprintf(stderr, "fsck.botella: %s: the repair would lose data: review it with -n, then use -y\n",
                 settings->source);
     if (yes) {
         signal(SIGINT, SIG_IGN);
@@ -187,7 +187,7 @@ print_result(const struct settings *settings, const struct fsck_result *result, 
     }
     snprintf(used, sizeof used, "%llu", (unsigned long long)result->clusters_used);
     snprintf(all, sizeof all, "%llu", (unsigned long long)result->clusters);
-    printf("%s: %s: %llu errors, %llu leaks; %llu inodes (%llu files, %llu directories), %s of %s begun clusters used\n",
+    printf("%s: %s: %llu errors, %llu leaks; %llu inodes (%llu files, %llu directories), %s of %s initialized clusters used\n",
            settings->source, result->errors ? "DAMAGED" : repaired ? "repaired" : "clean", (unsigned long long)result->errors,
            (unsigned long long)result->leaks, (unsigned long long)result->inodes, (unsigned long long)result->files,
            (unsigned long long)result->directories, used, all);
@@ -198,12 +198,12 @@ print_error(const struct settings *settings, int error, const struct repair_resu
 {
     const char *why = *result->after.why ? result->after.why : result->before.why;
     if (error == -EBUSY && !*why)
-        fprintf(stderr, "fsck.botella: %s: the volume is mounted by a host: unmount it there, or look with -f\n", settings->source);
+        fprintf(stderr, "fsck.botella: %s: the volume is mounted by a host: unmount it there, or check it read-only with -f\n", settings->source);
     else if (result->broken_off)
-        fprintf(stderr, "fsck.botella: %s: the repair was broken off: %s.  The volume cannot be mounted until fsck.botella has been run "
+        fprintf(stderr, "fsck.botella: %s: the repair was aborted: %s.  The volume cannot be mounted until fsck.botella has been run "
                 "again\n", settings->source, bot_strerror(error));
     else if (*why)
-        fprintf(stderr, "fsck.botella: %s: the check could not be finished, and nothing was repaired: %s.  See that the array and all "
+        fprintf(stderr, "fsck.botella: %s: the check could not be finished, and nothing was repaired: %s.  Check that the array and all "
                 "paths to it work, then run it again\n", settings->source, why);
     else if (!result->before.no_volume)
         fprintf(stderr, "fsck.botella: %s: the check could not be finished: %s\n", settings->source, bot_strerror(error));
@@ -240,8 +240,8 @@ repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue
     int error = fsck_host_join(&host, lun, queue);
     if (*host.why)
         fprintf(stderr, "fsck.botella: %s: %s%s\n", settings->source, host.why,
-                error == BOT_ECORRUPT || error == BOT_EMEDIUM ? " (-y goes on with what of that journal can be used)"
-                : host.left_out ? "; the journal is left out" : "");
+                error == BOT_ECORRUPT || error == BOT_EMEDIUM ? " (-y continues with the usable part of that journal)"
+                : host.left_out ? "; the journal is skipped" : "");
     if (error)
         return error;
     if (host.ls) {

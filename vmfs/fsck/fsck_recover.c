@@ -32,7 +32,7 @@ replay(void *arg, unsigned slot, const struct lock_slot_info *info)
         return 0;
     if (!vmfs_replay_whole(lockspace_queue(host->ls), &host->super, slot, info, &whole) && !whole) {
         snprintf(host->why, sizeof host->why,
-                 "the journal of slot %u (host %s) is damaged in its midst: what was done after that is lost",
+                 "the journal of slot %u (host %s) is damaged in the middle: later changes are lost",
                  slot, info->host_name);
         if (!host->leave_out)
             return BOT_ECORRUPT;

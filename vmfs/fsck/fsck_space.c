@@ -132,7 +132,7 @@ check_summary(struct fsck *fsck, uint64_t group, uint64_t block, const struct it
     };
     for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
         if (counts[i].known && counts[i].said != counts[i].found)
-            fsck_tell(fsck, FSCK_ERROR, "summary-count", block, 0, "group %llu: %u %s are written down, %u were found",
+            fsck_tell(fsck, FSCK_ERROR, "summary-count", block, 0, "group %llu: %u %s are recorded, %u were found",
                       (unsigned long long)group, counts[i].said, counts[i].what, counts[i].found);
 }
 
@@ -216,7 +216,7 @@ check_orphans(struct fsck *fsck, unsigned slot, uint64_t head, uint64_t count)
         number = inode->readable ? inode->orphan_next : 0;
     }
     if (found != count)
-        fsck_tell(fsck, FSCK_ERROR, "orphan-count", 0, 0, "slot %u: %llu orphans are written down, %llu were found", slot,
+        fsck_tell(fsck, FSCK_ERROR, "orphan-count", 0, 0, "slot %u: %llu orphans are recorded, %llu were found", slot,
                   (unsigned long long)count, (unsigned long long)found);
 }
 
@@ -232,7 +232,7 @@ check_slot_root(struct fsck *fsck, unsigned slot)
     uint64_t reserved = 0;
     fsck_list(fsck, le64toh(root->reserve_head), UINT64_MAX, UINT64_MAX, slot, 0, reserve_run, &reserved);
     if (reserved != le64toh(root->reserve_clusters))
-        fsck_tell(fsck, FSCK_ERROR, "reserve-count", block, 0, "slot %u: %llu reserved clusters are written down, %llu were found",
+        fsck_tell(fsck, FSCK_ERROR, "reserve-count", block, 0, "slot %u: %llu reserved clusters are recorded, %llu were found",
                   slot, (unsigned long long)le64toh(root->reserve_clusters), (unsigned long long)reserved);
     check_orphans(fsck, slot, le64toh(root->orphan_head), le64toh(root->orphan_count));
 }

@@ -183,7 +183,7 @@ look_again(struct repair *r)
         const struct fsck_note *note = repair_note(r, i);
         if ((!note->type && !is_lock(note) && !is_state(note) && !is_beat(note)) || !is_whole_now(r, note))
             continue;
-        snprintf(fsck->result->why, sizeof fsck->result->why, "block %llu was damaged when it was read first, and is whole now",
+        snprintf(fsck->result->why, sizeof fsck->result->why, "block %llu was damaged when it was read first, and is intact now",
                  (unsigned long long)note->block);
         fsck->error = BOT_ESTALE;
     }

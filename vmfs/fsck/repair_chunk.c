@@ -92,7 +92,7 @@ make_header(struct repair *r, uint64_t cluster, bool known)
     chunk->items = htole32(vmfs_chunk_items(super, kind));
     chunk->used = htole64(inodes ? inode_items : node_items);
     repair_put(r, block, data);
-    repair_did(r, false, "chunk", 0, "the header of chunk %llu is made anew from what is in it", (unsigned long long)cluster);
+    repair_did(r, false, "chunk", 0, "the header of chunk %llu is rebuilt from its contents", (unsigned long long)cluster);
     return true;
 }
 

@@ -110,9 +110,9 @@ copy_claim(struct repair *r, const struct fsck_claim *claim, uint64_t to)
         return;
     extent->physical = htole64(to);
     repair_put(r, claim->node, leaf.data);
-    repair_did(r, lost, "claim", claim->inode, "inode %llu: %llu clusters from %llu on, which somebody else has too, are copied%s",
+    repair_did(r, lost, "claim", claim->inode, "inode %llu: %llu clusters from %llu on, which are cross-linked, are copied%s",
                (unsigned long long)claim->inode, (unsigned long long)claim->length, (unsigned long long)claim->logical,
-               lost ? ", but for what the array has lost of them" : "");
+               lost ? ", except for those that the array cannot read" : "");
 }
 
 /* Takes the extent of 'claim' out.  The last one of a leaf cannot go: it gets a place that reads as zeros. */
@@ -136,7 +136,7 @@ give_up_claim(struct repair *r, const struct fsck_claim *claim, const char *why)
         extent->mask = 0;
     }
     repair_put(r, claim->node, leaf.data);
-    repair_did(r, true, "claim", claim->inode, "inode %llu: %llu clusters from %llu on, which somebody else has too, are a hole%s",
+    repair_did(r, true, "claim", claim->inode, "inode %llu: %llu clusters from %llu on, which are cross-linked, are a hole%s",
                (unsigned long long)claim->inode, (unsigned long long)claim->length, (unsigned long long)claim->logical, why);
 }
 
@@ -160,7 +160,7 @@ copy_in_parts(struct repair *r, struct fsck_claim rest)
         copy_claim(r, &part, to);
     }
     if (rest.length && !r->error)
-        give_up_claim(r, &rest, ", as there is no room for a copy");
+        give_up_claim(r, &rest, ", as there is no space for a copy");
 }
 
 /* Moves those clusters of 'claim' that 'other' has, too, and only these.  'claim' is what it has behind them then, if anything. */

@@ -293,7 +293,7 @@ rebuild(struct repair *r, uint64_t dir)
     entries.count = kept;
     repair_write_directory(r, dir, &entries);
     free(entries.items);
-    repair_did(r, found < had, "directory", dir, "directory %llu is built anew with %zu entries; %llu are lost",
+    repair_did(r, found < had, "directory", dir, "directory %llu is rebuilt with %zu entries; %llu are lost",
                (unsigned long long)dir,
                kept, (unsigned long long)(found < had ? had - found : 0));
 }

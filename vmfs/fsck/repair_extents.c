@@ -312,7 +312,7 @@ mend_whole(struct repair *r, const struct fsck_broken *broken, struct vmfs_disk_
             branches[i].logical = htole64(low);
     }
     repair_put(r, broken->block, node);
-    repair_did(r, false, "node-keys", broken->inode, "inode %llu: the keys of node %llu are made anew",
+    repair_did(r, false, "node-keys", broken->inode, "inode %llu: the keys of node %llu are rebuilt",
                (unsigned long long)broken->inode,
                (unsigned long long)broken->block);
 }
@@ -357,7 +357,7 @@ mend_node(struct repair *r, const struct fsck_broken *broken)
         if (block)
             make_node(r, broken, block, broken->level, &pieces);
         if (pieces.count)
-            repair_did(r, false, "node", broken->inode, "inode %llu: node %llu is made anew, over %zu nodes that were found again",
+            repair_did(r, false, "node", broken->inode, "inode %llu: node %llu is rebuilt, over %zu nodes that were found again",
                        (unsigned long long)broken->inode, (unsigned long long)block, pieces.count);
         else
             tell_hole(r, broken);

@@ -77,7 +77,7 @@ repair_super(struct repair *r, struct lun *lun, struct lun_queue *queue)
             return error;
     }
     if (unfinished)
-        repair_did(r, false, "unfinished", 0, "an interrupted repair is brought to its end");
+        repair_did(r, false, "unfinished", 0, "an interrupted repair is completed");
     else
         repair_did(r, false, "superblock", 0, "all copies of the superblock are made equal: what %u of them say", best->votes);
     return 0;
@@ -127,7 +127,7 @@ repair_volume(struct repair *r)
         repair_new(r, block, VMFS_BLOCK_VOLUME, 0, data);
     volume->groups_begun = htole64(begun);
     repair_put(r, block, data);
-    repair_did(r, false, "volume-block", 0, "the volume block is made anew: %llu groups are begun", (unsigned long long)begun);
+    repair_did(r, false, "volume-block", 0, "the volume block is rebuilt: %llu groups are initialized", (unsigned long long)begun);
 }
 
 /* --- slots -------------------------------------------------------------------------------------------------------------------- */
@@ -155,7 +155,7 @@ make_state(struct repair *r, unsigned slot)
     state.generation = slot_generation_next(slot_generation_next(generation));
     state.token = r->sequence;
     put_state(r, &state);
-    repair_did(r, false, "slot-state", 0, "STATE of slot %u is made anew, free", slot);
+    repair_did(r, false, "slot-state", 0, "STATE of slot %u is rebuilt, free", slot);
 }
 
 /* Whether the place of its journal cannot be right: it is out of range, or it is said to be where something else is and nothing
@@ -181,7 +181,7 @@ forget_journal(struct repair *r, unsigned slot)
     struct slot_state state = r->fsck->states[slot];
     state.journal_offset = state.journal_bytes = 0;
     put_state(r, &state);
-    repair_did(r, false, "journal-place", 0, "slot %u: the place of its journal is wrong and is forgotten", slot);
+    repair_did(r, false, "journal-place", 0, "slot %u: the location of its journal is invalid and is cleared", slot);
 }
 
 /* BEATs that the array has lost.  Whoever has the slot next writes its own there; until then all others read this one. */
@@ -195,7 +195,7 @@ repair_beats(struct repair *r)
         if (strcmp(note->code, "beat-lost") || fsck_slot_is_taken(r->fsck, slot))
             continue;
         repair_write(r, note->block << VMFS_BLOCK_SHIFT, place, sizeof place);
-        repair_did(r, false, "slot-beat", 0, "BEAT of slot %u is written anew, empty", slot);
+        repair_did(r, false, "slot-beat", 0, "BEAT of slot %u is rewritten, empty", slot);
     }
 }
 
@@ -213,8 +213,8 @@ repair_states(struct repair *r)
             state.generation = MAX_OF(state.generation, slot_generation_next(fsck->generations[i]));
             put_state(r, &state);
             bool lost = repair_found(r, "journal-damaged", 0);
-            repair_did(r, lost, "journal", 0, lost ? "the journal of slot %u, which cannot be read, is left out"
-                                                   : "what the journal of slot %u held is brought home", i);
+            repair_did(r, lost, "journal", 0, lost ? "the journal of slot %u, which cannot be read, is skipped"
+                                                   : "the journal of slot %u is replayed", i);
         } else if (fsck->states[i].state == LOCK_SLOT_FREE && journal_misplaced(r, &fsck->states[i])) {
             forget_journal(r, i);
         }
@@ -255,7 +255,7 @@ repair_slots(struct repair *r)
         uint64_t slot = note->block - (VMFS_SLOT_OFFSET >> VMFS_BLOCK_SHIFT);
         repair_new(r, note->block, VMFS_BLOCK_SLOT, slot, data);
         repair_put(r, note->block, data);
-        repair_did(r, false, "slot-block", 0, "the block of slot %llu is made anew: what it was to free is freed",
+        repair_did(r, false, "slot-block", 0, "the block of slot %llu is rebuilt: its pending frees are applied",
                    (unsigned long long)slot);
     }
 }
@@ -320,7 +320,7 @@ repair_locks(struct repair *r)
         enum lock_kind kind = fsck_lock_kind(r->fsck, address);
         repair_make_lock(r, address, kind);
         bool lost = kind == LOCK_KIND_INODE && is_run_record(r, note->block);
-        repair_did(r, lost, "lock", kind == LOCK_KIND_INODE ? note->block : 0, "the lock at block %llu is made anew, free%s",
-                   (unsigned long long)note->block, lost ? ": who was to run this guest is forgotten" : "");
+        repair_did(r, lost, "lock", kind == LOCK_KIND_INODE ? note->block : 0, "the lock at block %llu is rebuilt, free%s",
+                   (unsigned long long)note->block, lost ? ": the desired state and host of this guest are lost" : "");
     }
 }

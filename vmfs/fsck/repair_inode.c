@@ -49,7 +49,7 @@ lose_inode(struct repair *r, uint64_t number)
     uint32_t generation = cloned_generation(r, number);
     if (number == r->fsck->super.root_inode) {
         repair_make_directory(r, number, 1, 0755, data);
-        repair_did(r, true, "root", number, "the root directory is made anew");
+        repair_did(r, true, "root", number, "the root directory is rebuilt");
     } else if (generation) {
         make_hidden(r, number, generation);
     } else if (repair_mark_item(r, number, false)) {
@@ -237,7 +237,7 @@ rebuild_snapshots(struct repair *r, uint64_t number)
     if (!r->error && !r->fsck->error)
         repair_put(r, number + 1, &inode);
     free(snapshots.items);
-    repair_did(r, lost, "snapshots", number, "inode %llu: its table of snapshots is made anew; %zu snapshots are lost",
+    repair_did(r, lost, "snapshots", number, "inode %llu: its table of snapshots is rebuilt; %zu snapshots are lost",
                (unsigned long long)number, lost);
 }
 
@@ -325,7 +325,7 @@ repair_rollbacks(struct repair *r)
         inode.rollback_epoch = 0;
         repair_put(r, note->inode + 1, &inode);
         repair_did(r, true, "rollback", note->inode,
-                   "inode %llu was not rolled back to the end, and its snapshot is gone: it stays as it is, a mixture",
+                   "inode %llu has an unfinished rollback, and its snapshot is gone: it keeps a mixture of old and new data",
                    (unsigned long long)note->inode);
     }
 }
@@ -459,7 +459,7 @@ repair_counts(struct repair *r)
         if (!memcmp(&before, &inode, sizeof inode))
             continue;
         repair_put(r, found->number + 1, &inode);
-        repair_did(r, false, "inode-counts", found->number, "inode %llu: links and sizes are counted anew",
+        repair_did(r, false, "inode-counts", found->number, "inode %llu: links and sizes are recounted",
                    (unsigned long long)found->number);
     }
 }

@@ -106,7 +106,7 @@ make_lost_found(struct repair *r, struct fsck_array *root)
     drop_entries(root, is_lost_found, NULL);
     repair_add_entry(r, root, lost_found, &inode);
     repair_write_directory(r, r->fsck->super.root_inode, root);
-    repair_did(r, false, lost_found, inode.number, "/lost+found is made");
+    repair_did(r, false, lost_found, inode.number, "/lost+found is created");
 }
 
 /* The directory of guests: mkfs puts it behind the root, so it is known without its name. */

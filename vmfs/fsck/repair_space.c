@@ -30,7 +30,7 @@ repair_groups(struct repair *r)
         if (note->type == VMFS_BLOCK_CHUNKMAP)
             repair_find_chunks(r, group, ((struct vmfs_disk_bitmap *)data)->bits);
         repair_put(r, note->block, data);
-        repair_did(r, false, "group", 0, "the %s of group %llu is made anew from what is in use", vmfs_block_type_name(note->type),
+        repair_did(r, false, "group", 0, "the %s of group %llu is rebuilt from what is in use", vmfs_block_type_name(note->type),
                    (unsigned long long)group);
     }
 }
@@ -72,7 +72,7 @@ tell_doubts(struct repair *r, const struct fsck_claim *claim)
         doubts += !repair_bit(r->fsck->bitmaps[group], n);
     if (doubts && repair_get_before(r, block, VMFS_BLOCK_BITMAP, &before))
         repair_did(r, true, "doubt", claim->inode,
-                   "inode %llu: %llu clusters from %llu on were marked as free: look whether they hold what they should",
+                   "inode %llu: %llu clusters from %llu on were marked as free: verify their contents",
                    (unsigned long long)claim->inode, (unsigned long long)doubts, (unsigned long long)claim->logical);
 }
 
@@ -153,6 +153,6 @@ repair_summaries(struct repair *r)
         last = note->block;
         count_items(r, group, (struct vmfs_disk_summary *)data);
         repair_put(r, note->block, data);
-        repair_did(r, false, "summary", 0, "the summary of group %llu is counted anew", (unsigned long long)group);
+        repair_did(r, false, "summary", 0, "the summary of group %llu is recounted", (unsigned long long)group);
     }
 }

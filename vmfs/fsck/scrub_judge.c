@@ -134,7 +134,7 @@ settle(struct scrub *scrub, bool *ret_home)
     uint64_t end_ms = clock_now_ms() + (options->wait_ms ? options->wait_ms : WAIT_MS);
     do {
         if (options->progress)
-            options->progress(options->arg, "looking again at what seems damaged", 0, 0);
+            options->progress(options->arg, "rechecking blocks that seem damaged", 0, 0);
         clock_sleep_ms(PAUSE_MS);
         if (options->go_on && !options->go_on(options->arg))
             return -ECANCELED;

@@ -253,7 +253,7 @@ tend(struct known *known)
         return true;                /* it may be on: who is about to move the file must know of it */
     known->seen = true;
     if (on && !lockspace_confirmed(vol->ls)) {
-        log_note("volume %s: inode %" PRIu64 " is written through the mount again: a path to the LUN is away, or the volume is lost",
+        log_note("volume %s: inode %" PRIu64 " is written through the mount again: a path to the LUN is down, or the volume is lost",
                  vol->super.label, known->inode->number);
         vmfs_bypass_off(known->inode);
         on = 0;
@@ -263,7 +263,7 @@ tend(struct known *known)
     int state = on ? 1 : switch_on(known, id);
     if (state != known->state && (state == 1 || known->state == 1))
         log_info("volume %s: inode %" PRIu64 " is written %s", vol->super.label, known->inode->number,
-                 state == 1 ? "past the mount" : "through the mount");
+                 state == 1 ? "directly to the LUN" : "through the mount");
     known->state = state;
     return true;
 }
@@ -338,11 +338,11 @@ vmfs_bypass_why(const struct vmfs_volume *vol)
     if (!vol->lun->device)
         return "the volume is not on a block device of the kernel";
     if (vol->super.fence != LOCK_FENCE_PR)
-        return "the volume is fenced by time: nobody could stop its writes";
+        return "the volume is fenced by time: direct writes could not be stopped";
     if (!lockspace_shuts_out(vol->ls))
-        return "the array does not keep out a host that was fenced when it loses its power, or when other hosts leave";
+        return "the array does not keep a fenced host out after a power loss, or when other hosts leave";
     if (vol->lun->info.volatile_cache)
-        return "the array has a volatile cache: a flush would not tell that it has lost its power";
+        return "the array has a volatile cache: a flush would not report a power loss";
     return vol->read_only ? "the volume is mounted read-only" : NULL;
 }
 
@@ -439,7 +439,7 @@ vmfs_bypasses_end(const struct vmfs_volume *vol)
     write_volume(vol, volume);
     int err = bypass_list(volume, switch_off, NULL);
     if (err)
-        log_warn("volume %s: whether guests of an earlier mount write past it cannot be seen: %s", vol->super.label, bot_strerror(err));
+        log_warn("volume %s: cannot determine whether guests of an earlier mount write directly to the LUN: %s", vol->super.label, bot_strerror(err));
 }
 
 /* A bypass that an earlier daemon knew; off, since this one has registered.  Whether a path was away meanwhile nobody has seen. */
@@ -497,7 +497,7 @@ vmfs_bypasses_open(struct vmfs_volume *vol)
         vol->bypasses = all;
         return;
     }
-    log_warn("volume %s: nothing is written past the mount: %s", vol->super.label, bot_strerror(err));
+    log_warn("volume %s: direct writes to the LUN are disabled: %s", vol->super.label, bot_strerror(err));
     forget_all(all);
 }
 

@@ -486,7 +486,7 @@ check_type(const struct vmfs_tree *tree, void *arg)
 {
     (void)arg;
     if (tree->inode->inode->rollback_epoch) {
-        log_warn("inode %lu is being rolled back to a snapshot; if nobody does that any more, do it again: only then can it be used",
+        log_warn("inode %lu is being rolled back to a snapshot; if that was interrupted, repeat the rollback before using it",
                  (unsigned long)le64toh(tree->inode->header->owner));
         return -EBUSY;
     }

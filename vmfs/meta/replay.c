@@ -137,7 +137,7 @@ replay_read_commits(struct replay *replay)
             free(commit);
             if (r == -ENOMEM || r > BOT_ECHECKSUM || r < BOT_ECORRUPT)
                 return r;
-            return replay_fail(replay, BOT_ECORRUPT, "journal of slot %u: no whole commit at position %llu, between its tail "
+            return replay_fail(replay, BOT_ECORRUPT, "journal of slot %u: no complete commit at position %llu, between its tail "
                                "and its end (%s)", replay->slot, (unsigned long long)position, bot_strerror(r));
         }
         *tail = commit;
@@ -165,7 +165,7 @@ replay_each(struct replay *replay, int (*visit)(struct replay *replay, const str
                 return r;
         }
         if (r < 0)
-            return replay_fail(replay, r, "journal of slot %u: a record of the commit at position %llu makes no sense",
+            return replay_fail(replay, r, "journal of slot %u: a record of the commit at position %llu is invalid",
                                replay->slot, (unsigned long long)commit->commit.position);
     }
     return 0;
@@ -564,7 +564,7 @@ replay_check_end(struct replay *replay)
     if (replay->info->journal_bytes && !(replay->trust & VMFS_TRUST_END))
         r = journal_scan_beyond(replay->queue, &replay->place, &replay->window, &replay->end, JOURNAL_COMMIT_MAX, &more);
     if (r == 0 && more)
-        r = replay_fail(replay, BOT_ECORRUPT, "the journal of slot %u is damaged in its midst: run fsck.botella", replay->slot);
+        r = replay_fail(replay, BOT_ECORRUPT, "the journal of slot %u is damaged in the middle: run fsck.botella", replay->slot);
     return r;
 }
 

@@ -319,7 +319,7 @@ vlock_give_back_forgotten(struct vmfs_locks *locks, struct vmfs_vlock *vlock)
     if (r == 0 && vlock->lock.held)
         r = vmfs_vlock_give_back(locks, vlock, clock_now_ms());
     if (r < 0)
-        log_debug("lock %lu of an earlier incarnation is not given back: %s", (unsigned long)vlock->lock.address,
+        log_debug("lock %lu of an earlier incarnation cannot be released: %s", (unsigned long)vlock->lock.address,
                   bot_strerror(r));
 }
 
@@ -373,7 +373,7 @@ locks_bring_home(struct vmfs_locks *locks)
     pthread_mutex_unlock(&locks->mutex);
     r = vmfs_checkpoint(locks->vol, NULL);
     if (r < 0)
-        log_debug("what many locks protect is not home yet: %s", bot_strerror(r));
+        log_debug("the metadata under several locks is not written back yet: %s", bot_strerror(r));
     pthread_mutex_lock(&locks->mutex);
 }
 

@@ -16,9 +16,9 @@ reason(const struct vmfs_volume *vol, int err)
     case -EOPNOTSUPP: return vmfs_bypass_why(vol);
     case -ENODATA: return "some of it was never written";
     case -EBUSY: return "a snapshot or a clone shares some of it";
-    case -E2BIG: return "it lies in too many pieces";
-    case -EINVAL: return "it is empty, or its size is no multiple of a cluster";
-    case -EAGAIN: return "somebody changes it, or a path to the LUN is away";
+    case -E2BIG: return "it has too many extents";
+    case -EINVAL: return "it is empty, or its size is not a multiple of a cluster";
+    case -EAGAIN: return "it is being modified, or a path to the LUN is down";
     default: return NULL;
     }
 }

@@ -24,6 +24,6 @@ vmfs_ctl_restart(const struct vmfs_ctl_options *options, const json_t *args, jso
         return err;
     if (!vmfs_ctl_is_supervised(options))
         return -EOPNOTSUPP;
-    log_note("volume %s: another mount.botella takes over, as somebody has asked for", vmfs_super(options->vol)->label);
+    log_note("volume %s: restarting mount.botella on request", vmfs_super(options->vol)->label);
     _exit(SUPERVISOR_NEXT);
 }

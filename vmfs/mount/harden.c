@@ -25,14 +25,14 @@ harden(void)
 {
     int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (fd < 0 || write(fd, OOM_SCORE, strlen(OOM_SCORE)) < 0)
-        log_info("the OOM score stays as it is: %s", strerror(errno));
+        log_info("cannot adjust the OOM score: %s", strerror(errno));
     if (fd >= 0)
         close(fd);
     if (prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0))
         log_info("memory is not reserved for writing back (PR_SET_IO_FLUSHER): %s", strerror(errno));
     struct rlimit files = { .rlim_cur = 65536, .rlim_max = 65536 };
     if (setrlimit(RLIMIT_NOFILE, &files))
-        log_info("the number of open files stays limited: %s", strerror(errno));
+        log_info("cannot raise the limit of open files: %s", strerror(errno));
     if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT)) {
         log_warn("memory is not locked: %s; a host short of memory may stall its guests' disks", strerror(errno));
         munlockall();

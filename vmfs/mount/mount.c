@@ -106,19 +106,19 @@ static void
 on_lost(void *arg, int error, const char *why)
 {
     struct daemon *d = arg;
-    const char *what = error == BOT_EFENCED ? "this host was fenced: others have taken over what it had there"
-                     : error == BOT_ELEASE  ? "this host could not show in time that it lives, and has given up its rights"
+    const char *what = error == BOT_EFENCED ? "this host was fenced: other hosts have taken over its locks"
+                     : error == BOT_ELEASE  ? "this host could not renew its heartbeat in time, and its lease has expired"
                      : error == BOT_EPOWER  ? "the array has lost writes that it had confirmed"
                                             : "the LUN is gone";
     char back[PATH_MAX + 100];
     if (d->options.rejoin && !d->options.foreground)
-        snprintf(back, sizeof back, "It comes back by itself: botellad unmounts it and mounts it again");
+        snprintf(back, sizeof back, "It recovers automatically: botellad unmounts it and mounts it again");
     else
-        snprintf(back, sizeof back, "To come back: stop what still uses it, `umount %s`, mount it again", d->dir);
+        snprintf(back, sizeof back, "To recover: stop what still uses it, `umount %s`, mount it again", d->dir);
     if (d->netlease)
         netlease_end(d->netlease);      /* first of all: its guests are mute */
     is_over(d);
-    log_console("volume %s is lost since now: %s (%s; %s). Its guests on this host are stopped, every access to %s fails. %s; "
+    log_console("volume %s is lost: %s (%s; %s). Its guests on this host are stopped, every access to %s fails. %s; "
                 "no reboot is needed", d->label, what, why, bot_errname(error), d->dir, back);
     SCOPED_LOCK(&d->mutex);
     d->lost = error;
@@ -419,7 +419,7 @@ on_terminate(int32_t signal, void *arg)
     if (umount2(d->dir, UMOUNT_NOFOLLOW) == 0 || errno == EINVAL)       /* the latter: we were told twice, by the supervisor, too */
         return 0;
     if (errno == EBUSY) {
-        log_warn("%s is in use: it takes no new users, and ends when the last one closes", d->dir);
+        log_warn("%s is in use: it takes no new users, and is unmounted when the last one closes", d->dir);
         if (umount2(d->dir, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
             return 0;
     }
@@ -441,11 +441,11 @@ stop(struct daemon *d)
     vmfs_fuse_close(d->fuse);
     /* Mute before our slot is free for others. */
     if (d->netlease && netlease_stop(d->netlease, MUTE_MS))
-        log_warn("volume %s: the kernel does not answer about the network lease; it ends by itself", d->label);
+        log_warn("volume %s: the kernel does not respond about the network lease; it will expire", d->label);
     if (d->vol)
         err = vmfs_unmount(d->vol);
     if (err)
-        log_err("volume %s: not unmounted cleanly: %s; the next mount brings it in order", d->label, bot_strerror(err));
+        log_err("volume %s: not unmounted cleanly: %s; the next mount recovers it", d->label, bot_strerror(err));
     netlease_free(d->netlease);
     vmfs_ctl_close(d->ctl);
     lun_close(d->lun);
@@ -575,7 +575,7 @@ resume(struct daemon *d)
     int err = supervisor_take(d->options.resume, &d->device, &d->relay);
     snprintf(d->dir, sizeof d->dir, "%s", d->options.dir);
     if (err) {
-        complain("cannot go on after another daemon", bot_strerror(err));
+        complain("cannot take over from the previous daemon", bot_strerror(err));
         return MOUNT_SYSTEM;
     }
     return run(d);
@@ -600,7 +600,7 @@ run_in_background(struct daemon *d)
         close(fds[0]);
         d->ready = fds[1];
         if (setsid() < 0 || chdir("/"))
-            complain("cannot leave the terminal", strerror(errno));
+            complain("cannot detach from the terminal", strerror(errno));
         return run_supervised(d);
     }
     close(fds[1]);
@@ -611,7 +611,7 @@ run_in_background(struct daemon *d)
     close(fds[0]);
     if (n == 1)
         return code;
-    complain("the daemon died while it started", "see the system's log");
+    complain("the daemon died during startup", "see the system log");
     return MOUNT_FAILED;
 }
 
@@ -648,7 +648,7 @@ usage(void)
          "  -f                check only, do not mount\n"
          "  -s                ignore options that are not known\n"
          "  -n, -t TYPE, -N NAMESPACE  accepted from mount(8), without effect\n"
-         "  --resume=NUMBERS  from botella-keeper, to a daemon that goes on after another one\n"
+         "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --help, --version\n"
          "Options: ro, rejoin, range-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, timeout=MS,\n"
          "         initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");

@@ -134,7 +134,7 @@ take_list(struct mount_options *options, char *list, char *why, size_t why_size)
             return -EINVAL;
         }
         if (err < 0) {
-            snprintf(why, why_size, "option \"%.200s\" has a wrong value", word);
+            snprintf(why, why_size, "option \"%.200s\" has an invalid value", word);
             return err;
         }
     }

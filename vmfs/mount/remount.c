@@ -66,7 +66,7 @@ vmfs_remount(const char *dir, const char *given, char *why, size_t why_size)
     unsigned long flags = flags_of(list);
     int err = set_flags(dir, flags);
     if (err) {
-        snprintf(why, why_size, "%s cannot be mounted anew: %s", dir, err == -EINVAL ? "nothing is mounted there" : strerror(-err));
+        snprintf(why, why_size, "%s cannot be remounted: %s", dir, err == -EINVAL ? "nothing is mounted there" : strerror(-err));
         return err;
     }
     if ((st.f_flag & ST_RDONLY) && !(flags & MS_RDONLY) && is_never_written(dir)) {

@@ -176,16 +176,16 @@ shall_go_on(struct supervisor *s, int status)
         s->since_ms = now_ms;
         if (WIFEXITED(status) && WEXITSTATUS(status) == SUPERVISOR_NEXT)
             return true;
-        log_err("%s: mount.botella has died (%s %d): another one goes on where it was", s->what->dir,
+        log_err("%s: mount.botella has died (%s %d): restarting it", s->what->dir,
                 WIFSIGNALED(status) ? "signal" : "code", WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
         s->soon = now_ms - head->serves_ms < SOON_MS ? s->soon + 1 : 0;
         if (s->soon < SOON_MAX)
             return true;
-        log_err("%s: it dies again and again: given up", s->what->dir);
+        log_err("%s: it crashes repeatedly: giving up", s->what->dir);
         return false;
     }
     if (now_ms - s->since_ms > PATIENCE_MS) {
-        log_err("%s: no mount.botella could begin for %u s: given up", s->what->dir, PATIENCE_MS / 1000);
+        log_err("%s: mount.botella could not be restarted for %u s: giving up", s->what->dir, PATIENCE_MS / 1000);
         return false;
     }
     clock_sleep_ms(PAUSE_MS);
@@ -213,7 +213,7 @@ supervise(const struct supervised *what)
     int status = 0, err = relay_create(&s.relay);
     find_program(&s);
     if (err) {
-        log_warn("%s: if mount.botella dies nobody goes on: %s", what->dir, bot_strerror(err));
+        log_warn("%s: automatic restart is unavailable: %s", what->dir, bot_strerror(err));
         return what->run(what->arg, NULL, -1);
     }
     err = start_first(&s);
@@ -229,7 +229,7 @@ supervise(const struct supervised *what)
         err = start_next(&s);
     }
     if (err)
-        log_err("%s: nobody watches over it: %s", what->dir, bot_strerror(err));
+        log_err("%s: running without a supervisor: %s", what->dir, bot_strerror(err));
     relay_close(s.relay);
     return err || !WIFEXITED(status) ? EXIT_FAILURE : WEXITSTATUS(status);
 }

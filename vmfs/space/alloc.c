@@ -344,7 +344,7 @@ vmfs_alloc_clusters(struct vmfs_tx *tx, const struct vmfs_goal *goal, uint32_t w
     want = (uint32_t)MIN_OF((uint64_t)want, room);
     struct place place = find_place(groups, goal, want);
     if (!place.group) {
-        log_err("counters of free space do not fit the bitmaps: run fsck.botella");
+        log_err("counters of free space do not match the bitmaps: run fsck.botella");
         return BOT_ECORRUPT;
     }
     uint32_t count = run_length(groups, &place, want, goal && goal->inode);

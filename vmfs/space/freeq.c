@@ -413,7 +413,7 @@ run(void *arg)
     while (!freeq->quit) {
         int err = vmfs_freeq_step(vol);
         if (err && err != told && !atomic_load(&vol->failed))
-            log_warn("volume %s: looking after free space: %s", vol->super.label, bot_strerror(err));
+            log_warn("volume %s: reclaiming free space: %s", vol->super.label, bot_strerror(err));
         told = err;
         sleep_a_round(freeq);
     }

@@ -51,8 +51,8 @@ unmap_run(struct vmfs_volume *vol, const struct vmfs_disk_run *run, uint64_t *re
         return 0;
     int err = lun_unmap(vol->queue, from, *ret_bytes);
     if (err && !atomic_load(&vol->failed))
-        log_info("volume %s: unmapping %lu bytes at %lu: %s; the space is free all the same%s", vol->super.label,
-                 (unsigned long)*ret_bytes, (unsigned long)from, bot_strerror(err), err == BOT_EUNKNOWN ? ", in a while" : "");
+        log_info("volume %s: unmapping %lu bytes at %lu: %s; the space is free anyway%s", vol->super.label,
+                 (unsigned long)*ret_bytes, (unsigned long)from, bot_strerror(err), err == BOT_EUNKNOWN ? ", after a delay" : "");
     return err;
 }
 

@@ -170,7 +170,7 @@ vmfs_metamap_check(const struct vmfs_tree *tree, uint64_t start, uint64_t count)
     int err = vmfs_metamap_ask(vol, start, count, !tree->cached_only);
     uint64_t inode = tree->inode->block - 1;
     if (err == BOT_ECORRUPT && atomic_exchange(&vol->metamap->told, inode) != inode)
-        log_err("volume %s: the map of inode %lu is damaged: it leads to metadata at cluster %lu, which is not written over; run "
+        log_err("volume %s: the map of inode %lu is damaged: it leads to metadata at cluster %lu, which is not overwritten; run "
                 "fsck.botella", vol->super.label, (unsigned long)inode, (unsigned long)start);
     return err;
 }
@@ -180,7 +180,7 @@ vmfs_metamap_damaged(struct vmfs_volume *vol, uint64_t inode, int err)
 {
     bool is_damage = err == BOT_EMAGIC || err == BOT_ECHECKSUM || err == BOT_ECORRUPT;
     if (is_damage && vol->metamap && atomic_exchange(&vol->metamap->told, inode) != inode)
-        log_err("volume %s: metadata of inode %lu is damaged, and what needs it fails: %s; run botella volume scrub", vol->super.label,
+        log_err("volume %s: metadata of inode %lu is damaged, and operations that need it fail: %s; run botella volume scrub", vol->super.label,
                 (unsigned long)inode, bot_strerror(err));
 }
 

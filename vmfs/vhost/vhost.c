@@ -59,9 +59,9 @@ tell(const struct disk *disk, int error)
 {
     const struct vhost_server_options *options = &disk->server->options;
     if (error)
-        log_warn("guest %s: requests to its disk wait: %s (%s)", disk->guest, bot_strerror(error), disk->socket);
+        log_warn("guest %s: requests to its disk are on hold: %s (%s)", disk->guest, bot_strerror(error), disk->socket);
     else
-        log_note("guest %s: requests to its disk go on (%s)", disk->guest, disk->socket);
+        log_note("guest %s: requests to its disk have resumed (%s)", disk->guest, disk->socket);
     if (options->waits)
         options->waits(options->arg, disk->guest, disk->socket, error);
 }
@@ -323,7 +323,7 @@ vhost_end(struct vhost_server *server, const char *guest)
 {
     SCOPED_LOCK(&server->mutex);
     if (end(server, NULL, guest) && write_down(server))
-        log_warn("%s cannot be written: a later mount.botella may serve disks that nobody wants", server->options.state);
+        log_warn("%s cannot be written: a later mount.botella may serve disks that are no longer in use", server->options.state);
 }
 
 json_t *

@@ -198,7 +198,7 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
     if (fence == LOCK_FENCE_PR && !can_pr)
         return fail(BOT_EREFUSED, why, why_size, "--fence pr: %s that persistent reservations cannot fence here", found);
     if (fence == LOCK_FENCE_TIME && info->io_unbounded)
-        return fail(BOT_EREFUSED, why, why_size, "fencing by time needs writes that end in time, and the kernel may hold those of a "
+        return fail(BOT_EREFUSED, why, why_size, "fencing by time needs writes that complete in bounded time, and the kernel may hold those of a "
                     "block device back for minutes: reach the LUN by iscsi://..., or use --fence pr");
     super->lockop = lockop;
     super->fence = fence;

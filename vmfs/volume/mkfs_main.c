@@ -54,21 +54,21 @@ struct mkfs_outcome {
 
 static const char usage[] =
     "Usage: mkfs.botella [OPTION]... SOURCE\n"
-    "Makes a Botella volume on SOURCE: a block device, a file, or iscsi://PORTAL[,PORTAL]/IQN/LUN.\n"
+    "Creates a Botella volume on SOURCE: a block device, a file, or iscsi://PORTAL[,PORTAL]/IQN/LUN.\n"
     "\n"
     "  -L, --label NAME        name of the volume\n"
     "  -z, --zone NAME         zone it belongs to; hosts of other zones cannot mount it\n"
     "  -c, --cluster SIZE      unit of allocation and copy-on-write, 16K to 256K (64K)\n"
     "  -s, --slots N           how many hosts may have it mounted at once, 1 to 64 (16)\n"
     "      --lockop caw|reserve6   how locks change (what the LUN can do best)\n"
-    "      --fence pr|time     how dead hosts are shut out (what the LUN can do best)\n"
-    "      --profile safe|fast how soon a silent host is given up (safe)\n"
-    "      --probe, --no-probe try what the LUN can do, or believe what it claims (try, unless it is a plain file)\n"
+    "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
+    "      --profile safe|fast how soon a silent host is declared dead (safe)\n"
+    "      --probe, --no-probe test the LUN's features, or trust what it reports (test, unless it is a plain file)\n"
     "  -U, --uuid UUID         instead of a random one\n"
     "  -f, --force             overwrite what is there; twice: even if a host uses it now\n"
-    "  -n, --dry-run           only say what would be done\n"
-    "      --json              tell it as JSON\n"
-    "  -q, --quiet             say nothing unless it fails\n"
+    "  -n, --dry-run           only show what would be done\n"
+    "      --json              print the result as JSON\n"
+    "  -q, --quiet             print nothing unless it fails\n"
     "      --initiator NAME    iSCSI initiator name\n"
     "      --secret-file FILE  CHAP: file (mode 0600) with user:password\n"
     "  -h, --help\n"
@@ -120,7 +120,7 @@ read_number(const char *option, const char *value, bool size, uint64_t *ret_valu
     int err = size ? text_size(value, ret_value) : text_u64(value, ret_value);
     if (!err && *ret_value > 0 && *ret_value <= UINT32_MAX)
         return 0;
-    fprintf(stderr, "mkfs.botella: %s: '%s' is no %s that can be used\n", option, value, size ? "size" : "number");
+    fprintf(stderr, "mkfs.botella: %s: '%s' is not a valid %s\n", option, value, size ? "size" : "number");
     return -EINVAL;
 }
 
@@ -157,7 +157,7 @@ read_option(int option, const char *value, struct mkfs_arguments *a)
     case 'U':
         if (uuid_parse(value, a->options.uuid) == 0)
             return 0;
-        fprintf(stderr, "mkfs.botella: --uuid: '%s' is no UUID\n", value);
+        fprintf(stderr, "mkfs.botella: --uuid: '%s' is not a UUID\n", value);
         return -EINVAL;
     case 'f': a->force++; return 0;
     case 'n': a->dry_run = true; return 0;
@@ -189,7 +189,7 @@ read_arguments(int argc, char **argv, struct mkfs_arguments *a)
     }
     if (argc - optind != 1) {
         fprintf(stderr, "mkfs.botella: %s\nTry mkfs.botella --help\n",
-                argc == optind ? "on which device, file or iscsi:// source?" : "one source only, please");
+                argc == optind ? "a source is required: a device, a file or iscsi://..." : "only one source is allowed");
         return -EINVAL;
     }
     a->source = argv[optind];
@@ -268,11 +268,11 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
            super->fence == LOCK_FENCE_PR ? "persistent reservation" : "time");
     if (super->fence == LOCK_FENCE_PR)
         printf(" (type %d%s)", super->pr_type, super->fence_needs_reset ? ", with a LUN reset" : "");
-    printf("%s\n", verdict->probed ? "; tried, it works" : "; as the LUN claims, not tried");
-    printf("  a host beats every %u ms, is suspected after %u ms and writes no more %u ms after its last beat\n",
+    printf("%s\n", verdict->probed ? "; verified by the probe" : "; as reported by the LUN, not probed");
+    printf("  heartbeat every %u ms; a host is suspected after %u ms, and its lease expires %u ms after its last heartbeat\n",
            super->beat_interval_ms, super->suspect_ms, super->lease_ms);
     if (super->fence == LOCK_FENCE_TIME)
-        printf("  WARNING: this LUN cannot shut a host out. A dead host's guests start elsewhere only after %u s, and a host\n"
+        printf("  WARNING: this LUN cannot fence a host. A dead host's guests start elsewhere only after %u s, and a host\n"
                "  that froze and thaws could still write once unless a watchdog resets it: load one on every host.\n",
                (lock_dead_ms(&geometry) + super->fence_wait_ms + 999) / 1000);
 }
@@ -287,7 +287,7 @@ print_outcome(const struct mkfs_outcome *outcome)
     for (unsigned i = 0; i < outcome->findings.count; i++)
         printf("%s: %s\n", a->dry_run ? "would be overwritten" : "overwritten", outcome->findings.item[i].text);
     printf("%s: volume %s%s%s%s%s\n", a->source, super->label[0] ? super->label : "(no label)",
-           super->zone[0] ? ", zone " : "", super->zone, a->dry_run ? " would be made" : " made, uuid ", a->dry_run ? "" : uuid);
+           super->zone[0] ? ", zone " : "", super->zone, a->dry_run ? " would be created" : " created, uuid ", a->dry_run ? "" : uuid);
     printf("  %s: %llu groups of %s, clusters of %s; at most %u hosts, a journal of %s each\n",
            text_format_size(super->size_bytes, size, sizeof size), (unsigned long long)super->group_count,
            text_format_size(group_bytes(super), group, sizeof group),
@@ -323,7 +323,7 @@ refuse_if_used(struct mkfs_outcome *outcome)
     if (outcome->arguments->force >= needed)
         return 0;
     if (live)
-        snprintf(outcome->why, sizeof outcome->why, "refused: it is in use now (--force twice overwrites it all the same)");
+        snprintf(outcome->why, sizeof outcome->why, "refused: it is in use now (--force twice overwrites it anyway)");
     else
         snprintf(outcome->why, sizeof outcome->why, "refused: it is not empty (--force overwrites what is there)");
     return BOT_EREFUSED;
@@ -339,7 +339,7 @@ session_open(const struct mkfs_arguments *a, bool alone, struct session *ret_ses
         return err;
     err = lun_queue_open(session.lun, &(struct lun_queue_options){ .role = "tool", .alone = alone }, &session.queue);
     if (err == -EBUSY)
-        snprintf(why, why_size, "the kernel has not ended what the last one who used it was writing: try again in a while");
+        snprintf(why, why_size, "the kernel still has writes in flight from the previous user: try again later");
     if (err)
         lun_close(session.lun);
     else

@@ -68,7 +68,7 @@ finish_journal(struct vmfs_volume *vol, unsigned slot, const struct lock_slot_in
         return err;
     relay_head(vol->relay)->lsn = last;
     if (count)
-        log_note("volume %s: %lu changes that stood in memory are in the journal", vol->super.label, (unsigned long)count);
+        log_note("volume %s: %lu changes from memory were written to the journal", vol->super.label, (unsigned long)count);
     return 0;
 }
 
@@ -105,7 +105,7 @@ adopt(struct vmfs_mounted *m, unsigned slot, uint32_t generation)
     if (!err)
         err = vmfs_orphans_adopt(vol, slot, generation);
     if (err)
-        log_warn("volume %s: what slot %u had to free waits for its next user: %s", vol->super.label, slot,
+        log_warn("volume %s: the pending frees of slot %u wait for its next user: %s", vol->super.label, slot,
                  bot_strerror(err));
 }
 
@@ -220,7 +220,7 @@ follow(struct vmfs_mounted *m)
     char why[256] = "";
     int err = vmfs_check(&m->vol) ? m->follow_error : vmfs_follow_and_finish(&m->vol, why, sizeof why);
     if (err && err != m->follow_error)
-        log_warn("volume %s does not follow its size: %s", m->vol.super.label, why[0] ? why : bot_strerror(err));
+        log_warn("volume %s cannot track size changes: %s", m->vol.super.label, why[0] ? why : bot_strerror(err));
     m->follow_error = err;
 }
 
@@ -314,7 +314,7 @@ take_relay(struct vmfs_volume *vol, char *why, size_t why_size)
         return 0;
     struct relay_head *head = relay_head(vol->relay);
     if (head->incarnation && !relay_is_of(vol, self.slot, self.generation)) {
-        snprintf(why, why_size, "others have taken over what this host had on volume %s", vol->super.label);
+        snprintf(why, why_size, "other hosts have taken over this host's locks on volume %s", vol->super.label);
         return BOT_EFENCED;
     }
     memcpy(head->volume, vol->super.uuid, sizeof head->volume);
