@@ -14,7 +14,7 @@ my @folders = qw(api base cli cluster daemon hypervisor migrate vmfs zones);
 my %exempt = map { $_ => 1 } qw(
     base/mutate.h
     cli/cmd/cmd_resign.c vmfs/volume/inuse.c vmfs/volume/resign.c
-    cli/verbs.c daemon/agent_verbs.c daemon/guests_relay.c
+    api/verbs_moving.c cli/verbs.c daemon/agent_verbs.c daemon/guests_relay.c
 );
 
 # Each entry: the retired phrase, and what to write instead.

@@ -126,7 +126,7 @@ expect 2 "cannot be a host's name" a init c --name a.b
 expect 2 "numeric address" a init c --name x --address x
 expect 2 "fast or safe" a init c --name x --profile quick
 expect 3 "only a standby may be in several zones" a init c --name x --zone r,s
-expect 0 "Cluster bottle has begun" a init bottle --name alpha --address 127.0.81.1 --listen 127.0.81.1 --port "$port" \
+expect 0 "Cluster bottle was created" a init bottle --name alpha --address 127.0.81.1 --listen 127.0.81.1 --port "$port" \
     --profile fast --zone dmz
 expect 3 "is host alpha of cluster bottle already" a init other
 # Encrypted; and a token that does not grow with the number of hosts.
