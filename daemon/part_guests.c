@@ -181,15 +181,16 @@ crashed(void *context, struct guest *guest, bool again, const char *how)
 }
 
 static void
-qmp_seen(void *context, struct guest *guest, const struct qmp_event *event)
+vm_event_seen(void *context, struct guest *guest, const struct vm_event *event)
 {
     struct guests *guests = context;
-    migrations_qmp_event(guests->migrations, guest, event);
-    if (strcmp(event->name, "STOP") == 0 || strcmp(event->name, "RESUME") == 0)
+    migrations_vm_event(guests->migrations, guest, event);
+    bool stopped = event->kind == VM_EVENT_CPUS_STOPPED;
+    if (stopped || event->kind == VM_EVENT_CPUS_RESUMED)
         agent_tell(guests->agent, "guest.cpus",
-                   json_pack("{s:s, s:s, s:I}", "guest", guest_name(guest), "what", event->name, "now_ns",
+                   json_pack("{s:s, s:s, s:I}", "guest", guest_name(guest), "what", stopped ? "STOP" : "RESUME", "now_ns",
                              (json_int_t)event->seen_ns),
-                   "guest %s: CPUs %s", guest_name(guest), event->name[0] == 'S' ? "stopped" : "running");
+                   "guest %s: CPUs %s", guest_name(guest), stopped ? "stopped" : "running");
 }
 
 static int
@@ -223,7 +224,7 @@ volume_may_come(void *context)
 
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
-    .may_start = may_start, .changed = changed, .crashed = crashed, .qmp_event = qmp_seen,
+    .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_elsewhere,
 };
 

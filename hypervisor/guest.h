@@ -3,7 +3,7 @@
  * Guests of this host: what carries out guest_state.h's actions with QEMU, control groups, taps and run records.
  *
  *      guest_rpc.c, migrate/
- *            | guest_wish()               changed(), qmp_event()
+ *            | guest_wish()               changed(), vm_event()
  *      struct guest  --- guest_machine_step() ---> actions
  *            |
  *      launch (process, cgroup, taps, sockets)   QMP   run record   RUNDIR/guests/NAME
@@ -22,8 +22,11 @@
 #include "hypervisor/guest_state.h"
 #include "hypervisor/net/netgate.h"
 #include "hypervisor/qemu/qemu_config.h"
-#include "hypervisor/qemu/qmp.h"
+#include "hypervisor/qemu/report.h"
 #include "hypervisor/run_record.h"
+
+#include <jansson.h>
+#include <qb/qbloop.h>
 
 #define GUEST_WHY_SIZE 1024
 
@@ -53,7 +56,7 @@ struct guest_host_ops {
     /* QEMU died; 'again': it is started again. */
     void (*crashed)(void *context, struct guest *guest, bool again, const char *how);
     /* Something came from QEMU; after this file has seen it. */
-    void (*qmp_event)(void *context, struct guest *guest, const struct qmp_event *event);
+    void (*vm_event)(void *context, struct guest *guest, const struct vm_event *event);
     /* Somebody here wants something of a guest that does not run here: answers 'request', by asking the host where it runs.  'args' are
      * the request's, borrowed. */
     void (*elsewhere)(void *context, struct rpc_request *request, json_t *args);
@@ -171,7 +174,7 @@ int guest_migration(struct guest *guest, enum guest_event event, guest_done *don
 /* Why it cannot be moved to another host until somebody changes that, as a sentence; NULL: it can. */
 const char *guest_stays(const struct guest *guest);
 
-/* For migrate/: writes 'text' into the file GUEST_SECRET_FILE that only the guest's QEMU can read, and its directory into
+/* For guest_transfer.c: writes 'text' into the file GUEST_SECRET_FILE that only the guest's QEMU can read, and its directory into
  * 'ret_directory'.  Returns 0 or a negative errno. */
 #define GUEST_SECRET_FILE "keys.psk"
 int guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, size_t size) BOT_CHECK_RESULT;
@@ -206,8 +209,6 @@ bool guest_is_down(const struct guest *guest);
 const struct guest_conf *guest_conf(const struct guest *guest);
 /* What it runs with; NULL while it does not. */
 const struct qemu_config *guest_resolved(const struct guest *guest);
-/* Its QMP connection, for commands that are not life cycle; NULL while there is none that is ready. */
-struct qmp *guest_qmp(const struct guest *guest);
 pid_t guest_pid(const struct guest *guest);
 /* What went wrong last; empty: nothing. */
 const char *guest_why(const struct guest *guest);

@@ -7,6 +7,7 @@
 #include "hypervisor/host/cgroup.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/guest_files.h"
+#include "hypervisor/guest_qmp.h"
 #include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 #include "hypervisor/qemu/qemu_user.h"

@@ -8,6 +8,7 @@
 #include "hypervisor/guest_priv.h"
 
 #include "base/log.h"
+#include "hypervisor/qemu/qmp_migration.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -34,8 +35,9 @@ on_event(void *arg, const struct qmp_event *event)
     else if (!strcmp(event->name, "BLOCK_IO_ERROR") && action && !strcmp(action, "stop"))
         guest_feed(guest, no_space ? GUEST_EV_NO_SPACE : GUEST_EV_IO_ERROR);
     const struct guest_host_ops *ops = guest->host->config.ops;
-    if (ops && ops->qmp_event)
-        ops->qmp_event(guest->host->config.context, guest, event);
+    const struct vm_event decoded = qmp_decode_event(event);
+    if (ops && ops->vm_event)
+        ops->vm_event(guest->host->config.context, guest, &decoded);
 }
 
 static void on_plain(void *arg, int error, json_t *result, const char *why);

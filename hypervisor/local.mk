@@ -12,6 +12,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_launch.c \
 	hypervisor/guest_own.c \
 	hypervisor/guest_priv.h \
+	hypervisor/guest_qmp.h \
 	hypervisor/guest_record.c \
 	hypervisor/guest_rpc.c hypervisor/guest_rpc.h \
 	hypervisor/guest_rpc_define.c \
@@ -20,6 +21,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_state.c hypervisor/guest_state.h \
 	hypervisor/guest_state_look.c \
 	hypervisor/guest_talk.c \
+	hypervisor/guest_transfer.c hypervisor/guest_transfer.h \
 	hypervisor/run_record.c hypervisor/run_record.h \
 	hypervisor/run_record_rpc.c hypervisor/run_record_rpc.h \
 	hypervisor/conf/guest_clone.c hypervisor/conf/guest_clone.h \
@@ -38,5 +40,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qemu.c hypervisor/qemu/qemu.h \
 	hypervisor/qemu/qemu_config.c hypervisor/qemu/qemu_config.h \
 	hypervisor/qemu/qemu_user.c hypervisor/qemu/qemu_user.h \
-	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h
+	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \
+	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \
+	hypervisor/qemu/report.h
 HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_LIBS)

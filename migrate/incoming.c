@@ -57,11 +57,10 @@ open_failed(struct incoming *in, const char *why)
 }
 
 static void
-listening(void *arg, int error, json_t *result, const char *why)
+listening(void *arg, int error, const struct transfer_status *status, const char *why)
 {
     struct incoming *in = arg;
-    const json_t *addresses = error ? NULL : json_object_get(result, "socket-address");
-    const char *port = rpc_args_text(json_array_get(addresses, 0), "port");
+    const char *port = status->port;
     const struct migrations_config *config = &in->migrations->config;
     const char *address = config->net->address(config->net_context, in->migrations->self);
     in->calls--;
@@ -79,22 +78,20 @@ listening(void *arg, int error, json_t *result, const char *why)
 }
 
 static void
-step_failed(void *arg, int error, json_t *result, const char *why)
+step_failed(void *arg, int error, const char *why)
 {
     struct incoming *in = arg;
-    (void)result;
     in->calls--;
     if (error && in->step.state == DEST_OPENING)
         open_failed(in, why);
 }
 
-/* Returns whether it was sent; then 'done' comes. */
+/* Counts a call to QEMU that returned 'error'.  Returns whether it was sent; then its callback comes. */
 static bool
-send_command(struct incoming *in, struct guest *guest, const char *command, json_t *arguments, qmp_done done)
+sent(struct incoming *in, int error)
 {
-    bool sent = !migration_qmp(guest, command, arguments, done, in);
-    in->calls += sent;
-    return sent;
+    in->calls += !error;
+    return !error;
 }
 
 static void
@@ -114,15 +111,15 @@ opened(void *arg, int error, const char *why)
     unsigned commands = 0;
     error = migration_secret_new(in->secret);
     if (!error)
-        error = migration_secret_use(guest, in->id, in->secret, true, step_failed, in, &commands);
+        error = guest_transfer_use_key(guest, in->id, in->secret, true, step_failed, in, &commands);
     in->calls += commands;
     if (error) {
         open_failed(in, "cannot create a key for the memory transfer");
         return;
     }
-    if (!send_command(in, guest, "migrate-set-capabilities", migration_capabilities(false), step_failed) ||
-        !send_command(in, guest, "migrate-incoming", json_pack("{s:s}", "uri", uri), step_failed) ||
-        !send_command(in, guest, "query-migrate", NULL, listening))
+    if (!sent(in, guest_transfer_prepare(guest, false, step_failed, in)) ||
+        !sent(in, guest_transfer_listen(guest, uri, step_failed, in)) ||
+        !sent(in, guest_transfer_query(guest, listening, in)))
         open_failed(in, "no connection to QEMU");
 }
 
@@ -350,7 +347,7 @@ feed(struct incoming *in, enum dest_event event)
             in->over = true;
             in->over_ns = clock_now_ns();
             if (in->step.state == DEST_RUNNING)     /* else its QEMU ends, and takes it along */
-                migration_secret_forget(guest_of(in), in->id);
+                guest_transfer_forget_key(guest_of(in), in->id);
             if (in->step.state == DEST_RUNNING)
                 migration_tell(in->migrations, "migrate.arrived", json_pack("{s:s, s:s, s:I}", "guest", in->guest, "from",
                                                                             in->from, "now_ns", (json_int_t)in->resume_ns));
@@ -399,19 +396,16 @@ find(struct migrations *migrations, const char *guest)
 }
 
 void
-incoming_qmp_event(struct migrations *migrations, struct guest *guest, const struct qmp_event *event)
+incoming_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event)
 {
     struct incoming *in = find(migrations, guest_name(guest));
     if (!in)
         return;
-    if (strcmp(event->name, "RESUME") == 0)
+    if (event->kind == VM_EVENT_CPUS_RESUMED)
         in->resume_ns = event->seen_ns;
-    if (strcmp(event->name, "MIGRATION") != 0)
-        return;
-    const char *status = event->data ? rpc_args_text(event->data, "status") : NULL;
-    if (status && strcmp(status, "completed") == 0)
+    if (event->phase == TRANSFER_COMPLETED)
         feed(in, DEST_EV_STATE_COMPLETE);
-    else if (status && strcmp(status, "failed") == 0)
+    else if (event->phase == TRANSFER_FAILED)
         feed(in, DEST_EV_QEMU_GONE);
 }
 
@@ -575,20 +569,19 @@ incoming_add_verbs(struct migrations *migrations, struct rpc_verbs *verbs)
 
 /* A restarted botellad found an incoming QEMU: only QEMU and the record know more.  Who sends is told by the record. */
 static void
-adopted(void *arg, int error, json_t *result, const char *why)
+adopted(void *arg, int error, const struct transfer_status *status, const char *why)
 {
     struct incoming *in = arg;
-    const char *status = error ? NULL : rpc_args_text(result, "status");
-    (void)why;
+    (void)error, (void)why;
     in->calls--;
     if (in->migrations->stopped || in->over)
         return;
     in->asking = in->adopting = false;
-    unsigned actions = dest_adopt(&in->step, &dest_deadlines_default, status && strcmp(status, "completed") == 0, clock_now_ns());
+    unsigned actions = dest_adopt(&in->step, &dest_deadlines_default, status->phase == TRANSFER_COMPLETED, clock_now_ns());
     in->busy = true;
     carry_out(in, actions);
     in->busy = false;
-    feed(in, status && strcmp(status, "failed") == 0 ? DEST_EV_QEMU_GONE : DEST_EV_TICK);
+    feed(in, status->phase == TRANSFER_FAILED ? DEST_EV_QEMU_GONE : DEST_EV_TICK);
 }
 
 /* Its volume need not have answered yet: the record is read again until it does. */
@@ -609,7 +602,7 @@ adopt_soon(struct incoming *in)
     if (!guest || !guest_machine(guest)->qemu) {
         in->over = true;
         in->over_ns = clock_now_ns();
-    } else if (!in->asking && !migration_qmp(guest, "query-migrate", NULL, adopted, in)) {
+    } else if (!in->asking && !guest_transfer_query(guest, adopted, in)) {
         in->asking = true;
         in->calls++;
     }

@@ -80,10 +80,10 @@ migrations_adopt(struct migrations *migrations)
 }
 
 void
-migrations_qmp_event(struct migrations *migrations, struct guest *guest, const struct qmp_event *event)
+migrations_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event)
 {
-    outgoing_qmp_event(migrations, guest, event);
-    incoming_qmp_event(migrations, guest, event);
+    outgoing_vm_event(migrations, guest, event);
+    incoming_vm_event(migrations, guest, event);
 }
 
 void
@@ -135,35 +135,4 @@ migration_reached(const struct migrations *migrations, const char *side, const c
     snprintf(place, sizeof place, "%s.%s", side, state);
     if (migrations->config.reached)
         migrations->config.reached(migrations->config.tell_context, place);
-}
-
-int
-migration_qmp(struct guest *guest, const char *command, json_t *arguments, qmp_done done, void *arg)
-{
-    struct qmp *qmp = guest ? guest_qmp(guest) : NULL;
-    if (!qmp) {
-        json_decref(arguments);
-        return -ENOTCONN;
-    }
-    return qmp_send(qmp, command, arguments, 0, done, arg);
-}
-
-static json_t *
-capability(const char *name)
-{
-    return json_pack("{s:s, s:b}", "capability", name, "state", true);
-}
-
-json_t *
-migration_capabilities(bool source)
-{
-    json_t *list = json_array();
-    json_array_append_new(list, capability("events"));
-    json_array_append_new(list, capability("return-path"));
-    json_array_append_new(list, capability("late-block-activate"));
-    if (source) {
-        json_array_append_new(list, capability("pause-before-switchover"));
-        json_array_append_new(list, capability("auto-converge"));       /* else a guest that writes much never gets away */
-    }
-    return json_pack("{s:o}", "capabilities", list);
 }

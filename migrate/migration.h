@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Live migrations of this host, outgoing and incoming: what carries out the actions of source_step.h and dest_step.h with QMP,
+ * Live migrations of this host, outgoing and incoming: what carries out the actions of source_step.h and dest_step.h with QEMU,
  * the run record, the volume's daemon and the channel to the other host.
  *
  *      S                                                   D
@@ -79,7 +79,7 @@ int migrations_cancel(struct migrations *migrations, const char *guest, struct r
 json_t *migrations_list(struct migrations *migrations);
 
 /* From guest_host_ops: something came from QEMU; a guest's state has changed. */
-void migrations_qmp_event(struct migrations *migrations, struct guest *guest, const struct qmp_event *event);
+void migrations_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event);
 void migrations_guest_changed(struct migrations *migrations, struct guest *guest);
 /* The network's word: 'host' has fallen silent, or is heard again.  A guest that stands still for a silent one does so no longer, and no
  * memory is sent to it when none gets through. */

@@ -82,7 +82,7 @@ void outgoing_read_record(struct outgoing *out);
 /* Keeps the first reason why it does not succeed. */
 void outgoing_say(struct outgoing *out, const char *text);
 void outgoing_tick(struct migrations *migrations);
-void outgoing_qmp_event(struct migrations *migrations, struct guest *guest, const struct qmp_event *event);
+void outgoing_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event);
 void outgoing_guest_changed(struct migrations *migrations, struct guest *guest);
 void outgoing_silent(struct migrations *migrations, const char *host, bool silent);
 void outgoing_adopt(struct migrations *migrations, struct guest *guest);
@@ -91,23 +91,18 @@ void outgoing_stop(struct migrations *migrations);
 void outgoing_close(struct migrations *migrations);
 
 /* outgoing_report.c */
-/* Takes what QEMU says of its migration (query-migrate), and tells it who waits. */
-void outgoing_progress(struct outgoing *out, const json_t *migration);
+/* Takes what QEMU says of its migration, and tells it who waits. */
+void outgoing_progress(struct outgoing *out, const struct transfer_status *status);
 /* It is over. */
 void outgoing_report(struct outgoing *out);
 
 /* incoming.c */
 int incoming_add_verbs(struct migrations *migrations, struct rpc_verbs *verbs) BOT_CHECK_RESULT;
 void incoming_tick(struct migrations *migrations);
-void incoming_qmp_event(struct migrations *migrations, struct guest *guest, const struct qmp_event *event);
+void incoming_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event);
 void incoming_guest_changed(struct migrations *migrations, struct guest *guest);
 void incoming_adopt(struct migrations *migrations, struct guest *guest);
 void incoming_stop(struct migrations *migrations);
 void incoming_close(struct migrations *migrations);
-
-/* Sends a command and has 'done' called; without a QMP connection it fails. */
-int migration_qmp(struct guest *guest, const char *command, json_t *arguments, qmp_done done, void *arg) BOT_CHECK_RESULT;
-/* Capabilities that both sides must have, as argument of migrate-set-capabilities. */
-json_t *migration_capabilities(bool source);
 
 #endif

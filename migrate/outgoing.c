@@ -170,8 +170,9 @@ forgotten(void *data, const struct rpc_answer *answer)
 /* --- QEMU here -------------------------------------------------------------------------------------------------------- */
 
 static void
-qmp_failed(struct outgoing *out, int error, const char *why)
+command_done(void *arg, int error, const char *why)
 {
+    struct outgoing *out = arg;
     out->calls--;
     if (!error)
         return;
@@ -179,28 +180,21 @@ qmp_failed(struct outgoing *out, int error, const char *why)
     outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
 }
 
-static void
-command_done(void *arg, int error, json_t *result, const char *why)
-{
-    (void)result;
-    qmp_failed(arg, error, why);
-}
-
 /* 'cancel' and 'continue' tell by events what became of them. */
 static void
-command_sent(void *arg, int error, json_t *result, const char *why)
+command_sent(void *arg, int error, const char *why)
 {
     struct outgoing *out = arg;
-    (void)result;
     out->calls--;
     if (error)
         log_warn("guest %s: migration: %s", out->guest, why);
 }
 
+/* Counts a call to QEMU that returned 'error'. */
 static void
-send_command(struct outgoing *out, const char *command, json_t *arguments, qmp_done done)
+sent(struct outgoing *out, int error)
 {
-    if (migration_qmp(guest_of(out), command, arguments, done, out))
+    if (error)
         outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
     else
         out->calls++;
@@ -210,29 +204,21 @@ send_command(struct outgoing *out, const char *command, json_t *arguments, qmp_d
 static void
 cancel_qemu(struct outgoing *out)
 {
-    const struct guest *guest = guest_of(out);
-    struct qmp *qmp = guest ? guest_qmp(guest) : NULL;
-    int error = qmp ? qmp_send_at_once(qmp, "yank", json_pack("{s:[{s:s}]}", "instances", "type", "migration"), 0, NULL, NULL) : -ENOTCONN;
+    int error = guest_transfer_disconnect(guest_of(out));
     if (error)
         log_info("guest %s: migration: its connection cannot be closed immediately: %s", out->guest, bot_strerror(error));
-    send_command(out, "migrate_cancel", NULL, command_sent);
+    sent(out, guest_transfer_cancel(guest_of(out), command_sent, out));
 }
 
-/* QMP serves commands in order, so these may follow one another without waiting. */
+/* QEMU serves commands in order, so these may follow one another without waiting. */
 static void
 start_migration(struct outgoing *out)
 {
     struct guest *guest = guest_of(out);
-    const struct guest_conf *conf = guest ? guest_conf(guest) : NULL;
-    json_t *parameters = json_object();
-    uint64_t bandwidth = conf && conf->migrate_bandwidth ? conf->migrate_bandwidth : 16ull << 30;
-    json_object_set_new(parameters, "max-bandwidth", json_integer((json_int_t)bandwidth));
-    if (conf && conf->migrate_downtime_ms)
-        json_object_set_new(parameters, "downtime-limit", json_integer((json_int_t)conf->migrate_downtime_ms));
-    send_command(out, "migrate-set-capabilities", migration_capabilities(true), command_done);
-    send_command(out, "migrate-set-parameters", parameters, command_done);
+    sent(out, guest_transfer_prepare(guest, true, command_done, out));
+    sent(out, guest_transfer_set_limits(guest, command_done, out));
     unsigned commands = 0;
-    int error = guest ? migration_secret_use(guest, out->id, out->secret, false, command_done, out, &commands) : -ENOENT;
+    int error = guest_transfer_use_key(guest, out->id, out->secret, false, command_done, out, &commands);
     explicit_bzero(out->secret, sizeof out->secret);
     out->calls += commands;
     if (error) {
@@ -240,7 +226,7 @@ start_migration(struct outgoing *out)
         outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
         return;
     }
-    send_command(out, "migrate", json_pack("{s:s}", "uri", out->uri), command_done);
+    sent(out, guest_transfer_send(guest, out->uri, command_done, out));
     migration_tell(out->migrations, "migrate.copying", json_pack("{s:s, s:s, s:I}", "guest", out->guest, "to", out->to, "now_ns",
                                                                  (json_int_t)clock_now_ns()));
 }
@@ -379,7 +365,7 @@ carry_out(struct outgoing *out, unsigned actions)
     if (actions & SOURCE_DO_MIGRATE)
         start_migration(out);
     if (actions & SOURCE_DO_CONTINUE)
-        send_command(out, "migrate-continue", json_pack("{s:s}", "state", "pre-switchover"), command_done);
+        sent(out, guest_transfer_continue(guest_of(out), command_done, out));
     if (actions & SOURCE_DO_CANCEL_QEMU)
         cancel_qemu(out);
     if (actions & SOURCE_DO_ASK_D)
@@ -435,24 +421,27 @@ outgoing_feed(struct outgoing *out, enum source_event event)
 /* --- time and events -------------------------------------------------------------------------------------------------- */
 
 static void
-queried(void *arg, int error, json_t *result, const char *why)
+feed_phase(struct outgoing *out, enum transfer_phase phase)
+{
+    if (phase == TRANSFER_FAILED || phase == TRANSFER_CANCELLED)
+        outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
+    else if (phase == TRANSFER_COMPLETED)
+        outgoing_feed(out, SOURCE_EV_COMPLETED);
+    else if (phase == TRANSFER_SWITCHOVER)
+        outgoing_feed(out, SOURCE_EV_PRE_SWITCHOVER);
+}
+
+static void
+queried(void *arg, int error, const struct transfer_status *status, const char *why)
 {
     struct outgoing *out = arg;
-    (void)why;
+    (void)error, (void)why;
     out->calls--;
     out->querying = false;
-    const char *status = error ? NULL : rpc_args_text(result, "status");
-    if (status)
-        outgoing_progress(out, result);
+    if (status->phase_name)
+        outgoing_progress(out, status);
     /* Events may have been missed (a restart of ours): what it says counts as well. */
-    if (!status)
-        return;
-    if (strcmp(status, "failed") == 0 || strcmp(status, "cancelled") == 0)
-        outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
-    else if (strcmp(status, "completed") == 0)
-        outgoing_feed(out, SOURCE_EV_COMPLETED);
-    else if (strcmp(status, "pre-switchover") == 0)
-        outgoing_feed(out, SOURCE_EV_PRE_SWITCHOVER);
+    feed_phase(out, status->phase);
 }
 
 static void
@@ -468,7 +457,7 @@ query(struct outgoing *out, uint64_t now_ns)
     if (!sending || out->querying || now_ns - out->progress_ns < PROGRESS_NS)
         return;
     out->progress_ns = now_ns;
-    out->querying = !migration_qmp(guest, "query-migrate", NULL, queried, out);
+    out->querying = !guest_transfer_query(guest, queried, out);
     out->calls += out->querying;
 }
 
@@ -506,28 +495,18 @@ find(struct migrations *migrations, const char *guest)
 }
 
 void
-outgoing_qmp_event(struct migrations *migrations, struct guest *guest, const struct qmp_event *event)
+outgoing_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event)
 {
     struct outgoing *out = find(migrations, guest_name(guest));
     if (!out)
         return;
-    if (strcmp(event->name, "STOP") == 0)
+    if (event->kind == VM_EVENT_CPUS_STOPPED)
         out->stop_ns = event->seen_ns;
     if (guest_machine(guest)->powered_off && !out->off) {       /* there is nothing left to move: it ends here, as it would have */
         out->off = true;
         outgoing_feed(out, SOURCE_EV_CANCEL);
     }
-    if (strcmp(event->name, "MIGRATION") != 0)
-        return;
-    const char *status = event->data ? rpc_args_text(event->data, "status") : NULL;
-    if (!status)
-        return;
-    if (strcmp(status, "pre-switchover") == 0)
-        outgoing_feed(out, SOURCE_EV_PRE_SWITCHOVER);
-    else if (strcmp(status, "completed") == 0)
-        outgoing_feed(out, SOURCE_EV_COMPLETED);
-    else if (strcmp(status, "failed") == 0 || strcmp(status, "cancelled") == 0)
-        outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
+    feed_phase(out, event->phase);
 }
 
 void
@@ -632,28 +611,27 @@ migrations_cancel(struct migrations *migrations, const char *guest, struct rpc_r
 
 /* Goes on as the step says, with what QEMU says of its migration. */
 static void
-go_on(struct outgoing *out, const char *status)
+go_on(struct outgoing *out, enum transfer_phase phase)
 {
     out->adopting = false;
-    unsigned actions = source_adopt(&out->step, &source_deadlines_default, strcmp(status, "completed") == 0, clock_now_ns());
+    unsigned actions = source_adopt(&out->step, &source_deadlines_default, phase == TRANSFER_COMPLETED, clock_now_ns());
     out->busy = true;
     carry_out(out, actions);
     out->busy = false;
-    outgoing_feed(out, strcmp(status, "none") == 0 || strcmp(status, "failed") == 0 || strcmp(status, "cancelled") == 0
+    outgoing_feed(out, phase == TRANSFER_NONE || phase == TRANSFER_FAILED || phase == TRANSFER_CANCELLED
                   ? SOURCE_EV_QEMU_FAILED : SOURCE_EV_TICK);
 }
 
 /* QEMU alone knows how far it came.  If it has not answered, the next tick tells whether it is still there. */
 static void
-adopted(void *arg, int error, json_t *result, const char *why)
+adopted(void *arg, int error, const struct transfer_status *status, const char *why)
 {
     struct outgoing *out = arg;
-    const char *status = error ? NULL : rpc_args_text(result, "status");
     (void)why;
     out->calls--;
     out->querying = false;
     if (!out->migrations->stopped && !out->over && !error)
-        go_on(out, status ? status : "none");
+        go_on(out, status->phase);
 }
 
 void
@@ -678,8 +656,8 @@ adopt_soon(struct outgoing *out)
         out->step.outcome = SOURCE_STOPPED;
         outgoing_report(out);
     } else if (!guest_machine(guest)->qemu) {
-        go_on(out, "completed");
-    } else if (!out->querying && !migration_qmp(guest, "query-migrate", NULL, adopted, out)) {
+        go_on(out, TRANSFER_COMPLETED);
+    } else if (!out->querying && !guest_transfer_query(guest, adopted, out)) {
         out->querying = true;
         out->calls++;
     }

@@ -9,18 +9,17 @@
 #include <stdio.h>
 
 void
-outgoing_progress(struct outgoing *out, const json_t *migration)
+outgoing_progress(struct outgoing *out, const struct transfer_status *status)
 {
-    const json_t *ram = json_object_get(migration, "ram"), *transferred = json_object_get(ram, "transferred");
     uint64_t before = out->memory_bytes;
-    json_int_t total = json_integer_value(json_object_get(ram, "total")), remaining = json_integer_value(json_object_get(ram, "remaining"));
+    json_int_t total = status->total_bytes, remaining = status->remaining_bytes;
     char text[200], slowed[48] = "";
-    const char *state = rpc_args_text(migration, "status");
-    int slowed_percent = (int)json_integer_value(json_object_get(migration, "cpu-throttle-percentage"));
-    out->memory_bytes = (uint64_t)json_integer_value(transferred);
+    const char *state = status->phase_name;
+    int slowed_percent = status->throttle_percent;
+    out->memory_bytes = (uint64_t)status->transferred_bytes;
     if (out->memory_bytes != before || !out->sent_ns)
         out->sent_ns = clock_now_ns();
-    if (!out->request || !ram)
+    if (!out->request || !status->has_memory)
         return;
     if (slowed_percent)             /* it writes faster than its memory can be sent: auto-converge */
         snprintf(slowed, sizeof slowed, ", throttled by %d %%", slowed_percent);
@@ -103,7 +102,7 @@ outgoing_report(struct outgoing *out)
     if (out->step.outcome == SOURCE_MOVED) {    /* its QEMU here ends, and takes the secret along */
         report_success(out);
     } else {
-        migration_secret_forget(guest_find(out->migrations->config.guests, out->guest), out->id);
+        guest_transfer_forget_key(guest_find(out->migrations->config.guests, out->guest), out->id);
         report_failure(out, outcome);
     }
     out->request = NULL;

@@ -18,5 +18,5 @@ dist_check_SCRIPTS += tests/cli/test-bad-input.sh tests/cli/test-botella.sh test
 TESTS += tests/cli/test-bad-input.sh tests/cli/test-botella.sh tests/cli/test-restart.sh
 SYSTEM_TESTS += tests/cli/test-cluster-corosync.sh tests/cli/test-copy.sh tests/cli/test-array-lio.sh tests/cli/test-full-volume.sh tests/cli/test-guest.sh tests/cli/test-operability.sh tests/cli/test-rejoin.sh tests/cli/test-snapshot.sh
 EXTRA_DIST += tests/wording.pl
-dist_check_SCRIPTS += tests/test-wording.sh
-TESTS += tests/test-wording.sh
+dist_check_SCRIPTS += tests/test-qmp-boundary.sh tests/test-wording.sh
+TESTS += tests/test-qmp-boundary.sh tests/test-wording.sh

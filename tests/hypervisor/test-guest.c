@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "hypervisor/host/console.h"
-#include "hypervisor/guest.h"
+#include "hypervisor/guest_qmp.h"
 #include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/secret.h"
@@ -43,7 +43,6 @@ struct side {
     struct guest_host *host;
     char run[96], logs[96], volume[96], cgroup[64];
     unsigned crashes;
-    char last_event[64];
     char migration[32];                 /* last status told by MIGRATION events */
     int64_t stop_us, resume_us;
 };
@@ -71,21 +70,19 @@ on_crashed(void *context, struct guest *guest, bool again, const char *how)
 }
 
 static void
-on_qmp_event(void *context, struct guest *guest, const struct qmp_event *event)
+on_vm_event(void *context, struct guest *guest, const struct vm_event *event)
 {
     (void)guest;
     struct side *side = context;
-    snprintf(side->last_event, sizeof side->last_event, "%s", event->name);
-    if (!strcmp(event->name, "MIGRATION"))
-        snprintf(side->migration, sizeof side->migration, "%s", json_string_value(json_object_get(event->data,
-                "status")));
-    if (!strcmp(event->name, "STOP"))
+    if (event->kind == VM_EVENT_TRANSFER)
+        snprintf(side->migration, sizeof side->migration, "%s", event->phase_name);
+    if (event->kind == VM_EVENT_CPUS_STOPPED)
         side->stop_us = event->wall_us;
-    if (!strcmp(event->name, "RESUME"))
+    if (event->kind == VM_EVENT_CPUS_RESUMED)
         side->resume_us = event->wall_us;
 }
 
-static const struct guest_host_ops ops = { .crashed = on_crashed, .qmp_event = on_qmp_event };
+static const struct guest_host_ops ops = { .crashed = on_crashed, .vm_event = on_vm_event };
 
 static void
 open_side(struct side *side)
@@ -403,9 +400,9 @@ has_port(void *port)
 static unsigned secret_answers;
 
 static void
-on_secret(void *arg, int error, json_t *answer, const char *why)
+on_secret(void *arg, int error, const char *why)
 {
-    (void)arg, (void)answer;
+    (void)arg;
     if (error)
         fail_msg("%s", why);
     secret_answers++;
@@ -423,7 +420,7 @@ use_secret(struct guest *guest, const char *id, const char *secret, bool listens
 {
     unsigned commands;
     secret_answers = 0;
-    assert_int_equal(migration_secret_use(guest, id, secret, listens, on_secret, NULL, &commands), 0);
+    assert_int_equal(guest_transfer_use_key(guest, id, secret, listens, on_secret, NULL, &commands), 0);
     assert_int_equal(commands, 2);
     assert_true(wait_until(loop, has_secret, NULL, 20000));
 }
@@ -498,7 +495,7 @@ migrate_memory(struct side *from, struct side *to)
     command(source, "migrate", json_pack("{s:s}", "uri", uri));
     wait_migration(from, "failed");
     assert_string_equal(to->migration, "setup");
-    migration_secret_forget(source, "22222222-wrong");
+    guest_transfer_forget_key(source, "22222222-wrong");
     use_secret(source, id, secret, false);
     command(source, "migrate", json_pack("{s:s}", "uri", uri));
     wait_migration(from, "pre-switchover");
@@ -506,8 +503,8 @@ migrate_memory(struct side *from, struct side *to)
     command(source, "migrate-continue", json_pack("{s:s}", "state", "pre-switchover"));
     wait_migration(from, "completed");
     wait_migration(to, "completed");
-    migration_secret_forget(source, id);
-    migration_secret_forget(destination, id);
+    guest_transfer_forget_key(source, id);
+    guest_transfer_forget_key(destination, id);
     assert_false(exists("%s/guests/web1/io/" GUEST_SECRET_FILE, from->run) || exists("%s/guests/web1/io/" GUEST_SECRET_FILE, to->run));
 }
 

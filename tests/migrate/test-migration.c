@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "hypervisor/guest_qmp.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/migration.h"
 #include "tests/hypervisor/fake_record.h"
@@ -81,13 +82,13 @@ changed(void *context, struct guest *guest, enum guest_state before)
 }
 
 static void
-qmp_event(void *context, struct guest *guest, const struct qmp_event *event)
+vm_event(void *context, struct guest *guest, const struct vm_event *event)
 {
     struct side *side = context;
-    migrations_qmp_event(side->migrations, guest, event);
+    migrations_vm_event(side->migrations, guest, event);
 }
 
-static const struct guest_host_ops guest_ops = { .changed = changed, .qmp_event = qmp_event };
+static const struct guest_host_ops guest_ops = { .changed = changed, .vm_event = vm_event };
 
 static void
 no_volume(void *context, struct volume *of)

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/guest_transfer.h"
+
+#include "base/log.h"
+#include "hypervisor/guest_qmp.h"
+#include "hypervisor/qemu/qmp_migration.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define OBJECT_NAME_SIZE 16
+
+/* Who waits for the reply to a command.  One of the two callbacks is set. */
+struct caller {
+    guest_done *done;
+    guest_transfer_queried *queried;
+    void *arg;
+};
+
+static void
+on_reply(void *arg, int error, json_t *result, const char *why)
+{
+    const struct caller caller = *(struct caller *)arg;
+    free(arg);
+    if (caller.queried) {
+        const struct transfer_status status = qmp_migration_status(error ? NULL : result);
+        caller.queried(caller.arg, error, &status, why);
+    } else {
+        caller.done(caller.arg, error, why);
+    }
+}
+
+static struct qmp *
+monitor_of(const struct guest *guest)
+{
+    return guest ? guest_qmp(guest) : NULL;
+}
+
+/* Takes over the reference to 'arguments', also on errors. */
+static int
+submit(struct guest *guest, const char *command, json_t *arguments, struct caller caller)
+{
+    struct qmp *qmp = monitor_of(guest);
+    struct caller *kept = qmp ? malloc(sizeof *kept) : NULL;
+    if (!kept) {
+        json_decref(arguments);
+        return qmp ? -ENOMEM : -ENOTCONN;
+    }
+    *kept = caller;
+    int error = qmp_send(qmp, command, arguments, 0, on_reply, kept);
+    if (error)
+        free(kept);
+    return error;
+}
+
+static int
+run(struct guest *guest, const char *command, json_t *arguments, guest_done *done, void *arg)
+{
+    return submit(guest, command, arguments, (struct caller){ .done = done, .arg = arg });
+}
+
+int
+guest_transfer_prepare(struct guest *guest, bool source, guest_done *done, void *arg)
+{
+    return run(guest, "migrate-set-capabilities", qmp_migration_capabilities(source), done, arg);
+}
+
+int
+guest_transfer_set_limits(struct guest *guest, guest_done *done, void *arg)
+{
+    const struct guest_conf *conf = guest ? guest_conf(guest) : NULL;
+    json_t *limits = conf ? qmp_migration_limits(conf->migrate_bandwidth, conf->migrate_downtime_ms)
+                          : qmp_migration_limits(0, 0);
+    return run(guest, "migrate-set-parameters", limits, done, arg);
+}
+
+/* The name of the credentials object of migration 'id'. */
+static const char *
+object_name(const char *id, char to[OBJECT_NAME_SIZE])
+{
+    snprintf(to, OBJECT_NAME_SIZE, "tls-%.8s", id);
+    return to;
+}
+
+int
+guest_transfer_use_key(struct guest *guest, const char *id, const char *key, bool listens,
+                       guest_done *done, void *arg, unsigned *ret_steps)
+{
+    char line[sizeof QMP_PSK_USER ":\n" + GUEST_TRANSFER_KEY_MAX];
+    char directory[GUEST_PATH_SIZE], object[OBJECT_NAME_SIZE];
+    *ret_steps = 0;
+    if (!guest)
+        return -ENOTCONN;
+    if (strlen(key) > GUEST_TRANSFER_KEY_MAX)
+        return -EINVAL;
+    snprintf(line, sizeof line, QMP_PSK_USER ":%s\n", key);
+    int error = guest_keep_secret(guest, line, directory, sizeof directory);
+    explicit_bzero(line, sizeof line);
+    if (error)
+        return error;
+    json_t *credentials = qmp_migration_credentials(object_name(id, object), directory, listens);
+    error = run(guest, "object-add", credentials, done, arg);
+    if (error)
+        return error;
+    error = run(guest, "migrate-set-parameters", qmp_migration_tls(object), done, arg);
+    *ret_steps = error ? 1 : 2;
+    return error;
+}
+
+void
+guest_transfer_forget_key(struct guest *guest, const char *id)
+{
+    char object[OBJECT_NAME_SIZE];
+    if (!guest)
+        return;
+    guest_forget_secret(guest);
+    struct qmp *qmp = guest_qmp(guest);
+    if (!qmp)
+        return;
+    /* A failure is harmless: the next migration has its own object. */
+    json_t *arguments = json_pack("{s:s}", "id", object_name(id, object));
+    if (qmp_send(qmp, "object-del", arguments, 0, NULL, NULL))
+        log_debug("guest %s: the key of its last migration stays in its QEMU", guest_name(guest));
+}
+
+int
+guest_transfer_listen(struct guest *guest, const char *uri, guest_done *done, void *arg)
+{
+    return run(guest, "migrate-incoming", json_pack("{s:s}", "uri", uri), done, arg);
+}
+
+int
+guest_transfer_send(struct guest *guest, const char *uri, guest_done *done, void *arg)
+{
+    return run(guest, "migrate", json_pack("{s:s}", "uri", uri), done, arg);
+}
+
+int
+guest_transfer_query(struct guest *guest, guest_transfer_queried *done, void *arg)
+{
+    return submit(guest, "query-migrate", NULL, (struct caller){ .queried = done, .arg = arg });
+}
+
+int
+guest_transfer_continue(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, "migrate-continue", json_pack("{s:s}", "state", "pre-switchover"), done, arg);
+}
+
+int
+guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, "migrate_cancel", NULL, done, arg);
+}
+
+int
+guest_transfer_disconnect(struct guest *guest)
+{
+    struct qmp *qmp = monitor_of(guest);
+    if (!qmp)
+        return -ENOTCONN;
+    json_t *arguments = json_pack("{s:[{s:s}]}", "instances", "type", "migration");
+    return qmp_send_at_once(qmp, "yank", arguments, 0, NULL, NULL);
+}

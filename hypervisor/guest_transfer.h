@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The memory transfer of a live migration.
+ *
+ *      destination:  use_key, prepare, listen, query (for the port)
+ *      source:       prepare, set_limits, use_key, send; at TRANSFER_SWITCHOVER: continue
+ *
+ * Calls on one guest are carried out in order, so a caller need not wait between them.  A call
+ * that takes 'done' returns 0, and then calls it exactly once, later; or it returns a negative
+ * errno, and does not.  -ENOTCONN means that 'guest' is NULL or its QEMU is not connected.
+ * Changes of phase also arrive as events, through guest_host_ops.vm_event.
+ */
+#ifndef BOTELLA_HYPERVISOR_GUEST_TRANSFER_H
+#define BOTELLA_HYPERVISOR_GUEST_TRANSFER_H
+
+#include "hypervisor/guest.h"
+
+/* The longest pre-shared key, in hexadecimal digits. */
+#define GUEST_TRANSFER_KEY_MAX 64
+
+/* 'status' is never NULL; after an error its phase is TRANSFER_NONE. */
+typedef void guest_transfer_queried(void *arg, int error, const struct transfer_status *status,
+                                    const char *why);
+
+/* Enables the features that the source, or the destination, needs. */
+int guest_transfer_prepare(struct guest *guest, bool source, guest_done *done,
+                           void *arg) BOT_CHECK_RESULT;
+/* Applies the bandwidth and downtime limits of the guest's definition. */
+int guest_transfer_set_limits(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+
+/*
+ * Secures migration 'id' with TLS and the pre-shared 'key'.  This takes several steps: 'done' is
+ * called '*ret_steps' times, even if an error is returned.
+ *
+ * It uses TLS 1.2: QEMU reads and writes the connection in different threads, which is unsafe
+ * with the automatic rekeying of TLS 1.3.
+ */
+int guest_transfer_use_key(struct guest *guest, const char *id, const char *key, bool listens,
+                           guest_done *done, void *arg, unsigned *ret_steps) BOT_CHECK_RESULT;
+/* Removes the key of migration 'id'.  'guest' may be NULL. */
+void guest_transfer_forget_key(struct guest *guest, const char *id);
+
+/* Listens at 'uri', "tcp:ADDRESS:PORT".  With port 0, guest_transfer_query() reports the port. */
+int guest_transfer_listen(struct guest *guest, const char *uri, guest_done *done,
+                          void *arg) BOT_CHECK_RESULT;
+/* Starts to send memory to 'uri'. */
+int guest_transfer_send(struct guest *guest, const char *uri, guest_done *done,
+                        void *arg) BOT_CHECK_RESULT;
+int guest_transfer_query(struct guest *guest, guest_transfer_queried *done,
+                         void *arg) BOT_CHECK_RESULT;
+/* Sends the remaining state after TRANSFER_SWITCHOVER. */
+int guest_transfer_continue(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+int guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+/* Closes the transfer's connection ahead of all queued calls, even if QEMU is blocked on it. */
+int guest_transfer_disconnect(struct guest *guest) BOT_CHECK_RESULT;
+
+#endif

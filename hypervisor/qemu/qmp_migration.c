@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/qemu/qmp_migration.h"
+
+#include <string.h>
+
+#define DEFAULT_BYTES_PER_S (16ULL << 30)
+#define TLS_PRIORITY "NORMAL:-VERS-TLS1.3" /* see guest_transfer_use_key() */
+
+static void
+enable(json_t *list, const char *name)
+{
+    json_array_append_new(list, json_pack("{s:s, s:b}", "capability", name, "state", true));
+}
+
+json_t *
+qmp_migration_capabilities(bool source)
+{
+    json_t *list = json_array();
+    enable(list, "events");
+    enable(list, "return-path");
+    enable(list, "late-block-activate");
+    if (source) {
+        enable(list, "pause-before-switchover");
+        enable(list, "auto-converge"); /* or a write-heavy guest would never finish */
+    }
+    return json_pack("{s:o}", "capabilities", list);
+}
+
+json_t *
+qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms)
+{
+    uint64_t bandwidth = bytes_per_s ? bytes_per_s : DEFAULT_BYTES_PER_S;
+    json_t *limits = json_pack("{s:I}", "max-bandwidth", (json_int_t)bandwidth);
+    if (downtime_ms)
+        json_object_set_new(limits, "downtime-limit", json_integer((json_int_t)downtime_ms));
+    return limits;
+}
+
+json_t *
+qmp_migration_credentials(const char *object, const char *directory, bool listens)
+{
+    json_t *credentials = json_pack("{s:s, s:s, s:s, s:s, s:s}", "qom-type", "tls-creds-psk", "id",
+                                    object, "dir", directory, "endpoint",
+                                    listens ? "server" : "client", "priority", TLS_PRIORITY);
+    if (!listens) /* QEMU refuses a user name for a server, which reads it from the key file */
+        json_object_set_new(credentials, "username", json_string(QMP_PSK_USER));
+    return credentials;
+}
+
+json_t *
+qmp_migration_tls(const char *object)
+{
+    /* QEMU requires a host name, although it does not check it with a pre-shared key. */
+    return json_pack("{s:s, s:s}", "tls-creds", object, "tls-hostname", QMP_PSK_USER);
+}
+
+static const char *
+string_member(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+static int64_t
+integer_member(const json_t *object, const char *key)
+{
+    return json_integer_value(json_object_get(object, key));
+}
+
+static enum transfer_phase
+phase_of(const char *name)
+{
+    if (!name || strcmp(name, "none") == 0)
+        return TRANSFER_NONE;
+    if (strcmp(name, "pre-switchover") == 0)
+        return TRANSFER_SWITCHOVER;
+    if (strcmp(name, "completed") == 0)
+        return TRANSFER_COMPLETED;
+    if (strcmp(name, "failed") == 0)
+        return TRANSFER_FAILED;
+    if (strcmp(name, "cancelled") == 0)
+        return TRANSFER_CANCELLED;
+    return TRANSFER_ACTIVE;
+}
+
+struct transfer_status
+qmp_migration_status(const json_t *reply)
+{
+    const json_t *ram = json_object_get(reply, "ram");
+    const json_t *address = json_array_get(json_object_get(reply, "socket-address"), 0);
+    const char *name = string_member(reply, "status");
+    return (struct transfer_status){
+        .phase = phase_of(name),
+        .phase_name = name,
+        .port = string_member(address, "port"),
+        .has_memory = ram != NULL,
+        .total_bytes = integer_member(ram, "total"),
+        .remaining_bytes = integer_member(ram, "remaining"),
+        .transferred_bytes = integer_member(ram, "transferred"),
+        .throttle_percent = (int)integer_member(reply, "cpu-throttle-percentage"),
+    };
+}
+
+struct vm_event
+qmp_decode_event(const struct qmp_event *event)
+{
+    struct vm_event decoded = { .wall_us = event->wall_us, .seen_ns = event->seen_ns };
+    if (strcmp(event->name, "STOP") == 0) {
+        decoded.kind = VM_EVENT_CPUS_STOPPED;
+    } else if (strcmp(event->name, "RESUME") == 0) {
+        decoded.kind = VM_EVENT_CPUS_RESUMED;
+    } else if (strcmp(event->name, "MIGRATION") == 0) {
+        decoded.kind = VM_EVENT_TRANSFER;
+        decoded.phase_name = string_member(event->data, "status");
+        decoded.phase = phase_of(decoded.phase_name);
+    }
+    return decoded;
+}

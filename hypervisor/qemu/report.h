@@ -1,0 +1,44 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What QEMU reports, as types that code outside hypervisor/ can use without knowing QMP. */
+#ifndef BOTELLA_HYPERVISOR_QEMU_REPORT_H
+#define BOTELLA_HYPERVISOR_QEMU_REPORT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The phase of the memory transfer of a live migration. */
+enum transfer_phase {
+    TRANSFER_NONE,       /* none was started */
+    TRANSFER_ACTIVE,     /* any phase that is not listed here */
+    TRANSFER_SWITCHOVER, /* the CPUs are stopped; waiting for guest_transfer_continue() */
+    TRANSFER_COMPLETED,
+    TRANSFER_FAILED,
+    TRANSFER_CANCELLED,
+};
+
+/* The strings are valid during the callback only. */
+struct transfer_status {
+    enum transfer_phase phase;
+    const char *phase_name; /* QEMU's name of the phase, for display; NULL if it reported none */
+    const char *port;       /* where the destination listens; NULL if it does not */
+    bool has_memory;        /* the byte counts were reported */
+    int64_t total_bytes, remaining_bytes, transferred_bytes;
+    int throttle_percent; /* how much auto-converge slows the CPUs */
+};
+
+enum vm_event_kind {
+    VM_EVENT_OTHER, /* the guest's state may have changed: see guest_machine() */
+    VM_EVENT_CPUS_STOPPED,
+    VM_EVENT_CPUS_RESUMED,
+    VM_EVENT_TRANSFER,
+};
+
+struct vm_event {
+    enum vm_event_kind kind;
+    enum transfer_phase phase; /* TRANSFER_NONE unless the kind is VM_EVENT_TRANSFER */
+    const char *phase_name;    /* as in transfer_status */
+    int64_t wall_us;           /* when it happened, in microseconds since 1970; 0 if unknown */
+    uint64_t seen_ns;          /* clock_now_ns() when it was received */
+};
+
+#endif
