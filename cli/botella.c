@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella(8): the command. */
-#include "cli/command.h"
+#include "cli/run.h"
 
 #include <signal.h>
 
@@ -11,7 +11,7 @@ main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     int code = command_parse(argc, argv, &command);
     if (code < 0)
-        code = command_run(&command);
+        code = run_command(&command);
     command_end(&command);
     return code;
 }

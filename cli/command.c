@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "cli/syntax.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -20,10 +21,8 @@
 const char *
 command_option(const struct command *command, const char *name)
 {
-    for (unsigned i = 0; i < VERB_OPTIONS_MAX && command->verb->options[i].name; i++)
-        if (!strcmp(command->verb->options[i].name, name))
-            return command->values[i];
-    return NULL;
+    const struct api_param *option = syntax_option(command->verb->params, name, strlen(name));
+    return option ? command->values[option - command->verb->params] : NULL;
 }
 
 bool
@@ -93,6 +92,17 @@ command_end(struct command *command)
     command->failure = NULL;
 }
 
+/* The first progress of a task is its id. */
+static void
+note_task(struct command *command, const char *task)
+{
+    void (*known)(void *arg) = command->task_known;
+    snprintf(command->task, sizeof command->task, "%s", task);
+    command->task_known = NULL;
+    if (known)
+        known(command->interrupted_arg);
+}
+
 /* Shows progress: a line that is written over on a terminal, else a line now and then.  What it says: "text",
  * "percent", "done_bytes" of "total_bytes". */
 static void
@@ -101,6 +111,10 @@ on_progress(void *data, json_t *progress)
     struct command *command = data;
     bool tty = isatty(STDERR_FILENO);
     unsigned long long now_ms = clock_now_ms();
+    if (rpc_args_text(progress, "task") && !command->task[0])
+        note_task(command, rpc_args_text(progress, "task"));
+    if (!json_object_get(progress, "text") && (json_object_get(progress, "task") || json_object_get(progress, "begun")))
+        return;
     if (now_ms - command->progress_ms < (tty ? PROGRESS_TTY_MS : PROGRESS_LINE_MS))
         return;
     command->progress_ms = now_ms;
@@ -213,19 +227,17 @@ hooks_of(struct command *command)
 }
 
 int
-command_call_aside(struct command *command, const char *verb, json_t *args)
+command_call_aside(struct command *command, const char *verb, json_t *args, json_t **ret_result)
 {
     struct rpc_client *client;
-    json_t *result = NULL;
     int error = connect_agent(command, &client);
     if (error) {
         json_decref(args);
         return error;
     }
-    error = rpc_client_call(client, verb, args, 0, NULL, &result);
+    error = rpc_client_call(client, verb, args, 0, NULL, ret_result);
     if (error)
         fprintf(stderr, "botella: %s\n", rpc_client_message(client));
-    json_decref(result);
     rpc_client_close(client);
     return error;
 }

@@ -7,12 +7,14 @@
 #include "cli/verb.h"
 #include "cluster/host.h"
 
+#define COMMAND_ARGS_MAX API_ITEMS_MAX
+
 struct command {
-    const struct verb *verb;
-    const char *args[VERB_ANY_ARGS];
+    const struct api_verb *verb;
+    const char *args[COMMAND_ARGS_MAX];
     char *source;                           /* volume_source() has put it into args[0] */
     unsigned arg_count;
-    const char *values[VERB_OPTIONS_MAX];   /* of verb->options; "" for switches that are given; NULL: not given */
+    const char *values[API_PARAMS_MAX];     /* of verb->params; "" for switches that are given; NULL: not given */
     bool json;
     const char *root;                       /* --root; NULL: $BOTELLA_ROOT */
     struct rpc_client *client;              /* to botellad, once needed */
@@ -24,14 +26,14 @@ struct command {
     void *interrupted_arg;
     int interrupt_fd;
     /* progress */
+    char task[96];                          /* id of the task that the last call started; "": none yet */
+    void (*task_known)(void *interrupted_arg);      /* called once, when 'task' is set */
     unsigned long long progress_ms;         /* last line */
     bool progress_line;                     /* a line without newline is on the terminal */
 };
 
 /* Reads the command line.  Returns -1: run it; or an exit code: it was answered (help, usage error).  command_end() follows either way. */
 int command_parse(int argc, char **argv, struct command *command);
-/* Runs it; returns the exit code. */
-int command_run(struct command *command);
 /* With --json: says what was wrong, if there was no result. */
 void command_end(struct command *command);
 
@@ -52,8 +54,8 @@ int command_call_socket(struct command *command, const char *path, const char *v
 int command_ask_socket(struct command *command, const char *path, const char *verb, json_t *args, uint64_t timeout_ms,
                        json_t **ret_result);
 
-/* The same while another call is under way, over a connection of its own; returns 0 or an error, after words.  No result is kept. */
-int command_call_aside(struct command *command, const char *verb, json_t *args);
+/* The same while another call is under way, over a connection of its own; returns 0 or an error, after words. */
+int command_call_aside(struct command *command, const char *verb, json_t *args, json_t **ret_result);
 /* From now on Ctrl-C does not end the command but calls 'interrupted' while a call is waited for; the next one ends it.  Does nothing
  * where Ctrl-C is ignored, as in the background of a script. */
 void command_on_interrupt(struct command *command, void (*interrupted)(void *arg), void *arg);

@@ -3,7 +3,12 @@ sbin_PROGRAMS += cli/botella
 cli_botella_SOURCES = \
 	cli/botella.c \
 	cli/command.c cli/command.h \
+	cli/fields.c cli/fields.h \
+	cli/help.c cli/help.h \
+	cli/interrupt.c cli/interrupt.h \
 	cli/parse.c \
+	cli/run.c cli/run.h \
+	cli/syntax.c cli/syntax.h \
 	cli/verb.h \
 	cli/verbs.c \
 	cli/cmd/cmd.h \

@@ -1,20 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The verbs of the `botella` command.
+ * What the `botella` command adds to the verb table (api/verb.h).
  *
- * How to add one:
- *   1. write `int cmd_NOUN_VERB(struct command *command)` in cli/cmd/cmd_NOUN.c (guests have no noun: cmd_guest.c), and
- *      declare it in cli/cmd/cmd.h.  It reads its arguments from command->args and command_option(), mostly does one
- *      command_call() to botellad, and returns command_show(), or an exit code;
- *   2. add one entry to the table in cli/verbs.c.
- * `--help`, `--json`, usage errors, the connection, progress and exit codes come by themselves.  On the other side
- * the call is served by a handler that a part of botellad added to agent->verbs (daemon/agent.h).
+ * A verb needs no code here: its command line, help and call come from the table, and its result
+ * is printed as "key: value" lines.  For other output, or to do more than one call, add an entry
+ * to the list in cli/verbs.c.  cli/run.h has the pieces for a runner.
  */
 #ifndef BOTELLA_CLI_VERB_H
 #define BOTELLA_CLI_VERB_H
 
-#include <stdbool.h>
-#include <stddef.h>
+#include "api/verb.h"
+
+#include <jansson.h>
 
 struct command;
 
@@ -26,32 +23,16 @@ enum exit_code {
     EXIT_UNKNOWN = 4,           /* it may or may not have been done */
 };
 
-struct verb_option {
-    const char *name;           /* without "--" */
-    const char *value;          /* what its value is called in the help; NULL: a switch */
-    const char *help;
+/* Prints a result for people. */
+typedef void verb_formatter(const json_t *result);
+
+struct verb_code {
+    const char *noun, *name;
+    int (*run)(struct command *command);        /* returns the exit code; NULL: run_generic() */
+    verb_formatter *show;                       /* for run_report(); NULL: fields_show() */
 };
 
-#define VERB_OPTIONS_MAX 12
-#define VERB_ANY_ARGS    100u
-
-struct verb {
-    const char *noun;           /* "host"; NULL: stands at the top level */
-    const char *name;           /* "ls" */
-    const char *args;           /* usage of its arguments: "GUEST [HOST]"; "" */
-    unsigned args_min, args_max;
-    const char *summary;        /* one line, no full stop */
-    const char *help;           /* what else there is to say, lines of at most 78 characters; may be NULL */
-    int (*run)(struct command *command);
-    struct verb_option options[VERB_OPTIONS_MAX];       /* ends with an empty one */
-};
-
-extern const struct verb verbs[];
-extern const size_t verb_count;
-
-/* Returns the verb 'noun' 'name' ('noun' NULL: at the top level), or NULL. */
-const struct verb *verb_find(const char *noun, const char *name);
-/* Is there a noun of that name? */
-bool verb_is_noun(const char *noun);
+/* Returns the entry of 'verb', or an empty one. */
+const struct verb_code *verb_code(const struct api_verb *verb);
 
 #endif

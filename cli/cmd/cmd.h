@@ -1,34 +1,32 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the verbs of the table in cli/verbs.c do; each returns an exit code. */
+/* The runners and formatters that cli/verbs.c lists.  A runner returns an exit code. */
 #ifndef BOTELLA_CLI_CMD_CMD_H
 #define BOTELLA_CLI_CMD_CMD_H
 
-struct command;
+#include "cli/verb.h"
+
+verb_formatter show_cloned;
+verb_formatter show_failover_history;
+verb_formatter show_failover_status;
+verb_formatter show_guest_created;
+verb_formatter show_guest_deleted;
+verb_formatter show_guest_list;
+verb_formatter show_guest_state;
+verb_formatter show_rolled_back;
+verb_formatter show_snapshot_created;
+verb_formatter show_snapshot_deleted;
+verb_formatter show_snapshot_list;
 
 int cmd_check(struct command *command);
 int cmd_events(struct command *command);
 int cmd_failover_arm(struct command *command);
-int cmd_failover_disarm(struct command *command);
-int cmd_failover_history(struct command *command);
-int cmd_failover_status(struct command *command);
 int cmd_evacuate(struct command *command);
 int cmd_guest_check(struct command *command);
-int cmd_guest_clone(struct command *command);
 int cmd_guest_console(struct command *command);
 int cmd_guest_create(struct command *command);
 int cmd_guest_delete(struct command *command);
-int cmd_guest_list(struct command *command);
 int cmd_guest_migrate(struct command *command);
-int cmd_guest_pause(struct command *command);
-int cmd_guest_reboot(struct command *command);
-int cmd_guest_reset(struct command *command);
-int cmd_guest_resume(struct command *command);
-int cmd_guest_rollback(struct command *command);
 int cmd_guest_set(struct command *command);
-int cmd_guest_show(struct command *command);
-int cmd_guest_shutdown(struct command *command);
-int cmd_guest_start(struct command *command);
-int cmd_guest_stop(struct command *command);
 int cmd_host_fence(struct command *command);
 int cmd_host_ls(struct command *command);
 int cmd_host_maintenance(struct command *command);
@@ -40,10 +38,8 @@ int cmd_join(struct command *command);
 int cmd_lock_break(struct command *command);
 int cmd_lock_ls(struct command *command);
 int cmd_lock_show(struct command *command);
-int cmd_snapshot_create(struct command *command);
-int cmd_snapshot_delete(struct command *command);
+int cmd_snapshot(struct command *command);
 int cmd_snapshot_diff(struct command *command);
-int cmd_snapshot_ls(struct command *command);
 int cmd_status(struct command *command);
 int cmd_volume_df(struct command *command);
 int cmd_volume_scrub(struct command *command);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Guests: their life, failover. */
 #include "cli/cmd/cmd.h"
-#include "cli/command.h"
+#include "cli/run.h"
 #include "api/news.h"
 #include "base/table.h"
 
@@ -12,46 +12,11 @@
 #include <string.h>
 #include <unistd.h>
 
-static json_t *
-guest_args(struct command *command)
-{
-    json_t *args = json_pack("{s:s}", "guest", command->args[0]);
-    if (command_option(command, "volume"))
-        json_object_set_new(args, "volume", json_string(command_option(command, "volume")));
-    if (command_has(command, "no-wait"))
-        json_object_set_new(args, "no_wait", json_true());
-    return args;
-}
-
-static void
-show_state(const json_t *result)
+void
+show_guest_state(const json_t *result)
 {
     if (json_is_object(result))
         printf("%s: %s\n", json_text(result, "guest"), json_text(result, "state"));
-}
-
-static int
-simple(struct command *command, const char *verb, json_t *args)
-{
-    json_t *result;
-    int code = command_call(command, verb, args, &result);
-    return code ? code : command_show(command, result, show_state);
-}
-
-int cmd_guest_start(struct command *command) { return simple(command, "guest.start", guest_args(command)); }
-int cmd_guest_stop(struct command *command) { return simple(command, "guest.stop", guest_args(command)); }
-int cmd_guest_reboot(struct command *command) { return simple(command, "guest.reboot", guest_args(command)); }
-int cmd_guest_reset(struct command *command) { return simple(command, "guest.reset", guest_args(command)); }
-int cmd_guest_pause(struct command *command) { return simple(command, "guest.pause", guest_args(command)); }
-int cmd_guest_resume(struct command *command) { return simple(command, "guest.resume", guest_args(command)); }
-
-int
-cmd_guest_shutdown(struct command *command)
-{
-    json_t *args = guest_args(command);
-    if (command_has(command, "force"))
-        json_object_set_new(args, "force", json_true());
-    return simple(command, "guest.shutdown", args);
 }
 
 /* --- lists ---------------------------------------------------------------------------------------------------------------------------- */
@@ -67,8 +32,8 @@ place_of(const json_t *guest)
     return json_is_object(record) && json_text(record, "owner")[0] ? json_text(record, "owner") : "-";
 }
 
-static void
-show_list(const json_t *guests)
+void
+show_guest_list(const json_t *guests)
 {
     struct table *table = table_new("GUEST|STATE HERE|RUNS ON|VOLUME");
     const json_t *guest;
@@ -77,29 +42,6 @@ show_list(const json_t *guests)
         table_row(table, "%s|%s|%s|%s", json_text(guest, "name"), json_text(guest, "state"), place_of(guest),
                   json_text(guest, "volume"));
     table_print(table);
-}
-
-int
-cmd_guest_list(struct command *command)
-{
-    json_t *result;
-    int code = command_call(command, "guest.list", json_object(), &result);
-    return code ? code : command_show(command, result, show_list);
-}
-
-static void
-show_all(const json_t *guest)
-{
-    json_dumpf(guest, stdout, JSON_INDENT(2));
-    putchar('\n');
-}
-
-int
-cmd_guest_show(struct command *command)
-{
-    json_t *result;
-    int code = command_call(command, "guest.show", guest_args(command), &result);
-    return code ? code : command_show(command, result, show_all);
 }
 
 static void
@@ -116,7 +58,7 @@ int
 cmd_guest_check(struct command *command)
 {
     json_t *result;
-    int code = command_call(command, "guest.check", guest_args(command), &result);
+    int code = run_request(command, &result);
     if (code)
         return code;
     bool good = json_is_true(json_object_get(result, "good"));
@@ -126,27 +68,8 @@ cmd_guest_check(struct command *command)
 
 /* --- definitions ------------------------------------------------------------------------------------------------------------------------- */
 
-/* "key=value" words after the guest's name. */
-static int
-conf_words(struct command *command, json_t **ret_conf)
-{
-    json_t *conf = json_object();
-    for (unsigned i = 1; i < command->arg_count; i++) {
-        const char *equals = strchr(command->args[i], '=');
-        if (!equals || equals == command->args[i]) {
-            json_decref(conf);
-            return command_fail(command, -EINVAL, "%s: expected KEY=VALUE", command->args[i]);
-        }
-        char key[128];
-        snprintf(key, sizeof key, "%.*s", (int)(equals - command->args[i]), command->args[i]);
-        json_object_set_new(conf, key, json_string(equals + 1));
-    }
-    *ret_conf = conf;
-    return 0;
-}
-
-static void
-show_created(const json_t *guest)
+void
+show_guest_created(const json_t *guest)
 {
     printf("%s: created on %s\n", json_text(guest, "name"), json_text(guest, "volume"));
 }
@@ -154,41 +77,42 @@ show_created(const json_t *guest)
 int
 cmd_guest_create(struct command *command)
 {
-    json_t *conf, *result;
-    int code = conf_words(command, &conf);
+    json_t *args, *result;
+    int code = run_args(command, &args);
     if (code)
         return code;
-    json_t *args = guest_args(command);
-    json_object_set_new(args, "conf", conf);
-    if (command_option(command, "disk"))
-        json_object_set_new(args, "disks", json_pack("[s]", command_option(command, "disk")));
-    code = command_call(command, "guest.create", args, &result);
-    return code ? code : command_show(command, result, show_created);
+    if (!json_object_get(args, "conf"))
+        json_object_set_new(args, "conf", json_object());
+    if (command_has(command, "disk"))
+        json_object_set_new(args, "disks", json_pack("[o]", rpc_json_text(command_option(command, "disk"))));
+    code = run_call(command, args, &result);
+    return code ? code : run_report(command, result);
 }
 
+/* One call for each key. */
 int
 cmd_guest_set(struct command *command)
 {
-    json_t *conf, *result = NULL, *value;
+    json_t *args, *result = NULL, *value;
     const char *key;
-    int code = conf_words(command, &conf);
+    int code = run_args(command, &args);
     if (code)
         return code;
-    json_object_foreach(conf, key, value) {
-        json_t *args = guest_args(command);
+    json_t *settings = run_value(command, api_verb_param(command->verb, "settings"));
+    if (!settings)
+        code = command_fail(command, -EINVAL, "KEY=VALUE is not valid UTF-8");
+    json_object_foreach(settings, key, value) {
         json_object_set_new(args, "key", json_string(key));
         json_object_set_new(args, "value", json_string_length(value) ? json_incref(value) : json_null());
         json_decref(result);
         result = NULL;
-        code = command_call(command, "guest.set", args, &result);
+        code = run_call(command, json_copy(args), &result);
         if (code)
             break;
     }
-    json_decref(conf);
-    if (!code)
-        return command_show(command, result, NULL);
-    json_decref(result);
-    return code;
+    json_decref(settings);
+    json_decref(args);
+    return code ? code : run_report_with(command, result, NULL);
 }
 
 static void
@@ -205,41 +129,30 @@ list_deleted(FILE *to, const json_t *result)
         fprintf(to, "%s\n", json_string_value(path));
 }
 
-static void
-show_deleted(const json_t *result)
+void
+show_guest_deleted(const json_t *result)
 {
     list_deleted(stdout, result);
-}
-
-static int
-delete_guest(struct command *command, bool dry_run, json_t **ret_result)
-{
-    json_t *args = guest_args(command);
-    json_object_set_new(args, "keep_disks", json_boolean(command_has(command, "keep-disks")));
-    json_object_set_new(args, "all", json_boolean(command_has(command, "all")));
-    json_object_set_new(args, "dry_run", json_boolean(dry_run));
-    return command_call(command, "guest.delete", args, ret_result);
 }
 
 int
 cmd_guest_delete(struct command *command)
 {
-    json_t *result;
-    bool dry_run = command_has(command, "dry-run"), yes = command_has(command, "yes");
-    int code;
+    json_t *args, *result;
     if (command_has(command, "all") && command_has(command, "keep-disks"))
         return command_fail(command, -EINVAL, "--all and --keep-disks exclude each other");
-    if (!dry_run && !yes && isatty(STDIN_FILENO)) {         /* who is asked sees of what */
-        code = delete_guest(command, true, &result);
+    if (!command_has(command, "dry-run") && !command_has(command, "yes") && isatty(STDIN_FILENO)) {     /* who is asked sees of what */
+        int code = run_args(command, &args);
+        if (code)
+            return code;
+        json_object_set_new(args, "dry_run", json_true());
+        code = run_call(command, args, &result);
         if (code)
             return code;
         list_deleted(stderr, result);                       /* as the question: only the result is for a program */
         json_decref(result);
     }
-    if (!dry_run && !command_confirm(command, yes, "Delete this guest and these files?"))
-        return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
-    code = delete_guest(command, dry_run, &result);
-    return code ? code : command_show(command, result, show_deleted);
+    return run_generic(command);
 }
 
 /* --- console ------------------------------------------------------------------------------------------------------------------------------ */
@@ -254,7 +167,7 @@ int
 cmd_guest_console(struct command *command)
 {
     json_t *result;
-    int code = command_call(command, "guest.console", guest_args(command), &result);
+    int code = run_request(command, &result);
     if (code)
         return code;
     if (command->json || command_has(command, "path"))
@@ -282,8 +195,8 @@ orphan_reason(const json_t *orphan)
     return reason && reason[0] ? reason : "it will be started";
 }
 
-static void
-show_failover(const json_t *status)
+void
+show_failover_status(const json_t *status)
 {
     struct table *table = table_new("HOST|STATE|HEARTBEAT|NETWORK|QUARANTINED");
     const json_t *host, *unseen;
@@ -304,14 +217,6 @@ show_failover(const json_t *status)
         puts(news_text("failover.unseen", unseen, text, sizeof text));
 }
 
-int
-cmd_failover_status(struct command *command)
-{
-    json_t *result;
-    int code = command_call(command, "failover.status", json_object(), &result);
-    return code ? code : command_show(command, result, show_failover);
-}
-
 static void
 show_times(const char *what, const json_t *times, json_int_t zero_ns)
 {
@@ -322,8 +227,8 @@ show_times(const char *what, const json_t *times, json_int_t zero_ns)
             printf("  %s%-20s %+9.1f ms\n", what, key, (double)(json_integer_value(value) - zero_ns) / 1e6);
 }
 
-static void
-show_history(const json_t *history)
+void
+show_failover_history(const json_t *history)
 {
     const json_t *entry;
     size_t i;
@@ -342,16 +247,9 @@ show_history(const json_t *history)
 }
 
 int
-cmd_failover_history(struct command *command)
+cmd_failover_arm(struct command *command)
 {
-    json_t *result;
-    int code = command_call(command, "failover.history", json_object(), &result);
-    return code ? code : command_show(command, result, show_history);
-}
-
-static int
-arm(struct command *command, bool armed)
-{
+    bool armed = strcmp(command->verb->name, "arm") == 0;
     json_t *result;
     int code = command_call(command, "failover.arm", json_pack("{s:b}", "armed", armed), &result);
     if (code)
@@ -359,6 +257,3 @@ arm(struct command *command, bool armed)
     json_decref(result);
     return command_show(command, json_pack("{s:b}", "armed", armed), NULL);
 }
-
-int cmd_failover_arm(struct command *command) { return arm(command, true); }
-int cmd_failover_disarm(struct command *command) { return arm(command, false); }

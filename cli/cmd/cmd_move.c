@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella migrate, evacuate, host maintenance: guests go to other hosts while they run, and stay away from one that is worked on. */
 #include "cli/cmd/cmd.h"
-#include "cli/command.h"
+#include "cli/run.h"
 #include "base/table.h"
 
 #include <errno.h>
@@ -22,12 +22,15 @@ static void
 interrupted(void *arg)
 {
     struct move *move = arg;
+    json_t *result = NULL;
     move->interrupted = true;
     if (!move->guest)
         return;
     fprintf(stderr, "cancelling the migration of %s; press Ctrl-C again to exit without waiting\n", move->guest);
-    if (command_call_aside(move->command, "guest.migrate", json_pack("{s:s, s:b, s:b}", "guest", move->guest, "cancel", true, "no_wait", true)))
+    if (command_call_aside(move->command, "guest.migrate", json_pack("{s:s, s:b, s:b}", "guest", move->guest, "cancel", true, "no_wait", true),
+                           &result))
         fprintf(stderr, "the migration continues; another Ctrl-C only exits this command\n");
+    json_decref(result);
 }
 
 static void
@@ -72,9 +75,9 @@ cmd_guest_migrate(struct command *command)
     bool dry_run = command_has(command, "dry-run");
     if (command_has(command, "cancel"))
         return cancel(command);
-    json_t *result, *args = json_pack("{s:s, s:b}", "guest", command->args[0], "dry_run", dry_run);
-    if (command->arg_count > 1)
-        json_object_set_new(args, "to", json_string(command->args[1]));
+    json_t *result, *args;
+    if (run_args(command, &args))
+        return EXIT_USAGE;
     if (!dry_run)
         command_on_interrupt(command, interrupted, &move);
     int code = command_call(command, "guest.migrate", args, &result);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Snapshots and clones of guests, for which daemon/part_snapshots.c answers, and of files. */
 #include "cli/cmd/cmd.h"
-#include "cli/command.h"
+#include "cli/run.h"
 #include "cli/cmd/file_snapshots.h"
 #include "base/table.h"
 
@@ -13,24 +13,10 @@
 #include <string.h>
 #include <time.h>
 
-/* GUEST, and what the second argument is. */
-static json_t *
-args_of(const struct command *command, const char *second)
-{
-    json_t *args = json_pack("{s:s}", "guest", command->args[0]);
-    if (command->arg_count > 1)
-        json_object_set_new(args, second, json_string(command->args[1]));
-    if (command_option(command, "volume"))
-        json_object_set_new(args, "volume", json_string(command_option(command, "volume")));
-    if (command_has(command, "dry-run"))
-        json_object_set_new(args, "dry_run", json_true());
-    return args;
-}
-
 static int
-call(struct command *command, const char *verb, json_t *args, json_t **ret_result)
+call(struct command *command, json_t *args, json_t **ret_result)
 {
-    return (file_is_meant(command) ? file_call : command_call)(command, verb, args, ret_result);
+    return file_is_meant(command) ? file_call(command, command->verb->call, args, ret_result) : run_call(command, args, ret_result);
 }
 
 /* The guest or file that 'result' is about. */
@@ -40,46 +26,40 @@ subject(const json_t *result)
     return json_text(result, json_object_get(result, "guest") ? "guest" : "path");
 }
 
-static int
-simple(struct command *command, const char *verb, json_t *args, void (*show)(const json_t *result))
+/* As run_generic(), but for a FILE the volume's daemon is called. */
+int
+cmd_snapshot(struct command *command)
 {
-    json_t *result;
-    int code = call(command, verb, args, &result);
-    return code ? code : command_show(command, result, show);
+    const char *question = command->verb->confirm;
+    json_t *args, *result;
+    int code = run_confirm(command, question && file_is_meant(command) ? "Discard the current contents of this file?" : question);
+    if (!code)
+        code = run_args(command, &args);
+    if (!code)
+        code = call(command, args, &result);
+    return code ? code : run_report(command, result);
 }
 
 /* --- taking, deleting ---------------------------------------------------------------------------------------------------------- */
 
-static void
-show_created(const json_t *result)
+void
+show_snapshot_created(const json_t *result)
 {
     printf("%s: snapshot %s of %zu files; writes were paused for %.1f ms\n", subject(result), json_text(result, "snapshot"),
            json_array_size(json_object_get(result, "files")), (double)json_number(result, "held_ns") / 1e6);
 }
 
-int
-cmd_snapshot_create(struct command *command)
-{
-    return simple(command, "snapshot.create", args_of(command, "snapshot"), show_created);
-}
-
-static void
-show_deleted(const json_t *result)
+void
+show_snapshot_deleted(const json_t *result)
 {
     printf("%s: snapshot %s %s\n", subject(result), json_text(result, "snapshot"),
            json_object_get(result, "dry_run") ? "would be deleted" : "deleted");
 }
 
-int
-cmd_snapshot_delete(struct command *command)
-{
-    return simple(command, "snapshot.delete", args_of(command, "snapshot"), show_deleted);
-}
-
 /* --- listing --------------------------------------------------------------------------------------------------------------------- */
 
-static void
-show_list(const json_t *snapshots)
+void
+show_snapshot_list(const json_t *snapshots)
 {
     struct table *table = table_new("SNAPSHOT|TAKEN|>FILES|>SIZE|>CLONES");
     const json_t *snapshot, *file;
@@ -100,12 +80,6 @@ show_list(const json_t *snapshots)
                   text_format_size(bytes, size, sizeof size), clones);
     }
     table_print(table);
-}
-
-int
-cmd_snapshot_ls(struct command *command)
-{
-    return simple(command, "snapshot.list", args_of(command, "snapshot"), show_list);
 }
 
 /* --- what has changed ------------------------------------------------------------------------------------------------------------- */
@@ -137,7 +111,7 @@ get_rest(struct command *command, const json_t *args, json_t *file)
         json_t *more = json_copy((json_t *)(uintptr_t)args), *result;
         json_object_set(more, "file", json_object_get(file, "file"));
         json_object_set(more, "offset", json_object_get(file, "next"));
-        int code = call(command, "snapshot.diff", more, &result);
+        int code = call(command, more, &result);
         if (code)
             return code;
         const json_t *part = json_array_get(json_object_get(result, "files"), 0);
@@ -152,11 +126,12 @@ get_rest(struct command *command, const json_t *args, json_t *file)
 int
 cmd_snapshot_diff(struct command *command)
 {
-    json_t *args = args_of(command, "snapshot"), *result, *file;
+    json_t *args, *result, *file;
     size_t i;
-    if (command->arg_count > 2)
-        json_object_set_new(args, "to", json_string(command->args[2]));
-    int code = call(command, "snapshot.diff", json_incref(args), &result);
+    int code = run_args(command, &args);
+    if (code)
+        return code;
+    code = call(command, json_incref(args), &result);
     if (!code) {
         json_array_foreach(json_object_get(result, "files"), i, file)
             if (!code)
@@ -170,7 +145,7 @@ cmd_snapshot_diff(struct command *command)
 
 /* --- going back, cloning ------------------------------------------------------------------------------------------------------------ */
 
-static void
+void
 show_rolled_back(const json_t *result)
 {
     bool is_guest = json_object_get(result, "guest");
@@ -179,27 +154,8 @@ show_rolled_back(const json_t *result)
            json_text(result, "snapshot"));
 }
 
-int
-cmd_guest_rollback(struct command *command)
-{
-    const char *question = file_is_meant(command) ? "Discard the current contents of this file?"
-                                                  : "Discard the current contents of this guest's disks?";
-    if (!command_has(command, "dry-run") && !command_confirm(command, command_has(command, "yes"), question))
-        return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
-    return simple(command, "snapshot.rollback", args_of(command, "snapshot"), show_rolled_back);
-}
-
-static void
+void
 show_cloned(const json_t *result)
 {
     printf("%s: cloned from %s on %s\n", json_text(result, "clone"), subject(result), json_text(result, "volume"));
-}
-
-int
-cmd_guest_clone(struct command *command)
-{
-    json_t *args = args_of(command, "to");
-    if (command_option(command, "snapshot"))
-        json_object_set_new(args, "snapshot", json_string(command_option(command, "snapshot")));
-    return simple(command, "snapshot.clone", args, show_cloned);
 }

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella status, botella events. */
 #include "cli/cmd/cmd.h"
-#include "cli/command.h"
+#include "cli/run.h"
 #include "base/table.h"
 #include "cli/cmd/volumes_here.h"
 
 #include "base/scope.h"
-#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -125,12 +124,8 @@ follow(struct command *command)
 int
 cmd_events(struct command *command)
 {
-    const char *limit = command_option(command, "limit");
-    uint64_t number = 50;
     json_t *result;
-    if (limit && (text_u64(limit, &number) || number < 1 || number > 1000))
-        return command_fail(command, -EINVAL, "--limit needs a number from 1 to 1000");
-    int code = command_call(command, "events.list", json_pack("{s:I}", "limit", (json_int_t)number), &result);
+    int code = run_request(command, &result);
     if (code)
         return code;
     if (!command_has(command, "follow"))

@@ -214,7 +214,7 @@ sed -i 's/^expires = .*/expires = 1000/' "$grant"
 not_joined 3 "the token is invalid" "$expired"
 "$bin/botella" join "$token" --name beta --address 127.0.83.2 --listen 127.0.83.2 --root "$dir/k" >"$dir/last.out" 2>&1 || fail "a good token"
 not_joined 3 "is the token used or expired" "$token"
-expect 2 "hours from 1" a join --token --hours 0
+expect 2 "--hours needs a number from 1" a join --token --hours 0
 expect 2 "--hours needs a number" a join --token --hours soon
 expect 2 "either --token or a token" a join --token "$token"
 

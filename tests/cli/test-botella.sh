@@ -164,7 +164,7 @@ unset "running[s]"
 echo "# joining"
 token=$(a join --token --zone dmz,lan --standby 2>/dev/null)
 expect 3 "only a standby may be in several zones" a join --token --zone dmz,lan
-expect 2 "hours from 1" a join --token --hours 0
+expect 2 "--hours needs a number from 1" a join --token --hours 0
 wrong=${token%?}; [[ $token == *0 ]] && wrong+=1 || wrong+=0
 expect 3 "the token is invalid" b join "$wrong" --name beta --address 127.0.81.2
 IFS=/ read -r magic address tport print secret <<<"$token"
