@@ -70,7 +70,7 @@ guest() {
 }
 back=$(guest back stopped 4)                     # mount.botella holds that one for itself: it rolls the guest back
 volume fast null "[$(guest begun running 1),$(guest over stopped 2),${back/\"held\":true/\"held\":true,\"changing\":true}]"
-wait_until says "guest begun, .*: not started on alpha: its run record"
+wait_until says "guest begun was down .*: not started on alpha: its run record"
 wait_until grep -q '^guest.release {"name":"over"}' "$dir/fast.calls"
 wait_until grep -q '^guest.release {"name":"begun"}' "$dir/fast.calls"       # it could not be started here: others may
 ! grep '"name":"back"' "$dir/fast.calls" || fail "the record of a guest that is rolled back was touched"
