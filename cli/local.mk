@@ -3,6 +3,7 @@ sbin_PROGRAMS += cli/botella
 cli_botella_SOURCES = \
 	cli/botella.c \
 	cli/command.c cli/command.h \
+	cli/complete.c cli/complete.h \
 	cli/fields.c cli/fields.h \
 	cli/help.c cli/help.h \
 	cli/interrupt.c cli/interrupt.h \
@@ -45,3 +46,7 @@ CLEANFILES += cli/61-botella.rules
 cli/61-botella.rules: cli/61-botella.rules.in Makefile
 	@$(MKDIR_P) cli
 	$(AM_V_GEN)sed 's|[@]sbindir[@]|$(sbindir)|' $(srcdir)/cli/61-botella.rules.in >$@
+
+# bash-completion loads botella.bash from here on first use.
+completiondir = $(datadir)/bash-completion/completions
+dist_completion_DATA = cli/botella.bash

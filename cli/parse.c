@@ -3,6 +3,7 @@
 #include "cli/command.h"
 
 #include "base/text.h"
+#include "cli/complete.h"
 #include "cli/help.h"
 #include "cli/syntax.h"
 
@@ -168,6 +169,8 @@ command_parse(int argc, char **argv, struct command *command)
         printf("botella %s\n", PACKAGE_VERSION);
         return EXIT_DONE;
     }
+    if (!strcmp(first, "--complete"))
+        return complete_words(argc - 2, argv + 2);
     if (!strcmp(first, "--synopses")) {
         help_synopses();
         return EXIT_DONE;

@@ -19,9 +19,21 @@ man_pages = $(MAN_PODS:.pod=)
 nodist_man_MANS = $(man_pages)
 CLEANFILES += $(man_pages)
 
+pod_to_man = \
+	complaints=$$($(PODCHECKER) -warnings -warnings $< 2>&1); \
+	case $$complaints in *WARNING*|*ERROR*) echo "$$complaints" >&2; exit 1;; esac; \
+	$(POD2MAN) --errors=die --utf8 --release='botella $(PACKAGE_VERSION)' --center='Botella' \
+		--section=$(subst .,,$(suffix $@)) --name=$$(echo $(basename $(notdir $@)) | tr a-z A-Z) $< $@.tmp && mv $@.tmp $@
+
 docs/man/%: docs/man/%.pod
 	@$(MKDIR_P) docs/man
-	@complaints=$$($(PODCHECKER) -warnings -warnings $< 2>&1); \
-	case $$complaints in *WARNING*|*ERROR*) echo "$$complaints" >&2; exit 1;; esac
-	$(AM_V_GEN)$(POD2MAN) --errors=die --utf8 --release='botella $(PACKAGE_VERSION)' --center='Botella' \
-		--section=$(subst .,,$(suffix $@)) --name=$$(echo $(basename $(notdir $@)) | tr a-z A-Z) $< $@.tmp && mv $@.tmp $@
+	$(AM_V_GEN)$(pod_to_man)
+
+# The synopses in botella(8) come from the verb table.
+EXTRA_DIST += docs/man/synopses.pl
+CLEANFILES += docs/man/botella.8.full
+docs/man/botella.8.full: docs/man/botella.8.pod docs/man/synopses.pl cli/botella$(EXEEXT)
+	@$(MKDIR_P) docs/man
+	$(AM_V_GEN)perl $(srcdir)/docs/man/synopses.pl cli/botella$(EXEEXT) $< >$@.tmp && mv $@.tmp $@
+docs/man/botella.8: docs/man/botella.8.full
+	$(AM_V_GEN)$(pod_to_man)

@@ -101,35 +101,40 @@ sub check_program {
     complain("$path: takes an option that does not exist") if $status == 0;
 }
 
-# The parts of botella(8) about 'verb': items that name it, first or after a comma, each up to the next item or heading.
+# The text of botella(8) about 'verb': the item that has its synopsis, up to the next item or heading.
 sub verb_in_manual {
     my ($manual, $verb) = @_;
-    return join "\n", grep { /\A=item (?:[^\n]*, )?\Q$verb\E(?=[\s,\[])/ } split /^(?==)/m, $manual;
+    return join "\n", grep { /\A=item [^\n]*\{\Q$verb\E\}/ } split /^(?==)/m, $manual;
 }
 
+# The synopses are generated, so they do not count: an option must be explained in its verb's text, or under OPTIONS.
 sub check_verbs {
     my ($manual) = @_;
-    my $verbs = 0;
-    for my $line (split /\n/, output_of("$builddir/cli/botella", '--help')) {
-        $line =~ /^  ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(?: [A-Z\[<].*?)?\s{2,}\S/ or next;
-        my $verb = $1;
-        my $help = output_of("$builddir/cli/botella", split(/ /, $verb), '--help');
+    my $botella = "$builddir/cli/botella";
+    my $overview = output_of($botella, '--help');
+    my $generated = output_of($^X, "$srcdir/docs/man/synopses.pl", $botella, "$srcdir/docs/man/botella.8.pod") =~ s/[BI]<([^<>]*)>/$1/gr;
+    my %synopses = map { split /\t/ } split /\n/, output_of($botella, '--synopses');
+    my $shared = options_in(join "\n", ($manual =~ /^=head1 OPTIONS\n(.*?)^=head1/ms)[0] =~ /^=item (.*)/mg);
+    my %used;
+    for my $verb (sort keys %synopses) {
+        my $help = output_of($botella, split(/ /, $verb), '--help');
         my $part = verb_in_manual($manual, $verb);
-        $verbs++;
-        complain("botella(8) does not have the verb: $verb") if $part eq '';
+        my ($in_help, $in_manual) = (options_in($help), options_in($part));
+        %used = (%used, %$in_help);
+        complain("botella --help: does not have the verb $verb") if $overview !~ /^  \Q$verb\E\s/m;
+        complain("botella(8) does not have the verb: $verb") if $part !~ /\n\n\S/;
         complain("botella $verb --help: the first line is not its usage") if $help !~ /\AUsage: botella \Q$verb\E\b/;
         next if $part eq '';
-        my ($in_help, $in_manual) = (options_in($help), options_in($part));
-        complain("botella $verb: the manual does not have $_") for missing($in_help, $in_manual, qw(--json --help --root));
-        complain("botella $verb --help: does not have $_, the manual has")
-            for missing($in_manual, $in_help, qw(--json --help --root));
+        complain("botella(8) does not have the synopsis of $verb") if $generated !~ /^=item (?:.*, )?\Q$synopses{$verb}\E(?:,|$)/m;
+        complain("botella $verb: its synopsis does not have $_") for missing($in_help, options_in($synopses{$verb}), qw(--json --help --root));
+        complain("botella $verb: the manual does not have $_") for missing($in_help, $in_manual, keys %$shared);
+        complain("botella $verb --help: does not have $_, the manual has") for missing($in_manual, $in_help);
         complain("botella $verb --help: does not have $_") for missing({ '--json' => 1, '--help' => 1 }, $in_help);
     }
-    complain("botella --help: lists $verbs verbs only") if $verbs < 20;
-    while ($manual =~ /^=item ([a-z][a-z-]*(?: [a-z][a-z-]*)?)(?=[\s,\[])/gm) {
-        my $help = qx('$builddir/cli/botella' $1 --help 2>&1);
-        complain("botella(8) has the verb $1, the program has not") if $? != 0;
-    }
+    complain("botella --help: lists too few verbs") if keys %synopses < 20;
+    complain("botella(8) has the option $_, no verb has") for missing($shared, \%used);
+    complain("botella(8) has the verb $_, the program has not") for grep { !$synopses{$_} } map { /\{(.*?)\}/g } $manual =~ /^=item (.*)/mg;
+    complain("botella(8) has a synopsis that is not generated: $_") for $manual =~ /^=item ([a-z].*)/mg;
 }
 
 # Each verb of ./setup tells what it does, and does nothing then.  (That of the simulator is the program's, which has to be built.)
