@@ -181,13 +181,12 @@ demo_kill() {
     cut_ns=$(now_ns)
     if [[ $order == cut ]]; then
         node_cut h2 all down
-        node_kill h2
+        killed_ns=$(node_kill_timed h2)
     else
-        node_kill h2
+        killed_ns=$(node_kill_timed h2)
         node_cut h2 all down
     fi
     lab_wait 20 "the end of h2's processes" demo_h2_empty || demo_failed "h2's processes do not end"
-    killed_ns=$(now_ns)
     echo "   from here on nobody is told anything"
     wait_records h3 $RECORDS 120
     [[ $sabotage != double ]] || sabotage_second_start

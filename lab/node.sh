@@ -134,6 +134,9 @@ node_dirs_remove_alone() {
 
 # Its processes are dying when this returns; node_is_dead tells when they are gone.
 node_kill() { echo 1 >"$(lab_cgroup_root)/$1/cgroup.kill"; }
+# node_kill_timed NODE: kills it and prints its time of death for the judge.  When the kill returns every thread has SIGKILL pending and
+# runs no more of its program.  node_is_dead can be seconds later, after the failover: process 1 waits for all others to be reaped.
+node_kill_timed() { node_kill "$1" && "$LAB_BUILD/lab/demo-check" --now; }
 node_is_dead() { grep -qx 'populated 0' "$(lab_cgroup_root)/$1/cgroup.events"; }
 node_freeze() { echo 1 >"$(lab_cgroup_root)/$1/cgroup.freeze"; }
 node_thaw() { echo 0 >"$(lab_cgroup_root)/$1/cgroup.freeze"; }

@@ -150,9 +150,10 @@ only_qemu() {
 cpus_stop() { echo "$1 $("$LAB_BUILD/lab/demo-check" --now)" >>"$LAB_DIR/kills"; }
 # kill_host HOST: everything on it, at once; notes when.
 kill_host() {
-    node_kill "$1"
+    local died_ns
+    died_ns=$(node_kill_timed "$1") || test_fail "$1 cannot be killed"
+    echo "$1 $died_ns" >>"$LAB_DIR/kills"
     until_true 20 "the death of $1" node_is_dead "$1"
-    cpus_stop "$1"
 }
 
 # cut_off HOST: from network and storage.  Its guests' CPUs run on until its lease is over, and nobody sees it: nothing of theirs
