@@ -141,13 +141,18 @@ node_is_dead() { grep -qx 'populated 0' "$(lab_cgroup_root)/$1/cgroup.events"; }
 node_freeze() { echo 1 >"$(lab_cgroup_root)/$1/cgroup.freeze"; }
 node_thaw() { echo 0 >"$(lab_cgroup_root)/$1/cgroup.freeze"; }
 
+node_has_network() {
+    local pid
+    pid=$(lab_pid "$1") && [[ -e /proc/$pid/ns/net ]]
+}
+
 # node_cut NODE lan|san|all up|down
 node_cut() {
     local ifname why
     for ifname in lan0 san0; do
         [[ $2 == all || $2 == "${ifname%0}" ]] || continue
-        # The cables of a host that was killed go with it.
-        why=$(lab_net_on net ip link set "$1-$ifname" "$3" 2>&1) || node_is_dead "$1" || lab_die "$why"
+        # The cables of a host that was killed go with its network namespace, which can be long before node_is_dead.
+        why=$(lab_net_on net ip link set "$1-$ifname" "$3" 2>&1) || ! node_has_network "$1" || lab_die "$why"
     done
 }
 

@@ -16,6 +16,7 @@ parent=''
 end() {
     [[ -z $parent ]] || kill -CONT "$parent" 2>/dev/null || :
     node_kill h1 || :
+    node_kill net || :
     wait
     cgroup_remove "$(lab_cgroup_root)"
     rm -rf "$LAB_DIR"
@@ -23,9 +24,13 @@ end() {
 trap end EXIT
 trap 'exit 1' INT TERM
 
+node_net_start
+node_start h1
+node_link h1 lan0 btl-lan
+! (node_cut h1 san down) 2>/dev/null || test_fail "a missing link of a running host is no error"
+
 # A process on h1 that logs the time for as long as it runs.  Its parent is outside the host and
 # stopped, so it is not reaped, and process 1 of the host cannot finish exiting.
-node_start h1
 # shellcheck disable=SC2016
 nsenter -t "$(lab_pid h1)" -p bash -c 'echo 0 >"$1"; while "$2" --now; do :; done' bash \
     "$(lab_cgroup_root)/h1/cgroup.procs" "$LAB_BUILD/lab/demo-check" >"$LAB_DIR/ticks" &
@@ -37,6 +42,8 @@ until_true 20 "its parent to stop" grep -q '^State:.T' "/proc/$parent/status"
 kill_host h1 &
 killer=$!
 until_true 10 "the time of death, while h1 is being torn down" test -s "$LAB_DIR/kills"
+until_true 20 "the links of h1 to go" node_is_unplugged h1
+(node_cut h1 all down) || test_fail "a host that is being torn down cannot be cut off"
 ! node_is_dead h1 || test_fail "the teardown of h1 was not delayed"
 kill -CONT "$parent"
 wait "$parent" 2>/dev/null || :
