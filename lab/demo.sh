@@ -16,7 +16,7 @@ keep='' profile=fast array=lio sabotage='' order=cut hosts=(h1 h2 h3)
 demo_usage() {
     cat <<'HELP'
 Usage: sudo ./setup demo [OPTION]...
-Runs three hosts on this machine, formats and mounts a LUN, boots a guest, moves it, kills its host, and sees it come back.
+Runs three hosts on this machine, formats and mounts a LUN, boots a guest, migrates it, kills its host, and sees it come back.
 
   --keep                leave the lab up afterwards (./setup lab down ends it)
   --profile fast|safe   how soon a silent host is suspected (fast)

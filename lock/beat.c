@@ -43,7 +43,7 @@ beat_tell_lost(struct lockspace *ls)
     }
     guard_flushes_checked(ls->guard);
     guard_send_strays(ls->guard);
-    log_err("lock: slot %u generation %u has no rights on the volume any more: %s", ls->self.slot, ls->self.generation, why);
+    log_err("lock: slot %u generation %u has lost its lease on the volume: %s", ls->self.slot, ls->self.generation, why);
     if (ls->ops.lost)
         ls->ops.lost(ls->arg, ls->lost, why);
 }
@@ -52,8 +52,8 @@ static const char *
 beat_why(int error)
 {
     switch (error) {
-    case BOT_ELEASE: return "the lease ran out: no heartbeat reached the volume in time";
-    case BOT_EFENCED: return "our slot is in other hands: another host has recovered it, or a second daemon took it over";
+    case BOT_ELEASE: return "the lease expired: no heartbeat reached the volume in time";
+    case BOT_EFENCED: return "this host was fenced: another host has recovered its slot, or a second daemon took it over";
     default: return bot_strerror(error);
     }
 }

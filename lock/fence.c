@@ -210,7 +210,7 @@ ls_fence_reserve(struct lockspace *ls, char *why, size_t why_size, ls_runner *ru
     if (now.held && now.type == pr.type)
         return 0;
     if (now.held)
-        snprintf(why, why_size, "somebody holds a reservation of type %d (key %016llx) on the LUN", (int)now.type,
+        snprintf(why, why_size, "another initiator holds a reservation of type %d (key %016llx) on the LUN", (int)now.type,
                  (unsigned long long)now.key);
     else
         snprintf(why, why_size, "the array refuses a reservation of type %d: %s", (int)pr.type, bot_strerror(r));
@@ -639,7 +639,7 @@ fence_register_again(struct lockspace *ls, unsigned own, bool missing)
     if (r < 0) {
         if (r == BOT_EFENCED && ls_fence_register(ls, 0, ls_beat_run) < 0)
             log_warn("lock: our key could not be unregistered");
-        ls_lose(ls, BOT_EFENCED, r == BOT_EFENCED ? "the array has lost our registration, and our slot is in other hands"
+        ls_lose(ls, BOT_EFENCED, r == BOT_EFENCED ? "the array has lost our registration, and our slot was taken over"
                 : "the array has lost our registration and it could not be renewed");
     } else if (whole) {
         ls_fence_count_all(ls, ls_beat_run);

@@ -371,7 +371,7 @@ join_shut_out(struct join *j)
 {
     struct lockspace *ls = j->ls;
     struct slot_state self = j->seen;
-    log_note("lock: no slot is free, and no host that has one lives: taking the place of '%s' (slot %u)", self.host_name, self.slot);
+    log_note("lock: no free slot, and no active heartbeats: taking over from '%s' (slot %u)", self.host_name, self.slot);
     self.incarnation = SLOT_INCARNATION_MAX;
     self.key = slot_key(self.volume_key, self.slot, self.generation, self.incarnation);
     join_be(ls, &self);

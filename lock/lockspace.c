@@ -49,7 +49,7 @@ ls_wait_landed(struct lockspace *ls)
     if (now_ns >= until_ns)
         return;
     uint64_t ms = (until_ns - now_ns) / NS_PER_MS + 1;
-    log_note("lock: the outcome of a write is unknown: nothing is given to other hosts for %llu ms, as it may land still",
+    log_note("lock: in-doubt write: nothing is released to other hosts for %llu ms, as it may still reach the LUN",
              (unsigned long long)ms);
     ls_sleep(ls, ms);
 }
@@ -141,7 +141,7 @@ lockspace_check(const struct lockspace *ls)
     if (MUTATE(LEASE_COMES_BACK))
         return BOT_ELEASE;
     /* From now on, for ever: a renewal that comes late must not let some writes through and others not. */
-    ls_lose((struct lockspace *)(uintptr_t)ls, BOT_ELEASE, "the lease ran out: no heartbeat reached the volume in time");
+    ls_lose((struct lockspace *)(uintptr_t)ls, BOT_ELEASE, "the lease expired: no heartbeat reached the volume in time");
     return ls->lost;
 }
 
@@ -245,7 +245,7 @@ own_write(struct lockspace *ls, struct slot_state state)
         r = ls_change_state(ls, &old, &state, &now);
     }
     if (r == BOT_ESTALE) {
-        ls_lose(ls, BOT_EFENCED, "our slot is in other hands");
+        ls_lose(ls, BOT_EFENCED, "this host was fenced: its slot was taken over");
         r = BOT_EFENCED;
     } else if (r == BOT_EFENCED) {
         ls_lose(ls, BOT_EFENCED, "the array refused to change our slot");
@@ -408,8 +408,8 @@ ls_leave_slot(struct lockspace *ls)
         return;
     }
     if (ls->geometry.fence == LOCK_FENCE_PR && ls_fence_outlives(ls))
-        log_note("lock: the registration %016llx stays at the array: a host was fenced that may still stand still, and what it has "
-                 "on its way must be refused ('botella volume reservations --clear' removes it when that host is off)",
+        log_note("lock: the registration %016llx stays at the array: a fenced host may only be frozen, and its in-flight "
+                 "writes must be refused ('botella volume reservations --clear' removes it when that host is off)",
                  (unsigned long long)ls->key);
     else if (ls->geometry.fence == LOCK_FENCE_PR) {
         r = ls_fence_leave(ls);

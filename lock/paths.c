@@ -203,9 +203,9 @@ path_let_in(struct lockspace *ls, unsigned which, unsigned path, bool kept)
     }
     if (r < 0)
         log_warn("lock: path %u is back, but is not used: %s", path,
-                 r == BOT_EFENCED ? "our slot is in other hands" : bot_strerror(r));
+                 r == BOT_EFENCED ? "this host was fenced" : bot_strerror(r));
     if (r == BOT_EFENCED)
-        ls_lose(ls, BOT_EFENCED, "our slot is in other hands, as was found when a path came back");
+        ls_lose(ls, BOT_EFENCED, "this host was fenced: its slot was found taken over when a path came back");
     path_is_settled(ls, which, path);
     int allowed = lun_path_allow(queue, path, r == 0);
     if (allowed < 0)

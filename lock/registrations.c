@@ -77,7 +77,7 @@ ls_fence_warn_of_strangers(struct lockspace *ls)
     int count = ls_fence_keys(ls, keys, ls_fence_wait);
     for (int i = 0; i < count; i++)
         if (keys[i] >> 48 != ls->geometry.volume_key)
-            log_warn("lock: a key of somebody else is registered on the LUN: %016llx; whoever that is can write to the volume",
+            log_warn("lock: a foreign key is registered on the LUN: %016llx; its initiator can write to the volume",
                      (unsigned long long)keys[i]);
 }
 

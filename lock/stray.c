@@ -113,7 +113,7 @@ ls_stray_look(struct lockspace *ls)
     uint64_t quarter_ns = ls->geometry.lease_ms / 4 * NS_PER_MS;       /* others follow from the same path: they would be waited for */
     if (ls->registering || ls->lost || !guard_has_strays(ls->guard, quarter_ns))
         return;
-    log_warn("lock: writes were lost with a path that stays away, and may land still: the array is told to refuse them");
+    log_warn("lock: in-doubt writes on a failed path: telling the array to refuse them");
     ls_fence_stop_writes(ls);
 }
 
@@ -127,7 +127,7 @@ ls_stray_are_out(struct lockspace *ls)
     if (count > 0 && !error)
         atomic_fetch_or(&ls->stray_paths, atomic_load(&ls->paths_down[0]));
     if (count > 0 && error)
-        log_err("lock: the array cannot be told to refuse them (%s): the outcome of %u writes stays unknown", bot_strerror(error), count);
+        log_err("lock: the array cannot be told to refuse in-doubt writes (%s): the outcome of %u stays unknown", bot_strerror(error), count);
     else if (count > 0)
-        log_note("lock: what was lost lands no more%s: %u writes are sent again", wait_ms ? " once the array is through with it" : "", count);
+        log_note("lock: in-doubt writes are blocked%s: resending %u", wait_ms ? " once the array has drained them" : "", count);
 }

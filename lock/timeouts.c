@@ -75,13 +75,13 @@ static const char *
 geometry_check_times(const struct lock_geometry *g)
 {
     if (g->beat_interval_ms < LOCK_BEAT_MIN_MS || g->beat_interval_ms > LOCK_BEAT_MAX_MS)
-        return "the beat interval must be between 20 ms and 5 s";
+        return "the heartbeat interval must be between 20 ms and 5 s";
     if (g->suspect_ms < 3 * g->beat_interval_ms)
-        return "a host must not be late before three beats are missing";
+        return "a host must not be late before three heartbeats are missing";
     if (g->lease_ms > LOCK_LEASE_MAX_MS)
         return "the lease must not be longer than 45 s";
     if (g->lease_ms < 2 * g->suspect_ms || g->lease_ms < 8 * g->beat_interval_ms)
-        return "the lease must be at least twice the time after which a host is late, and eight beats";
+        return "the lease must be at least twice the time after which a host is late, and eight heartbeats";
     if (g->fence == LOCK_FENCE_TIME && g->fence_wait_ms < lock_fence_wait_min_ms(g))
         return "fencing by time must wait for the longest I/O and for clocks that are turned: 6 s and a twelfth of the lease";
     if (g->fence_wait_ms > LOCK_GUEST_PATIENCE_MS)
@@ -104,7 +104,7 @@ geometry_check_place(const struct lock_geometry *g)
     if (g->state_offset > UINT64_MAX - array_bytes || g->beat_offset > UINT64_MAX - array_bytes)
         return "the slots are beyond any LUN";
     if (g->state_offset < g->beat_offset + array_bytes && g->beat_offset < g->state_offset + array_bytes)
-        return "STATE and BEAT overlap";
+        return "the slot state and heartbeat areas overlap";
     return NULL;
 }
 

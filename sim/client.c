@@ -491,7 +491,7 @@ client_lost(void *arg, int error, const char *why)
 {
     struct client *c = arg;
     (void)error;
-    TRACE("host %u has no rights any more: %s", c->host, why);
+    TRACE("host %u has lost its lease: %s", c->host, why);
     c->lost = true;
     oracle_told_lost(c->host);
     failover_volume_gone(c->host);

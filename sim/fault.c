@@ -85,7 +85,7 @@ static void
 fault_freeze(unsigned host)
 {
     uint64_t duration_ns = fault_duration_ns();
-    TRACE("fault: host %u stands still for %.1f ms", host, (double)duration_ns / 1e6);
+    TRACE("fault: host %u is frozen for %.1f ms", host, (double)duration_ns / 1e6);
     /* Where only time fences, a watchdog resets a host that stood still (lock/timeouts.h, 2). */
     if (sim.config.geometry.fence == LOCK_FENCE_TIME && duration_ns > 30 * SIM_MS) {
         fault_crash_host(host, duration_ns);

@@ -341,7 +341,7 @@ dest_do(struct agent *a, unsigned actions)
     if (actions & DEST_DO_CONT) {
         bool good = a->qemu == Q_READY && !sim_chance(40);
         if (good)
-            guest_run(a, "moved here");
+            guest_run(a, "migrated here");
         agent_event_later(a, true, good ? DEST_EV_RUNS : DEST_EV_CONT_FAILED, 200, 3000);
     }
 }

@@ -108,7 +108,7 @@ oracle_check_noticed(void *arg, uint64_t value)
     if (!sim.hosts[host].up || oracle_about(host, oracle_self(host)) != value || oracle_is_member(host))
         return;
     if (oracle_has_rights(host))
-        sim_fail("host %u lost its slot more than a lease ago and still believes in its rights", host);
+        sim_fail("host %u lost its slot more than a lease ago and still believes that it holds the lease", host);
     fiber_at(fiber_now_ns() + TELLING_NS, (int)host, oracle_check_told, NULL, value);
 }
 
@@ -166,19 +166,19 @@ oracle_state_move(const struct slot_state *old, const struct slot_state *new, st
     case LOCK_SLOT_ACTIVE:
         if (new->state == LOCK_SLOT_ACTIVE)
             return same && (new->incarnation == old->incarnation || new->incarnation == old->incarnation + 1) ? NULL
-                : "an active slot became another life";
+                : "an active slot became another generation";
         if (new->state == LOCK_SLOT_FREE)
             return !lock_host_equal(by, owner) ? "somebody else freed an active slot"
                 : new->generation <= old->generation ? "a slot was freed without a new generation" : NULL;
         /* Of one that has left or was fenced since it sent that: the recoverer is over, or will be, and the next one goes on. */
-        return !same || new->incarnation != old->incarnation ? "a recovery of another life"
+        return !same || new->incarnation != old->incarnation ? "a recovery of another generation"
             : !lock_host_equal(new->recoverer, by) || !oracle_was_member(by) ? "its recoverer is not a member"
             : NULL;
     case LOCK_SLOT_RECOVERING:
         if (new->state == LOCK_SLOT_FREE)
             return new->generation <= old->generation ? "a slot was freed without a new generation"
                 : !lock_host_equal(old->recoverer, by) ? "it was freed by another than its recoverer" : NULL;
-        return new->state != LOCK_SLOT_RECOVERING || !same ? "a slot in recovery came to life"
+        return new->state != LOCK_SLOT_RECOVERING || !same ? "a slot in recovery became active"
             : !lock_host_equal(old->recoverer, by) && !oracle_is_gone(old->recoverer) ? "its recoverer is not recovered itself"
             : NULL;
     }

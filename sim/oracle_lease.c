@@ -172,7 +172,7 @@ oracle_joined(unsigned host)
         if (slot_key_is_of_slot(key, ls->geometry.volume_key, ls->self.slot) && key != ls->key && !oracle_is_joining(owner)
             && !oracle_has_tried(owner, key, ls->self)
             && queue_nexus_is_used(nexus))                  /* else it is registered anew before it is used */
-            sim_fail("host %u has joined as slot %u, and key %016llx of an older life is still registered", host, ls->self.slot,
+            sim_fail("host %u has joined as slot %u, and key %016llx of an older generation is still registered", host, ls->self.slot,
                      (unsigned long long)key);
     }
 }

@@ -242,7 +242,7 @@ run_tell_world(void)
 {
     const struct sim_config *c = &sim.config;
     const struct lock_geometry *g = &c->geometry;
-    TRACE("seed %" PRIu64 ": %u hosts, %u volumes, %u locks, %u paths; %s, fenced by %s type %u%s, wait %u ms; beat %u ms, late %u ms, "
+    TRACE("seed %" PRIu64 ": %u hosts, %u volumes, %u locks, %u paths; %s, fenced by %s type %u%s, wait %u ms; heartbeat %u ms, late %u ms, "
           "lease %u ms", sim.seed, c->hosts, c->volumes, c->locks, c->paths, g->lockop == LOCK_BY_CAW ? "compare-and-write" : "RESERVE(6)",
           g->fence == LOCK_FENCE_PR ? "reservations" : "time", g->pr_type, g->fence_needs_reset ? " and LUN RESET" : "",
           g->fence_wait_ms, g->beat_interval_ms, g->suspect_ms, g->lease_ms);

@@ -134,14 +134,14 @@ verdict_fences(unsigned host, const struct slot_state *victim)
     if (landed_ns == UINT64_MAX || verdict.renamed_ns[fiber_context()][victim->slot] > verdict.looks[fiber_context()][host].taken_ns)
         return;                         /* it has read who had the slot before */
     if (now_ns - landed_ns < g->suspect_ms * SIM_MS * 63 / 64)
-        sim_fail("host %u begins to fence slot %u, whose BEAT was seen to move %.1f ms ago", host, victim->slot,
+        sim_fail("host %u begins to fence slot %u, whose heartbeat advanced %.1f ms ago", host, victim->slot,
                  (double)(now_ns - landed_ns) / 1e6);
     if (now_ns - landed_ns >= lock_dead_ms(g) * SIM_MS * 63 / 64)
         return;                         /* it may take it for dead, whatever the network says */
     verdict.by_word[fiber_context()][host][victim->slot] = victim->generation;
     verdict.fence_ns[fiber_context()][host][victim->slot] = now_ns;
     if (is_heard_for(host, about, (g->lease_ms / 2 + 150) * SIM_MS))
-        sim_fail("host %u begins to fence host %u (slot %u), whose BEAT stands still for %.1f ms only, and its network hears it", host,
+        sim_fail("host %u begins to fence host %u (slot %u), whose heartbeat has been missing for %.1f ms only, and its network hears it", host,
                  about, victim->slot, (double)(now_ns - landed_ns) / 1e6);
 }
 
@@ -152,7 +152,7 @@ verdict_inherits(unsigned host, const struct slot_state *victim)
     uint64_t taken_ns = verdict.looks[fiber_context()][host].taken_ns, landed_ns = landed_before_ns(victim->slot, taken_ns);
     TRACE("host %u takes the place of host %d in slot %u", host, (int)victim->host_uuid[0] - 1, victim->slot);
     if (landed_ns != UINT64_MAX && taken_ns - landed_ns < (lock_dead_ms(g) * 63 / 64 - lock_gap_ms(g)) * SIM_MS)
-        sim_fail("host %u takes the place of slot %u, whose BEAT was seen to move %.1f ms ago", host, victim->slot,
+        sim_fail("host %u takes the place of slot %u, whose heartbeat advanced %.1f ms ago", host, victim->slot,
                  (double)(taken_ns - landed_ns) / 1e6);
 }
 

@@ -131,7 +131,7 @@ resign(struct copy *copy, bool replace)
     int error = replace ? vmfs_resign_same(copy->lun, options.label, &copy->super, why, sizeof why)
                         : vmfs_resign(copy->lun, &options, &copy->super, why, sizeof why);
     if (error == BOT_ERESERVED)
-        return command_fail(copy->command, BOT_EREFUSED, "the LUN is reserved by somebody who does not use it: botella volume "
+        return command_fail(copy->command, BOT_EREFUSED, "the LUN has a stale reservation: botella volume "
                             "reservations %s --clear", copy->source);
     return error ? command_fail(copy->command, error, "%s: %s; do it again", copy->source, *why ? why : bot_strerror(error)) : 0;
 }
@@ -166,7 +166,7 @@ show_plan(const json_t *plan)
 {
     bool copy = json_is_true(json_object_get(plan, "copy")), replace = json_is_true(json_object_get(plan, "replaces"));
     printf("%s of volume %s would %s.\n", copy ? "The copy" : "The label", json_text(plan, "label"),
-           !copy ? "be written" : replace ? "be taken for the original" : "become a volume of its own");
+           !copy ? "be written" : replace ? "be taken for the original" : "be resignatured as a new volume");
 }
 
 static bool
@@ -175,10 +175,10 @@ confirm(struct copy *copy, bool replace)
     if (copy->complete)
         return true;
     if (replace)
-        fprintf(stderr, "Volume %s was made on another LUN. If that one is still there and both are used, guests and data are mixed up:\n"
+        fprintf(stderr, "Volume %s was created on another LUN. If that one is still there and both are used, guests and data are mixed up:\n"
                         "it must be gone, or never be shown to these hosts again.\n", copy->super.label);
     return command_confirm(copy->command, command_has(copy->command, "yes"),
-                           replace ? "Take this copy for the volume?" : "Make this copy a volume of its own?");
+                           replace ? "Take this copy for the volume?" : "Resignature this copy as a new volume?");
 }
 
 static int

@@ -252,7 +252,7 @@ reserve6_works(struct probe *p)
     int write = probe_write(p, 1, 0, 3);
     int own = probe_write(p, 0, 0, 4);
     if (other != BOT_ERESERVED || read != BOT_ERESERVED || write != BOT_ERESERVED || own != 0) {
-        probe_note(p, "RESERVE(6): is accepted but does not shut out others");
+        probe_note(p, "RESERVE(6): is accepted but does not exclude other hosts");
         (void)probe_run(p, 0, LUN_RELEASE6);
         return false;
     }

@@ -440,7 +440,7 @@ probe_reservations(struct probe *p)
     probe_note(p, "persistent reservations: type %d works among %u hosts%s", (int)type, p->hosts,
                p->verdict.aptpl ? ", APTPL is accepted" : ", without APTPL");
     if (p->hosts < LUN_PROBE_HOSTS)
-        probe_note(p, "persistent reservations: not tried whether a preempt leaves the rights of a third host alone: that needs a third path");
+        probe_note(p, "persistent reservations: not tried whether a preempt leaves a third host's access intact: that needs a third path");
     if (!p->verdict.preempt_abort) {
         probe_note(p, "fencing: without PREEMPT AND ABORT writes in flight cannot be stopped");
         return 0;

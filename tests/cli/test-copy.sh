@@ -83,7 +83,7 @@ echo "# it is refused, then a volume of its own"
 expect 32 "this one is a copy" "$builddir/mount.botella" "$copy" "$dir"
 expect 0 "COPY of another LUN" volume scan
 expect 3 "not confirmed" volume resign "$copy"
-expect 0 "would become a volume of its own" volume resign "$copy" --dry-run
+expect 0 "would be resignatured as a new volume" volume resign "$copy" --dry-run
 expect 3 "in use now: host 'a'" volume resign "$lun" --force --yes
 expect 0 "it is no copy: nothing to do" volume resign "$lun" --yes
 expect 2 "cannot be a label" volume resign "$copy" --label 'a b'

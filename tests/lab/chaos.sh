@@ -17,7 +17,7 @@ Breaks a cluster on this machine in all the ways that docs/faults.md has a line 
   --all           each one once
   --for SECONDS   with --case or --all: begin no case later than that
   --list          their names, and what must happen
-It prints one line a case: what was done, what must happen, how long the guest stood still; then "chaos: ok", or "chaos: FAILED" with the
+It prints one line a case: what was done, what must happen, the guest's downtime; then "chaos: ok", or "chaos: FAILED" with the
 case, at which it ends.  The cluster is taken away in any event.
 HELP
 }
@@ -37,36 +37,36 @@ corosync-kill-all|kill -9 of corosync everywhere|the guest goes on, nobody is fe
 corosync-stop-1|SIGSTOP of corosync there for 1 s|the guest goes on, nobody is fenced
 corosync-stop-10|SIGSTOP of corosync there for 10 s|the guest goes on, nobody is fenced
 corosync-stop-60|SIGSTOP of corosync there for 60 s|the guest goes on, nobody is fenced
-mount-kill|kill -9 of mount.botella on the guest's host|the guest stands still for a moment and goes on with the next one; nobody is fenced
-mount-end|kill -9 of mount.botella there and of its keeper|the guest is ended, that is said; it comes back with the volume, by itself
-keeper-kill|kill -9 of the keeper of mount.botella there|the guest goes on, nobody is fenced
-keeper-stop-1|SIGSTOP of that keeper for 1 s|the guest goes on, nobody is fenced
-keeper-stop-10|SIGSTOP of that keeper for 10 s|the guest goes on, nobody is fenced
-keeper-stop-60|SIGSTOP of that keeper for 60 s|the guest goes on, nobody is fenced
-mount-stop-1|SIGSTOP of mount.botella there for 1 s|the guest stands still and goes on
+mount-kill|kill -9 of mount.botella on the guest's host|the guest stalls for a moment and goes on with the next one; nobody is fenced
+mount-end|kill -9 of mount.botella there and of its supervisor|the guest is ended, that is said; it comes back with the volume, by itself
+keeper-kill|kill -9 of the supervisor of mount.botella there|the guest goes on, nobody is fenced
+keeper-stop-1|SIGSTOP of that supervisor for 1 s|the guest goes on, nobody is fenced
+keeper-stop-10|SIGSTOP of that supervisor for 10 s|the guest goes on, nobody is fenced
+keeper-stop-60|SIGSTOP of that supervisor for 60 s|the guest goes on, nobody is fenced
+mount-stop-1|SIGSTOP of mount.botella there for 1 s|the guest stalls and goes on
 mount-stop-10|SIGSTOP of mount.botella there for 10 s, longer than the lease|the guest is ended; it comes back, here or elsewhere
 mount-stop-60|SIGSTOP of mount.botella there for 60 s|the guest is ended; it comes back, here or elsewhere
-host-freeze-1|all of the guest's host stands still for 1 s|the guest goes on; or, as `fast` suspects after 1 s, it boots elsewhere
-host-freeze-10|all of it stands still for 10 s|fenced; the guest boots elsewhere; what thaws writes nothing, and rejoins
-host-freeze-60|all of it stands still for 60 s|fenced; the guest boots elsewhere; what thaws writes nothing, and rejoins
+host-freeze-1|all of the guest's host is frozen for 1 s|the guest goes on; or, as `fast` suspects after 1 s, it boots elsewhere
+host-freeze-10|all of it is frozen for 10 s|fenced; the guest boots elsewhere; what thaws writes nothing, and rejoins
+host-freeze-60|all of it is frozen for 60 s|fenced; the guest boots elsewhere; what thaws writes nothing, and rejoins
 host-kill|everything on the guest's host is killed|fenced; the guest boots elsewhere
 cut-lan|its network is cut for 10 s|the host is called isolated; the guest goes on, nobody is fenced
 cut-san|its path to the array is cut for 20 s|its own host ends the guest; it comes back, here or elsewhere
 cut-both|both are cut for 20 s|fenced; the guest boots elsewhere; the host ends its own and rejoins
-split-2-1|the guest's host and the two others cannot hear each other for 10 s|nobody is fenced, as all beat on the LUN; the guest goes on
+split-2-1|the guest's host and the two others cannot hear each other for 10 s|nobody is fenced, as all have heartbeats on the LUN; the guest goes on
 two-cut|of two hosts, the third being off, each cannot hear the other for 10 s|nobody is fenced; the guest goes on
-array-freeze-3|the array stands still for 3 s|the guest stands still and goes on; nobody is fenced
+array-freeze-3|the array is frozen for 3 s|the guest stalls and goes on; nobody is fenced
 array-restart|the array is switched off and on again|nobody is fenced by another; all come back by themselves, the guest boots again
 array-restart-aptpl|the same with an array that keeps registrations (APTPL)|nobody is fenced; all come back by themselves, the guest boots again
-san-all-3|all hosts lose the LUN for 3 s, shorter than the lease|the guest stands still and goes on; nobody is fenced or loses its rights
+san-all-3|all hosts lose the LUN for 3 s, shorter than the lease|the guest stalls and goes on; nobody is fenced or loses its lease
 san-all-10|all hosts lose the LUN for 10 s, longer than the lease|nobody is fenced by another; all come back by themselves, the guest boots again
 full|the volume is full when the guest's host is killed|fenced, recovered; the guest boots elsewhere, and goes on when there is room
 saturated|all hosts write as fast as they can for 15 s|no lease is lost; the guest goes on
 recoverer-kill|the guest's host is killed, and so is who recovers it, once it has fenced it|the third host recovers both; the guest boots there
-recoverer-stop-10|the same, but its mount.botella stands still there for 10 s|the third host recovers both; the guest boots once
-recovery-array-freeze-2|the guest's host is killed; once it is fenced the array stands still for 2 s|nobody else is fenced; the guest boots elsewhere
+recoverer-stop-10|the same, but its mount.botella is stopped there for 10 s|the third host recovers both; the guest boots once
+recovery-array-freeze-2|the guest's host is killed; once it is fenced the array is frozen for 2 s|nobody else is fenced; the guest boots elsewhere
 recovery-split|the guest's host is killed while the two others cannot hear each other|nobody else is fenced; the guest boots once
-two-winners|two volumes, a cut network; each of two hosts stands still on one|one is fenced, where the arbiter says; each guest runs once
+two-winners|two volumes, a cut network; each of two hosts stalls on one|one is fenced, where the arbiter says; each guest runs once
 TABLE
 }
 chaos_names() { chaos_table | cut -d '|' -f 1; }
@@ -179,7 +179,7 @@ case_mount-end() { kill -KILL $(pid_of h1 botella-keeper) $(pid_of h1 mount.bote
 # Nobody would start the next mount.botella: so that other cases find one who does, the guest leaves and the volume is mounted anew.
 case_keeper-kill() {
     kill -KILL $(pid_of h1 botella-keeper)
-    until_true 20 "the end of the keeper" gone h1 botella-keeper
+    until_true 20 "the end of the supervisor" gone h1 botella-keeper
     sleep 7
     chaos_stood_still
     same_boot
@@ -355,7 +355,7 @@ chaos_heal() {
     goes_on "$there" 90 "$(last_of_all)"
     [[ $there == h1 ]] || on "$there" 120 botella migrate $GUEST h1 >"$LAB_DIR/migrate.log" 2>&1 || {
         cat "$LAB_DIR/migrate.log"
-        test_fail "the guest does not move back to h1"
+        test_fail "the guest does not migrate back to h1"
     }
     goes_on h1 60 "$(last_of_all)"
     until_true 30 "QEMU on h1 alone" only_qemu h1
@@ -395,7 +395,7 @@ chaos_case() {
     chaos_ms=$(longest_pause)
     chaos_heal
     chaos_judge h1
-    printf 'case|%s|%s|%s|stood still for %d.%d s%s\n' "$chaos_name" "$what" "$must" $((chaos_ms / 1000)) $((chaos_ms % 1000 / 100)) \
+    printf 'case|%s|%s|%s|downtime %d.%d s%s\n' "$chaos_name" "$what" "$must" $((chaos_ms / 1000)) $((chaos_ms % 1000 / 100)) \
         "$([[ $(boot_id h1) == "$chaos_boot" ]] && echo ', same boot' || echo ', new boot')"
     chaos_name=''
     chaos_count=$((chaos_count + 1))

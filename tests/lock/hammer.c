@@ -137,7 +137,7 @@ on_lost(void *arg, int error, const char *why)
 {
     struct member *m = arg;
     if (m->hammer->verbose)
-        printf("# process %u lost its rights: %s (%s)\n", m->number, why, bot_strerror(error));
+        printf("# process %u lost its lease: %s (%s)\n", m->number, why, bot_strerror(error));
     m->hammer->shared->lost++;
 }
 

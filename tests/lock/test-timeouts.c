@@ -82,7 +82,7 @@ test_nonsense_is_refused(void **unused)
     (void)unused;
     REFUSED(beat_interval_ms, 1, "interval");
     REFUSED(beat_interval_ms, 6000, "interval");
-    REFUSED(suspect_ms, 1499, "three beats");
+    REFUSED(suspect_ms, 1499, "three heartbeats");
     REFUSED(lease_ms, 5999, "twice");
     REFUSED(lease_ms, 46000, "45 s");
     REFUSED(fence_wait_ms, 60000, "guests");

@@ -223,7 +223,7 @@ two_paths(void **state)
     assert_int_equal(v.fence, LUN_FENCE_PR);
     assert_int_equal(v.pr_type, 7);
     assert_non_null(strstr(v.reasons, "among 2 hosts"));
-    assert_non_null(strstr(v.reasons, "not tried whether a preempt leaves the rights of a third host alone"));
+    assert_non_null(strstr(v.reasons, "not tried whether a preempt leaves a third host's access intact"));
     static const enum lie found[] = { LIE_PREEMPT_SHIFTS, LIE_RESERVES_NOTHING, LIE_PREEMPT_NOTHING };
     for (unsigned i = 0; i < ARRAY_SIZE(found); i++) {
         v = probe_liar(found[i]);
@@ -351,7 +351,7 @@ no_reserve6(void **state)
     (void)state;
     struct lun_verdict v = probe_liar(LIE_RESERVE6);
     assert_false(v.reserve6);
-    assert_non_null(strstr(v.reasons, "does not shut out"));
+    assert_non_null(strstr(v.reasons, "does not exclude other hosts"));
     assert_int_equal(v.lockop, LUN_LOCKOP_CAW);
 }
 

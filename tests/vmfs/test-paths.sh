@@ -15,7 +15,7 @@ if [[ -z ${BOTELLA_TEST_MOUNT-} ]]; then
 fi
 writers=3 dead=9         # the lease of profile fast is 6 s
 daemon='' loops=() tests=0
-declare -A ends=([one]='was taken over through' [two]='what was lost lands no more')    # what is said then
+declare -A ends=([one]='was taken over through' [two]='in-doubt writes are blocked')    # what is said then
 
 targets_begin
 host=host=a,hostid=00000001-0000-4000-8000-000000000000
@@ -127,7 +127,7 @@ over() {
     for loop in "${loops[@]}"; do wait "$loop" || failed "a writer failed: $(tail -n 3 "$dir/errors")"; done
     [[ ! -s $dir/errors ]] || failed "$(tail -n 3 "$dir/errors")"
     for ((i = 0; i < writers; i++)); do is_last "$i" || failed "writer $i finds something else than it wrote last"; done
-    ! grep -E "no rights|fenced|lease ran out" "$dir/mount.log" || failed "the host lost its rights"
+    ! grep -E "lost its lease|fenced|lease ran out|lease expired" "$dir/mount.log" || failed "the host lost its lease"
     echo "# blocks written: $(counts); times that writes of a dead path were ended: $(grep -c "${ends[$groups]}" "$dir/mount.log" || true)"
     umount "$dir/mnt"
     wait "$daemon" || failed "mount.botella did not end well"

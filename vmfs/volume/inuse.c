@@ -133,12 +133,12 @@ report_slot(const struct vmfs_super *super, uint16_t slot, const uint8_t *block,
     if (!err)
         uuid_unparse_lower(state.host_uuid, uuid);
     if (moves)
-        found(findings, VMFS_FOUND_LIVE, "host '%s' uses it now: its heartbeat in slot %u moves", err ? "?" : state.host_name,
+        found(findings, VMFS_FOUND_LIVE, "host '%s' uses it now: its heartbeat in slot %u is active", err ? "?" : state.host_name,
               slot);
     else if (err)
         found(findings, VMFS_FOUND_OLD, "slot %u cannot be read (%s)", slot, bot_strerror(err));
     else if (state.state != LOCK_SLOT_FREE)
-        found(findings, VMFS_FOUND_OLD, "host '%s' (%s) has slot %u and did not leave it; its heartbeat stands still",
+        found(findings, VMFS_FOUND_OLD, "host '%s' (%s) has slot %u and did not leave it; its heartbeat has stopped",
               state.host_name, uuid, slot);
 }
 

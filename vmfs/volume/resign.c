@@ -276,7 +276,7 @@ vmfs_resign_same(struct lun *lun, const char *label, struct vmfs_super *ret_supe
         return err;
     err = find(lun, queue, ret_super, why, why_size);
     if (!err && ret_super->incompat & VMFS_INCOMPAT_RESIGN) {
-        snprintf(why, why_size, "volume '%s' was begun to be made a volume of its own: that can only be finished", ret_super->label);
+        snprintf(why, why_size, "volume '%s' has an interrupted resignature: finish it without --replace", ret_super->label);
         err = BOT_EREFUSED;
     }
     if (!err) {
