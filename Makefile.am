@@ -23,7 +23,8 @@ EXTRA_DIST = setup .ci/run README.md
 CLEANFILES =
 PODS =
 
-LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(SHELL) $(top_srcdir)/build-aux/tap-driver.sh
+LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(top_srcdir)/tests/driver.sh $(top_srcdir)/build-aux/tap-driver.sh
+SH_LOG_DRIVER = $(top_srcdir)/tests/driver.sh $(top_srcdir)/build-aux/test-driver
 # Shell tests, *.sh: exit status only, 77 = skipped.
 TEST_EXTENSIONS = .sh
 AM_TESTS_ENVIRONMENT = CMOCKA_MESSAGE_OUTPUT=TAP; export CMOCKA_MESSAGE_OUTPUT; \
@@ -62,22 +63,9 @@ ALONE = tests/base/test-loop tests/base/test-rpc tests/base/test-worker tests/lu
 	tests/lock/test-lockspace tests/lock/test-voice tests/lock/hammer-% tests/cluster/test-% tests/hypervisor/test-% \
 	tests/migrate/test-migration tests/cli/% tests/daemon/%.sh
 
-# The parts of `make check`, each with summaries of its own: first what may run side by side, then what may not.
-check-unit:
-	+@$(MAKE) $(AM_MAKEFLAGS) check-two-ways WAYS='$(filter-out $(SYSTEM_TESTS),$(TESTS))'
-check-threads:
-	+@$(MAKE) $(AM_MAKEFLAGS) check-two-ways WAYS='$(THREAD_TESTS)'
-check-two-ways:
-	+@failed=0; \
-	$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(filter-out $(ALONE),$(WAYS))' || failed=1; \
-	$(MAKE) $(AM_MAKEFLAGS) -j1 check TESTS='$(filter $(ALONE),$(WAYS))' || failed=1; \
-	exit $$failed
-# Those that may run side by side.
-list-together:
-	@echo '$(filter-out $(ALONE) $(SYSTEM_TESTS),$(TESTS))'
-check-system:
-	+@$(MAKE) $(AM_MAKEFLAGS) check TESTS='$(SYSTEM_TESTS)'
+include tests/tiers.mk
+
 # The compiler's arguments for clang-tidy, one per line.
 print-lint-flags:
 	@printf '%s\n' $(DEFS) $(DEFAULT_INCLUDES) $(AM_CPPFLAGS) $(filter-out $(WARN_CFLAGS) $(SAN_CFLAGS),$(AM_CFLAGS))
-.PHONY: print-lint-flags check-unit check-two-ways check-system check-threads list-together
+.PHONY: print-lint-flags

@@ -3,9 +3,10 @@
 # tests/lint.sh reports each kind of fault in a new file, ignores exempt files and keeps the list of
 # exempt files current.  Runs on a small tree of its own.
 set -euo pipefail
+export MAKEFLAGS=''
 : "${srcdir:?}" "${builddir:?}"
 for tool in clang-format clang-tidy shellcheck; do
-    command -v "$tool" >/dev/null || { echo "skipped: $tool is not installed"; exit 77; }
+    command -v "$tool" >/dev/null || { echo "SKIP: needs $tool"; exit 77; }
 done
 
 work=$(mktemp -d)

@@ -15,7 +15,7 @@ TESTS += tests/lab/test-demo-check
 tests_lab_test_demo_check_SOURCES = tests/lab/test-demo-check.c tests/test.h lab/record.h
 tests_lab_test_demo_check_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 # The demo as a whole, and what labs leave behind: nothing.
-DEMO_TESTS = tests/lab/test-lab-clean.sh tests/lab/test-demo.sh
+DEMO_TESTS = tests/lab/test-lab-clean.sh tests/lab/test-demo.sh tests/lab/test-demo-quick.sh
 EXTRA_DIST += tests/lab/lists.sh
 dist_check_SCRIPTS += $(DEMO_TESTS)
 SYSTEM_TESTS += $(DEMO_TESTS)

@@ -1,0 +1,67 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# tests/run.sh and tests/parts.sh count correctly, and no kind of failure ends in exit status 0.
+# Runs automake's drivers on a few small tests of its own.
+set -euo pipefail
+: "${srcdir:?}"
+export MAKEFLAGS=''
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+cd "$work"
+
+make_test() {
+    printf '#!/bin/sh\n%s\n' "$2" >"$1"
+    chmod +x "$1"
+}
+make_test pass.sh 'exit 0'
+make_test fail.sh 'echo the cause; exit 1'
+make_test skip.sh 'echo SKIP: needs a LUN; exit 77'
+make_test cases 'printf "1..3\nok 1\nok 2\nnot ok 3\n"'
+make_test crash 'printf "1..1\nok 1\n"; exit 66'
+cat >Makefile <<'MAKEFILE'
+run = $(srcdir)/tests/driver.sh $(srcdir)/build-aux/$(1) --test-name $< --log-file $@ \
+    --trs-file $*.trs -- ./$<
+all: ; @:
+list-TESTS: ; @echo pass.sh fail.sh skip.sh cases crash absent.sh
+list-SERIAL_TESTS: ; @echo fail.sh
+list-TEST_HELPERS: ; @:
+%.log: %.sh ; @$(call run,test-driver)
+%.log: % ; @$(call run,tap-driver.sh)
+MAKEFILE
+
+# expect STATUS PATTERN COMMAND...: the pattern must match up to the end of the output.
+expect() {
+    local status=0 output
+    output=$("${@:3}" 2>&1) || status=$?
+    [[ $status != "$1" || ! $output =~ $2$ ]] || return 0
+    printf 'FAILED: %s: expected status %s and "%s", got %s:\n%s\n' "${*:3}" "$1" "$2" $status \
+        "$output"
+    exit 1
+}
+
+run=$srcdir/tests/run.sh
+expect 0 'PASS +[0-9]+\.[0-9] s  pass.sh.*1 passed, 0 failed, 0 skipped' "$run" pass.sh pass.sh
+expect 0 'skip.sh \(needs a LUN\).*1 passed, 0 failed, 1 skipped' "$run" pass.sh skip.sh
+expect 1 'FAILED: fail.sh.*the cause.*1 passed, 1 failed, 0 skipped' "$run" fail.sh pass.sh
+expect 1 '2 passed, 1 failed, 0 skipped' "$run" cases
+expect 1 '1 passed, 1 failed, 0 skipped' "$run" crash
+expect 1 '0 passed, 1 failed, 0 skipped' "$run" absent.sh
+expect 2 "unknown test 'other'.*" "$run" other
+make_test pass.sh 'exit 1'
+touch -d yesterday pass.sh
+expect 1 '0 passed, 1 failed, 0 skipped' "$run" pass.sh
+
+# parts COMMAND...: each argument is one part.
+parts() {
+    local command
+    # shellcheck source=tests/parts.sh
+    . "$srcdir/tests/parts.sh"
+    for command; do
+        part sh -c "$command"
+    done
+    parts_summary
+}
+expect 0 '1 passed, 0 failed, 1 skipped' parts true "'$run' skip.sh"
+expect 1 '3 passed, 2 failed, 0 skipped' parts false "'$run' cases" true
+expect 1 '5 passed, 1 failed, 0 skipped' parts 'echo 5 passed, 0 failed, 0 skipped; exit 1'

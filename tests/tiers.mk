@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Which tests run when (docs/testing.md).  tests/test-tiers.sh checks these lists.
+
+QUICK_SYSTEM_TESTS += tests/lab/test-demo-quick.sh
+
+# Exhaustive searches, and the conformance runs against the two slow iSCSI targets.
+LONG_TESTS += \
+	tests/lun/conform-istgt.sh tests/lun/conform-lio.sh \
+	tests/vmfs/test-journal-crash tests/vmfs/test-tree-crash tests/vmfs/test-space-crash \
+	tests/vmfs/test-snapshot-crash tests/vmfs/test-io-errors tests/vmfs/test-clone \
+	tests/vmfs/test-grow tests/vmfs/test-resign tests/vmfs/fuzz-journal.sh \
+	tests/sim/test-mutations.sh tests/models/test-models.sh
+
+# Quick tests that run under this sanitizer only without --quick: they mostly wait for timeouts,
+# become slow with it, or run no compiled code.
+SLOW_UNDER_ASAN = $(tree_tests) tests/lab/test-chaos.sh tests/lun/paths-tgt.sh \
+	tests/lock/test-lockspace tests/lock/test-heir tests/lock/hammer-file.sh \
+	tests/vmfs/test-snap-small tests/vmfs/test-repair tests/vmfs/test-repair-space \
+	tests/vmfs/test-places tests/vmfs/fuzz-tree tests/sim/test-seeds.sh \
+	tests/hypervisor/test-guest tests/cli/test-bad-input.sh
+SLOW_UNDER_TSAN = tests/lun/test-probe tests/lock/test-keys \
+	tests/vmfs/test-many tests/vmfs/test-places tests/vmfs/test-scrub
+
+UNIT_TESTS = $(filter-out $(SYSTEM_TESTS),$(TESTS))
+QUICK_UNIT_TESTS = $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
+QUICK_TIER = $(QUICK_UNIT_TESTS) $(QUICK_SYSTEM_TESTS)
+LONG_TIER = $(sort $(LONG_TESTS) $(filter-out $(QUICK_SYSTEM_TESTS),$(SYSTEM_TESTS)))
+QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS))
+QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
+
+SERIAL_TESTS = $(filter $(ALONE) $(SYSTEM_TESTS),$(TESTS))
+PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
+TEST_HELPERS = $(filter-out $(TESTS),$(check_PROGRAMS))
+NAMED_TESTS = $(LONG_TESTS) $(QUICK_SYSTEM_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
+	$(SLOW_UNDER_TSAN)
+
+# `make list-VARIABLE` prints one word per line.
+list-%:
+	@$(if $(strip $($*)),printf '%s\n' $($*),:)
+
+check-unit:
+	@$(top_srcdir)/tests/run.sh $(UNIT_TESTS)
+check-threads:
+	@$(top_srcdir)/tests/run.sh $(THREAD_TESTS)
+check-system:
+	@$(top_srcdir)/tests/run.sh $(SYSTEM_TESTS)
+.PHONY: check-unit check-threads check-system
