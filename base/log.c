@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,23 @@
 #include <unistd.h>
 
 static bool want_debug;
+
+/* libqb silently drops a message while another thread is logging, so callers take turns. */
+void
+log_write(int priority, const char *format, ...)
+{
+    static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
+    char text[1024];
+    va_list args;
+    if (priority == LOG_DEBUG && !want_debug)
+        return;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    pthread_mutex_lock(&mutex);
+    qb_log((uint8_t)priority, "%s", text);
+    pthread_mutex_unlock(&mutex);
+}
 
 static void
 target_setup(int target)

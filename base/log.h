@@ -9,11 +9,14 @@
 #include <qb/qblog.h>
 #include <stdbool.h>
 
-#define log_err(...)   qb_log(LOG_ERR, __VA_ARGS__)
-#define log_warn(...)  qb_log(LOG_WARNING, __VA_ARGS__)
-#define log_note(...)  qb_log(LOG_NOTICE, __VA_ARGS__)
-#define log_info(...)  qb_log(LOG_INFO, __VA_ARGS__)
-#define log_debug(...) qb_log(LOG_DEBUG, __VA_ARGS__)
+#define log_err(...)   log_write(LOG_ERR, __VA_ARGS__)
+#define log_warn(...)  log_write(LOG_WARNING, __VA_ARGS__)
+#define log_note(...)  log_write(LOG_NOTICE, __VA_ARGS__)
+#define log_info(...)  log_write(LOG_INFO, __VA_ARGS__)
+#define log_debug(...) log_write(LOG_DEBUG, __VA_ARGS__)
+
+/* Logs one message.  Any thread may call it, but no signal handler. */
+void log_write(int priority, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Starts logging for program 'name': to syslog, and to standard error with times if 'to_stderr'.  With 'debug' debug
  * messages too.  Call once per process, before threads start (after fork, if the process forks). */

@@ -1,14 +1,15 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-base_tests = tests/base/test-conf tests/base/test-crc32c tests/base/test-file tests/base/test-loop tests/base/test-rpc tests/base/test-siphash tests/base/test-text tests/base/test-wire tests/base/test-worker
+base_tests = tests/base/test-conf tests/base/test-crc32c tests/base/test-file tests/base/test-log tests/base/test-loop tests/base/test-rpc tests/base/test-siphash tests/base/test-text tests/base/test-wire tests/base/test-worker
 check_PROGRAMS += $(base_tests)
 TESTS += $(base_tests)
-THREAD_TESTS += tests/base/test-loop tests/base/test-rpc
+THREAD_TESTS += tests/base/test-log tests/base/test-loop tests/base/test-rpc
 tests_base_test_conf_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_base_test_crc32c_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 # What is made durable.
 SYNCS = tests/base/syncs.c tests/base/syncs.h
 tests_base_test_file_SOURCES = tests/base/test-file.c $(SYNCS)
 tests_base_test_file_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+tests_base_test_log_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_base_test_loop_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_base_test_rpc_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_base_test_siphash_LDADD = $(BASE_LIBS) $(TEST_LIBS)
