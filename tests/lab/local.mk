@@ -8,8 +8,8 @@ EXTRA_DIST += tests/lab/common.sh tests/lab/chaos.sh tests/lab/chaos-combined.sh
 dist_check_SCRIPTS += $(LAB_TESTS)
 SYSTEM_TESTS += $(LAB_TESTS)
 # What chaos.sh runs, and the demo's judge, need none of that.
-dist_check_SCRIPTS += tests/lab/test-chaos.sh
-TESTS += tests/lab/test-chaos.sh
+dist_check_SCRIPTS += tests/lab/test-chaos.sh tests/lab/test-kill-time.sh
+TESTS += tests/lab/test-chaos.sh tests/lab/test-kill-time.sh
 check_PROGRAMS += tests/lab/test-demo-check
 TESTS += tests/lab/test-demo-check
 tests_lab_test_demo_check_SOURCES = tests/lab/test-demo-check.c tests/test.h lab/record.h
