@@ -297,4 +297,9 @@ int lockspace_registrations(struct lockspace *ls, struct lock_registrations *ret
  * -EOPNOTSUPP as above; errors of the LUN. */
 int lockspace_forget_key(struct lockspace *ls, uint64_t key) BOT_CHECK_RESULT;
 
+/* The caller knows that no host fenced so far has ever had a session with this LUN (their slots
+ * were copied from another one), so our registration need not outlive us because of them.  Call it
+ * while no recovery is running. */
+void lockspace_forget_fenced(struct lockspace *ls);
+
 #endif

@@ -186,6 +186,15 @@ ls_fence_outlives(struct lockspace *ls)
     return fenced_is_away(ls);
 }
 
+void
+lockspace_forget_fenced(struct lockspace *ls)
+{
+    SCOPED_LOCK(&ls->mutex);
+    ls->keep_keys = false;
+    memset(ls->fenced, 0, sizeof ls->fenced);
+    pthread_cond_broadcast(&ls->recover_cond);      /* it updates our STATE */
+}
+
 int
 lockspace_forget_key(struct lockspace *ls, uint64_t key)
 {

@@ -89,6 +89,7 @@ expect 0 "it is no copy: nothing to do" volume resign "$lun" --yes
 expect 2 "cannot be a label" volume resign "$copy" --label 'a b'
 expect 0 "mounted beside the original" volume resign LABEL=fast --yes
 grep -q "guest broken stays as it is" "$dir/last.err" || fail "nothing is said of a wrong guest.conf"
+expect 0 "Registered: 0 keys" volume reservations "$copy"       # host a has never been connected to the copy
 label=$(volume scan --json | jq -r '.[].label | select(. != "fast")')
 [[ $label =~ ^fast-[0-9a-f]{8}$ ]] || fail "its label: $label"
 expect 0 "nothing to do" volume resign "$copy" --yes
@@ -146,4 +147,14 @@ up a label:fast
 grep -q 'uuid = 00000099' "$dir/a/vms/web/guest.conf" || fail "its guest is another one"
 down a
 fsck "$copy"
+
+echo "# --force on the LUN that a dead host really used: the reservation stays to keep that host out"
+up a label:fast
+pid=$(volume show fast --json | jq .pid)
+kill -9 "${running[a]}" "$pid" 2>/dev/null || true
+kill_hard a
+umount -l "$dir/a"
+expect 0 "Cleared" volume reservations "$copy" --clear --yes
+expect 0 "mounted beside the original" volume resign "$copy" --force --yes
+expect 0 "Reserved:   yes" volume reservations "$copy"
 echo "ok"

@@ -510,6 +510,27 @@ test_kept_key_is_told(void **unused)
     fenced_goes_on(&hosts);
 }
 
+/* Only hosts that are fenced after lockspace_forget_fenced() make the registration stay. */
+static void
+test_forgotten_hosts_keep_no_key(void **unused)
+{
+    (void)unused;
+    for (unsigned again = 0; again < 2; again++) {
+        struct hosts hosts;
+        static struct lock_registrations all;
+        hosts_open(&hosts, LOCK_BY_CAW, 1);
+        struct host *a = host_join(&hosts, 0);
+        fence(a, host_join(&hosts, 1));
+        lockspace_forget_fenced(a->ls);
+        if (again)
+            fence(a, host_join(&hosts, 2));
+        host_leave(a);
+        assert_int_equal(lockspace_registrations(host_join(&hosts, 3)->ls, &all), 0);
+        assert_int_equal(all.count, 1 + again);
+        hosts_close(&hosts);
+    }
+}
+
 /* A host has left, and who joins takes its reservation over.  Its lease runs out before it is through: it ends as a host that dies, and the
  * reservation stands until its slot is recovered, and after. */
 static void
@@ -558,6 +579,7 @@ main(void)
         cmocka_unit_test(test_late_joining_key_lets_nobody_in),
         cmocka_unit_test(test_late_joining_key_is_fenced),
         cmocka_unit_test(test_kept_key_is_told),
+        cmocka_unit_test(test_forgotten_hosts_keep_no_key),
         cmocka_unit_test(test_lease_ends_while_joining),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

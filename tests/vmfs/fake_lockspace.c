@@ -832,6 +832,13 @@ lockspace_absent_until_ns(struct lockspace *ls, const uint8_t host_uuid[16])
     return 0;
 }
 
+/* This lockspace has no registrations that could outlive a host. */
+void
+lockspace_forget_fenced(struct lockspace *ls)
+{
+    (void)ls;
+}
+
 int
 lockspace_recover(struct lockspace *ls, unsigned slot, uint32_t generation, uint64_t timeout_ms)
 {

@@ -11,6 +11,9 @@
  * All other blocks, and the journals, go on to have the uuid that the volume was made with (vmfs_super_made_as()), so nothing has to be
  * rewritten.  What stands for the volume elsewhere is of this LUN alone and can stay: reservation keys, slots, lock records.
  *
+ * The hosts in the slots of a copy were connected to the original, so no reservation has to stay behind to keep them out of this LUN.
+ * That is known only if the LUN has another identity and no registrations: not with --force on the original, nor after an interruption.
+ *
  * Guests must be others than those of the original, as both may be seen by the same hosts: with the same UUID they would have the same MAC
  * addresses, and those that ran when the copy was made are wanted, so failover would start them at once.
  *
@@ -94,9 +97,19 @@ find(struct lun *lun, struct lun_queue *queue, struct vmfs_super *ret_super, cha
     return err;
 }
 
+/* False also if the array does not say. */
+static bool
+has_no_registrations(struct lun_queue *queue)
+{
+    uint64_t keys[LUN_PR_KEYS_MAX];
+    struct lun_pr pr = { .keys = keys };
+    struct lun_io io = { .op = LUN_PR_READ_KEYS, .pr = &pr };
+    return lun_run(queue, &io) >= 0 && pr.key_count == 0;
+}
+
 /* One that was interrupted goes on with what it has; and writes nothing here, as the LUN may be reserved by whoever was interrupted. */
 static int
-begin(struct lun *lun, const struct vmfs_resign_options *options, char *why, size_t why_size)
+begin(struct lun *lun, const struct vmfs_resign_options *options, bool *ret_unused_copy, char *why, size_t why_size)
 {
     struct lun_queue *queue;
     struct vmfs_super super;
@@ -104,6 +117,7 @@ begin(struct lun *lun, const struct vmfs_resign_options *options, char *why, siz
     if (err)
         return err;
     err = find(lun, queue, &super, why, why_size);
+    *ret_unused_copy = !err && !has_identity(&super, &lun->info) && has_no_registrations(queue);
     if (!err && (!(super.incompat & VMFS_INCOMPAT_RESIGN) || !has_identity(&super, &lun->info))) {
         set_uuid(&super);
         set_identity(&super, &lun->info);
@@ -251,14 +265,17 @@ vmfs_resign(struct lun *lun, const struct vmfs_resign_options *options, struct v
 {
     struct vmfs_mount_options mount = { .host_name = "resign", .resigns = true };
     struct renewing renewing = { .options = options, .why = why, .why_size = why_size };
+    bool unused_copy = false;
     if (uuid_parse(VMFS_RESIGN_HOST_ID, mount.host_uuid))
         return -EINVAL;
-    int err = begin(lun, options, why, why_size);
+    int err = begin(lun, options, &unused_copy, why, why_size);
     if (!err)
         err = vmfs_mount(lun, &mount, &renewing.vol, why, why_size);
     if (err)
         return err;
     err = vmfs_recover_all(vmfs_lockspace(renewing.vol), vmfs_super(renewing.vol), why, why_size);
+    if (!err && unused_copy)
+        lockspace_forget_fenced(vmfs_lockspace(renewing.vol));
     if (!err)
         err = renew_guests(&renewing);
     if (!err)
