@@ -140,7 +140,7 @@ const struct api_verb api_moving_verbs[] = {
         .flags = API_MUTATES,
         .params = {
             ARG("task", "TASK", "id of the task, such as h1:17"),
-            SWITCH("no_wait", "do not wait until the task has ended"),
+            SWITCH("no_wait", "do not wait for the task to stop"),
         },
     },
     { 0 },

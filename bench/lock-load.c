@@ -95,7 +95,7 @@ static void
 on_lost(void *arg, int error, const char *why)
 {
     struct member *m = arg;
-    fprintf(stderr, "lock-load: host %u lost its rights: %s (%s)\n", m->number, why, bot_strerror(error));
+    fprintf(stderr, "lock-load: host %u lost its lease: %s (%s)\n", m->number, why, bot_strerror(error));
 }
 
 static const struct lockspace_ops member_ops = { .replay = on_replay, .wanted = on_wanted, .lost = on_lost };

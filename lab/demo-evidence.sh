@@ -80,7 +80,7 @@ evidence_figures() {
         "$failover_detect_ms" "suspected by heartbeat and network; fencing begins" \
         "$(ms "$fenced_ns" "$cut_ns")" "fenced: nothing of h2 reaches the LUN any more" \
         "$(ms "$replayed_ns" "$cut_ns")" "its journal is replayed" \
-        "$(ms "$recovered_ns" "$cut_ns")" "its slot is free: its locks are nobody's" \
+        "$(ms "$recovered_ns" "$cut_ns")" "its slot is free: its locks are released" \
         "$failover_running_ms" "the guest's CPUs run on h3: what is ours took $failover_running_ms ms" \
         "$failover_guest_ms" "its first new record is on the disk: its own boot took $((failover_guest_ms - failover_running_ms)) ms"
     echo "   Guests run under $(evidence_accel) here."

@@ -167,7 +167,7 @@ demo_migrate() {
     resume_ns=$(cpus_ns h2 RESUME)
     [[ -n $stop_ns && -n $resume_ns && -n $copying_ns && -n $ping_lost ]] || demo_failed "the witnesses of the migration are silent"
     migrate_downtime_ms=$(awk -v from="$stop_ns" -v to="$resume_ns" 'BEGIN { printf "%.0f", (to - from) / 1e6 + 0.5 }')
-    echo "   moved in $migrate_total_ms ms; stood still for $migrate_downtime_ms ms; $ping_lost pings lost"
+    echo "   migrated in $migrate_total_ms ms; downtime $migrate_downtime_ms ms; $ping_lost pings lost"
     wait_records h2 $RECORDS 60
 }
 
@@ -187,7 +187,7 @@ demo_kill() {
         node_cut h2 all down
     fi
     lab_wait 20 "the end of h2's processes" demo_h2_empty || demo_failed "h2's processes do not end"
-    echo "   from here on nobody is told anything"
+    echo "   no operator action from here on"
     wait_records h3 $RECORDS 120
     [[ $sabotage != double ]] || sabotage_second_start
 }

@@ -195,7 +195,7 @@ join_watch(struct join *j, const struct slot_state *old)
         if (again == 0 && (r != 0 || beat.sequence != first.sequence)) {
             if (j->why)
                 snprintf(j->why, j->why_size, "a host with the uuid of this one has the volume mounted as '%s' (slot %u); if one machine was "
-                         "copied from the other, this one has to join the cluster anew", old->host_name, old->slot);
+                         "copied from the other, this one has to join the cluster again", old->host_name, old->slot);
             return BOT_EIDENTITY;
         }
     }

@@ -72,7 +72,7 @@ paths_hold(struct lockspace *ls)
     uint64_t ms = ls->hold_ms ? ls->hold_ms : ls->geometry.suspect_ms / PATHS_HOLD_PART;
     if (guard_hold_kernel(ls->guard, ms) < 0) {
         if (ls->hold_ms == 0)
-            log_note("lock: a path is back, and not registered before what is under way over the others has ended");
+            log_note("lock: a path is back; it is registered once the I/O in flight on the other paths completes");
         ls->hold_ms = MIN_OF(2 * ms, ls->geometry.suspect_ms / 4ull);
         paths_hold_later(ls, ms);
         return false;

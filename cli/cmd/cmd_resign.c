@@ -142,7 +142,7 @@ show_resigned(const json_t *result)
     const char *label = json_text(result, "label"), *uuid = json_text(result, "uuid");
     size_t guests = json_array_size(json_object_get(result, "guests"));
     if (!json_is_true(json_object_get(result, "resigned")))
-        printf("Volume %s (%s) was made on this LUN, it is no copy: nothing to do.\n", label, uuid);
+        printf("Volume %s (%s) was created on this LUN, it is no copy: nothing to do.\n", label, uuid);
     else if (json_is_true(json_object_get(result, "replaces")))
         printf("Volume %s (%s) belongs to this LUN; it can be mounted.\n", label, uuid);
     else

@@ -37,7 +37,7 @@ log_in(const struct iscsi_login *login, char *why, size_t why_size)
     if (iscsi_connect_sync(context, login->portal) == 0 && iscsi_login_sync(context) == 0)
         return context;
     const char *text = iscsi_get_error(context);
-    snprintf(why, why_size, "%s%s%s does not answer or does not let us in: %.*s", login->portal, login->target[0] ? ", " : "", login->target,
+    snprintf(why, why_size, "%s%s%s does not respond or refuses the login: %.*s", login->portal, login->target[0] ? ", " : "", login->target,
              (int)strcspn(text, "\n"), text);
     iscsi_destroy_context(context);
     return NULL;
@@ -81,7 +81,7 @@ prepare(const char *portal, const struct lun_options *options, struct iscsi_logi
     struct iscsi_login secret;
     char text[ISCSI_PORTAL_MAX + 32];
     if (strlen(portal) > ISCSI_PORTAL_MAX || strpbrk(portal, ",/?")) {
-        snprintf(why, why_size, "%.60s is not a portal: HOST or HOST:PORT is wanted", portal);
+        snprintf(why, why_size, "%.60s is not a portal: expected HOST or HOST:PORT", portal);
         return -EINVAL;
     }
     snprintf(text, sizeof text, "iscsi://%s/iqn.x/0", portal);      /* the portal is checked and completed like any other */

@@ -215,7 +215,7 @@ look_around(struct look *look, struct iscsi_lun *lun, struct lun_info *ret_info,
     unsigned path = choose_path(look);
     if (path == look->count)
         return lun_why(why, why_size, look->sessions[0].error ? look->sessions[0].error : -ETIMEDOUT, "%s",
-                       look->sessions[0].why[0] ? look->sessions[0].why : "the portal does not answer");
+                       look->sessions[0].why[0] ? look->sessions[0].why : "the portal does not respond");
     int error = same_identity(look, path, why, why_size);
     if (error < 0)
         return error;
@@ -344,7 +344,7 @@ iscsi_look_at_logins(struct iscsi_lun *lun, char *why, size_t why_size)
         return lun_why(why, why_size, r, "%s: a second login failed: %s", lun->source.portals[0], bot_strerror(r));
     lun->logins_end = r == 1;
     if (r == 0)
-        log_warn("lun: %s does not end a session when its names log in again (RFC 7143, 6.3.5): what a lost path had under way ends "
+        log_warn("lun: %s does not close a session when its names log in again (RFC 7143, 6.3.5): what a lost path had under way ends "
                  "as unknown, and no other host can end our sessions", lun->source.target);
     return 0;
 }

@@ -514,12 +514,12 @@ iscsi_session_tick(struct iscsi_session *session, uint64_t now)
     case ISCSI_LOGOUT:
         if (now < session->state_since_ns + LOGOUT_TIMEOUT_NS)
             return session->state_since_ns + LOGOUT_TIMEOUT_NS;
-        doom(session, -ETIMEDOUT, "%s does not answer to the logout", session->login.portal);
+        doom(session, -ETIMEDOUT, "%s does not respond to the logout", session->login.portal);
         return now;
     default:
         if (now < session->state_since_ns + LOGIN_TIMEOUT_NS)
             return session->state_since_ns + LOGIN_TIMEOUT_NS;
-        doom(session, -ETIMEDOUT, "%s does not answer", session->login.portal);
+        doom(session, -ETIMEDOUT, "%s does not respond", session->login.portal);
         return now;
     }
 }

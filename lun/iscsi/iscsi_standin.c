@@ -87,7 +87,7 @@ finish(struct iscsi_standin *s, enum standin_event_kind kind, bool one_group, ui
     unsigned path = s->step.path, over = s->step.over;
     const char *portal = s->lun->source.portals[path], *other = s->lun->source.portals[over];
     if (kind == STANDIN_LOGGED_IN)
-        log_note("lun: what %s had under way has ended: its session was taken over through %s", portal, other);
+        log_note("lun: the commands in flight on %s were aborted: its session was reinstated through %s", portal, other);
     if (kind == STANDIN_TRIED)
         log_note("lun: %s and %s are of %s", portal, other, one_group ? "one portal group" : "two portal groups");
     leave(s, 0);

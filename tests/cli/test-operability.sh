@@ -158,7 +158,7 @@ expect 32 "this one is a copy" mount_copy 00000097-0000-4000-8000-000000000000
 expect 3 "not confirmed" a volume resign "$dir/copy"
 expect 0 "would be taken" a volume resign "$dir/copy" --replace --dry-run
 expect 32 "this one is a copy" mount_copy 00000097-0000-4000-8000-000000000000
-expect 0 "was made on this LUN" a volume resign "$lun" --yes
+expect 0 "was created on this LUN" a volume resign "$lun" --yes
 expect 0 "belongs to this LUN;" a volume resign "$dir/copy" --replace --yes
 expect 0 "" mount_copy 00000097-0000-4000-8000-000000000000
 [[ $(cat "$dir/mnt-a/data/file") == $'content\nmore' ]] || fail "the copy's data"

@@ -125,9 +125,9 @@ only_fenced() {
     fenced
     [[ $(recoveries | sort -u) == "$1" ]] || test_fail "fenced were" $(recoveries | sort -u)
 }
-# Volumes on which a host has lost its rights, fenced or not; with `rejoin` it may be back already.
+# Volumes on which a host has lost its lease, fenced or not; with `rejoin` it may be back already.
 volumes_lost() { case_events 'select(.event == "volume.lost") | .volume'; }
-nobody_lost() { [[ -z $(volumes_lost) ]] || test_fail "a host has lost its rights"; }
+nobody_lost() { [[ -z $(volumes_lost) ]] || test_fail "a host has lost its lease"; }
 state_is() { [[ $(on "$1" 10 botella status --json | jq -r ".failover.hosts[] | select(.host == \"$2\") | .state") == "$3" ]]; }
 # sees_volumes HOST COUNT: so many are mounted there, and it has not lost them.
 sees_volumes() { [[ $(on "$1" 20 botella volume ls --json | jq '[.[] | select(.lost == null)] | length') == "$2" ]]; }

@@ -88,7 +88,7 @@ grep -qx "taken away" "$dir/out" || fail "the cluster stays"
 TRY_REAL=yes try 0 "chaos: ok cases=$(wc -l <<<"$all")" --all
 ! grep -q "not found\|unbound" "$dir/out" || fail "a case is broken"
 TRY_REAL=yes TRY_LOSES=h3 try 1 "chaos: FAILED case=saturated after=0" --case saturated
-grep -q "^FAILED: a host has lost its rights" "$dir/out" || fail "a lease that was lost is not told"
+grep -q "^FAILED: a host has lost its lease" "$dir/out" || fail "a lease that was lost is not told"
 
 for bad in "--case nix" --seed "--seed x" "--minutes -1" --frob; do
     # shellcheck disable=SC2086

@@ -42,7 +42,7 @@ volume() {
     /t/mkfs.botella -L block "$1" >/tmp/made || return
     kernel_waits 30
     cat /tmp/made
-    grep -q "fenced by persistent reservation .*; tried, it works" /tmp/made && /t/fsck.botella "$1" &&
+    grep -q "fenced by persistent reservation .*; verified by the probe" /tmp/made && /t/fsck.botella "$1" &&
         ! /t/mkfs.botella --no-probe --lockop caw --fence time --force "$1"
 }
 # The disk that has come since the last call.

@@ -207,9 +207,9 @@ perl -MSocket -e 'socket(S, PF_INET, SOCK_STREAM, 0) and bind(S, pack_sockaddr_i
 daemons+=($!)
 listens() { (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; }
 wait_for 10 listens
-expect "mount: portal that takes connections and says nothing" 32 "127.0.0.1:$port does not answer" "$builddir/mount.botella" "$url" "$dir/a" \
+expect "mount: portal that takes connections and says nothing" 32 "127.0.0.1:$port does not respond" "$builddir/mount.botella" "$url" "$dir/a" \
     -o "$(options 1)"
-expect "mkfs: portal that takes connections and says nothing" 1 "127.0.0.1:$port does not answer" "$builddir/mkfs.botella" "$url"
+expect "mkfs: portal that takes connections and says nothing" 1 "127.0.0.1:$port does not respond" "$builddir/mkfs.botella" "$url"
 expect "mount: an address that is none" 32 "iscsi://" "$builddir/mount.botella" iscsi://nonsense "$dir/a" -o "$(options 1)"
 expect "mount: secret file that others can read" 32 "mode 0600" "$builddir/mount.botella" "$url" "$dir/a" \
     -o "$(options 1 "secret-file=$dir/secret")"
