@@ -154,6 +154,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/ctl_bypass.c \
 	vmfs/mount/ctl_disks.c \
 	vmfs/mount/ctl_grow.c \
+	vmfs/mount/ctl_inventory.c \
 	vmfs/mount/ctl_json.c \
 	vmfs/mount/ctl_locks.c \
 	vmfs/mount/ctl_restart.c \

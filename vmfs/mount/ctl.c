@@ -307,6 +307,8 @@ VOLUME_CALL(run_lock_list, vmfs_ctl_lock_list)
 VOLUME_CALL(run_lock_show, vmfs_ctl_lock_show)
 CALL(run_restart, vmfs_ctl_restart, &ctl->options)
 VOLUME_CALL(run_usage, vmfs_ctl_usage)
+VOLUME_CALL(run_names, vmfs_ctl_guest_names)
+VOLUME_CALL(run_describe, vmfs_ctl_guest_describe)
 VOLUME_CALL(run_grow, vmfs_ctl_grow)
 VOLUME_CALL(run_registrations, vmfs_ctl_registrations)
 VOLUME_CALL(run_forget_key, vmfs_ctl_forget_key)
@@ -344,6 +346,8 @@ static const struct verb verbs[] = {
     { "guest.take_back", run_take_back },
     { "guest.show", run_show },
     { "guest.list", run_list },
+    { "guest.names", run_names },
+    { "guest.describe", run_describe },
     { "guest.set_wanted", run_set_wanted },
     { "guest.write_config", run_write_config },
     { "guest.read_config", run_read_config },

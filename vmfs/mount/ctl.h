@@ -76,6 +76,11 @@ int vmfs_ctl_bypass_list(struct vmfs_volume *vol, const json_t *args, json_t **r
 
 int vmfs_ctl_usage(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 
+/* --- ctl_inventory.c: the same ------------------------------------------------------------------------------------------ */
+
+int vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+
 /* --- ctl_restart.c: the same, but that it does not return if it can be done ------------------------------------------------- */
 
 int vmfs_ctl_restart(const struct vmfs_ctl_options *options, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;

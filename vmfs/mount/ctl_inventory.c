@@ -1,0 +1,177 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The calls guest.names and guest.describe, from which botellad builds its inventory. */
+#include "vmfs/mount/ctl.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define GUESTS_DIR "vms"
+#define CONF_NAME "guest.conf"
+#define CONF_BYTES_MAX (256 * 1024)
+#define NAMES_MAX 4096
+
+struct names {
+    json_t *list;
+    uint64_t cookie;
+    unsigned seen;
+    bool more;
+};
+
+static bool
+add_name(void *arg, const char *name, uint64_t inode, uint32_t generation, uint8_t type,
+         uint64_t cookie)
+{
+    struct names *names = arg;
+    (void)inode, (void)generation;
+    names->cookie = cookie;
+    names->seen++;
+    if (type != DT_DIR || text_check_name(name))
+        return true;
+    names->more = json_array_size(names->list) == NAMES_MAX;
+    if (!names->more)
+        json_array_append_new(names->list, json_string(name));
+    return !names->more;
+}
+
+static int
+list_names(struct vmfs_inode *dir, const char *known, json_t **ret_result)
+{
+    struct names names = { 0 };
+    struct stat st;
+    char stamp[80];
+    int err = vmfs_stat(dir, &st);
+    if (err)
+        return err;
+    snprintf(stamp, sizeof stamp, "%llu:%lld.%ld:%lu", (unsigned long long)st.st_ino,
+             (long long)st.st_ctim.tv_sec, st.st_ctim.tv_nsec, (unsigned long)st.st_nlink);
+    if (known && strcmp(known, stamp) == 0) {
+        *ret_result = json_pack("{s:s}", "stamp", stamp);
+        return 0;
+    }
+    names.list = json_array();
+    do {
+        names.seen = 0;
+        err = vmfs_readdir(dir, names.cookie, add_name, &names);
+    } while (!err && names.seen && !names.more);
+    *ret_result = json_pack("{s:s, s:o, s:b}", "stamp", stamp, "names", names.list, "more",
+                            names.more);
+    return err;
+}
+
+static bool
+is_absent(int err)
+{
+    return err == -ENOENT || err == -ENOTDIR || err == -ESTALE;
+}
+
+int
+vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    struct vmfs_inode *dir;
+    int err = vmfs_walk(vol, GUESTS_DIR, &dir);
+    if (!err) {
+        err = list_names(dir, rpc_args_text(args, "stamp"), ret_result);
+        vmfs_inode_put(dir);
+    }
+    if (is_absent(err)) {
+        json_decref(*ret_result);
+        *ret_result = json_pack("{s:s, s:[]}", "stamp", "", "names");
+        err = 0;
+    }
+    return err ? err : *ret_result ? 0 : -ENOMEM;
+}
+
+/* Whether the error is one of this guest's files, which every host would meet, and not one of this
+ * host or this moment. */
+static bool
+is_lasting(int err)
+{
+    return err == -EFBIG || err == -EISDIR || err == -ELOOP || err == BOT_EMEDIUM ||
+           (err <= BOT_ECHECKSUM && err >= BOT_ECORRUPT);
+}
+
+static int
+read_hex(struct vmfs_inode *file, json_t **ret_hex)
+{
+    struct stat st;
+    int err = vmfs_stat(file, &st);
+    if (err)
+        return err;
+    if (!S_ISREG(st.st_mode))
+        return S_ISDIR(st.st_mode) ? -EISDIR : -ELOOP;
+    if (st.st_size > CONF_BYTES_MAX)
+        return -EFBIG;
+    char *text = malloc(3 * (size_t)st.st_size + 1);
+    if (!text)
+        return -ENOMEM;
+    char *hex = text + st.st_size;
+    ssize_t size = st.st_size ? vmfs_read(file, 0, text, (size_t)st.st_size) : 0;
+    if (size >= 0) {
+        text_hex(text, (size_t)size, hex);
+        *ret_hex = json_string(hex);
+    }
+    free(text);
+    return size < 0 ? (int)size : 0;
+}
+
+static int
+add_conf(struct vmfs_inode *dir, json_t *result)
+{
+    struct vmfs_inode *file;
+    json_t *hex = NULL;
+    int err = vmfs_lookup(dir, CONF_NAME, &file);
+    if (!err) {
+        err = read_hex(file, &hex);
+        vmfs_inode_put(file);
+    }
+    if (!err)
+        json_object_set_new(result, "conf_hex", hex);
+    else if (is_lasting(err))
+        json_object_set_new(result, "conf_error",
+                            json_string(err == -ELOOP ? "it is not a regular file"
+                                                      : bot_strerror(err)));
+    return is_lasting(err) || is_absent(err) ? 0 : err;
+}
+
+static int
+add_record(struct vmfs_volume *vol, const char *name, json_t *result)
+{
+    struct vmfs_guest_info info = { 0 };
+    int err = vmfs_guest_show(vol, name, &info);
+    if (err && !is_lasting(err))
+        return is_absent(err) ? 0 : err;
+    info.error = err;
+    snprintf(info.name, sizeof info.name, "%s", name);
+    json_object_set_new(result, "record", vmfs_json_guest(vol, &info));
+    return 0;
+}
+
+int
+vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    const char *name = rpc_args_text(args, "name");
+    char path[sizeof GUESTS_DIR + VMFS_GUEST_NAME_MAX + 1];
+    struct vmfs_inode *dir;
+    if (!name || text_check_name(name))
+        return -EINVAL;
+    snprintf(path, sizeof path, GUESTS_DIR "/%s", name);
+    int err = vmfs_walk(vol, path, &dir);
+    if (err && !is_absent(err))
+        return err;
+    bool exists = !err;
+    *ret_result = json_pack("{s:b}", "exists", exists);
+    if (exists) {
+        err = add_conf(dir, *ret_result);
+        vmfs_inode_put(dir);
+        if (!err)
+            err = add_record(vol, name, *ret_result);
+    }
+    return exists && err ? err : *ret_result ? 0 : -ENOMEM;
+}
