@@ -171,7 +171,7 @@ static struct guest_step
 wish_shutdown(struct guest_machine *machine, bool force, bool reboot, uint64_t now_ms)
 {
     if (is(machine, BIT(STOPPING) | BIT(RELEASING)) && !reboot)
-        return (struct guest_step){ 0, 0 };
+        return (struct guest_step){ 0, guest_machine_is_leftover(machine) ? BOT_ENOTRUNNING : 0 };
     if (machine->state == GUEST_PAUSED && force && !reboot) {
         machine->wanted = GUEST_WANT_STOPPED;
         return (struct guest_step){ end_qemu(machine, now_ms), 0 };
@@ -193,7 +193,7 @@ wish_shutdown(struct guest_machine *machine, bool force, bool reboot, uint64_t n
 static struct guest_step
 wish_stop(struct guest_machine *machine, uint64_t now_ms)
 {
-    if (is(machine, BIT(STOPPED) | BIT(CRASHED)))
+    if (is(machine, BIT(STOPPED) | BIT(CRASHED)) || guest_machine_is_leftover(machine))
         return (struct guest_step){ 0, BOT_ENOTRUNNING };
     if (is(machine, BIT(INCOMING) | BIT(MIGRATING)))
         return (struct guest_step){ 0, -EBUSY };
@@ -249,7 +249,7 @@ wish(struct guest_machine *machine, enum guest_event event, uint64_t now_ms)
     case GUEST_EV_REBOOT: return wish_shutdown(machine, false, true, now_ms);
     case GUEST_EV_STOP: return wish_stop(machine, now_ms);
     case GUEST_EV_RESET:
-        if (!is(machine, BIT(RUNNING) | BIT(PAUSED) | BIT(SHUTTING)))
+        if (!is(machine, BIT(RUNNING) | BIT(PAUSED) | BIT(SHUTTING)) || !machine->qmp)
             return (struct guest_step){ 0, not_running(machine) };
         return (struct guest_step){ GUEST_DO_RESET, 0 };
     case GUEST_EV_PAUSE: return wish_pause(machine, true);

@@ -171,6 +171,9 @@ struct guest_step guest_machine_adopt(struct guest_machine *machine, const struc
 /* Takes 'event'.  GUEST_EV_TICK comes about every second, and brings the deadlines. */
 struct guest_step guest_machine_step(struct guest_machine *machine, enum guest_event event, uint64_t now_ms);
 
+/* Whether what is ending here is only the QEMU that a migration has left behind: the guest is another host's. */
+bool guest_machine_is_leftover(const struct guest_machine *machine);
+
 /* What somebody waits for. */
 enum guest_goal { GUEST_GOAL_RUNNING, GUEST_GOAL_STOPPED, GUEST_GOAL_PAUSED, GUEST_GOAL_INCOMING };
 /* Returns 1 if it is reached, 0 if it may still be, a negative error if it will not be. */

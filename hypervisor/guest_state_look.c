@@ -16,6 +16,12 @@ static const char *const state_names[] = {
     [GUEST_CRASHED] = "crashed",
 };
 
+bool
+guest_machine_is_leftover(const struct guest_machine *machine)
+{
+    return machine->state == GUEST_STOPPING && !machine->held && machine->wanted == GUEST_WANT_STOPPED;
+}
+
 int
 guest_machine_goal(const struct guest_machine *machine, enum guest_goal goal)
 {
