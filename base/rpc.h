@@ -165,6 +165,8 @@ int rpc_conn_call(struct rpc_conn *conn, const char *verb, json_t *args, uint64_
  * this returns, 'done' exactly once.  '*ret_request' (may be NULL) is set before the handler runs and is valid until 'done'. */
 void rpc_verbs_call(struct rpc_verbs *verbs, const char *verb, json_t *args, const struct rpc_peer *peer,
                     const struct rpc_callback *callback, struct rpc_request **ret_request);
+/* Only makes such a request, for whoever answers it.  Without memory it calls 'done' and returns NULL. */
+struct rpc_request *rpc_request_new(const char *verb, json_t *args, const struct rpc_peer *peer, const struct rpc_callback *callback);
 /* Asks the handler of such a request to give up, through its rpc_request_on_gone() hook.  Returns false if it has none. */
 bool rpc_request_cancel(struct rpc_request *request);
 

@@ -5,12 +5,10 @@
 #include <errno.h>
 #include <stdlib.h>
 
-void
-rpc_verbs_call(struct rpc_verbs *verbs, const char *verb, json_t *args, const struct rpc_peer *peer,
-               const struct rpc_callback *callback, struct rpc_request **ret_request)
+struct rpc_request *
+rpc_request_new(const char *verb, json_t *args, const struct rpc_peer *peer,
+                const struct rpc_callback *callback)
 {
-    rpc_handler *handler;
-    void *data;
     struct rpc_request *request = calloc(1, sizeof *request);
     json_t *name = json_string(verb);
     if (!request || !name || !args) {
@@ -18,13 +16,25 @@ rpc_verbs_call(struct rpc_verbs *verbs, const char *verb, json_t *args, const st
         json_decref(name);
         json_decref(args);
         callback->done(callback->data, &(struct rpc_answer){ -ENOMEM, "out of memory", NULL });
-        return;
+        return NULL;
     }
     request->from = peer->kind;
     request->message = (struct rpc_message){ .name = json_string_value(name), .root = name };
     request->args = args;
     request->local = *callback;
     request->peer = *peer;
+    return request;
+}
+
+void
+rpc_verbs_call(struct rpc_verbs *verbs, const char *verb, json_t *args, const struct rpc_peer *peer,
+               const struct rpc_callback *callback, struct rpc_request **ret_request)
+{
+    rpc_handler *handler;
+    void *data;
+    struct rpc_request *request = rpc_request_new(verb, args, peer, callback);
+    if (!request)
+        return;
     if (ret_request)
         *ret_request = request;
     if (rpc_verbs_find(verbs, verb, &handler, &data))

@@ -8,12 +8,18 @@
 #include "base/scope.h"
 #include "cluster/hint.h"
 #include "cluster/token.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
 
 #include <assert.h>
 #include <errno.h>
+#include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+
+#define TRIM_MS 5000
 
 void
 agent_tell(struct agent *agent, const char *event, json_t *body, const char *format, ...)
@@ -27,6 +33,9 @@ agent_tell(struct agent *agent, const char *event, json_t *body, const char *for
     json_t *full = body ? body : json_object();
     if (!full)
         return;
+    const char *actor = dispatch_actor(agent->dispatcher, rpc_args_text(full, "guest"));
+    if (actor || !rpc_args_text(full, "actor"))
+        json_object_set_new(full, "actor", json_string(actor ? actor : "botellad"));
     json_object_set_new(full, "event", json_string(event));
     json_object_set_new(full, "text", rpc_json_text(text));
     json_object_set_new(full, "host", rpc_json_text(agent->host.name));
@@ -46,6 +55,56 @@ agent_alarm(json_t *status, const char *format, ...)
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
     json_array_append_new(json_object_get(status, "alarms"), rpc_json_text(text));
+}
+
+int
+agent_call_host(struct agent *agent, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
+                const struct rpc_callback *callback)
+{
+    if (agent->channel)
+        return channel_call(agent->channel, host, verb, args, timeout_ms, callback);
+    json_decref(args);
+    return -ENOTCONN;
+}
+
+bool
+agent_is_connected(const struct agent *agent, const char *host)
+{
+    struct channel_status status;
+    return agent->channel && channel_status(agent->channel, host, &status) && status.state == REDIAL_UP;
+}
+
+bool
+agent_is_silent(const struct agent *agent, const char *host)
+{
+    struct ping_status status;
+    return agent->ping && ping_status(agent->ping, host, &status) && status.ever && status.silent;
+}
+
+void
+agent_timer_stop(struct agent *agent, qb_loop_timer_handle *timer)
+{
+    if (*timer)
+        (void)qb_loop_timer_del(agent->loop, *timer);
+    *timer = 0;
+}
+
+void
+agent_timer(struct agent *agent, qb_loop_timer_handle *timer, uint64_t ms, void (*fn)(void *data), void *data)
+{
+    agent_timer_stop(agent, timer);
+    if (qb_loop_timer_add(agent->loop, QB_LOOP_MED, ms * NS_PER_MS, data, fn, timer))
+        log_err("cannot set a timer: out of memory");
+}
+
+/* Returns to the system what a large request or answer has left in the heap. */
+static void
+trim_heap(void *data)
+{
+    struct agent *agent = data;
+    agent->trim_timer = 0;
+    malloc_trim(0);
+    agent_timer(agent, &agent->trim_timer, TRIM_MS, trim_heap, agent);
 }
 
 /* Something that should be there could not be started. */
@@ -144,6 +203,7 @@ static void
 on_channel_up(void *data, const char *host)
 {
     struct agent *agent = data;
+    gossip_channel(agent->gossip, host, true);
     AGENT_FOR_PARTS(agent, channel, host, true);
 }
 
@@ -152,6 +212,7 @@ on_channel_down(void *data, const char *host, const char *why)
 {
     struct agent *agent = data;
     (void)why;
+    gossip_channel(agent->gossip, host, false);
     AGENT_FOR_PARTS(agent, channel, host, false);
 }
 
@@ -292,18 +353,25 @@ start_core(struct agent *agent)
     if (!error)
         error = loop_inbox_open(agent->loop, &agent->inbox);
     agent->verbs = rpc_verbs_new();
+    agent->client_verbs = rpc_verbs_new();
     agent->peer_verbs = rpc_verbs_new();
     agent->stranger_verbs = rpc_verbs_new();
-    if (!error && (!agent->verbs || !agent->peer_verbs || !agent->stranger_verbs))
+    if (!error && (!agent->verbs || !agent->client_verbs || !agent->peer_verbs || !agent->stranger_verbs))
         error = -ENOMEM;
     if (!error)
         error = agent_add_verbs(agent);
     if (!error)
         error = rpc_server_open(agent->loop, host_path(agent->host.run_dir, "botellad.sock", path, sizeof path),
-                                agent->verbs, &agent->server);
+                                agent->client_verbs, &agent->server);
+    if (!error)
+        error = gossip_open(agent, &agent->gossip);
+    if (!error)
+        error = inventory_open(agent, &agent->inventory);
+    if (!error)
+        error = dispatch_open(agent, &agent->dispatcher);
     if (error)
         return error;
-    agent->events = agent_events_open(host_path(agent->host.state_dir, "events.jsonl", path, sizeof path));
+    agent->events = agent_events_open(agent);
     if (!agent->events)
         return -ENOMEM;
     struct membership_config config = {
@@ -340,6 +408,8 @@ agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct c
     start_channel(agent);
     start_ping(agent);
     agent_tell(agent, "botellad.started", NULL, "botellad %s of host %s", PACKAGE_VERSION, agent->host.name);
+    dispatch_resume(agent->dispatcher);
+    trim_heap(agent);
     *ret_agent = agent;
     return 0;
 }
@@ -349,6 +419,10 @@ agent_close(struct agent *agent)
 {
     if (!agent)
         return;
+    agent_timer_stop(agent, &agent->trim_timer);
+    dispatch_stop(agent->dispatcher);
+    inventory_stop(agent->inventory);
+    gossip_stop(agent->gossip);
     ping_close(agent->ping);
     agent->ping = NULL;
     channel_close(agent->channel);
@@ -363,7 +437,11 @@ agent_close(struct agent *agent)
     ring_close(agent->ring);
     membership_close(agent->membership);
     loop_inbox_close(agent->inbox);
+    dispatch_close(agent->dispatcher);
+    inventory_close(agent->inventory);
+    gossip_close(agent->gossip);
     agent_events_close(agent->events);
+    rpc_verbs_free(agent->client_verbs);
     rpc_verbs_free(agent->verbs);
     rpc_verbs_free(agent->peer_verbs);
     rpc_verbs_free(agent->stranger_verbs);

@@ -2,14 +2,15 @@
 /*
  * botellad, the agent of a host: what its parts share.
  *
- *      botella -> rpc server (UNIX socket) -> verbs        \
- *      other hosts -> channel (TLS)        -> peer_verbs    > parts: roster, relay, guests, migration, failover ...
- *      corosync, ping, volumes' daemons    -> hooks        /
+ *      botella -> UNIX socket -> client_verbs  \
+ *      other hosts -> channel -> peer_verbs     > dispatcher -> verbs  \
+ *                                    `----------------------------------> parts: roster, guests, snapshots ...
+ *      corosync, ping, volumes' daemons -> hooks                       /
  *
  * How to add a part: write a struct agent_part (below) in daemon/part_NAME.c, and name it in the list in daemon/parts.c.
- * Its open() adds its verbs to agent->verbs (for `botella`) and agent->peer_verbs (for other hosts), takes what it
- * needs from the agent, and keeps no copies: rosters and volumes change, hooks tell when.  Folders below cli/ know
- * nothing of the agent: a part is the glue.
+ * Its open() adds the handlers of calls in the verb table (api/verb.h) to agent->verbs, and calls that only botellads make to
+ * agent->peer_verbs.  It takes what it needs from the agent and keeps no copies: rosters and volumes change, hooks tell when.
+ * Folders below daemon/ know nothing of the agent: a part is the glue.
  *
  * Everything runs on one loop in one thread and must not block it: pings go out from it, too.  What blocks is done in
  * a thread and comes back through agent->inbox (base/loop.h).
@@ -33,6 +34,7 @@
 
 struct agent;
 struct agent_events;
+struct inventory_table;
 
 struct agent_part {
     const char *name;
@@ -50,6 +52,10 @@ struct agent_part {
     void (*channel)(void *self, const char *host, bool up);
     /* Adds its members to the answer of "status", and texts to its array "alarms". */
     void (*status)(void *self, json_t *status);
+    /* Adds its members to what this host reports to the inventory (daemon/inventory/table.h). */
+    void (*report)(void *self, json_t *report);
+    /* Once a second: what the inventory knows. */
+    void (*inventory)(void *self, const struct inventory_table *table);
 };
 
 /* The list, ended by NULL (daemon/parts.c). */
@@ -65,7 +71,8 @@ struct agent {
     qb_loop_t *loop;
     struct loop_inbox *inbox;
     struct host host;
-    struct rpc_verbs *verbs;            /* for the host itself */
+    struct rpc_verbs *verbs;            /* handlers; only the dispatcher calls them */
+    struct rpc_verbs *client_verbs;     /* for the socket; all lead to the dispatcher */
     struct rpc_verbs *peer_verbs;       /* for other hosts */
     struct rpc_verbs *stranger_verbs;   /* for who has only an invitation */
     struct rpc_server *server;
@@ -74,8 +81,12 @@ struct agent {
     struct ping *ping;                  /* NULL: no key */
     struct ring *ring;                  /* NULL: corosync's configuration is not ours */
     struct agent_events *events;
+    struct gossip *gossip;
+    struct inventory *inventory;
+    struct dispatcher *dispatcher;
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
     uint64_t started_ms;
+    qb_loop_timer_handle trim_timer;
     char alarms[8][400];                /* from starting */
     unsigned alarm_count;
     struct { const struct agent_part *part; void *self; } parts[AGENT_PARTS_MAX];
@@ -91,9 +102,20 @@ void agent_close(struct agent *agent);
 void agent_reload(struct agent *agent);
 
 /* Tells an event: to the log, to those who follow, to the list of `botella events`.  'text' is for people; 'body' (an
- * object, taken over, may be NULL) for programs. */
+ * object, taken over, may be NULL) for programs.  Its "actor" is the user whose call causes it, else that of 'body', else "botellad". */
 void agent_tell(struct agent *agent, const char *event, json_t *body, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
+
+/* Calls another host's botellad, as channel_call(). */
+int agent_call_host(struct agent *agent, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
+                    const struct rpc_callback *callback) BOT_CHECK_RESULT;
+/* Whether the channel to 'host' is up; whether its pings have stopped. */
+bool agent_is_connected(const struct agent *agent, const char *host);
+bool agent_is_silent(const struct agent *agent, const char *host);
+
+/* Has 'fn' called after 'ms', instead of what '*timer' was set to.  'fn' must set '*timer' to 0. */
+void agent_timer(struct agent *agent, qb_loop_timer_handle *timer, uint64_t ms, void (*fn)(void *data), void *data);
+void agent_timer_stop(struct agent *agent, qb_loop_timer_handle *timer);
 
 /* Sends a hint (an object, taken over) to the agents of the other hosts through corosync.  Lost when there is none. */
 void agent_hint(struct agent *agent, json_t *hint);
@@ -107,16 +129,19 @@ int agent_set_roster(struct agent *agent, struct roster *roster);
 
 /* ---- daemon/agent_events.c ---- */
 
-/* Keeps the last events, also in the file 'path' over restarts.  Returns NULL without memory. */
-struct agent_events *agent_events_open(const char *path);
+/* Returns NULL without memory. */
+struct agent_events *agent_events_open(struct agent *agent);
 void agent_events_close(struct agent_events *events);
-/* 'event' is borrowed. */
+/* Numbers, keeps and sends an event of this host; 'event' is borrowed. */
 void agent_events_add(struct agent_events *events, json_t *event);
-/* Returns the last 'limit' events, oldest first, as a new array. */
-json_t *agent_events_last(const struct agent_events *events, size_t limit);
+/* Returns the cluster's last 'limit' events, oldest first; only those of 'host' and about 'guest', unless NULL. */
+json_t *agent_events_last(const struct agent_events *events, size_t limit, const char *host, const char *guest);
 
 /* ---- daemon/agent_verbs.c ---- */
 
+/* Returns the answer to "status"; and the part of it that is about this host, without the inventory. */
+json_t *agent_status(struct agent *agent);
+json_t *agent_host_status(struct agent *agent);
 /* Adds "status", "events.list". */
 int agent_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
 

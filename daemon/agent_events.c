@@ -1,85 +1,197 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The last events: in memory, and appended to a file of JSON lines, so that they survive a restart.  The file begins
- * anew (the old one is kept as .1) when it is FILE_MAX long.  It is history, not truth: a line that cannot be written
- * is lost.
+ * The cluster's recent events.  A host numbers its own, appends them to events.jsonl and sends them
+ * to the others.  Each host keeps the last KEEP_PER_HOST of every host in memory, ordered by time,
+ * host and number, so all give the same answer.  It is history, not truth: a line that cannot be
+ * written is lost.
  */
 #include "daemon/agent.h"
 
 #include "base/file.h"
-#include "base/log.h"
 #include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/gossip.h"
+#include "daemon/logfile.h"
+#include "daemon/sequence.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
-#define KEEP     500
+#define KEEP_PER_HOST 500
+#define KEEP 5000
+#define BATCH 100
+#define EVENT_BYTES_MAX 4096
 #define FILE_MAX (1u << 20)
 
-struct agent_events {
-    char *path;
-    int fd;                 /* -1: not writable */
-    off_t size;
-    json_t *last;           /* array */
+struct event {
+    json_int_t time_ms, seq;
+    uint64_t change; /* its place in the order of arrival */
+    char host[ROSTER_NAME_SIZE];
+    char line[]; /* as JSON */
 };
 
-static void
-keep(struct agent_events *events, json_t *event)
+struct agent_events {
+    struct agent *agent;
+    struct logfile file;
+    struct sequence sequence;
+    struct event *kept[KEEP + 1];
+    size_t count;
+    uint64_t changes;
+};
+
+static int
+compare(const struct event *a, const struct event *b)
 {
-    if (json_array_append(events->last, event))
-        return;
-    if (json_array_size(events->last) > KEEP)
-        json_array_remove(events->last, 0);
+    if (a->time_ms != b->time_ms)
+        return a->time_ms < b->time_ms ? -1 : 1;
+    int order = strcmp(a->host, b->host);
+    return order ? order : (a->seq > b->seq) - (a->seq < b->seq);
 }
 
-/* Reads what an earlier life has written; lines that are damaged (a crash) are skipped. */
-static void
-load(struct agent_events *events)
+/* Drops the oldest event of 'host' if it has too many, else the oldest of all if those are.
+ * Returns whether that was 'added'. */
+static bool
+trim(struct agent_events *events, const struct event *added)
+{
+    size_t count = 0, oldest = 0;
+    for (size_t i = events->count; i-- > 0;)
+        if (strcmp(events->kept[i]->host, added->host) == 0 && ++count > KEEP_PER_HOST)
+            oldest = i;
+    if (count <= KEEP_PER_HOST && events->count <= KEEP)
+        return false;
+    bool is_added = events->kept[oldest] == added;
+    free(events->kept[oldest]);
+    memmove(events->kept + oldest, events->kept + oldest + 1,
+            (--events->count - oldest) * sizeof events->kept[0]);
+    return is_added;
+}
+
+/* Returns whether the event is new, and recent enough to be kept. */
+static bool
+keep(struct agent_events *events, const json_t *json)
+{
+    const char *host = rpc_args_text(json, "host");
+    size_t size = json_is_object(json) ? json_dumpb(json, NULL, 0, JSON_COMPACT) : 0,
+           at = events->count;
+    struct event *event = host && size && size <= EVENT_BYTES_MAX
+                              ? calloc(1, sizeof *event + size + 1)
+                              : NULL;
+    if (!event)
+        return false;
+    event->time_ms = json_number(json, "time_ms");
+    event->seq = json_number(json, "seq");
+    snprintf(event->host, sizeof event->host, "%s", host);
+    while (at && compare(events->kept[at - 1], event) > 0)
+        at--;
+    if (at && compare(events->kept[at - 1], event) == 0) {
+        free(event);
+        return false;
+    }
+    json_dumpb(json, event->line, size, JSON_COMPACT);
+    event->change = ++events->changes;
+    memmove(events->kept + at + 1, events->kept + at,
+            (events->count++ - at) * sizeof events->kept[0]);
+    events->kept[at] = event;
+    return !trim(events, event);
+}
+
+/* Reads what an earlier botellad has written, skipping damaged lines.  Events from before they had
+ * numbers get that of their line, if 'current'.  Returns the highest number. */
+static uint64_t
+load(struct agent_events *events, const char *path, bool current)
 {
     char *text, *at;
     size_t size;
-    if (file_read(events->path, 2 * FILE_MAX, &text, &size))
-        return;
-    for (at = text; *at;) {
+    json_int_t highest = 0, number = 0;
+    if (file_read(path, 2 * FILE_MAX, &text, &size))
+        return 0;
+    for (at = text; at < text + size; at++) {
         size_t length = strcspn(at, "\n");
         json_t *event = json_loadb(at, length, 0, NULL);
-        if (json_is_object(event))
-            keep(events, event);
+        number++;
+        if (current && !json_object_get(event, "seq")) {
+            json_object_set_new(event, "seq", json_integer(number));
+            json_object_set_new(event, "actor", json_string("unknown"));
+        }
+        if (json_number(event, "seq") > 0)
+            (void)keep(events, event);
+        highest = MAX_OF(highest, json_number(event, "seq"));
         json_decref(event);
         at += length;
-        at += *at == '\n';
     }
     free(text);
+    return (uint64_t)highest;
+}
+
+/* --- other hosts
+ * ---------------------------------------------------------------------------------------------------
+ */
+
+static uint64_t
+changes(void *self)
+{
+    return ((struct agent_events *)self)->changes;
+}
+
+/* Ours; and for a host that has just connected, those of hosts that cannot send their own. */
+static json_t *
+collect(void *self, uint64_t after, bool all, uint64_t *ret_until)
+{
+    const struct agent_events *events = self;
+    const struct agent *agent = events->agent;
+    json_t *list = json_array();
+    for (*ret_until = after; *ret_until < events->changes && !json_array_size(list);) {
+        after = *ret_until;
+        *ret_until = MIN_OF(after + BATCH, events->changes);
+        for (size_t i = 0; i < events->count; i++) {
+            const struct event *event = events->kept[i];
+            if (event->change > after && event->change <= *ret_until &&
+                (strcmp(event->host, agent->host.name) == 0 ||
+                 (all && !gossip_is_current(agent->gossip, event->host))))
+                json_array_append_new(list, json_loads(event->line, 0, NULL));
+        }
+    }
+    if (json_array_size(list))
+        return list;
+    json_decref(list);
+    return NULL;
 }
 
 static void
-open_file(struct agent_events *events)
+apply(void *self, const char *from, json_t *list, bool all)
 {
-    events->fd = open(events->path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (events->fd < 0)
-        log_warn("events are not kept in %s: %m", events->path);
-    else
-        events->size = lseek(events->fd, 0, SEEK_END);
+    struct agent_events *events = self;
+    json_t *event;
+    size_t i;
+    (void)from, (void)all;
+    json_array_foreach(list, i, event)
+        if (keep(events, event) && events->agent->server)
+            rpc_server_event(events->agent->server, "cluster.event", json_incref(event));
 }
 
+static const struct gossip_source source = { "events", changes, collect, apply, false };
+
+/* --- interface
+ * -----------------------------------------------------------------------------------------------------
+ */
+
 struct agent_events *
-agent_events_open(const char *path)
+agent_events_open(struct agent *agent)
 {
+    char path[HOST_PATH_SIZE + 32];
+    const char *folder = agent->host.state_dir;
     struct agent_events *events = calloc(1, sizeof *events);
     if (!events)
         return NULL;
-    events->fd = -1;
-    events->path = strdup(path);
-    events->last = json_array();
-    if (!events->path || !events->last) {
-        agent_events_close(events);
-        return NULL;
-    }
-    load(events);
-    open_file(events);
+    events->agent = agent;
+    uint64_t before = load(events, host_path(folder, "events.jsonl.1", path, sizeof path), false);
+    uint64_t used = load(events, host_path(folder, "events.jsonl", path, sizeof path), true);
+    logfile_open(&events->file, path, FILE_MAX);
+    sequence_open(&events->sequence, host_path(folder, "events.seq", path, sizeof path),
+                  MAX_OF(before, used));
+    gossip_add(agent->gossip, &source, events);
     return events;
 }
 
@@ -88,47 +200,37 @@ agent_events_close(struct agent_events *events)
 {
     if (!events)
         return;
-    if (events->fd >= 0)
-        close(events->fd);
-    json_decref(events->last);
-    free(events->path);
+    logfile_close(&events->file);
+    sequence_close(&events->sequence);
+    for (size_t i = 0; i < events->count; i++)
+        free(events->kept[i]);
     free(events);
-}
-
-/* Puts the full file aside. */
-static void
-rotate(struct agent_events *events)
-{
-    char old[PATH_MAX];
-    if (snprintf(old, sizeof old, "%s.1", events->path) >= (int)sizeof old || rename(events->path, old))
-        return;
-    close(events->fd);
-    open_file(events);
 }
 
 void
 agent_events_add(struct agent_events *events, json_t *event)
 {
-    keep(events, event);
-    char *line = events->fd >= 0 ? json_dumps(event, JSON_COMPACT) : NULL;
-    if (!line)
-        return;
-    size_t size = strlen(line);
-    line[size++] = '\n';            /* over the NUL: one write, so that lines do not mix */
-    ssize_t n = write(events->fd, line, size);
-    if (n > 0)
-        events->size += n;
-    free(line);
-    if (events->size >= (off_t)FILE_MAX)
-        rotate(events);
+    json_object_set_new(event, "seq", json_integer((json_int_t)sequence_next(&events->sequence)));
+    CLEANUP_FREE char *line = json_dumps(event, JSON_COMPACT);
+    if (line)
+        logfile_append(&events->file, line);
+    if (keep(events, event))
+        gossip_changed(events->agent->gossip);
 }
 
 json_t *
-agent_events_last(const struct agent_events *events, size_t limit)
+agent_events_last(const struct agent_events *events, size_t limit, const char *host,
+                  const char *guest)
 {
     json_t *list = json_array();
-    size_t count = json_array_size(events->last);
-    for (size_t i = count > limit ? count - limit : 0; list && i < count; i++)
-        json_array_append(list, json_array_get(events->last, i));
+    for (size_t i = events->count; list && i-- > 0 && json_array_size(list) < limit;) {
+        if ((host && strcmp(events->kept[i]->host, host) != 0) ||
+            (guest && !strstr(events->kept[i]->line, guest)))
+            continue;
+        json_t *event = json_loads(events->kept[i]->line, 0, NULL);
+        if (!guest || strcmp(json_text(event, "guest"), guest) == 0)
+            json_array_insert(list, 0, event);
+        json_decref(event);
+    }
     return list;
 }

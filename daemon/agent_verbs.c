@@ -4,6 +4,9 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
 
 #include <errno.h>
 
@@ -65,14 +68,14 @@ add_ring(struct agent *agent, json_t *status)
     enum ring_state state = agent->ring ? ring_state(agent->ring, &tries) : RING_UNKNOWN;
     if (state == RING_DIFFERS && tries > RING_TRIES_ALARM)
         agent_alarm(status, "corosync has other hosts than the roster, and reading %s/corosync.conf again does not help: "
-                    "restart corosync (guests go on)", agent->host.corosync_dir);
+                    "restart corosync (guests keep running)", agent->host.corosync_dir);
     if (state == RING_FOREIGN)
-        agent_alarm(status, "corosync runs for another cluster: restart it, so that it reads %s/corosync.conf (guests go on)",
+        agent_alarm(status, "corosync runs for another cluster: restart it, so that it reads %s/corosync.conf (guests keep running)",
                     agent->host.corosync_dir);
 }
 
-static json_t *
-build_status(struct agent *agent)
+json_t *
+agent_host_status(struct agent *agent)
 {
     const struct roster *roster = agent->host.roster;
     json_t *status = json_pack("{s:s,s:s,s:s,s:s,s:I,s:s,s:b,s:b,s:I,s:s,s:[]}", "host", agent->host.name, "cluster",
@@ -86,7 +89,7 @@ build_status(struct agent *agent)
     for (unsigned i = 0; i < agent->alarm_count; i++)
         agent_alarm(status, "%s", agent->alarms[i]);
     if (!agent->host.self)
-        agent_alarm(status, "this host was removed from the cluster: to be in it again it has to join anew (botella join --help)");
+        agent_alarm(status, "this host was removed from the cluster: to rejoin, see botella join --help");
     if (!membership_up(agent->membership))
         agent_alarm(status, "no corosync: locks move slowly between hosts; nothing else is lost");
     add_ring(agent, status);
@@ -94,6 +97,17 @@ build_status(struct agent *agent)
         agent_alarm(status, "port %u is taken by another program: other hosts cannot connect", roster->port);
     json_object_set_new(status, "hosts", json_hosts(agent, status));
     AGENT_FOR_PARTS(agent, status, status);
+    inventory_add_alarms(agent->inventory, status);
+    dispatch_add_alarms(agent->dispatcher, status);
+    return status;
+}
+
+json_t *
+agent_status(struct agent *agent)
+{
+    json_t *status = agent_host_status(agent);
+    if (status)
+        inventory_add_status(agent->inventory, status);
     return status;
 }
 
@@ -101,19 +115,16 @@ static void
 handle_status(struct rpc_request *request, json_t *args, void *data)
 {
     (void)args;
-    rpc_request_result(request, build_status(data));
+    rpc_request_result(request, agent_status(data));
 }
 
 static void
 handle_events_list(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
-    json_t *limit = json_object_get(args, "limit");
-    json_int_t count = limit ? json_integer_value(limit) : 50;
-    if (count < 1 || count > 1000)
-        rpc_request_error(request, -EINVAL, "events.list wants a limit from 1 to 1000");
-    else
-        rpc_request_result(request, json_pack("{s:o}", "events", agent_events_last(agent->events, (size_t)count)));
+    json_int_t limit = json_integer_value(json_object_get(args, "limit"));
+    json_t *events = agent_events_last(agent->events, limit ? (size_t)limit : 50, rpc_args_text(args, "host"), rpc_args_text(args, "guest"));
+    rpc_request_result(request, json_pack("{s:o, s:o}", "events", events, "unreachable", gossip_unreachable(agent->gossip)));
 }
 
 int

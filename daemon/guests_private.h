@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What the files of one part of botellad share: the glue (part_guests.c), calls (guests_calls.c), status (guests_status.c). */
+/* What the files of one part of botellad share: the glue (part_guests.c) and the files guests_*.c. */
 #ifndef BOTELLA_DAEMON_GUESTS_PRIVATE_H
 #define BOTELLA_DAEMON_GUESTS_PRIVATE_H
 
@@ -21,23 +21,30 @@ struct guests {
     struct net_lease *net_lease;
     struct maintenance maintenance;
     struct run_record_rpc record;
+    struct move *moves;                 /* guests_migrate.c */
+    struct evacuation *evacuation;      /* guests_evacuate.c; NULL: none */
 };
 
 /* Starts the guests of 'volume', which is mounted, that start by themselves; later if the host is in maintenance. */
 void guests_autostart(struct guests *guests, struct volume *volume);
 
-/* Calls 'verb' of another host's botellad; takes 'args'.  -ENOTCONN: there is no way to it. */
-int guests_call_host(void *guests, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
-                     const struct rpc_callback *callback) BOT_CHECK_RESULT;
+/* guests_down.c, for guest_host_ops: a wish for a guest that does not run here. */
+void guests_not_running(void *guests, struct rpc_request *request, json_t *args);
 
-#define GUESTS_RELAY_MS (24 * 3600 * 1000ull)    /* for what may take as long as it likes */
+/* The handlers of guest.migrate and host.evacuate; and their end, after migrations and volumes have stopped. */
+void guests_on_migrate(struct rpc_request *request, json_t *args, void *guests);
+void guests_on_evacuate(struct rpc_request *request, json_t *args, void *guests);
+void guests_close_moves(struct guests *guests);
+void guests_close_evacuation(struct guests *guests);
+/* Returns false if it has failed, and has answered 'request'. */
+bool guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool on);
 
-/* Finds out where 'guest' runs, and passes the call on to that host; answers it. */
-void guests_pass_on(struct guests *guests, struct rpc_request *request, const char *guest, json_t *args);
-/* Whether 'host', which the call names, is this one; else it is passed on, or answered with what hinders that. */
-bool guests_are_asked(struct guests *guests, struct rpc_request *request, const char *host, json_t *args, uint64_t timeout_ms);
-/* For guest_host_ops: a wish for a guest that does not run here. */
-void guests_elsewhere(void *guests, struct rpc_request *request, json_t *args);
+/* guests_report.c: the hooks 'report' and 'inventory' of the part, and what follows a change of a guest's state. */
+void guests_add_report(void *guests, json_t *report);
+void guests_tidy(void *guests, const struct inventory_table *table);
+void guests_report_change(struct guests *guests, const struct guest *guest, enum guest_state before);
+/* The volume of 'guest', also if it is lost; NULL: its daemon is not known. */
+const struct volume *guests_volume_of(const struct guests *guests, const struct guest *guest);
 
 /* Adds what people and other hosts may ask about guests, their moves and failover. */
 int guests_add_verbs(struct guests *guests) BOT_CHECK_RESULT;

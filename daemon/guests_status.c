@@ -7,15 +7,8 @@
 #include "base/table.h"
 
 #include "base/clock.h"
-#include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
-
-static void
-add_one(void *arg, struct guest *guest)
-{
-    json_array_append_new(arg, guest_to_json(guest, false));
-}
 
 const char *
 guests_pause_reason(const struct guest *guest)
@@ -104,9 +97,6 @@ void
 guests_add_status(void *self, json_t *status)
 {
     struct guests *guests = self;
-    json_t *list = json_array();
-    guest_host_each(guests->host, add_one, list);
-    json_object_set_new(status, "guests", list);
     json_object_set_new(status, "migrations", migrations_list(guests->migrations));
     json_t *orphans = failover_orphans(guests->failover), *unseen = failover_unseen(guests->failover);
     json_object_set_new(status, "failover", json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",

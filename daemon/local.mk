@@ -5,10 +5,15 @@ daemon_botellad_SOURCES = \
 	daemon/agent_events.c \
 	daemon/agent_verbs.c \
 	daemon/botellad.c \
+	daemon/gossip.c daemon/gossip.h \
 	daemon/guests_calls.c \
+	daemon/guests_down.c \
+	daemon/guests_evacuate.c \
+	daemon/guests_migrate.c \
 	daemon/guests_private.h \
-	daemon/guests_relay.c \
+	daemon/guests_report.c \
 	daemon/guests_status.c \
+	daemon/logfile.c daemon/logfile.h \
 	daemon/maintenance.c daemon/maintenance.h \
 	daemon/net_lease.c daemon/net_lease.h \
 	daemon/part_guests.c \
@@ -16,7 +21,27 @@ daemon_botellad_SOURCES = \
 	daemon/part_snapshots.c \
 	daemon/part_space.c \
 	daemon/parts.c daemon/parts.h \
-	daemon/rejoin.c daemon/rejoin.h
+	daemon/rejoin.c daemon/rejoin.h \
+	daemon/sequence.c daemon/sequence.h \
+	daemon/dispatch/audit.c \
+	daemon/dispatch/call.h \
+	daemon/dispatch/caller.c daemon/dispatch/caller.h \
+	daemon/dispatch/dispatch.c daemon/dispatch/dispatch.h \
+	daemon/dispatch/gather.c daemon/dispatch/gather.h \
+	daemon/dispatch/route.c daemon/dispatch/route.h \
+	daemon/dispatch/shown.c \
+	daemon/inventory/facts.c \
+	daemon/inventory/find.c \
+	daemon/inventory/inventory.c daemon/inventory/inventory.h \
+	daemon/inventory/private.h \
+	daemon/inventory/reader.c daemon/inventory/reader.h \
+	daemon/inventory/table.c daemon/inventory/table.h \
+	daemon/inventory/view.c daemon/inventory/view.h \
+	daemon/inventory/waits.c \
+	daemon/tasks/calls.c \
+	daemon/tasks/private.h \
+	daemon/tasks/store.c \
+	daemon/tasks/tasks.c daemon/tasks/tasks.h
 daemon_botellad_LDADD = $(API_LIBS) $(MIGRATE_LIBS) zones/libzones.a $(HYPERVISOR_LIBS) \
 	$(CLUSTER_LIBS)
 

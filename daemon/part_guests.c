@@ -11,6 +11,7 @@
 #include "daemon/parts.h"
 
 #include "daemon/guests_private.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
 #include "api/news.h"
 #include "daemon/rejoin.h"
@@ -33,16 +34,11 @@
 
 /* --- other hosts ------------------------------------------------------------------------------------------------------------------- */
 
-int
-guests_call_host(void *context, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
-                 const struct rpc_callback *callback)
+static int
+call_host(void *context, const char *host, const char *verb, json_t *args, uint64_t timeout_ms, const struct rpc_callback *callback)
 {
     struct guests *guests = context;
-    if (!guests->agent->channel) {
-        json_decref(args);
-        return -ENOTCONN;
-    }
-    return channel_call(guests->agent->channel, host, verb, args, timeout_ms, callback);
+    return agent_call_host(guests->agent, host, verb, args, timeout_ms, callback);
 }
 
 static const char *
@@ -61,7 +57,7 @@ net_uuid(void *context, const char *name)
     return host ? host->uuid : NULL;
 }
 
-static const struct migrations_net net = { .call = guests_call_host, .address = net_address, .uuid = net_uuid };
+static const struct migrations_net net = { .call = call_host, .address = net_address, .uuid = net_uuid };
 
 static bool
 is_standby(void *context, const char *name)
@@ -76,6 +72,13 @@ in_maintenance(void *context)
 {
     const struct guests *guests = context;
     return maintenance_is_on(&guests->maintenance);
+}
+
+static bool
+is_quiet(void *context, const char *volume)
+{
+    const struct guests *guests = context;
+    return inventory_is_quiet(guests->agent->inventory, volume);
 }
 
 static void
@@ -99,6 +102,8 @@ tell(void *context, const char *event, const json_t *body)
     json_t *full = json_deep_copy(body), *host = json_object_get(body, "host");
     if (full && host)
         json_object_set(full, "which", host);
+    if (strncmp(event, "failover.", 9) == 0)
+        json_object_set_new(full, "actor", json_string("failover"));
     agent_tell(guests->agent, event, full, "%s", news_text(event, body, text, sizeof text));
 }
 
@@ -164,9 +169,13 @@ changed(void *context, struct guest *guest, enum guest_state before)
     const struct guest_machine *machine = guest_machine(guest);
     migrations_guest_changed(guests->migrations, guest);
     failover_guest_changed(guests->failover, guest);
+    guests_report_change(guests, guest, before);
     const char *reason = guests_pause_reason(guest);
+    /* A start that no call has asked for is failover's, or automatic. */
+    bool starts = machine->state == GUEST_TAKING || before == GUEST_TAKING || before == GUEST_LAUNCHING || before == GUEST_STARTING;
+    const char *actor = starts && !machine->crashes && guest_by(guest)[0] ? guest_by(guest) : NULL;
     agent_tell(guests->agent, "guest.state",
-               json_pack("{s:s, s:s, s:s, s:s, s:I}", "guest", guest_name(guest), "volume", guest_volume(guest), "before",
+               json_pack("{s:s*, s:s, s:s, s:s, s:s, s:I}", "actor", actor, "guest", guest_name(guest), "volume", guest_volume(guest), "before",
                          guest_state_name(before), "state", guest_state_name(machine->state), "now_ns", (json_int_t)clock_now_ns()),
                "guest %s: %s%s%s", guest_name(guest), guest_state_name(machine->state), reason[0] ? ": " : "", reason);
 }
@@ -225,7 +234,7 @@ volume_may_come(void *context)
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
-    .elsewhere = guests_elsewhere,
+    .elsewhere = guests_not_running,
 };
 
 static struct rpc_conn *
@@ -270,6 +279,7 @@ volume_added(void *context, struct volume *volume)
     rejoin_volume_added(guests->rejoin, volume);
     agent_tell(guests->agent, "volume.mounted", json_pack("{s:s, s:s}", "volume", volume->label, "mount_point", volume->mount_point),
                "volume %s is mounted on %s", volume->label, volume->mount_point);
+    inventory_changed(guests->agent->inventory);
     guests_autostart(guests, volume);
 }
 
@@ -301,6 +311,7 @@ volume_gone(void *context, struct volume *volume, bool lost, const char *why)
     guest_host_remove_volume(guests->host, volume->mount_point, true);
     net_lease_volume_gone(guests->net_lease, volume);
     rejoin_volume_gone(guests->rejoin, volume, lost);
+    inventory_changed(guests->agent->inventory);
 }
 
 /* Another host wants a lock of a volume: it goes by corosync to the host that has it. */
@@ -341,6 +352,8 @@ static void
 volume_event(void *context, struct volume *volume, const char *name, json_t *body)
 {
     struct guests *guests = context;
+    if (strcmp(name, "host") == 0 || strcmp(name, "resumed") == 0)
+        inventory_volume_event(guests->agent->inventory, volume->uuid);
     if (strcmp(name, "hint_wanted") == 0)
         send_hint(guests, volume, body);
     else if (strcmp(name, "host") == 0)
@@ -404,6 +417,8 @@ close_part(void *self)
     volumes_close(guests->agent->volumes);
     guests->agent->volumes = NULL;
     guest_host_close(guests->host);
+    guests_close_moves(guests);
+    guests_close_evacuation(guests);
     migrations_close(guests->migrations);
     failover_close(guests->failover);
     rejoin_close(guests->rejoin);
@@ -454,7 +469,7 @@ open_migrate(struct guests *guests)
         .loop = agent->loop, .self = agent->host.name, .state_dir = agent->host.state_dir,
         .standby = agent->host.self && agent->host.self->standby, .guests = guests->host, .volumes = agent->volumes,
         .net = &net, .net_context = guests, .is_standby = is_standby,
-        .in_maintenance = in_maintenance, .zones = zones_of, .tell = tell, .context = guests,
+        .in_maintenance = in_maintenance, .is_quiet = is_quiet, .zones = zones_of, .tell = tell, .context = guests,
     };
     int error = migrations_open(&migrations, &guests->migrations);
     return error ? error : failover_open(&failover, &guests->failover);
@@ -520,5 +535,5 @@ on_channel(void *self, const char *host, bool up)
 
 const struct agent_part part_guests = {
     .name = "guests", .open = open_part, .close = close_part, .network = on_network, .channel = on_channel, .hint = on_hint,
-    .status = guests_add_status,
+    .status = guests_add_status, .report = guests_add_report, .inventory = guests_tidy,
 };

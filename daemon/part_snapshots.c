@@ -1,11 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Snapshots and clones of guests: which volume has the guest, which host may do it, and the definition of a clone.
+ * Snapshots and clones of guests, on the host that runs the guest if there is one, and the definition of a clone.
  *
- *      botella -> each volume: snapshot.list -> the guest's volume: snapshot.create, delete, diff, clone, rollback
- *                                                        | locked by another host: the guest runs there
- *                                                        v
- *                                       guest.show says which -> the same call to its botellad
+ *      dispatcher -> snapshot.list of the volume -> its snapshot.create, delete, diff, clone or rollback
  *
  * The volume's daemon decides, by its locks; what is said here before is for people.
  */
@@ -14,6 +11,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_clone.h"
 
 #include <errno.h>
@@ -39,7 +37,6 @@ struct ask {
     struct rpc_request *request;
     json_t *args;
     const char *verb;
-    bool from_host;                     /* passed on by another host: not passed on again */
     char guest[64], snapshot[64];
     unsigned next;                      /* volume to be looked at */
     char asked[37];                     /* the one that is */
@@ -109,41 +106,19 @@ finish(struct ask *ask)
     ask_free(ask);
 }
 
-static void
-passed_on(void *data, const struct rpc_answer *answer)
-{
-    struct ask *ask = data;
-    if (answer->error)
-        rpc_request_error(ask->request, answer->error, "%s", answer->message);
-    else
-        rpc_request_result(ask->request, json_incref(answer->result));
-    ask_free(ask);
-}
-
-/* Another host has the guest's disks: it does what is asked, unless nobody may have them. */
+/* Another host has the guest's disks: it was unreachable, or has just taken them. */
 static void
 owner_shown(void *data, const struct rpc_answer *answer)
 {
     struct ask *ask = data;
-    const json_t *owner = answer->error ? NULL : json_object_get(answer->result, "owner");
-    const char *host = json_is_object(owner) ? rpc_args_text(owner, "host") : NULL;
-    const struct rpc_callback callback = { .done = passed_on, .data = ask };
-    if (answer->error || !host || ask->from_host || strcmp(host, ask->agent->host.name) == 0) {
-        REFUSE(ask, BOT_ELOCKED, "guest %s: its disks are on their way to another host; try again", ask->guest);
-        return;
-    }
-    if (is(ask, "snapshot.rollback")) {
-        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down before", ask->guest, host);
-        return;
-    }
-    json_t *args = json_copy(ask->args);
-    json_object_set_new(args, "volume", json_string(ask->uuid));
-    int error = -ENOTCONN;
-    if (ask->agent->channel)
-        error = channel_call(ask->agent->channel, host, ask->verb, json_incref(args), WORK_MS, &callback);
-    json_decref(args);
-    if (error)
-        REFUSE(ask, error, "guest %s runs on host %s, which cannot be reached: %s", ask->guest, host, bot_strerror(error));
+    const char *host = rpc_args_text(json_object_get(answer->result, "owner"), "host");
+    if (host && is(ask, "snapshot.rollback"))
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, host);
+    else if (host && strcmp(host, ask->agent->host.name) != 0 &&
+             (!agent_is_connected(ask->agent, host) || agent_is_silent(ask->agent, host)))
+        REFUSE(ask, -ENOTCONN, "guest %s runs on host %s, which cannot be reached", ask->guest, host);
+    else
+        REFUSE(ask, BOT_ELOCKED, "guest %s is moving to another host; try again", ask->guest);
 }
 
 static void
@@ -172,15 +147,15 @@ done(void *data, const struct rpc_answer *answer)
     if (volume && !volume_call(volume, "guest.show", json_pack("{s:s}", "name", ask->guest), LIST_MS, &callback))
         return;
     if (answer->error == BOT_ERUNNING)
-        REFUSE(ask, BOT_ERUNNING, "guest %s runs on this host: shut it down before", ask->guest);
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, ask->agent->host.name);
     else if (answer->error == -EBUSY)
-        REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or was not rolled back to the end", ask->guest);
+        REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted", ask->guest);
     else if (answer->error == -E2BIG)
         REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest, ask->mount_point, ask->guest);
     else if (answer->error == -EEXIST && is(ask, "snapshot.clone"))
         REFUSE(ask, -EEXIST, "there is a guest %s on volume %s already", rpc_args_text(ask->args, "to"), ask->label);
     else if (answer->error == -EINVAL && is(ask, "snapshot.diff") && rpc_args_text(ask->args, "to"))
-        REFUSE(ask, -EINVAL, "guest %s: snapshot %s is not younger than %s", ask->guest, rpc_args_text(ask->args, "to"), ask->snapshot);
+        REFUSE(ask, -EINVAL, "guest %s: snapshot %s is not newer than %s", ask->guest, rpc_args_text(ask->args, "to"), ask->snapshot);
     else if (answer->error)
         REFUSE(ask, answer->error, "guest %s: %s", ask->guest, answer->message);
     else {
@@ -199,7 +174,10 @@ act(struct ask *ask)
     const struct rpc_callback callback = { .done = done, .data = ask };
     int error = volume ? volume_call(volume, ask->verb, json_incref(ask->args), WORK_MS, &callback) : -ENODEV;
     if (error)
-        REFUSE(ask, error, "guest %s: volume %s cannot be asked: %s", ask->guest, ask->label, bot_strerror(error));
+        REFUSE(ask, error, "guest %s: volume %s does not respond: %s", ask->guest, ask->label, bot_strerror(error));
+    else
+        rpc_request_progress(ask->request, json_pack("{s:{s:s, s:s, s:s, s:b}}", "begun", "guest", ask->guest, "volume", ask->label,
+                                                     "snapshot", ask->snapshot, "running", true));
 }
 
 /* --- a clone's definition ------------------------------------------------------------------------------------------------------- */
@@ -286,7 +264,11 @@ proceed(struct ask *ask)
     }
     if (is(ask, "snapshot.diff") && to && refuse_missing(ask, to))
         return;
-    if (json_is_true(json_object_get(ask->args, "dry_run"))) {
+    const struct inventory_table *table = inventory_table(ask->agent->inventory);
+    const struct inventory_entry *entry = inventory_table_find(table, ask->uuid, ask->guest);
+    if (is(ask, "snapshot.rollback") && entry && inventory_holds(table, entry, table->self)) {
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, table->self);
+    } else if (json_is_true(json_object_get(ask->args, "dry_run"))) {
         rpc_request_result(ask->request, json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot",
                                                    ask->snapshot, "dry_run", true));
         ask_free(ask);
@@ -312,7 +294,7 @@ looked(void *data, const struct rpc_answer *answer)
     const struct volume *volume = volumes_find(ask->agent->volumes, ask->asked);
     if (!answer->error && volume) {
         if (ask->uuid[0]) {
-            REFUSE(ask, BOT_EREFUSED, "guest %s is on volumes %s and %s: say which with --volume", ask->guest, ask->label, volume->label);
+            REFUSE(ask, BOT_EREFUSED, "guest %s is on volumes %s and %s: choose one with --volume", ask->guest, ask->label, volume->label);
             return;
         }
         text_copy(ask->label, volume->label);
@@ -337,13 +319,13 @@ look(struct ask *ask)
         text_copy(ask->asked, volume->uuid);
         int error = volume_call(volume, "snapshot.list", json_pack("{s:s}", "guest", ask->guest), LIST_MS, &callback);
         if (error)
-            REFUSE(ask, error, "volume %s cannot be asked: %s", volume->label, bot_strerror(error));
+            REFUSE(ask, error, "volume %s does not respond: %s", volume->label, bot_strerror(error));
         return;
     }
     if (ask->uuid[0])
         proceed(ask);
     else
-        REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest, only ? only : "a volume mounted here");
+        REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest, only ? "that volume" : "any volume");
 }
 
 /* Returns what is wrong with the arguments, or NULL. */
@@ -353,7 +335,7 @@ check(const char *verb, const json_t *args)
     const char *guest = rpc_args_text(args, "guest"), *snapshot = rpc_args_text(args, "snapshot"), *to = rpc_args_text(args, "to");
     bool optional = !strcmp(verb, "snapshot.create") || !strcmp(verb, "snapshot.clone") || !strcmp(verb, "snapshot.list");
     if (!guest || text_check_name(guest))
-        return "which guest?";
+        return "a valid guest name is required";
     if (snapshot ? text_check_name(snapshot) : !optional)
         return "a snapshot has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no dot or dash";
     if (!strcmp(verb, "snapshot.clone") && (!to || text_check_name(to)))
@@ -371,8 +353,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, wrong ? -EINVAL : -ENOMEM, "%s", wrong ? wrong : "out of memory");
         return;
     }
-    *ask = (struct ask){ .part = part, .agent = part->agent, .request = request, .args = json_copy(args),
-                         .from_host = rpc_request_peer(request)->kind == RPC_PEER_HOST };
+    *ask = (struct ask){ .part = part, .agent = part->agent, .request = request, .args = json_copy(args) };
     for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
         if (strcmp(verbs[i], rpc_request_verb(request)) == 0)
             ask->verb = verbs[i];
@@ -399,11 +380,8 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOMEM;
     part->agent = agent;
     int error = worker_open(agent->loop, &part->worker);
-    for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++) {
+    for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
         error = rpc_verbs_add(agent->verbs, verbs[i], on_call, part);
-        if (!error)
-            error = rpc_verbs_add(agent->peer_verbs, verbs[i], on_call, part);
-    }
     if (error) {
         close_part(part);
         return error;

@@ -450,6 +450,13 @@ guest_may_start(const struct guest *guest, const struct guest_conf *conf, char *
     return config->ops->may_start(config->context, guest->volume, conf, why, why_size);
 }
 
+bool
+guest_is_idle(const struct guest *guest)
+{
+    return guest_is_down(guest) && guest->machine.wanted == GUEST_WANT_STOPPED && !guest->waiters && !guest->busy && !guest->editing &&
+           !guest->call && !guest->wanted_call && !guest->owning && !guest->autostarting && !guest->autostart_ms;
+}
+
 void
 guest_forget(struct guest *guest)
 {
@@ -465,6 +472,7 @@ const struct guest_machine *guest_machine(const struct guest *guest) { return &g
 const struct guest_conf *guest_conf(const struct guest *guest) { return &guest->conf; }
 struct guest_host *guest_host_of(const struct guest *guest) { return guest->host; }
 pid_t guest_pid(const struct guest *guest) { return guest->process.pid; }
+const char *guest_by(const struct guest *guest) { return guest->by; }
 const char *guest_why(const struct guest *guest) { return guest->why; }
 
 bool

@@ -57,8 +57,7 @@ struct guest_host_ops {
     void (*crashed)(void *context, struct guest *guest, bool again, const char *how);
     /* Something came from QEMU; after this file has seen it. */
     void (*vm_event)(void *context, struct guest *guest, const struct vm_event *event);
-    /* Somebody here wants something of a guest that does not run here: answers 'request', by asking the host where it runs.  'args' are
-     * the request's, borrowed. */
+    /* Somebody wants something of a guest that does not run here: answers 'request'.  'args' are the request's, borrowed. */
     void (*elsewhere)(void *context, struct rpc_request *request, json_t *args);
 };
 
@@ -180,6 +179,8 @@ const char *guest_stays(const struct guest *guest);
 int guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, size_t size) BOT_CHECK_RESULT;
 void guest_forget_secret(struct guest *guest);
 
+/* Who has wished last. */
+const char *guest_by(const struct guest *guest);
 /* Keeps who wants what is wished next ("root", "host h2"); at most 35 bytes of it. */
 void guest_set_by(struct guest *guest, const char *by);
 /* Whether nothing is done here with 'guest', which is down: 0, -EBUSY (its files are being changed), or BOT_ERUNNING (there are processes of
@@ -197,7 +198,9 @@ int guest_free_record(struct guest *guest, char *why, size_t why_size) BOT_CHECK
 /* Would a guest with 'conf' be allowed to start here?  As guest_host_ops.may_start. */
 int guest_may_start(const struct guest *guest, const struct guest_conf *conf, char *why,
                     size_t why_size) BOT_CHECK_RESULT;
-/* Its definition was removed: it is forgotten when it is not needed any more. */
+/* Whether it is down and nothing is planned or in progress for it on this host. */
+bool guest_is_idle(const struct guest *guest);
+/* Its definition was removed, or it is idle: it is forgotten when it is not needed any more. */
 void guest_forget(struct guest *guest);
 
 const char *guest_name(const struct guest *guest);

@@ -19,8 +19,12 @@
 static void
 say_peer(const struct rpc_peer *peer, char to[36])
 {
-    struct passwd *user = peer->kind == RPC_PEER_LOCAL ? getpwuid(peer->uid) : NULL;
-    if (peer->kind == RPC_PEER_HOST)
+    struct passwd *user = peer->kind == RPC_PEER_LOCAL && !peer->user[0] ? getpwuid(peer->uid) : NULL;
+    if (peer->user[0] && peer->kind == RPC_PEER_HOST)
+        snprintf(to, 36, "%.17s@%.17s", peer->user, peer->host);
+    else if (peer->user[0])
+        snprintf(to, 36, "%s", peer->user);
+    else if (peer->kind == RPC_PEER_HOST)
         snprintf(to, 36, "host %.30s", peer->host);
     else if (user)
         snprintf(to, 36, "%s", user->pw_name);
@@ -50,6 +54,8 @@ struct waiting {
     json_t *args;
     struct guest_host *host;
     char name[GUEST_NAME_SIZE];
+    enum guest_event event;
+    bool *answered;         /* while wish() is on the stack */
 };
 
 static json_t *
@@ -60,12 +66,12 @@ state_of(struct guest_host *host, const char *name)
                      guest_state_name(guest ? guest_machine(guest)->state : GUEST_STOPPED));
 }
 
-/* A wish has failed; but if the guest runs on another host, that one is asked. */
+/* A wish has failed; if the guest does not run here, its run record has the last word. */
 static void
 refuse(struct rpc_request *request, json_t *args, const struct guest_host *host, int error, const char *why)
 {
     const struct guest_host_ops *ops = host->config.ops;
-    if (error == BOT_ENOTRUNNING && rpc_request_peer(request)->kind == RPC_PEER_LOCAL && ops && ops->elsewhere)
+    if (error == BOT_ENOTRUNNING && ops && ops->elsewhere)
         ops->elsewhere(host->config.context, request, args);
     else
         rpc_request_error(request, error, "%s", why);
@@ -77,8 +83,13 @@ on_wished(void *arg, int error, const char *why)
     struct waiting *waiting = arg;
     char text[GUEST_WHY_SIZE + GUEST_NAME_SIZE];
     snprintf(text, sizeof text, "guest %s: %s", waiting->name, why ? why : "");
+    const struct guest *guest = guest_find(waiting->host, waiting->name);
+    if (waiting->answered)
+        *waiting->answered = true;
     if (error)
         refuse(waiting->request, waiting->args, waiting->host, error, text);
+    else if (waiting->event == GUEST_EV_RESUME && guest && guest_machine(guest)->state == GUEST_PAUSED)
+        rpc_request_error(waiting->request, BOT_EQEMU, "guest %s is still paused%s%s", waiting->name, guest->why[0] ? ": " : "", guest->why);
     else
         rpc_request_result(waiting->request, state_of(waiting->host, waiting->name));
     json_decref(waiting->args);
@@ -90,6 +101,7 @@ static void
 wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum guest_event event, bool waits)
 {
     char why[4096] = "", by[36];
+    bool answered = false;
     struct guest *guest = guest_rpc_guest(request, args, host);
     if (!guest)
         return;
@@ -100,7 +112,7 @@ wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum gu
         return;
     }
     if (waits) {
-        *waiting = (struct waiting){ .request = request, .args = json_incref(args), .host = host };
+        *waiting = (struct waiting){ .request = request, .args = json_incref(args), .host = host, .event = event, .answered = &answered };
         snprintf(waiting->name, sizeof waiting->name, "%s", guest_name(guest));
     }
     say_peer(rpc_request_peer(request), by);
@@ -112,6 +124,9 @@ wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum gu
         refuse(request, args, host, error, *why ? why : bot_strerror(error));
     } else if (!waits) {
         rpc_request_result(request, state_of(host, guest_name(guest)));
+    } else if (!answered) {
+        waiting->answered = NULL;
+        rpc_request_progress(request, json_pack("{s:o}", "begun", state_of(host, guest_name(guest))));
     }
 }
 
@@ -158,31 +173,13 @@ handle_resume(struct rpc_request *request, json_t *args, void *host)
     wish(request, args, host, GUEST_EV_RESUME, true);
 }
 
-/* --- show and list ------------------------------------------------------------------------------------------------ */
+/* --- show --------------------------------------------------------------------------------------------------------- */
 
-/* One answer made of many entries, some of which wait for their run record. */
-struct listing {
-    struct rpc_request *request;
-    json_t *entries;
-    unsigned open;          /* records asked for, and one for the function that asks */
-    bool single;
-};
-
+/* An answer that waits for the guest's run record. */
 struct asked {
-    struct listing *listing;
+    struct rpc_request *request;
     json_t *entry;
 };
-
-static void
-close_one(struct listing *listing)
-{
-    if (--listing->open)
-        return;
-    json_t *result = listing->single ? json_incref(json_array_get(listing->entries, 0)) : json_incref(listing->entries);
-    json_decref(listing->entries);
-    rpc_request_result(listing->request, result);
-    free(listing);
-}
 
 static void
 on_record(void *arg, int error, const struct run_record_state *state, const char *why)
@@ -193,54 +190,28 @@ on_record(void *arg, int error, const struct run_record_state *state, const char
                                        state->owner,
                                        "ours", state->ours);
     (void)json_object_set_new(asked->entry, "record", record);
-    json_decref(asked->entry);
-    close_one(asked->listing);
+    rpc_request_result(asked->request, asked->entry);
     free(asked);
-}
-
-static void
-add_entry(struct listing *listing, struct guest *guest, bool full, const char *wrong)
-{
-    json_t *entry = guest_to_json(guest, full);
-    if (!entry)
-        return;
-    if (wrong && *wrong)
-        (void)json_object_set_new(entry, "errors", rpc_json_text(wrong));
-    (void)json_array_append_new(listing->entries, entry);
-    struct asked *asked = guest_is_down(guest) ? malloc(sizeof *asked) : NULL;
-    if (!asked)
-        return;
-    *asked = (struct asked){ listing, json_incref(entry) };
-    listing->open++;
-    guest_ask_record(guest, on_record, asked);
-}
-
-static struct listing *
-new_listing(struct rpc_request *request, bool single)
-{
-    struct listing *listing = calloc(1, sizeof *listing);
-    json_t *entries = json_array();
-    if (!listing || !entries) {
-        free(listing);
-        json_decref(entries);
-        rpc_request_error(request, -ENOMEM, "out of memory");
-        return NULL;
-    }
-    *listing = (struct listing){ request, entries, 1, single };
-    return listing;
 }
 
 void
 guest_rpc_show(struct rpc_request *request, struct guest *guest)
 {
     char wrong[4096] = "";
-    struct listing *listing = new_listing(request, true);
-    if (!listing)
-        return;
     if (guest_is_down(guest) && guest_reload(guest, wrong, sizeof wrong) == 0)
         wrong[0] = '\0';
-    add_entry(listing, guest, true, wrong);
-    close_one(listing);
+    json_t *entry = guest_to_json(guest, true);
+    if (wrong[0])
+        (void)json_object_set_new(entry, "errors", rpc_json_text(wrong));
+    struct asked *asked = entry && guest_is_down(guest) ? malloc(sizeof *asked) : NULL;
+    if (!entry) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+    } else if (!asked) {
+        rpc_request_result(request, entry);
+    } else {
+        *asked = (struct asked){ request, entry };
+        guest_ask_record(guest, on_record, asked);
+    }
 }
 
 static void
@@ -249,50 +220,6 @@ handle_show(struct rpc_request *request, json_t *args, void *host)
     struct guest *guest = guest_rpc_guest(request, args, host);
     if (guest)
         guest_rpc_show(request, guest);
-}
-
-/* Guests that run here, of a volume that does not answer: they are known without it. */
-struct silent_volume {
-    struct listing *listing;
-    const char *volume;
-};
-
-static void
-add_running(void *arg, struct guest *guest)
-{
-    const struct silent_volume *silent = arg;
-    if (!strcmp(guest_volume(guest), silent->volume) && !guest_is_down(guest))
-        add_entry(silent->listing, guest, false, "its volume does not respond");
-}
-
-static void
-list_looked(struct listing *listing, struct guest_host *host, const struct guest_look *look)
-{
-    struct guest *guest;
-    char why[GUEST_WHY_SIZE], wrong[4096] = "";
-    if (!look->name[0]) {
-        struct silent_volume silent = { listing, look->volume };
-        guest_host_each(host, add_running, &silent);
-        return;
-    }
-    if (guest_get(host, look->name, look->volume, &guest, why, sizeof why))
-        return;
-    if (guest_is_down(guest) && guest_reload(guest, wrong, sizeof wrong) == -ENOENT)
-        guest_forget(guest); /* a directory without guest.conf: nobody's, or kept disks */
-    else
-        add_entry(listing, guest, false, wrong);
-}
-
-static void
-handle_list(struct rpc_request *request, json_t *args, void *host)
-{
-    struct listing *listing = new_listing(request, false);
-    if (!listing)
-        return;
-    for (const struct guest_look *look = guest_host_looked(host, NULL, NULL); look; look = look->next)
-        list_looked(listing, host, look);
-    (void)args;
-    close_one(listing);
 }
 
 static void
@@ -317,7 +244,6 @@ enum look {
     LOOK_NEVER,
     LOOK_DOWN,      /* unless the guest runs here: then all is known */
     LOOK_ONE,       /* always at the guest's files */
-    LOOK_ALL,       /* at all guests of the volume, or of all volumes */
 };
 
 static const struct call {
@@ -325,7 +251,7 @@ static const struct call {
     rpc_handler *handler;
     enum look look;
 } calls[] = {
-    { "guest.list", handle_list, LOOK_ALL },      { "guest.show", handle_show, LOOK_ONE },
+    { "guest.show", handle_show, LOOK_ONE },
     { "guest.check", guest_rpc_check, LOOK_ONE }, { "guest.create", guest_rpc_create, LOOK_NEVER },
     { "guest.set", guest_rpc_set, LOOK_DOWN },    { "guest.delete", guest_rpc_delete, LOOK_DOWN },
     { "guest.start", handle_start, LOOK_DOWN },   { "guest.shutdown", handle_shutdown, LOOK_DOWN },
@@ -356,7 +282,7 @@ look_first(const struct call *call, struct rpc_request *request, json_t *args, s
 {
     const char *const names[] = { rpc_args_text(args, "guest") };
     struct waiting_call *waiting = calloc(1, sizeof *waiting);
-    bool all = call->look == LOOK_ALL || !names[0];
+    bool all = !names[0];
     if (waiting)
         *waiting = (struct waiting_call){ call, request, json_incref(args), host };
     if (waiting && !guest_host_look(host, rpc_args_text(args, "volume"), all ? NULL : names, all ? 0 : 1, looked, waiting))

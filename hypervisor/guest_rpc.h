@@ -2,7 +2,6 @@
 /*
  * The guest verbs of botellad: calls with JSON arguments, answered when what was asked has come true.
  *
- *   guest.list      {"volume"?}                     -> [entry]          every definition on the volumes of this host
  *   guest.show      {"guest", "volume"?}            -> entry with everything
  *   guest.check     {"guest", "volume"?}            -> {"good": bool, "errors": [text]}
  *   guest.create    {"guest", "volume"?, "conf": {KEY: VALUE}, "disks"?: [SIZE | {"size", "file"?}]}   -> entry

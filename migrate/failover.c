@@ -120,6 +120,13 @@ guest_times(void *context, const char *host, const char *guest)
     return json_object_get(guests, guest);
 }
 
+static bool
+is_quiet(void *context, const char *volume)
+{
+    const struct failover *failover = context;
+    return failover->config.is_quiet && failover->config.is_quiet(failover->config.context, volume);
+}
+
 /* Sees to the guests that 'peer' had on every volume on which its slot was. */
 static void
 take_guests(struct peer *peer)
@@ -361,7 +368,7 @@ failover_open(const struct failover_config *config, struct failover **ret_failov
     const struct rescue_config rescue = {
         .self = failover->self, .guests = config->guests, .volumes = config->volumes, .net = config->net,
         .net_context = config->net_context, .who = self_now, .hosts = failover_hosts, .times = guest_times, .tell = tell,
-        .context = failover,
+        .is_quiet = is_quiet, .context = failover,
     };
     int error = timeline_open(path, FAILOVER_HISTORY_MAX, &failover->timeline);
     snprintf(path, sizeof path, "%s/quarantine.json", config->state_dir);

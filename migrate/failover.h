@@ -39,6 +39,8 @@ struct failover_config {
     bool (*is_standby)(void *context, const char *host);
     /* Whether this host gets no guests, as somebody works on it. */
     bool (*in_maintenance)(void *context);
+    /* Whether it is known otherwise that no guest of the volume with this UUID needs a host (rescue.h).  May be NULL. */
+    bool (*is_quiet)(void *context, const char *volume);
     /* Fills in the zones that 'host' serves, NULL-terminated (the texts stay until the roster changes). */
     void (*zones)(void *context, const char *host, const char *ret_zones[PLACE_ZONES_MAX + 1]);
     /* News for the log and for people; 'body' is borrowed. */

@@ -5,6 +5,7 @@ migrate_libmigrate_a_SOURCES = \
 	migrate/capacity.c \
 	migrate/dest_step.c migrate/dest_step.h \
 	migrate/failover.c migrate/failover.h migrate/failover_private.h \
+	migrate/history.c migrate/history.h \
 	migrate/incoming.c \
 	migrate/judge_step.c migrate/judge_step.h \
 	migrate/migration.c migrate/migration.h migrate/migration_private.h \

@@ -56,6 +56,7 @@ struct listing {
 struct start {
     struct rescue *rescue;
     char guest[RESCUE_NAME_MAX], volume[37], to[RESCUE_NAME_MAX];
+    char from[RESCUE_NAME_MAX];     /* the failed host; empty: not known */
 };
 
 /* --- the table --------------------------------------------------------------------------------------------------- */
@@ -142,6 +143,8 @@ start_ended(struct start *start, int error, const char *why)
         log_note("failover: guest %s is not started on %s: it, or a file of it, no longer exists: %s", start->guest, start->to, why);
     else
         log_err("failover: guest %s does not start on %s: %s", start->guest, start->to, why);
+    if (!error)     /* also where another host has started it */
+        timeline_stamp(rescue->config.times(rescue->config.context, start->from, start->guest), "running", clock_now_ns());
     if (orphan) {
         if (error)
             rescue_failed(&orphan->step, taken ? NULL : start->to, clock_now_ns());
@@ -190,6 +193,7 @@ start_guest(struct rescue *rescue, struct orphan *orphan, const char *to, const 
     snprintf(start->guest, sizeof start->guest, "%s", orphan->step.guest);
     snprintf(start->volume, sizeof start->volume, "%s", volume->uuid);
     snprintf(start->to, sizeof start->to, "%s", to);
+    snprintf(start->from, sizeof start->from, "%s", orphan->host);
     rescue_begin(&orphan->step);
     if (times)
         json_object_set_new(times, "to", json_string(to));
@@ -559,8 +563,10 @@ rescue_tick(struct rescue *rescue, uint64_t now_ns)
         struct looked *looked = volume->known && !volume->lost && !volume->read_only ? get_looked(rescue, volume->uuid) : NULL;
         if (!looked || looked->listing || now_ns < looked->next_ns || !self.armed)
             continue;
-        looked->next_ns = now_ns + look_pause_ms(rescue, volume->uuid, now_ns) * NS_PER_MS;
-        list(rescue, volume, looked);
+        uint64_t pause_ms = look_pause_ms(rescue, volume->uuid, now_ns);
+        looked->next_ns = now_ns + pause_ms * NS_PER_MS;
+        if (pause_ms != RESCUE_LIST_MS || looked->left_out || !rescue->config.is_quiet(rescue->config.context, volume->uuid))
+            list(rescue, volume, looked);
     }
 }
 

@@ -39,6 +39,8 @@ struct rescue_config {
     size_t (*hosts)(void *context, const struct volume *volume, struct place_host *hosts, size_t max);
     /* Where the times of guest 'guest', which ran on 'host', belong; NULL: nowhere.  Borrowed. */
     json_t *(*times)(void *context, const char *host, const char *guest);
+    /* Whether the periodic listing of the volume with this UUID would find nothing.  It reads every run record, so it is skipped then. */
+    bool (*is_quiet)(void *context, const char *volume);
     /* News for people; 'body' is taken over. */
     void (*tell)(void *context, const char *event, json_t *body);
     void *context;

@@ -58,8 +58,8 @@ timeline_close(struct timeline *timeline)
 json_t *
 timeline_begin(struct timeline *timeline, const char *host, const char *volume)
 {
-    json_t *entry = json_pack("{s:s, s:s, s:I, s:{}, s:{}}", "host", host, "volume", volume, "wall_ns",
-                              (json_int_t)clock_wall_ns(), "times", "guests");
+    json_t *entry = json_pack("{s:s, s:s, s:I, s:I, s:{}, s:{}}", "host", host, "volume", volume, "wall_ns",
+                              (json_int_t)clock_wall_ns(), "began_ns", (json_int_t)clock_now_ns(), "times", "guests");
     if (!entry || json_array_append_new(timeline->entries, entry))
         return NULL;
     while (json_array_size(timeline->entries) > timeline->max)

@@ -7,14 +7,12 @@ use strict;
 use warnings;
 use File::Find;
 
-my @folders = qw(api base cli cluster daemon hypervisor migrate vmfs zones);
+my @folders = qw(api base cli cluster daemon hypervisor lock lun migrate vmfs zones);
 
-# Files in those folders that are not checked.  base/mutate.h describes the simulator's mutations;
-# the others still have messages to convert.
+# Files in those folders that are not checked.  base/mutate.h describes the simulator's mutations.
+# iscsi_source.c has the suffix ":beat" of an initiator name, which arrays know.
 my %exempt = map { $_ => 1 } qw(
-    base/mutate.h
-    cli/cmd/cmd_resign.c vmfs/volume/inuse.c vmfs/volume/resign.c
-    api/verbs_moving.c cli/verbs.c daemon/agent_verbs.c daemon/guests_relay.c
+    base/mutate.h lun/iscsi/iscsi_source.c
 );
 
 # Each entry: the retired phrase, and what to write instead.

@@ -89,8 +89,8 @@ record a guest.take '{"name":"web"}'
 expect 0 "web: snapshot tuesday of 1 files" b snapshot create web tuesday
 expect 0 "guest web: snapshot taken: tuesday" a events
 put "$dir/a/volume/$disk" 3
-expect 3 "runs on host alpha: shut it down before" b rollback web monday --yes
-expect 3 "runs on this host: shut it down before" a rollback web monday --yes
+expect 3 "runs on host alpha: shut it down first" b rollback web monday --yes
+expect 3 "runs on host alpha: shut it down first" a rollback web monday --yes
 expect 3 "not confirmed" a rollback web monday
 expect 0 "copy: cloned from web on here" b clone web copy
 expect 0 "old: cloned from web on here" b clone web old --snapshot monday

@@ -140,8 +140,7 @@ static void
 guests_are_made(void **state)
 {
     (void)state;
-    must("guest.list", "{}");
-    assert_int_equal(json_array_size(last.result), 0);
+    refused("guest.show", "{'guest':'web1'}", -ENOENT, "there is no guest web1");
     must("guest.create", "{'guest':'web1','conf':{'memory':'64M','disk.1.file':'data.img','description':'a # b'},"
                          "'disks':['1M',{'size':'2M'}]}");
     assert_string_equal(text_at(last.result, "state"), "stopped");
@@ -161,8 +160,8 @@ guests_are_made(void **state)
     refused("guest.create", "{'guest':'web2','volume':'/nowhere','conf':{'memory':'64M'}}", -EINVAL, "not a volume");
     refused("guest.create", "{}", -EINVAL, "\"guest\" is missing");
     assert_false(exists("web2"));
-    must("guest.list", "{}");
-    assert_int_equal(json_array_size(last.result), 1);
+    must("guest.show", "{'guest':'web1'}");
+    refused("guest.show", "{'guest':'web2'}", -ENOENT, "there is no guest web2");
 }
 
 static void
@@ -228,8 +227,8 @@ guests_run_and_stop(void **state)
     refused("guest.stop", "{'guest':'web1'}", BOT_ENOTRUNNING, "not running");
     /* Nobody presses the button there: it times out, and force ends it. */
     must("guest.start", "{'guest':'web1','no_wait':true}");
-    must("guest.list", "{}");
-    assert_string_not_equal(text_at(json_array_get(last.result, 0), "state"), "stopped");
+    must("guest.show", "{'guest':'web1'}");
+    assert_string_not_equal(text_at(last.result, "state"), "stopped");
     wait_until(loop, NULL, NULL, 1000);
     refused("guest.shutdown", "{'guest':'web1'}", -ETIMEDOUT, "did not power off in time");
     must("guest.shutdown", "{'guest':'web1','force':true}");
@@ -273,8 +272,8 @@ held_elsewhere_is_said(void **state)
     refused("guest.start", "{'guest':'web1'}", BOT_ELOCKED, "held by host host-b");
     refused("guest.delete", "{'guest':'web1'}", BOT_ELOCKED, "host-b");
     assert_true(exists("web1/disk0.img"));
-    must("guest.list", "{}");
-    assert_string_equal(text_at(json_object_get(json_array_get(last.result, 0), "record"), "owner"), "host-b");
+    must("guest.show", "{'guest':'web1'}");
+    assert_string_equal(text_at(json_object_get(last.result, "record"), "owner"), "host-b");
     disk.records[0].phase = RUN_RECORD_FREE;
     disk.records[0].owner[0] = '\0';
     refused("guest.show", "{'guest':'nobody'}", -ENOENT, "there is no guest nobody");
@@ -326,18 +325,6 @@ with(const char *before, const char *of_volume, const char *after)
     return text;
 }
 
-/* Is the guest in the last answer, a list? */
-static bool
-listed(const char *name)
-{
-    size_t i;
-    json_t *entry;
-    json_array_foreach (last.result, i, entry)
-        if (!strcmp(text_at(entry, "name"), name))
-            return true;
-    return false;
-}
-
 static void
 leave(void *arg)
 {
@@ -377,8 +364,8 @@ a_volume_that_hangs_stops_nobody(void **state)
     refused("guest.start", "{'guest':'far2'}", -ETIMEDOUT, "does not respond");
     assert_true(beats.count > 10);                  /* of about 80: it went on meanwhile */
     assert_true(hanging == 1);
-    must("guest.list", "{}");
-    assert_true(listed("web1") && listed("far1") && !listed("far2"));       /* far1 runs; far2 cannot be seen */
+    must("guest.show", "{'guest':'far1'}");         /* it runs, so it is known without its volume */
+    assert_string_equal(text_at(last.result, "state"), "running");
     refused("guest.create", "{'guest':'far3','volume':'/nowhere','conf':{}}", -EINVAL, "not a volume");
     /* Who runs here needs no file. */
     must("guest.pause", "{'guest':'far1'}");
@@ -414,8 +401,7 @@ guests_are_deleted(void **state)
     refused("guest.create", "{'guest':'web1','conf':{'memory':'64M'}}", -EEXIST, "without guest.conf");
     assert_true(exists("web1/disk0.img") && !exists("web1/guest.conf"));
     assert_string_equal(fake_record_owner(&disk, "web1"), "");
-    must("guest.list", "{}");
-    assert_int_equal(json_array_size(last.result), 0);
+    refused("guest.start", "{'guest':'web1'}", -ENOENT, "guest.conf");
     must("guest.create", "{'guest':'web3','conf':{'memory':'64M'},'disks':[4096]}");
     must("guest.delete", "{'guest':'web3'}");
     assert_false(exists("web3"));

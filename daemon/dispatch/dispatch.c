@@ -1,0 +1,443 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/dispatch/dispatch.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/dispatch/call.h"
+#include "daemon/dispatch/gather.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/tasks/tasks.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define AUDIT_BYTES_MAX (16 << 20)
+#define MERGES_MAX 16
+#define RELAY_MS (24ULL * 3600 * 1000)
+#define RELAY_SHOW_MS 15000
+
+struct dispatcher {
+    struct agent *agent;
+    struct tasks *tasks;
+    struct logfile audit;
+    struct call *calls;
+    const struct call *current; /* whose handler is on the stack */
+    struct {
+        const char *call;
+        dispatch_merge *merge;
+    } merges[MERGES_MAX];
+    unsigned merge_count;
+    bool stopped;
+};
+
+static struct call *
+new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struct rpc_peer *caller)
+{
+    struct call *call = calloc(1, sizeof *call);
+    if (!call)
+        return NULL;
+    call->dispatcher = dispatcher;
+    call->verb = verb;
+    call->caller = *caller;
+    call->began_ms = clock_now_ms();
+    caller_text(caller, call->actor);
+    call->next = dispatcher->calls;
+    dispatcher->calls = call;
+    return call;
+}
+
+/* --- the answer ------------------------------------------------------------------------------- */
+
+static void
+answer(void *arg)
+{
+    struct call *call = arg, **link = &call->dispatcher->calls;
+    struct dispatcher *dispatcher = call->dispatcher;
+    while (*link != call)
+        link = &(*link)->next;
+    *link = call->next;
+    if (dispatcher->current == call)
+        dispatcher->current = NULL;
+    if (call->verb->flags & API_SHOWS && !call->error)
+        shown_complete(dispatcher->agent, call);
+    if (call->task)
+        task_end(call->task, &(struct rpc_answer){ call->error, call->message, call->result });
+    if (api_mutates(call->verb, call->args) || (call->error == -EACCES && !call->args))
+        audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
+    if (call->request && call->error)
+        rpc_request_error(call->request, call->error, "%s", call->message);
+    else if (call->request)
+        rpc_request_result(call->request, json_incref(call->result));
+    json_decref(call->result);
+    json_decref(call->args);
+    free(call);
+}
+
+static void
+keep_outcome(struct call *call, const struct rpc_answer *outcome)
+{
+    call->error = outcome->error;
+    snprintf(call->message, sizeof call->message, "%s", outcome->message);
+    json_decref(call->result);
+    call->result = json_incref(outcome->result);
+}
+
+static void
+fail(struct call *call, int error, const char *why)
+{
+    keep_outcome(call, &(struct rpc_answer){ error, why, NULL });
+    bool unreachable = error == -EHOSTUNREACH || error == -ENOTCONN || error == BOT_EUNKNOWN;
+    if (unreachable && call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES))
+        (void)shown_from_cache(call->dispatcher->agent, call);
+    answer(call);
+}
+
+static void
+on_outcome(void *data, const struct rpc_answer *outcome)
+{
+    keep_outcome(data, outcome);
+    answer(data);
+}
+
+/* --- on other hosts --------------------------------------------------------------------------- */
+
+/* The arguments for the next host: the caller travels with them. */
+static json_t *
+relayed_args(const struct call *call)
+{
+    json_t *args = json_copy(call->args);
+    json_object_set_new(args, "caller", caller_to_json(&call->caller));
+    json_object_set_new(args, "hops", json_integer(call->hops + 1));
+    return args;
+}
+
+static void
+on_relayed(void *data, const struct rpc_answer *outcome)
+{
+    struct call *call = data;
+    char why[sizeof call->message];
+    if (!outcome->error) {
+        on_outcome(call, outcome);
+        return;
+    }
+    if (outcome->error == -ENOSYS)
+        snprintf(why, sizeof why, "host %s does not support %s: upgrade its botellad",
+                 call->route.host, call->verb->call);
+    else if (outcome->error == BOT_EUNKNOWN && call->task_id[0])
+        snprintf(why, sizeof why, "host %s: %.700s; for the outcome see: botella task wait %s",
+                 call->route.host, outcome->message, call->task_id);
+    else if (outcome->error == BOT_EUNKNOWN)
+        snprintf(why, sizeof why, "host %s: %.900s", call->route.host, outcome->message);
+    else
+        snprintf(why, sizeof why, "%s", outcome->message);
+    fail(call, outcome->error, why);
+}
+
+static void
+on_relayed_progress(void *data, json_t *progress)
+{
+    struct call *call = data;
+    if (!call->task_id[0] && call->verb->flags & API_TASK && rpc_args_text(progress, "task"))
+        snprintf(call->task_id, sizeof call->task_id, "%s", rpc_args_text(progress, "task"));
+    rpc_request_progress(call->request, json_incref(progress));
+}
+
+static void
+relay(struct call *call)
+{
+    const struct rpc_callback callback = { on_relayed, on_relayed_progress, call };
+    bool only_shows = call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES);
+    char why[200];
+    int error = agent_call_host(call->dispatcher->agent, call->route.host, call->verb->call,
+                                relayed_args(call), only_shows ? RELAY_SHOW_MS : RELAY_MS,
+                                &callback);
+    if (!error)
+        return;
+    snprintf(why, sizeof why, "host %s cannot be reached: %s", call->route.host,
+             bot_strerror(error));
+    fail(call, error, why);
+}
+
+/* This host has answered; now the others. */
+static void
+ask_all(void *arg)
+{
+    struct call *call = arg;
+    const struct dispatcher *dispatcher = call->dispatcher;
+    const struct rpc_callback callback = { .done = on_outcome, .data = call };
+    for (unsigned i = 0; i < dispatcher->merge_count; i++) {
+        if (strcmp(dispatcher->merges[i].call, call->verb->call) != 0)
+            continue;
+        json_t *args = relayed_args(call);
+        gather(dispatcher->agent, call->verb->call, args, call->result, dispatcher->merges[i].merge,
+               &callback);
+        json_decref(args);
+        return;
+    }
+    fail(call, -ENOSYS, "the answers of the hosts cannot be merged");
+}
+
+/* --- on this host ----------------------------------------------------------------------------- */
+
+/* A guest that was not known before the call, a new one say, is known by its description. */
+static void
+learn_guest(struct call *call)
+{
+    struct volumes *volumes = call->dispatcher->agent->volumes;
+    const char *name = rpc_args_text(call->result, "name");
+    const struct volume *volume = volumes ? volumes_find(volumes, json_text(call->result, "volume"))
+                                          : NULL;
+    if (call->route.guest[0] || !(call->verb->flags & API_SHOWS) || !name || !volume)
+        return;
+    snprintf(call->route.guest, sizeof call->route.guest, "%s", name);
+    text_copy(call->route.volume, volume->uuid);
+}
+
+/* A change is answered only when the other hosts know of it, so the next call sees it anywhere. */
+static void
+on_handled(void *data, const struct rpc_answer *outcome)
+{
+    struct call *call = data;
+    struct agent *agent = call->dispatcher->agent;
+    bool for_all = call->verb->route == API_ROUTE_ALL && !call->hops && !outcome->error;
+    void (*next)(void *arg) = for_all ? ask_all : answer;
+    call->running = false;
+    keep_outcome(call, outcome);
+    learn_guest(call);
+    if (call->task) {
+        *task_request(call->task) = NULL;
+        json_object_set_new(call->result, "task", json_string(call->task_id));
+    }
+    if (call->verb->object == API_OBJECT_GUEST && !(call->verb->flags & API_SHOWS) &&
+        rpc_args_text(call->result, "state"))
+        json_object_set_new(call->result, "host", json_string(agent->host.name));
+    const char *const names[] = { call->route.guest, rpc_args_text(call->result, "clone"), NULL };
+    if (api_mutates(call->verb, call->args) && call->error != -EINVAL) {
+        inventory_publish(agent->inventory, call->route.volume, names, next, call);
+        return;
+    }
+    if (call->route.guest[0])
+        inventory_refresh(agent->inventory, call->route.volume, call->route.guest);
+    next(call);
+}
+
+static void
+on_progress(void *data, json_t *progress)
+{
+    struct call *call = data;
+    json_t *begun = json_object_get(progress, "begun");
+    if (!begun && call->task)
+        task_progress(call->task, progress);
+    if (!begun && call->request)
+        rpc_request_progress(call->request, json_incref(progress));
+    if (!begun || !call->no_wait || !call->request)
+        return;
+    json_t *result = json_copy(begun);
+    json_object_set_new(result, "task", json_string(call->task_id));
+    if (rpc_args_text(result, "state"))
+        json_object_set_new(result, "host", json_string(call->dispatcher->agent->host.name));
+    rpc_request_result(call->request, result);
+    call->request = NULL;
+}
+
+static void
+run_handler(struct call *call, bool resumed)
+{
+    struct dispatcher *dispatcher = call->dispatcher;
+    const struct rpc_callback callback = { on_handled, on_progress, call };
+    json_t *args = json_copy(call->args);
+    if (call->task)
+        json_object_del(args, "no_wait");
+    if (resumed)
+        json_object_set_new(args, "resumed", json_true());
+    call->running = true;
+    dispatcher->current = call;
+    rpc_verbs_call(dispatcher->agent->verbs, call->verb->call, args, &call->caller, &callback,
+                   call->task ? task_request(call->task) : NULL);
+    dispatcher->current = NULL;
+}
+
+static void
+run(struct call *call)
+{
+    char why[400];
+    if (api_is_task(call->verb, call->args)) {
+        int error = task_begin(call->dispatcher->tasks, call->verb, call->args, &call->caller,
+                               &call->task, why, sizeof why);
+        if (error) {
+            fail(call, error, why);
+            return;
+        }
+        snprintf(call->task_id, sizeof call->task_id, "%s", task_id(call->task));
+        rpc_request_progress(call->request, json_pack("{s:s}", "task", call->task_id));
+    }
+    run_handler(call, false);
+}
+
+static void
+on_routed(void *arg, int error, const char *why, const struct route *route)
+{
+    struct call *call = arg;
+    call->route = *route;
+    if (call->dispatcher->stopped)
+        fail(call, -ECANCELED, "botellad is stopping");
+    else if (error)
+        fail(call, error, why);
+    else if (route->host[0])
+        relay(call);
+    else
+        run(call);
+}
+
+static void
+on_call(struct rpc_request *request, json_t *args, void *data)
+{
+    struct dispatcher *dispatcher = data;
+    struct agent *agent = dispatcher->agent;
+    const struct rpc_peer *peer = rpc_request_peer(request);
+    struct rpc_peer caller = caller_of(peer, args, agent->host.name);
+    struct call *call = new_call(dispatcher, api_verb_by_call(rpc_request_verb(request)), &caller);
+    char why[400];
+    if (!call) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    call->request = request;
+    if (peer->kind == RPC_PEER_HOST && !peer->user[0]) {
+        long long hops = json_number(args, "hops");
+        call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
+        text_copy(call->via, peer->host);
+    }
+    if (api_validate(call->verb, args, why, sizeof why)) {
+        fail(call, -EINVAL, why);
+    } else if (!caller_may(&caller, call->verb, geteuid())) {
+        snprintf(why, sizeof why, "permission denied: %s may not call %s; run it as root",
+                 call->actor, call->verb->call);
+        fail(call, -EACCES, why);
+    } else if (!(call->args = api_known_args(call->verb, args, 0))) {
+        fail(call, -ENOMEM, "out of memory");
+    } else {
+        call->no_wait = api_is_task(call->verb, call->args) &&
+                        json_is_true(json_object_get(args, "no_wait"));
+        route_find(agent, call->verb, call->args, call->hops, on_routed, call);
+    }
+}
+
+/* --- interface -------------------------------------------------------------------------------- */
+
+static bool
+resume(void *arg, struct task *task, const struct api_verb *verb, json_t *args,
+       const struct rpc_peer *caller)
+{
+    struct call *call = new_call(arg, verb, caller);
+    if (!call)
+        return false;
+    call->args = json_incref(args);
+    call->task = task;
+    snprintf(call->task_id, sizeof call->task_id, "%s", task_id(task));
+    if (verb->object == API_OBJECT_GUEST) {
+        snprintf(call->route.guest, sizeof call->route.guest, "%s", json_text(args, "guest"));
+        snprintf(call->route.volume, sizeof call->route.volume, "%s", json_text(args, "volume"));
+    }
+    if (verb->flags & API_RESUMES)
+        run_handler(call, true);
+    else
+        fail(call, BOT_EUNKNOWN,
+             "botellad was restarted before the task finished; check its effect, and run the "
+             "command again if necessary");
+    return true;
+}
+
+void
+dispatch_resume(struct dispatcher *dispatcher)
+{
+    tasks_resume(dispatcher->tasks, resume, dispatcher);
+}
+
+int
+dispatch_add_merged(struct dispatcher *dispatcher, const char *call, rpc_handler *handler,
+                    void *data, dispatch_merge *merge)
+{
+    if (dispatcher->merge_count == MERGES_MAX)
+        return -ENOSPC;
+    dispatcher->merges[dispatcher->merge_count].call = call;
+    dispatcher->merges[dispatcher->merge_count++].merge = merge;
+    return rpc_verbs_add(dispatcher->agent->verbs, call, handler, data);
+}
+
+const char *
+dispatch_actor(const struct dispatcher *dispatcher, const char *guest)
+{
+    for (const struct call *call = dispatcher->calls; guest && call; call = call->next)
+        if (call->running && api_mutates(call->verb, call->args) &&
+            strcmp(json_text(call->args, "guest"), guest) == 0)
+            return call->actor;
+    return dispatcher->current ? dispatcher->current->actor : NULL;
+}
+
+void
+dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status)
+{
+    if (dispatcher->audit.failed)
+        agent_alarm(status, "this host cannot write its audit log %.200s: is the disk full?",
+                    dispatcher->audit.path);
+}
+
+int
+dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
+{
+    char path[HOST_PATH_SIZE + 32];
+    const struct api_verb *verb;
+    struct dispatcher *dispatcher = calloc(1, sizeof *dispatcher);
+    if (!dispatcher)
+        return -ENOMEM;
+    dispatcher->agent = agent;
+    logfile_open(&dispatcher->audit,
+                 host_path(agent->host.state_dir, "audit.jsonl", path, sizeof path),
+                 AUDIT_BYTES_MAX);
+    int error = tasks_open(agent, dispatcher, &dispatcher->tasks);
+    for (size_t i = 0; !error && (verb = api_verb_at(i)); i++) {
+        if (!verb->call)
+            continue;
+        error = rpc_verbs_add(agent->client_verbs, verb->call, on_call, dispatcher);
+        if (!error && verb->route != API_ROUTE_LOCAL)
+            error = rpc_verbs_add(agent->peer_verbs, verb->call, on_call, dispatcher);
+    }
+    if (error) {
+        dispatch_close(dispatcher);
+        return error;
+    }
+    *ret_dispatcher = dispatcher;
+    return 0;
+}
+
+void
+dispatch_stop(struct dispatcher *dispatcher)
+{
+    if (!dispatcher)
+        return;
+    dispatcher->stopped = true;
+    tasks_stop(dispatcher->tasks);
+}
+
+void
+dispatch_close(struct dispatcher *dispatcher)
+{
+    if (!dispatcher)
+        return;
+    /* Handlers that were dropped with their threads have left their calls unanswered. */
+    while (dispatcher->calls) {
+        struct call *call = dispatcher->calls;
+        dispatcher->calls = call->next;
+        json_decref(call->result);
+        json_decref(call->args);
+        free(call);
+    }
+    tasks_close(dispatcher->tasks);
+    logfile_close(&dispatcher->audit);
+    free(dispatcher);
+}

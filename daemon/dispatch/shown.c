@@ -1,0 +1,69 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A handler describes a guest as its own host sees it; this makes it the cluster's view. */
+#include "daemon/dispatch/call.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/inventory/inventory.h"
+
+#include <string.h>
+
+static json_t *
+cached(struct agent *agent, const struct route *route)
+{
+    const struct inventory_table *table = inventory_table(agent->inventory);
+    const struct inventory_entry *entry = inventory_table_find(table, route->volume, route->guest);
+    return entry && inventory_shows(table, entry) ? inventory_view(table, entry) : NULL;
+}
+
+static void
+copy_keys(json_t *to, const json_t *from, const char *const *keys, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (json_object_get(from, keys[i]))
+            json_object_set(to, keys[i], json_object_get(from, keys[i]));
+}
+
+void
+shown_complete(struct agent *agent, struct call *call)
+{
+    static const char *const always[] = { "host", "volume_label", "volume_uuid", "stale",
+                                          "stale_why" };
+    static const char *const running[] = { "state", "wanted", "paused_by" };
+    static const char *const relative[] = { "held", "volume" };
+    json_t *view = cached(agent, &call->route), *result = call->result;
+    if (!view || !json_is_object(result)) {
+        json_decref(view);
+        return;
+    }
+    bool relayed = call->route.host[0];
+    if (!relayed || !json_object_get(result, "volume_uuid"))
+        copy_keys(result, view, always, ARRAY_SIZE(always));
+    if (!relayed && !json_is_true(json_object_get(result, "held")))
+        copy_keys(result, view, running, ARRAY_SIZE(running));
+    if (!json_object_get(result, "record"))
+        json_object_set(result, "record", json_object_get(view, "record"));
+    if (relayed) { /* these are relative to the host that the user has asked */
+        json_t *record = json_object_get(result, "record");
+        copy_keys(result, view, relative, ARRAY_SIZE(relative));
+        json_object_set_new(result, "directory",
+                            json_sprintf("%s/vms/%s", json_text(view, "volume"),
+                                         call->route.guest));
+        if (json_object_get(record, "ours"))
+            json_object_set(record, "ours", json_object_get(view, "held"));
+    }
+    json_decref(view);
+}
+
+bool
+shown_from_cache(struct agent *agent, struct call *call)
+{
+    call->result = cached(agent, &call->route);
+    if (!call->result)
+        return false;
+    json_object_set_new(call->result, "stale", json_true());
+    if (!json_object_get(call->result, "stale_why"))
+        json_object_set_new(call->result, "stale_why", rpc_json_text(call->message));
+    call->error = 0;
+    return true;
+}

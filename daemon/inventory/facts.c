@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* From what mount.botella says about a guest to the facts of the inventory. */
+#include "daemon/inventory/reader.h"
+
+#include "base/scope.h"
+#include "hypervisor/conf/guest_conf.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ERRORS_BYTES 512
+
+static json_t *
+record_facts(const json_t *record)
+{
+    const json_t *owner = json_object_get(record, "owner");
+    const char *phase = rpc_args_text(record, "phase"), *host = rpc_args_text(owner, "host");
+    const char *wanted = rpc_args_text(record, "wanted"), *error = rpc_args_text(record, "error");
+    if (error)
+        return json_pack("{s:s}", "error", error);
+    return json_pack("{s:s, s:s, s:b, s:s}", "phase",
+                     json_is_object(owner) && phase ? phase : "free", "owner", host ? host : "",
+                     "alive", host && json_is_true(json_object_get(owner, "alive")), "wanted",
+                     wanted ? wanted : "nothing");
+}
+
+/* Returns the bytes that 'hex' stands for, or NULL. */
+static char *
+from_hex(const char *hex, size_t *ret_size)
+{
+    size_t size = strlen(hex) / 2;
+    char *bytes = malloc(size + 1);
+    for (size_t i = 0; bytes && i < size; i++)
+        bytes[i] = (char)strtoul((const char[]){ hex[2 * i], hex[2 * i + 1], '\0' }, NULL, 16);
+    if (bytes)
+        bytes[size] = '\0';
+    *ret_size = size;
+    return bytes;
+}
+
+/* Paths are relative to the volume, as hosts may mount it in different places. */
+static void
+add_definition(json_t *facts, const char *name, const char *hex, const char *read_error)
+{
+    char path[GUEST_NAME_SIZE + 32], errors[ERRORS_BYTES] = "";
+    struct guest_conf_text collected = { errors, sizeof errors, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    size_t size = 0;
+    char *text = hex ? from_hex(hex, &size) : NULL;
+    struct guest_conf *conf = malloc(sizeof *conf);
+    snprintf(path, sizeof path, "vms/%s/" GUEST_CONF_NAME, name);
+    if (!text || !conf) {
+        snprintf(errors, sizeof errors, "%s: cannot be read: %.200s", path,
+                 read_error ? read_error : "out of memory");
+    } else if (guest_conf_parse(text, size, path, &report, conf) == 0) {
+        json_object_set_new(facts, "uuid", json_string(conf->uuid));
+        json_object_set_new(facts, "memory_bytes", json_integer((json_int_t)conf->memory_bytes));
+        json_object_set_new(facts, "cpus", json_integer((json_int_t)conf->cpu_count));
+        json_object_set_new(facts, "tags", rpc_json_text(conf->tags));
+        if (strcmp(conf->name, name) != 0)
+            snprintf(errors, sizeof errors, "%s: name = %s, but its directory is %s", path,
+                     conf->name, name);
+    } else if (!errors[0]) {
+        snprintf(errors, sizeof errors, "%s is invalid; see: botella check %s", path, name);
+    }
+    if (errors[0])
+        json_object_set_new(facts, "errors", rpc_json_text(errors));
+    free(text);
+    free(conf);
+}
+
+json_t *
+inventory_facts(const char *name, const json_t *described)
+{
+    const char *hex = rpc_args_text(described, "conf_hex");
+    const char *read_error = rpc_args_text(described, "conf_error");
+    if (!json_is_true(json_object_get(described, "exists")))
+        return NULL;
+    json_t *facts = json_pack("{s:b, s:o}", "defined", hex || read_error, "record",
+                              record_facts(json_object_get(described, "record")));
+    if (facts && (hex || read_error))
+        add_definition(facts, name, hex, read_error);
+    return facts;
+}

@@ -1,0 +1,373 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The inventory's life: this host's report, replication, and the call guest.list. */
+#include "daemon/inventory/private.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/gossip.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TICK_MS 1000
+#define WAIT_POLL_MS 50
+#define AGE_EVERY_TICKS 10
+#define AGE_LIMIT 60           /* ten minutes */
+#define EVENT_SETTLE_MS 2000   /* until a volume's daemon has read the slots after an event */
+#define STATUS_GUESTS_MAX 1000 /* a message holds 1 MiB */
+
+/* --- this host's report ----------------------------------------------------------------------- */
+
+static json_t *
+report_volumes(const struct inventory *inventory)
+{
+    struct volumes *all = inventory->agent->volumes;
+    json_t *volumes = json_object();
+    for (struct volume *volume = all ? volumes_first(all) : NULL; volume; volume = volume->next) {
+        if (!volume->known || (volume->lost && volumes_find(all, volume->uuid)))
+            continue;
+        bool ok = !volume->lost && reader_is_ok(readers_find(&inventory->readers, volume->uuid));
+        json_object_set_new(volumes, volume->uuid,
+                            json_pack("{s:s, s:s, s:s, s:b, s:b, s:b}", "label", volume->label,
+                                      "zone", volume->zone, "mount_point", volume->mount_point,
+                                      "read_only", volume->read_only, "lost", volume->lost, "ok",
+                                      ok));
+    }
+    return volumes;
+}
+
+static void
+update_report(struct inventory *inventory)
+{
+    struct agent *agent = inventory->agent;
+    json_t *report = json_pack("{s:o, s:O?, s:b}", "volumes", report_volumes(inventory), "alarms",
+                               inventory->alarms, "standby",
+                               agent->host.self && agent->host.self->standby);
+    if (report)
+        AGENT_FOR_PARTS(agent, report, report);
+    if (!report || json_equal(report, inventory->report)) {
+        json_decref(report);
+        return;
+    }
+    json_decref(inventory->report);
+    inventory->report = report;
+    json_t *numbered = json_copy(report);
+    json_object_set_new(numbered, "epoch", json_integer(gossip_epoch(agent->gossip)));
+    json_object_set_new(numbered, "serial", json_integer((json_int_t)++inventory->serial));
+    inventory_table_report(&inventory->table, agent->host.name, numbered);
+    json_decref(numbered);
+    gossip_changed(agent->gossip);
+}
+
+void
+inventory_take_alarms(struct inventory *inventory)
+{
+    json_t *status = agent_host_status(inventory->agent);
+    json_decref(inventory->alarms);
+    inventory->alarms = json_incref(json_object_get(status, "alarms"));
+    json_decref(status);
+    update_report(inventory);
+}
+
+const struct inventory_table *
+inventory_table(struct inventory *inventory)
+{
+    struct inventory_table *table = &inventory->table;
+    if (inventory->readers.stopped)
+        return table;
+    update_report(inventory);
+    for (size_t i = table->host_count; i-- > 0;) {
+        struct inventory_host *host = &table->hosts[i];
+        if (strcmp(host->name, table->self) == 0)
+            continue;
+        host->reachable = gossip_is_current(inventory->agent->gossip, host->name);
+        if (!roster_find(inventory->agent->host.roster, host->name))
+            inventory_table_forget_host(table, i);
+    }
+    return table;
+}
+
+/* --- replication ------------------------------------------------------------------------------ */
+
+static uint64_t
+report_changes(void *self)
+{
+    return ((struct inventory *)self)->serial;
+}
+
+static json_t *
+collect_report(void *self, uint64_t after, bool all, uint64_t *ret_until)
+{
+    struct inventory *inventory = self;
+    const struct inventory_host *host = inventory_table_host(&inventory->table,
+                                                             inventory->table.self);
+    (void)after, (void)all;
+    *ret_until = inventory->serial;
+    return host ? json_incref(host->report) : NULL;
+}
+
+static void
+apply_report(void *self, const char *from, json_t *report, bool all)
+{
+    struct inventory *inventory = self;
+    (void)all;
+    if (strcmp(from, inventory->table.self) != 0)
+        inventory_table_report(&inventory->table, from, report);
+}
+
+static uint64_t
+facts_changes(void *self)
+{
+    return ((struct inventory *)self)->table.changes;
+}
+
+static json_t *
+collect_facts(void *self, uint64_t after, bool all, uint64_t *ret_until)
+{
+    return inventory_table_collect(&((struct inventory *)self)->table, after, all, ret_until);
+}
+
+static void
+apply_facts(void *self, const char *from, json_t *items, bool all)
+{
+    struct inventory *inventory = self;
+    (void)from;
+    inventory_table_apply(&inventory->table, items, all);
+    /* A host that was away may bring back guests that were deleted long ago. */
+    for (struct reader *reader = inventory->readers.first; all && reader; reader = reader->next)
+        reader->stamp[0] = '\0';
+    inventory_kick(inventory);
+}
+
+static const struct gossip_source reports = { "report", report_changes, collect_report,
+                                              apply_report, true };
+static const struct gossip_source facts = { "facts", facts_changes, collect_facts, apply_facts,
+                                            false };
+
+/* --- work ------------------------------------------------------------------------------------- */
+
+static void
+on_soon(void *data)
+{
+    struct inventory *inventory = data;
+    inventory->soon = 0;
+    readers_work(&inventory->readers);
+    (void)inventory_table(inventory);
+    inventory_check_waits(inventory);
+    gossip_changed(inventory->agent->gossip);
+    if (inventory->waits && !inventory->soon)
+        agent_timer(inventory->agent, &inventory->soon, WAIT_POLL_MS, on_soon, inventory);
+}
+
+void
+inventory_kick(struct inventory *inventory)
+{
+    if (!inventory->readers.stopped)
+        agent_timer(inventory->agent, &inventory->soon, 0, on_soon, inventory);
+}
+
+static void
+on_progress(void *arg)
+{
+    inventory_kick(arg);
+}
+
+static void
+on_tick(void *data)
+{
+    struct inventory *inventory = data;
+    inventory->tick = 0;
+    if (++inventory->ticks % AGE_EVERY_TICKS == 0)
+        inventory_table_age(&inventory->table, AGE_LIMIT);
+    inventory_take_alarms(inventory);
+    AGENT_FOR_PARTS(inventory->agent, inventory, inventory_table(inventory));
+    inventory_kick(inventory);
+    agent_timer(inventory->agent, &inventory->tick, TICK_MS, on_tick, inventory);
+}
+
+void
+inventory_changed(struct inventory *inventory)
+{
+    if (inventory->readers.stopped)
+        return;
+    readers_work(&inventory->readers);
+    update_report(inventory);
+}
+
+void
+inventory_volume_event(struct inventory *inventory, const char *volume)
+{
+    struct reader *reader = readers_find(&inventory->readers, volume);
+    if (reader)
+        reader->event_ms = clock_now_ms();
+}
+
+void
+inventory_refresh(struct inventory *inventory, const char *volume, const char *name)
+{
+    struct inventory_entry *entry = inventory_table_get(&inventory->table, volume, name);
+    if (entry)
+        entry->due = INVENTORY_DUE_NOW;
+    inventory_kick(inventory);
+}
+
+bool
+inventory_is_quiet(struct inventory *inventory, const char *volume)
+{
+    struct reader *reader = readers_find(&inventory->readers, volume);
+    if (!reader_is_ok(reader) || !reader->loaded || reader->old_daemon || reader->too_many)
+        return false;
+    if (reader->event_ms) {
+        if (clock_now_ms() - reader->event_ms >= EVENT_SETTLE_MS)
+            reader->event_ms = 0;
+        return false;
+    }
+    const struct inventory_table *table = inventory_table(inventory);
+    for (size_t i = 0; i < table->count; i++)
+        if (strcmp(table->entries[i]->volume, volume) == 0 &&
+            inventory_needs_failover(table, table->entries[i]))
+            return false;
+    return true;
+}
+
+/* --- answers ---------------------------------------------------------------------------------- */
+
+json_t *
+inventory_volumes(struct inventory *inventory)
+{
+    return inventory_list_volumes(inventory_table(inventory));
+}
+
+void
+inventory_add_alarms(const struct inventory *inventory, json_t *status)
+{
+    for (const struct reader *reader = inventory->readers.first; reader; reader = reader->next) {
+        const struct volume *volume = reader->mounted
+                                          ? volumes_find(inventory->agent->volumes, reader->volume)
+                                          : NULL;
+        if (volume && reader->old_daemon)
+            agent_alarm(status,
+                        "volume %s is served by an older mount.botella, so its guests are listed "
+                        "incompletely; run: botella volume restart %s",
+                        volume->label, volume->label);
+        if (volume && reader->too_many)
+            agent_alarm(status, "volume %s exceeds the limit of 4096 guests: some are not listed",
+                        volume->label);
+    }
+}
+
+void
+inventory_add_status(struct inventory *inventory, json_t *status)
+{
+    const struct inventory_table *table = inventory_table(inventory);
+    json_t *told = json_object(), *alarm;
+    size_t total, n;
+    json_object_set_new(status, "guests",
+                        inventory_list(table, NULL, 0, STATUS_GUESTS_MAX, &total));
+    json_object_set_new(status, "guests_total", json_integer((json_int_t)total));
+    json_object_set_new(status, "cluster_volumes", inventory_list_volumes(table));
+    json_array_foreach(json_object_get(status, "alarms"), n, alarm)
+        json_object_set(told, json_string_value(alarm), alarm);
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        if (!host->reachable || strcmp(host->name, table->self) == 0)
+            continue;
+        json_array_foreach(json_object_get(host->report, "alarms"), n, alarm) {
+            const char *text = json_string_value(alarm);
+            /* What all hosts see alike is listed once. */
+            if (!text || (json_object_get(told, text) && !strstr(text, "this host")))
+                continue;
+            json_object_set(told, text, alarm);
+            json_array_append_new(json_object_get(status, "alarms"),
+                                  json_sprintf("host %s: %s", host->name, text));
+        }
+    }
+    json_decref(told);
+}
+
+struct listing {
+    struct inventory *inventory;
+    struct rpc_request *request;
+    json_t *args;
+};
+
+static void
+list_settled(void *arg)
+{
+    CLEANUP_FREE struct listing *listing = arg;
+    const struct inventory_table *table = inventory_table(listing->inventory);
+    const char *name = rpc_args_text(listing->args, "volume");
+    size_t offset = (size_t)json_number(listing->args, "offset");
+    size_t limit = (size_t)json_number(listing->args, "limit");
+    char volume[37], why[300];
+    int error = name ? inventory_find_volume(table, name, volume, why, sizeof why) : 0;
+    if (error)
+        rpc_request_error(listing->request, error, "%s", why);
+    else
+        rpc_request_result(listing->request, inventory_list(table, name ? volume : NULL, offset,
+                                                            limit ? limit : SIZE_MAX, NULL));
+}
+
+static void
+on_list(struct rpc_request *request, json_t *args, void *data)
+{
+    struct listing *listing = malloc(sizeof *listing);
+    if (!listing) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *listing = (struct listing){ data, request, args };
+    if (json_is_true(json_object_get(args, "refresh")))
+        inventory_reread(data, list_settled, listing);
+    else
+        inventory_settle(data, NULL, list_settled, listing);
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+int
+inventory_open(struct agent *agent, struct inventory **ret_inventory)
+{
+    struct inventory *inventory = calloc(1, sizeof *inventory);
+    int error = inventory ? rpc_verbs_add(agent->verbs, "guest.list", on_list, inventory) : -ENOMEM;
+    if (error) {
+        free(inventory);
+        return error;
+    }
+    inventory->agent = agent;
+    inventory_table_init(&inventory->table, agent->host.name);
+    inventory->readers = (struct readers){
+        .agent = agent, .table = &inventory->table, .progress = on_progress, .arg = inventory
+    };
+    gossip_add(agent->gossip, &reports, inventory);
+    gossip_add(agent->gossip, &facts, inventory);
+    agent_timer(agent, &inventory->tick, TICK_MS, on_tick, inventory);
+    inventory_kick(inventory);
+    *ret_inventory = inventory;
+    return 0;
+}
+
+void
+inventory_stop(struct inventory *inventory)
+{
+    if (!inventory)
+        return;
+    inventory->readers.stopped = true;
+    agent_timer_stop(inventory->agent, &inventory->tick);
+    agent_timer_stop(inventory->agent, &inventory->soon);
+    inventory_check_waits(inventory);
+}
+
+void
+inventory_close(struct inventory *inventory)
+{
+    if (!inventory)
+        return;
+    readers_clear(&inventory->readers);
+    inventory_table_clear(&inventory->table);
+    json_decref(inventory->report);
+    json_decref(inventory->alarms);
+    free(inventory);
+}

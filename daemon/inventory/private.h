@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What inventory.c and waits.c share. */
+#ifndef BOTELLA_DAEMON_INVENTORY_PRIVATE_H
+#define BOTELLA_DAEMON_INVENTORY_PRIVATE_H
+
+#include "daemon/inventory/inventory.h"
+#include "daemon/inventory/reader.h"
+
+struct inventory {
+    struct agent *agent;
+    struct inventory_table table;
+    struct readers readers;
+    struct inventory_wait *waits;
+    json_t *report;  /* this host's, without epoch and serial */
+    json_t *alarms;  /* this host's, as of the last tick or published change */
+    uint64_t serial; /* of the report */
+    qb_loop_timer_handle tick, soon;
+    unsigned ticks;
+};
+
+/* inventory.c: has reads started, waits checked and changes sent, from the loop. */
+void inventory_kick(struct inventory *inventory);
+/* Takes this host's alarms into its report. */
+void inventory_take_alarms(struct inventory *inventory);
+
+/* waits.c: ends the waits that are over; all of them once the inventory has stopped. */
+void inventory_check_waits(struct inventory *inventory);
+/* Reads every guest of this host's volumes; those that were not reached in time are stale. */
+void inventory_reread(struct inventory *inventory, void (*done)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,335 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/inventory/reader.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/gossip.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define CALL_MS 30000
+#define READS_MAX 4         /* at a time, per volume */
+#define OLD_PERIOD_MS 10000 /* an old mount.botella reads every guest for a listing */
+
+struct reading {
+    struct reader *reader;
+    struct inventory_entry *entry; /* it stays while it is being read */
+    uint64_t ticket;
+    bool assertive, old_daemon;
+};
+
+struct reader *
+readers_find(const struct readers *readers, const char *volume)
+{
+    struct reader *reader = readers->first;
+    while (reader && strcmp(reader->volume, volume) != 0)
+        reader = reader->next;
+    return reader;
+}
+
+bool
+reader_is_ok(const struct reader *reader)
+{
+    return reader && reader->mounted && !reader->failed &&
+           (!reader->asked_ms || clock_now_ms() - reader->asked_ms < READER_HUNG_MS);
+}
+
+static int
+call(struct reader *reader, const char *verb, json_t *args, const struct rpc_callback *callback)
+{
+    struct volumes *volumes = reader->readers->agent->volumes;
+    struct volume *volume = volumes ? volumes_find(volumes, reader->volume) : NULL;
+    if (volume)
+        return volume_call(volume, verb, args, CALL_MS, callback);
+    json_decref(args);
+    return -ENODEV;
+}
+
+static bool
+is_of(const struct reader *reader, const struct inventory_entry *entry)
+{
+    return strcmp(entry->volume, reader->volume) == 0;
+}
+
+/* --- one guest -------------------------------------------------------------------------------- */
+
+/* An old mount.botella tells the run record only. */
+static json_t *
+facts_of(const struct reading *reading, const struct rpc_answer *answer)
+{
+    if (!reading->old_daemon)
+        return inventory_facts(reading->entry->name, answer->result);
+    json_t *described = json_pack("{s:b, s:O?, s:s}", "exists", !answer->error, "record",
+                                  answer->result, "conf_error", "mount.botella is too old");
+    json_t *facts = inventory_facts(reading->entry->name, described);
+    json_decref(described);
+    return facts;
+}
+
+static void
+on_read(void *data, const struct rpc_answer *answer)
+{
+    struct reading reading = *(struct reading *)data;
+    struct readers *readers = reading.reader->readers;
+    struct inventory_entry *entry = reading.entry;
+    free(data);
+    reading.reader->reading--;
+    entry->reading--;
+    entry->missing = entry->missing && entry->due;
+    if (readers->stopped)
+        return;
+    if (answer->error && !(reading.old_daemon && answer->error == -ENOENT)) {
+        log_debug("inventory: guest %s: %s", entry->name, answer->message);
+        entry->unread = true; /* the next round tries again */
+    } else {
+        json_t *facts = facts_of(&reading, answer);
+        if (!inventory_table_read(readers->table, entry, reading.ticket, facts, reading.assertive))
+            entry->due = INVENTORY_DUE_NOW;
+        json_decref(facts);
+    }
+    readers->progress(readers->arg);
+}
+
+static void
+start_read(struct reader *reader, struct inventory_entry *entry, bool assertive)
+{
+    struct reading *reading = malloc(sizeof *reading);
+    const struct rpc_callback callback = { .done = on_read, .data = reading };
+    entry->due = INVENTORY_NOT_DUE;
+    if (reading)
+        *reading = (struct reading){ reader, entry, inventory_table_ticket(reader->readers->table),
+                                     assertive, reader->old_daemon };
+    if (!reading || call(reader, reader->old_daemon ? "guest.show" : "guest.describe",
+                         json_pack("{s:s}", "name", entry->name), &callback)) {
+        free(reading);
+        entry->unread = true;
+        return;
+    }
+    reader->reading++;
+    entry->reading++;
+}
+
+void
+reader_read_now(struct reader *reader, struct inventory_entry *entry)
+{
+    start_read(reader, entry, true);
+}
+
+static void
+start_due(struct reader *reader, enum inventory_due due)
+{
+    const struct inventory_table *table = reader->readers->table;
+    for (size_t i = 0; i < table->count && reader->reading < READS_MAX; i++) {
+        struct inventory_entry *entry = table->entries[i];
+        if (entry->due == due && !entry->reading && is_of(reader, entry))
+            start_read(reader, entry, false);
+    }
+}
+
+/* --- the folders ------------------------------------------------------------------------------ */
+
+/* 'names' is an object with a member for each folder.  Differences are only noted here: the
+ * listing may be older than the cache, so a read decides. */
+static void
+compare(struct reader *reader, json_t *names)
+{
+    struct inventory_table *table = reader->readers->table;
+    const char *name;
+    json_t *value;
+    json_object_foreach(names, name, value) {
+        struct inventory_entry *entry = inventory_table_get(table, reader->volume, name);
+        if (entry && !entry->facts) {
+            entry->due = INVENTORY_DUE_NOW;
+            entry->unread = true;
+        }
+    }
+    for (size_t i = 0; i < table->count; i++) {
+        struct inventory_entry *entry = table->entries[i];
+        if (!entry->facts || !is_of(reader, entry))
+            continue;
+        entry->missing = !json_object_get(names, entry->name) && !reader->too_many;
+        if (entry->missing)
+            entry->due = INVENTORY_DUE_NOW;
+        else if (!reader->loaded && entry->seen < reader->since && !entry->due)
+            entry->due = INVENTORY_DUE_LATER;
+    }
+}
+
+static void
+take_listing(struct reader *reader, const json_t *result)
+{
+    const json_t *list = reader->old_daemon ? result : json_object_get(result, "names"), *item;
+    const char *stamp = rpc_args_text(result, "stamp");
+    size_t i;
+    snprintf(reader->stamp, sizeof reader->stamp, "%s", stamp ? stamp : "");
+    if (!json_is_array(list))
+        return; /* unchanged */
+    json_t *names = json_object();
+    json_array_foreach(list, i, item) {
+        const char *name = reader->old_daemon ? rpc_args_text(item, "name")
+                                              : json_string_value(item);
+        if (name)
+            json_object_set_new(names, name, json_true());
+    }
+    reader->too_many = json_is_true(json_object_get(result, "more"));
+    compare(reader, names);
+    json_decref(names);
+    reader->loaded = true;
+}
+
+static void start_listing(struct reader *reader);
+
+static void
+on_listing(void *data, const struct rpc_answer *answer)
+{
+    struct reader *reader = data;
+    reader->asked_ms = 0;
+    if (reader->readers->stopped)
+        return;
+    if (answer->error == -ENOSYS && !reader->old_daemon) {
+        reader->old_daemon = true;
+        start_listing(reader);
+        return;
+    }
+    reader->listed = reader->asked;
+    reader->failed = answer->error != 0;
+    if (!answer->error && reader->mounted)
+        take_listing(reader, answer->result);
+    reader->readers->progress(reader->readers->arg);
+}
+
+static void
+start_listing(struct reader *reader)
+{
+    const struct rpc_callback callback = { .done = on_listing, .data = reader };
+    reader->wanted = false;
+    reader->asked = inventory_table_ticket(reader->readers->table);
+    if (call(reader, reader->old_daemon ? "guest.list" : "guest.names",
+             json_pack("{s:s}", "stamp", reader->loaded ? reader->stamp : ""), &callback) == 0) {
+        reader->asked_ms = clock_now_ms();
+        return;
+    }
+    reader->listed = reader->asked;
+    reader->failed = true;
+}
+
+/* --- the background --------------------------------------------------------------------------- */
+
+/* Whether the record names a live owner that has since left the volume or was recovered. */
+static bool
+has_lost_owner(const struct volume *volume, const struct inventory_entry *entry)
+{
+    const json_t *record = json_object_get(entry->facts, "record");
+    if (!json_is_true(json_object_get(record, "alive")))
+        return false;
+    for (unsigned i = 0; i < VOLUME_SLOTS_MAX; i++)
+        if (volume->slots[i].active &&
+            strcmp(volume->slots[i].host, json_text(record, "owner")) == 0)
+            return false;
+    return true;
+}
+
+static void
+background_round(struct reader *reader, const struct volume *volume)
+{
+    const struct inventory_table *table = reader->readers->table;
+    bool swept = false;
+    size_t start = reader->sweep;
+    reader->next_ms = clock_now_ms() + (reader->old_daemon ? OLD_PERIOD_MS : READER_PERIOD_MS);
+    reader->wanted = true;
+    for (size_t n = 0; n < table->count; n++) {
+        size_t at = (start + n) % table->count;
+        struct inventory_entry *entry = table->entries[at];
+        if (!is_of(reader, entry) || entry->due || entry->reading)
+            continue;
+        if (entry->unread || has_lost_owner(volume, entry)) {
+            entry->due = INVENTORY_DUE_LATER;
+        } else if (entry->facts && !swept) {
+            entry->due = INVENTORY_DUE_LATER;
+            reader->sweep = at + 1;
+            swept = true;
+        }
+    }
+}
+
+/* A read-only mount has no slot and cannot tell which owners are alive: it is the last resort. */
+static bool
+is_ours_to_read(const struct readers *readers, const struct volume *volume)
+{
+    for (size_t i = 0; volume->read_only && i < readers->table->host_count; i++) {
+        const struct inventory_host *host = &readers->table->hosts[i];
+        const json_t *told = inventory_host_volume(host, volume->uuid);
+        if (host->reachable && json_is_true(json_object_get(told, "ok")) &&
+            !json_is_true(json_object_get(told, "read_only")))
+            return false;
+    }
+    return true;
+}
+
+static void
+follow_mount(struct reader *reader, const struct volume *volume)
+{
+    bool mounted = volume && is_ours_to_read(reader->readers, volume);
+    if (mounted && !reader->mounted) {
+        reader->loaded = reader->failed = false;
+        reader->daemon = -1;
+        reader->event_ms = clock_now_ms();
+        /* Hosts start at different guests, so that together they get round sooner. */
+        reader->sweep =
+            (size_t)(gossip_epoch(reader->readers->agent->gossip) / 1000 % INVENTORY_ENTRIES_MAX);
+    }
+    if (volume && volume->daemon != reader->daemon) { /* restarted, perhaps after an upgrade */
+        reader->daemon = volume->daemon;
+        reader->loaded = reader->loaded && !reader->old_daemon;
+        reader->since = inventory_table_ticket(reader->readers->table);
+        reader->old_daemon = false;
+        reader->next_ms = 0;
+    }
+    reader->mounted = mounted;
+}
+
+void
+readers_work(struct readers *readers)
+{
+    struct volumes *volumes = readers->agent->volumes;
+    if (readers->stopped || !volumes)
+        return;
+    for (struct volume *volume = volumes_first(volumes); volume; volume = volume->next) {
+        struct reader *reader;
+        if (!volume->known || readers_find(readers, volume->uuid) ||
+            !(reader = calloc(1, sizeof *reader)))
+            continue;
+        *reader = (struct reader){ .next = readers->first, .readers = readers };
+        text_copy(reader->volume, volume->uuid);
+        readers->first = reader;
+    }
+    for (struct reader *reader = readers->first; reader; reader = reader->next) {
+        const struct volume *volume = volumes_find(volumes, reader->volume);
+        follow_mount(reader, volume);
+        if (!volume || !reader->mounted)
+            continue;
+        if (clock_now_ms() >= reader->next_ms)
+            background_round(reader, volume);
+        if (reader->wanted && !reader->asked_ms)
+            start_listing(reader);
+        if (!reader->loaded)
+            continue;
+        start_due(reader, INVENTORY_DUE_NOW);
+        start_due(reader, INVENTORY_DUE_LATER);
+    }
+}
+
+void
+readers_clear(struct readers *readers)
+{
+    while (readers->first) {
+        struct reader *reader = readers->first;
+        readers->first = reader->next;
+        free(reader);
+    }
+}

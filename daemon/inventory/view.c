@@ -1,0 +1,266 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the inventory says about guests and volumes. */
+#include "daemon/inventory/view.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* Where a guest is. */
+struct place {
+    const char *host;   /* NULL: nowhere */
+    const json_t *told; /* what that host reports about it; NULL: nothing */
+    bool crashed;
+    bool stale; /* the host cannot confirm it */
+};
+
+static bool
+has_text(const json_t *object, const char *key, const char *text)
+{
+    const char *value = rpc_args_text(object, key);
+    return value && strcmp(value, text) == 0;
+}
+
+static const json_t *
+record_of(const struct inventory_entry *entry)
+{
+    return json_object_get(entry->facts, "record");
+}
+
+/* The live host that the run record names, or NULL. */
+static const char *
+record_owner(const struct inventory_entry *entry)
+{
+    const json_t *record = record_of(entry);
+    return json_is_true(json_object_get(record, "alive")) ? rpc_args_text(record, "owner") : NULL;
+}
+
+static const json_t *
+told_by(const struct inventory_host *host, const char *key)
+{
+    return host ? json_object_get(json_object_get(host->report, "guests"), key) : NULL;
+}
+
+/* How much the word of 'host' counts, as two hosts report a guest while it migrates, and a host
+ * that has failed is still remembered with its guests.  0: not at all. */
+static unsigned
+weight(const struct inventory_host *host, const json_t *told, const char *owner, bool has_record)
+{
+    bool owns = owner && strcmp(owner, host->name) == 0;
+    bool held = json_is_true(json_object_get(told, "held"));
+    if (!told || (!host->reachable && has_record && !owns))
+        return 0;
+    if (held)
+        return host->reachable ? 4 + owns : 3;
+    if (owner && !owns)
+        return 0;
+    return has_text(told, "state", "crashed") ? 1 : 2;
+}
+
+static struct place
+place_of(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    char key[INVENTORY_KEY_SIZE];
+    const char *owner = record_owner(entry);
+    bool has_record = json_object_get(record_of(entry), "phase") != NULL;
+    struct place place = { 0 };
+    unsigned best = 0;
+    inventory_key(entry, key);
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        const json_t *told = told_by(host, key);
+        unsigned counts = weight(host, told, owner, has_record);
+        if (counts <= best)
+            continue;
+        best = counts;
+        place = (struct place){ best > 1 ? host->name : NULL, told, best == 1, !host->reachable };
+    }
+    if (best || !owner)
+        return place;
+    /* The owner says nothing of it.  If it could, the guest has just stopped there. */
+    const struct inventory_host *host = inventory_table_host(table, owner);
+    if (!host || !host->reachable || !inventory_host_volume(host, entry->volume))
+        place = (struct place){ .host = owner, .stale = true };
+    return place;
+}
+
+const char *
+inventory_owner(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    return place_of(table, entry).host;
+}
+
+bool
+inventory_holds(const struct inventory_table *table, const struct inventory_entry *entry,
+                const char *host)
+{
+    char key[INVENTORY_KEY_SIZE];
+    const json_t *told = told_by(inventory_table_host(table, host), inventory_key(entry, key));
+    return json_is_true(json_object_get(told, "held"));
+}
+
+bool
+inventory_needs_failover(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    const char *owner = record_owner(entry);
+    if (entry->unread || json_object_get(record_of(entry), "error"))
+        return true;
+    if (owner)
+        return strcmp(owner, table->self) == 0 && !inventory_holds(table, entry, owner);
+    return has_text(record_of(entry), "wanted", "running");
+}
+
+/* What some host reports of 'volume', this one if possible; NULL: no host has it mounted. */
+static const json_t *
+volume_of(const struct inventory_table *table, const char *volume)
+{
+    const json_t *found = inventory_host_volume(inventory_table_host(table, table->self), volume);
+    for (size_t i = 0; !found && i < table->host_count; i++)
+        found = inventory_host_volume(&table->hosts[i], volume);
+    return found;
+}
+
+static bool
+is_readable(const struct inventory_table *table, const char *volume)
+{
+    for (size_t i = 0; i < table->host_count; i++)
+        if (table->hosts[i].reachable &&
+            json_is_true(json_object_get(inventory_host_volume(&table->hosts[i], volume), "ok")))
+            return true;
+    return false;
+}
+
+bool
+inventory_shows(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    bool defined = json_is_true(json_object_get(entry->facts, "defined"));
+    if ((defined || (entry->unread && !entry->facts)) && volume_of(table, entry->volume))
+        return true;
+    struct place place = place_of(table, entry);
+    return place.told && !place.crashed;
+}
+
+/* Copies 'key' from the first of two objects that has it, else takes 'fallback' over. */
+static void
+copy(json_t *to, const char *key, const json_t *first, const json_t *second, json_t *fallback)
+{
+    json_t *value = json_object_get(first, key);
+    if (!value)
+        value = json_object_get(second, key);
+    if (value || fallback)
+        json_object_set(to, key, value ? value : fallback);
+    json_decref(fallback);
+}
+
+static json_t *
+view_record(const struct inventory_entry *entry, bool ours)
+{
+    const json_t *record = record_of(entry);
+    const char *phase = rpc_args_text(record, "phase"), *owner = rpc_args_text(record, "owner");
+    const char *error = rpc_args_text(record, "error");
+    if (!phase)
+        return json_pack("{s:s}", "error", error ? error : "it has not been read");
+    return json_pack("{s:s, s:s, s:b}", "phase", phase, "owner", owner ? owner : "", "ours", ours);
+}
+
+static void
+mark_stale(json_t *view, const struct inventory_table *table, const struct inventory_entry *entry,
+           const struct place *place)
+{
+    char why[200] = "";
+    if (place->stale && place->host)
+        snprintf(why, sizeof why, "host %.64s does not respond", place->host);
+    else if (!is_readable(table, entry->volume))
+        snprintf(why, sizeof why, "no reachable host can read its volume");
+    else if (entry->unread)
+        snprintf(why, sizeof why, "its folder on the volume could not be read yet");
+    json_object_set_new(view, "stale", json_boolean(why[0]));
+    if (why[0])
+        json_object_set_new(view, "stale_why", rpc_json_text(why));
+}
+
+json_t *
+inventory_view(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    struct place place = place_of(table, entry);
+    const json_t *volume = volume_of(table, entry->volume), *facts = entry->facts;
+    const json_t *running = place.crashed ? NULL : place.told;
+    bool held = inventory_holds(table, entry, table->self);
+    bool wanted = has_text(record_of(entry), "wanted", "running");
+    json_t *view = json_pack("{s:s, s:s, s:s, s:s, s:s?, s:b}", "name", entry->name, "volume",
+                             json_text(volume, "mount_point"), "volume_label",
+                             json_text(volume, "label"), "volume_uuid", entry->volume, "host",
+                             place.host, "held", held);
+    if (!view)
+        return NULL;
+    copy(view, "uuid", running, facts, json_string(""));
+    copy(view, "state", place.told, NULL,
+         json_string(place.host || !json_object_get(record_of(entry), "phase") ? "unknown"
+                                                                               : "stopped"));
+    copy(view, "wanted", running, NULL, json_string(wanted ? "running" : "stopped"));
+    copy(view, "memory_bytes", running, facts, json_integer(0));
+    copy(view, "cpus", running, facts, json_integer(0));
+    copy(view, "paused_by", running, NULL, json_array());
+    copy(view, "tags", facts, NULL, json_string(""));
+    copy(view, "why", place.told, NULL, NULL);
+    copy(view, "errors", facts, NULL, NULL);
+    json_object_set_new(view, "record", view_record(entry, held));
+    mark_stale(view, table, entry, &place);
+    return view;
+}
+
+json_t *
+inventory_list(const struct inventory_table *table, const char *volume, size_t offset, size_t limit,
+               size_t *ret_total)
+{
+    json_t *list = json_array();
+    size_t total = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        if ((volume && strcmp(entry->volume, volume) != 0) || !inventory_shows(table, entry))
+            continue;
+        if (total++ >= offset && json_array_size(list) < limit)
+            json_array_append_new(list, inventory_view(table, entry));
+    }
+    if (ret_total)
+        *ret_total = total;
+    return list;
+}
+
+/* Returns the item of 'uuid' in the sorted 'list', inserted if it is missing. */
+static json_t *
+volume_item(const struct inventory_table *table, json_t *list, const char *uuid, const json_t *told)
+{
+    json_t *item;
+    size_t i, at = 0;
+    json_array_foreach(list, i, item) {
+        int order = strverscmp(json_text(item, "label"), json_text(told, "label"));
+        if (has_text(item, "uuid", uuid))
+            return item;
+        if (order < 0 || (order == 0 && strcmp(json_text(item, "uuid"), uuid) < 0))
+            at = i + 1;
+    }
+    const char *zone = rpc_args_text(told, "zone");
+    item = json_pack("{s:s, s:s, s:s, s:[], s:b}", "uuid", uuid, "label", json_text(told, "label"),
+                     "zone", zone ? zone : "", "hosts", "stale", !is_readable(table, uuid));
+    return json_array_insert_new(list, at, item) ? NULL : item;
+}
+
+json_t *
+inventory_list_volumes(const struct inventory_table *table)
+{
+    json_t *list = json_array(), *told;
+    const char *uuid;
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
+            json_t *item = volume_item(table, list, uuid, told);
+            if (host->reachable && !json_is_true(json_object_get(told, "lost")))
+                json_array_append_new(json_object_get(item, "hosts"), json_string(host->name));
+        }
+    }
+    return list;
+}

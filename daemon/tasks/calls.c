@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* task.list, task.show, task.wait and task.cancel. */
+#include "daemon/tasks/private.h"
+
+#include "base/table.h"
+#include "daemon/dispatch/dispatch.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define LIST_DEFAULT 20
+#define WAITERS_MAX 256
+
+static bool
+is_in(const json_t *summary, const char *state)
+{
+    return strcmp(json_text(summary, "state"), state) == 0;
+}
+
+/* How many tasks that have ended are asked for. */
+static size_t
+ended_limit(const json_t *args)
+{
+    long long limit = json_number(args, "limit");
+    return json_is_true(json_object_get(args, "running")) ? 0
+           : limit                                        ? (size_t)limit
+                                                          : LIST_DEFAULT;
+}
+
+static void
+on_list(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct tasks *tasks = data;
+    json_t *list = json_array();
+    size_t ended = 0;
+    for (const struct task *task = tasks->newest; task; task = task->next)
+        if (task->restart || ended++ < ended_limit(args))
+            json_array_insert_new(list, 0, json_copy(task->summary));
+    rpc_request_result(request, list);
+}
+
+static json_t *
+merge_lists(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *all = json_array(), *part, *task;
+    const char *host;
+    size_t i, ended = 0;
+    json_object_foreach(parts, host, part) {
+        json_array_foreach(part, i, task) {
+            size_t at = json_array_size(all);
+            while (at && json_number(json_array_get(all, at - 1), "started_ms") >
+                             json_number(task, "started_ms"))
+                at--;
+            json_array_insert(all, at, task);
+        }
+    }
+    for (i = json_array_size(all); i-- > 0;)
+        if (!is_in(json_array_get(all, i), "running") && ended++ >= ended_limit(args))
+            json_array_remove(all, i);
+    return json_pack("{s:o, s:O}", "tasks", all, "unreachable", unreachable);
+}
+
+/* Returns the task that 'args' names, or answers and returns NULL. */
+static struct task *
+find(const struct tasks *tasks, struct rpc_request *request, const json_t *args)
+{
+    struct task *task = tasks->newest;
+    while (task && strcmp(task_id(task), json_text(args, "task")) != 0)
+        task = task->next;
+    if (!task)
+        rpc_request_error(request, -ENOENT, "there is no task %.100s; a host keeps its last %d",
+                          json_text(args, "task"), TASKS_KEPT);
+    return task;
+}
+
+static void
+on_show(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct task *task = find(data, request, args);
+    if (task)
+        rpc_request_result(request, task_load_full(task));
+}
+
+static void
+answer_waiter(const struct task *task, struct rpc_request *request, bool cancels)
+{
+    if (task->restart)
+        rpc_request_error(request, BOT_EUNKNOWN,
+                          "botellad is stopping; once it is back, see: botella task wait %s",
+                          task_id(task));
+    else if (cancels && !is_in(task->summary, "cancelled"))
+        rpc_request_error(request, BOT_EREFUSED, "too late to cancel task %s: it has %s",
+                          task_id(task), is_in(task->summary, "done") ? "finished" : "failed");
+    else
+        rpc_request_result(request, task_load_full(task));
+}
+
+void
+task_answer_waiters(struct task *task)
+{
+    for (struct task_waiter *waiter; (waiter = task->waiters);) {
+        task->waiters = waiter->next;
+        answer_waiter(task, waiter->request, waiter->cancels);
+        free(waiter);
+    }
+}
+
+/* Has 'request' answered when the task has ended.  Returns false if it has refused it. */
+static bool
+wait_for(struct task *task, struct rpc_request *request, bool cancels)
+{
+    unsigned count = 0;
+    for (const struct task_waiter *other = task->waiters; other; other = other->next)
+        count++;
+    struct task_waiter *waiter = count < WAITERS_MAX ? malloc(sizeof *waiter) : NULL;
+    if (!waiter) {
+        rpc_request_error(request, -EBUSY, "task %s has reached the limit of %d waiting callers",
+                          task_id(task), WAITERS_MAX);
+        return false;
+    }
+    *waiter = (struct task_waiter){ task->waiters, request, cancels };
+    task->waiters = waiter;
+    return true;
+}
+
+static void
+on_wait(struct rpc_request *request, json_t *args, void *data)
+{
+    struct task *task = find(data, request, args);
+    if (task && !task->restart)
+        answer_waiter(task, request, false);
+    else if (task)
+        (void)wait_for(task, request, false);
+}
+
+static void
+on_cancel(struct rpc_request *request, json_t *args, void *data)
+{
+    struct task *task = find(data, request, args);
+    if (!task)
+        return;
+    /* Without a request its handler has answered already, and the task is about to end. */
+    if (task->request && !task->cancelled && !rpc_request_cancel(task->request)) {
+        rpc_request_error(request, BOT_EREFUSED, "task %s (%s) cannot be cancelled", task_id(task),
+                          json_text(task->summary, "call"));
+        return;
+    }
+    task->cancelled = true;
+    if (!task->restart)
+        answer_waiter(task, request, true);
+    else if (json_is_true(json_object_get(args, "no_wait")))
+        rpc_request_result(request, task_load_full(task));
+    else
+        (void)wait_for(task, request, true);
+}
+
+int
+tasks_add_verbs(struct tasks *tasks, struct dispatcher *dispatcher)
+{
+    struct rpc_verbs *verbs = tasks->agent->verbs;
+    int error = dispatch_add_merged(dispatcher, "task.list", on_list, tasks, merge_lists);
+    if (!error)
+        error = rpc_verbs_add(verbs, "task.show", on_show, tasks);
+    if (!error)
+        error = rpc_verbs_add(verbs, "task.wait", on_wait, tasks);
+    return error ? error : rpc_verbs_add(verbs, "task.cancel", on_cancel, tasks);
+}

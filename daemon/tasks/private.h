@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the files of daemon/tasks/ share. */
+#ifndef BOTELLA_DAEMON_TASKS_PRIVATE_H
+#define BOTELLA_DAEMON_TASKS_PRIVATE_H
+
+#include "daemon/agent.h"
+#include "daemon/sequence.h"
+#include "daemon/tasks/tasks.h"
+
+struct task_waiter {
+    struct task_waiter *next;
+    struct rpc_request *request;
+    bool cancels; /* it expects the task to end as cancelled */
+};
+
+struct task {
+    struct task *next; /* the next older one */
+    struct tasks *tasks;
+    uint64_t number;
+    json_t *summary; /* as task.list has it; the result is only in its file */
+    json_t *restart; /* while it runs: {args, caller} */
+    struct rpc_request *request;
+    struct task_waiter *waiters;
+    bool cancelled;
+};
+
+struct tasks {
+    struct agent *agent;
+    char folder[HOST_PATH_SIZE + 16];
+    struct sequence sequence;
+    struct task *newest;
+    bool stopped;
+};
+
+/* store.c.  A task's file has its summary, and "result" or "restart". */
+int task_store(const struct task *task, json_t *result) BOT_CHECK_RESULT;
+/* Returns the task as task.show has it. */
+json_t *task_load_full(const struct task *task);
+void task_unstore(const struct task *task);
+/* Fills tasks->newest from the folder. */
+void tasks_load(struct tasks *tasks);
+
+/* calls.c */
+int tasks_add_verbs(struct tasks *tasks, struct dispatcher *dispatcher) BOT_CHECK_RESULT;
+/* Answers everybody who waits for 'task': it has ended, or botellad is stopping. */
+void task_answer_waiters(struct task *task);
+
+#endif

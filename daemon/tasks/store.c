@@ -1,0 +1,101 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Tasks in files.  They are not synced, as the event loop must not wait for the disk: a restart of
+ * botellad loses none, a power failure may lose the latest. */
+#include "daemon/tasks/private.h"
+
+#include "base/table.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define PATH_SIZE (HOST_PATH_SIZE + 64)
+
+static const char *
+path_of(const struct tasks *tasks, uint64_t number, const char *suffix, char to[PATH_SIZE])
+{
+    snprintf(to, PATH_SIZE, "%s/%llu.%s", tasks->folder, (unsigned long long)number, suffix);
+    return to;
+}
+
+int
+task_store(const struct task *task, json_t *result)
+{
+    char path[PATH_SIZE], temporary[PATH_SIZE];
+    json_t *stored = json_copy(task->summary);
+    json_object_set(stored, "result", result);
+    json_object_set(stored, "restart", task->restart);
+    path_of(task->tasks, task->number, "json", path);
+    path_of(task->tasks, task->number, "new", temporary);
+    errno = 0;
+    bool failed = json_dump_file(stored, temporary, JSON_COMPACT) || rename(temporary, path);
+    int error = !failed ? 0 : errno ? -errno : -ENOMEM;
+    if (failed)
+        (void)unlink(temporary);
+    json_decref(stored);
+    return error;
+}
+
+json_t *
+task_load_full(const struct task *task)
+{
+    char path[PATH_SIZE];
+    json_t *full = json_copy(task->summary);
+    json_t *stored = json_load_file(path_of(task->tasks, task->number, "json", path), 0, NULL);
+    json_object_set(full, "result", json_object_get(stored, "result"));
+    json_decref(stored);
+    return full;
+}
+
+void
+task_unstore(const struct task *task)
+{
+    char path[PATH_SIZE];
+    (void)unlink(path_of(task->tasks, task->number, "json", path));
+}
+
+static void
+load_one(struct tasks *tasks, uint64_t number)
+{
+    char path[PATH_SIZE];
+    json_t *stored = json_load_file(path_of(tasks, number, "json", path), 0, NULL);
+    bool valid = rpc_args_text(stored, "id") && rpc_args_text(stored, "state");
+    struct task *task = valid ? calloc(1, sizeof *task) : NULL, **link = &tasks->newest;
+    if (!task) {
+        json_decref(stored);
+        if (!valid)
+            (void)unlink(path);
+        return;
+    }
+    task->tasks = tasks;
+    task->number = number;
+    task->summary = stored;
+    if (strcmp(json_text(stored, "state"), "running") == 0) {
+        json_t *restart = json_object_get(stored, "restart");
+        task->restart = restart ? json_incref(restart) : json_object();
+    }
+    json_object_del(stored, "restart");
+    json_object_del(stored, "result");
+    while (*link && (*link)->number > number)
+        link = &(*link)->next;
+    task->next = *link;
+    *link = task;
+}
+
+void
+tasks_load(struct tasks *tasks)
+{
+    DIR *folder = opendir(tasks->folder);
+    if (!folder)
+        return;
+    for (const struct dirent *entry; (entry = readdir(folder));) {
+        char *end;
+        uint64_t number = strtoull(entry->d_name, &end, 10);
+        if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' && strcmp(end, ".json") == 0)
+            load_one(tasks, number);
+    }
+    closedir(folder);
+}

@@ -1,0 +1,208 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The life of tasks. */
+#include "daemon/tasks/private.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/rpc_message.h"
+#include "base/table.h"
+#include "daemon/dispatch/caller.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static json_t *
+wall_ms(void)
+{
+    return json_integer(clock_wall_ns() / (int64_t)NS_PER_MS);
+}
+
+static void
+task_free(struct task *task)
+{
+    json_decref(task->summary);
+    json_decref(task->restart);
+    free(task);
+}
+
+/* A full disk must not keep an administrator from stopping or moving guests. */
+static void
+store(const struct task *task, json_t *result)
+{
+    int error = task_store(task, result);
+    if (error)
+        log_warn("task %s cannot be stored in %s: %s", task_id(task), task->tasks->folder,
+                 bot_strerror(error));
+}
+
+static void
+forget_old(struct tasks *tasks)
+{
+    unsigned ended = 0;
+    for (struct task **link = &tasks->newest, *task; (task = *link);) {
+        if (task->restart || ++ended <= TASKS_KEPT) {
+            link = &task->next;
+            continue;
+        }
+        *link = task->next;
+        task_unstore(task);
+        task_free(task);
+    }
+}
+
+/* What the task acts on: the value of the verb's first argument. */
+static json_t *
+target_of(const struct api_verb *verb, const json_t *args)
+{
+    const char *text = verb->params[0].key ? rpc_args_text(args, verb->params[0].key) : NULL;
+    return text ? json_stringn(text, strlen(text) <= 128 ? strlen(text) : 0) : json_string("");
+}
+
+int
+task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
+           const struct rpc_peer *caller, struct task **ret_task, char *why, size_t why_size)
+{
+    const char *self = tasks->agent->host.name;
+    char owner[CALLER_TEXT_SIZE];
+    unsigned running = 0;
+    for (const struct task *other = tasks->newest; other; other = other->next)
+        running += other->restart != NULL;
+    if (running >= TASKS_RUNNING_MAX) {
+        snprintf(why, why_size,
+                 "host %s has reached the limit of %d running tasks; try again later", self,
+                 TASKS_RUNNING_MAX);
+        return -EBUSY;
+    }
+    forget_old(tasks);
+    struct task *task = calloc(1, sizeof *task);
+    if (task) {
+        task->tasks = tasks;
+        task->number = sequence_next(&tasks->sequence);
+        task->summary = json_pack("{s:o, s:s, s:s, s:o, s:s, s:s, s:o}", "id",
+                                  json_sprintf("%s:%llu", self, (unsigned long long)task->number),
+                                  "host", self, "call", verb->call, "target", target_of(verb, args),
+                                  "owner", caller_text(caller, owner), "state", "running",
+                                  "started_ms", wall_ms());
+        task->restart = json_pack("{s:o, s:o}", "args", api_known_args(verb, args, API_PRIVATE),
+                                  "caller", caller_to_json(caller));
+    }
+    if (!task || !task->summary || !task->restart) {
+        if (task)
+            task_free(task);
+        snprintf(why, why_size, "out of memory");
+        return -ENOMEM;
+    }
+    task->next = tasks->newest;
+    tasks->newest = task;
+    store(task, NULL);
+    *ret_task = task;
+    return 0;
+}
+
+const char *
+task_id(const struct task *task)
+{
+    return json_text(task->summary, "id");
+}
+
+struct rpc_request **
+task_request(struct task *task)
+{
+    return &task->request;
+}
+
+void
+task_progress(struct task *task, json_t *progress)
+{
+    json_object_set(task->summary, "progress", progress);
+    for (const struct task_waiter *waiter = task->waiters; waiter; waiter = waiter->next)
+        rpc_request_progress(waiter->request, json_incref(progress));
+}
+
+void
+task_end(struct task *task, const struct rpc_answer *outcome)
+{
+    const char *message = outcome->message;
+    int error = outcome->error ? outcome->error : api_incomplete(outcome->result, &message);
+    if (task->tasks->stopped && error)
+        return;
+    const char *state = !error ? "done" : error == -ECANCELED ? "cancelled" : "failed";
+    json_object_set_new(task->summary, "state", json_string(state));
+    json_object_set_new(task->summary, "ended_ms", wall_ms());
+    json_object_del(task->summary, "progress");
+    if (error)
+        json_object_set_new(task->summary, "error", rpc_error_body(error, message));
+    json_decref(task->restart);
+    task->restart = NULL;
+    store(task, outcome->result);
+    task_answer_waiters(task);
+}
+
+void
+tasks_resume(struct tasks *tasks,
+             bool (*resume)(void *arg, struct task *task, const struct api_verb *verb, json_t *args,
+                            const struct rpc_peer *caller),
+             void *arg)
+{
+    char why[200];
+    for (struct task *task = tasks->newest; task; task = task->next) {
+        if (!task->restart)
+            continue;
+        const struct api_verb *verb = api_verb_by_call(json_text(task->summary, "call"));
+        json_t *args = json_object_get(task->restart, "args");
+        struct rpc_peer caller = caller_from_json(json_object_get(task->restart, "caller"),
+                                                  tasks->agent->host.name);
+        if (!verb || !json_is_object(args) || api_validate(verb, args, why, sizeof why) ||
+            !resume(arg, task, verb, args, &caller))
+            task_end(task, &(struct rpc_answer){ BOT_EUNKNOWN,
+                                                 "botellad was restarted and cannot continue the "
+                                                 "task",
+                                                 NULL });
+    }
+}
+
+int
+tasks_open(struct agent *agent, struct dispatcher *dispatcher, struct tasks **ret_tasks)
+{
+    char path[HOST_PATH_SIZE + 16];
+    struct tasks *tasks = calloc(1, sizeof *tasks);
+    if (!tasks)
+        return -ENOMEM;
+    tasks->agent = agent;
+    host_path(agent->host.state_dir, "tasks", tasks->folder, sizeof tasks->folder);
+    int error = file_make_folder(tasks->folder, 0700);
+    if (error)
+        log_warn("cannot create %s: %s; tasks are not stored", tasks->folder, bot_strerror(error));
+    tasks_load(tasks);
+    sequence_open(&tasks->sequence,
+                  host_path(agent->host.state_dir, "tasks.seq", path, sizeof path),
+                  tasks->newest ? tasks->newest->number : 0);
+    *ret_tasks = tasks;
+    return tasks_add_verbs(tasks, dispatcher);
+}
+
+void
+tasks_stop(struct tasks *tasks)
+{
+    tasks->stopped = true;
+    for (struct task *task = tasks->newest; task; task = task->next)
+        task_answer_waiters(task);
+}
+
+void
+tasks_close(struct tasks *tasks)
+{
+    if (!tasks)
+        return;
+    sequence_close(&tasks->sequence);
+    while (tasks->newest) {
+        struct task *task = tasks->newest;
+        tasks->newest = task->next;
+        task_free(task);
+    }
+    free(tasks);
+}

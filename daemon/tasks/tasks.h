@@ -1,0 +1,47 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Tasks: calls that run in botellad independently of their caller.
+ *
+ * A task belongs to the host that runs its handler, and is called HOST:NUMBER.  It is stored in
+ * STATE_DIR/tasks/NUMBER.json when it begins and when it ends.  The last TASKS_KEPT are kept.
+ */
+#ifndef BOTELLA_DAEMON_TASKS_TASKS_H
+#define BOTELLA_DAEMON_TASKS_TASKS_H
+
+#include "api/verb.h"
+#include "base/rpc.h"
+
+#define TASKS_RUNNING_MAX 256
+#define TASKS_KEPT 200
+
+struct agent;
+struct dispatcher;
+struct task;
+struct tasks;
+
+/* Loads the stored tasks, and adds the handlers of task.list, .show, .wait and .cancel. */
+int tasks_open(struct agent *agent, struct dispatcher *dispatcher,
+               struct tasks **ret_tasks) BOT_CHECK_RESULT;
+/* From now on a task that is cancelled stays stored as running, for the next botellad. */
+void tasks_stop(struct tasks *tasks);
+void tasks_close(struct tasks *tasks);
+
+/* Calls 'resume' for each task that an earlier botellad has left running.  It sees to task_end(),
+ * or returns false. */
+void tasks_resume(struct tasks *tasks,
+                  bool (*resume)(void *arg, struct task *task, const struct api_verb *verb,
+                                 json_t *args, const struct rpc_peer *caller),
+                  void *arg);
+
+/* Returns 0, or a negative error with 'why'. */
+int task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
+               const struct rpc_peer *caller, struct task **ret_task, char *why,
+               size_t why_size) BOT_CHECK_RESULT;
+const char *task_id(const struct task *task);
+/* Where the handler's request is kept while it is unanswered, for cancelling. */
+struct rpc_request **task_request(struct task *task);
+void task_progress(struct task *task, json_t *progress);
+/* Stores the outcome and answers those who wait.  'task' must not be used afterwards. */
+void task_end(struct task *task, const struct rpc_answer *outcome);
+
+#endif

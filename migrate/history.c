@@ -1,0 +1,191 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/history.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "migrate/failover.h"
+
+#include <string.h>
+
+/* How much later than the end of a failover another host's timeline of it may begin. */
+#define SLACK_NS (15 * (json_int_t)NS_PER_S)
+
+struct piece {
+    const char *observer;
+    const json_t *timeline;
+    json_int_t wall_ns;
+    json_int_t offset_ns; /* wall clock less the observer's monotonic clock */
+    bool used;
+};
+
+static json_int_t
+time_of(const json_t *timeline, const char *what)
+{
+    return json_number(json_object_get(timeline, "times"), what);
+}
+
+/* Returns the first of 'names' that 'timeline' has, or NULL. */
+static const char *
+first_time(const json_t *timeline, const char *const *names)
+{
+    while (*names && !time_of(timeline, *names))
+        names++;
+    return *names;
+}
+
+/* The monotonic time that belongs to its "wall_ns".  Older timelines do not say it. */
+static json_int_t
+began_ns(const json_t *timeline)
+{
+    const char *name = first_time(timeline, (const char *const[]){ "suspect", "recovered",
+                                                                   "recovered_elsewhere", NULL });
+    json_int_t began = json_number(timeline, "began_ns");
+    return began || !name ? began : time_of(timeline, name);
+}
+
+static json_int_t
+ended_wall_ns(const struct piece *piece)
+{
+    const char *name = first_time(piece->timeline, (const char *const[]){
+                                                       "recovered", "recovered_elsewhere", NULL });
+    return name ? time_of(piece->timeline, name) + piece->offset_ns : piece->wall_ns;
+}
+
+static int
+by_time(const void *a, const void *b)
+{
+    const struct piece *x = a, *y = b;
+    if (x->wall_ns != y->wall_ns)
+        return x->wall_ns < y->wall_ns ? -1 : 1;
+    return strcmp(x->observer, y->observer);
+}
+
+/* Marks the pieces that belong to pieces[0] as used, and lists them in 'group'. */
+static size_t
+find_group(struct piece *pieces, size_t count, const struct piece **group)
+{
+    json_int_t end_ns = ended_wall_ns(pieces);
+    size_t size = 0;
+    for (size_t i = 0; i < count && (!size || pieces[i].wall_ns <= end_ns + SLACK_NS); i++) {
+        if (pieces[i].used ||
+            strcmp(json_text(pieces[i].timeline, "host"), json_text(pieces->timeline, "host")) != 0)
+            continue;
+        for (size_t n = 0; n < size; n++)
+            if (strcmp(group[n]->observer, pieces[i].observer) == 0)
+                return size; /* the host's next failure */
+        pieces[i].used = true;
+        group[size++] = &pieces[i];
+        end_ns = MAX_OF(end_ns, ended_wall_ns(&pieces[i]));
+    }
+    return size;
+}
+
+static unsigned
+importance(const struct piece *piece)
+{
+    return (time_of(piece->timeline, "recovered") ? 4 : 0) +
+           (time_of(piece->timeline, "fenced") ? 2 : 0) +
+           (time_of(piece->timeline, "recovered_elsewhere") ? 1 : 0);
+}
+
+/* Adds the members of 'from' that 'to' lacks, with times moved by 'shift_ns'. */
+static void
+add_missing(json_t *to, json_t *from, json_int_t shift_ns)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(from, key, value)
+        if (!json_object_get(to, key))
+            json_object_set_new(to, key,
+                                json_is_integer(value)
+                                    ? json_integer(json_integer_value(value) + shift_ns)
+                                    : json_incref(value));
+}
+
+static void
+add_piece(json_t *merged, const struct piece *piece, json_int_t shift_ns)
+{
+    static const char *const detection[] = { "last_beat", "silent", "late", "suspect" };
+    json_t *times = json_object_get(merged, "times"), *guests = json_object_get(merged, "guests");
+    const char *name;
+    json_t *guest;
+    for (size_t i = 0; i < ARRAY_SIZE(detection); i++)
+        if (!json_object_get(times, detection[i]) && time_of(piece->timeline, detection[i]))
+            json_object_set_new(times, detection[i],
+                                json_integer(time_of(piece->timeline, detection[i]) + shift_ns));
+    /* Of several attempts to start a guest, the one that made it run counts. */
+    json_object_foreach(json_object_get(piece->timeline, "guests"), name, guest) {
+        const json_t *known = json_object_get(guests, name);
+        if (known && (json_object_get(known, "running") || !json_object_get(guest, "running")))
+            continue;
+        json_t *shifted = json_object();
+        add_missing(shifted, guest, shift_ns);
+        json_object_set_new(guests, name, shifted);
+    }
+}
+
+static json_t *
+merge_group(const struct piece *const *group, size_t size, json_t *parts, json_t *unreachable)
+{
+    const struct piece *base = group[0];
+    for (size_t i = 1; i < size; i++)
+        if (importance(group[i]) > importance(base))
+            base = group[i];
+    json_t *merged = json_deep_copy(base->timeline), *seen_by = json_array();
+    json_t *missing = json_array(), *value;
+    const char *observer;
+    size_t i;
+    for (i = 0; i < size; i++)
+        add_piece(merged, group[i], group[i]->offset_ns - base->offset_ns);
+    json_object_foreach(parts, observer, value)
+        for (i = 0; i < size; i++)
+            if (strcmp(group[i]->observer, observer) == 0)
+                json_array_append_new(seen_by, json_string(observer));
+    /* The failed host has no timeline of its own failure. */
+    json_array_foreach(unreachable, i, value)
+        if (!json_equal(value, json_object_get(merged, "host")))
+            json_array_append(missing, value);
+    const char *zero =
+        first_time(merged, (const char *const[]){ "last_beat", "suspect", "fence_begin", "fenced",
+                                                  "recovered", "recovered_elsewhere", NULL });
+    json_object_set_new(merged, "zero", json_string(zero ? zero : "began"));
+    json_object_set_new(merged, "zero_ns",
+                        json_integer(zero ? time_of(merged, zero) : began_ns(merged)));
+    json_object_set_new(merged, "by", json_string(base->observer));
+    json_object_set_new(merged, "seen_by", seen_by);
+    json_object_set_new(merged, "unreachable", missing);
+    return merged;
+}
+
+json_t *
+history_merge(json_t *parts, json_t *unreachable)
+{
+    const char *observer;
+    json_t *timelines, *timeline;
+    size_t count = 0, i;
+    json_object_foreach(parts, observer, timelines)
+        count += json_array_size(timelines);
+    struct piece *pieces = calloc(count + 1, sizeof *pieces);
+    const struct piece **group = calloc(count + 1, sizeof *group);
+    json_t *history = pieces && group ? json_array() : NULL;
+    count = 0;
+    json_object_foreach(history ? parts : NULL, observer, timelines)
+        json_array_foreach(timelines, i, timeline)
+            if (pieces && json_is_object(timeline))
+                pieces[count++] =
+                    (struct piece){ observer, timeline, json_number(timeline, "wall_ns"),
+                                    json_number(timeline, "wall_ns") - began_ns(timeline), false };
+    if (count)
+        qsort(pieces, count, sizeof *pieces, by_time);
+    for (i = 0; i < count && group; i++) {
+        size_t size = pieces[i].used ? 0 : find_group(pieces + i, count - i, group);
+        if (size)
+            json_array_append_new(history, merge_group(group, size, parts, unreachable));
+        if (json_array_size(history) > FAILOVER_HISTORY_MAX)
+            json_array_remove(history, 0);
+    }
+    free(pieces);
+    free(group);
+    return history;
+}
