@@ -3,23 +3,29 @@
 
 QUICK_SYSTEM_TESTS += tests/lab/test-demo-quick.sh
 
-# Exhaustive searches, and the conformance runs against the two slow iSCSI targets.
+# Exhaustive searches, stress tests, and runs against slow iSCSI targets or many QEMU processes.
 LONG_TESTS += \
-	tests/lun/conform-istgt.sh tests/lun/conform-lio.sh \
+	tests/lun/conform-istgt.sh tests/lun/conform-lio.sh tests/lun/paths-tgt.sh \
+	tests/lock/hammer-file.sh \
 	tests/vmfs/test-journal-crash tests/vmfs/test-tree-crash tests/vmfs/test-space-crash \
 	tests/vmfs/test-snapshot-crash tests/vmfs/test-io-errors tests/vmfs/test-clone \
 	tests/vmfs/test-grow tests/vmfs/test-resign tests/vmfs/fuzz-journal.sh \
+	tests/vmfs/test-snap-small tests/vmfs/test-repair-space \
+	tests/hypervisor/test-guest \
 	tests/sim/test-mutations.sh tests/models/test-models.sh
 
 # Quick tests that run under this sanitizer only without --quick: they mostly wait for timeouts,
 # become slow with it, or run no compiled code.
-SLOW_UNDER_ASAN = $(tree_tests) tests/lab/test-chaos.sh tests/lun/paths-tgt.sh \
-	tests/lock/test-lockspace tests/lock/test-heir tests/lock/hammer-file.sh \
-	tests/vmfs/test-snap-small tests/vmfs/test-repair tests/vmfs/test-repair-space \
-	tests/vmfs/test-places tests/vmfs/fuzz-tree tests/sim/test-seeds.sh \
-	tests/hypervisor/test-guest tests/cli/test-bad-input.sh
-SLOW_UNDER_TSAN = tests/lun/test-probe tests/lock/test-keys \
-	tests/vmfs/test-many tests/vmfs/test-places tests/vmfs/test-scrub
+SLOW_UNDER_ASAN = $(tree_tests) tests/lab/test-chaos.sh \
+	$(addprefix tests/lun/test-,block iscsi probe) \
+	$(addprefix tests/lock/test-,caw-watch heir hiccups keys lockspace power registrations) \
+	$(addprefix tests/vmfs/test-,dir dir-small flock group many orphan places repair scrub vhost) \
+	tests/vmfs/fuzz-tree tests/sim/test-seeds.sh \
+	tests/cluster/test-membership-corosync.sh tests/cluster/test-ring-corosync.sh \
+	tests/migrate/test-migration tests/cli/test-bad-input.sh tests/cli/test-restart.sh
+SLOW_UNDER_TSAN = tests/lun/test-probe \
+	$(addprefix tests/lock/test-,heir keys lockspace) \
+	$(addprefix tests/vmfs/test-,many orphan places scrub)
 
 UNIT_TESTS = $(filter-out $(SYSTEM_TESTS),$(TESTS))
 QUICK_UNIT_TESTS = $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
@@ -30,7 +36,8 @@ QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TEST
 
 SERIAL_TESTS = $(filter $(ALONE) $(SYSTEM_TESTS),$(TESTS))
 PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
-TEST_HELPERS = $(filter-out $(TESTS),$(check_PROGRAMS))
+# What tests call.  The simulator is built only for its own tests.
+TEST_HELPERS = $(filter-out $(TESTS) sim/botella-sim,$(check_PROGRAMS))
 NAMED_TESTS = $(LONG_TESTS) $(QUICK_SYSTEM_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
 	$(SLOW_UNDER_TSAN)
 
