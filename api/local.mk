@@ -2,6 +2,7 @@
 noinst_LIBRARIES += api/libapi.a
 api_libapi_a_SOURCES = \
 	api/args.c api/args.h \
+	api/hosts.c api/hosts.h \
 	api/news.c api/news.h \
 	api/space_history.c api/space_history.h \
 	api/verb.c api/verb.h api/verbs.h \

@@ -103,8 +103,22 @@ note_task(struct command *command, const char *task)
         known(command->interrupted_arg);
 }
 
-/* Shows progress: a line that is written over on a terminal, else a line now and then.  What it says: "text",
- * "percent", "done_bytes" of "total_bytes". */
+const char *
+command_progress_text(const json_t *progress, char *to, size_t size)
+{
+    const char *text = rpc_args_text(progress, "text");
+    json_t *percent = json_object_get(progress, "percent");
+    long long done = json_number(progress, "done_bytes"), total = json_number(progress, "total_bytes");
+    char share[24] = "", bytes[64] = "";
+    if (json_is_number(percent))
+        snprintf(share, sizeof share, " %3.0f %%", json_number_value(percent));
+    if (total > 0)
+        snprintf(bytes, sizeof bytes, " (%lld of %lld MiB)", done >> 20, total >> 20);
+    snprintf(to, size, "%.120s%s%s", text ? text : "working", share, bytes);
+    return to;
+}
+
+/* Shows progress: a line that is written over on a terminal, else a line now and then. */
 static void
 on_progress(void *data, json_t *progress)
 {
@@ -113,20 +127,19 @@ on_progress(void *data, json_t *progress)
     unsigned long long now_ms = clock_now_ms();
     if (rpc_args_text(progress, "task") && !command->task[0])
         note_task(command, rpc_args_text(progress, "task"));
+    if (command->show_step && !command->json && json_is_object(json_object_get(progress, command->step_key))) {
+        end_progress(command);
+        command->show_step(json_object_get(progress, command->step_key));
+        fflush(stdout);
+        return;
+    }
     if (!json_object_get(progress, "text") && (json_object_get(progress, "task") || json_object_get(progress, "begun")))
         return;
     if (now_ms - command->progress_ms < (tty ? PROGRESS_TTY_MS : PROGRESS_LINE_MS))
         return;
     command->progress_ms = now_ms;
-    const char *text = json_string_value(json_object_get(progress, "text"));
-    json_t *percent = json_object_get(progress, "percent");
-    long long done = json_number(progress, "done_bytes"), total = json_number(progress, "total_bytes");
-    char line[200] = "";
-    size_t at = (size_t)snprintf(line, sizeof line, "%.120s", text ? text : "working");
-    if (json_is_number(percent))
-        at += (size_t)snprintf(line + at, sizeof line - at, " %3.0f %%", json_number_value(percent));
-    if (total > 0)
-        snprintf(line + at, sizeof line - at, " (%lld of %lld MiB)", done >> 20, total >> 20);
+    char line[200];
+    command_progress_text(progress, line, sizeof line);
     if (tty)
         fprintf(stderr, "\r%-78s", line);
     else
@@ -256,17 +269,6 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
         return command_fail(command, error, "%s", rpc_client_message(command->client));
     end_progress(command);
     return 0;
-}
-
-int
-command_try(struct command *command, const char *verb, json_t *args, json_t **ret_result, const char **ret_why)
-{
-    const struct rpc_client_hooks hooks = hooks_of(command);
-    assert(command->client);                /* a call that has words came first */
-    int error = rpc_client_call(command->client, verb, args, 0, &hooks, ret_result);
-    *ret_why = error ? rpc_client_message(command->client) : "";
-    end_progress(command);
-    return error;
 }
 
 int

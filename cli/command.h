@@ -28,6 +28,8 @@ struct command {
     /* progress */
     char task[96];                          /* id of the task that the last call started; "": none yet */
     void (*task_known)(void *interrupted_arg);      /* called once, when 'task' is set */
+    const char *step_key;                   /* a member of progress that is a finished step, ... */
+    verb_formatter *show_step;              /* ... which this prints at once, unless 'json' is set */
     unsigned long long progress_ms;         /* last line */
     bool progress_line;                     /* a line without newline is on the terminal */
 };
@@ -44,8 +46,6 @@ bool command_has(const struct command *command, const char *name);
 /* Calls 'verb' of botellad ('args' is taken over), showing progress.  '*ret_result' is the caller's.  Returns 0, or
  * the exit code after having told on stderr what is wrong. */
 int command_call(struct command *command, const char *verb, json_t *args, json_t **ret_result);
-/* The same, never with words: returns 0, or the error with '*ret_why' (valid until the next call). */
-int command_try(struct command *command, const char *verb, json_t *args, json_t **ret_result, const char **ret_why);
 /* The same through any socket, without words when there is nobody: then -ENOENT or -ECONNREFUSED. */
 int command_call_socket(struct command *command, const char *path, const char *verb, json_t *args,
                         uint64_t timeout_ms, json_t **ret_result);
@@ -59,6 +59,9 @@ int command_call_aside(struct command *command, const char *verb, json_t *args, 
 /* From now on Ctrl-C does not end the command but calls 'interrupted' while a call is waited for; the next one ends it.  Does nothing
  * where Ctrl-C is ignored, as in the background of a script. */
 void command_on_interrupt(struct command *command, void (*interrupted)(void *arg), void *arg);
+
+/* Writes what 'progress' says: "text", "percent", "done_bytes" of "total_bytes".  Returns 'to'. */
+const char *command_progress_text(const json_t *progress, char *to, size_t size);
 
 /* With --json prints 'result', else calls 'show'.  Takes over 'result'.  Returns EXIT_DONE.  Once, if with --json. */
 int command_show(struct command *command, json_t *result, void (*show)(const json_t *result));

@@ -16,9 +16,11 @@ cli_botella_SOURCES = \
 	cli/cmd/cmd_check.c \
 	cli/cmd/cmd_debug.c \
 	cli/cmd/cmd_df.c \
+	cli/cmd/cmd_events.c \
 	cli/cmd/cmd_fence.c \
 	cli/cmd/cmd_grow.c \
 	cli/cmd/cmd_guest.c \
+	cli/cmd/cmd_history.c \
 	cli/cmd/cmd_host.c \
 	cli/cmd/cmd_id.c \
 	cli/cmd/cmd_join.c \
@@ -32,8 +34,10 @@ cli_botella_SOURCES = \
 	cli/cmd/cmd_scrub.c \
 	cli/cmd/cmd_snapshot.c \
 	cli/cmd/cmd_status.c \
+	cli/cmd/cmd_task.c \
 	cli/cmd/cmd_volume.c \
 	cli/cmd/file_snapshots.c cli/cmd/file_snapshots.h \
+	cli/cmd/guest_table.c cli/cmd/guest_table.h \
 	cli/cmd/volume_source.c \
 	cli/cmd/volumes_here.h
 cli_botella_LDADD = $(API_LIBS) $(HYPERVISOR_LIBS) $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(CLUSTER_LIBS) $(BLKID_LIBS)

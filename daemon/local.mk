@@ -17,6 +17,7 @@ daemon_botellad_SOURCES = \
 	daemon/maintenance.c daemon/maintenance.h \
 	daemon/net_lease.c daemon/net_lease.h \
 	daemon/part_guests.c \
+	daemon/part_hosts.c \
 	daemon/part_roster.c \
 	daemon/part_snapshots.c \
 	daemon/part_space.c \

@@ -3,6 +3,7 @@
 
 const struct agent_part *const agent_parts[] = {
     &part_roster,
+    &part_hosts,
     &part_guests,
     &part_snapshots,
     &part_space,

@@ -6,6 +6,7 @@
 #include "daemon/agent.h"
 
 extern const struct agent_part part_roster;
+extern const struct agent_part part_hosts;
 extern const struct agent_part part_guests;
 extern const struct agent_part part_snapshots;
 extern const struct agent_part part_space;

@@ -6,16 +6,25 @@
 #include "cli/verb.h"
 
 verb_formatter show_cloned;
+verb_formatter show_evacuated;
 verb_formatter show_failover_history;
 verb_formatter show_failover_status;
 verb_formatter show_guest_created;
 verb_formatter show_guest_deleted;
-verb_formatter show_guest_list;
 verb_formatter show_guest_state;
+verb_formatter show_host;
+verb_formatter show_host_list;
+verb_formatter show_host_removed;
+verb_formatter show_migrated;
 verb_formatter show_rolled_back;
 verb_formatter show_snapshot_created;
 verb_formatter show_snapshot_deleted;
 verb_formatter show_snapshot_list;
+verb_formatter show_task;
+verb_formatter show_task_cancelled;
+verb_formatter show_task_list;
+verb_formatter show_zone;
+verb_formatter show_zone_list;
 
 int cmd_check(struct command *command);
 int cmd_events(struct command *command);
@@ -25,14 +34,14 @@ int cmd_guest_check(struct command *command);
 int cmd_guest_console(struct command *command);
 int cmd_guest_create(struct command *command);
 int cmd_guest_delete(struct command *command);
+int cmd_guest_list(struct command *command);
 int cmd_guest_migrate(struct command *command);
 int cmd_guest_set(struct command *command);
+int cmd_guest_start(struct command *command);
 int cmd_host_fence(struct command *command);
-int cmd_host_ls(struct command *command);
 int cmd_host_maintenance(struct command *command);
 int cmd_host_release(struct command *command);
 int cmd_host_remove(struct command *command);
-int cmd_host_show(struct command *command);
 int cmd_init(struct command *command);
 int cmd_join(struct command *command);
 int cmd_lock_break(struct command *command);
@@ -41,6 +50,7 @@ int cmd_lock_show(struct command *command);
 int cmd_snapshot(struct command *command);
 int cmd_snapshot_diff(struct command *command);
 int cmd_status(struct command *command);
+int cmd_task_wait(struct command *command);
 int cmd_volume_df(struct command *command);
 int cmd_volume_scrub(struct command *command);
 int cmd_volume_grow(struct command *command);
@@ -53,7 +63,5 @@ int cmd_volume_resign(struct command *command);
 int cmd_volume_debug(struct command *command);
 int cmd_volume_scan(struct command *command);
 int cmd_volume_show(struct command *command);
-int cmd_zone_ls(struct command *command);
-int cmd_zone_show(struct command *command);
 
 #endif

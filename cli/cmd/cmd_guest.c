@@ -4,6 +4,7 @@
 #include "cli/run.h"
 #include "api/news.h"
 #include "base/table.h"
+#include "cli/cmd/guest_table.h"
 
 #include "hypervisor/host/console.h"
 
@@ -12,6 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define LIST_PAGE 1000      /* guests in one answer */
+
 void
 show_guest_state(const json_t *result)
 {
@@ -19,29 +22,61 @@ show_guest_state(const json_t *result)
         printf("%s: %s\n", json_text(result, "guest"), json_text(result, "state"));
 }
 
-/* --- lists ---------------------------------------------------------------------------------------------------------------------------- */
-
-/* Where it runs: here, or as its run record says. */
-static const char *
-place_of(const json_t *guest)
+static void
+show_state_and_host(const json_t *result)
 {
-    const json_t *record = json_object_get(guest, "record");
-    const char *state = json_text(guest, "state");
-    if (strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0)
-        return "here";
-    return json_is_object(record) && json_text(record, "owner")[0] ? json_text(record, "owner") : "-";
+    printf("%s: %s on %s\n", json_text(result, "guest"), json_text(result, "state"), json_text(result, "host"));
 }
 
-void
-show_guest_list(const json_t *guests)
+/* Whether the "host" of 'result' is another one.  Writes its address, or its name if that is not known. */
+static bool
+is_elsewhere(struct command *command, const json_t *result, char *address, size_t size)
 {
-    struct table *table = table_new("GUEST|STATE HERE|RUNS ON|VOLUME");
-    const json_t *guest;
-    size_t i;
-    json_array_foreach(guests, i, guest)
-        table_row(table, "%s|%s|%s|%s", json_text(guest, "name"), json_text(guest, "state"), place_of(guest),
-                  json_text(guest, "volume"));
-    table_print(table);
+    const char *name = rpc_args_text(result, "host");
+    struct conf_error why;
+    struct host host;
+    if (!name || host_init(&host, command->root))
+        return false;
+    const struct roster_host *other = host_read(&host, &why) ? NULL : roster_find(host.roster, name);
+    bool elsewhere = strcmp(name, host.name) != 0;
+    snprintf(address, size, "%s", other ? other->address[0] : name);
+    host_clear(&host);
+    return elsewhere;
+}
+
+int
+cmd_guest_start(struct command *command)
+{
+    json_t *result;
+    int code = run_request(command, &result);
+    return code ? code : run_report_with(command, result, is_elsewhere(command, result, NULL, 0) ? show_state_and_host : show_guest_state);
+}
+
+/* --- lists ---------------------------------------------------------------------------------------------------------------------------- */
+
+int
+cmd_guest_list(struct command *command)
+{
+    json_t *args, *page;
+    int code = run_args(command, &args);
+    if (code)
+        return code;
+    json_t *guests = json_array();
+    json_object_set_new(args, "limit", json_integer(LIST_PAGE));
+    for (bool more = true; more; json_decref(page)) {
+        json_object_set_new(args, "offset", json_integer((json_int_t)json_array_size(guests)));
+        code = run_call(command, json_copy(args), &page);
+        if (code)
+            break;
+        json_object_del(args, "refresh");
+        more = json_array_size(page) == LIST_PAGE;
+        json_array_extend(guests, page);
+    }
+    json_decref(args);
+    if (!code)
+        code = command_show(command, json_incref(guests), guest_table_show);
+    json_decref(guests);
+    return code;
 }
 
 static void
@@ -161,6 +196,8 @@ static void
 show_console(const json_t *result)
 {
     printf("serial %s\nvnc    %s\nlog    %s\n", json_text(result, "serial"), json_text(result, "vnc"), json_text(result, "log"));
+    if (rpc_args_text(result, "host"))
+        printf("host   %s\n", json_text(result, "host"));
 }
 
 int
@@ -172,10 +209,16 @@ cmd_guest_console(struct command *command)
         return code;
     if (command->json || command_has(command, "path"))
         return command_show(command, result, show_console);
-    if (!json_is_string(json_object_get(result, "serial"))) {
+    const char *guest = command->args[0], *volume = command_option(command, "volume");
+    char address[128];
+    if (!json_is_string(json_object_get(result, "serial")))
+        code = command_fail(command, BOT_ENOTRUNNING, "guest %s is not running, or has no serial port", guest);
+    else if (is_elsewhere(command, result, address, sizeof address))
+        code = command_fail(command, BOT_ENOTRUNNING, "guest %s is running on host %s; open its console there: ssh -t %s botella console %s%s%s",
+                            guest, json_text(result, "host"), address, guest, volume ? " --volume " : "", volume ? volume : "");
+    if (code) {
         json_decref(result);
-        return command_fail(command, BOT_ENOTRUNNING, "guest %s is not running on this host, or has no serial port; open its "
-                            "console on the host that `botella list` shows", command->args[0]);
+        return code;
     }
     fprintf(stderr, "connected to %s; leave with ctrl-]\n", command->args[0]);
     enum console_end end;
@@ -217,41 +260,12 @@ show_failover_status(const json_t *status)
         puts(news_text("failover.unseen", unseen, text, sizeof text));
 }
 
-static void
-show_times(const char *what, const json_t *times, json_int_t zero_ns)
-{
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)times, key, value)
-        if (json_is_integer(value))
-            printf("  %s%-20s %+9.1f ms\n", what, key, (double)(json_integer_value(value) - zero_ns) / 1e6);
-}
-
-void
-show_failover_history(const json_t *history)
-{
-    const json_t *entry;
-    size_t i;
-    json_array_foreach(history, i, entry) {
-        const json_t *times = json_object_get(entry, "times");
-        const char *guest;
-        json_t *of_guest, *first = json_object_get(times, "last_beat");
-        json_int_t zero_ns = json_integer_value(first ? first : json_object_get(times, "suspect"));
-        printf("host %s, since its last heartbeat:\n", json_text(entry, "host"));
-        show_times("", times, zero_ns);
-        json_object_foreach(json_object_get(entry, "guests"), guest, of_guest) {
-            printf("  guest %s, to %s\n", guest, json_text(of_guest, "to"));
-            show_times("  ", of_guest, zero_ns);
-        }
-    }
-}
-
 int
 cmd_failover_arm(struct command *command)
 {
     bool armed = strcmp(command->verb->name, "arm") == 0;
     json_t *result;
-    int code = command_call(command, "failover.arm", json_pack("{s:b}", "armed", armed), &result);
+    int code = run_call(command, json_pack("{s:b}", "armed", armed), &result);
     if (code)
         return code;
     json_decref(result);

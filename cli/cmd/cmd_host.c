@@ -1,48 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella host, botella zone: what botellad knows of hosts, shown. */
 #include "cli/cmd/cmd.h"
-#include "cli/command.h"
+#include "cli/run.h"
 #include "base/table.h"
-#include "cli/cmd/volumes_here.h"
-
-#include "base/scope.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-/* Gets the hosts as botellad knows them, as a new array. */
-static int
-get_hosts(struct command *command, json_t **ret_hosts)
-{
-    json_t *status;
-    int code = command_call(command, "status", NULL, &status);
-    if (code)
-        return code;
-    hosts_join_states(status);
-    *ret_hosts = json_incref(json_object_get(status, "hosts"));
-    json_decref(status);
-    return *ret_hosts ? 0 : command_fail(command, BOT_EPEER, "botellad's answer has no hosts");
-}
-
 void
-hosts_join_states(json_t *status)
-{
-    static const char *const keys[] = { "state", "quarantined", "quarantined_ms", "deaths_in_hour", "maintenance" };
-    json_t *host, *judged;
-    size_t i, j;
-    json_array_foreach(json_object_get(status, "hosts"), i, host)
-        json_array_foreach(json_object_get(json_object_get(status, "failover"), "hosts"), j, judged) {
-            if (strcmp(json_text(host, "name"), json_text(judged, "host")))
-                continue;
-            for (size_t k = 0; k < ARRAY_SIZE(keys); k++)
-                json_object_set(host, keys[k], json_object_get(judged, keys[k]));
-            json_object_set(host, "state_since_ms", json_object_get(judged, "since_ms"));
-        }
-}
-
-void
-hosts_show(const json_t *hosts)
+show_host_list(const json_t *hosts)
 {
     struct table *table = table_new("HOST|ADDRESS|ZONES|STATE|NETWORK|RING|CHANNEL|");
     size_t i;
@@ -59,14 +26,6 @@ hosts_show(const json_t *hosts)
                   !self && strcmp(json_text(host, "channel"), "up") ? json_text(host, "channel_why") : "");
     }
     table_print(table);
-}
-
-int
-cmd_host_ls(struct command *command)
-{
-    json_t *hosts;
-    int code = get_hosts(command, &hosts);
-    return code ? code : command_show(command, hosts, hosts_show);
 }
 
 /* How it is judged from here; hosts that share no volume with this one are not. */
@@ -89,7 +48,7 @@ show_state(const json_t *host)
                json_text(host, "name"));
 }
 
-static void
+void
 show_host(const json_t *host)
 {
     char text[400];
@@ -118,28 +77,8 @@ show_host(const json_t *host)
     printf("\n");
 }
 
-int
-cmd_host_show(struct command *command)
-{
-    json_t *hosts, *host, *found = NULL;
-    size_t i;
-    int code = get_hosts(command, &hosts);
-    if (code)
-        return code;
-    json_array_foreach(hosts, i, host)
-        if (command->arg_count ? !strcmp(json_text(host, "name"), command->args[0]) ||
-                                 !strcmp(json_text(host, "uuid"), command->args[0])
-                               : json_is_true(json_object_get(host, "self")))
-            found = json_incref(host);
-    json_decref(hosts);
-    if (!found)
-        return command_fail(command, -ENOENT, "there is no host %s in the cluster",
-                            command->arg_count ? command->args[0] : "like this one");
-    return command_show(command, found, show_host);
-}
-
-static void
-show_removed(const json_t *result)
+void
+show_host_removed(const json_t *result)
 {
     if (json_is_true(json_object_get(result, "dry_run")))
         printf("Host %s would be removed from the roster, and its connections closed.\n", json_text(result, "removed"));
@@ -147,69 +86,36 @@ show_removed(const json_t *result)
         printf("Host %s was removed; its certificate is revoked.\n", json_text(result, "removed"));
 }
 
+/* The checks of host.remove, made here: a botellad that does not know of dry runs would remove the host. */
+static int
+try_removing(struct command *command, const char *name)
+{
+    struct host host;
+    int code = command_host(command, &host);
+    if (code)
+        return code;
+    if (strcmp(host.roster->ca_host, host.name) != 0)
+        code = command_fail(command, BOT_EREFUSED, "only host %s can do that: it holds the cluster's CA", host.roster->ca_host);
+    else if (!roster_find(host.roster, name))
+        code = command_fail(command, -ENOENT, "there is no such host in the cluster");
+    else if (strcmp(host.roster->ca_host, name) == 0)
+        code = command_fail(command, BOT_EREFUSED, "this host holds the cluster's CA and cannot be removed");
+    host_clear(&host);
+    return code ? code : run_report(command, json_pack("{s:s, s:b}", "removed", name, "dry_run", true));
+}
+
 int
 cmd_host_remove(struct command *command)
 {
-    char question[160];
-    json_t *result;
-    if (command_has(command, "dry-run"))
-        return command_show(command, json_pack("{s:s, s:b}", "removed", command->args[0], "dry_run", true), show_removed);
-    snprintf(question, sizeof question, "Permanently remove host %.60s from the cluster?", command->args[0]);
-    if (!command_confirm(command, command_has(command, "yes"), question))
-        return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
-    int code = command_call(command, "host.remove", json_pack("{s:s}", "name", command->args[0]), &result);
-    return code ? code : command_show(command, result, show_removed);
+    return command_has(command, "dry-run") ? try_removing(command, command->args[0]) : run_generic(command);
 }
 
 /* ---- zones ---- */
 
-/* Returns the entry of zone 'name' in 'zones', made if it is not there. */
-static json_t *
-zone_entry(json_t *zones, const char *name)
+void
+show_zone_list(const json_t *zones)
 {
-    size_t i;
-    json_t *zone;
-    json_array_foreach(zones, i, zone)
-        if (!strcmp(json_text(zone, "name"), name))
-            return zone;
-    zone = json_pack("{s:s,s:[],s:[]}", "name", name, "hosts", "volumes");
-    json_array_append_new(zones, zone);
-    return zone;
-}
-
-/* Gets all zones with their hosts, and the volumes that are mounted here. */
-static int
-get_zones(struct command *command, json_t **ret_zones)
-{
-    json_t *hosts, *host, *name, *volumes, *volume, *zones = json_array();
-    size_t i, j;
-    struct host self;
-    int code = get_hosts(command, &hosts);
-    if (!code)
-        code = command_host(command, &self);
-    if (code) {
-        json_decref(zones);
-        return code;
-    }
-    json_array_foreach(hosts, i, host)
-        json_array_foreach(json_object_get(host, "zones"), j, name)
-            json_array_append(json_object_get(zone_entry(zones, json_string_value(name)), "hosts"),
-                              json_object_get(host, "name"));
-    volumes = volumes_here(command, &self);
-    json_array_foreach(volumes, i, volume)
-        json_array_append(json_object_get(zone_entry(zones, json_text(volume, "zone")), "volumes"),
-                          json_object_get(volume, "label"));
-    json_decref(volumes);
-    json_decref(hosts);
-    host_clear(&self);
-    *ret_zones = zones;
-    return 0;
-}
-
-static void
-show_zones(const json_t *zones)
-{
-    struct table *table = table_new("ZONE|HOSTS|VOLUMES MOUNTED HERE");
+    struct table *table = table_new("ZONE|HOSTS|VOLUMES");
     size_t i;
     json_t *zone;
     char hosts[800], volumes[800];
@@ -219,36 +125,11 @@ show_zones(const json_t *zones)
     table_print(table);
 }
 
-int
-cmd_zone_ls(struct command *command)
-{
-    json_t *zones;
-    int code = get_zones(command, &zones);
-    return code ? code : command_show(command, zones, show_zones);
-}
-
-static void
+void
 show_zone(const json_t *zone)
 {
     char text[800];
     printf("Zone:    %s\n", json_text(zone, "name"));
     printf("Hosts:   %s\n", json_list(zone, "hosts", text, sizeof text));
-    printf("Volumes: %s (mounted here)\n", json_list(zone, "volumes", text, sizeof text));
-}
-
-int
-cmd_zone_show(struct command *command)
-{
-    json_t *zones, *zone, *found = NULL;
-    size_t i;
-    int code = get_zones(command, &zones);
-    if (code)
-        return code;
-    json_array_foreach(zones, i, zone)
-        if (!strcmp(json_text(zone, "name"), command->args[0]))
-            found = json_incref(zone);
-    json_decref(zones);
-    if (!found)
-        return command_fail(command, -ENOENT, "no host and no volume here belongs to a zone %s", command->args[0]);
-    return command_show(command, found, show_zone);
+    printf("Volumes: %s\n", json_list(zone, "volumes", text, sizeof text));
 }

@@ -25,11 +25,7 @@ int volume_source(struct command *command, bool copy);
 /* Shows what a volume's daemon says of registrations. */
 void reservations_show(const json_t *answer);
 
-/* Adds to each host of a status how it is judged: "state", "state_since_ms", "quarantined", "quarantined_ms", "deaths_in_hour". */
-void hosts_join_states(json_t *status);
-
-/* Show a list of hosts or volumes, for people. */
-void hosts_show(const json_t *hosts);
+/* Shows a list of volumes, for people. */
 void volumes_show(const json_t *volumes);
 
 #endif

@@ -5,5 +5,5 @@ tests_api_test_verbs_LDADD = $(API_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_api_fuzz_args_SOURCES = tests/api/fuzz-args.c $(FUZZ_DRIVER)
 tests_api_fuzz_args_LDADD = $(API_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/api/corpus
-dist_check_SCRIPTS += tests/api/test-completion.sh
-TESTS += tests/api/test-completion.sh
+dist_check_SCRIPTS += tests/api/test-completion.sh tests/api/test-output.sh
+TESTS += tests/api/test-completion.sh tests/api/test-output.sh

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A botellad without guests, for tests of what asks it: serves SOCKET.  A migration ends only when it is cancelled; DEAF: not even then.
+ * A botellad without guests, for tests of what asks it: serves SOCKET.  A migration or an evacuation is a task that ends only when it is
+ * cancelled; DEAF: not even then.  A shutdown is a task that cannot be cancelled.
  * Each call is a line on standard output.  A file $ANSWERS/CALL.json is the answer to CALL, which is logged with its arguments.
  */
 #include "base/rpc.h"
@@ -14,37 +15,51 @@
 
 static struct rpc_request *moving;
 static struct rpc_server *server;
+static const char *target;
 static bool deaf;
 
 static void
-on_migrate(struct rpc_request *request, json_t *args, void *data)
+on_task(struct rpc_request *request, json_t *args, void *data)
 {
     const char *guest = rpc_args_text(args, "guest");
-    bool cancel = json_is_true(json_object_get(args, "cancel"));
     (void)data;
-    printf("%s %s\n", cancel ? "cancel" : "migrate", guest);
-    if (!cancel)
-        moving = request;
-    if (!cancel || deaf)
+    moving = request;
+    target = guest;
+    rpc_request_progress(request, json_pack("{s:s}", "task", "alpha:7"));
+    if (!guest)
+        rpc_request_progress(request, json_pack("{s:s, s:{s:s, s:s, s:s}}", "text", "evacuating", "moved",
+                                                "guest", "app", "from", "alpha", "to", "h2"));
+    printf("%s %s\n", rpc_request_verb(request), guest ? guest : rpc_args_text(args, "host"));
+}
+
+static void
+on_cancel(struct rpc_request *request, json_t *args, void *data)
+{
+    const char *call = rpc_request_verb(moving);
+    (void)data;
+    printf("cancel %s\n", rpc_args_text(args, "task"));
+    if (deaf)
         return;
-    rpc_request_error(moving, -ECANCELED, "guest %s was cancelled", guest);
+    if (strcmp(call, "guest.shutdown") == 0) {
+        rpc_request_error(request, BOT_EREFUSED, "the task cannot be cancelled");
+        return;
+    }
+    if (strcmp(call, "guest.migrate") == 0)
+        rpc_request_error(moving, -ECANCELED, "guest %s was cancelled", target);
+    else
+        rpc_request_result(moving, json_pack("{s:s, s:[{s:s, s:s, s:s}], s:[{s:s, s:s}, {s:s, s:s}], s:{s:i, s:s}}", "host", "alpha",
+                                             "moved", "guest", "app", "from", "alpha", "to", "h2",
+                                             "left", "guest", "db", "why", "guest db was cancelled", "guest", "mail", "why", "not attempted",
+                                             "incomplete", "number", -ECANCELED, "message", "the evacuation was cancelled"));
     rpc_request_result(request, NULL);
     moving = NULL;
 }
 
 static void
-on_plan(struct rpc_request *request, json_t *args, void *data)
+on_show(struct rpc_request *request, json_t *args, void *data)
 {
     (void)args, (void)data;
-    rpc_request_result(request, json_pack("[{s:s, s:s, s:n, s:b}, {s:s, s:s, s:n, s:b}]", "guest", "db", "to", "h2", "why", "soon", false,
-                                          "guest", "mail", "to", "h2", "why", "soon", false));
-}
-
-static void
-on_maintenance(struct rpc_request *request, json_t *args, void *data)
-{
-    (void)args, (void)data;
-    rpc_request_result(request, json_object());
+    rpc_request_result(request, json_pack("{s:s}", "state", moving ? "running" : "cancelled"));
 }
 
 /* Returns the file $ANSWERS/CALL.SUFFIX, or NULL. */
@@ -104,7 +119,8 @@ int
 main(int argc, char **argv)
 {
     static const struct { const char *name; rpc_handler *handler; } table[] = {
-        { "guest.migrate", on_migrate }, { "host.plan", on_plan }, { "host.maintenance", on_maintenance },
+        { "guest.migrate", on_task }, { "host.evacuate", on_task }, { "guest.shutdown", on_task }, { "task.cancel", on_cancel },
+        { "task.show", on_show },
     };
     if (argc < 2)
         return 2;

@@ -75,6 +75,14 @@ expect 2 "needs a value: --limit" "$bin/botella" events --limit
 expect 2 "too many arguments: y" a start x y
 expect 2 "arguments are missing" a migrate
 says "Usage: botella migrate GUEST [HOST]"
+expect 2 "GUEST is not valid UTF-8" a start $'\377'
+expect 2 "--volume is not valid UTF-8" a start web --volume $'\303'
+expect 2 "KEY=VALUE is not valid UTF-8" a set web $'tags=\377'
+expect 2 "GUEST exceeds the limit of 4096 bytes" a start "$(printf 'x%.0s' {1..4097})"
+expect 2 "too many arguments: the limit is 512" a set web k{1..512}=v
+expect 2 "--limit needs a number from 1 to 200" a tasks --limit 201
+expect 2 "--limit needs a number from 1 to 1000" a events --limit 18446744073709551615
+error_object 2 EINVAL a start $'\377'
 error_object 2 EINVAL a frobnicate
 error_object 2 EINVAL a host frob
 error_object 2 EINVAL a migrate
@@ -301,6 +309,11 @@ printf 'zone = lan\n' >>"$guest"
 expect 1 "lan" a check web
 expect 3 "lan" a start web
 error_object 3 BOT_EZONE a start web
+task=$(a tasks --limit 1 | awk '$2 == "start" && $3 == "web" && $5 == "failed" { print $1 }')
+expect 3 "task $task failed: " a task wait "$task"
+expect 0 "lan" a task show "$task"
+expect 3 "too late to cancel" a task cancel "$task"
+expect 1 "there is no task alpha:999999" a task show alpha:999999
 cp "$dir/good.guest" "$guest"
 expect 0 "good" a check web
 

@@ -255,6 +255,8 @@ expect 0 "/vmfs/fast" a status
 expect 1 "no volume slow" a volume show slow
 mounted() { grep -q "volume.mounted.*volume fast is mounted" <(a events); }
 wait_until mounted
+zone_has_volume() { grep -qx "Volumes: fast" <(b zone show dmz); }       # b has not mounted it
+wait_until zone_has_volume
 
 echo "# a volume's daemon that does not answer: the others are shown, and it is told"
 c() { "$bin/botella" "$@" --root "$dir/c"; }
@@ -444,7 +446,7 @@ agent() {
 }
 # begin COMMAND ...: in the background, where a script's programs ignore Ctrl-C.
 begin() {
-    env --default-signal=INT "$bin/botella" "$@" --root "$dir/a" >"$dir/last.out" 2>"$dir/last.err" </dev/null &
+    env --default-signal=INT,HUP "$bin/botella" "$@" --root "$dir/a" >"$dir/last.out" 2>"$dir/last.err" </dev/null &
     running[command]=$!
 }
 asked() { grep -qx "$*" "$dir/agent.out"; }
@@ -454,29 +456,53 @@ ends() {
     wait "${running[command]}" || got=$?
     unset "running[command]"
     ((got == $1)) || fail "exit code $got instead of $1"
-    grep -qF -- "$2" "$dir/last.out" "$dir/last.err" || fail "no \"$2\""
+    [[ -z $2 ]] || grep -qF -- "$2" "$dir/last.out" "$dir/last.err" || fail "no \"$2\""
 }
 agent
 begin migrate web h2
-wait_until asked migrate web
+wait_until asked guest.migrate web
 kill -INT "${running[command]}"
 ends 1 "guest web was cancelled"
-asked cancel web || fail "nobody was asked to cancel it"
+asked cancel alpha:7 || fail "nobody was asked to cancel it"
+kill_hard agent
+agent
 begin evacuate alpha --json
-wait_until asked migrate db
+wait_until asked host.evacuate alpha
 kill -INT "${running[command]}"
 ends 1 "guest db was cancelled"
+asked cancel alpha:7 || fail "nobody was asked to cancel it"
 grep -qF "not attempted" "$dir/last.out" || fail "the evacuation went on"
-! asked migrate mail || fail "the evacuation went on"
+! asked guest.migrate mail || fail "the evacuation went on"
+begin evacuate alpha
+wait_until grep -q "^app: migrated from alpha to h2" "$dir/last.out"
+kill -INT "${running[command]}"
+ends 1 "mail is still on alpha: not attempted"
+[[ $(grep -c "^app: migrated" "$dir/last.out") == 1 ]] || fail "a migration is reported twice"
+begin shutdown web
+wait_until asked guest.shutdown web
+kill -INT "${running[command]}"
+ends 130 "Task alpha:7 continues. To follow it: botella task wait alpha:7"
 kill_hard agent
 agent deaf
 begin migrate web h2
-wait_until asked migrate web
+wait_until asked guest.migrate web
 kill -INT "${running[command]}"
-wait_until asked cancel web
+wait_until asked cancel alpha:7
 kill -INT "${running[command]}"
 ends 130 "press Ctrl-C again to exit without waiting"
 kill_hard agent
+
+echo "# a hangup does not cancel a task; a lost botellad leaves its id"
+agent
+begin migrate web h2
+wait_until asked guest.migrate web
+kill -HUP "${running[command]}"
+ends 129 ""
+begin migrate db h2
+wait_until asked guest.migrate db
+! asked cancel alpha:7 || fail "a hangup has cancelled the task"
+kill_hard agent
+ends 4 "botella task wait alpha:7"
 daemon a
 wait_until up a beta
 
@@ -519,6 +545,9 @@ ca_moves b a alpha
 echo "# removing"
 expect 3 "not confirmed" a host remove beta
 expect 0 "would be removed" a host remove beta --dry-run
+expect 3 "holds the cluster's CA and cannot" a host remove alpha --dry-run
+expect 1 "no such host" a host remove nix --dry-run
+expect 3 "only host alpha can do that" b host remove beta --dry-run
 expect 3 "holds the cluster's CA" a host remove alpha --yes
 expect 1 "no such host" a host remove nix --yes
 expect 3 "only host alpha can do that" b host remove alpha --yes
