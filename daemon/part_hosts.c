@@ -36,7 +36,8 @@ static void
 add_to_zone(json_t *zones, const char *zone, const char *key, const char *name)
 {
     if (!find(zones, "name", zone))
-        json_array_append_new(zones, json_pack("{s:s, s:[], s:[]}", "name", zone, "hosts", "volumes"));
+        json_array_append_new(zones,
+                              json_pack("{s:s, s:[], s:[]}", "name", zone, "hosts", "volumes"));
     json_array_append_new(json_object_get(find(zones, "name", zone), key), json_string(name));
 }
 
