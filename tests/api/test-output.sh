@@ -117,12 +117,12 @@ prints 0 task cancel h1:2 <<<'Task h1:2 was cancelled.'
 
 echo "# failover history"
 answer failover.history <<'JSON'
-[{"host":"h1","volume":"fast","by":"h2","wall_ns":60000000000,"zero":"last_beat","zero_ns":1000000,
+[{"host":"h1","by":"h2","wall_ns":60000000000,"zero":"last_beat","zero_ns":1000000,
   "times":{"fenced":9000000,"last_beat":1000000},
   "guests":{"web":{"to":"h3","running":21000000},"db":{"to":"h2","running":31000000}}}]
 JSON
 prints 0 failover history <<'TEXT'
-1970-01-01 00:01:00 host h1, volume fast, recorded by h2; times since its last heartbeat:
+1970-01-01 00:01:00 host h1, recorded by h2; times since its last heartbeat:
  last_beat +0.0 ms
  fenced +8.0 ms
  guest db, to h2

@@ -49,7 +49,7 @@ on_cancel(struct rpc_request *request, json_t *args, void *data)
     else
         rpc_request_result(moving, json_pack("{s:s, s:[{s:s, s:s, s:s}], s:[{s:s, s:s}, {s:s, s:s}], s:{s:i, s:s}}", "host", "alpha",
                                              "moved", "guest", "app", "from", "alpha", "to", "h2",
-                                             "left", "guest", "db", "why", "guest db was cancelled", "guest", "mail", "why", "not attempted",
+                                             "left", "guest", "db", "why", "guest db was cancelled", "guest", "mail", "why", "not tried any more",
                                              "incomplete", "number", -ECANCELED, "message", "the evacuation was cancelled"));
     rpc_request_result(request, NULL);
     moving = NULL;

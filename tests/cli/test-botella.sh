@@ -471,12 +471,12 @@ wait_until asked host.evacuate alpha
 kill -INT "${running[command]}"
 ends 1 "guest db was cancelled"
 asked cancel alpha:7 || fail "nobody was asked to cancel it"
-grep -qF "not attempted" "$dir/last.out" || fail "the evacuation went on"
+grep -qF "not tried any more" "$dir/last.out" || fail "the evacuation went on"
 ! asked guest.migrate mail || fail "the evacuation went on"
 begin evacuate alpha
 wait_until grep -q "^app: migrated from alpha to h2" "$dir/last.out"
 kill -INT "${running[command]}"
-ends 1 "mail is still on alpha: not attempted"
+ends 1 "mail is still on alpha: not tried any more"
 [[ $(grep -c "^app: migrated" "$dir/last.out") == 1 ]] || fail "a migration is reported twice"
 begin shutdown web
 wait_until asked guest.shutdown web
