@@ -48,6 +48,7 @@ include hypervisor/local.mk
 include zones/local.mk
 include migrate/local.mk
 include api/local.mk
+include storage/local.mk
 include daemon/local.mk
 include cli/local.mk
 include sim/local.mk

@@ -38,9 +38,10 @@ cli_botella_SOURCES = \
 	cli/cmd/cmd_volume.c \
 	cli/cmd/file_snapshots.c cli/cmd/file_snapshots.h \
 	cli/cmd/guest_table.c cli/cmd/guest_table.h \
+	cli/cmd/storage_session.c cli/cmd/storage_session.h \
 	cli/cmd/volume_source.c \
 	cli/cmd/volumes_here.h
-cli_botella_LDADD = $(API_LIBS) $(HYPERVISOR_LIBS) $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(CLUSTER_LIBS) $(BLKID_LIBS)
+cli_botella_LDADD = $(STORAGE_LIBS) $(HYPERVISOR_LIBS) $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(CLUSTER_LIBS) $(BLKID_LIBS)
 
 # LABEL= and UUID= for volumes on block devices.
 udevdir = $(prefix)/lib/udev/rules.d

@@ -21,6 +21,7 @@ daemon_botellad_SOURCES = \
 	daemon/part_roster.c \
 	daemon/part_snapshots.c \
 	daemon/part_space.c \
+	daemon/part_storage.c \
 	daemon/parts.c daemon/parts.h \
 	daemon/rejoin.c daemon/rejoin.h \
 	daemon/sequence.c daemon/sequence.h \
@@ -43,7 +44,7 @@ daemon_botellad_SOURCES = \
 	daemon/tasks/private.h \
 	daemon/tasks/store.c \
 	daemon/tasks/tasks.c daemon/tasks/tasks.h
-daemon_botellad_LDADD = $(API_LIBS) $(MIGRATE_LIBS) zones/libzones.a $(HYPERVISOR_LIBS) \
+daemon_botellad_LDADD = $(STORAGE_LIBS) $(MIGRATE_LIBS) zones/libzones.a $(HYPERVISOR_LIBS) \
 	$(CLUSTER_LIBS)
 
 # KillMode=process in it lets guests live on.

@@ -7,5 +7,6 @@ const struct agent_part *const agent_parts[] = {
     &part_guests,
     &part_snapshots,
     &part_space,
+    &part_storage,
     NULL,
 };

@@ -10,5 +10,6 @@ extern const struct agent_part part_hosts;
 extern const struct agent_part part_guests;
 extern const struct agent_part part_snapshots;
 extern const struct agent_part part_space;
+extern const struct agent_part part_storage;
 
 #endif

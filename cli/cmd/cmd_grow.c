@@ -2,40 +2,24 @@
 /*
  * botella volume grow: a volume takes the room that its LUN has got at the array.
  *
- * Where this host has it mounted, its daemon does it, and we tell whom it waits for.  Where nobody has, we do it ourselves.
+ * A mounted volume grows through storage/grow.c.  The command itself grows one that is mounted nowhere.
  */
 #include "cli/cmd/cmd.h"
 #include "cli/command.h"
 #include "base/table.h"
+#include "cli/cmd/storage_session.h"
 #include "cli/cmd/volumes_here.h"
 
-#include "base/clock.h"
 #include "base/text.h"
+#include "storage/describe.h"
 #include "vmfs/volume/grow.h"
 #include "vmfs/volume/inuse.h"
 #include "vmfs/format/super.h"
 
 #include <errno.h>
 #include <stdio.h>
-#include <string.h>
-#include <sys/stat.h>
 
-#define WHY_SIZE        600
-#define GROW_TIMEOUT_MS 60000u          /* of a call; and how long hosts are waited for */
-#define GROW_LOOK_MS    500u
-
-/* The hosts that are waited for, as in "a, b". */
-static const char *
-hosts_of(const json_t *result, char *to, size_t size)
-{
-    const json_t *host;
-    size_t i, used = 0;
-    to[0] = '\0';
-    json_array_foreach(json_object_get(result, "waits_for"), i, host)
-        if (used < size)
-            used += (size_t)snprintf(to + used, size - used, "%s%s", i ? ", " : "", json_text(host, "host"));
-    return to;
-}
+#define WHY_SIZE 600
 
 static void
 show_grown(const json_t *result)
@@ -47,7 +31,7 @@ show_grown(const json_t *result)
            text_format_size((uint64_t)json_number(result, "size_bytes"), to, sizeof to));
     if (!dry_run && !json_is_true(json_object_get(result, "finished")))
         printf("The new space can be used once the volume is mounted and this host, which did not unmount cleanly, is recovered: %s\n",
-               hosts_of(result, hosts, sizeof hosts));
+               storage_describe_awaited(result, hosts, sizeof hosts));
 }
 
 static int
@@ -55,65 +39,6 @@ show(struct command *command, json_t *result)
 {
     json_object_set_new(result, "dry_run", json_boolean(command_has(command, "dry-run")));
     return command_show(command, result, show_grown);
-}
-
-/* --- mounted on this host ------------------------------------------------------------------------------------------------- */
-
-/* Whether both name one file or one device. */
-static bool
-is_same(const char *a, const char *b)
-{
-    struct stat one, other;
-    if (!strcmp(a, b))
-        return true;
-    if (stat(a, &one) || stat(b, &other))
-        return false;
-    if (S_ISBLK(one.st_mode) && S_ISBLK(other.st_mode))
-        return one.st_rdev == other.st_rdev;
-    return one.st_dev == other.st_dev && one.st_ino == other.st_ino;
-}
-
-/* Asks its daemon to do what can be done now.  Returns 0 or an exit code, after words. */
-static int
-ask(struct command *command, const json_t *volume, long long size_bytes, json_t **ret_result)
-{
-    json_t *args = json_pack("{s:b, s:I}", "dry_run", command_has(command, "dry-run"), "size_bytes", (json_int_t)size_bytes);
-    int error = command_ask_socket(command, json_text(volume, "socket"), "volume.grow", args, GROW_TIMEOUT_MS, ret_result);
-    if (error)
-        return command_fail(command, error, "volume %s cannot grow: %s; see its log", json_text(volume, "label"),
-                            bot_strerror(error));
-    if (!json_object_get(*ret_result, "refused"))
-        return 0;
-    int code = command_fail(command, BOT_EREFUSED, "%s", json_text(*ret_result, "refused"));
-    json_decref(*ret_result);
-    return code;
-}
-
-static int
-grow_mounted(struct command *command, const json_t *volume)
-{
-    uint64_t end_ms = clock_now_ms() + GROW_TIMEOUT_MS;
-    char hosts[WHY_SIZE], told[WHY_SIZE] = "";
-    json_t *result, *next = NULL;
-    int code = ask(command, volume, 0, &result);
-    while (!code && !command_has(command, "dry-run") && !json_is_true(json_object_get(result, "finished"))) {
-        if (strcmp(hosts_of(result, hosts, sizeof hosts), told))
-            fprintf(stderr, "waiting until these hosts know the new size: %s\n", hosts);
-        memcpy(told, hosts, sizeof told);
-        if (clock_now_ms() >= end_ms) {
-            json_decref(result);
-            return command_fail(command, -ETIMEDOUT, "the new space of volume %s cannot be used until these hosts detect the new "
-                                "size or unmount the volume: %s. See their logs",
-                                json_text(volume, "label"), hosts);
-        }
-        clock_sleep_ms(GROW_LOOK_MS);
-        code = ask(command, volume, json_number(result, "size_bytes"), &next);
-        if (!code)
-            json_object_set(next, "old_bytes", json_object_get(result, "old_bytes"));
-        json_decref(result);
-        result = next;
-    }
-    return code ? code : show(command, result);
 }
 
 /* --- mounted nowhere ------------------------------------------------------------------------------------------------------- */
@@ -184,19 +109,18 @@ grow_unmounted(struct command *command)
     return code;
 }
 
+static int
+grow_either(struct storage_session *session, json_t *args)
+{
+    json_t *result;
+    if (!storage_session_is_mounted(session, args))
+        return grow_unmounted(session->command);
+    int code = storage_session_call(session, "volume.grow", args, &result);
+    return code ? code : storage_session_report(session, result, NULL, show_grown);
+}
+
 int
 cmd_volume_grow(struct command *command)
 {
-    json_t *volumes, *volume, *here = NULL;
-    size_t i;
-    int code = volumes_get(command, &volumes);
-    if (code)
-        return code;
-    command->incomplete = false;        /* it is about one */
-    json_array_foreach(volumes, i, volume)
-        if (volume_is(volume, command->args[0]) || is_same(json_text(volume, "source"), command->args[0]))
-            here = volume;
-    code = here ? grow_mounted(command, here) : grow_unmounted(command);
-    json_decref(volumes);
-    return code;
+    return storage_session_run(command, grow_either);
 }

@@ -8,7 +8,9 @@
 #include "cli/cmd/cmd.h"
 #include "cli/command.h"
 #include "base/table.h"
+#include "cli/cmd/storage_session.h"
 #include "cli/cmd/volumes_here.h"
+#include "cli/run.h"
 
 #include "base/scope.h"
 #include "vmfs/volume/find.h"
@@ -19,7 +21,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CALL_MS  20000
 #define WHY_SIZE 600
 
 /* ---- a volume that is mounted here ---- */
@@ -50,56 +51,57 @@ reservations_show(const json_t *answer)
     table_print(table);
 }
 
-/* Removes the registrations that belong to nobody.  Returns an exit code. */
-static int
-forget(struct command *command, const json_t *volume, json_t *answer)
+static void
+show_removed(const json_t *result)
 {
-    char question[160];
-    unsigned count = 0, keep = 0;
-    size_t i;
-    json_t *key, *result;
-    json_array_foreach(json_object_get(answer, "keys"), i, key) {
-        count += !json_is_true(json_object_get(key, "in_use"));
-        keep += json_is_true(json_object_get(key, "keeps"));
-    }
-    snprintf(question, sizeof question, "Remove %u stale registration%s from the array?", count, count == 1 ? "" : "s");
-    if (!count || command_has(command, "dry-run"))
-        return command_show(command, json_incref(answer), reservations_show);
-    if (!command->json)
-        reservations_show(answer);
-    if (keep)
-        fprintf(stderr, "A host that was fenced, and has only been stalled since, could write again once the last host has unmounted:\n"
-                        "make sure that all hosts that were fenced are off or have been restarted.\n");
-    if (!command_confirm(command, command_has(command, "yes"), question))
-        return command_fail(command, BOT_EREFUSED, "not confirmed; use --yes");
-    json_array_foreach(json_object_get(answer, "keys"), i, key) {
-        if (json_is_true(json_object_get(key, "in_use")))
-            continue;
-        int error = command_call_socket(command, json_text(volume, "socket"), "volume.forget_key",
-                                        json_pack("{s:O}", "key", json_object_get(key, "key")), CALL_MS, &result);
-        if (error)
-            return command_exit_code(error);
-        json_decref(result);
-    }
-    if (!command->json)
-        printf("%u registration%s removed.\n", count, count == 1 ? "" : "s");
-    return command->json ? command_show(command, json_pack("{s:i}", "removed", (int)count), NULL) : EXIT_DONE;
+    long long count = json_number(result, "removed");
+    printf("%lld registration%s removed.\n", count, count == 1 ? "" : "s");
 }
 
 static int
-of_volume(struct command *command, json_t *volume)
+confirm_removal(struct command *command, const json_t *answer, size_t count)
 {
-    json_t *answer = NULL;
-    if (strcmp(json_text(volume, "fence"), "pr"))
-        return command_fail(command, -EOPNOTSUPP, "volume %s is fenced by time: it uses no reservations",
-                            json_text(volume, "label"));
-    int error = command_call_socket(command, json_text(volume, "socket"), "volume.registrations", NULL, CALL_MS, &answer);
-    if (error)
-        return command_exit_code(error);
-    int code = command_has(command, "clear") ? forget(command, volume, answer)
-                                             : command_show(command, json_incref(answer), reservations_show);
+    char question[160];
+    bool keeps = false;
+    size_t i;
+    json_t *key;
+    json_array_foreach(json_object_get(answer, "keys"), i, key)
+        keeps = keeps || json_is_true(json_object_get(key, "keeps"));
+    if (!command->json)
+        reservations_show(answer);
+    if (keeps)
+        fprintf(stderr, "A host that was fenced, and has only been stalled since, could write again once the last host has unmounted:\n"
+                        "make sure that all hosts that were fenced are off or have been restarted.\n");
+    snprintf(question, sizeof question, "Remove %zu stale registration%s from the array?", count, count == 1 ? "" : "s");
+    return run_confirm(command, question);
+}
+
+/* Removes the registrations that belong to nobody.  Returns an exit code. */
+static int
+forget(struct storage_session *session, json_t *args)
+{
+    json_t *answer;
+    int code = storage_session_plan(session, "volume.clear_reservations", args, &answer);
+    if (code)
+        return code;
+    size_t count = json_array_size(json_object_get(answer, "plan"));
+    if (!count || command_has(session->command, "dry-run"))
+        return storage_session_report(session, answer, NULL, reservations_show);
+    code = confirm_removal(session->command, answer, count);
     json_decref(answer);
-    return code;
+    if (!code)
+        code = storage_session_call(session, "volume.clear_reservations", args, &answer);
+    return code ? code : storage_session_report(session, answer, NULL, show_removed);
+}
+
+static int
+of_volume(struct storage_session *session, json_t *args)
+{
+    json_t *answer;
+    if (command_has(session->command, "clear"))
+        return forget(session, args);
+    int code = storage_session_call(session, "volume.reservations", args, &answer);
+    return code ? code : storage_session_report(session, answer, NULL, reservations_show);
 }
 
 /* ---- a LUN that is not ---- */
@@ -212,26 +214,19 @@ of_lun(struct command *command)
     return code;
 }
 
+static int
+of_either(struct storage_session *session, json_t *args)
+{
+    const char *name = session->command->args[0];
+    if (storage_session_is_mounted(session, args))
+        return of_volume(session, args);
+    if (strchr(name, '/') || vmfs_is_tag(name))
+        return of_lun(session->command);
+    return command_fail(session->command, -ENOENT, "no volume %s is mounted on this host; a LUN is named by its path or iscsi://...", name);
+}
+
 int
 cmd_volume_reservations(struct command *command)
 {
-    const char *name = command->args[0];
-    json_t *volumes, *volume, *found = NULL;
-    size_t i;
-    int code = volumes_get(command, &volumes);
-    if (code)
-        return code;
-    command->incomplete = false;        /* it is about one */
-    json_array_foreach(volumes, i, volume)
-        if (volume_is(volume, name) || !strcmp(json_text(volume, "source"), name))
-            found = volume;
-    if (found)
-        code = of_volume(command, found);
-    else if (strchr(name, '/') || vmfs_is_tag(name))
-        code = of_lun(command);
-    else
-        code = command_fail(command, -ENOENT, "no volume %s is mounted on this host; a LUN is named by its path or iscsi://...",
-                            name);
-    json_decref(volumes);
-    return code;
+    return storage_session_run(command, of_either);
 }

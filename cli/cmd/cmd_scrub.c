@@ -2,11 +2,10 @@
 /* botella volume scrub: the volume's own daemon checks its metadata on the LUN while guests run. */
 #include "cli/cmd/cmd.h"
 #include "base/table.h"
-#include "cli/cmd/volumes_here.h"
+#include "cli/cmd/storage_session.h"
+#include "cli/run.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 static void
 show_damage(const json_t *result)
@@ -54,77 +53,27 @@ show_results(const json_t *results)
         show_result(result);
 }
 
-/* Reads --rate into 'args'; an exit code after words. */
-static int
-rate(struct command *command, json_t *args)
+/* With --no-wait, a task can have ended before it is reported as started. */
+static void
+show_ended(const json_t *result)
 {
-    const char *text = command_option(command, "rate");
-    char *end;
-    if (!text)
-        return 0;
-    errno = 0;
-    long mib = strtol(text, &end, 10);
-    if (errno || end == text || *end || mib < 1 || mib > 100000)
-        return command_fail(command, -EINVAL, "--rate is in MiB per second, 1 to 100000, not '%s'", text);
-    json_object_set_new(args, "rate_mib", json_integer(mib));
-    return 0;
+    show_results(json_object_get(result, "volumes"));
 }
 
-/* Has 'volume' scrubbed and adds what was found to 'results'. */
 static int
-scrub(struct command *command, const json_t *volume, const json_t *args, json_t *results)
+scrub(struct storage_session *session, json_t *args)
 {
-    const char *label = json_text(volume, "label");
     json_t *result;
-    int error = command_ask_socket(command, json_text(volume, "socket"), "volume.scrub", json_deep_copy(args), 0, &result);
-    if (error == -EBUSY)
-        return command_fail(command, error, "volume %s is being scrubbed already", label);
-    if (error)
-        return command_fail(command, error, "the scrub of volume %s did not finish: %s", label, bot_strerror(error));
-    json_object_set_new(result, "label", json_string(label));
-    json_array_append_new(results, result);
-    return 0;
-}
-
-static int
-exit_code(const json_t *results)
-{
-    const json_t *result;
-    size_t i;
-    int code = EXIT_DONE;
-    json_array_foreach(results, i, result) {
-        if (json_number(result, "damaged"))
-            return EXIT_FAILED;
-        if (json_number(result, "undecided"))
-            code = EXIT_UNKNOWN;
-    }
-    return code;
+    int code = storage_session_call(session, "volume.scrub", args, &result);
+    if (code)
+        return code;
+    if (command_has(session->command, "no-wait"))
+        return run_report_with(session->command, result, show_ended);
+    return storage_session_report(session, result, "volumes", show_results);
 }
 
 int
 cmd_volume_scrub(struct command *command)
 {
-    json_t *volumes = NULL, *volume, *results = json_array(), *args = json_object();
-    size_t i;
-    int code = rate(command, args);
-    if (!code && command->arg_count) {
-        code = volume_here(command, command->args[0], &volume);
-        volumes = code ? NULL : json_pack("[o]", volume);
-    } else if (!code) {
-        code = volumes_get(command, &volumes);
-        code = code ? code : command->incomplete ? EXIT_FAILED : EXIT_DONE;
-    }
-    /* What was found on one volume is told, whatever became of the others. */
-    json_array_foreach(volumes, i, volume) {
-        int failed = scrub(command, volume, args, results);
-        code = code ? code : failed;
-    }
-    json_decref(volumes);
-    json_decref(args);
-    if (code && !json_array_size(results)) {
-        json_decref(results);
-        return code;
-    }
-    int found = exit_code(results), shown = command_show(command, results, show_results);
-    return shown ? shown : code ? code : found;
+    return storage_session_run(command, scrub);
 }

@@ -1,51 +1,32 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* botella volume: the daemons of the mounted volumes are asked directly, so this works without botellad and without
- * cluster. */
+/* botella volume ls, show; and the mounted volumes for other verbs. */
 #include "cli/cmd/cmd.h"
 #include "base/table.h"
+#include "cli/cmd/storage_session.h"
 #include "cli/cmd/volumes_here.h"
 
 #include "base/scope.h"
 #include "base/text.h"
-#include "vmfs/volume/find.h"
+#include "storage/volumes.h"
 
 #include <errno.h>
-#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 
-#define STATUS_TIMEOUT_MS 3000
-
-/* Asks the daemon behind 'path'; NULL: there is none any more, or it does not answer. */
-static json_t *
-ask_status(struct command *command, const char *path)
+static void
+print_warning(void *data, json_t *progress)
 {
-    json_t *status;
-    int error = command_ask_socket(command, path, "volume.status", NULL, STATUS_TIMEOUT_MS, &status);
-    if (!error) {
-        json_object_set_new(status, "socket", json_string(path));
-        return status;
-    }
-    if (error != -ENOENT && error != -ECONNREFUSED) {
-        fprintf(stderr, "botella: the daemon of a volume does not respond on %s (%s): the state of that volume is unknown\n", path,
-                bot_strerror(error));
-        command->incomplete = true;
-    }
-    return NULL;
+    (void)data;
+    fprintf(stderr, "botella: %s\n", json_text(progress, "warning"));
 }
 
 json_t *
 volumes_here(struct command *command, const struct host *host)
 {
-    char pattern[HOST_PATH_SIZE + 32];
-    glob_t found = { 0 };
-    json_t *volumes = json_array(), *status;
-    host_path(host->run_dir, "volume-*.sock", pattern, sizeof pattern);
-    if (glob(pattern, 0, NULL, &found) == 0)
-        for (size_t i = 0; i < found.gl_pathc; i++)
-            if ((status = ask_status(command, found.gl_pathv[i])))
-                json_array_append_new(volumes, status);
-    globfree(&found);
+    struct storage_op op = { .run_dir = host->run_dir, .cancel_fd = -1, .progress = print_warning };
+    json_t *volumes = storage_volumes(&op);
+    command->incomplete = command->incomplete || op.unresponsive;
+    storage_op_clear(&op);
     return volumes;
 }
 
@@ -72,44 +53,6 @@ volumes_get(struct command *command, json_t **ret_volumes)
         return code;
     *ret_volumes = volumes_here(command, &host);
     host_clear(&host);
-    return 0;
-}
-
-bool
-volume_is(const json_t *volume, const char *name)
-{
-    const char *tag = vmfs_tag_text(name);
-    return !strcmp(json_text(volume, "label"), tag ? tag : name) || !strcasecmp(json_text(volume, "uuid"), tag ? tag : name) ||
-           !strcmp(json_text(volume, "mount_point"), name);
-}
-
-int
-volume_here(struct command *command, const char *name, json_t **ret_volume)
-{
-    json_t *volumes, *volume, *found = NULL;
-    size_t i;
-    int code = volumes_get(command, &volumes);
-    if (code)
-        return code;
-    json_array_foreach(volumes, i, volume) {
-        if (!volume_is(volume, name))
-            continue;
-        if (found)
-            code = command_fail(command, BOT_EREFUSED, "the volumes mounted on %s and on %s are both called %s: specify the mount point",
-                                json_text(found, "mount_point"), json_text(volume, "mount_point"), name);
-        else
-            found = json_incref(volume);
-    }
-    json_decref(volumes);
-    if (code) {
-        json_decref(found);
-        return code;
-    }
-    *ret_volume = found;
-    if (!found)
-        return command_fail(command, -ENOENT, "no volume %s is mounted on this host%s", name,
-                            command->incomplete ? ", unless it is the one that does not respond" : "");
-    command->incomplete = false;
     return 0;
 }
 
@@ -141,9 +84,7 @@ volumes_show(const json_t *volumes)
 int
 cmd_volume_ls(struct command *command)
 {
-    json_t *volumes;
-    int code = volumes_get(command, &volumes);
-    return code ? code : command_show(command, volumes, volumes_show);
+    return storage_verb(command, "volumes", volumes_show);
 }
 
 /* What is to be said of a slot: whose recovery it is in, a heartbeat that stands still. */
@@ -267,24 +208,8 @@ show_volume(const json_t *volume)
     }
 }
 
-/* Adds what is registered at the array, where that is what fences. */
-static void
-add_reservations(struct command *command, json_t *volume)
-{
-    json_t *answer;
-    if (!strcmp(json_text(volume, "fence"), "pr") && !json_is_true(json_object_get(volume, "read_only")) &&
-        !json_is_object(json_object_get(volume, "lost")) &&
-        command_ask_socket(command, json_text(volume, "socket"), "volume.registrations", NULL, STATUS_TIMEOUT_MS, &answer) == 0)
-        json_object_set_new(volume, "registrations", answer);
-}
-
 int
 cmd_volume_show(struct command *command)
 {
-    json_t *volume;
-    int code = volume_here(command, command->args[0], &volume);
-    if (code)
-        return code;
-    add_reservations(command, volume);
-    return command_show(command, volume, show_volume);
+    return storage_verb(command, NULL, show_volume);
 }

@@ -13,10 +13,6 @@ json_t *volumes_here(struct command *command, const struct host *host);
 int volumes_host(struct command *command, struct host *host);
 /* volumes_here() of that host.  Each has its socket's path as "socket".  Returns 0 or an exit code, after words. */
 int volumes_get(struct command *command, json_t **ret_volumes);
-/* Is 'name' its label, uuid or mount point, or LABEL= or UUID= with these? */
-bool volume_is(const json_t *volume, const char *name);
-/* The one of these that 'name' means, as a new reference.  Returns 0 or an exit code, after words. */
-int volume_here(struct command *command, const char *name, json_t **ret_volume);
 
 /* Puts the source in the place of a first argument that says LABEL=NAME or UUID=UUID: that of a copy made by the array, or of a volume that is
  * none.  Returns 0 or an exit code, after words. */

@@ -1,0 +1,75 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* volume.scrub: mount.botella checks the metadata on the LUN while guests run. */
+#include "storage/calls.h"
+
+#include "base/table.h"
+#include "storage/volumes.h"
+
+#include <errno.h>
+
+/* A scrub that was just cancelled takes a moment to stop. */
+#define BUSY_TRIES 10
+#define BUSY_PAUSE_MS 100
+
+static int
+ask(struct storage_op *op, const json_t *volume, const json_t *args, json_t **ret_result)
+{
+    json_t *rate = json_object_get(args, "rate");
+    for (int tries = 1;; tries++) {
+        json_t *request = json_is_integer(rate) ? json_pack("{s:O}", "rate_mib", rate) : NULL;
+        int error = storage_volume_ask(op, volume, "volume.scrub", request, 0, ret_result);
+        if (error != -EBUSY || tries == BUSY_TRIES)
+            return error;
+        if (storage_sleep(op, BUSY_PAUSE_MS))
+            return -ECANCELED;
+    }
+}
+
+static void
+scrub(struct storage_op *op, const json_t *volume, const json_t *args, json_t *results)
+{
+    const char *label = json_text(volume, "label");
+    json_t *result;
+    int error = ask(op, volume, args, &result);
+    if (error == -EBUSY) {
+        storage_fail(op, error, "volume %s is being scrubbed already", label);
+    } else if (op->cancelled) {
+        storage_fail(op, -ECANCELED, "the scrub of volume %s was cancelled", label);
+    } else if (error) {
+        storage_fail(op, error, "the scrub of volume %s did not finish: %s", label,
+                     bot_strerror(error));
+    } else {
+        json_object_set_new(result, "label", json_string(label));
+        json_array_append_new(results, result);
+    }
+}
+
+/* Records a failure for each volume on which blocks were counted under 'key'. */
+static void
+judge(struct storage_op *op, const json_t *results, const char *key, int error, const char *what)
+{
+    const json_t *result;
+    size_t i;
+    json_array_foreach(results, i, result) {
+        long long count = json_number(result, key);
+        if (count)
+            storage_fail(op, error, "volume %s has %lld %s block%s", json_text(result, "label"),
+                         count, what, count == 1 ? "" : "s");
+    }
+}
+
+int
+storage_volume_scrub(struct storage_op *op, const json_t *args, json_t **ret_result)
+{
+    json_t *volumes = storage_select(op, args), *results = json_array(), *volume;
+    size_t i;
+    storage_fail_unresponsive(op);
+    op->begun = json_pack("{s:b}", "running", true);
+    json_array_foreach(volumes, i, volume)
+        if (!op->cancelled)
+            scrub(op, volume, args, results);
+    json_decref(volumes);
+    judge(op, results, "damaged", BOT_ECORRUPT, "damaged");
+    judge(op, results, "undecided", BOT_EUNKNOWN, "unverified");
+    return storage_collect(op, results, ret_result);
+}
