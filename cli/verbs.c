@@ -7,6 +7,7 @@
 
 static const struct verb_code codes[] = {
     { NULL, "list", cmd_guest_list },
+    { NULL, "show", .show = show_guest },
     { NULL, "create", cmd_guest_create, show_guest_created },
     { NULL, "set", cmd_guest_set },
     { NULL, "delete", cmd_guest_delete, show_guest_deleted },

@@ -11,6 +11,7 @@ verb_formatter show_failover_history;
 verb_formatter show_failover_status;
 verb_formatter show_guest_created;
 verb_formatter show_guest_deleted;
+verb_formatter show_guest;
 verb_formatter show_guest_state;
 verb_formatter show_host;
 verb_formatter show_host_list;

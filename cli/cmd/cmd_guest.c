@@ -15,6 +15,14 @@
 
 #define LIST_PAGE 1000      /* guests in one answer */
 
+/* JSON also without --json: scripts rely on that. */
+void
+show_guest(const json_t *guest)
+{
+    json_dumpf(guest, stdout, JSON_INDENT(2));
+    putchar('\n');
+}
+
 void
 show_guest_state(const json_t *result)
 {

@@ -69,10 +69,23 @@ for words in "64 guests" "by state: paused 1, running 63" "h1 16, h2 16, h3 16, 
 done
 (($(wc -l <"$dir/last.out") <= 24)) || fail "status is too long"
 
-echo "# a verb without a formatter"
-answer guest.show <<<'{"name":"web","held":false,"why":null,"memory_bytes":2048,
- "paused_by":["a","b"],"disks":[{"file":"x"},{"file":"y"}]}'
-prints 0 show web <<'TEXT'
+echo "# show is JSON also without --json"
+answer guest.show <<<'{"name":"web"}'
+[[ $(botella show web | jq -r .name) == web ]] || fail "show is not JSON"
+
+echo "# a result without a formatter"
+answer task.show <<<'{"id":"h1:1","call":"new.verb","target":"web","owner":"root","state":"done",
+ "started_ms":0,"ended_ms":1500,"result":{"name":"web","held":false,"why":null,"memory_bytes":2048,
+ "paused_by":["a","b"],"disks":[{"file":"x"},{"file":"y"}]}}'
+prints 0 task show h1:1 <<'TEXT'
+Task: h1:1
+Verb: new.verb
+Target: web
+Owner: root
+State: done
+Started: 1970-01-01 00:00:00
+Duration: 1.5 s
+
 name: web
 held: no
 memory_bytes: 2048 (2.0 KiB)
