@@ -125,9 +125,7 @@ load(struct agent_events *events, const char *path, bool current)
     return (uint64_t)highest;
 }
 
-/* --- other hosts
- * ---------------------------------------------------------------------------------------------------
- */
+/* --- other hosts ------------------------------------------------------------------------------ */
 
 static uint64_t
 changes(void *self)
@@ -173,9 +171,7 @@ apply(void *self, const char *from, json_t *list, bool all)
 
 static const struct gossip_source source = { "events", changes, collect, apply, false };
 
-/* --- interface
- * -----------------------------------------------------------------------------------------------------
- */
+/* --- interface -------------------------------------------------------------------------------- */
 
 struct agent_events *
 agent_events_open(struct agent *agent)

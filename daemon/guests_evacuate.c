@@ -18,7 +18,9 @@
 #include <string.h>
 
 #define POLL_MS 250
-#define BUSY_MS 60000    /* in all, for guests that are starting or migrating already */
+#define BUSY_MS 60000 /* in all, for guests that are starting or migrating already */
+#define RECONNECT_MS \
+    3000 /* after a restart, so that it does not just take the first host to answer */
 #define RESUMED_MS 15000 /* after a restart, until volumes and other hosts are known */
 
 struct evacuation {
@@ -194,5 +196,5 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
     guests->evacuation = evacuation;
     rpc_request_on_gone(request, on_cancel, evacuation);
     rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "host", self));
-    agent_timer(guests->agent, &evacuation->timer, 0, step, evacuation);
+    agent_timer(guests->agent, &evacuation->timer, resumed ? RECONNECT_MS : 0, step, evacuation);
 }

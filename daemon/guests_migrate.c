@@ -28,6 +28,7 @@ struct move {
     struct guests *guests;
     struct rpc_request *request;
     char guest[GUEST_NAME_SIZE], volume[37];
+    char to[ROSTER_NAME_SIZE]; /* as the caller has asked; "": any host */
     uint64_t until_ms;
     qb_loop_timer_handle timer;
     json_t *result;
@@ -44,6 +45,8 @@ new_move(struct guests *guests, struct rpc_request *request, const json_t *args)
     *move = (struct move){ .next = guests->moves, .guests = guests, .request = request };
     snprintf(move->guest, sizeof move->guest, "%s", json_text(args, "guest"));
     snprintf(move->volume, sizeof move->volume, "%s", json_text(args, "volume"));
+    if (rpc_args_text(args, "to"))
+        snprintf(move->to, sizeof move->to, "%s", rpc_args_text(args, "to"));
     guests->moves = move;
     return move;
 }
@@ -136,14 +139,14 @@ on_record(void *data, const struct rpc_answer *answer)
                  "now: %.100s",
                  move->guest, answer->message);
         finish(move, BOT_EUNKNOWN, why);
-    } else if (host && strcmp(host, self) != 0) {
+    } else if (host && strcmp(host, self) != 0 && (!move->to[0] || strcmp(host, move->to) == 0)) {
         json_t *result = json_pack("{s:s, s:s, s:s, s:n, s:n, s:b}", "guest", move->guest, "from",
                                    self, "to", host, "total_ms", "downtime_ms", "resumed", true);
         on_migrated(move, &(struct rpc_answer){ 0, "", result });
         json_decref(result);
     } else {
         snprintf(why, sizeof why, "botellad was restarted during the migration: guest %s %s%s",
-                 move->guest, host ? "stays on " : "is not running", host ? host : "");
+                 move->guest, host ? "runs on " : "is not running", host ? host : "");
         finish(move, BOT_EPEER, why);
     }
 }

@@ -212,8 +212,7 @@ on_handled(void *data, const struct rpc_answer *outcome)
         *task_request(call->task) = NULL;
         json_object_set_new(call->result, "task", json_string(call->task_id));
     }
-    if (call->verb->object == API_OBJECT_GUEST && !(call->verb->flags & API_SHOWS) &&
-        rpc_args_text(call->result, "state"))
+    if (call->verb->object == API_OBJECT_GUEST && !(call->verb->flags & API_SHOWS))
         json_object_set_new(call->result, "host", json_string(agent->host.name));
     const char *const names[] = { call->route.guest, rpc_args_text(call->result, "clone"), NULL };
     if (api_mutates(call->verb, call->args) && call->error != -EINVAL) {
@@ -238,8 +237,7 @@ on_progress(void *data, json_t *progress)
         return;
     json_t *result = json_copy(begun);
     json_object_set_new(result, "task", json_string(call->task_id));
-    if (rpc_args_text(result, "state"))
-        json_object_set_new(result, "host", json_string(call->dispatcher->agent->host.name));
+    json_object_set_new(result, "host", json_string(call->dispatcher->agent->host.name));
     rpc_request_result(call->request, result);
     call->request = NULL;
 }
