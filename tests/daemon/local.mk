@@ -1,2 +1,21 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 include tests/daemon/storage.mk
+daemon_tests = tests/daemon/test-caller tests/daemon/test-history tests/daemon/test-inventory \
+	tests/daemon/fuzz-inventory
+check_PROGRAMS += $(daemon_tests)
+TESTS += $(daemon_tests) tests/daemon/test-dispatch.sh
+inventory_sources = daemon/inventory/table.c daemon/inventory/view.c daemon/inventory/find.c
+tests_daemon_test_caller_SOURCES = tests/daemon/test-caller.c daemon/dispatch/caller.c
+tests_daemon_test_caller_LDADD = $(API_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+tests_daemon_test_history_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+tests_daemon_test_inventory_SOURCES = tests/daemon/test-inventory.c $(inventory_sources)
+tests_daemon_test_inventory_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+tests_daemon_fuzz_inventory_SOURCES = tests/daemon/fuzz-inventory.c $(inventory_sources) \
+	daemon/inventory/facts.c $(FUZZ_DRIVER)
+tests_daemon_fuzz_inventory_LDADD = $(HYPERVISOR_LIBS)
+
+daemon_lab_tests = tests/daemon/test-random-verbs.sh tests/daemon/test-cluster-view.sh
+SYSTEM_TESTS += $(daemon_lab_tests)
+QUICK_SYSTEM_TESTS += $(daemon_lab_tests)
+dist_check_SCRIPTS += $(daemon_lab_tests) tests/daemon/test-dispatch.sh
+EXTRA_DIST += tests/daemon/lab.sh tests/daemon/corpus

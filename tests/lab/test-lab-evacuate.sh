@@ -9,7 +9,7 @@ test_requires
 trap test_ended EXIT
 trap 'exit 1' INT TERM
 
-runs_on() { [[ $(on "$1" 20 botella show "$2" --json | jq -r .state) == running ]]; }
+runs_on() { [[ $(on "$1" 20 botella show "$2" --json | jq -r '.state + " " + .host') == "running $1" ]]; }
 
 test_say "three hosts, two guests on the first"
 lab down

@@ -15,7 +15,7 @@ if [[ -z ${BOTELLA_TEST_MOUNT-} ]]; then
 fi
 writers=3 dead=9         # the lease of profile fast is 6 s
 daemon='' loops=() tests=0
-declare -A ends=([one]='was taken over through' [two]='in-doubt writes are blocked')    # what is said then
+declare -A ends=([one]='was reinstated through' [two]='in-doubt writes are blocked')    # what is said then
 
 targets_begin
 host=host=a,hostid=00000001-0000-4000-8000-000000000000
