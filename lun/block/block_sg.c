@@ -18,6 +18,10 @@
 #define DRIVER_TIMEOUT           0x06
 #define STATUS_CONFLICT          0x18
 
+#ifndef SG_SCSI_RESET_NO_ESCALATE       /* the C library's header lacks it */
+#define SG_SCSI_RESET_NO_ESCALATE 0x100
+#endif
+
 static struct scsi_outcome
 refused_by_kernel(int error)
 {
@@ -60,6 +64,8 @@ block_sg_run(int fd, enum lun_op op, const struct cdb *cdb, void *data, uint32_t
 int
 block_sg_reset(int fd)
 {
-    int what = SG_SCSI_RESET_DEVICE;
+    /* Otherwise the kernel goes on to target, bus and adapter resets, and succeeds if any of them does.  An adapter reset aborts no
+     * command of another host. */
+    int what = SG_SCSI_RESET_DEVICE | SG_SCSI_RESET_NO_ESCALATE;
     return ioctl(fd, SG_SCSI_RESET, &what) < 0 ? -errno : 0;
 }

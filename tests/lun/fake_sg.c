@@ -20,6 +20,23 @@ fake_sg_good(sg_io_hdr_t *hdr)
     hdr->resid = 0;
 }
 
+_Atomic bool fake_sg_reset_fails;
+_Atomic unsigned fake_sg_escalations;
+
+static int
+reset(int what)
+{
+    enum { NO_ESCALATE = 0x100 };
+    if (!fake_sg_reset_fails)
+        return 0;
+    if (what & NO_ESCALATE) {
+        errno = EIO;
+        return -1;
+    }
+    fake_sg_escalations++;
+    return 0;
+}
+
 int
 ioctl(int fd, unsigned long request, ...)
 {
@@ -30,6 +47,8 @@ ioctl(int fd, unsigned long request, ...)
     va_end(args);
     if (request == SG_IO)
         return fake_sg_io(fd, argument);
+    if (request == SG_SCSI_RESET)
+        return reset(*(const int *)argument);
     if (request != BLKGETSIZE64)
         return (int)syscall(SYS_ioctl, fd, request, argument);
     if (fstat(fd, &st))

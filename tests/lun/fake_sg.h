@@ -7,6 +7,7 @@
 #define BOTELLA_TESTS_LUN_FAKE_SG_H
 
 #include <scsi/sg.h>
+#include <stdbool.h>
 
 #define FAKE_SG_BLOCK 512
 
@@ -14,5 +15,9 @@
 int fake_sg_io(int fd, sg_io_hdr_t *hdr);
 /* For that: ended well so far. */
 void fake_sg_good(sg_io_hdr_t *hdr);
+
+/* SG_SCSI_RESET: whether the LUN reset itself fails, and how often the kernel has gone on to a wider reset, which succeeds. */
+extern _Atomic bool fake_sg_reset_fails;
+extern _Atomic unsigned fake_sg_escalations;
 
 #endif

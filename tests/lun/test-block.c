@@ -396,6 +396,19 @@ a_path_is_removed(void **state)
     assert_int_equal(look_at(&unit.lost), 1);
 }
 
+/* A failed LUN reset is reported as such: no target, bus or adapter reset takes its place. */
+static void
+a_reset_does_not_escalate(void **state)
+{
+    (void)state;
+    assert_int_equal(lun_run(queue, &(struct lun_io){ .op = LUN_RESET }), 0);
+    fake_sg_reset_fails = true;
+    int result = lun_run(queue, &(struct lun_io){ .op = LUN_RESET });
+    fake_sg_reset_fails = false;
+    assert_int_equal(result, BOT_EUNKNOWN);
+    assert_int_equal(fake_sg_escalations, 0);
+}
+
 int
 main(void)
 {
@@ -408,6 +421,7 @@ main(void)
         cmocka_unit_test_setup_teardown(a_path_comes_back_as_another_device, open_two_paths, close_paths),
         cmocka_unit_test_setup_teardown(an_unmap_waits_for_no_key, open_two_paths, close_paths),
         cmocka_unit_test_setup_teardown(a_path_is_removed, open_two_paths, close_paths),
+        cmocka_unit_test_setup_teardown(a_reset_does_not_escalate, open_two_paths, close_paths),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
