@@ -67,6 +67,12 @@ cdb_synchronize_cache16(void)
 }
 
 struct cdb
+cdb_synchronize_cache10(void)
+{
+    return command(0x35, 10, CDB_NONE, 0);      /* the same, whatever the size of the unit */
+}
+
+struct cdb
 cdb_compare_and_write(uint64_t lba, uint32_t block_bytes, bool fua)
 {
     struct cdb c = command(0x89, 16, CDB_OUT, 2 * block_bytes);

@@ -29,6 +29,8 @@ struct cdb cdb_test_unit_ready(void);
 struct cdb cdb_read16(uint64_t lba, uint32_t blocks, uint32_t block_bytes);
 struct cdb cdb_write16(uint64_t lba, uint32_t blocks, uint32_t block_bytes, bool fua);
 struct cdb cdb_synchronize_cache16(void);
+/* For a unit that rejects the 16-byte command. */
+struct cdb cdb_synchronize_cache10(void);
 /* COMPARE AND WRITE of one block: the data are the expected and the new block. */
 struct cdb cdb_compare_and_write(uint64_t lba, uint32_t block_bytes, bool fua);
 struct cdb cdb_unmap(void);

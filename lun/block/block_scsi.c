@@ -374,11 +374,18 @@ caw_guard(struct block_scsi *s)
 }
 
 static int
+run_flush(struct block_scsi *s)
+{
+    struct cdb flush16 = cdb_synchronize_cache16(), flush10 = cdb_synchronize_cache10();
+    int result = run_somewhere(s, &flush16, NULL, RETRY_ALWAYS, true);
+    return result == -EOPNOTSUPP ? run_somewhere(s, &flush10, NULL, RETRY_ALWAYS, true) : result;
+}
+
+static int
 run_caw(struct block_scsi *s)
 {
     uint32_t block = s->queue->queue.lun->info.block_bytes, busy_ms = 0;
     struct cdb cdb = cdb_compare_and_write(s->offset / block, block, false);
-    struct cdb flush = cdb_synchronize_cache16();
     for (;;) {
         int error = take_first_path(s, true) ? caw_guard(s) : -ETIMEDOUT;
         if (error == -EBUSY && pause_busy(s, &busy_ms))
@@ -394,7 +401,7 @@ run_caw(struct block_scsi *s)
             continue;
         if (o.kind == SCSI_FAILED && o.error == -ENODEV)
             continue;
-        if (o.kind == SCSI_DONE && s->fua && run_somewhere(s, &flush, NULL, RETRY_ALWAYS, true) < 0)
+        if (o.kind == SCSI_DONE && s->fua && run_flush(s) < 0)
             return BOT_EUNKNOWN;
         return error_of(&o);
     }

@@ -128,6 +128,12 @@ io_complete(struct iscsi_io *i)
     io->done(io, result);
 }
 
+static struct cdb
+flush_command(const struct iscsi_queue *q)
+{
+    return q->flushes_by_10 ? cdb_synchronize_cache10() : cdb_synchronize_cache16();
+}
+
 /* A durable write to a unit that knows no FUA: everything is written, now flush. */
 static void
 start_flush(struct iscsi_io *i)
@@ -135,7 +141,7 @@ start_flush(struct iscsi_io *i)
     struct iscsi_part *part = &i->parts[0];
     free(part->slice);
     *part = (struct iscsi_part){ .owner = i, .only_path = -1, .blocked_path = -1 };
-    part->command = (struct iscsi_command){ .cdb = cdb_synchronize_cache16(), .op = LUN_FLUSH, .done = on_outcome };
+    part->command = (struct iscsi_command){ .cdb = flush_command(i->queue), .op = LUN_FLUSH, .done = on_outcome };
     i->flushing = true;
     i->left = 1;
     list_append(&i->queue->waiting, part);
@@ -238,6 +244,21 @@ guard_outcome(struct iscsi_part *part, const struct scsi_outcome *o)
 }
 
 static void
+on_failed(struct iscsi_part *part, int error)
+{
+    struct iscsi_queue *q = part->owner->queue;
+    if (error == BOT_ERESERVED)     /* the unit attention may have gone to another session of this name */
+        q->paths[part->path].key_is_sure = false;
+    if (error == -EOPNOTSUPP && part->command.op == LUN_FLUSH && part->command.cdb.length == 16) {
+        q->flushes_by_10 = true;
+        part->command.cdb = flush_command(q);
+        again(part, 0);
+        return;
+    }
+    part_end(part, error);
+}
+
+static void
 on_busy(struct iscsi_part *part)
 {
     part->busy_ms = part->busy_ms ? MIN_OF(part->busy_ms * 2, (uint32_t)BUSY_MAX_MS) : BUSY_FIRST_MS;
@@ -284,9 +305,7 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
         part_end(part, done_result(part, o));
         break;
     case SCSI_FAILED:
-        if (o->error == BOT_ERESERVED)      /* the unit attention may have gone to another session of this name */
-            i->queue->paths[part->path].key_is_sure = false;
-        part_end(part, o->error);
+        on_failed(part, o->error);
         break;
     case SCSI_ATTENTION:
         if (retry && is_plain(op))
@@ -577,7 +596,7 @@ prepare(struct iscsi_io *i, struct iscsi_part *part)
     case LUN_CAW:
         return 0;       /* prepare_caw() */
     case LUN_FLUSH:
-        c->cdb = cdb_synchronize_cache16();
+        c->cdb = flush_command(i->queue);
         return 0;
     case LUN_CHECK:
         c->cdb = cdb_test_unit_ready();

@@ -63,6 +63,7 @@ struct iscsi_queue {
     uint64_t scan_ns;               /* when to look for I/O that takes too long */
     uint64_t down_since_ns;         /* no path up since; 0: some is */
     bool told_gone;
+    bool flushes_by_10;             /* the unit has rejected SYNCHRONIZE CACHE(16) */
     bool writes_lost;               /* LUN_EVENT_WRITES_LOST, and nobody listens */
     struct iscsi_standin standin;   /* ends what dead paths have under way, over a living one */
 };

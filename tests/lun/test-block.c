@@ -33,6 +33,7 @@ static struct {
     unsigned waiting[DEVICES];      /* commands without an answer */
     unsigned lost, back, removed;   /* events */
     unsigned last_back;             /* the path */
+    unsigned flushes;               /* by SYNCHRONIZE CACHE(10); the 16-byte command is rejected */
 } unit = { .mutex = PTHREAD_MUTEX_INITIALIZER, .changed = PTHREAD_COND_INITIALIZER };
 
 static char folder[32];
@@ -81,6 +82,13 @@ fake_sg_io(int fd, sg_io_hdr_t *hdr)
     }
     if (silent)
         hdr->host_status = 0x03;    /* time-out */
+    unit.flushes += hdr->cmdp[0] == 0x35;
+    if (hdr->cmdp[0] == 0x91) {
+        static const uint8_t invalid_opcode[] = { 0x72, 0x05, 0x20, 0x00 };
+        hdr->status = 0x02;
+        hdr->sb_len_wr = sizeof invalid_opcode;
+        memcpy(hdr->sbp, invalid_opcode, sizeof invalid_opcode);
+    }
     if (hdr->dxfer_direction == SG_DXFER_FROM_DEV)
         memset(hdr->dxferp, 0, hdr->dxfer_len);
     return 0;
@@ -409,6 +417,17 @@ a_reset_does_not_escalate(void **state)
     assert_int_equal(fake_sg_escalations, 0);
 }
 
+static void
+a_durable_caw_falls_back_to_the_short_flush(void **state)
+{
+    (void)state;
+    uint8_t zero[BLOCK] = { 0 };
+    struct iovec iov[2] = { { zero, BLOCK }, { zero, BLOCK } };
+    unsigned before = look_at(&unit.flushes);
+    assert_true(lun_run(queue, &(struct lun_io){ .op = LUN_CAW, .fua = true, .iov = iov, .iovcnt = 2 }) >= 0);
+    assert_int_equal(look_at(&unit.flushes), before + 1);
+}
+
 int
 main(void)
 {
@@ -422,6 +441,7 @@ main(void)
         cmocka_unit_test_setup_teardown(an_unmap_waits_for_no_key, open_two_paths, close_paths),
         cmocka_unit_test_setup_teardown(a_path_is_removed, open_two_paths, close_paths),
         cmocka_unit_test_setup_teardown(a_reset_does_not_escalate, open_two_paths, close_paths),
+        cmocka_unit_test_setup_teardown(a_durable_caw_falls_back_to_the_short_flush, open_two_paths, close_paths),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
