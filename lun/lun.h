@@ -240,7 +240,7 @@ struct lun_queue_options {
 };
 
 /*
- * Opens 'source': iscsi://PORTAL[:PORT][,PORTAL...]/IQN/LUN, a block device, or a plain file.  Looks only: size, block
+ * Opens 'source': iscsi://PORTAL[:PORT][,PORTAL...]/IQN/LUN[,PORTAL/IQN/LUN...], a block device, or a plain file.  Looks only: size, block
  * size, identity (the same on every path, else BOT_EIDENTITY), write cache; changes nothing, registers nothing.
  * On success '*ret_lun' is the caller's, to be closed with lun_close() after its queues.
  * Errors: -EINVAL (source cannot be understood), -ENOENT, -ENODEV, -ECONNREFUSED, -ETIMEDOUT (portal does not answer),

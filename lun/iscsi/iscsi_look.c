@@ -345,7 +345,7 @@ iscsi_look_at_logins(struct iscsi_lun *lun, char *why, size_t why_size)
     lun->logins_end = r == 1;
     if (r == 0)
         log_warn("lun: %s does not close a session when its names log in again (RFC 7143, 6.3.5): what a lost path had under way ends "
-                 "as unknown, and no other host can end our sessions", lun->source.target);
+                 "as unknown, and no other host can end our sessions", lun->source.targets[lun->answers]);
     return 0;
 }
 

@@ -14,9 +14,9 @@
 
 #define DEFAULT_PORT "3260"
 
-/* Copies one portal, with the default port if it names none.  [v6] addresses stand in brackets. */
-static int
-parse_portal(const char *from, size_t length, char *to, size_t size)
+/* [v6] addresses stand in brackets. */
+int
+iscsi_portal_parse(const char *from, size_t length, char *to, size_t size)
 {
     if (length == 0 || length >= size)
         return -EINVAL;
@@ -43,45 +43,107 @@ parse_portals(const char *from, const char *end, struct iscsi_source *s)
         const char *comma = memchr(from, ',', (size_t)(end - from));
         const char *stop = comma ? comma : end;
         if (s->path_count == ISCSI_PATHS_MAX ||
-            parse_portal(from, (size_t)(stop - from), s->portals[s->path_count], sizeof s->portals[0]) < 0)
+            iscsi_portal_parse(from, (size_t)(stop - from), s->portals[s->path_count], sizeof s->portals[0]) < 0)
             return -EINVAL;
-        for (unsigned i = 0; i < s->path_count; i++)
-            if (strcmp(s->portals[i], s->portals[s->path_count]) == 0)
-                return -EINVAL;     /* the same path twice would be two sessions that throw each other out */
         s->path_count++;
         from = stop + 1;
     }
     return s->path_count > 0 ? 0 : -EINVAL;
 }
 
+/* Adds the paths of PORTAL[,PORTAL...]/IQN/LUN at '*at' and moves behind it.  Returns what is wrong, or NULL. */
+static const char *
+parse_target(const char **at, struct iscsi_source *s)
+{
+    unsigned first = s->path_count;
+    const char *slash = strchr(*at, '/'), *last = slash ? strchr(slash + 1, '/') : NULL;
+    if (!last || parse_portals(*at, slash, s) < 0)
+        return "expected 1 to 8 portals, a target name and a LUN";
+    size_t length = (size_t)(last - slash - 1), digits = strcspn(last + 1, ",?");
+    if (length == 0 || length > ISCSI_NAME_MAX)
+        return "no target name";
+    char number[32];
+    uint64_t lun;
+    snprintf(number, sizeof number, "%.*s", (int)MIN_OF(digits, sizeof number - 1), last + 1);
+    if (digits >= sizeof number || text_u64(number, &lun) < 0 || lun > ISCSI_LUN_MAX)
+        return "the LUN must be a number up to 32767";
+    for (unsigned n = first; n < s->path_count; n++) {
+        memcpy(s->targets[n], slash + 1, length);
+        s->luns[n] = (int)lun;
+        for (unsigned i = 0; i < n; i++)        /* two such sessions would throw each other out */
+            if (strcmp(s->portals[i], s->portals[n]) == 0 && strcmp(s->targets[i], s->targets[n]) == 0)
+                return "a path is named twice";
+    }
+    *at = last + 1 + digits;
+    return NULL;
+}
+
 int
 iscsi_source_parse(const char *text, struct iscsi_source *ret_source, char *why, size_t why_size)
 {
-    static const char usage[] = "use iscsi://PORTAL[:PORT][,PORTAL...]/IQN/LUN[?digest=header]";
+    static const char usage[] = "use iscsi://PORTAL[:PORT][,PORTAL...]/IQN/LUN[,PORTAL/IQN/LUN...][?digest=header]";
     struct iscsi_source s = { 0 };
-    const char *at = text + strlen("iscsi://");
-    const char *slash = strncmp(text, "iscsi://", strlen("iscsi://")) == 0 ? strchr(at, '/') : NULL;
-    const char *last = slash ? strrchr(slash, '/') : NULL;
-    if (!slash || last == slash || parse_portals(at, slash, &s) < 0)
+    if (strncmp(text, "iscsi://", strlen("iscsi://")) != 0)
         return lun_why(why, why_size, -EINVAL, "%s: %s", text, usage);
-    size_t length = (size_t)(last - slash - 1);
-    if (length == 0 || length > ISCSI_NAME_MAX || memchr(slash + 1, '/', length))
-        return lun_why(why, why_size, -EINVAL, "%s: no target name; %s", text, usage);
-    memcpy(s.target, slash + 1, length);
-
-    char number[32];
-    const char *option = strchr(last, '?');
-    size_t digits = option ? (size_t)(option - last - 1) : strlen(last + 1);
-    uint64_t lun;
-    snprintf(number, sizeof number, "%.*s", (int)MIN_OF(digits, sizeof number - 1), last + 1);
-    if (text_u64(number, &lun) < 0 || lun > 16383)
-        return lun_why(why, why_size, -EINVAL, "%s: the LUN must be a number up to 16383; %s", text, usage);
-    s.lun = (int)lun;
-    if (option && strcmp(option, "?digest=header") != 0)
-        return lun_why(why, why_size, -EINVAL, "%s: unknown option; %s", text, usage);
-    s.header_digest = option != NULL;
+    const char *at = text + strlen("iscsi://"), *wrong = parse_target(&at, &s);
+    while (!wrong && *at == ',') {
+        at++;
+        wrong = parse_target(&at, &s);
+    }
+    if (!wrong && *at && strcmp(at, "?digest=header") != 0)
+        wrong = "unknown option";
+    if (wrong)
+        return lun_why(why, why_size, -EINVAL, "%s: %s; %s", text, wrong, usage);
+    s.header_digest = *at != '\0';
     *ret_source = s;
     return 0;
+}
+
+bool
+iscsi_source_same_target(const struct iscsi_source *source, unsigned one, unsigned other)
+{
+    return source->luns[one] == source->luns[other] && strcmp(source->targets[one], source->targets[other]) == 0;
+}
+
+int
+iscsi_source_format(const struct iscsi_source *source, char *to, size_t size)
+{
+    size_t used = 0;
+    for (unsigned n = 0; n < source->path_count && used < size; n++) {
+        bool last = n + 1 == source->path_count;
+        used += (size_t)snprintf(to + used, size - used, "%s%s", n ? "," : "iscsi://", source->portals[n]);
+        if (used < size && (last || !iscsi_source_same_target(source, n, n + 1)))
+            used += (size_t)snprintf(to + used, size - used, "/%s/%d%s", source->targets[n], source->luns[n],
+                                     last && source->header_digest ? "?digest=header" : "");
+    }
+    return used < size ? 0 : -ENAMETOOLONG;
+}
+
+/* An EUI-64, or a registered NAA name, with a company ID.  Software targets number their units alike on every server. */
+static bool
+is_globally_unique(const struct lun_info *info)
+{
+    const uint8_t *name = info->id + 1;
+    if (info->id_length < 9)
+        return false;
+    if (info->id[0] == 2)
+        return name[0] || name[1] || name[2];
+    return info->id[0] == 3 && (name[0] >> 4 == 5 || name[0] >> 4 == 6) && (name[0] & 0x0f || name[1] || name[2] || name[3] >> 4);
+}
+
+void
+iscsi_source_merge(struct iscsi_source *source, const struct iscsi_source *more, const struct lun_info *info)
+{
+    for (unsigned n = 0; n < more->path_count && source->path_count < ISCSI_PATHS_MAX; n++) {
+        unsigned at = source->path_count;
+        bool known = false;
+        for (unsigned i = 0; i < at; i++)
+            known |= strcmp(source->portals[i], more->portals[n]) == 0;
+        text_copy(source->portals[at], more->portals[n]);
+        text_copy(source->targets[at], more->targets[n]);
+        source->luns[at] = more->luns[n];
+        source->path_count += !known && (iscsi_source_same_target(source, 0, at) || is_globally_unique(info));
+    }
 }
 
 int
@@ -120,8 +182,8 @@ iscsi_login_for(const struct iscsi_source *source, unsigned portal, unsigned pla
 {
     static const uint8_t key[16] = "botella isid   1";
     text_copy(login->portal, source->portals[portal]);
-    text_copy(login->target, source->target);
-    login->lun = source->lun;
+    text_copy(login->target, source->targets[portal]);
+    login->lun = source->luns[portal];
     login->header_digest = source->header_digest;
     const char *base = options->initiator ? options->initiator : "iqn.2026-11.org.botella:";
     const char *host = options->initiator ? "" : options->host_id ? options->host_id : "unnamed";
@@ -145,7 +207,7 @@ iscsi_portal_mark(const struct iscsi_source *source, unsigned portal)
 {
     static const uint8_t key[16] = "botella portal 1";
     char name[ISCSI_PORTAL_MAX + ISCSI_NAME_MAX + 32];
-    int length = snprintf(name, sizeof name, "%s|%s|%d", source->portals[portal], source->target, source->lun);
+    int length = snprintf(name, sizeof name, "%s|%s|%d", source->portals[portal], source->targets[portal], source->luns[portal]);
     uint32_t mark = (uint32_t)siphash24(key, name, (size_t)length);
     return mark ? mark : 1;
 }

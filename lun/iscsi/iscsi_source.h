@@ -9,12 +9,15 @@
 #define ISCSI_NAME_MAX    223       /* RFC 7143, 4.2.7.1 */
 #define ISCSI_PORTAL_MAX  127
 
-/* iscsi://PORTAL[:PORT][,PORTAL...]/IQN/LUN[?digest=header] */
+/* A LUN number is the first two bytes of the SCSI address, as in Linux: 16384 + n is unit n in flat space addressing. */
+#define ISCSI_LUN_MAX     32767
+
+/* iscsi://PORTAL[:PORT][,PORTAL...]/IQN/LUN[,PORTAL.../IQN/LUN...][?digest=header] */
 struct iscsi_source {
     unsigned path_count;
     char portals[ISCSI_PATHS_MAX][ISCSI_PORTAL_MAX + 1];    /* host:port, [v6]:port */
-    char target[ISCSI_NAME_MAX + 1];
-    int lun;
+    char targets[ISCSI_PATHS_MAX][ISCSI_NAME_MAX + 1];      /* behind each portal */
+    int luns[ISCSI_PATHS_MAX];
     bool header_digest;
 };
 
@@ -34,6 +37,19 @@ struct iscsi_login {
 
 /* Understands 'text'.  -EINVAL with a sentence in 'why'. */
 int iscsi_source_parse(const char *text, struct iscsi_source *ret_source, char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* Copies the 'length' bytes of one portal, with the default port if it names none.  -EINVAL. */
+int iscsi_portal_parse(const char *from, size_t length, char *to, size_t size) BOT_CHECK_RESULT;
+
+/* Whether two paths have the same target name and LUN number. */
+bool iscsi_source_same_target(const struct iscsi_source *source, unsigned one, unsigned other);
+
+/* Writes 'source' as iscsi_source_parse() takes it.  -ENAMETOOLONG. */
+int iscsi_source_format(const struct iscsi_source *source, char *to, size_t size) BOT_CHECK_RESULT;
+
+/* Adds the paths of 'more', which leads to a unit with the same identity ('info'), to 'source'.  Left out: a portal that is there already, paths
+ * beyond ISCSI_PATHS_MAX, and another target name or LUN number unless the identity is globally unique. */
+void iscsi_source_merge(struct iscsi_source *source, const struct iscsi_source *more, const struct lun_info *info);
 
 /* Reads "user:password" from the file named in the options, if any, into '*login'.  Errors: of open(); BOT_ECONFIG if the
  * file's mode is not 0600 or stricter, or it holds something else. */

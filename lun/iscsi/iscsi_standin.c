@@ -149,6 +149,8 @@ go_on(struct iscsi_standin *s, uint64_t now)
         return;
     if (now >= s->deadline_ns)
         finish(s, STANDIN_FAILED, false, now);
+    else if (!iscsi_source_same_target(&s->lun->source, s->step.path, s->step.over))
+        finish(s, STANDIN_TRIED, false, now);       /* a portal group belongs to one target */
     else if (s->step.job == STANDIN_TRY)
         go_on_trying(s, now);
     else if (is_up(s, 0))
@@ -166,7 +168,8 @@ carry_out(struct iscsi_standin *s, const struct standin_action *action, uint64_t
     switch (action->act) {
     case STANDIN_BEGIN_TRY:
         s->isid = lun_nexus(NULL, NULL) & 0xffffffffffull;
-        sit_down(s, 0, action->path);
+        if (iscsi_source_same_target(&s->lun->source, action->path, action->over))
+            sit_down(s, 0, action->path);
         break;
     case STANDIN_BEGIN_END:
         sit_down(s, 0, action->over);

@@ -10,36 +10,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void
-write_source(const struct iscsi_source *source, char *to, size_t size)
-{
-    size_t used = (size_t)snprintf(to, size, "iscsi://");
-    for (unsigned i = 0; i < source->path_count; i++)
-        used += (size_t)snprintf(to + used, size - used, "%s%s", i ? "," : "", source->portals[i]);
-    used += (size_t)snprintf(to + used, size - used, "/%s/%d%s", source->target, source->lun,
-                             source->header_digest ? "?digest=header" : "");
-    assert(used < size);
-}
-
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct lun_options options = { .host_id = "77c1e2a4-0a3b-4c5d-8e6f-102132435465" };
-    char said[256] = "", written[ISCSI_PATHS_MAX * (ISCSI_PORTAL_MAX + 1) + ISCSI_NAME_MAX + 64];
+    char said[256] = "", written[ISCSI_PATHS_MAX * (ISCSI_PORTAL_MAX + ISCSI_NAME_MAX + 8) + 64];
     char *text = size ? strndup((const char *)data, size) : strdup("");
     struct iscsi_source source, again;
     assert(text);
     int error = iscsi_source_parse(text, &source, said, sizeof said);
     assert(error == 0 || (error == -EINVAL && said[0]));
     if (!error) {
-        assert(source.path_count >= 1 && source.path_count <= ISCSI_PATHS_MAX && source.lun >= 0);
-        write_source(&source, written, sizeof written);
+        assert(source.path_count >= 1 && source.path_count <= ISCSI_PATHS_MAX);
+        error = iscsi_source_format(&source, written, sizeof written);
+        assert(error == 0);
         error = iscsi_source_parse(written, &again, said, sizeof said);
-        assert(error == 0 && again.path_count == source.path_count && again.lun == source.lun &&
-               strcmp(again.target, source.target) == 0 && again.header_digest == source.header_digest);
+        assert(error == 0 && again.path_count == source.path_count && again.header_digest == source.header_digest);
         for (unsigned i = 0; i < source.path_count; i++) {
             struct iscsi_login login = { .user = "" };
             assert(strcmp(again.portals[i], source.portals[i]) == 0);
+            assert(source.luns[i] >= 0 && again.luns[i] == source.luns[i] && strcmp(again.targets[i], source.targets[i]) == 0);
             iscsi_login_for(&source, i, i, &options, "tool", &login);
             assert(strcmp(login.portal, source.portals[i]) == 0 && login.initiator[0]);
         }

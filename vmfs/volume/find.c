@@ -18,7 +18,6 @@
 #include <uuid.h>
 
 #define WHY_SIZE 600
-#define ISCSI    "iscsi://"
 
 /* --- looking at one LUN ----------------------------------------------------------------------------------------------------------- */
 
@@ -231,22 +230,18 @@ vmfs_is_tag(const char *source)
     return vmfs_tag_text(source) != NULL;
 }
 
-/* The same unit of the same target over another portal: both are paths to it.  What is reached in another way, over a portal that was there, or
- * over one too many adds none. */
+/* The same unit over another iSCSI portal, under whatever target name: both are paths to it.  What is reached in another way adds none. */
 static void
 add_path(struct match *match, const char *source)
 {
-    size_t prefix = strlen(ISCSI);
-    char both[2 * VMFS_SOURCE_MAX];
-    struct iscsi_source parsed;
-    if (strncmp(match->source, ISCSI, prefix) || strncmp(source, ISCSI, prefix))
+    char text[sizeof match->source];
+    struct iscsi_source all, more;
+    if (iscsi_source_parse(match->source, &all, NULL, 0) || iscsi_source_parse(source, &more, NULL, 0))
         return;
-    const char *unit = strchr(source + prefix, '/'), *end = strchr(match->source + prefix, '/');
-    if (!unit || !end || strcmp(unit, end))
-        return;
-    snprintf(both, sizeof both, "%.*s,%s", (int)(end - match->source), match->source, source + prefix);
-    if (strlen(both) < sizeof match->source && !iscsi_source_parse(both, &parsed, NULL, 0))
-        text_copy(match->source, both);
+    unsigned before = all.path_count;
+    iscsi_source_merge(&all, &more, &match->info);
+    if (all.path_count > before && !iscsi_source_format(&all, text, sizeof text))
+        text_copy(match->source, text);
 }
 
 static bool
