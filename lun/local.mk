@@ -35,6 +35,7 @@ lun_liblun_a_SOURCES = \
 	lun/iscsi/iscsi_flight.c lun/iscsi/iscsi_flight.h \
 	lun/iscsi/iscsi_guard.c \
 	lun/iscsi/iscsi_io.c \
+	lun/iscsi/iscsi_login.c lun/iscsi/iscsi_login.h \
 	lun/iscsi/iscsi_look.c \
 	lun/iscsi/iscsi_queue.h \
 	lun/iscsi/iscsi_session.c lun/iscsi/iscsi_session.h \

@@ -224,7 +224,7 @@ struct lun_options {
     const char *initiator;          /* iSCSI initiator name; NULL: iqn.2026-11.org.botella:HOST_ID; role "beat" logs in as
                                      * NAME:beat, and both on the second path with ":2" behind, on the third
                                      * with ":3" ...: the array must let them all in */
-    const char *secret_file;        /* CHAP: file of mode 0600 with "user:password"; NULL: none */
+    const char *secret_file;        /* CHAP: file of mode 0600 with "user:password" and, for mutual CHAP, a line "target=user:password"; NULL: none */
     uint32_t timeout_ms;            /* default for each I/O; 0: 5000 */
 };
 
@@ -295,7 +295,7 @@ uint32_t lun_late_keys(struct lun_queue *queue);
  * victim does, and the array's compare-and-writes are sound.  Disturbs nobody else, which LUN_RESET does: on the Linux
  * target a LUN_RESET, or PREEMPT AND ABORT, that meets a COMPARE AND WRITE under way kills the target (docs/lun.md), while
  * the end of a session does not.  Blocks for seconds at most.
- * Errors: -EOPNOTSUPP (backend; or initiator names are not ours to derive), -EACCES (it has a portal that we do not name),
+ * Errors: -EOPNOTSUPP (backend; or initiator names are not ours to derive), -EACCES (it has a portal that we do not name, or one redirects),
  * -ETIMEDOUT and others: some path could not be taken over, use LUN_RESET.
  */
 int lun_expel(struct lun *lun, const char *host_id, const struct lun_portals *portals) BOT_CHECK_RESULT;

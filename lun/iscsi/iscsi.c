@@ -307,6 +307,7 @@ iscsi_login_to(const struct iscsi_lun *lun, unsigned portal, unsigned place, con
     login->address = lun->addresses[portal];
     memcpy(login->user, lun->user, sizeof login->user);
     memcpy(login->password, lun->password, sizeof login->password);
+    login->mutual = lun->mutual;
 }
 
 /* --- the lun's operations ---------------------------------------------------------------------------------------------------------- */
@@ -466,12 +467,13 @@ iscsi_info(struct lun *base, struct lun_info *ret_info)
     return iscsi_look((struct iscsi_lun *)base, ret_info, NULL, 0);
 }
 
-/* Names that an administrator gave cannot be derived from the host; and not every target ends anything. */
+/* Names that an administrator gave cannot be derived from the host; not every target ends anything; and one that redirects may send us to
+ * another portal group than the host's. */
 static int
 iscsi_expel(struct lun *base, const char *host_id, const struct lun_portals *portals)
 {
     struct iscsi_lun *lun = (struct iscsi_lun *)base;
-    return lun->initiator || !lun->logins_end ? -EOPNOTSUPP : iscsi_take_over(lun, host_id, portals);
+    return lun->lun.keeps_sessions ? -EOPNOTSUPP : iscsi_take_over(lun, host_id, portals);
 }
 
 static void
@@ -483,6 +485,7 @@ iscsi_close(struct lun *base)
     free(lun->host_id);
     free(lun->initiator);
     explicit_bzero(lun->password, sizeof lun->password);
+    explicit_bzero(&lun->mutual, sizeof lun->mutual);
     free(lun);
 }
 
@@ -514,12 +517,13 @@ set_up(struct iscsi_lun *lun, const char *source, const struct lun_options *opti
         return error;
     memcpy(lun->user, secret.user, sizeof lun->user);
     memcpy(lun->password, secret.password, sizeof lun->password);
+    lun->mutual = secret.mutual;
     explicit_bzero(&secret, sizeof secret);
     error = iscsi_look(lun, &lun->lun.info, why, why_size);
     if (error == 0 && !options->read_only)
         error = iscsi_look_at_logins(lun, why, why_size);
     lun->lun.info.io_outlives_session = !lun->logins_end;
-    lun->lun.keeps_sessions = lun->initiator || !lun->logins_end;
+    lun->lun.keeps_sessions = lun->initiator || !lun->logins_end || lun->redirects;
     for (unsigned n = 0; n < lun->source.path_count && !lun->lun.keeps_sessions; n++)
         lun->lun.portals.marks[n] = iscsi_portal_mark(&lun->source, n);
     return error;

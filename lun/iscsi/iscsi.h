@@ -13,9 +13,11 @@ struct iscsi_lun {
     struct lun_options options;     /* host_id and initiator point to the copies below */
     char *host_id, *initiator;
     char user[256], password[256];
+    struct iscsi_mutual mutual;
     uint32_t unmap_max_blocks;
     unsigned answers;               /* a path that worked at the last look */
     _Atomic uint32_t silent;        /* those that did not, and have not since: nobody waits for them once more */
+    bool redirects;                 /* a login was redirected when the unit was looked at */
     bool logins_end;                /* a login ends the session of the same names that is there, as it should (iscsi_look.c) */
 };
 
@@ -32,7 +34,7 @@ int iscsi_look(struct iscsi_lun *lun, struct lun_info *ret_info, char *why, size
 int iscsi_look_at_logins(struct iscsi_lun *lun, char *why, size_t why_size) BOT_CHECK_RESULT;
 
 /* Logs in through all 'portals' of 'host_id', as that host does in the roles "data" and "beat", which ends the sessions that are there; then
- * hangs up.  0: all were ended.  -EACCES: it has a portal that is none of ours. */
+ * hangs up.  0: all were ended.  -EACCES: it has a portal that is none of ours, or a login was redirected. */
 int iscsi_take_over(struct iscsi_lun *lun, const char *host_id, const struct lun_portals *portals) BOT_CHECK_RESULT;
 
 #endif

@@ -6,7 +6,7 @@
 #include "lun/iscsi/discover.h"
 
 #include "base/scope.h"
-#include "lun/iscsi/iscsi_source.h"
+#include "lun/iscsi/iscsi_login.h"
 
 #include <errno.h>
 #include <iscsi/iscsi.h>
@@ -17,30 +17,61 @@
 #define ANSWER_TIMEOUT_S 5
 #define REPORT_BYTES     4096       /* 511 units */
 
-/* A session with 'login->target', or, without one, for discovery.  NULL: 'why' has a sentence. */
 static struct iscsi_context *
-log_in(const struct iscsi_login *login, char *why, size_t why_size)
+context_for(const struct iscsi_login *login)
 {
     struct iscsi_context *context = iscsi_create_context(login->initiator);
-    if (!context) {
-        snprintf(why, why_size, "out of memory");
+    if (!context)
         return NULL;
-    }
     iscsi_set_noautoreconnect(context, 1);
     iscsi_set_timeout(context, ANSWER_TIMEOUT_S);
     iscsi_set_isid_random(context, (uint32_t)(login->isid >> 16), (uint32_t)(login->isid & 0xffff));
     iscsi_set_session_type(context, login->target[0] ? ISCSI_SESSION_NORMAL : ISCSI_SESSION_DISCOVERY);
     if (login->target[0])
         iscsi_set_targetname(context, login->target);
-    if (login->user[0])
-        iscsi_set_initiator_username_pwd(context, login->user, login->password);
-    if (iscsi_connect_sync(context, login->portal) == 0 && iscsi_login_sync(context) == 0)
-        return context;
-    const char *text = iscsi_get_error(context);
-    snprintf(why, why_size, "%s%s%s does not respond or refuses the login: %.*s", login->portal, login->target[0] ? ", " : "", login->target,
-             (int)strcspn(text, "\n"), text);
-    iscsi_destroy_context(context);
-    return NULL;
+    iscsi_login_set_chap(context, login);
+    return context;
+}
+
+/* A session with 'login->target', or, without one, for discovery.  Errors: those of iscsi_login_error(), with a sentence in 'why'. */
+static int
+log_in(const struct iscsi_login *login, struct iscsi_context **ret_context, char *why, size_t why_size)
+{
+    struct iscsi_redirect redirect;
+    for (unsigned redirects = 0;; redirects++) {
+        struct iscsi_context *context = context_for(login);
+        if (!context) {
+            snprintf(why, why_size, "out of memory");
+            return -ENOMEM;
+        }
+        if (iscsi_connect_sync(context, redirects ? redirect.portal : login->portal) == 0 && iscsi_login_sync(context) == 0) {
+            *ret_context = context;
+            return 0;
+        }
+        int redirected = iscsi_login_redirect(context, &redirect), error = iscsi_login_error(context);
+        bool follow = redirected > 0 && redirects < ISCSI_REDIRECTS_MAX;
+        const char *text = redirected > 0 ? "too many redirects" : redirected < 0 ? "redirect to an invalid address" : iscsi_error_text(context);
+        if (!follow)
+            snprintf(why, why_size, "%s%s%s does not respond or refuses the login: %.*s", login->portal, login->target[0] ? ", " : "",
+                     login->target, (int)strcspn(text, "\n"), text);
+        iscsi_destroy_context(context);
+        if (!follow)
+            return error;
+    }
+}
+
+/* Many arrays authenticate themselves in normal sessions only.  Discovery yields nothing but names, and each target must still prove itself. */
+static int
+log_in_for_discovery(const struct iscsi_login *login, struct iscsi_context **ret_context, char *why, size_t why_size)
+{
+    int error = log_in(login, ret_context, why, why_size);
+    if (error != -EACCES || !login->mutual.user[0])
+        return error;
+    struct iscsi_login one_way = *login;
+    one_way.mutual.user[0] = '\0';
+    error = log_in(&one_way, ret_context, why, why_size);
+    explicit_bzero(&one_way, sizeof one_way);
+    return error;
 }
 
 static void
@@ -55,8 +86,8 @@ static int
 ask_target(const char *portal, const struct iscsi_login *login, void (*found)(void *arg, const char *source), void *arg, char *why,
            size_t why_size)
 {
-    struct iscsi_context *context = log_in(login, why, why_size);
-    if (!context)
+    struct iscsi_context *context;
+    if (log_in(login, &context, why, why_size))
         return -EIO;
     struct scsi_task *task = iscsi_reportluns_sync(context, 0, REPORT_BYTES);
     struct scsi_reportluns_list *list = task && task->status == SCSI_STATUS_GOOD ? scsi_datain_unmarshall(task) : NULL;
@@ -94,6 +125,7 @@ prepare(const char *portal, const struct lun_options *options, struct iscsi_logi
     login->target[0] = '\0';
     memcpy(login->user, secret.user, sizeof login->user);
     memcpy(login->password, secret.password, sizeof login->password);
+    login->mutual = secret.mutual;
     explicit_bzero(&secret, sizeof secret);
     return 0;
 }
@@ -106,8 +138,8 @@ lun_discover(const char *portal, const struct lun_options *options, void (*found
     int err = prepare(portal, options, &login, why, why_size);
     if (err)
         return err;
-    struct iscsi_context *context = log_in(&login, why, why_size);
-    if (!context)
+    struct iscsi_context *context;
+    if (log_in_for_discovery(&login, &context, why, why_size))
         return -ECONNREFUSED;
     struct iscsi_discovery_address *targets = iscsi_discovery_sync(context);
     if (!targets)

@@ -45,6 +45,7 @@ struct iscsi_part {
     bool maybe_done;                /* lost once: may have been carried out */
     int blocked_path;               /* -1: none; else: wait until that path has a new session ... */
     uint64_t blocked_life;          /* ... after this life */
+    uint32_t blocked_group;         /* ... in the portal group that it had */
     uint64_t not_before_ns;
     uint32_t busy_ms;
     uint64_t offset, length;
@@ -192,6 +193,7 @@ on_lost(struct iscsi_part *part)
         part->maybe_done = true;
         part->blocked_path = (int)part->path;
         part->blocked_life = path->session.lives;
+        part->blocked_group = path->session.group;
     }
     again(part, 0);
 }
@@ -350,14 +352,18 @@ may_land(const struct iscsi_queue *q, const struct iscsi_part *part)
     unsigned path = (unsigned)part->blocked_path;
     if (!((const struct iscsi_lun *)q->queue.lun)->logins_end)
         return true;
-    return q->paths[path].session.lives <= part->blocked_life && !standin_has_ended(&q->standin.step, path, part->blocked_life);
+    const struct iscsi_session *session = &q->paths[path].session;
+    if (session->lives > part->blocked_life)
+        return session->group != part->blocked_group;
+    /* a stand-in only reaches the portal group that the portals have without a redirect */
+    return part->blocked_group != 0 || !standin_has_ended(&q->standin.step, path, part->blocked_life);
 }
 
 bool
 iscsi_io_waits_for(const struct iscsi_queue *q, unsigned path)
 {
     for (const struct iscsi_part *part = q->waiting.first; part; part = part->next)
-        if (part->blocked_path == (int)path && may_land(q, part))
+        if (part->blocked_path == (int)path && part->blocked_group == 0 && may_land(q, part))
             return true;
     return false;
 }

@@ -191,6 +191,15 @@ silent_paths(const struct look *look)
     return silent;
 }
 
+static bool
+any_redirected(const struct look *look)
+{
+    for (unsigned i = 0; i < look->count; i++)
+        if (look->sessions[i].group)
+            return true;
+    return false;
+}
+
 /* A path that works, if there is one that the array does not keep in standby; 'count': none works. */
 static unsigned
 choose_path(const struct look *look)
@@ -227,6 +236,7 @@ look_around(struct look *look, struct iscsi_lun *lun, struct lun_info *ret_info,
     info.path_count = (uint8_t)lun->source.path_count;
     info.reach = LUN_REACH_ISCSI;
     lun->answers = path;
+    lun->redirects = any_redirected(look);
     lun->silent = silent_paths(look);
     *ret_info = info;
     return 0;
@@ -403,6 +413,8 @@ iscsi_take_over(struct iscsi_lun *lun, const char *host_id, const struct lun_por
         turn(look, until);
     if (!taken_over(look, &error))
         error = -ETIMEDOUT;
+    if (error == 0 && any_redirected(look))         /* perhaps to another portal group than the host's */
+        error = -EACCES;
     for (unsigned i = 0; i < look->count; i++)      /* no logout: what counts now is time (iscsi_io.c, CAW_QUIET_NS) */
         iscsi_session_stop(&look->sessions[i]);
     return error;

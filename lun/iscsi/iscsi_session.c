@@ -120,7 +120,7 @@ on_reply(struct iscsi_context *context, int status, void *data, void *private_da
         iscsi_flight_free_leftovers(session, sequence);
     }
     if (o.kind == SCSI_LOST && session->context)        /* libiscsi has given the session up, and says so at its next error only */
-        doom(session, -ECONNABORTED, "%s: %s", session->login.portal, iscsi_get_error(session->context));
+        doom(session, -ECONNABORTED, "%s: %s", session->login.portal, iscsi_error_text(session->context));
     struct iscsi_command *owner;
     if (o.kind == SCSI_DONE || f->task->xfer_dir != SCSI_XFER_WRITE || !is_sending(session))
         owner = iscsi_flight_end(f);
@@ -323,6 +323,24 @@ on_identify(struct iscsi_command *command, const struct scsi_outcome *o)
     }
 }
 
+/* Notes a redirect for the next tick, or ends the session. */
+static void
+login_failed(struct iscsi_session *session, struct iscsi_context *context)
+{
+    const char *portal = session->login.portal;
+    int redirected = iscsi_login_redirect(context, &session->redirect);
+    if (redirected == 0)
+        doom(session, iscsi_login_error(context), "%s: login refused: %s", portal, iscsi_error_text(context));
+    else if (redirected < 0)
+        doom(session, -ECONNREFUSED, "%s: the login was redirected to an invalid address", portal);
+    else if (++session->redirect_count > ISCSI_REDIRECTS_MAX)
+        doom(session, -ECONNREFUSED, "%s: the login was redirected more than %d times", portal, ISCSI_REDIRECTS_MAX);
+    else if (!(session->redirect_address = iscsi_address_new(session->redirect.portal)))
+        doom(session, -ENOMEM, "out of memory");
+    else
+        enter(session, ISCSI_CONNECTING);
+}
+
 static void
 on_login(struct iscsi_context *context, int status, void *data, void *private_data)
 {
@@ -331,13 +349,11 @@ on_login(struct iscsi_context *context, int status, void *data, void *private_da
     if (session->state != ISCSI_LOGIN)
         return;
     if (status != SCSI_STATUS_GOOD) {
-        const char *text = iscsi_get_error(context);
-        bool refused = strstr(text, "uthenti") || strstr(text, "uthoriz");
-        doom(session, refused ? -EACCES : strstr(text, "not found") ? -ENODEV : -ECONNREFUSED, "%s: login refused: %s",
-             session->login.portal, text);
+        login_failed(session, context);
         return;
     }
     session->lives++;
+    session->group = session->redirect_count ? session->redirect.group : 0;
     session->identify_step = 0;
     enter(session, ISCSI_IDENTIFY);
     identify_send(session);
@@ -349,8 +365,11 @@ on_connect(struct iscsi_context *context, int status, void *data, void *private_
 {
     (void)data;
     struct iscsi_session *session = private_data;
-    if (status != SCSI_STATUS_GOOD)
-        doom(session, -ECONNREFUSED, "%s: %s", session->login.portal, iscsi_get_error(context));
+    if (session->redirect_address)
+        return;     /* the connection is not needed any more */
+    if (status != SCSI_STATUS_GOOD || iscsi_set_tcp_keepalive(context, 5, 3, 5) < 0)
+        doom(session, -ECONNREFUSED, "%s%s%s: %s", session->login.portal, session->redirect_count ? ", redirected to " : "",
+             session->redirect_count ? session->redirect.portal : "", iscsi_error_text(context));
     else if (session->state == ISCSI_CONNECTING && iscsi_login_async(context, on_login, session) == 0)
         enter(session, ISCSI_LOGIN);
     else
@@ -373,12 +392,9 @@ find_portal(struct iscsi_session *session, char to[ISCSI_PORTAL_MAX + 1])
 }
 
 static void
-begin(struct iscsi_session *session)
+connect_to(struct iscsi_session *session, const char *portal)
 {
     const struct iscsi_login *login = &session->login;
-    char portal[ISCSI_PORTAL_MAX + 1];
-    if (!find_portal(session, portal))
-        return;
     struct iscsi_context *context = iscsi_create_context(login->initiator);
     session->context = context;
     session->doomed = false;
@@ -396,11 +412,36 @@ begin(struct iscsi_session *session)
     iscsi_set_session_type(context, ISCSI_SESSION_NORMAL);
     iscsi_set_header_digest(context, login->header_digest ? ISCSI_HEADER_DIGEST_CRC32C_NONE : ISCSI_HEADER_DIGEST_NONE);
     iscsi_set_isid_random(context, (uint32_t)(login->isid >> 16), (uint32_t)(login->isid & 0xffff));
-    iscsi_set_tcp_keepalive(context, 5, 3, 5);
-    if (login->user[0])
-        iscsi_set_initiator_username_pwd(context, login->user, login->password);
+    iscsi_login_set_chap(context, login);
     if (iscsi_connect_async(context, portal, on_connect, session) < 0)
         doom(session, -ECONNREFUSED, "%s: %s", login->portal, iscsi_get_error(context));
+}
+
+static void
+begin(struct iscsi_session *session)
+{
+    char portal[ISCSI_PORTAL_MAX + 1];
+    session->redirect_count = 0;
+    if (find_portal(session, portal))
+        connect_to(session, portal);
+}
+
+/* Connects to where the login was redirected, once that address is known. */
+static void
+follow_redirect(struct iscsi_session *session)
+{
+    char portal[ISCSI_PORTAL_MAX + 1];
+    int error = iscsi_address_get(session->redirect_address, portal);
+    if (error == -EINPROGRESS)
+        return;
+    if (error < 0) {
+        doom(session, -ECONNREFUSED, "%s, redirected to %s: no address is known for that name", session->login.portal, session->redirect.portal);
+        return;
+    }
+    iscsi_destroy_context(session->context);
+    iscsi_address_free(session->redirect_address);
+    session->redirect_address = NULL;
+    connect_to(session, portal);
 }
 
 /* Has the kernel throw away what it has not sent yet when the socket is closed.  It would try for minutes otherwise, and a write
@@ -425,6 +466,8 @@ go_down(struct iscsi_session *session)
         drop_unsent(context);
     if (context)
         iscsi_destroy_context(context);     /* completes what is under way as cancelled */
+    iscsi_address_free(session->redirect_address);
+    session->redirect_address = NULL;
     iscsi_flight_free_leftovers(session, UINT64_MAX);
     while (session->oldest) {
         struct scsi_outcome lost = { .kind = SCSI_LOST };
@@ -501,6 +544,8 @@ iscsi_session_tick(struct iscsi_session *session, uint64_t now)
 {
     if (session->terminated && !session->doomed)
         end_terminated(session);
+    if (session->redirect_address && !session->doomed)
+        follow_redirect(session);
     if (session->doomed)
         go_down(session);
     switch (session->state) {
@@ -518,7 +563,7 @@ iscsi_session_tick(struct iscsi_session *session, uint64_t now)
         return now;
     default:
         if (now < session->state_since_ns + LOGIN_TIMEOUT_NS)
-            return session->state_since_ns + LOGIN_TIMEOUT_NS;
+            return session->redirect_address ? now + LOOKUP_NS : session->state_since_ns + LOGIN_TIMEOUT_NS;
         doom(session, -ETIMEDOUT, "%s does not respond", session->login.portal);
         return now;
     }
@@ -527,7 +572,7 @@ iscsi_session_tick(struct iscsi_session *session, uint64_t now)
 int
 iscsi_session_fd(const struct iscsi_session *session)
 {
-    return session->context && !session->doomed ? iscsi_get_fd(session->context) : -1;
+    return session->context && !session->doomed && !session->redirect_address ? iscsi_get_fd(session->context) : -1;
 }
 
 short
@@ -539,8 +584,8 @@ iscsi_session_poll_events(const struct iscsi_session *session)
 void
 iscsi_session_service(struct iscsi_session *session, short revents)
 {
-    if (session->context && !session->doomed && iscsi_service(session->context, revents) < 0)
-        doom(session, -ECONNABORTED, "%s: %s", session->login.portal, iscsi_get_error(session->context));
+    if (session->context && !session->doomed && iscsi_service(session->context, revents) < 0 && !session->redirect_address)
+        doom(session, -ECONNABORTED, "%s: %s", session->login.portal, iscsi_error_text(session->context));
 }
 
 void

@@ -10,6 +10,9 @@
  * ISID, so the target ends the old session and its commands before it answers (RFC 7143, 6.3.5): after a login nothing
  * of the session before can land any more; 'lives' counts logins.
  *
+ * A login that the target redirects goes back to CONNECTING with the new address.  The next session starts at the configured portal
+ * again.  It ends the one before only if both have the same 'group'.
+ *
  * Everything happens on one thread, the caller's: it polls iscsi_session_fd(), calls iscsi_session_service() and, before
  * each wait, iscsi_session_tick().  Callbacks may send, but not stop the session.
  *
@@ -20,7 +23,7 @@
 #define BOTELLA_LUN_ISCSI_ISCSI_SESSION_H
 
 #include "lun/cdb.h"
-#include "lun/iscsi/iscsi_source.h"
+#include "lun/iscsi/iscsi_login.h"
 
 struct iscsi_context;
 struct iscsi_session;
@@ -54,6 +57,7 @@ struct iscsi_session {
     uint32_t caw_silence_ms;        /* ... or for so long with a compare-and-write under way, if that is longer */
     enum iscsi_state state;
     uint64_t lives;                 /* successful logins */
+    uint32_t group;                 /* where the last one was redirected to (struct iscsi_redirect); 0: it was not */
     unsigned outstanding;
     bool standby;                   /* the array carries nothing over it now */
     uint64_t clean_ns;              /* when the last command that met no unit attention was sent: none was pending then */
@@ -71,6 +75,9 @@ struct iscsi_session {
     uint64_t state_since_ns, retry_ns, last_reply_ns, probed_ns;
     uint32_t backoff_ms;
     bool doomed, stopping;
+    unsigned redirect_count;        /* of this login */
+    struct iscsi_redirect redirect; /* the last of them */
+    struct iscsi_address *redirect_address;     /* not NULL: it has yet to be followed */
     struct iscsi_command internal;  /* probing and identifying */
     struct iovec internal_iov;
     uint8_t internal_data[512];

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "lun/iscsi/iscsi_source.h"
 
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/siphash.h"
 #include "base/text.h"
@@ -146,10 +147,44 @@ iscsi_source_merge(struct iscsi_source *source, const struct iscsi_source *more,
     }
 }
 
+/* Splits user:password into two buffers of 'size' bytes. */
+static bool
+parse_credentials(const char *line, char *user, char *password, size_t size)
+{
+    const char *colon = strchr(line, ':');
+    if (!colon || colon == line || (size_t)(colon - line) >= size || strlen(colon + 1) >= size || colon[1] == '\0')
+        return false;
+    snprintf(user, size, "%.*s", (int)(colon - line), line);
+    text_copy_into(password, size, colon + 1);
+    return true;
+}
+
+/* Returns what is wrong with the text of the secret file 'path', or NULL. */
+static const char *
+parse_secrets(const char *path, char *text, struct iscsi_login *login)
+{
+    struct iscsi_mutual *mutual = &login->mutual;
+    if (!parse_credentials(strsep(&text, "\r\n"), login->user, login->password, sizeof login->user))
+        return "must begin with the line user:password";
+    for (const char *line; (line = strsep(&text, "\r\n"));) {
+        line += strspn(line, " \t");
+        if (strncasecmp(line, "target", strlen("target")) != 0) {
+            if (line[0] && line[0] != '#')
+                log_warn("secret file %s: a line is ignored; the one for mutual CHAP is target=user:password", path);
+        } else if (mutual->user[0] || line[strlen("target")] != '=' ||
+                   !parse_credentials(line + strlen("target="), mutual->user, mutual->password, sizeof mutual->user)) {
+            return "may have one line for mutual CHAP, target=user:password";
+        }
+    }
+    /* RFC 7143, 9.2.1: an impostor could have us compute the response to our own challenge */
+    return strcmp(login->password, mutual->password) == 0 ? "must have different passwords for the initiator and the target" : NULL;
+}
+
 int
 iscsi_secret_read(const struct lun_options *options, struct iscsi_login *login, char *why, size_t why_size)
 {
     login->user[0] = login->password[0] = '\0';
+    memset(&login->mutual, 0, sizeof login->mutual);
     const char *path = options->secret_file;
     if (!path)
         return 0;
@@ -159,21 +194,14 @@ iscsi_secret_read(const struct lun_options *options, struct iscsi_login *login, 
         return lun_why(why, why_size, -errno, "secret file %s: %s", path, strerror(errno));
     if (!S_ISREG(st.st_mode) || st.st_mode & 0077)
         return lun_why(why, why_size, BOT_ECONFIG, "secret file %s must be a plain file of mode 0600", path);
-    char text[sizeof login->user + sizeof login->password];
+    char text[4096];
     ssize_t size = read(fd, text, sizeof text - 1);
     if (size < 0)
         return lun_why(why, why_size, -errno, "secret file %s: %s", path, strerror(errno));
     text[size] = '\0';
-    text[strcspn(text, "\r\n")] = '\0';
-    char *colon = strchr(text, ':');
-    if (!colon || colon == text || (size_t)(colon - text) >= sizeof login->user || strlen(colon + 1) >= sizeof login->password ||
-        colon[1] == '\0')
-        return lun_why(why, why_size, BOT_ECONFIG, "secret file %s must hold one line, user:password", path);
-    *colon = '\0';
-    text_copy(login->user, text);
-    text_copy(login->password, colon + 1);
+    const char *wrong = parse_secrets(path, text, login);
     explicit_bzero(text, sizeof text);
-    return 0;
+    return wrong ? lun_why(why, why_size, BOT_ECONFIG, "secret file %s %s", path, wrong) : 0;
 }
 
 void

@@ -23,6 +23,11 @@ struct iscsi_source {
 
 struct iscsi_address;
 
+/* Mutual CHAP: what the target must prove.  user empty: nothing. */
+struct iscsi_mutual {
+    char user[256], password[256];
+};
+
 /* Everything for one login. */
 struct iscsi_login {
     char portal[ISCSI_PORTAL_MAX + 1];
@@ -33,6 +38,7 @@ struct iscsi_login {
     uint64_t isid;                  /* 40 bits, of a random-type ISID (RFC 7143, 11.12.5) */
     bool header_digest;
     char user[256], password[256];  /* CHAP; user empty: none */
+    struct iscsi_mutual mutual;
 };
 
 /* Understands 'text'.  -EINVAL with a sentence in 'why'. */
@@ -51,12 +57,12 @@ int iscsi_source_format(const struct iscsi_source *source, char *to, size_t size
  * beyond ISCSI_PATHS_MAX, and another target name or LUN number unless the identity is globally unique. */
 void iscsi_source_merge(struct iscsi_source *source, const struct iscsi_source *more, const struct lun_info *info);
 
-/* Reads "user:password" from the file named in the options, if any, into '*login'.  Errors: of open(); BOT_ECONFIG if the
+/* Reads "user:password", and a later line "target=user:password", from the file named in the options, if any, into '*login'.  Errors: of open(); BOT_ECONFIG if the
  * file's mode is not 0600 or stricter, or it holds something else. */
 int iscsi_secret_read(const struct lun_options *options, struct iscsi_login *login, char *why,
                       size_t why_size) BOT_CHECK_RESULT;
 
-/* Fills in '*login' (but for address, user and password) for the session through 'portal' of 'source' in 'role', of a host that names this portal
+/* Fills in '*login' (but for address and credentials) for the session through 'portal' of 'source' in 'role', of a host that names this portal
  * as the one at 'place' (from 0).  The ISID is made from host, portal, unit and role, so that the next session of the same takes the old one
  * over; without a host id, or a role, it is random.
  * Each session has an initiator name of its own: the host's, with ":beat" behind for the role "beat" and, but in the first place,

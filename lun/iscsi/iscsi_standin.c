@@ -66,6 +66,13 @@ is_up(const struct iscsi_standin *s, unsigned seat)
     return s->seats[seat].used && !s->seats[seat].fallen && session->state == ISCSI_UP && !session->doomed;
 }
 
+/* A redirected login proves nothing about the portal: the next one may be sent elsewhere. */
+static bool
+is_redirected(const struct iscsi_standin *s)
+{
+    return (is_up(s, 0) && s->seats[0].session.group) || (is_up(s, 1) && s->seats[1].session.group);
+}
+
 static bool
 is_seated(const struct iscsi_standin *s)
 {
@@ -151,6 +158,8 @@ go_on(struct iscsi_standin *s, uint64_t now)
         finish(s, STANDIN_FAILED, false, now);
     else if (!iscsi_source_same_target(&s->lun->source, s->step.path, s->step.over))
         finish(s, STANDIN_TRIED, false, now);       /* a portal group belongs to one target */
+    else if (is_redirected(s))
+        finish(s, s->step.job == STANDIN_TRY ? STANDIN_TRIED : STANDIN_FAILED, false, now);
     else if (s->step.job == STANDIN_TRY)
         go_on_trying(s, now);
     else if (is_up(s, 0))
