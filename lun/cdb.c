@@ -110,6 +110,15 @@ cdb_read_capacity16(uint32_t allocation)
 }
 
 struct cdb
+cdb_report_port_groups(uint32_t allocation)
+{
+    struct cdb c = command(0xa3, 12, CDB_IN, allocation);
+    c.bytes[1] = 0x0a;
+    put32(c.bytes + 6, allocation);
+    return c;
+}
+
+struct cdb
 cdb_mode_sense_caching(uint8_t allocation)
 {
     struct cdb c = command(0x1a, 6, CDB_IN, allocation);
@@ -381,6 +390,9 @@ attention(uint16_t ascq)
     case 0x2a03: case 0x2a04: case 0x2a05:
         o.events = 1u << LUN_EVENT_REGISTRATIONS_LOST;
         break;
+    case 0x2a06: case 0x2a07:
+        o.access_changes = true;
+        break;
     case 0x2a09:
         o.events = 1u << LUN_EVENT_CAPACITY_CHANGED;
         break;
@@ -426,9 +438,10 @@ not_ready(uint16_t ascq)
     switch (ascq) {
     case 0x040b: case 0x040c:       /* the target port is in standby, or unavailable */
         return (struct scsi_outcome){ .kind = SCSI_STANDBY };
+    case 0x040a:                    /* asymmetric access in transition */
+        return (struct scsi_outcome){ .kind = SCSI_BUSY, .access_changes = true };
     case 0x0401:                    /* becoming ready */
     case 0x0404: case 0x0405: case 0x0406: case 0x0407: case 0x0408: case 0x0409:   /* formats, rebuilds, tests itself ... */
-    case 0x040a:                    /* asymmetric access in transition */
     case 0x0411: case 0x041a:       /* spins up, starts or stops */
     case 0x0414:                    /* allocates space */
     case 0x041b: case 0x041d:       /* sanitizes, is being configured */
@@ -515,6 +528,7 @@ cdb_needs_active_path(const uint8_t *cdb)
 {
     switch (cdb[0]) {
     case 0x12: case 0x1a: case 0x5e: case 0x5f: case 0x9e:      /* INQUIRY, MODE SENSE, PERSISTENT RESERVE, READ CAPACITY */
+    case 0xa3:                                                  /* REPORT TARGET PORT GROUPS */
         return false;
     default:
         return true;

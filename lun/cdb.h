@@ -39,6 +39,8 @@ struct cdb cdb_release6(void);
 /* 'page' of the vital product data, or -1 for the standard data. */
 struct cdb cdb_inquiry(int page, uint16_t allocation);
 struct cdb cdb_read_capacity16(uint32_t allocation);
+/* REPORT TARGET PORT GROUPS; lun/alua.h reads the answer. */
+struct cdb cdb_report_port_groups(uint32_t allocation);
 /* MODE SENSE(6) of the caching page. */
 struct cdb cdb_mode_sense_caching(uint8_t allocation);
 /* For LUN_PR_READ_KEYS, LUN_PR_READ_RESERVATION, LUN_PR_CAPABILITIES. */
@@ -98,6 +100,7 @@ struct scsi_outcome {
     int error;              /* FAILED: BOT_ERESERVED, BOT_EMISCOMPARE, -EOPNOTSUPP ... */
     unsigned events;        /* ATTENTION, FAILED: mask of 1 << enum lun_event */
     bool reset;             /* ATTENTION: all commands of this nexus from before have ended (SPC-4, 5.14: 29h) */
+    bool access_changes;    /* BUSY: the ALUA state of the path is in transition; ATTENTION: it has changed */
     uint32_t transferred;   /* DONE: bytes */
 };
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 noinst_LIBRARIES += lun/liblun.a
 lun_liblun_a_SOURCES = \
+	lun/alua.c lun/alua.h \
 	lun/backend.h \
 	lun/cdb.c lun/cdb.h \
 	lun/engine.c lun/engine.h \
@@ -31,6 +32,7 @@ lun_liblun_a_SOURCES = \
 	lun/iscsi/discover.h \
 	lun/iscsi/iscsi.c lun/iscsi/iscsi.h \
 	lun/iscsi/iscsi_address.c lun/iscsi/iscsi_address.h \
+	lun/iscsi/iscsi_alua.c \
 	lun/iscsi/iscsi_discover.c \
 	lun/iscsi/iscsi_flight.c lun/iscsi/iscsi_flight.h \
 	lun/iscsi/iscsi_guard.c \

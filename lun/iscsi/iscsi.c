@@ -71,6 +71,9 @@ on_down(void *arg, struct iscsi_session *session)
     path->key = 0;
     path->key_is_sure = false;
     path->failed = true;
+    path->alua.state = ALUA_UNKNOWN;
+    path->alua.answered = false;
+    path->alua.due_ns = 0;
 }
 
 static void
@@ -139,7 +142,7 @@ all_looked_at(const struct iscsi_queue *q)
 {
     uint32_t silent = ((const struct iscsi_lun *)q->queue.lun)->silent;
     for (unsigned n = 0; n < q->path_count; n++)
-        if (q->paths[n].session.state != ISCSI_UP && !q->paths[n].failed && !(silent >> n & 1))
+        if (q->paths[n].session.state == ISCSI_UP ? iscsi_alua_is_pending(q, n) : !q->paths[n].failed && !(silent >> n & 1))
             return false;
     return paths_up(q) > 0 || !silent;
 }
@@ -284,6 +287,8 @@ run(void *arg)
         bool stopping = take_submitted(q);
         uint64_t now = clock_now_ns();
         uint64_t wake = tick_sessions(q, now);
+        uint64_t alua = iscsi_alua_tick(q, now);
+        wake = MIN_OF(wake, alua);
         uint64_t settled = check_settled(q, now);
         check_gone(q, now);
         uint64_t standin = tick_standin(q, now);

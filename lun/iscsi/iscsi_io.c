@@ -6,6 +6,7 @@
  *      attention       again                   again               again           BOT_EATTENTION   (check, too)
  *      busy            later                   later               later           later
  *      standby         over another path       another path        another path    another path
+ *      in transition   the same; but later, on the same path, between RESERVE(6) and RELEASE(6)
  *      aborted         again                   again               again           BOT_EUNKNOWN
  *      lost            again, any path         once it can land    again           BOT_EUNKNOWN
  *                                              no more
@@ -124,6 +125,8 @@ io_complete(struct iscsi_io *i)
         result = (int)io->length;
     if (result == -ENODEV)
         iscsi_queue_tell(i->queue, LUN_EVENT_GONE, 0);
+    if (io->op == LUN_RELEASE6)
+        i->queue->reserve6 = false;
     i->queue->io_count--;
     io_free(i);
     io->done(io, result);
@@ -316,7 +319,12 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
             part_end(part, BOT_EATTENTION);
         break;
     case SCSI_BUSY:
-        on_busy(part);
+        if (o->access_changes && part->only_path < 0 && !i->queue->reserve6) {
+            i->queue->paths[part->path].session.standby = true;     /* until it answers a probe */
+            on_standby(part);
+        } else {
+            on_busy(part);
+        }
         break;
     case SCSI_STANDBY:
         on_standby(part);
@@ -673,6 +681,7 @@ iscsi_io_begin(struct iscsi_queue *q, struct lun_io *io)
         return;
     }
     q->io_count++;
+    q->reserve6 |= io->op == LUN_RESERVE6;
     bool any_up = false;
     for (unsigned n = 0; n < q->path_count; n++)
         any_up |= iscsi_path_is_up(&q->paths[n]);

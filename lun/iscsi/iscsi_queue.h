@@ -11,6 +11,7 @@
 #ifndef BOTELLA_LUN_ISCSI_ISCSI_QUEUE_H
 #define BOTELLA_LUN_ISCSI_ISCSI_QUEUE_H
 
+#include "lun/alua.h"
 #include "lun/iscsi/iscsi.h"
 #include "lun/iscsi/iscsi_session.h"
 #include "lun/iscsi/iscsi_settle.h"
@@ -26,8 +27,19 @@ struct iscsi_part_list {
     struct iscsi_part *first, *last;
 };
 
+/* What the array has reported of a path over its present session (iscsi_alua.c). */
+struct iscsi_alua {
+    enum alua_state state;
+    bool answered;
+    uint64_t due_ns;                /* when to ask */
+    struct iscsi_command command;
+    struct iovec iov;
+    uint8_t data[2048];
+};
+
 struct iscsi_path {
     struct iscsi_session session;
+    struct iscsi_alua alua;
     bool allowed;                   /* for what changes something */
     bool ever_up, failed;           /* since the queue was opened */
     bool given_up;                  /* lun_path_allow(false) */
@@ -58,6 +70,7 @@ struct iscsi_queue {
     struct iscsi_part_list waiting; /* to be sent, in order */
     struct iscsi_part_list sent;
     bool registers;                 /* a key was registered over some session: no other carries writes */
+    bool reserve6;                  /* between RESERVE(6) and RELEASE(6), which must take the same path: ALUA moves nothing */
     bool again;                     /* the thread itself has submitted something since it last looked */
     unsigned io_count;              /* begun and not done */
     uint64_t scan_ns;               /* when to look for I/O that takes too long */
@@ -109,6 +122,11 @@ struct cdb iscsi_guard_command(enum iscsi_guard_step step);
  * compare-and-write, which was not sent. */
 int iscsi_guard_answer(struct iscsi_path *path, enum iscsi_guard_step *step, const struct scsi_outcome *o,
                        const uint8_t *data) BOT_CHECK_RESULT;
+
+/* Asks for the ALUA states that are due and moves 'preferred' to a better path; returns when to call again at the latest. */
+uint64_t iscsi_alua_tick(struct iscsi_queue *q, uint64_t now_ns);
+/* Whether the first answer about 'path', which is up, has yet to come. */
+bool iscsi_alua_is_pending(const struct iscsi_queue *q, unsigned path);
 
 /* Begins 'io'. */
 void iscsi_io_begin(struct iscsi_queue *q, struct lun_io *io);

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "lun/alua.h"
 #include "lun/backend.h"
 #include "lun/iscsi/iscsi_address.h"
 #include "lun/iscsi/iscsi_flight.h"
@@ -113,6 +114,8 @@ on_reply(struct iscsi_context *context, int status, void *data, void *private_da
         session->clean_ns = f->sent_ns;
     if (o.kind == SCSI_ATTENTION)
         session->clean_ns = 0;
+    if (o.access_changes && (o.kind == SCSI_ATTENTION || cdb_needs_active_path(f->task->cdb)))
+        session->access_changed = true;
     if (o.kind == SCSI_STANDBY || (o.kind == SCSI_DONE && cdb_needs_active_path(f->task->cdb)))
         session->standby = o.kind == SCSI_STANDBY;
     if (o.kind != SCSI_LOST && !f->terminated) {
@@ -297,6 +300,7 @@ on_identify(struct iscsi_command *command, const struct scsi_outcome *o)
     }
     switch (session->identify_step++ - ATTENTIONS_MAX) {
     case 0:
+        session->has_alua = error == 0 && alua_is_supported(session->internal_data, o->transferred);
         if (error == 0)
             error = cdb_decode_inquiry(session->internal_data, o->transferred, &session->info);
         if (error < 0)
@@ -306,6 +310,7 @@ on_identify(struct iscsi_command *command, const struct scsi_outcome *o)
             identify_send(session);
         break;
     case 1:
+        session->port_group = error == 0 && session->has_alua ? alua_port_group(session->internal_data, o->transferred) : -1;
         if (error == 0)
             error = cdb_decode_identification(session->internal_data, o->transferred, &session->info);
         if (error < 0)
@@ -608,7 +613,7 @@ iscsi_session_init(struct iscsi_session *session, const struct iscsi_session_ops
 {
     *session = (struct iscsi_session){ .ops = ops, .arg = arg, .path = path, .login = *login, .silence_ms = silence_ms,
                                        .caw_silence_ms = LUN_TIMEOUT_MS_DEFAULT,
-                                       .backoff_ms = BACKOFF_FIRST_MS };
+                                       .port_group = -1, .backoff_ms = BACKOFF_FIRST_MS };
 }
 
 static void

@@ -60,6 +60,8 @@ struct iscsi_session {
     uint32_t group;                 /* where the last one was redirected to (struct iscsi_redirect); 0: it was not */
     unsigned outstanding;
     bool standby;                   /* the array carries nothing over it now */
+    int port_group;                 /* ALUA, as of the last login; -1: none */
+    bool access_changed;            /* a reply has told of another ALUA state; whoever asks for the new one clears it */
     uint64_t clean_ns;              /* when the last command that met no unit attention was sent: none was pending then */
     int error;                      /* why it went down last, and in words */
     char why[200];
@@ -82,6 +84,7 @@ struct iscsi_session {
     struct iovec internal_iov;
     uint8_t internal_data[512];
     unsigned identify_step;
+    bool has_alua;
 };
 
 /* Prepares a session; nothing is sent before the first tick. */
