@@ -7,6 +7,7 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -15,7 +16,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define IQN           "iqn.2026-11.lab:fake"
 #define HEADER_BYTES  48
 #define SEGMENT_BYTES 8192u         /* of data in one PDU: many of them wait at the initiator */
 #define SESSIONS_MAX  32
@@ -49,6 +49,7 @@ struct fake_target {
     uint16_t ports[FAKE_PORTALS];
     pthread_mutex_t mutex;          /* recursive; guards what follows */
     bool ending, deaf, strange, shut[FAKE_PORTALS];
+    struct fake_array array;
     struct session sessions[SESSIONS_MAX];
     uint8_t data[FAKE_BYTES];
 };
@@ -131,14 +132,34 @@ ask_for_data(struct session *s, const struct task *task)
     send_pdu(s, header, NULL, 0);
 }
 
+static void
+cork(const struct session *s, int on)
+{
+    (void)setsockopt(s->fd, IPPROTO_TCP, TCP_CORK, &on, sizeof on);
+}
+
+/* An R2T and a NOP-In that wants an answer, in one segment: the initiator has data to send when it reads the second. */
+static void
+ask_for_data_and_ping(struct session *s, const struct task *task)
+{
+    uint8_t header[HEADER_BYTES] = { 0x20, 0x80 };
+    put32(header + 16, 0xffffffff);
+    put32(header + 20, 1);
+    cork(s, 1);
+    ask_for_data(s, task);
+    send_pdu(s, header, NULL, 0);
+    cork(s, 0);
+}
+
 /* --- the disk ------------------------------------------------------------------------------------------------------------------- */
 
 static void
-inquire(struct session *s, uint32_t tag, const uint8_t *cdb, uint32_t wanted)
+inquire(const struct fake_array *array, struct session *s, uint32_t tag, const uint8_t *cdb, uint32_t wanted)
 {
-    static const uint8_t plain[36] = "\0\0\6\2\x1f\0\0\2BOTELLA FAKE DISK       1   ";
-    static const uint8_t name[16] = { 0, 0x83, 0, 12, 1, 3, 0, 8, 0x60, 1, 2, 3, 4, 5, 6, 7 };
+    uint8_t plain[36] = "\0\0\6\2\x1f\0\0\2BOTELLA FAKE DISK       1   ";
+    uint8_t name[24] = { 0, 0x83, 0, 20, 1, 3, 0, 8, 0x60, 1, 2, 3, 4, 5, 6, 7, 1, 0x15, 0, 4, 0, 0, 1, (uint8_t)s->portal };
     static const uint8_t limits[64] = { 0, 0xb0, 0, 60, 0, 1 };
+    plain[5] = array->alua ? 0x10 : 0;
     if (!(cdb[1] & 1))
         answer_data(s, tag, plain, sizeof plain, wanted);
     else if (cdb[2] == 0x83)
@@ -153,13 +174,22 @@ static void
 carry_out(struct fake_target *t, struct session *s, uint32_t tag, const uint8_t *cdb, uint32_t wanted)
 {
     uint8_t capacity[32] = { 0 }, caching[24] = { 23, 0, 0, 0, 0x08, 18 };
+    const uint8_t luns[16] = { 0, 0, 0, 8, 0, 0, 0, 0, (uint8_t)(t->array.lun >> 8), (uint8_t)t->array.lun };
+    const uint8_t groups[32] = { 0, 0, 0, 28, t->array.access[0], 0x8f, 1, 0, 0, 0, 0, 2, 0, 0, 0, 1, 0, 0, 0, 3,
+                                 t->array.access[1], 0x8f, 1, 1, 0, 0, 0, 1, 0, 0, 0, 2 };
     uint64_t offset = (uint64_t)get32(cdb + 6) * BLOCK;
     switch (cdb[0]) {
-    case 0x00: case 0x91:           /* TEST UNIT READY, SYNCHRONIZE CACHE */
+    case 0x00: case 0x35: case 0x91: case 0x16: case 0x17:      /* TEST UNIT READY, SYNCHRONIZE CACHE, RESERVE, RELEASE */
         answer(s, tag, FAKE_GOOD);
         break;
+    case 0xa0:                      /* REPORT LUNS */
+        answer_data(s, tag, luns, sizeof luns, wanted);
+        break;
+    case 0xa3:                      /* REPORT TARGET PORT GROUPS */
+        answer_data(s, tag, groups, sizeof groups, wanted);
+        break;
     case 0x12:
-        inquire(s, tag, cdb, wanted);
+        inquire(&t->array, s, tag, cdb, wanted);
         break;
     case 0x1a:                      /* MODE SENSE */
         answer_data(s, tag, caching, sizeof caching, wanted);
@@ -180,6 +210,61 @@ carry_out(struct fake_target *t, struct session *s, uint32_t tag, const uint8_t 
 
 /* --- what comes ----------------------------------------------------------------------------------------------------------------- */
 
+const char *
+fake_login_value(const struct fake_login *login, const char *key)
+{
+    for (const char *at = login->keys, *end = at + login->size; at < end; at += strnlen(at, (size_t)(end - at)) + 1)
+        if (strncmp(at, key, strlen(key)) == 0 && at[strlen(key)] == '=')
+            return at + strlen(key) + 1;
+    return NULL;
+}
+
+static const char *
+target_name(const struct fake_target *t, unsigned portal)
+{
+    return t->array.two_targets && portal == 1 ? FAKE_IQN "-b" : FAKE_IQN;
+}
+
+/* Whether the login request was answered in another way than by letting it in. */
+static bool
+answer_login(struct fake_target *t, struct session *s, const uint8_t *pdu, uint32_t size)
+{
+    struct fake_login login = { .portal = s->portal, .keys = (const char *)pdu + HEADER_BYTES, .size = size };
+    const char *target = fake_login_value(&login, "TargetName");
+    bool answered = t->array.login && t->array.login(t->arg, &login);
+    if (!answered && target && strcmp(target, target_name(t, s->portal)) != 0)
+        login.status = 0x0203;      /* not found */
+    else if (!answered)
+        return false;
+    uint8_t header[HEADER_BYTES] = { 0x23, login.stay || login.status ? pdu[1] & 0x0c : pdu[1] };
+    uint32_t length = (uint32_t)strlen(login.answer);
+    for (char *at = login.answer; (at = strchr(at, '\n'));)
+        *at++ = '\0';
+    memcpy(header + 8, pdu + 8, 6);
+    memcpy(header + 16, pdu + 16, 4);
+    header[36] = (uint8_t)(login.status >> 8);
+    header[37] = (uint8_t)login.status;
+    s->command_number = get32(pdu + 24);
+    send_pdu(s, header, login.answer, length);
+    s->status_number++;
+    if (login.status)
+        hang_up(s);
+    return true;
+}
+
+/* SendTargets: the target of this portal. */
+static void
+on_text(const struct fake_target *t, struct session *s, const uint8_t *pdu)
+{
+    uint8_t header[HEADER_BYTES] = { 0x24, 0x80 };
+    char text[200];
+    int length = snprintf(text, sizeof text, "TargetName=%s%cTargetAddress=127.0.0.1:%u,1", target_name(t, s->portal), 0, t->ports[s->portal]);
+    memcpy(header + 16, pdu + 16, 4);
+    put32(header + 20, 0xffffffff);
+    send_pdu(s, header, text, (uint32_t)length + 1);
+    s->status_number++;
+}
+
 static void
 on_login(struct fake_target *t, struct session *s, const uint8_t *pdu, uint32_t size)
 {
@@ -189,6 +274,8 @@ on_login(struct fake_target *t, struct session *s, const uint8_t *pdu, uint32_t 
     for (const char *at = (const char *)pdu + HEADER_BYTES, *end = at + size; at < end; at += strnlen(at, (size_t)(end - at)) + 1)
         if (strncmp(at, wanted, strlen(wanted)) == 0)
             snprintf(s->name, sizeof s->name, "%s", at + strlen(wanted));
+    if (answer_login(t, s, pdu, size))
+        return;
     memcpy(s->isid, pdu + 8, sizeof s->isid);
     for (unsigned i = 0; i < SESSIONS_MAX; i++) {
         struct session *other = &t->sessions[i];
@@ -215,8 +302,14 @@ on_command(struct fake_target *t, struct session *s, const uint8_t *pdu)
     struct task task = { .used = true, .tag = tag, .left = wanted };
     memcpy(task.cdb, cdb, sizeof task.cdb);
     bool writes = cdb[0] == 0x8a || cdb[0] == 0x89 || cdb[0] == 0x5f;
-    if (writes && (verdict == FAKE_GOOD || verdict & FAKE_EARLY))
+    if (cdb[0] != 0xa0 && (pdu[8] << 8 | pdu[9]) != t->array.lun)
+        verdict = FAKE_SENSE(5, 0x2500);
+    if (writes && verdict == FAKE_GOOD && t->array.pings > 0) {
+        t->array.pings--;
+        ask_for_data_and_ping(s, &task);
+    } else if (writes && (verdict == FAKE_GOOD || verdict & FAKE_EARLY)) {
         ask_for_data(s, &task);
+    }
     if (verdict != FAKE_GOOD) {
         answer(s, tag, verdict & ~FAKE_EARLY);
         return;
@@ -271,6 +364,8 @@ on_pdu(struct fake_target *t, struct session *s, const uint8_t *pdu, uint32_t si
     uint8_t header[HEADER_BYTES] = { 0, 0x80 };
     memcpy(header + 16, pdu + 16, 4);
     switch (pdu[0] & 0x3f) {
+    case 0x00:                      /* the answer to a NOP-In */
+        break;
     case 0x01:
         on_command(t, s, pdu);
         break;
@@ -282,6 +377,9 @@ on_pdu(struct fake_target *t, struct session *s, const uint8_t *pdu, uint32_t si
         break;
     case 0x03:
         on_login(t, s, pdu, size);
+        break;
+    case 0x04:
+        on_text(t, s, pdu);
         break;
     case 0x05:
         on_data(t, s, pdu, size);
@@ -445,8 +543,21 @@ fake_target_source(const struct fake_target *t, const char *host, const char *or
     size_t used = (size_t)snprintf(to, size, "iscsi://");
     for (const char *at = order; *at; at++)
         used += (size_t)snprintf(to + used, size - used, "%s%s:%u", at == order ? "" : ",", host, t->ports[*at - '0']);
-    used += (size_t)snprintf(to + used, size - used, "/" IQN "/0");
+    used += (size_t)snprintf(to + used, size - used, "/" FAKE_IQN "/0");
     assert_true(used < size);
+}
+
+uint16_t
+fake_target_port(const struct fake_target *t, unsigned portal)
+{
+    return t->ports[portal];
+}
+
+void
+fake_target_set(struct fake_target *t, const struct fake_array *array)
+{
+    SCOPED_LOCK(&t->mutex);
+    t->array = *array;
 }
 
 void

@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define FAKE_IQN     "iqn.2026-11.lab:fake"
 #define FAKE_PORTALS 2
 #define FAKE_BYTES   (16u << 20)
 #define FAKE_FILL    0xa5           /* what tests write */
@@ -28,14 +29,39 @@ struct fake_target;
 /* Decides, on the target's thread, what becomes of a command that came through 'portal'; 'opcode' is its first byte. */
 typedef unsigned fake_judge(void *arg, struct fake_target *target, unsigned portal, uint8_t opcode);
 
+/* One login request, and the answer if the test gives its own. */
+struct fake_login {
+    unsigned portal;
+    const char *keys;               /* KEY=VALUE, each with a NUL behind it */
+    size_t size;
+    uint16_t status;                /* of the answer: class and detail */
+    bool stay;                      /* it does not go on to the next stage */
+    char answer[600];               /* KEY=VALUE, each with a newline behind it */
+};
+
+/* What sets an array apart from the plain one, which has all zeros. */
+struct fake_array {
+    bool (*login)(void *arg, struct fake_login *login);     /* on the target's thread; true: it has answered */
+    bool two_targets;               /* portal 1 has a target name of its own, FAKE_IQN "-b" */
+    uint16_t lun;                   /* the first two bytes of the unit's address */
+    bool alua;                      /* each portal is a target port group ... */
+    uint8_t access[FAKE_PORTALS];   /* ... in this state */
+    unsigned pings;                 /* so many R2Ts have a NOP-In right behind them */
+};
+
 struct fake_target *fake_target_begin(fake_judge *judge, void *arg);
 void fake_target_end(struct fake_target *target);
 
 /* Writes the name of the unit behind the portals in 'order' ("0", "1", "01", "10"), which are called 'host'. */
 void fake_target_source(const struct fake_target *target, const char *host, const char *order, char *to, size_t size);
 
+uint16_t fake_target_port(const struct fake_target *target, unsigned portal);
+/* The value of 'key' in a login request; NULL: it is not there. */
+const char *fake_login_value(const struct fake_login *login, const char *key);
+
 /* The following may also be called by a judge. */
 
+void fake_target_set(struct fake_target *target, const struct fake_array *array);
 /* Another host's LOGICAL UNIT RESET: commands under way are forgotten, and nobody gets an answer to them. */
 void fake_target_reset(struct fake_target *target);
 /* Reads nothing any more behind the command that is being judged, or goes on. */

@@ -5,6 +5,7 @@
  */
 #include "tests/fuzz.h"
 
+#include "lun/alua.h"
 #include "lun/cdb.h"
 
 #include <assert.h>
@@ -57,6 +58,9 @@ run_identity(const uint8_t *data, size_t size)
         assert(error == 0 || error == BOT_EPROTO || error == -ENOENT);
         assert(error || (info.id_length > 1 && info.id_length <= sizeof info.id));
     }
+    int group = alua_port_group(data, size);
+    assert(group >= -1 && group <= UINT16_MAX && (size > 5 || !alua_is_supported(data, size)));
+    assert(alua_group_state(data, size, -1) == ALUA_UNKNOWN && alua_group_state(data, size, 0) <= ALUA_TRANSITIONING);
 }
 
 static void

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 lun_tests = tests/lun/test-block tests/lun/test-cdb tests/lun/test-file tests/lun/test-filter tests/lun/test-guard tests/lun/test-iov tests/lun/test-iscsi tests/lun/test-memory tests/lun/test-probe tests/lun/test-reservation tests/lun/test-settle tests/lun/test-standin
+lun_tests += tests/lun/test-arrays tests/lun/test-chap tests/lun/test-redirect tests/lun/test-source
 check_PROGRAMS += $(lun_tests) tests/lun/block-left tests/lun/block-paths tests/lun/conform tests/lun/faults tests/lun/paths tests/lun/probe
 lun_scripts = tests/lun/conform-file.sh tests/lun/conform-istgt.sh tests/lun/conform-lio.sh tests/lun/conform-memory.sh \
 	tests/lun/conform-tgt.sh tests/lun/paths-tgt.sh
@@ -25,10 +26,18 @@ tests_lun_test_file_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_iov_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_iscsi_SOURCES = tests/lun/test-iscsi.c tests/lun/fake_target.c tests/lun/fake_target.h
 tests_lun_test_iscsi_LDADD = $(LUN_TEST_LIBS)
+LUN_RIG = tests/lun/rig.c tests/lun/rig.h tests/lun/fake_target.c tests/lun/fake_target.h
+tests_lun_test_arrays_SOURCES = tests/lun/test-arrays.c $(LUN_RIG)
+tests_lun_test_arrays_LDADD = $(LUN_TEST_LIBS)
+tests_lun_test_chap_SOURCES = tests/lun/test-chap.c $(LUN_RIG)
+tests_lun_test_chap_LDADD = $(LUN_TEST_LIBS) $(GNUTLS_LIBS)
+tests_lun_test_redirect_SOURCES = tests/lun/test-redirect.c $(LUN_RIG)
+tests_lun_test_redirect_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_memory_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_reservation_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_guard_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_settle_LDADD = $(LUN_TEST_LIBS)
+tests_lun_test_source_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_standin_LDADD = $(LUN_TEST_LIBS)
 tests_lun_test_filter_SOURCES = tests/lun/test-filter.c $(LUN_HOSTS)
 tests_lun_test_filter_LDADD = $(LUN_TEST_LIBS)
