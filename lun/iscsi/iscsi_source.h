@@ -57,8 +57,8 @@ int iscsi_source_format(const struct iscsi_source *source, char *to, size_t size
  * beyond ISCSI_PATHS_MAX, and another target name or LUN number unless the identity is globally unique. */
 void iscsi_source_merge(struct iscsi_source *source, const struct iscsi_source *more, const struct lun_info *info);
 
-/* Reads "user:password", and a later line "target=user:password", from the file named in the options, if any, into '*login'.  Errors: of open(); BOT_ECONFIG if the
- * file's mode is not 0600 or stricter, or it holds something else. */
+/* Reads "user:password", and a later line "target=user:password", from the file named in the options, if any, into '*login'.
+ * Errors: of open(); BOT_ECONFIG if the file's mode is not 0600 or stricter, or it holds something else. */
 int iscsi_secret_read(const struct lun_options *options, struct iscsi_login *login, char *why,
                       size_t why_size) BOT_CHECK_RESULT;
 

@@ -97,7 +97,8 @@ test_a_target_name_per_controller(void **unused)
     assert_int_equal(write_portal(), 1);
     /* Fencing logs in to each target through its own portal. */
     fake_target_shut(rig.target, 0, false);
-    assert_int_equal(lun_expel(rig.lun, "a0b1c2d3-0a3b-4c5d-8e6f-102132435465", &rig.lun->portals), 0);
+    assert_int_equal(lun_expel(rig.lun, "a0b1c2d3-0a3b-4c5d-8e6f-102132435465", &rig.lun->portals),
+                     0);
 }
 
 /* --- ALUA --- */

@@ -33,7 +33,8 @@ static bool
 chap(void *arg, struct fake_login *login)
 {
     (void)arg;
-    const char *response = fake_login_value(login, "CHAP_R"), *id = fake_login_value(login, "CHAP_I");
+    const char *response = fake_login_value(login, "CHAP_R"),
+               *id = fake_login_value(login, "CHAP_I");
     const char *type = fake_login_value(login, "SessionType");
     char digest[33];
     if (fake_login_value(login, "AuthMethod")) {

@@ -13,8 +13,14 @@ test_invalid_sources(void **unused)
 {
     (void)unused;
     static const char *const cases[] = {
-        "iscsi://a/t/32768", "iscsi://a/t/1,", "iscsi://a/t/1,b", "iscsi://a/t/1,a/t/2",
-        "iscsi://a,a/t/1", "iscsi://a//1", "iscsi://a/t/u/1", "iscsi://a/t/1?digest=header,b/u/1",
+        "iscsi://a/t/32768",
+        "iscsi://a/t/1,",
+        "iscsi://a/t/1,b",
+        "iscsi://a/t/1,a/t/2",
+        "iscsi://a,a/t/1",
+        "iscsi://a//1",
+        "iscsi://a/t/u/1",
+        "iscsi://a/t/1?digest=header,b/u/1",
         "iscsi://a,b,c,d,e/t/1,f,g,h,i/u/1",
     };
     struct iscsi_source source;
