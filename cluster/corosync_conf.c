@@ -84,6 +84,52 @@ corosync_conf_write(const struct roster *roster, const char *folder, bool *ret_c
     return error;
 }
 
+/* Whether the option on 'line' is one that the example configuration cannot have. */
+static bool
+names_a_cluster(const char *line)
+{
+    char key[32], value[64];
+    if (sscanf(line, " %31[a-z0-9_] : %63s", key, value) != 2)
+        return false;
+    if (!strcmp(key, "cluster_name"))
+        return strcmp(value, "debian") != 0;
+    bool address = !strcmp(key, "bindnetaddr") || !strcmp(key, "memberaddr") || (!strncmp(key, "ring", 4) && strstr(key, "_addr"));
+    return address && strncmp(value, "127.", 4) && strcmp(value, "::1") && strcmp(value, "localhost");
+}
+
+bool
+corosync_conf_is_foreign(const char *text)
+{
+    unsigned nodes = 0;
+    if (!strncmp(text, OURS, strlen(OURS)))
+        return false;
+    for (const char *at = text; *at; at += *at == '\n') {
+        char line[256], word[16], brace;
+        at += strspn(at, " \t");
+        size_t length = strcspn(at, "\n");
+        snprintf(line, sizeof line, "%.*s", (int)MIN_OF(length, sizeof line - 1), at);
+        nodes += sscanf(line, "%15[a-z] %c", word, &brace) == 2 && brace == '{' && !strcmp(word, "node");
+        if (nodes > 1 || names_a_cluster(line))
+            return true;
+        at += length;
+    }
+    return false;
+}
+
+int
+corosync_conf_find_foreign(const char *folder)
+{
+    char path[PATH_MAX];
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    if (snprintf(path, sizeof path, "%s/corosync.conf", folder) >= (int)sizeof path)
+        return -ENAMETOOLONG;
+    int error = file_read(path, 1u << 20, &text, &size);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+    return corosync_conf_is_foreign(text);
+}
+
 static int
 key_path(const char *folder, char path[PATH_MAX])
 {
@@ -129,6 +175,23 @@ corosync_key_read(const char *folder, char **ret_hex)
     return 0;
 }
 
+/* Copies the key at 'path' to authkey.old, unless it is 'key' or there is none. */
+static int
+keep_old_key(const char *path, const unsigned char *key, size_t size)
+{
+    char kept[PATH_MAX + sizeof ".old"], *old;
+    size_t old_size;
+    int error = file_read(path, 1u << 20, &old, &old_size);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+    snprintf(kept, sizeof kept, "%s.old", path);
+    if (old_size != size || memcmp(old, key, size))
+        error = file_replace(kept, old, old_size, 0400);
+    gnutls_memset(old, 0, old_size);
+    free(old);
+    return error;
+}
+
 int
 corosync_key_write(const char *folder, const char *hex)
 {
@@ -144,6 +207,8 @@ corosync_key_write(const char *folder, const char *hex)
     int error = key_path(folder, path);
     if (!error)
         error = file_make_folder(folder, 0755);
+    if (!error)
+        error = keep_old_key(path, key, size);
     if (!error)
         error = file_replace(path, key, size, 0400);
     gnutls_memset(key, 0, sizeof key);

@@ -22,9 +22,15 @@ char *corosync_conf_text(const struct roster *roster);
  * corosync.conf.old. Returns 0 or a negative error. */
 int corosync_conf_write(const struct roster *roster, const char *folder, bool *ret_changed) BOT_CHECK_RESULT;
 
+/* Whether the text of a corosync.conf describes a cluster that is not ours.  The example that Debian's package installs (cluster
+ * "debian", on the loopback interface only) describes none. */
+bool corosync_conf_is_foreign(const char *text);
+/* The same for 'folder'/corosync.conf: 1, 0 (also if there is none) or a negative error. */
+int corosync_conf_find_foreign(const char *folder) BOT_CHECK_RESULT;
+
 /* Makes 'folder'/authkey (mode 0400).  -EEXIST if there is one. */
 int corosync_key_create(const char *folder) BOT_CHECK_RESULT;
-/* Reads it as hexadecimal digits, to be freed; writes it from such. */
+/* Reads it as hexadecimal digits, to be freed; writes it from such.  Another key that is there is kept as authkey.old. */
 int corosync_key_read(const char *folder, char **ret_hex) BOT_CHECK_RESULT;
 int corosync_key_write(const char *folder, const char *hex) BOT_CHECK_RESULT;
 

@@ -76,6 +76,19 @@ only_address(char to[ROSTER_ADDRESS_SIZE])
     return found == 1 ? 0 : found ? -E2BIG : -ENOENT;
 }
 
+/* init and join would replace the configuration and key of corosync, and restart it. */
+static int
+refuse_foreign_corosync(struct command *command, const struct host *host)
+{
+    int found = host->corosync_dir[0] ? corosync_conf_find_foreign(host->corosync_dir) : 0;
+    if (found < 0)
+        return command_fail(command, found, "cannot read %s/corosync.conf: %s", host->corosync_dir, bot_strerror(found));
+    if (found)
+        return command_fail(command, BOT_EREFUSED, "this host belongs to another corosync cluster (%s/corosync.conf); remove it from that "
+                            "cluster, move corosync.conf and authkey away, and try again", host->corosync_dir);
+    return 0;
+}
+
 /* Prepares for a host that is in no cluster yet; refuses otherwise, or if it could not run guests as the others do. */
 static int
 fresh_host(struct command *command, struct host *host)
@@ -89,7 +102,7 @@ fresh_host(struct command *command, struct host *host)
         return command_fail(command, error, "the path given with --root is too long");
     error = host_read(host, &why);
     if (error == -ENOENT)
-        return 0;
+        return refuse_foreign_corosync(command, host);
     if (error)
         return command_fail(command, BOT_EREFUSED, "the existing configuration is invalid: %s", why.text);
     int code = command_fail(command, BOT_EREFUSED, "this host is host %s of cluster %s already; if it was removed from there, delete "

@@ -20,3 +20,5 @@ SYSTEM_TESTS += tests/cli/test-cluster-corosync.sh tests/cli/test-copy.sh tests/
 EXTRA_DIST += tests/wording.pl
 dist_check_SCRIPTS += tests/test-qmp-boundary.sh tests/test-wording.sh
 TESTS += tests/test-qmp-boundary.sh tests/test-wording.sh
+dist_check_SCRIPTS += tests/cli/test-foreign-corosync.sh
+TESTS += tests/cli/test-foreign-corosync.sh
