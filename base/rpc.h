@@ -209,6 +209,8 @@ int rpc_client_call(struct rpc_client *client, const char *verb, json_t *args, u
  * BOT_EUNKNOWN when the connection is gone. */
 int rpc_client_wait(struct rpc_client *client, uint64_t timeout_ms, const struct rpc_client_hooks *hooks)
     BOT_CHECK_RESULT;
+/* From a hook: makes the call in progress fail, as if the connection were lost. */
+void rpc_client_abort(struct rpc_client *client);
 /* Returns the text of the last error, never NULL, valid until the next call. */
 const char *rpc_client_message(const struct rpc_client *client);
 void rpc_client_close(struct rpc_client *client);

@@ -251,6 +251,12 @@ rpc_client_wait(struct rpc_client *client, uint64_t timeout_ms, const struct rpc
     }
 }
 
+void
+rpc_client_abort(struct rpc_client *client)
+{
+    (void)shutdown(client->fd, SHUT_RDWR);
+}
+
 const char *
 rpc_client_message(const struct rpc_client *client)
 {

@@ -57,8 +57,8 @@ command_exit_code(int error)
     }
 }
 
-static void
-end_progress(struct command *command)
+void
+command_end_progress(struct command *command)
 {
     if (command->progress_line)
         fprintf(stderr, "\n");
@@ -73,7 +73,7 @@ command_fail(struct command *command, int error, const char *format, ...)
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
-    end_progress(command);
+    command_end_progress(command);
     fprintf(stderr, "botella: %s\n", text);
     if (command->json && !command->failure)
         command->failure = json_pack("{s:{s:s,s:i,s:o}}", "error", "code", bot_errname(error), "number", error, "message",
@@ -128,7 +128,7 @@ on_progress(void *data, json_t *progress)
     if (rpc_args_text(progress, "task") && !command->task[0])
         note_task(command, rpc_args_text(progress, "task"));
     if (command->show_step && !command->json && json_is_object(json_object_get(progress, command->step_key))) {
-        end_progress(command);
+        command_end_progress(command);
         command->show_step(json_object_get(progress, command->step_key));
         fflush(stdout);
         return;
@@ -161,7 +161,7 @@ ask_socket(struct command *command, const char *path, const char *verb, json_t *
     error = rpc_client_call(client, verb, args, timeout_ms, &hooks, ret_result);
     if (error && words)
         command_fail(command, error, "%s", rpc_client_message(client));
-    end_progress(command);
+    command_end_progress(command);
     rpc_client_close(client);
     return error;
 }
@@ -212,7 +212,7 @@ on_interrupt(void *data)
     sigemptyset(&set);
     sigaddset(&set, SIGINT);
     (void)sigprocmask(SIG_UNBLOCK, &set, NULL);         /* the next one is as ever */
-    end_progress(command);
+    command_end_progress(command);
     command->interrupted(command->interrupted_arg);
 }
 
@@ -232,8 +232,8 @@ command_on_interrupt(struct command *command, void (*interrupted)(void *arg), vo
     command->interrupted_arg = arg;
 }
 
-static struct rpc_client_hooks
-hooks_of(struct command *command)
+struct rpc_client_hooks
+command_hooks(struct command *command)
 {
     return (struct rpc_client_hooks){ .progress = on_progress, .data = command, .fd = command->interrupt_fd,
                                       .ready = command->interrupted ? on_interrupt : NULL };
@@ -263,11 +263,11 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
         json_decref(args);
         return code;
     }
-    const struct rpc_client_hooks hooks = hooks_of(command);
+    const struct rpc_client_hooks hooks = command_hooks(command);
     int error = rpc_client_call(command->client, verb, args, 0, &hooks, ret_result);
     if (error)
         return command_fail(command, error, "%s", rpc_client_message(command->client));
-    end_progress(command);
+    command_end_progress(command);
     return 0;
 }
 

@@ -63,6 +63,10 @@ void command_on_interrupt(struct command *command, void (*interrupted)(void *arg
 /* Writes what 'progress' says: "text", "percent", "done_bytes" of "total_bytes".  Returns 'to'. */
 const char *command_progress_text(const json_t *progress, char *to, size_t size);
 
+/* The hooks that show progress and handle Ctrl-C, for a call made on another connection; and the end of a line of progress. */
+struct rpc_client_hooks command_hooks(struct command *command);
+void command_end_progress(struct command *command);
+
 /* With --json prints 'result', else calls 'show'.  Takes over 'result'.  Returns EXIT_DONE.  Once, if with --json. */
 int command_show(struct command *command, json_t *result, void (*show)(const json_t *result));
 

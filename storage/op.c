@@ -3,14 +3,13 @@
 
 #include <errno.h>
 #include <poll.h>
-#include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 struct exchange {
     struct storage_op *op;
-    jmp_buf cancelled;
+    struct rpc_client *client;
 };
 
 void
@@ -87,29 +86,27 @@ on_progress(void *data, json_t *body)
     report(op, json_incref(body));
 }
 
-/* The client calls this from its poll(), where it holds nothing that closing it does not free. */
 static void
 on_cancel(void *data)
 {
     struct exchange *exchange = data;
     exchange->op->cancelled = true;
-    longjmp(exchange->cancelled, 1);
+    rpc_client_abort(exchange->client);
 }
 
 static int
 call(struct storage_op *op, struct rpc_client *client, const char *verb, json_t *args,
      uint64_t timeout_ms, json_t **ret_result)
 {
-    struct exchange exchange = { .op = op };
+    struct exchange exchange = { op, client };
     const struct rpc_client_hooks hooks = {
         .progress = on_progress,
         .ready = on_cancel,
         .fd = op->cancel_fd,
         .data = &exchange,
     };
-    if (setjmp(exchange.cancelled))
-        return -ECANCELED;
-    return rpc_client_call(client, verb, args, timeout_ms, &hooks, ret_result);
+    int error = rpc_client_call(client, verb, args, timeout_ms, &hooks, ret_result);
+    return error && op->cancelled ? -ECANCELED : error;
 }
 
 int

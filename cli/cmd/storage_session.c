@@ -2,7 +2,6 @@
 #include "cli/cmd/storage_session.h"
 
 #include "api/args.h"
-#include "base/clock.h"
 #include "base/table.h"
 #include "cli/cmd/volumes_here.h"
 #include "cli/interrupt.h"
@@ -11,65 +10,20 @@
 #include "storage/volumes.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define PING_MS 2000
-#define PROGRESS_LINE_MS 2000
-#define PROGRESS_TTY_MS 100
 
 /* ---- progress and Ctrl-C ---- */
-
-static void
-end_progress(struct command *command)
-{
-    if (command->progress_line)
-        fprintf(stderr, "\n");
-    command->progress_line = false;
-}
-
-static void
-show_progress(struct command *command, const json_t *body)
-{
-    const json_t *percent = json_object_get(body, "percent");
-    bool tty = isatty(STDERR_FILENO);
-    char line[200];
-    if (clock_now_ms() - command->progress_ms < (tty ? PROGRESS_TTY_MS : PROGRESS_LINE_MS))
-        return;
-    command->progress_ms = clock_now_ms();
-    snprintf(line, sizeof line, percent ? "%.120s %3.0f %%" : "%.120s", json_text(body, "text"),
-             json_number_value(percent));
-    fprintf(stderr, tty ? "\r%-78s" : "%s\n", line);
-    command->progress_line = tty;
-}
-
-static void
-note_task(struct command *command, const char *task)
-{
-    void (*known)(void *arg) = command->task_known;
-    snprintf(command->task, sizeof command->task, "%s", task);
-    command->task_known = NULL;
-    if (known)
-        known(command->interrupted_arg);
-}
 
 static void
 on_interrupt(void *data)
 {
     struct command *command = ((struct storage_session *)data)->command;
-    struct signalfd_siginfo info;
-    sigset_t set;
-    if (read(command->interrupt_fd, &info, sizeof info) != sizeof info)
-        return;
-    sigemptyset(&set);
-    sigaddset(&set, SIGINT);
-    (void)sigprocmask(SIG_UNBLOCK, &set, NULL);
-    end_progress(command);
-    command->interrupted(command->interrupted_arg);
+    command_hooks(command).ready(command);
 }
 
 static void
@@ -78,7 +32,7 @@ warn(struct storage_session *session, const char *text)
     if (json_object_get(session->warned, text))
         return;
     json_object_set_new(session->warned, text, json_true());
-    end_progress(session->command);
+    command_end_progress(session->command);
     fprintf(stderr, "botella: %s\n", text);
 }
 
@@ -86,12 +40,10 @@ static void
 on_progress(void *data, json_t *body)
 {
     struct storage_session *session = data;
-    if (rpc_args_text(body, "task") && !session->command->task[0])
-        note_task(session->command, rpc_args_text(body, "task"));
     if (rpc_args_text(body, "warning"))
         warn(session, rpc_args_text(body, "warning"));
-    else if (rpc_args_text(body, "text"))
-        show_progress(session->command, body);
+    else
+        command_hooks(session->command).progress(session->command, body);
 }
 
 /* ---- through botellad, or directly ---- */
@@ -145,7 +97,7 @@ call_directly(struct storage_session *session, const char *call, const json_t *a
                             "--no-wait needs botellad, which is unavailable on this host");
     int error = storage_run(&op, call, args, ret_result);
     storage_op_clear(&op);
-    end_progress(session->command);
+    command_end_progress(session->command);
     return error ? command_fail(session->command, error, "%s", op.message) : 0;
 }
 
@@ -166,7 +118,7 @@ call_daemon(struct storage_session *session, const struct api_verb *verb, json_t
     int error = rpc_client_call(session->daemon, verb->call, json_incref(args), 0, &hooks,
                                 ret_result);
     interrupt_restore(command);
-    end_progress(command);
+    command_end_progress(command);
     return error;
 }
 
