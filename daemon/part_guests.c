@@ -352,7 +352,9 @@ static void
 volume_event(void *context, struct volume *volume, const char *name, json_t *body)
 {
     struct guests *guests = context;
-    if (strcmp(name, "host") == 0 || strcmp(name, "resumed") == 0)
+    const char *what = rpc_args_text(body, "event");
+    bool only_late = what && (strcmp(what, "late") == 0 || strcmp(what, "back") == 0);
+    if ((strcmp(name, "host") == 0 && !only_late) || strcmp(name, "resumed") == 0)
         inventory_volume_event(guests->agent->inventory, volume->uuid);
     if (strcmp(name, "hint_wanted") == 0)
         send_hint(guests, volume, body);

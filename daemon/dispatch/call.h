@@ -19,8 +19,9 @@ struct call {
     unsigned hops;
     uint64_t began_ms;
     struct route route;
-    bool running; /* its handler, on this host */
-    bool no_wait; /* it is a task, and is answered as soon as that has begun */
+    bool running;              /* its handler, on this host */
+    bool no_wait;              /* it is a task, and is answered as soon as that has begun */
+    struct rpc_request *query; /* the handler's request while it runs, if nothing is changed */
     struct task *task;
     char task_id[96];
     /* The outcome. */

@@ -206,6 +206,7 @@ on_handled(void *data, const struct rpc_answer *outcome)
     bool for_all = call->verb->route == API_ROUTE_ALL && !call->hops && !outcome->error;
     void (*next)(void *arg) = for_all ? ask_all : answer;
     call->running = false;
+    call->query = NULL;
     keep_outcome(call, outcome);
     learn_guest(call);
     if (call->task) {
@@ -242,6 +243,15 @@ on_progress(void *data, json_t *progress)
     call->request = NULL;
 }
 
+/* Nobody needs the answer to a query any more.  A change is carried through. */
+static void
+on_caller_gone(void *data)
+{
+    struct call *call = data;
+    if (call->query)
+        (void)rpc_request_cancel(call->query);
+}
+
 static void
 run_handler(struct call *call, bool resumed)
 {
@@ -252,10 +262,15 @@ run_handler(struct call *call, bool resumed)
         json_object_del(args, "no_wait");
     if (resumed)
         json_object_set_new(args, "resumed", json_true());
+    bool is_query = !call->task && !api_mutates(call->verb, call->args);
+    if (is_query)
+        rpc_request_on_gone(call->request, on_caller_gone, call);
     call->running = true;
     dispatcher->current = call;
     rpc_verbs_call(dispatcher->agent->verbs, call->verb->call, args, &call->caller, &callback,
-                   call->task ? task_request(call->task) : NULL);
+                   call->task ? task_request(call->task)
+                   : is_query ? &call->query
+                              : NULL);
     dispatcher->current = NULL;
 }
 

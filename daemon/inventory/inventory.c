@@ -133,8 +133,12 @@ static void
 apply_facts(void *self, const char *from, json_t *items, bool all)
 {
     struct inventory *inventory = self;
+    const json_t *item;
+    size_t i;
     (void)from;
     inventory_table_apply(&inventory->table, items, all);
+    json_array_foreach(all ? NULL : items, i, item)
+        reader_yield(readers_find(&inventory->readers, json_text(item, "volume")));
     /* A host that was away may bring back guests that were deleted long ago. */
     for (struct reader *reader = inventory->readers.first; all && reader; reader = reader->next)
         reader->stamp[0] = '\0';

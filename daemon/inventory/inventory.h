@@ -24,7 +24,7 @@ void inventory_close(struct inventory *inventory);
 
 /* This host's guests or volumes have changed. */
 void inventory_changed(struct inventory *inventory);
-/* Something has happened to the hosts of 'volume' (a UUID), or to its daemon. */
+/* A host has joined or left 'volume' (a UUID), or its daemon was restarted. */
 void inventory_volume_event(struct inventory *inventory, const char *volume);
 /* Reads a guest again, in the background. */
 void inventory_refresh(struct inventory *inventory, const char *volume, const char *name);

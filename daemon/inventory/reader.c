@@ -14,6 +14,7 @@
 
 #define CALL_MS 30000
 #define READS_MAX 4         /* at a time, per volume */
+#define YIELD_MS 30000      /* the longest time without a background round */
 #define OLD_PERIOD_MS 10000 /* an old mount.botella reads every guest for a listing */
 
 struct reading {
@@ -115,8 +116,18 @@ start_read(struct reader *reader, struct inventory_entry *entry, bool assertive)
 }
 
 void
+reader_yield(struct reader *reader)
+{
+    uint64_t next_ms = clock_now_ms() + READER_PERIOD_MS;
+    if (reader && reader->loaded && !reader->event_ms && next_ms > reader->next_ms &&
+        next_ms < reader->round_ms + YIELD_MS)
+        reader->next_ms = next_ms;
+}
+
+void
 reader_read_now(struct reader *reader, struct inventory_entry *entry)
 {
+    reader_yield(reader);
     start_read(reader, entry, true);
 }
 
@@ -241,6 +252,7 @@ background_round(struct reader *reader, const struct volume *volume)
     bool swept = false;
     size_t start = reader->sweep;
     reader->next_ms = clock_now_ms() + (reader->old_daemon ? OLD_PERIOD_MS : READER_PERIOD_MS);
+    reader->round_ms = clock_now_ms();
     reader->wanted = true;
     for (size_t n = 0; n < table->count; n++) {
         size_t at = (start + n) % table->count;

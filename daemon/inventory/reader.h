@@ -32,6 +32,7 @@ struct reader {
     uint64_t listed;   /* ticket of the last listing that has ended */
     bool wanted;       /* another one is to be started */
     uint64_t next_ms;  /* of the next background round */
+    uint64_t round_ms; /* of the last one */
     uint64_t since;    /* ticket at the time of the mount */
     uint64_t event_ms; /* a host has come or gone then, and failover has not listed it since */
     unsigned reading;  /* guests being read */
@@ -54,6 +55,8 @@ void readers_clear(struct readers *readers);
 
 /* Whether the volume answers, so that what is cached of it can be trusted. */
 bool reader_is_ok(const struct reader *reader);
+/* Guests of the volume are being changed: background reads would only take locks away from that. */
+void reader_yield(struct reader *reader);
 /* Reads 'entry' now, ahead of everything that is due.  The result is published assertively. */
 void reader_read_now(struct reader *reader, struct inventory_entry *entry);
 

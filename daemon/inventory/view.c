@@ -106,7 +106,8 @@ bool
 inventory_needs_failover(const struct inventory_table *table, const struct inventory_entry *entry)
 {
     const char *owner = record_owner(entry);
-    if (entry->unread || json_object_get(record_of(entry), "error"))
+    if ((entry->unread && !entry->due && !entry->reading) ||
+        json_object_get(record_of(entry), "error"))
         return true;
     if (owner)
         return strcmp(owner, table->self) == 0 && !inventory_holds(table, entry, owner);

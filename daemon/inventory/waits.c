@@ -163,7 +163,7 @@ inventory_publish(struct inventory *inventory, const char *volume, const char *c
                   void (*done)(void *arg), void *arg)
 {
     struct inventory_wait *wait = begin(inventory, PUBLISH, PUBLISH_MS, done, arg);
-    struct reader *reader = readers_find(&inventory->readers, volume);
+    struct reader *reader = wait ? readers_find(&inventory->readers, volume) : NULL;
     if (!wait || !reader || !reader->mounted)
         return;
     text_copy(wait->volume, reader->volume);
