@@ -72,9 +72,8 @@ read_quoted(const char *at, const char *end, char **ret_value)
     }
     *to = '\0';
     const char *wrong = at == end ? "the closing quote is missing" : NULL;
-    for (at++; !wrong && at < end && *at != '#'; at++)
-        if (!is_blank(*at))
-            wrong = "unexpected text after the closing quote";
+    if (!wrong && (at = text_skip_blanks(at + 1, end)) < end && *at != '#')
+        wrong = "unexpected text after the closing quote";
     if (wrong)
         free(value);
     else
@@ -102,6 +101,36 @@ read_value(const char *at, const char *end, char **ret_value)
     return NULL;
 }
 
+/* Reads the value into 'entry'.  'plain': the line has only spaces and tabs around its key, so a
+ * no-break space in its value may be meant, as it always is in an absolute path. */
+static const char *
+read_values(const char *at, const char *end, bool plain, struct conf_entry *entry)
+{
+    const char *first = text_skip_blanks(at, end);
+    char *literal = NULL, *value = NULL;
+    const char *wrong = plain ? read_value(at, end, &literal) : NULL;
+    if (wrong || (literal && literal[0] == '/')) {
+        entry->value = literal;
+        return wrong;
+    }
+    if (first < end && *first == '"') {
+        wrong = read_quoted(first + 1, end, &value);
+    } else {
+        CLEANUP_FREE char *tidy = strndup(first, (size_t)(end - first));
+        if (tidy)
+            text_tidy(tidy);
+        wrong = tidy ? read_value(tidy, tidy + strlen(tidy), &value) : "out of memory";
+    }
+    if (literal && (wrong || !strcmp(literal, value))) {
+        free(value);
+        entry->value = literal;
+        return NULL;
+    }
+    entry->value = value;
+    entry->literal = literal;
+    return wrong;
+}
+
 /* Is this text UTF-8 without control characters? */
 static bool
 good_text(const char *text, size_t size)
@@ -120,32 +149,31 @@ read_line(const char *at, const char *end, struct conf_entry *entry)
 {
     if (end > at && end[-1] == '\r')
         end--;
+    if (end - at >= 2 && (!memcmp(at, "\xff\xfe", 2) || !memcmp(at, "\xfe\xff", 2)))
+        return "not UTF-8 text but UTF-16: save the file as UTF-8";
+    if (memchr(at, '\r', (size_t)(end - at)))
+        return "a carriage return within the line: save the file with LF or CRLF line ends";
     if (!good_text(at, (size_t)(end - at)))
         return "not UTF-8 text, or a control character";
-    while (at < end && is_blank(*at))
-        at++;
+    const char *start = at;
+    at = text_skip_blanks(at, end);
     if (at == end || *at == '#')
         return NULL;
     const char *equals = memchr(at, '=', (size_t)(end - at));
     if (!equals)
         return "not of the form key = value";
-    const char *key_end = equals;
-    while (key_end > at && is_blank(key_end[-1]))
-        key_end--;
-    if (!good_key(at, (size_t)(key_end - at)))
+    const char *key_end = at;
+    while (key_end < equals && !text_blank(key_end, equals))
+        key_end++;
+    if (text_skip_blanks(key_end, equals) != equals || !good_key(at, (size_t)(key_end - at)))
         return "the key before = is not valid";
-    char *value = NULL;
-    const char *wrong = read_value(equals + 1, end, &value);
-    if (wrong)
-        return wrong;
-    char *key = strndup(at, (size_t)(key_end - at));
-    if (!key) {
-        free(value);
-        return "out of memory";
-    }
-    entry->key = key;
-    entry->value = value;
-    return NULL;
+    bool plain = true;
+    for (; start < equals; start++)
+        plain = plain && (unsigned char)*start < 0x80;
+    const char *wrong = read_values(equals + 1, end, plain, entry);
+    if (!wrong && !(entry->key = strndup(at, (size_t)(key_end - at))))
+        wrong = "out of memory";
+    return wrong;
 }
 
 int
@@ -165,13 +193,14 @@ conf_parse(const char *name, const char *text, size_t size, struct conf **ret_co
         const char *wrong = read_line(at, newline ? newline : end, &entry);
         struct conf_entry *entries = NULL;
         if (!wrong && entry.key && !(entries = reallocarray(conf->entries, conf->count + 1, sizeof entry))) {
-            free(entry.value);
             free(entry.key);
             entry.key = NULL;
             wrong = "out of memory";
         }
         if (wrong) {
             int error = conf_complain(conf, &entry, why, "%s", wrong);
+            free(entry.value);
+            free(entry.literal);
             conf_free(conf);
             return error;
         }
@@ -208,6 +237,7 @@ conf_free(struct conf *conf)
     for (size_t i = 0; i < conf->count; i++) {
         free(conf->entries[i].key);
         free(conf->entries[i].value);
+        free(conf->entries[i].literal);
     }
     free(conf->entries);
     free(conf->path);
@@ -303,10 +333,8 @@ conf_bool(const struct conf *conf, const char *key, bool *value, struct conf_err
     const struct conf_entry *entry = conf_find(conf, key);
     if (!entry)
         return 0;
-    bool yes = !strcmp(entry->value, "yes");
-    if (!yes && strcmp(entry->value, "no"))
+    if (text_bool(entry->value, value))
         return conf_complain(conf, entry, why, "\"%.40s\" is neither yes nor no", entry->value);
-    *value = yes;
     return 0;
 }
 
@@ -317,6 +345,7 @@ conf_quote(const char *value)
     bool plain = !size || (!is_blank(value[0]) && !is_blank(value[size - 1]) && value[0] != '"' && value[0] != '#');
     for (size_t i = 0; i < size; i++) {
         quotes += value[i] == '"' || value[i] == '\\';
+        plain = plain && (value[i] == ' ' || !text_blank(value + i, value + size));
         plain = plain && !(value[i] == '#' && i && is_blank(value[i - 1]));
     }
     if (plain)

@@ -8,7 +8,7 @@
  *
  * A key is made of parts of letters, digits, - and _, with dots between.  What is wrong is told as "FILE:LINE: what": a
  * wrong line, an unknown key and a key given twice are errors, not guesses.  The text must be UTF-8 without control
- * characters.
+ * characters.  A byte order mark and no-break spaces count as blanks (text_blank()).
  */
 #ifndef BOTELLA_BASE_CONF_H
 #define BOTELLA_BASE_CONF_H
@@ -24,6 +24,7 @@
 struct conf_entry {
     char *key;
     char *value;
+    char *literal;              /* for free text: with no-break spaces as text; NULL: see 'value' */
     unsigned line;              /* from 1 */
 };
 
@@ -68,7 +69,7 @@ const char *conf_text(const struct conf *conf, const char *key, const char *othe
 /* Reads a number within [min, max]; '*value' is left alone if the key is missing.  Returns 0 or BOT_ECONFIG. */
 int conf_number(const struct conf *conf, const char *key, uint64_t min, uint64_t max, uint64_t *value,
                 struct conf_error *why) BOT_CHECK_RESULT;
-/* Reads yes or no; '*value' is left alone if the key is missing.  Returns 0 or BOT_ECONFIG. */
+/* Reads what text_bool() accepts; '*value' is left alone if the key is missing.  Returns 0 or BOT_ECONFIG. */
 int conf_bool(const struct conf *conf, const char *key, bool *value, struct conf_error *why) BOT_CHECK_RESULT;
 
 /* Fills '*why' with "FILE:LINE: KEY: text" ('entry' NULL: "FILE: text"); returns BOT_ECONFIG. */

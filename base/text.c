@@ -11,23 +11,121 @@
 
 static const char units[] = "KMGTPE";
 
-/* Reads the unit at 'text' ("", "B", "K", "KB", "KiB") into '*ret_shift'. */
+size_t
+text_blank(const char *at, const char *end)
+{
+    /* No-break, figure, thin, zero-width, narrow no-break and ideographic space; the BOM. */
+    static const char *const blanks[] = {
+        " ", "\t", "\xc2\xa0", "\xe2\x80\x87", "\xe2\x80\x89", "\xe2\x80\x8b", "\xe2\x80\xaf",
+        "\xe3\x80\x80", "\xef\xbb\xbf",
+    };
+    for (size_t i = 0; i < sizeof blanks / sizeof blanks[0]; i++) {
+        size_t size = strlen(blanks[i]);
+        if ((size_t)(end - at) >= size && !memcmp(at, blanks[i], size))
+            return size;
+    }
+    return 0;
+}
+
+const char *
+text_skip_blanks(const char *at, const char *end)
+{
+    for (size_t size; (size = text_blank(at, end)) > 0;)
+        at += size;
+    return at;
+}
+
+void
+text_tidy(char *text)
+{
+    const char *end = text + strlen(text);
+    char *to = text, *last = text;
+    for (const char *at = text_skip_blanks(text, end); at < end;) {
+        size_t blank = text_blank(at, end);
+        *to++ = blank ? ' ' : *at;
+        at += blank ? blank : 1;
+        last = blank ? last : to;
+    }
+    *last = '\0';
+}
+
+void
+text_lower(char *text)
+{
+    for (; *text; text++)
+        *text = (char)tolower((unsigned char)*text);
+}
+
+int
+text_bool(const char *text, bool *ret_value)
+{
+    static const char *const words[] = {
+        "no", "yes", "false", "true", "off", "on", "0", "1", "n", "y", "disabled", "enabled",
+    };
+    for (size_t i = 0; i < sizeof words / sizeof words[0]; i++)
+        if (!strcasecmp(text, words[i])) {
+            *ret_value = i % 2;
+            return 0;
+        }
+    return -EINVAL;
+}
+
+/* Returns the milliseconds in one 'unit', or 0. */
+static uint64_t
+time_unit(const char *unit)
+{
+    static const struct { const char *names[5]; uint64_t ms; } known[] = {
+        { { "ms", "msec", "msecs", "millisecond", "milliseconds" }, 1 },
+        { { "s", "sec", "secs", "second", "seconds" }, 1000 },
+        { { "m", "min", "mins", "minute", "minutes" }, 60000 },
+        { { "h", "hr", "hrs", "hour", "hours" }, 3600000 },
+    };
+    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
+        for (size_t n = 0; n < sizeof known[i].names / sizeof known[i].names[0]; n++)
+            if (!strcasecmp(unit, known[i].names[n]))
+                return known[i].ms;
+    return *unit ? 0 : 1000;
+}
+
+int
+text_time(const char *text, uint64_t *ret_ms)
+{
+    size_t digits = strspn(text, "0123456789");
+    if (digits < 1 || digits > 9)
+        return digits ? -ERANGE : -EINVAL;
+    uint64_t hundredths = strtoull(text, NULL, 10) * 100;
+    const char *at = text + digits;
+    /* Two decimals at most: "1.500" is 1500 to some readers. */
+    if (*at == '.' && isdigit((unsigned char)at[1])) {
+        hundredths += (uint64_t)(at[1] - '0') * 10;
+        at += 2;
+        if (isdigit((unsigned char)*at))
+            hundredths += (uint64_t)(*at++ - '0');
+    }
+    uint64_t unit = time_unit(text_skip_blanks(at, at + strlen(at)));
+    if (!unit || hundredths * unit % 100)
+        return -EINVAL;
+    *ret_ms = hundredths * unit / 100;
+    return 0;
+}
+
+/* Reads the unit at 'text' ("", "B", "K", "KB", "KiB", in any case) into '*ret_shift'. */
 static int
 read_unit(const char *text, int *ret_shift)
 {
+    const char *end = text + strlen(text);
     int shift = 0;
-    if (*text && *text != 'B') {
-        const char *unit = strchr(units, toupper((unsigned char)*text));
-        if (!unit)
-            return -EINVAL;
+    text = text_skip_blanks(text, end);
+    const char *unit = *text ? strchr(units, toupper((unsigned char)*text)) : NULL;
+    if (unit) {
         shift = 10 * (int)(unit - units + 1);
         text++;
-        if (*text == 'i')
+        if (*text == 'i' || *text == 'I')
             text++;
     }
-    if (*text == 'B')
+    if (*text == 'B' || *text == 'b')
         text++;
-    if (*text)
+    if (text_skip_blanks(text, end) != end)
         return -EINVAL;
     *ret_shift = shift;
     return 0;

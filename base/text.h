@@ -3,10 +3,29 @@
 #ifndef BOTELLA_BASE_TEXT_H
 #define BOTELLA_BASE_TEXT_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* Reads a size such as "4096", "64K", "2G", "1.5T" (binary units, an optional "iB" or "B") from 'text' into
+/* Returns the size in bytes of the blank at 'at', or 0.  Blanks are space, tab, and what text
+ * copied from a web page or a word processor has in their place, such as the no-break space. */
+size_t text_blank(const char *at, const char *end);
+/* Returns the first position from 'at' to 'end' that is not a blank. */
+const char *text_skip_blanks(const char *at, const char *end);
+/* Removes the blanks at both ends of 'text' and turns the others into spaces. */
+void text_tidy(char *text);
+/* Turns the ASCII letters of 'text' into lower case. */
+void text_lower(char *text);
+
+/* Reads yes/no, true/false, on/off, 1/0, y/n or enabled/disabled, in any case.  Returns 0 or
+ * -EINVAL. */
+int text_bool(const char *text, bool *ret_value);
+
+/* Reads a time such as "300ms", "5 min" or "1.5h"; seconds if it has no unit.  Returns 0, -EINVAL
+ * or -ERANGE. */
+int text_time(const char *text, uint64_t *ret_ms);
+
+/* Reads a size such as "4096", "64K", "2 gb", "1.5TiB" (binary units, in any case) from 'text' into
  * '*ret_bytes'.  Returns 0, -EINVAL if it is none, -ERANGE if it does not fit. */
 int text_size(const char *text, uint64_t *ret_bytes);
 

@@ -66,8 +66,13 @@ take_lease(const struct conf *conf, struct host *host, struct conf_error *why)
     const struct conf_entry *entry = conf_find(conf, "network-lease");
     if (!entry)
         return 0;
+    bool on;
+    if (!text_bool(entry->value, &on)) {
+        host->network_lease = on ? HOST_LEASE_ON : HOST_LEASE_OFF;
+        return 0;
+    }
     for (enum host_lease lease = HOST_LEASE_ON; lease <= HOST_LEASE_OFF; lease++)
-        if (!strcmp(entry->value, host_lease_name(lease))) {
+        if (!strcasecmp(entry->value, host_lease_name(lease))) {
             host->network_lease = lease;
             return 0;
         }

@@ -66,6 +66,8 @@ read_head(const struct conf *conf, struct roster *roster, struct conf_error *why
     if (!error)
         error = conf_number(conf, "port", 1, 65535, &port, why);
     roster->port = (uint16_t)port;
+    if (profile)
+        text_lower(profile->value);
     if (!error && profile && roster_profile_parse(profile->value, &roster->profile))
         return conf_complain(conf, profile, why, "neither fast nor safe");
     if (!error)

@@ -19,12 +19,14 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #define KEYS_MAX 512    /* more than all keys with all numbers */
 
 /* What was found so far: which keys in which line, and how many errors. */
 struct reader {
     const char *file;
+    bool on_disk;       /* 'file' is the path that the text was read from */
     const struct guest_conf_report *report;
     int error;
     size_t seen_count;
@@ -231,6 +233,22 @@ guest_conf_check(const struct guest_conf *conf, const char *file, const struct g
 
 /* --- lines -------------------------------------------------------------------------------------------------------- */
 
+/* A no-break space is part of a free text, and of a file name if there is such a file. */
+static const char *
+value_of(const struct reader *reader, const struct guest_key *key, const struct conf_entry *entry)
+{
+    char path[GUEST_PATH_SIZE * 4];
+    bool is_file = key->kind == GUEST_KEY_FILE || key->kind == GUEST_KEY_PATH;
+    if (!entry->literal || (!is_file && key->kind != GUEST_KEY_TEXT))
+        return entry->value;
+    if (!is_file || !reader->on_disk)
+        return entry->literal;
+    const char *slash = strrchr(reader->file, '/');
+    snprintf(path, sizeof path, "%.*s%s", slash ? (int)(slash + 1 - reader->file) : 0, reader->file,
+             entry->literal);
+    return access(path, F_OK) && errno == ENOENT ? entry->value : entry->literal;
+}
+
 static void
 read_entry(struct reader *reader, struct guest_conf *conf, const struct conf_entry *entry)
 {
@@ -248,7 +266,7 @@ read_entry(struct reader *reader, struct guest_conf *conf, const struct conf_ent
     assert(reader->seen_count < KEYS_MAX);
     reader->seen[reader->seen_count].ref = ref;
     reader->seen[reader->seen_count++].line = entry->line;
-    if (guest_key_set(conf, &ref, entry->value, why, sizeof why))
+    if (guest_key_set(conf, &ref, value_of(reader, ref.key, entry), why, sizeof why))
         tell(reader, entry->line, "%s", why);
 }
 
@@ -280,15 +298,16 @@ read_all(struct reader *reader, struct guest_conf *conf, const struct conf *line
     return error ? error : reader->error;
 }
 
-int
-guest_conf_parse(const char *text, size_t size, const char *file, const struct guest_conf_report *report,
-                 struct guest_conf *ret_conf)
+static int
+parse(const char *text, size_t size, const char *file, bool on_disk,
+      const struct guest_conf_report *report, struct guest_conf *ret_conf)
 {
     CLEANUP_FREE struct reader *reader = calloc(1, sizeof *reader);
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     if (!reader || !conf)
         return -ENOMEM;
     reader->file = file;
+    reader->on_disk = on_disk;
     reader->report = report;
     guest_conf_defaults(conf);
     if (size > GUEST_CONF_BYTES_MAX) {
@@ -311,6 +330,13 @@ guest_conf_parse(const char *text, size_t size, const char *file, const struct g
 }
 
 int
+guest_conf_parse(const char *text, size_t size, const char *file, const struct guest_conf_report *report,
+                 struct guest_conf *ret_conf)
+{
+    return parse(text, size, file, false, report, ret_conf);
+}
+
+int
 guest_conf_read(const char *path, const struct guest_conf_report *report, struct guest_conf *ret_conf)
 {
     CLEANUP_FREE char *text = NULL;
@@ -323,7 +349,7 @@ guest_conf_read(const char *path, const struct guest_conf_report *report, struct
             report->say(report->arg, message);
         return error;
     }
-    return guest_conf_parse(text, size, path, report, ret_conf);
+    return parse(text, size, path, true, report, ret_conf);
 }
 
 /* --- writing ------------------------------------------------------------------------------------------------------ */
@@ -391,12 +417,10 @@ static bool
 line_sets(const char *start, const char *end, const char *key)
 {
     size_t length = strlen(key);
-    while (start < end && (*start == ' ' || *start == '\t'))
-        start++;
+    start = text_skip_blanks(start, end);
     if ((size_t)(end - start) < length || strncmp(start, key, length))
         return false;
-    for (start += length; start < end && (*start == ' ' || *start == '\t'); start++)
-        ;
+    start = text_skip_blanks(start + length, end);
     return start < end && *start == '=';
 }
 

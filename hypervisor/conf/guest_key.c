@@ -215,11 +215,80 @@ word_index(const char *words, const char *value)
     int index = 0;
     for (const char *word = words; word && length; index++) {
         const char *end = strchrnul(word, '|');
-        if ((size_t)(end - word) == length && !strncmp(word, value, length))
+        if ((size_t)(end - word) == length && !strncasecmp(word, value, length))
             return index;
         word = *end ? end + 1 : NULL;
     }
     return -1;
+}
+
+/* The same, but any way to say no stands for the word that turns the feature off, and any way to
+ * say yes for the other one of two. */
+static int
+choice_index(const char *words, const char *value)
+{
+    static const char *const offs[] = { "no", "off", "none", "down" };
+    int index = word_index(words, value), off = -1;
+    bool yes;
+    if (index >= 0 || !words || text_bool(value, &yes))
+        return index;
+    for (size_t i = 0; i < ARRAY_SIZE(offs) && off < 0; i++)
+        off = word_index(words, offs[i]);
+    if (off < 0 || !yes)
+        return off;
+    const char *bar = strchr(words, '|');
+    return bar && !strchr(bar + 1, '|') ? 1 - off : -1;
+}
+
+/* Rewrites 52-54-00-12-34-56, 5254.0012.3456 and 525400123456 with colons; 'value' has the room. */
+static void
+mac_with_colons(char *value)
+{
+    static const char *const forms[] = { "xx-xx-xx-xx-xx-xx", "xxxx.xxxx.xxxx", "xxxxxxxxxxxx" };
+    for (size_t f = 0; f < ARRAY_SIZE(forms); f++) {
+        char mac[] = "00:00:00:00:00:00";
+        size_t i = 0, digits = 0;
+        for (; forms[f][i] && value[i] && (forms[f][i] == 'x' || forms[f][i] == value[i]); i++)
+            if (forms[f][i] == 'x') {
+                mac[digits + digits / 2] = value[i];
+                digits++;
+            }
+        if (!forms[f][i] && !value[i]) {
+            memcpy(value, mac, sizeof mac);
+            return;
+        }
+    }
+}
+
+/* Returns 'value' in the spelling that is stored, in 'to' unless it is free text or a file name. */
+static const char *
+respell(const struct guest_key *key, const char *value, char to[GUEST_TEXT_SIZE])
+{
+    if (key->kind == GUEST_KEY_TEXT || key->kind == GUEST_KEY_FILE || key->kind == GUEST_KEY_PATH ||
+        strlen(value) >= GUEST_TEXT_SIZE)
+        return value;
+    text_copy_into(to, GUEST_TEXT_SIZE, value);
+    text_tidy(to);
+    if (key->kind == GUEST_KEY_MAC)
+        mac_with_colons(to);
+    if (key->kind == GUEST_KEY_ORDER)
+        text_lower(to);
+    if (key->kind == GUEST_KEY_CPUS || key->kind == GUEST_KEY_CPU_LIMIT) { /* "0-3, 6", "150 %" */
+        for (char *c = to; (c = strchr(c, ' ')) != NULL;)
+            if (isdigit((unsigned char)c[-1]) && isdigit((unsigned char)c[1]))
+                c++;
+            else
+                memmove(c, c + 1, strlen(c));
+    }
+    return to;
+}
+
+/* "1Gb" is a gigabit where a bandwidth is concerned, which is given in bytes. */
+static bool
+means_bits(const struct guest_key *key, const char *value)
+{
+    size_t length = strlen(value);
+    return strstr(key->name, "bandwidth") && length > 1 && value[length - 1] == 'b';
 }
 
 static bool
@@ -329,23 +398,6 @@ read_cpu_limit(const char *value, uint64_t *ret_percent)
 }
 
 static bool
-read_time(const char *value, uint64_t *ret_ms)
-{
-    static const struct { const char *unit; uint64_t ms; } units[] = {
-        { "", 1000 }, { "ms", 1 }, { "s", 1000 }, { "m", 60000 }, { "h", 3600000 },
-    };
-    size_t digits = strspn(value, "0123456789");
-    if (digits < 1 || digits > 9)
-        return false;
-    for (size_t i = 0; i < ARRAY_SIZE(units); i++)
-        if (!strcmp(value + digits, units[i].unit)) {
-            *ret_ms = strtoull(value, NULL, 10) * units[i].ms;
-            return true;
-        }
-    return false;
-}
-
-static bool
 uuid_ok(const char *value)
 {
     uuid_t uuid;
@@ -359,8 +411,8 @@ read_number_kind(const struct guest_key *key, const char *value, uint64_t *ret_n
     bool ok = key->kind == GUEST_KEY_NUMBER      ? text_u64(value, &number) == 0
               : key->kind == GUEST_KEY_SIZE      ? text_size(value, &number) == 0
               : key->kind == GUEST_KEY_CPU_LIMIT ? read_cpu_limit(value, &number)
-                                                 : read_time(value, &number);
-    if (!ok || number < key->minimum || number > key->maximum)
+                                                 : text_time(value, &number) == 0;
+    if (!ok || means_bits(key, value) || number < key->minimum || number > key->maximum)
         return false;
     *ret_number = number;
     return true;
@@ -402,7 +454,7 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
     case GUEST_KEY_FILE: snprintf(to, size, "a file in the guest's directory, without \"..\""); break;
     case GUEST_KEY_PATH: snprintf(to, size,
                                   "a file in the guest's directory or an absolute path, without \"..\""); break;
-    case GUEST_KEY_MAC: snprintf(to, size, "six bytes in hexadecimal with colons, not a multicast address"); break;
+    case GUEST_KEY_MAC: snprintf(to, size, "six bytes in hexadecimal with colons or dashes, not a multicast address"); break;
     case GUEST_KEY_CPUS: snprintf(to, size, "CPUs of the host such as 0-3,6"); break;
     case GUEST_KEY_CPU_LIMIT: snprintf(to, size, "a number of CPUs such as 1.5, or 150%%"); break;
     case GUEST_KEY_NUMBER:
@@ -445,18 +497,18 @@ set_field(char *field, const struct guest_key *key, const char *value)
         *(uint64_t *)(void *)field = number;
         return true;
     case GUEST_KEY_YESNO:
-        if ((index = word_index(key->words, value)) < 0)
+        if ((index = choice_index(key->words, value)) < 0)
             return false;
         *(bool *)field = index == 1;
         return true;
     case GUEST_KEY_WORD:
-        if ((index = word_index(key->words, value)) < 0)
+        if ((index = choice_index(key->words, value)) < 0)
             return false;
         assert(key->size == sizeof(int));
         *(int *)(void *)field = index;
         return true;
     case GUEST_KEY_UNSUPPORTED:
-        return key->words && word_index(key->words, value) >= 0;
+        return choice_index(key->words, value) >= 0;
     default:
         if (!text_kind_ok(key, value))
             return false;
@@ -469,6 +521,8 @@ int
 guest_key_set(struct guest_conf *conf, const struct guest_key_ref *ref, const char *value, char *why, size_t why_size)
 {
     char *element = group_element(conf, ref);
+    char respelled[GUEST_TEXT_SIZE];
+    value = respell(ref->key, value, respelled);
     if (set_field(element + ref->key->offset, ref->key, value)) {
         switch (ref->group) {
         case GUEST_KEYS_DISK: conf->disks[ref->number].present = true; break;
@@ -481,7 +535,10 @@ guest_key_set(struct guest_conf *conf, const struct guest_key_ref *ref, const ch
     char name[64], allowed[256];
     guest_key_name(ref, name, sizeof name);
     say_allowed(ref->key, allowed, sizeof allowed);
-    if (ref->key->kind == GUEST_KEY_UNSUPPORTED)
+    if (means_bits(ref->key, value))
+        snprintf(why, why_size, "%s = \"%.64s\" could mean bits or bytes; give bytes per second, "
+                 "such as 125M or 125MB for 1 Gbit/s", name, value);
+    else if (ref->key->kind == GUEST_KEY_UNSUPPORTED)
         snprintf(why, why_size, "%s = %.64s cannot be honoured by this version: %s; %s%s", name, value,
                  ref->key->reason,
                  ref->key->words ? "allowed values: " : "remove the line", ref->key->words ? allowed : "");

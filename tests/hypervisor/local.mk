@@ -5,7 +5,8 @@ hypervisor_tests = tests/hypervisor/test-guest-conf tests/hypervisor/fuzz-guest-
 	tests/hypervisor/test-run-record tests/hypervisor/test-guest-rpc tests/hypervisor/test-tap \
 	tests/hypervisor/test-netgate tests/hypervisor/test-netlease tests/hypervisor/test-guest-gate \
 	tests/hypervisor/test-console tests/hypervisor/test-qemu-user tests/hypervisor/test-guest-user \
-	tests/hypervisor/test-file-rights tests/hypervisor/test-guest-define
+	tests/hypervisor/test-file-rights tests/hypervisor/test-guest-define \
+	tests/hypervisor/test-spellings
 check_PROGRAMS += $(hypervisor_tests)
 TESTS += $(hypervisor_tests)
 GUEST_HOSTS = tests/hypervisor/wait.h tests/hypervisor/fake_record.c tests/hypervisor/fake_record.h \
@@ -44,3 +45,4 @@ tests_hypervisor_test_guest_define_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_qemu_user_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_guest_user_SOURCES = tests/hypervisor/test-guest-user.c $(GUEST_HOSTS)
 tests_hypervisor_test_guest_user_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_hypervisor_test_spellings_LDADD = $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(TEST_LIBS)

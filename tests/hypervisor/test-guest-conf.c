@@ -112,7 +112,7 @@ each_error_has_its_line_and_what_is_allowed(void **state)
         { HEAD "firmware = uefi\n", BOT_ECONFIG, "it must be one of bios" },
         { HEAD "tpm = yes\n", BOT_ECONFIG, "tpm = yes cannot be honoured by this version: TPM state" },
         { HEAD "owner = admins\n", BOT_ECONFIG, "remove the line" },
-        { HEAD "shutdown.timeout = 5 minutes\n", BOT_ECONFIG, "a time such as 90s" },
+        { HEAD "shutdown.timeout = 5 moons\n", BOT_ECONFIG, "a time such as 90s" },
         { HEAD "disk.0.bus = scsi\n", BOT_ECONFIG, "guest.conf:5: disk.0 has no file" },
         { HEAD "disk.0.file = ../x\n", BOT_ECONFIG, "a file in the guest's directory" },
         { HEAD "disk.0.file = /dev/sda\n", BOT_ECONFIG, "a file in the guest's directory" },
