@@ -262,6 +262,18 @@ guest_check_idle(const struct guest *guest, char *why, size_t why_size)
     return error;
 }
 
+/* Takes guest.conf for the next start. */
+static int
+load_for_start(struct guest *guest, char *why, size_t why_size)
+{
+    int error = guest_reload(guest, why, why_size);
+    const struct guest_look *look = error ? NULL : guest_files_see(guest->host, guest->volume, guest->name);
+    if (!look || !look->not_raw)
+        return error;
+    snprintf(why, why_size, "guest %s: %s", guest->name, look->not_raw);
+    return BOT_ECONFIG;
+}
+
 /* Starts what is down from its definition as it is now, if it may start here. */
 static int
 check_start(struct guest *guest, enum guest_event event, char *why, size_t why_size)
@@ -271,7 +283,7 @@ check_start(struct guest *guest, enum guest_event event, char *why, size_t why_s
     /* First of all: the record of a guest that runs here after all is not touched. */
     int error = guest_check_idle(guest, why, why_size);
     if (!error && !known)
-        error = guest_reload(guest, why, why_size);
+        error = load_for_start(guest, why, why_size);
     return error ? error : guest_may_start(guest, &guest->conf, why, why_size);
 }
 

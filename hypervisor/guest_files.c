@@ -6,6 +6,7 @@
 #include "base/loop.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_priv.h"
 
 #include <assert.h>
@@ -93,6 +94,20 @@ look_at(struct guest_look *look)
         look_at_disks(look, directory);
 }
 
+/* For a guest that may be started next. */
+static void
+look_closely(struct guest_look *look)
+{
+    char directory[GUEST_PATH_SIZE * 2], why[GUEST_WHY_SIZE];
+    look_at(look);
+    if (look->error)
+        return;
+    snprintf(directory, sizeof directory, "%s/vms/%s", look->volume, look->name);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && !look->conf_error && !look->not_raw; n++)
+        if (guest_folder_check_disk(directory, &look->conf, n, why, sizeof why))
+            look->not_raw = strdup(why);
+}
+
 static void
 look_at_all(struct look_job *job)
 {
@@ -134,7 +149,7 @@ job_work(void *arg)
     for (size_t i = 0; i < job->name_count; i++) {
         struct guest_look *look = text_check_name(job->names[i]) ? NULL : new_look(&job->seen, job->volume, job->names[i]);
         if (look)
-            look_at(look);
+            look_closely(look);
     }
 }
 
@@ -144,6 +159,7 @@ looks_free(struct guest_look *list)
     for (struct guest_look *next; list; list = next) {
         next = list->next;
         free(list->wrong);
+        free(list->not_raw);
         free(list);
     }
 }
@@ -416,6 +432,6 @@ guest_files_see(struct guest_host *host, const char *mountpoint, const char *nam
     struct guest_look *look = new_look(&host->at_once, mountpoint, name);
     if (!look)
         return NULL;
-    look_at(look);
+    look_closely(look);
     return look;
 }

@@ -26,6 +26,7 @@ struct guest_look {
     int conf_error;                 /* of guest.conf, as guest_conf_read() */
     char *wrong;                    /* what is wrong with it, a line each; NULL: nothing */
     struct guest_conf conf;         /* if conf_error is 0 */
+    char *not_raw;                  /* why a disk cannot be used; only if it was looked at by name */
     struct guest_look_disk {
         bool there;
         uint64_t size_bytes, used_bytes;

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_folder.h"
 #include "hypervisor/host/file_rights.h"
 
 #include <errno.h>
@@ -29,6 +30,7 @@ struct owning {
     uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
     bool incoming;
     struct file_user user;
+    struct guest_conf conf;
     char disks[GUEST_DISKS_MAX][GUEST_PATH_SIZE];   /* "": none */
     char files[FILES_MAX][GUEST_PATH_SIZE]; /* in its directory, which it only reads */
     unsigned disk_count, file_count;
@@ -87,6 +89,8 @@ own_work(void *arg)
         own_disk(owning, folder, owning->disks[n]);
     for (unsigned n = 0; n < owning->file_count && !owning->error; n++)
         lend_file(owning, folder, owning->files[n]);
+    if (!owning->incoming && !owning->error)
+        guest_folder_mark_disks(owning->directory, &owning->conf);
 }
 
 /* --- on the loop -------------------------------------------------------------------------------------------------- */
@@ -162,7 +166,8 @@ begin(struct guest *guest, bool incoming)
     owning->launch_id = guest->launch_id;
     owning->incoming = incoming;
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
-    list_files(owning, guest_conf_of_launch(guest, incoming));
+    owning->conf = *guest_conf_of_launch(guest, incoming);
+    list_files(owning, &owning->conf);
     int error = guest_host_work(host, guest->volume, own_work, owned, free, owning);
     if (error)
         free(owning);

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_define.h"
 #include "hypervisor/guest_files.h"
+#include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_rpc_priv.h"
 
 #include <errno.h>
@@ -142,6 +143,8 @@ guest_rpc_check(struct rpc_request *request, json_t *args, void *data)
         (void)json_array_append_new(errors, rpc_json_text(look ? bot_strerror(error) : "its volume does not respond"));
     if (!error && strcmp(look->conf.name, guest_name(guest)))
         (void)json_array_append_new(errors, rpc_json_text("name does not match its directory"));
+    if (!error && look->not_raw)
+        (void)json_array_append_new(errors, rpc_json_text(look->not_raw));
     if (!error && guest_may_start(guest, &look->conf, why, sizeof why))
         (void)json_array_append_new(errors, rpc_json_text(why));
     rpc_request_result(request, json_pack("{s:b, s:o}", "good", !error && json_array_size(errors) == 0, "errors", errors));
@@ -210,6 +213,22 @@ was_good(const char *text, size_t size)
     return conf && !guest_conf_parse(text, size, GUEST_CONF_NAME, NULL, conf);
 }
 
+/* Refuses to attach a file that is not a raw image.  'text' is the definition with it. */
+static int
+check_attached(struct edit *edit, const char *text)
+{
+    char folder[GUEST_PATH_SIZE * 2], key[32];
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    int error = conf ? guest_conf_parse(text, strlen(text), edit->path, NULL, conf) : -ENOMEM;
+    snprintf(folder, sizeof folder, "%s/vms/%s", edit->volume, edit->name);
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+        snprintf(key, sizeof key, "disk.%u.file", n);
+        if (!strcmp(key, edit->key) && guest_folder_check_disk(folder, conf, n, edit->why, sizeof edit->why))
+            error = -EINVAL;
+    }
+    return error;
+}
+
 static void
 set_work(void *arg)
 {
@@ -224,6 +243,8 @@ set_work(void *arg)
         if (edit->error == BOT_ECONFIG && was_good(text, size))
             edit->error = -EINVAL;              /* what the caller gave is wrong, not the file */
     }
+    if (!edit->error)
+        edit->error = check_attached(edit, changed);
     if (!edit->error)
         edit->error = file_replace(edit->path, changed, strlen(changed), 0640);
 }

@@ -6,6 +6,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_bypass.c \
 	hypervisor/guest_disks.c \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
+	hypervisor/guest_folder.c hypervisor/guest_folder.h \
 	hypervisor/guest_gate.c \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
@@ -30,6 +31,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/conf/guest_key.c hypervisor/conf/guest_key.h \
 	hypervisor/host/cgroup.c hypervisor/host/cgroup.h \
 	hypervisor/host/console.c hypervisor/host/console.h \
+	hypervisor/host/disk_format.c hypervisor/host/disk_format.h \
 	hypervisor/host/file_rights.c hypervisor/host/file_rights.h \
 	hypervisor/host/process.c hypervisor/host/process.h \
 	hypervisor/net/netgate.c hypervisor/net/netgate.h \

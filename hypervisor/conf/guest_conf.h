@@ -39,6 +39,7 @@ enum guest_rtc { GUEST_RTC_UTC, GUEST_RTC_LOCAL };
 enum guest_display { GUEST_DISPLAY_VNC, GUEST_DISPLAY_NONE };
 enum guest_bus { GUEST_BUS_VIRTIO_BLK, GUEST_BUS_SCSI, GUEST_BUS_SATA, GUEST_BUS_IDE };
 enum guest_backend { GUEST_BACKEND_FILE, GUEST_BACKEND_VHOST_USER, GUEST_BACKEND_KERNEL };
+enum guest_format { GUEST_FORMAT_CHECK, GUEST_FORMAT_RAW };
 enum guest_on_error { GUEST_ON_ERROR_STOP, GUEST_ON_ERROR_REPORT };
 enum guest_nic_model { GUEST_NIC_VIRTIO, GUEST_NIC_E1000E, GUEST_NIC_E1000, GUEST_NIC_RTL8139 };
 enum guest_link { GUEST_LINK_UP, GUEST_LINK_DOWN };
@@ -50,6 +51,7 @@ enum guest_migrate { GUEST_MIGRATE_LIVE, GUEST_MIGRATE_OFF };
 struct guest_disk {
     bool present;
     char file[GUEST_PATH_SIZE];     /* relative to the guest's directory */
+    enum guest_format format;
     enum guest_bus bus;
     char serial[21];                /* what virtio-blk can carry; empty: none */
     bool discard;

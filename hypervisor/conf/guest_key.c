@@ -88,6 +88,7 @@ static const struct guest_key disk_keys[] = {
     { "backup", GUEST_KEY_UNSUPPORTED, .reason = "there are no backups yet" },
     { "on-error", GUEST_KEY_WORD, FIELD(guest_disk, on_error), .words = "stop|report" },
     { "backend", GUEST_KEY_WORD, FIELD(guest_disk, backend), .words = "file|vhost-user|kernel", .later = true },
+    { "format", GUEST_KEY_WORD, FIELD(guest_disk, format), .words = "check|raw", .later = true },
 };
 
 static const struct guest_key cdrom_keys[] = {

@@ -6,7 +6,7 @@ hypervisor_tests = tests/hypervisor/test-guest-conf tests/hypervisor/fuzz-guest-
 	tests/hypervisor/test-netgate tests/hypervisor/test-netlease tests/hypervisor/test-guest-gate \
 	tests/hypervisor/test-console tests/hypervisor/test-qemu-user tests/hypervisor/test-guest-user \
 	tests/hypervisor/test-file-rights tests/hypervisor/test-guest-define \
-	tests/hypervisor/test-spellings
+	tests/hypervisor/test-spellings tests/hypervisor/test-disk-format
 check_PROGRAMS += $(hypervisor_tests)
 TESTS += $(hypervisor_tests)
 GUEST_HOSTS = tests/hypervisor/wait.h tests/hypervisor/fake_record.c tests/hypervisor/fake_record.h \
@@ -46,3 +46,6 @@ tests_hypervisor_test_qemu_user_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_guest_user_SOURCES = tests/hypervisor/test-guest-user.c $(GUEST_HOSTS)
 tests_hypervisor_test_guest_user_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_spellings_LDADD = $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(TEST_LIBS)
+tests_hypervisor_test_disk_format_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+dist_check_SCRIPTS += tests/hypervisor/test-mistakes.sh
+SYSTEM_TESTS += tests/hypervisor/test-mistakes.sh

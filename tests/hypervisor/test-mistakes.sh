@@ -1,0 +1,83 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# An administrator's mistakes on two hosts with one volume; the guests are QEMUs with empty disks.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+set -euo pipefail
+# shellcheck source=tests/cli/mounts.sh
+source "$(dirname "$0")/../cli/mounts.sh"
+need jq ip python3 qemu-system-x86_64
+own_network
+begin mistakes
+chmod 755 "$dir" # QEMU is not root
+ip link add lan type bridge || skip "no bridges"
+
+a() { "$builddir/cli/botella" "$@" --root "$dir/a"; }
+b() { "$builddir/cli/botella" "$@" --root "$dir/b"; }
+at_end() {
+    local state
+    for state in "$dir"/?/run/botella/guests/*/state.json; do
+        [[ ! -e $state ]] || jq '.pid | select(. > 0)' "$state" | xargs -r kill -9 2>/dev/null
+    done
+}
+
+# start_host FOLDER NAME
+start_host() {
+    local root=$dir/$1 uuid
+    uuid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
+    "$builddir/daemon/botellad" --root "$root" --stderr >"$dir/$1.log" 2>&1 &
+    running[$1]=$!
+    wait_until test -S "$root/run/botella/botellad.sock"
+    mkdir -p "$root/volume"
+    chmod 755 "$root"
+    "$builddir/mount.botella" "$dir/lun" "$root/volume" -F \
+        -o "host=$2,hostid=$uuid,zone=here,run-dir=$root/run/botella" 2>"$dir/mount-$1.log" &
+    running[mount-$1]=$!
+    wait_until mountpoint -q "$root/volume"
+}
+both_up() { grep -q beta <(a volume show here) && grep -q '^Channel: *up' <(b host show alpha); }
+write_qcow2_header() { printf 'QFI\373\0\0\0\3' | dd of="$1" conv=notrunc,fsync status=none; }
+
+a init bottle --name alpha --address 127.0.85.1 --listen 127.0.85.1 --port "$port" --zone here \
+    >/dev/null
+truncate -s 1G "$dir/lun"
+"$builddir/mkfs.botella" -q -L here --zone here --profile fast "$dir/lun"
+start_host a alpha
+b join "$(a join --token --zone here 2>/dev/null)" --name beta --address 127.0.85.2 \
+    --listen 127.0.85.2 >/dev/null
+start_host b beta
+wait_until both_up
+wait_until a create web memory=64M nic.0.network=lan nic.0.mac=52-54-00-00-00-01 --disk "8 mb"
+web=$dir/a/volume/vms/web
+
+echo "# an image in another format"
+write_qcow2_header "$web/other.img"
+expect 2 "qemu-img convert -f qcow2 -O raw other.img" a set web disk.1.file=other.img
+echo "disk.1.file = other.img" >>"$web/guest.conf"
+a check web >"$dir/last.out" 2>&1 && fail "a qcow2 image is good"
+grep -q "is in qcow2 format" "$dir/last.out" || fail "check does not name the format"
+expect 1 "is in qcow2 format" a start web
+expect 0 "" a set web disk.1.format=raw
+expect 0 "good" a check web
+sed -i /^disk.1/d "$web/guest.conf"
+expect 0 "web: running" a start web
+write_qcow2_header "$web/disk0.img" # as the guest may
+expect 0 "web: stopped" a stop web
+expect 0 "good" b check web
+expect 0 "" a clone web twin
+expect 0 "good" a check twin
+expect 0 "" a delete twin --all --yes
+# As a release without marks has left it:
+python3 -c 'import os, sys
+os.removexattr(sys.argv[1] + "/disk0.img", "user.botella.raw")
+os.removexattr(sys.argv[1] + "/run.json", "user.botella.marked")' "$web"
+expect 0 "web: running" a start web
+expect 0 "web: stopped" a stop web
+cp "$web/other.img" "$web/disk0.img"
+expect 1 "is in qcow2 format" a start web
+rm "$web/disk0.img"
+mv "$web/other.img" "$web/disk0.img"
+expect 1 "is in qcow2 format" a start web
+rm "$web/disk0.img"
+truncate -s 8M "$web/disk0.img"
+
+echo "ok"
