@@ -190,6 +190,8 @@ int guest_check_idle(const struct guest *guest, char *why, size_t why_size) BOT_
  * is done with the guest here in between, also when it was never started and has no record. */
 void guest_ask_record(struct guest *guest, run_record_done *done, void *arg);
 void guest_take_record(struct guest *guest, run_record_done *done, void *arg);
+/* Between the two: has the record say that the guest is not wanted. */
+void guest_unwant_record(struct guest *guest, run_record_done *done, void *arg);
 void guest_give_record(struct guest *guest, run_record_done *done, void *arg);
 /* Whether there is a reason why this host holds the record: the guest runs, starts or ends here, or its files are changed. */
 bool guest_uses_record(const struct guest *guest);

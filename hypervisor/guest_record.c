@@ -338,6 +338,12 @@ guest_take_record(struct guest *guest, run_record_done *done, void *arg)
 }
 
 void
+guest_unwant_record(struct guest *guest, run_record_done *done, void *arg)
+{
+    RECORD(guest)->set_wanted(CONTEXT(guest), guest->volume, guest->name, false, "delete", done, arg);
+}
+
+void
 guest_give_record(struct guest *guest, run_record_done *done, void *arg)
 {
     RECORD(guest)->release(CONTEXT(guest), guest->volume, guest->name, on_edit, begin_edit(guest, false, done, arg));

@@ -361,6 +361,14 @@ files_deleted(void *arg, int error)
         on_delete_released(next, 0, NULL, "");
 }
 
+/* After an error the files are still protected, and removing them says so. */
+static void
+on_delete_unwanted(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    (void)error, (void)state, (void)why;
+    begin(arg, delete_work, files_deleted);
+}
+
 static void
 on_delete_taken(void *arg, int error, const struct run_record_state *state, const char *why)
 {
@@ -374,6 +382,8 @@ on_delete_taken(void *arg, int error, const struct run_record_state *state, cons
         guest_give_record(guest, on_given_back, NULL);
         rpc_request_error(edit->request, BOT_ERUNNING, "guest %s: %s", edit->name, bot_strerror(BOT_ERUNNING));
         edit_free(edit);
+    } else if (guest) {     /* the volume protects the files of a guest that is held and wanted */
+        guest_unwant_record(guest, on_delete_unwanted, edit);
     } else {
         begin(edit, delete_work, files_deleted);
     }

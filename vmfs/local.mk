@@ -62,6 +62,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/guest/guest_app.c vmfs/guest/guest_app.h \
 	vmfs/guest/guest_relay.c \
 	vmfs/guest/guest_snap.c \
+	vmfs/guest/protect.c \
 	vmfs/guest/usage.c \
 	vmfs/inode/access.c \
 	vmfs/inode/bypass.c vmfs/inode/bypass.h \

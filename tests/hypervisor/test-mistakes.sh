@@ -80,4 +80,23 @@ expect 1 "is in qcow2 format" a start web
 rm "$web/disk0.img"
 truncate -s 8M "$web/disk0.img"
 
+echo "# the files of a running guest"
+expect 0 "web: running" a start web
+for vms in "$dir"/{a,b}/volume/vms; do
+    touch "$vms/web/new"
+    for file in disk0.img run.json; do
+        expect 1 "busy" rm "$vms/web/$file"
+        expect 1 "busy" mv "$vms/web/$file" "$vms/web/old"
+        expect 1 "busy" mv "$vms/web/new" "$vms/web/$file"
+    done
+    expect 1 "busy" mv "$vms/web" "$vms/old"
+    expect 1 "busy" mv "$vms" "$vms.old"
+    expect 1 "busy" rm -r "$vms/web"
+    [[ $(cd "$vms/web" && echo *) == "disk0.img guest.conf run.json" ]] || fail "files are gone"
+    sed -i '$a # edited' "$vms/web/guest.conf"
+done
+expect 0 "web: stopped" a stop web
+mv "$web" "$web.old"
+mv "$web.old" "$web"
+
 echo "ok"

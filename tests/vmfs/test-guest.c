@@ -391,6 +391,40 @@ test_disk_is_changed_while_it_is_tied(void **state)
     down(&w);
 }
 
+static void
+test_running_guest_keeps_its_names(void **state)
+{
+    struct world w;
+    (void)state;
+    up(&w);
+    struct vmfs_inode *dir = mount_walk(&w.a, "vms/vm1"), *guests = mount_walk(&w.b, "vms");
+    vmfs_inode_put(mount_make(dir, "guest.conf", S_IFREG | 0600));
+    vmfs_inode_put(mount_make(dir, "new", S_IFREG | 0600));
+    assert_int_equal(vmfs_guest_take(w.a.vol, "vm1"), 0);
+    assert_int_equal(vmfs_guest_set_wanted(w.a.vol, "vm1", VMFS_WANTED_RUNNING, "root"), 0);
+    assert_int_equal(vmfs_unlink(dir, "disk0.img"), -EBUSY);
+    vmfs_hurry(true);           /* on the LUN's own thread, reading the record would never end */
+    assert_int_equal(vmfs_unlink(dir, "disk0.img"), -EAGAIN);
+    vmfs_hurry(false);
+    assert_int_equal(vmfs_unlink(dir, "run.json"), -EBUSY);
+    assert_int_equal(vmfs_unlink(dir, "guest.conf"), -EBUSY);
+    assert_int_equal(vmfs_rename(dir, "new", dir, "disk1.img", RENAME_EXCHANGE), -EBUSY);
+    assert_int_equal(vmfs_rename(guests, "vm1", guests, "vm2", 0), -EBUSY);
+    assert_int_equal(vmfs_rename(dir, "new", dir, "guest.conf", 0), 0);
+    /* Shutting down, then being deleted. */
+    assert_int_equal(vmfs_open(w.disk_a, true), 0);
+    assert_int_equal(vmfs_guest_set_wanted(w.a.vol, "vm1", VMFS_WANTED_STOPPED, "root"), 0);
+    assert_int_equal(vmfs_unlink(dir, "disk0.img"), -EBUSY);
+    vmfs_close(w.disk_a);
+    assert_int_equal(vmfs_unlink(dir, "guest.conf"), 0);
+    assert_int_equal(vmfs_unlink(dir, "disk1.img"), 0);
+    assert_int_equal(vmfs_guest_release(w.a.vol, "vm1"), 0);
+    assert_int_equal(vmfs_rename(guests, "vm1", guests, "vm2", 0), 0);
+    vmfs_inode_put(guests);
+    vmfs_inode_put(dir);
+    down(&w);
+}
+
 /* What takes the place of a deleted disk is another inode, and does not belong to the guest. */
 static void
 test_place_of_a_deleted_disk(void **state)
@@ -494,6 +528,7 @@ main(void)
         cmocka_unit_test(test_damaged_guests_hide_no_others),
         cmocka_unit_test(test_folder_of_a_dead_host_holds_nobody_up),
         cmocka_unit_test(test_disk_is_changed_while_it_is_tied),
+        cmocka_unit_test(test_running_guest_keeps_its_names),
         cmocka_unit_test(test_place_of_a_deleted_disk),
         cmocka_unit_test(test_taken_guest_is_refused_elsewhere),
         cmocka_unit_test(test_hand_over),

@@ -439,6 +439,8 @@ unlink_name(struct vmfs_inode *dir, const char *name, bool directory)
         struct vmfs_access access[2] = { { .inode = dir } };
         struct vmfs_dirent entry;
         int err = vmfs_name_find(dir, name, &entry);
+        if (!err && !directory)
+            err = vmfs_guest_allows(dir, name, &entry, VMFS_NAME_REMOVED);
         if (!err)
             err = vmfs_inode_get(dir->vol, entry.inode, entry.generation, &access[1].inode);
         if (err)

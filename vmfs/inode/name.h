@@ -24,4 +24,11 @@ int vmfs_name_drop(struct vmfs_tx *tx, struct vmfs_access *gone, bool *ret_last)
 /* After the commit, if it was the last one, before the access ends. */
 void vmfs_name_dropped(const struct vmfs_access *gone);
 
+enum vmfs_name_change { VMFS_NAME_REMOVED, VMFS_NAME_RENAMED };
+
+/* guest/protect.c: whether 'name' in 'dir', which is 'entry', may be removed, or be either side of a
+ * rename.  Returns 0, -EBUSY (a running guest needs it), or the error of finding that out. */
+int vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_dirent *entry,
+                      enum vmfs_name_change change) BOT_CHECK_RESULT;
+
 #endif

@@ -249,6 +249,11 @@ rename_once(struct rename *r)
     int err = find_both(r);
     if (err || (r->has_over && r->moved.inode == r->over.inode))
         return err;             /* two names of one file: nothing to do, says POSIX */
+    err = vmfs_guest_allows(r->from, r->from_name, &r->moved, VMFS_NAME_RENAMED);
+    if (!err && r->has_over)
+        err = vmfs_guest_allows(r->to, r->to_name, &r->over, VMFS_NAME_RENAMED);
+    if (err)
+        return err;
     bool moves_dir = r->from != r->to && (r->moved.type == DT_DIR || (r->has_over && r->over.type == DT_DIR));
     if (moves_dir) {
         pthread_mutex_lock(vmfs_inodes_rename_mutex(vol));
