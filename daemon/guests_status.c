@@ -2,6 +2,7 @@
 /* Guests in `botella status`: what runs, what is wrong, since when, and the way back. */
 #include "daemon/guests_private.h"
 
+#include "daemon/guests_identity.h"
 #include "daemon/net_lease.h"
 #include "api/news.h"
 #include "base/table.h"
@@ -107,6 +108,7 @@ guests_add_status(void *self, json_t *status)
     if (!failover_is_armed(guests->failover))
         agent_alarm(status, "failover is disarmed on this host");
     guest_host_each(guests->host, alarm_guest, status);
+    guests_identity_alarms(guests, status);
     add_maintenance(guests, status);
     add_alarms(guests, status);
 }

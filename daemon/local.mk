@@ -9,6 +9,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests_calls.c \
 	daemon/guests_down.c \
 	daemon/guests_evacuate.c \
+	daemon/guests_identity.c daemon/guests_identity.h \
 	daemon/guests_migrate.c \
 	daemon/guests_private.h \
 	daemon/guests_report.c \

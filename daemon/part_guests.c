@@ -10,6 +10,7 @@
  */
 #include "daemon/parts.h"
 
+#include "daemon/guests_identity.h"
 #include "daemon/guests_private.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
@@ -234,7 +235,7 @@ volume_may_come(void *context)
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
-    .elsewhere = guests_not_running,
+    .elsewhere = guests_not_running, .is_unique = guests_identity_check,
 };
 
 static struct rpc_conn *
@@ -535,7 +536,14 @@ on_channel(void *self, const char *host, bool up)
         failover_reached(guests->failover);
 }
 
+static void
+on_report(void *self, json_t *report)
+{
+    guests_add_report(self, report);
+    guests_identity_report(self, report);
+}
+
 const struct agent_part part_guests = {
     .name = "guests", .open = open_part, .close = close_part, .network = on_network, .channel = on_channel, .hint = on_hint,
-    .status = guests_add_status, .report = guests_add_report, .inventory = guests_tidy,
+    .status = guests_add_status, .report = on_report, .inventory = guests_tidy,
 };

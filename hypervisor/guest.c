@@ -276,7 +276,7 @@ load_for_start(struct guest *guest, char *why, size_t why_size)
 
 /* Starts what is down from its definition as it is now, if it may start here. */
 static int
-check_start(struct guest *guest, enum guest_event event, char *why, size_t why_size)
+check_start(struct guest *guest, enum guest_event event, bool rescue, char *why, size_t why_size)
 {
     /* What is ours already and comes from another host is started from the definition that came with it. */
     bool known = event == GUEST_EV_START_OWNED && guest->resolved && !guest->host->looked;
@@ -284,6 +284,8 @@ check_start(struct guest *guest, enum guest_event event, char *why, size_t why_s
     int error = guest_check_idle(guest, why, why_size);
     if (!error && !known)
         error = load_for_start(guest, why, why_size);
+    if (!error && !rescue && event == GUEST_EV_START)
+        error = guest_check_unique(guest, &guest->conf, why, why_size);
     return error ? error : guest_may_start(guest, &guest->conf, why, why_size);
 }
 
@@ -293,7 +295,7 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
 {
     bool start = event == GUEST_EV_START || event == GUEST_EV_START_OWNED;
     assert(event <= GUEST_EV_RESUME);
-    int error = start && guest_is_down(guest) ? check_start(guest, event, why, why_size) : 0;
+    int error = start && guest_is_down(guest) ? check_start(guest, event, rescue, why, why_size) : 0;
     if (error)
         return error;
     char text[160], by_before[sizeof guest->by];
@@ -460,6 +462,15 @@ guest_may_start(const struct guest *guest, const struct guest_conf *conf, char *
     if (!config->ops || !config->ops->may_start)
         return 0;
     return config->ops->may_start(config->context, guest->volume, conf, why, why_size);
+}
+
+int
+guest_check_unique(const struct guest *guest, const struct guest_conf *conf, char *why, size_t why_size)
+{
+    const struct guest_host_config *config = &guest->host->config;
+    if (!config->ops || !config->ops->is_unique)
+        return 0;
+    return config->ops->is_unique(config->context, guest->volume, conf, why, why_size);
 }
 
 bool

@@ -51,6 +51,9 @@ struct guest_host_ops {
     bool (*closed)(void *context, char *why, size_t why_size);
     /* May the guest start (or come) here: zones, capacity.  Returns 0, or BOT_EZONE or BOT_EREFUSED with 'why'. */
     int (*may_start)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    /* Whether no other guest has its UUID or a MAC address of it: 0, or BOT_EREFUSED with 'why'.  Not
+     * asked for failover and migration, which add no second guest. */
+    int (*is_unique)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
     /* The guest has changed from state 'before'.  No wishes from within. */
     void (*changed)(void *context, struct guest *guest, enum guest_state before);
     /* QEMU died; 'again': it is started again. */
@@ -200,6 +203,9 @@ int guest_free_record(struct guest *guest, char *why, size_t why_size) BOT_CHECK
 /* Would a guest with 'conf' be allowed to start here?  As guest_host_ops.may_start. */
 int guest_may_start(const struct guest *guest, const struct guest_conf *conf, char *why,
                     size_t why_size) BOT_CHECK_RESULT;
+/* As guest_host_ops.is_unique. */
+int guest_check_unique(const struct guest *guest, const struct guest_conf *conf, char *why,
+                       size_t why_size) BOT_CHECK_RESULT;
 /* Whether it is down and nothing is planned or in progress for it on this host. */
 bool guest_is_idle(const struct guest *guest);
 /* Its definition was removed, or it is idle: it is forgotten when it is not needed any more. */

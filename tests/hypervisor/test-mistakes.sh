@@ -99,4 +99,23 @@ expect 0 "web: stopped" a stop web
 mv "$web" "$web.old"
 mv "$web.old" "$web"
 
+echo "# a copied folder"
+has_alarm() { grep -q "$2" <("$1" status); }
+has_no_alarm() { ! has_alarm "$@"; }
+copy=$dir/b/volume/vms/copy
+cp -a "$web" "$copy"
+sed -i 's/^name = .*/name = copy/' "$copy/guest.conf"
+expect 3 "has the same UUID as guest web on volume here" b start copy
+expect 0 "web: running" a start web
+expect 3 "has the same UUID as guest web" b start copy
+wait_until has_alarm a "guests copy on volume here and web on volume here have the same UUID"
+sed -i "s/^uuid = .*/uuid = $(</proc/sys/kernel/random/uuid)/" "$copy/guest.conf"
+wait_until has_no_alarm a "same UUID"
+expect 3 "52:54:00:00:00:01 is in use on network lan by guest web on host alpha" b start copy
+expect 0 "" b set copy nic.0.mac=
+expect 0 "copy: running" b start copy
+expect 0 "" b stop copy
+expect 0 "" b delete copy --yes
+expect 0 "web: stopped" a stop web
+
 echo "ok"
