@@ -19,6 +19,7 @@ struct guests {
     struct failover *failover;
     struct rejoin *rejoin;
     struct net_lease *net_lease;
+    struct guests_watch *watch;
     struct maintenance maintenance;
     struct run_record_rpc record;
     struct move *moves;                 /* guests_migrate.c */

@@ -3,6 +3,7 @@
 #include "daemon/guests_private.h"
 
 #include "daemon/guests_identity.h"
+#include "daemon/guests_watch.h"
 #include "daemon/net_lease.h"
 #include "api/news.h"
 #include "base/table.h"
@@ -108,6 +109,7 @@ guests_add_status(void *self, json_t *status)
     if (!failover_is_armed(guests->failover))
         agent_alarm(status, "failover is disarmed on this host");
     guest_host_each(guests->host, alarm_guest, status);
+    guests_watch_alarms(guests->watch, status);
     guests_identity_alarms(guests, status);
     add_maintenance(guests, status);
     add_alarms(guests, status);

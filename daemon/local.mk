@@ -14,6 +14,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests_private.h \
 	daemon/guests_report.c \
 	daemon/guests_status.c \
+	daemon/guests_watch.c daemon/guests_watch.h \
 	daemon/logfile.c daemon/logfile.h \
 	daemon/maintenance.c daemon/maintenance.h \
 	daemon/net_lease.c daemon/net_lease.h \

@@ -12,6 +12,7 @@
 
 #include "daemon/guests_identity.h"
 #include "daemon/guests_private.h"
+#include "daemon/guests_watch.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
 #include "api/news.h"
@@ -419,6 +420,7 @@ close_part(void *self)
         guest_host_stop_looking(guests->host);
     volumes_close(guests->agent->volumes);
     guests->agent->volumes = NULL;
+    guests_watch_close(guests->watch);
     guest_host_close(guests->host);
     guests_close_moves(guests);
     guests_close_evacuation(guests);
@@ -502,6 +504,8 @@ open_part(struct agent *agent, void **ret_self)
     if (!error)
         error = open_hypervisor(guests);
     if (!error)
+        error = guests_watch_open(agent->loop, guests->host, &guests->watch);
+    if (!error)
         error = rejoin_open(agent, guests->host, &guests->rejoin);
     /* Nothing comes from the volumes before the loop runs, so what their callbacks use may follow. */
     if (!error)
@@ -543,7 +547,15 @@ on_report(void *self, json_t *report)
     guests_identity_report(self, report);
 }
 
+static void
+on_inventory(void *self, const struct inventory_table *table)
+{
+    struct guests *guests = self;
+    guests_tidy(guests, table);
+    guests_watch_tick(guests->watch);
+}
+
 const struct agent_part part_guests = {
     .name = "guests", .open = open_part, .close = close_part, .network = on_network, .channel = on_channel, .hint = on_hint,
-    .status = guests_add_status, .report = on_report, .inventory = guests_tidy,
+    .status = guests_add_status, .report = on_report, .inventory = on_inventory,
 };

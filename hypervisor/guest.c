@@ -79,7 +79,7 @@ guest_perform(struct guest *guest, unsigned actions)
     if (actions & GUEST_DO_READ_RECORD)
         guest_read_record(guest);
     if (actions & (GUEST_DO_LAUNCH | GUEST_DO_LAUNCH_INCOMING))
-        guest_own_and_launch(guest, actions & GUEST_DO_LAUNCH_INCOMING);
+        guest_eject_and_launch(guest, actions & GUEST_DO_LAUNCH_INCOMING);
     if (actions & GUEST_DO_CONNECT)
         guest_connect(guest);
     if (actions & GUEST_DO_RESET)
@@ -262,12 +262,18 @@ guest_check_idle(const struct guest *guest, char *why, size_t why_size)
     return error;
 }
 
-/* Takes guest.conf for the next start. */
+/* Takes the definition for the next start: guest.conf, but for a rescue what the guest ran with. */
 static int
-load_for_start(struct guest *guest, char *why, size_t why_size)
+load_for_start(struct guest *guest, bool rescue, char *why, size_t why_size)
 {
+    const struct guest_look *look = rescue ? guest_files_see(guest->host, guest->volume, guest->name) : NULL;
+    if (look && look->restart) {
+        guest->conf = *look->restart;
+        guest->machine.shutdown_ms = (uint32_t)guest->conf.shutdown_timeout_ms;
+        return 0;
+    }
     int error = guest_reload(guest, why, why_size);
-    const struct guest_look *look = error ? NULL : guest_files_see(guest->host, guest->volume, guest->name);
+    look = error ? NULL : guest_files_see(guest->host, guest->volume, guest->name);
     if (!look || !look->not_raw)
         return error;
     snprintf(why, why_size, "guest %s: %s", guest->name, look->not_raw);
@@ -283,7 +289,7 @@ check_start(struct guest *guest, enum guest_event event, bool rescue, char *why,
     /* First of all: the record of a guest that runs here after all is not touched. */
     int error = guest_check_idle(guest, why, why_size);
     if (!error && !known)
-        error = load_for_start(guest, why, why_size);
+        error = load_for_start(guest, rescue, why, why_size);
     if (!error && !rescue && event == GUEST_EV_START)
         error = guest_check_unique(guest, &guest->conf, why, why_size);
     return error ? error : guest_may_start(guest, &guest->conf, why, why_size);

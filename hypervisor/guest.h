@@ -155,7 +155,8 @@ int guest_wish_by(struct guest *guest, enum guest_event event, const char *by, g
     BOT_CHECK_RESULT;
 
 /*
- * START of a guest that was wanted when its host, or the volume, was lost, as guest_wish(); 'by' as in guest_set_by().  Its run record decides:
+ * START of a guest that was wanted when its host, or the volume, was lost, as guest_wish(); 'by' as in guest_set_by().  It gets the
+ * definition that it ran with, whatever guest.conf says by now (guest_folder_for_restart()).  Its run record decides:
  * if somebody has stopped it since, it ends with BOT_ESTALE.  Should it not come to run here, it stays wanted, and is tried elsewhere;
  * unless a person stops it meanwhile.
  */

@@ -106,6 +106,7 @@ look_closely(struct guest_look *look)
     for (unsigned n = 0; n < GUEST_DISKS_MAX && !look->conf_error && !look->not_raw; n++)
         if (guest_folder_check_disk(directory, &look->conf, n, why, sizeof why))
             look->not_raw = strdup(why);
+    look->restart = guest_folder_for_restart(directory, look->name, look->conf_error ? NULL : &look->conf);
 }
 
 static void
@@ -160,6 +161,7 @@ looks_free(struct guest_look *list)
         next = list->next;
         free(list->wrong);
         free(list->not_raw);
+        free(list->restart);
         free(list);
     }
 }

@@ -27,6 +27,7 @@ struct guest_look {
     char *wrong;                    /* what is wrong with it, a line each; NULL: nothing */
     struct guest_conf conf;         /* if conf_error is 0 */
     char *not_raw;                  /* why a disk cannot be used; only if it was looked at by name */
+    struct guest_conf *restart;     /* likewise: guest_folder_for_restart(); NULL: 'conf' must do */
     struct guest_look_disk {
         bool there;
         uint64_t size_bytes, used_bytes;

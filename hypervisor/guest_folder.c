@@ -42,6 +42,42 @@ guest_folder_last_started(const char *folder)
     return conf;
 }
 
+bool
+guest_folder_lacks(const char *folder, const char *file)
+{
+    char path[GUEST_FOLDER_PATH_SIZE];
+    return *file && access(guest_folder_path(folder, file, path), F_OK) &&
+           (errno == ENOENT || errno == ENOTDIR);
+}
+
+/* An absolute path is left to QEMU: its filesystem may hang. */
+static bool
+lacks_own(const char *folder, const char *file)
+{
+    return *file != '/' && guest_folder_lacks(folder, file);
+}
+
+struct guest_conf *
+guest_folder_for_restart(const char *folder, const char *name, const struct guest_conf *edited)
+{
+    struct guest_conf *conf = guest_folder_last_started(folder);
+    bool usable = conf && !strcmp(conf->name, name) && !lacks_own(folder, conf->boot_kernel) &&
+                  !lacks_own(folder, conf->boot_initrd);
+    for (unsigned n = 0; usable && n < GUEST_DISKS_MAX; n++)
+        usable = !lacks_own(folder, conf->disks[n].file);
+    if (!usable) {
+        free(conf);
+        return NULL;
+    }
+    if (edited) {
+        conf->failover = edited->failover;
+        conf->failover_priority = edited->failover_priority;
+        conf->failover_limit = edited->failover_limit;
+        memcpy(conf->failover_hosts, edited->failover_hosts, sizeof conf->failover_hosts);
+    }
+    return conf;
+}
+
 /* Whether the guest last ran with 'file' under a release that did not mark disks. */
 static bool
 was_used_unmarked(const char *folder, const char *file)

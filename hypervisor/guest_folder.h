@@ -17,6 +17,14 @@ const char *guest_folder_path(const char *folder, const char *file,
 /* Returns the definition that the guest was last started with (to be freed), or NULL. */
 struct guest_conf *guest_folder_last_started(const char *folder);
 
+/* Returns the definition for a restart after a failure (to be freed): the one that guest 'name' was
+ * last started with, and the failover keys of 'edited' (its guest.conf; NULL: that is invalid).
+ * NULL if there is none, or if a disk or the kernel of it is gone. */
+struct guest_conf *guest_folder_for_restart(const char *folder, const char *name,
+                                            const struct guest_conf *edited);
+/* Whether 'file' is set and does not exist. */
+bool guest_folder_lacks(const char *folder, const char *file);
+
 /* Returns 0, or BOT_ECONFIG with format and remedy in 'why' if disk 'n' is not a raw image. */
 int guest_folder_check_disk(const char *folder, const struct guest_conf *conf, unsigned n,
                             char *why, size_t why_size) BOT_CHECK_RESULT;

@@ -114,6 +114,7 @@ guest_host_close(struct guest_host *host)
         return;
     guest_host_stop_looking(host);
     (void)qb_loop_timer_del(host->loop, host->timer);
+    worker_close(host->media_worker);
     while (host->guests)
         guest_free(host->guests);
     while (host->volumes) {

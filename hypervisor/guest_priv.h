@@ -103,6 +103,7 @@ struct guest_host {
     struct guest_volume *volumes;
     struct looking *lookings;           /* guest_files.c: who waits for volumes */
     uint64_t look_id;
+    struct worker *media_worker;        /* guest_media.c; NULL: not needed yet */
     struct files_work *works;           /* guest_files.c: what volumes' threads do */
     const struct guest_look *looks;     /* what was seen, while 'looked' */
     bool looked;
@@ -151,6 +152,8 @@ void guest_tell_wanted(struct guest *guest);
 /* Begins to keep the resolved configuration with the record. */
 int guest_keep_config(struct guest *guest) BOT_CHECK_RESULT;
 
+/* guest_media.c: before a restart, empties the drives whose image is gone; then launches. */
+void guest_eject_and_launch(struct guest *guest, bool incoming);
 /* guest_own.c: gives the disks to QEMU's user, then launches; LAUNCH_FAILED follows if that fails. */
 void guest_own_and_launch(struct guest *guest, bool incoming);
 /* guest_disks.c: has disks served past QEMU, then launches; LAUNCH_FAILED follows if that fails. */

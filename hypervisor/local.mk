@@ -11,6 +11,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
 	hypervisor/guest_launch.c \
+	hypervisor/guest_media.c \
 	hypervisor/guest_own.c \
 	hypervisor/guest_priv.h \
 	hypervisor/guest_qmp.h \

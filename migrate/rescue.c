@@ -221,17 +221,18 @@ struct placing {
     size_t guest_count, host_count;
 };
 
-/* What one guest needs, from its definition on the volume, as looked at. */
+/* What one guest needs, from the definition that it will be started with, as looked at. */
 static bool
 describe_guest(const struct rescue *rescue, const struct volume *volume, const char *name, struct place_guest *ret_guest,
                struct place_names *names, uint64_t *ret_limit)
 {
     const struct guest_look *look = guest_host_looked(rescue->config.guests, volume->mount_point, name);
-    if (!look || look->error || look->conf_error)
+    if (!look || look->error || (look->conf_error && !look->restart))
         return false;
-    place_describe(&look->conf, volume->zone, names, ret_guest);
+    const struct guest_conf *conf = look->restart ? look->restart : &look->conf;
+    place_describe(conf, volume->zone, names, ret_guest);
     snprintf(ret_guest->name, sizeof ret_guest->name, "%s", name);
-    *ret_limit = look->conf.failover_limit;
+    *ret_limit = conf->failover_limit;
     return true;
 }
 

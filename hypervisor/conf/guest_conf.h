@@ -40,6 +40,7 @@ enum guest_display { GUEST_DISPLAY_VNC, GUEST_DISPLAY_NONE };
 enum guest_bus { GUEST_BUS_VIRTIO_BLK, GUEST_BUS_SCSI, GUEST_BUS_SATA, GUEST_BUS_IDE };
 enum guest_backend { GUEST_BACKEND_FILE, GUEST_BACKEND_VHOST_USER, GUEST_BACKEND_KERNEL };
 enum guest_format { GUEST_FORMAT_CHECK, GUEST_FORMAT_RAW };
+enum guest_media { GUEST_MEDIA_INSERTED, GUEST_MEDIA_EJECTED };
 enum guest_on_error { GUEST_ON_ERROR_STOP, GUEST_ON_ERROR_REPORT };
 enum guest_nic_model { GUEST_NIC_VIRTIO, GUEST_NIC_E1000E, GUEST_NIC_E1000, GUEST_NIC_RTL8139 };
 enum guest_link { GUEST_LINK_UP, GUEST_LINK_DOWN };
@@ -65,6 +66,7 @@ struct guest_disk {
 struct guest_cdrom {
     bool present;
     char file[GUEST_PATH_SIZE];     /* absolute, or relative to the guest's directory */
+    enum guest_media media;
 };
 
 struct guest_nic {

@@ -93,6 +93,7 @@ static const struct guest_key disk_keys[] = {
 
 static const struct guest_key cdrom_keys[] = {
     { "file", GUEST_KEY_PATH, FIELD(guest_cdrom, file) },
+    { "media", GUEST_KEY_WORD, FIELD(guest_cdrom, media), .words = "inserted|ejected", .later = true },
 };
 
 static const struct guest_key nic_keys[] = {

@@ -443,8 +443,10 @@ add_disks(struct builder *builder)
             continue;
         char node[32], path[4096];
         snprintf(node, sizeof node, "cdrom%u", n);
-        add_file_node(builder, node, guest_path(builder, conf->cdroms[n].file, path, sizeof path), true, false);
-        json_t *device = json_pack("{s:s, s:s, s:s}", "driver", "ide-cd", "id", node, "drive", node);
+        bool inserted = conf->cdroms[n].media == GUEST_MEDIA_INSERTED;
+        if (inserted)
+            add_file_node(builder, node, guest_path(builder, conf->cdroms[n].file, path, sizeof path), true, false);
+        json_t *device = json_pack("{s:s, s:s, s:s*}", "driver", "ide-cd", "id", node, "drive", inserted ? node : NULL);
         set_ata_place(builder, device);
         set_bootindex(builder, device, "cdrom", n);
         add_json(builder, "-device", device);

@@ -118,4 +118,33 @@ expect 0 "" b stop copy
 expect 0 "" b delete copy --yes
 expect 0 "web: stopped" a stop web
 
+echo "# edits behind a running guest, whose QEMU and then whose host dies"
+truncate -s 1M "$web/one.iso" "$web/two.iso"
+expect 0 "" a set web cdrom.0.file=one.iso cdrom.1.file=two.iso
+expect 0 "web: running" a start web
+process() { jq -e .pid "$dir/$1/run/botella/guests/web/state.json"; }
+runs_on() { grep -q "^web  *running .*$2" <("$1" list); }
+rm "$web/one.iso"
+wait_until has_alarm b "guest web: CD image one.iso is missing"
+old=$(process a)
+kill -9 "$old"
+is_restarted() { [[ $(process a) != "$old" ]] && runs_on a alpha; }
+wait_until is_restarted
+expect 0 "" a set web memory=1T nic.0.network=typo
+rm "$web/two.iso"
+echo "memroy = 1G" >>"$web/guest.conf"
+sync "$web/guest.conf"
+wait_until has_alarm b "guest web has an invalid guest.conf"
+old=$(process a)
+supervisor=$(a volume show here --json | jq '.supervisor // empty, .pid')
+kill_hard a
+# shellcheck disable=SC2086 # one or two numbers
+kill -9 $supervisor "$old"
+wait_until runs_on b beta
+[[ $(jq -r '.conf | .memory, ."cdrom.1.media"' "$dir/b/volume/vms/web/run.json" | xargs) == \
+    "64M ejected" ]] || fail "not the definition that it ran with"
+sed -i /memroy/d "$dir/b/volume/vms/web/guest.conf"
+wait_until has_no_alarm b "invalid guest.conf"
+expect 0 "web: stopped" b stop web
+
 echo "ok"
