@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Snapshots and clones of guests, on the host that runs the guest if there is one, and the definition of a clone.
+ * Snapshots and clones of guests, on the host that runs the guest if there is one, and the definitions that go with them.
  *
  *      dispatcher -> snapshot.list of the volume -> its snapshot.create, delete, diff, clone or rollback
  *
@@ -8,11 +8,13 @@
  */
 #include "daemon/parts.h"
 
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_clone.h"
+#include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -42,10 +44,11 @@ struct ask {
     char asked[37];                     /* the one that is */
     char label[64], uuid[37], mount_point[VOLUME_PATH_SIZE];    /* the guest's volume; "" until it is found */
     json_t *list;                       /* its snapshots */
-    char *text;                         /* clone: its definition */
+    char *text;                         /* clone, rollback: the definition to write; NULL: none */
     int error;                          /* of the worker */
     char why[1024];
     json_t *result;
+    bool has_definition;                /* create, rollback: guest.conf was saved, restored */
 };
 
 static void
@@ -101,6 +104,8 @@ finish(struct ask *ask)
         json_object_set_new(result, "snapshot", json_string(ask->snapshot));
     if (is(ask, "snapshot.clone"))
         json_object_set(result, "clone", json_object_get(ask->args, "to"));
+    if (is(ask, "snapshot.create") || is(ask, "snapshot.rollback"))
+        json_object_set_new(result, "definition", json_boolean(ask->has_definition));
     tell(ask);
     rpc_request_result(ask->request, result);
     ask_free(ask);
@@ -121,11 +126,35 @@ owner_shown(void *data, const struct rpc_answer *answer)
         REFUSE(ask, BOT_ELOCKED, "guest %s is moving to another host; try again", ask->guest);
 }
 
+static struct guest_snapshot
+snapshot_of(const struct ask *ask)
+{
+    return (struct guest_snapshot){ ask->mount_point, ask->guest, ask->snapshot };
+}
+
+/* On the worker, after the volume has done its part. */
 static void
 define(void *data)
 {
     struct ask *ask = data;
-    ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
+    const struct guest_snapshot snapshot = snapshot_of(ask);
+    if (is(ask, "snapshot.clone")) {
+        ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
+    } else if (is(ask, "snapshot.delete")) {
+        guest_snapshot_forget(&snapshot);
+    } else if (is(ask, "snapshot.create")) {
+        int error = guest_snapshot_save(&snapshot, json_object_get(ask->result, "files"));
+        ask->has_definition = !error;
+        if (error)
+            log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s", ask->guest, ask->snapshot,
+                     bot_strerror(error));
+    } else if (ask->text) {
+        ask->error = guest_snapshot_restore(&snapshot, ask->text);
+        ask->has_definition = !ask->error;
+        if (ask->error)
+            snprintf(ask->why, sizeof ask->why, "guest %s: its disks were rolled back, but not its guest.conf: %s; repeat the rollback",
+                     ask->guest, bot_strerror(ask->error));
+    }
 }
 
 static void
@@ -159,8 +188,8 @@ done(void *data, const struct rpc_answer *answer)
     else if (answer->error)
         REFUSE(ask, answer->error, "guest %s: %s", ask->guest, answer->message);
     else {
-        ask->result = json_incref(answer->result);
-        if (!ask->text)
+        ask->result = json_deep_copy(answer->result);
+        if (is(ask, "snapshot.diff"))
             finish(ask);
         else if (worker_submit(ask->part->worker, define, defined, ask_free, ask))
             REFUSE(ask, -ENOMEM, "out of memory");
@@ -180,13 +209,39 @@ act(struct ask *ask)
                                                      "snapshot", ask->snapshot, "running", true));
 }
 
-/* --- a clone's definition ------------------------------------------------------------------------------------------------------- */
+/* --- the definition that a clone or a rollback needs ---------------------------------------------------------------------------- */
 
+static const json_t *find(const struct ask *ask, const char *name);
+
+/* On the worker. */
 static void
 prepare(void *data)
 {
     struct ask *ask = data;
-    ask->error = guest_clone_text(ask->mount_point, ask->guest, rpc_args_text(ask->args, "to"), &ask->text, ask->why, sizeof ask->why);
+    const struct guest_snapshot snapshot = snapshot_of(ask);
+    const char *to = rpc_args_text(ask->args, "to");
+    uint8_t uuid[16];
+    if (ask->snapshot[0])
+        ask->error = guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->why,
+                                         sizeof ask->why);
+    if (ask->error || !is(ask, "snapshot.clone"))
+        return;
+    CLEANUP_FREE char *saved = ask->text;
+    ask->text = NULL;
+    ask->error = saved ? guest_clone_conf(saved, to, ask->snapshot, &ask->text, uuid, ask->why, sizeof ask->why)
+                       : guest_clone_text(ask->mount_point, ask->guest, to, &ask->text, ask->why, sizeof ask->why);
+}
+
+static void
+act_or_tell(struct ask *ask)
+{
+    if (!json_is_true(json_object_get(ask->args, "dry_run"))) {
+        act(ask);
+        return;
+    }
+    rpc_request_result(ask->request, json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot",
+                                               ask->snapshot, "dry_run", true));
+    ask_free(ask);
 }
 
 static void
@@ -194,9 +249,9 @@ prepared(void *data)
 {
     struct ask *ask = data;
     if (ask->error)
-        REFUSE(ask, ask->error, "guest %s cannot be cloned: %s", ask->guest, ask->why);
+        REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest, is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);
     else
-        act(ask);
+        act_or_tell(ask);
 }
 
 /* --- what can be said before ------------------------------------------------------------------------------------------------------ */
@@ -268,12 +323,8 @@ proceed(struct ask *ask)
     const struct inventory_entry *entry = inventory_table_find(table, ask->uuid, ask->guest);
     if (is(ask, "snapshot.rollback") && entry && inventory_holds(table, entry, table->self)) {
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, table->self);
-    } else if (json_is_true(json_object_get(ask->args, "dry_run"))) {
-        rpc_request_result(ask->request, json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot",
-                                                   ask->snapshot, "dry_run", true));
-        ask_free(ask);
-    } else if (!is(ask, "snapshot.clone")) {
-        act(ask);
+    } else if (!is(ask, "snapshot.clone") && !is(ask, "snapshot.rollback")) {
+        act_or_tell(ask);
     } else if (worker_submit(ask->part->worker, prepare, prepared, ask_free, ask)) {
         REFUSE(ask, -ENOMEM, "out of memory");
     }

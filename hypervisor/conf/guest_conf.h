@@ -22,6 +22,7 @@
 
 #define GUEST_CONF_VERSION 1
 #define GUEST_CONF_NAME "guest.conf"
+#define GUEST_SNAPSHOT_PREFIX ".snapshot-"  /* of the files beside it that hold its earlier versions */
 #define GUEST_CONF_BYTES_MAX (256 * 1024)
 
 #define GUEST_NAME_SIZE 64

@@ -232,9 +232,10 @@ is_in(const json_t *paths, const char *path)
     return false;
 }
 
-/* What else is in the folder: nobody has named it, so it stays, and is told; unless 'all' is to go. */
+/* What else is in the folder: nobody has named it, so it stays, and is told; unless all is to go.  The
+ * definitions in snapshots go with the disks. */
 static int
-look_after_rest(const char *directory, bool all, bool dry_run, json_t *removed, json_t *left, char *why, size_t why_size)
+look_after_rest(const char *directory, enum guest_undefine_what what, bool dry_run, json_t *removed, json_t *left, char *why, size_t why_size)
 {
     char path[PATH_SIZE];
     const struct dirent *entry;
@@ -248,12 +249,14 @@ look_after_rest(const char *directory, bool all, bool dry_run, json_t *removed, 
         if (!strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, GUEST_CONF_NAME) || !strcmp(name, RUN_RECORD_NAME) ||
             is_in(removed, path))
             continue;
-        if (all && !dry_run)
+        bool of_snapshot = !strncmp(name, GUEST_SNAPSHOT_PREFIX, strlen(GUEST_SNAPSHOT_PREFIX));
+        bool goes = what == GUEST_UNDEFINE_ALL || (what == GUEST_UNDEFINE_DISKS && of_snapshot);
+        if (goes && !dry_run)
             error = remove_tree(dirfd(dir), name);
         if (error)
             (void)complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
         else
-            (void)json_array_append_new(all ? removed : left, rpc_json_text(path));
+            (void)json_array_append_new(goes ? removed : left, rpc_json_text(path));
     }
     closedir(dir);
     return error;
@@ -275,7 +278,7 @@ guest_undefine(const char *volume, const char *name, const struct guest_conf *co
             error = remove_one(path, dry_run, removed, why, why_size);
         }
     if (!error)
-        error = look_after_rest(directory, what == GUEST_UNDEFINE_ALL, dry_run, removed, left, why, why_size);
+        error = look_after_rest(directory, what, dry_run, removed, left, why, why_size);
     json_t *files = json_pack("{s:o, s:o}", "removed", removed, "left", left);
     if (error) {
         json_decref(files);

@@ -118,6 +118,37 @@ expect 0 "" b stop copy
 expect 0 "" b delete copy --yes
 expect 0 "web: stopped" a stop web
 
+echo "# a snapshot is the whole guest"
+db=$dir/a/volume/vms/db
+expect 0 "" a create db memory=64M --disk 1M
+truncate -s 1M "$db/disk1.img"
+expect 0 "" a set db disk.1.file=disk1.img
+cp "$db/guest.conf" "$dir/monday.conf"
+expect 0 "of 2 files" a snapshot create db monday
+echo new >"$db/new.img"
+expect 1 "not permitted" mv "$db/new.img" "$db/disk0.img"
+expect 1 "not permitted" rm "$dir/b/volume/vms/db/disk1.img"
+expect 1 "not permitted" mv "$db/disk1.img" "$dir/a/volume/"
+cp "$db/new.img" "$db/disk0.img"
+rm "$db/new.img"
+expect 0 "" a set db memory=128M disk.1.file=
+expect 0 "" b clone db old --snapshot monday
+grep -qx "memory = 64M" "$db/../old/guest.conf" || fail "the clone has today's definition"
+expect 0 "" b rollback db monday --yes
+cmp "$db/guest.conf" "$dir/monday.conf" || fail "the definition was not rolled back"
+[[ $(stat -c %s "$db/disk0.img") == 1048576 ]] || fail "the disk was not rolled back"
+expect 0 "" a snapshot create db tuesday
+expect 0 "" a snapshot delete "$db/disk1.img" monday
+expect 3 "disk1.img is missing from it" a rollback db monday --yes
+expect 0 "" a snapshot delete db monday
+[[ ! -e $db/.snapshot-monday.json ]] || fail "a deleted snapshot has left its definition"
+rm "$db/guest.conf" "$db/disk1.img" "$db/.snapshot-tuesday.json" # as an earlier release allowed
+cp "$dir/monday.conf" "$db/guest.conf"
+expect 3 "disk1.img is missing from it" a rollback db tuesday --yes
+expect 0 "" a snapshot create db wednesday
+expect 0 "" a delete db --yes
+[[ ! -e $db ]] || fail "a deleted guest has left $(ls -A "$db")"
+
 echo "# edits behind a running guest, whose QEMU and then whose host dies"
 truncate -s 1M "$web/one.iso" "$web/two.iso"
 expect 0 "" a set web cdrom.0.file=one.iso cdrom.1.file=two.iso

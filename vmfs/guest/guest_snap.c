@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Snapshots and clones of guests.  A guest's snapshot is one of each file in vms/NAME that is part of its state (disks, and whatever else
- * it writes), taken in one instant under one name.  Its definition and its run record are not part of it: they are not what the
- * guest is, but what is wanted of it.
+ * it writes), taken in one instant under one name.  Its run record is not part of it, and its definition is
+ * saved by botellad (hypervisor/guest_snapshot.h).
  *
  * Failure modes: a clone that cannot be finished is taken away again; a host that dies meanwhile leaves vms/CLONE without a definition,
  * which is no guest.  Rolling back holds the run record, so that nobody starts the guest; if it is interrupted the disks cannot be opened

@@ -16,11 +16,13 @@
 #include <dirent.h>
 #include <endian.h>
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #define GUESTS_DIR "vms"
 #define RUN_NAME "run.json"
 #define CONF_NAME "guest.conf"
+#define SAVED_NAME ".snapshot-%s.json" /* hypervisor/guest_snapshot.h */
 
 /* What the run record in a folder says; all false if there is none. */
 struct use {
@@ -33,6 +35,13 @@ read_flags(const struct vmfs_tree *tree, void *arg)
 {
     *(uint32_t *)arg = le32toh(tree->inode->inode->flags);
     return 0;
+}
+
+static bool
+is_disk(struct vmfs_inode *inode)
+{
+    uint32_t flags = 0;
+    return !vmfs_inode_read(inode, read_flags, &flags) && (flags & VMFS_INODE_GUEST_DISK);
 }
 
 static int
@@ -93,7 +102,6 @@ static bool
 is_needed(struct vmfs_inode *dir, const char *name, struct vmfs_inode *inode, bool is_dir,
           enum vmfs_name_change change)
 {
-    uint32_t flags = 0;
     if (is_dir && dir->number == vmfs_root(dir->vol) && !strcmp(name, GUESTS_DIR))
         return any_guest_runs(dir->vol);
     if (is_dir)
@@ -104,8 +112,40 @@ is_needed(struct vmfs_inode *dir, const char *name, struct vmfs_inode *inode, bo
     if (!use.held || !strcmp(name, RUN_NAME))
         return use.held;
     /* A guest that is shutting down is no longer wanted, but has its disks open. */
-    return !vmfs_inode_read(inode, read_flags, &flags) && (flags & VMFS_INODE_GUEST_DISK) &&
-           (use.wanted || vmfs_inode_is_open(inode));
+    return is_disk(inode) && (use.wanted || vmfs_inode_is_open(inode));
+}
+
+/* A file that is no disk counts only where botellad has recorded it with the definition. */
+static bool
+is_part_of(struct vmfs_inode *dir, struct vmfs_inode *inode, const char *snapshot)
+{
+    char saved[VMFS_NAME_MAX + 1];
+    struct vmfs_dirent entry;
+    if (snapshot[0] == '.') /* only there while a clone is made */
+        return false;
+    snprintf(saved, sizeof saved, SAVED_NAME, snapshot);
+    return is_disk(inode) || !vmfs_name_find(dir, saved, &entry);
+}
+
+/* Snapshots live in their files.  They are given up with the guest, whose guest.conf goes first. */
+static bool
+holds_guest_snapshot(struct vmfs_inode *dir, const char *name, struct vmfs_inode *inode)
+{
+    CLEANUP_FREE struct vmfs_snapshot_info *infos = NULL;
+    struct vmfs_dirent conf;
+    struct vmfs_inode *guests;
+    unsigned count = 0;
+    uint64_t parent;
+    if (name[0] == '.' || !strcmp(name, CONF_NAME) || vmfs_name_find(dir, CONF_NAME, &conf) ||
+        vmfs_snapshot_list(inode, &infos, &count))
+        return false;
+    while (count && !is_part_of(dir, inode, infos[count - 1].name))
+        count--;
+    if (!count || vmfs_parent(dir, &parent) || vmfs_walk(dir->vol, GUESTS_DIR, &guests))
+        return false;
+    bool of_guest = guests->number == parent;
+    vmfs_inode_put(guests);
+    return of_guest;
 }
 
 int
@@ -126,6 +166,10 @@ vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_di
         log_note("volume %s: %s is in use by a running guest: not removed or renamed",
                  dir->vol->super.label, name);
         err = -EBUSY;
+    } else if (!is_dir && holds_guest_snapshot(dir, name, inode)) {
+        log_note("volume %s: %s is part of a guest's snapshots: not removed or renamed",
+                 dir->vol->super.label, name);
+        err = -EPERM;
     }
     vmfs_inode_put(inode);
     return err;

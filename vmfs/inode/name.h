@@ -27,7 +27,8 @@ void vmfs_name_dropped(const struct vmfs_access *gone);
 enum vmfs_name_change { VMFS_NAME_REMOVED, VMFS_NAME_RENAMED };
 
 /* guest/protect.c: whether 'name' in 'dir', which is 'entry', may be removed, or be either side of a
- * rename.  Returns 0, -EBUSY (a running guest needs it), or the error of finding that out. */
+ * rename.  Returns 0, -EBUSY (a running guest needs it), -EPERM (a guest's snapshot does), or
+ * the error of finding that out. */
 int vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_dirent *entry,
                       enum vmfs_name_change change) BOT_CHECK_RESULT;
 

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What a guest's snapshot holds besides the content of its files: the definition, and which files
+ * there were.  It is kept in VOLUME/vms/NAME/.snapshot-SNAPSHOT.json:
+ *
+ *      {"files": ["disk0.img"], "conf": "the text of guest.conf"}
+ *
+ * A snapshot may lack it: one of an earlier release, or one taken through mount.botella's socket.
+ * File I/O on a volume: not for the thread of a loop.
+ */
+#ifndef BOTELLA_HYPERVISOR_GUEST_SNAPSHOT_H
+#define BOTELLA_HYPERVISOR_GUEST_SNAPSHOT_H
+
+#include "base/err.h"
+
+#include <jansson.h>
+
+struct guest_snapshot {
+    const char *volume, *guest, *name; /* 'volume' is the mount point */
+};
+
+/* Saves the definition with the names in 'files'.  If guest.conf is invalid, the definition that
+ * the guest was last started with is saved.  Returns 0 or a negative error. */
+int guest_snapshot_save(const struct guest_snapshot *snapshot, json_t *files) BOT_CHECK_RESULT;
+/* Removes what was saved, if anything. */
+void guest_snapshot_forget(const struct guest_snapshot *snapshot);
+
+/* Checks that the snapshot is complete, given the 'files' that have it now ([{"file": NAME}]).
+ * '*ret_text' (to be freed) is the guest.conf to go with it, with the guest's present name and
+ * UUID; NULL if none was saved.  Returns 0, or a negative error with 'why'. */
+int guest_snapshot_load(const struct guest_snapshot *snapshot, const json_t *files, char **ret_text,
+                        char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Makes 'text' the guest's guest.conf. */
+int guest_snapshot_restore(const struct guest_snapshot *snapshot,
+                           const char *text) BOT_CHECK_RESULT;
+
+#endif
