@@ -3,6 +3,7 @@
 #include "cli/cmd/cmd.h"
 #include "cli/run.h"
 #include "base/table.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -62,8 +63,8 @@ int
 cmd_host_maintenance(struct command *command)
 {
     json_t *args, *result;
-    bool on = strcmp(command->args[1], "on") == 0;
-    if (!on && strcmp(command->args[1], "off") != 0)
+    bool on;
+    if (text_bool(command->args[1], &on))
         return command_fail(command, -EINVAL, "host maintenance: expected on or off, not %s", command->args[1]);
     int code = run_args(command, &args);
     if (code)

@@ -49,6 +49,12 @@ wait_until both_up
 wait_until a create web memory=64M nic.0.network=lan nic.0.mac=52-54-00-00-00-01 --disk "8 mb"
 web=$dir/a/volume/vms/web
 
+echo "# options as people type them"
+expect 0 "--disk 20480 has no unit, so it means bytes (20.0 KiB)" \
+    a create tiny memory=64M --disk 20480
+expect 0 "" a delete tiny --yes
+expect 0 "" a host maintenance alpha No
+
 echo "# an image in another format"
 write_qcow2_header "$web/other.img"
 expect 2 "qemu-img convert -f qcow2 -O raw other.img" a set web disk.1.file=other.img
