@@ -411,6 +411,8 @@ test_running_guest_keeps_its_names(void **state)
     assert_int_equal(vmfs_rename(dir, "new", dir, "disk1.img", RENAME_EXCHANGE), -EBUSY);
     assert_int_equal(vmfs_rename(guests, "vm1", guests, "vm2", 0), -EBUSY);
     assert_int_equal(vmfs_rename(dir, "new", dir, "guest.conf", 0), 0);
+    assert_int_equal(vmfs_setattr(w.disk_a, &(struct vmfs_setattr){ .set = VMFS_SET_SIZE }), -EBUSY);
+    assert_int_equal(vmfs_setattr(w.disk_a, &(struct vmfs_setattr){ .set = VMFS_SET_SIZE, .size = 1 << 20 }), 0);
     /* Shutting down, then being deleted. */
     assert_int_equal(vmfs_open(w.disk_a, true), 0);
     assert_int_equal(vmfs_guest_set_wanted(w.a.vol, "vm1", VMFS_WANTED_STOPPED, "root"), 0);

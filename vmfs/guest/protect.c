@@ -174,3 +174,34 @@ vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_di
     vmfs_inode_put(inode);
     return err;
 }
+
+struct facts {
+    bool is_disk;
+    uint64_t size, folder;
+};
+
+static int
+read_facts(const struct vmfs_tree *tree, void *arg)
+{
+    const struct vmfs_disk_inode *disk = tree->inode->inode;
+    *(struct facts *)arg = (struct facts){ le32toh(disk->flags) & VMFS_INODE_GUEST_DISK,
+                                           le64toh(disk->size), le64toh(disk->parent) };
+    return 0;
+}
+
+int
+vmfs_guest_allows_size(struct vmfs_inode *inode, uint64_t size)
+{
+    struct facts facts;
+    struct vmfs_inode *folder;
+    int err = vmfs_inode_read(inode, read_facts, &facts);
+    if (err || !facts.is_disk || size >= facts.size)
+        return err;
+    if (vmfs_in_hurry())
+        return -EAGAIN;
+    if (vmfs_inode_get(inode->vol, facts.folder, 0, &folder))
+        return 0;
+    bool wanted = use_of(folder).wanted;
+    vmfs_inode_put(folder);
+    return wanted ? -EBUSY : 0;
+}

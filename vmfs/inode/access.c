@@ -12,6 +12,7 @@
 #include "vmfs/space/group.h"
 #include "vmfs/space/metamap.h"
 #include "vmfs/meta/vlock.h"
+#include "vmfs/inode/name.h"
 #include "vmfs/inode/xattr.h"
 
 #include <assert.h>
@@ -434,7 +435,9 @@ int
 vmfs_setattr(struct vmfs_inode *inode, const struct vmfs_setattr *attr)
 {
     if (attr->set & VMFS_SET_SIZE) {
-        int err = vmfs_truncate(inode, attr->size);
+        int err = vmfs_guest_allows_size(inode, attr->size);
+        if (!err)
+            err = vmfs_truncate(inode, attr->size);
         if (err || attr->set == VMFS_SET_SIZE)
             return err;
     }

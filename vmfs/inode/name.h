@@ -31,5 +31,7 @@ enum vmfs_name_change { VMFS_NAME_REMOVED, VMFS_NAME_RENAMED };
  * the error of finding that out. */
 int vmfs_guest_allows(struct vmfs_inode *dir, const char *name, const struct vmfs_dirent *entry,
                       enum vmfs_name_change change) BOT_CHECK_RESULT;
+/* The same for a new size: a running guest's disk can only grow. */
+int vmfs_guest_allows_size(struct vmfs_inode *inode, uint64_t size) BOT_CHECK_RESULT;
 
 #endif
