@@ -162,6 +162,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/ctl_scrub.c \
 	vmfs/mount/ctl_snapshots.c \
 	vmfs/mount/ctl_usage.c \
+	vmfs/mount/exit_file.c vmfs/mount/exit_file.h \
 	vmfs/mount/fuse.c vmfs/mount/fuse.h \
 	vmfs/mount/fuse_data.c vmfs/mount/fuse_data.h \
 	vmfs/mount/fuse_flock.c \
@@ -177,10 +178,13 @@ mount_botella_SOURCES = \
 	vmfs/mount/mount_options.c vmfs/mount/mount_options.h \
 	vmfs/mount/netlease_nft.c \
 	vmfs/mount/remount.c vmfs/mount/remount.h \
-	vmfs/mount/supervisor.c vmfs/mount/supervisor.h
+	vmfs/mount/supervisor.c vmfs/mount/supervisor.h \
+	vmfs/mount/umount.c vmfs/mount/umount.h
 mount_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(FUSE_LIBS) $(MNL_LIBS) $(BASE_LIBS)
-# mount(8) looks for this one when it is told only where the volume is mounted: `mount -o remount,ro DIR`.
+EXTRA_DIST += vmfs/mount/link-helpers.sh
+# The helpers for a mounted volume: `mount -o remount,ro DIR` and `umount DIR`.
 install-exec-hook:
 	ln -sf mount.botella "$(DESTDIR)$(sbindir)/mount.fuse.botella"
+	ln -sf mount.botella "$(DESTDIR)$(sbindir)/umount.fuse.botella"
 uninstall-hook:
-	rm -f "$(DESTDIR)$(sbindir)/mount.fuse.botella"
+	rm -f "$(DESTDIR)$(sbindir)/mount.fuse.botella" "$(DESTDIR)$(sbindir)/umount.fuse.botella"

@@ -84,6 +84,12 @@ tests_vmfs_posix_SOURCES = tests/vmfs/posix.c tests/vmfs/posix.h tests/vmfs/posi
 	tests/vmfs/posix_locks.c tests/vmfs/posix_maps.c tests/vmfs/posix_modes.c tests/vmfs/posix_names.c \
 	tests/vmfs/posix_renames.c tests/vmfs/posix_space.c tests/vmfs/posix_times.c tests/vmfs/posix_xattrs.c
 
+# Real mounts, a few seconds each.
+vmfs_quick_mount_tests = tests/vmfs/test-umount.sh
+SYSTEM_TESTS += $(vmfs_quick_mount_tests)
+QUICK_SYSTEM_TESTS += $(vmfs_quick_mount_tests)
+EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh
+
 # The kernel's way past a mount, in a machine of its own.
 check_PROGRAMS += tests/vmfs/bypass-use
 tests_vmfs_bypass_use_SOURCES = tests/vmfs/bypass-use.c

@@ -409,6 +409,7 @@ vmfs_fuse_new(struct vmfs_volume *vol, const struct vmfs_fuse_options *options, 
     pthread_cond_init(&fuse->work, NULL);
     fuse_requests_open(&fuse->requests, options->relay);
     int err = vmfs_fuse_nodes_init(&fuse->nodes, vol, options->relay);
+    fuse->nodes.exit_file = options->exit_file;
     fuse->nodes.keeps_spans = options->keeps_spans;
     if (!err && options->device >= 0)
         err = reopen_all(fuse);

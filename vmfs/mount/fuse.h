@@ -13,11 +13,16 @@
 
 #include "vmfs/vmfs.h"
 
+/* Unlisted attributes of the root directory, through which the helpers of mount(8) and umount(8) reach the daemon. */
+#define VMFS_XATTR_SYNC      "trusted.botella.sync"         /* reading it makes all completed changes durable */
+#define VMFS_XATTR_EXIT_FILE "trusted.botella.exit-file"    /* the path of the exit file (exit_file.h) */
+
 struct vmfs_fuse;
 
 struct vmfs_fuse_options {
     const char *source;         /* shown as what is mounted */
     const char *mount_options;  /* more options for the kernel, "nosuid,noexec", or NULL */
+    const char *exit_file;      /* the value of VMFS_XATTR_EXIT_FILE, or NULL */
     bool keeps_spans;           /* locks of fcntl(2) hold between hosts: the kernel leaves them to us */
     bool debug;                 /* print every request */
     /* For the daemon after this one, and of the one before if 'device' (its /dev/fuse; becomes ours) is not -1.  NULL: there is none. */

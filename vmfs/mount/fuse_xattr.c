@@ -4,6 +4,7 @@
 #include "vmfs/mount/fuse_view.h"
 
 #include "base/scope.h"
+#include "vmfs/core.h"
 
 #include <errno.h>
 #include <string.h>
@@ -105,9 +106,25 @@ hide_names(fuse_ino_t node, char *names, size_t length)
     return length;
 }
 
+/* Answers if 'name' is one of the attributes for the helpers (fuse.h). */
+static bool
+reply_to_helper(fuse_req_t req, const char *name, size_t size)
+{
+    const char *path = vmfs_fuse_nodes(req)->exit_file;
+    if (strcmp(name, VMFS_XATTR_SYNC) == 0)
+        reply_data(req, vmfs_in_hurry() ? -EAGAIN : vmfs_sync_all(vmfs_fuse_volume(req)), "", size, 0);
+    else if (path && strcmp(name, VMFS_XATTR_EXIT_FILE) == 0)
+        reply_data(req, size && size < strlen(path) ? -ERANGE : 0, path, size, strlen(path));
+    else
+        return false;
+    return true;
+}
+
 void
 vmfs_fuse_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
+    if (node == FUSE_ROOT_ID && reply_to_helper(req, name, size))
+        return;
     CLEANUP_FREE char *data = malloc(size + 1);
     struct vmfs_inode *inode;
     size_t length = 0;

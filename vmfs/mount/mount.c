@@ -21,11 +21,13 @@
 #include "lun/filter/filter.h"
 #include "vmfs/core.h"
 #include "vmfs/mount/ctl.h"
+#include "vmfs/mount/exit_file.h"
 #include "vmfs/mount/fuse.h"
 #include "vmfs/mount/harden.h"
 #include "vmfs/mount/mount_options.h"
 #include "vmfs/mount/remount.h"
 #include "vmfs/mount/supervisor.h"
+#include "vmfs/mount/umount.h"
 #include "vmfs/pool.h"
 
 #include <errno.h>
@@ -56,6 +58,7 @@ struct daemon {
     int tell;                       /* the supervisor waits for /dev/fuse at its other end; -1: it has it, or there is none */
     int device;                     /* /dev/fuse of the daemon before this one; -1: there was none */
     int claim;                      /* locked file: one daemon for this volume and host */
+    struct exit_file exit_file;
     qb_loop_t *loop;
     struct loop_inbox *inbox;
     struct lun *lun;
@@ -204,13 +207,15 @@ claim(struct daemon *d, char *why, size_t why_size)
     snprintf(path, sizeof path, "%s.mounted", d->ctl_path);
     uuid_unparse_lower(d->uuid, own);
     d->claim = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-    int err = d->claim < 0 || flock(d->claim, LOCK_EX | LOCK_NB) ? -errno : 0;
+    int err = d->claim < 0 ? -errno : exit_file_lock_claim(d->ctl_path, d->claim);
     if (!err && pwrite(d->claim, own, sizeof own - 1, 0) != sizeof own - 1)
         err = -EIO;
     if (!err)
         return 0;
     if (err == -EWOULDBLOCK)
         say_claimed(d, own, why, why_size);
+    else if (err == -ETIMEDOUT)
+        snprintf(why, why_size, "the daemon of the previous mount is still leaving the volume: see the system log");
     else
         snprintf(why, why_size, "%.500s: %s", path, bot_strerror(err));
     if (d->claim >= 0)
@@ -313,6 +318,7 @@ make_fuse(void *arg, struct vmfs_volume *vol)
         .source = d->options.shown ? d->options.shown : d->options.source,
         .debug = d->options.debug && d->options.verbose, .keeps_spans = d->options.range_locks,
         .mount_options = d->options.kernel[0] ? d->options.kernel : NULL, .relay = d->relay, .device = d->device,
+        .exit_file = d->exit_file.path,
     };
     return vmfs_fuse_new(vol, &options, &d->fuse);
 }
@@ -346,6 +352,7 @@ on_ended(void *arg)
 {
     struct daemon *d = arg;
     is_over(d);
+    exit_file_set_leaving(&d->exit_file);
     while (loop_inbox_post(d->inbox, stop_loop, d))
         clock_sleep_ms(10);
 }
@@ -400,6 +407,9 @@ start(struct daemon *d)
         return fail(d->options.source, err, why);
     if (d->options.fake)
         return MOUNT_OK;
+    err = exit_file_open(&d->exit_file, d->ctl_path, d->options.resume);
+    if (err)
+        return fail(d->ctl_path, err, "");
     err = start_netlease(d);
     if (err)
         return fail(d->options.source, err, "");
@@ -449,8 +459,10 @@ stop(struct daemon *d)
     netlease_free(d->netlease);
     vmfs_ctl_close(d->ctl);
     lun_close(d->lun);
+    exit_file_set_result(&d->exit_file, err);
     if (d->claim >= 0)
         close(d->claim);
+    exit_file_close(&d->exit_file);     /* last: umount(8) returns now */
     return err;
 }
 
@@ -657,9 +669,11 @@ usage(void)
 int
 main(int argc, char **argv)
 {
-    struct daemon d = { .argc = argc, .argv = argv, .ready = -1, .claim = -1, .tell = -1, .device = -1 };
+    struct daemon d = { .argc = argc, .argv = argv, .ready = -1, .claim = -1, .tell = -1, .device = -1, .exit_file.fd = -1 };
     char why[2048] = "";
     int code = MOUNT_FAILED;
+    if (argc > 0 && vmfs_is_umount_helper(argv[0]))
+        return vmfs_umount_main(argc, argv);
     if (mount_options_parse(argc, argv, &d.options, why, sizeof why)) {
         complain(why, "");
         return MOUNT_USAGE;

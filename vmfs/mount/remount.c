@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Only the kernel is told: the daemon goes on as it is, and what it was told at its start stays.
+ * Only the kernel is told: the daemon keeps the options that it was started with.  It syncs the volume when that becomes read-only.
  *
  * mount(8) gives all that shall hold from now on, together from the command line and from fstab(5) or the kernel's table, and leaves out what
  * it takes for the default.  So what is not given becomes what it would be at a first mount.
@@ -8,6 +8,7 @@
 #include "vmfs/mount/remount.h"
 
 #include "base/scope.h"
+#include "vmfs/mount/fuse.h"
 
 #include <errno.h>
 #include <stdbool.h>
@@ -73,6 +74,12 @@ vmfs_remount(const char *dir, const char *given, char *why, size_t why_size)
         snprintf(why, why_size, "%s was mounted read-only: unmount it, and mount it without \"ro\"", dir);
         err = set_flags(dir, flags | MS_RDONLY);
         return err ? err : -EROFS;
+    }
+    /* ENODATA: the daemon is of an older version. */
+    if ((flags & MS_RDONLY) && getxattr(dir, VMFS_XATTR_SYNC, NULL, 0) < 0 && errno != ENODATA) {
+        err = -errno;
+        snprintf(why, why_size, "%s is read-only now, but cannot be synced: %s", dir, strerror(-err));
+        return err;
     }
     return 0;
 }

@@ -1,0 +1,197 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ *      sync the volume -> umount -i (no helper) -> if it was the last mount, wait for the daemon
+ *
+ * A bind mount or a copy in another mount namespace keeps the daemon running.  inotify tells the
+ * cases apart: IN_UNMOUNT is queued before the last unmount returns, and a watch does not make the
+ * mount busy.  Lazy and forced unmounts must work when the daemon does not respond, so they do not
+ * access the mount.
+ */
+#include "vmfs/mount/umount.h"
+
+#include "vmfs/mount/exit_file.h"
+#include "vmfs/mount/fuse.h"
+#include "vmfs/mount/mount_options.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <getopt.h>
+#include <mntent.h>
+#include <sched.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/inotify.h>
+#include <sys/wait.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#define NAME "umount.fuse.botella"
+#define UMOUNT "/bin/umount"
+#define USAGE "Usage: " NAME " DIR [-flnrv] [-N NAMESPACE] [-t TYPE]\n"
+
+enum mounted { NOTHING, BOTELLA, OTHER };
+
+struct unmount {
+    char *dir, *namespace;
+    char flags[16]; /* for umount(8) */
+    int exit_file;  /* -1: there is no daemon to wait for */
+    int watch;      /* inotify */
+};
+
+bool
+vmfs_is_umount_helper(const char *program)
+{
+    const char *slash = strrchr(program, '/');
+    return strncmp(slash ? slash + 1 : program, "umount.", strlen("umount.")) == 0;
+}
+
+static bool
+parse(int argc, char **argv, struct unmount *u)
+{
+    int c;
+    while ((c = getopt(argc, argv, "flnrvt:N:")) != -1) {
+        if (c == '?')
+            return false;
+        if (c == 'N')
+            u->namespace = optarg;
+        else if (c != 't' && !strchr(u->flags, c))
+            u->flags[strlen(u->flags)] = (char)c;
+    }
+    u->dir = argv[optind];
+    return argc - optind == 1;
+}
+
+static enum mounted
+mounted_on(const char *dir)
+{
+    FILE *mounts = setmntent("/proc/self/mounts", "re");
+    const struct mntent *entry;
+    enum mounted found = NOTHING;
+    if (!mounts)
+        return NOTHING;
+    while ((entry = getmntent(mounts)))
+        if (strcmp(entry->mnt_dir, dir) == 0) /* the last one is on top */
+            found = strcmp(entry->mnt_type, "fuse.botella") == 0 ? BOTELLA : OTHER;
+    endmntent(mounts);
+    return found;
+}
+
+/* As umount.fuse this also runs for other FUSE filesystems, which it must not access.  umount(8)
+ * passes a path that is not canonical only after it has accessed that path itself. */
+static bool
+is_botella(const char *dir)
+{
+    char canonical[PATH_MAX];
+    enum mounted found = mounted_on(dir);
+    if (found == NOTHING && realpath(dir, canonical))
+        found = mounted_on(canonical);
+    return found == BOTELLA;
+}
+
+/* A daemon that is dead or has lost its volume must not prevent the unmount. */
+static void
+prepare(struct unmount *u)
+{
+    char path[PATH_MAX] = "";
+    if (!is_botella(u->dir) || getxattr(u->dir, VMFS_XATTR_EXIT_FILE, path, sizeof path - 1) <= 0)
+        return;
+    if (getxattr(u->dir, VMFS_XATTR_SYNC, NULL, 0) < 0) {
+        fprintf(stderr, NAME ": %s: cannot sync: %s; unsynced changes may be lost\n", u->dir,
+                strerror(errno));
+        return;
+    }
+    u->watch = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    if (u->watch >= 0 && inotify_add_watch(u->watch, u->dir, IN_DELETE_SELF) >= 0)
+        u->exit_file = open(path, O_RDONLY | O_CLOEXEC);
+    if (u->exit_file < 0)
+        fprintf(stderr, NAME ": %s is synced, but cannot wait for mount.botella: %s\n", u->dir,
+                strerror(errno));
+}
+
+static int
+prepare_in_namespace(struct unmount *u)
+{
+    int own = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    int other = own < 0 ? -1 : open(u->namespace, O_RDONLY | O_CLOEXEC);
+    int err = other < 0 || setns(other, CLONE_NEWNS) ? -errno : 0;
+    if (!err) {
+        prepare(u);
+        err = setns(own, CLONE_NEWNS) ? -errno : 0;
+    }
+    if (other >= 0)
+        close(other);
+    if (own >= 0)
+        close(own);
+    return err;
+}
+
+/* Returns the exit code of umount(8), which prints its own errors. */
+static int
+run_umount(struct unmount *u)
+{
+    char name[] = "umount", n[] = "-N", end[] = "--";
+    char *plain[] = { name, u->flags, end, u->dir, NULL };
+    char *elsewhere[] = { name, u->flags, n, u->namespace, end, u->dir, NULL };
+    pid_t pid;
+    int status;
+    int error = posix_spawn(&pid, UMOUNT, NULL, NULL, u->namespace ? elsewhere : plain, environ);
+    if (error) {
+        fprintf(stderr, NAME ": cannot run " UMOUNT ": %s\n", strerror(error));
+        return MOUNT_SYSTEM;
+    }
+    while (waitpid(pid, &status, 0) < 0)
+        if (errno != EINTR)
+            return MOUNT_SYSTEM;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : MOUNT_SYSTEM;
+}
+
+static bool
+was_last_mount(int watch)
+{
+    struct inotify_event event;
+    while (read(watch, &event, sizeof event) == sizeof event)
+        if (event.mask & IN_UNMOUNT)
+            return true;
+    return false;
+}
+
+static int
+wait_for_daemon(const struct unmount *u)
+{
+    int err = u->exit_file >= 0 && was_last_mount(u->watch) ? exit_file_wait(u->exit_file) : 0;
+    if (!err)
+        return MOUNT_OK;
+    fprintf(stderr,
+            NAME ": %s is unmounted, but this host did not leave the volume cleanly: %s; "
+                 "the next mount or another host recovers it\n",
+            u->dir, err == -ESRCH ? "mount.botella was killed" : bot_strerror(err));
+    return MOUNT_FAILED;
+}
+
+int
+vmfs_umount_main(int argc, char **argv)
+{
+    struct unmount u = { .flags = "-i", .exit_file = -1, .watch = -1 };
+    if (!parse(argc, argv, &u)) {
+        fputs(USAGE, stderr);
+        return MOUNT_USAGE;
+    }
+    bool waits = !strpbrk(u.flags, "lf");
+    int err = waits && u.namespace ? prepare_in_namespace(&u) : 0;
+    if (err)
+        fprintf(stderr, NAME ": mount namespace %s: %s\n", u.namespace, strerror(-err));
+    if (waits && !u.namespace)
+        prepare(&u);
+    if (mounted_on(u.dir) != NOTHING)
+        u.flags[strlen(u.flags)] = 'c'; /* umount(8) need not access the path either */
+    int code = err ? MOUNT_SYSTEM : run_umount(&u);
+    if (code == MOUNT_OK)
+        code = wait_for_daemon(&u);
+    if (u.exit_file >= 0)
+        close(u.exit_file);
+    if (u.watch >= 0)
+        close(u.watch);
+    return code;
+}
