@@ -292,7 +292,7 @@ struct vmfs_disk_snapshot;
 /*
  * A read or write of a file.  The caller fills in the first part and keeps it, the data and its reference of the inode until
  * done() has been called: once, possibly from within vmfs_io_submit(), else on a thread that must not be blocked.
- * 'result': bytes (a read ends at the end of the file; a write is short only when space ran out), or a negative error.
+ * 'result': bytes (a read ends at the end of the file; a write is short only when space ran out or at the largest file size), or a negative error.
  */
 struct vmfs_io {
     bool write;

@@ -148,9 +148,32 @@ large_files(void)
     IS(pread(fd, data, 2, far - 1) == 2 && data[0] == 0 && data[1] == 'z');
     IS(stat_of("f").st_blocks <= 512);
     IS(lseek(fd, 0, SEEK_DATA) > far - 300000);
-    OK(ftruncate(fd, LLONG_MAX));
     OK(ftruncate(fd, 0));
     IS(stat_of("f").st_blocks == 0);
+    OK(close(fd));
+}
+
+/* Every size that is accepted can be written up to its last byte. */
+static void
+largest_file(void)
+{
+    struct statvfs st;
+    char data[2];
+    OK(statvfs(".", &st));
+    const off_t max = LLONG_MAX - (off_t)st.f_bsize + 1;
+    int fd = open("f", O_CREAT | O_RDWR, 0644);
+    FAILS(ftruncate(fd, LLONG_MAX), EFBIG);
+    FAILS(ftruncate(fd, max + 1), EFBIG);
+    FAILS(fallocate(fd, 0, max - 1, 2), EFBIG);
+    FAILS(pwrite(fd, "z", 1, max), EFBIG);
+    IS(stat_of("f").st_size == 0 && stat_of("f").st_blocks == 0);
+    OK(ftruncate(fd, max));
+    IS(pwrite(fd, "yz", 2, max - 1) == 1);
+    IS(pread(fd, data, 2, max - 1) == 1 && data[0] == 'y');
+    IS(stat_of("f").st_size == max);
+    OK(fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, LLONG_MAX));
+    IS(stat_of("f").st_blocks == 0);
+    OK(ftruncate(fd, 0));
     OK(close(fd));
 }
 
@@ -191,6 +214,7 @@ const struct posix_check posix_data[] = {
     { "reading and writing in pieces", POSIX_USER, pieces },
     { "copying within the kernel", POSIX_USER, copying },
     { "files of 60 TiB", POSIX_USER, large_files },
+    { "the largest file", POSIX_USER, largest_file },
     { "limits of size", POSIX_BOTH, limits },
     { "what is said of the volume", POSIX_USER, the_volume },
     { 0 },

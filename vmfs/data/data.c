@@ -456,10 +456,12 @@ write_inside(struct vmfs_io *io, ssize_t *ret_result)
     ssize_t result = 0;
     if (io->flags & VMFS_IO_APPEND)
         result = find_end(io);
-    if (result == 0 && io->offset + io->size > INT64_MAX)
+    if (result == 0 && io->offset >= vmfs_file_max(inode->vol))
         result = -EFBIG;
-    if (result == 0)
+    if (result == 0) {
+        io->size = MIN_OF((uint64_t)io->size, vmfs_file_max(inode->vol) - io->offset);
         result = map_write(io);
+    }
     while (result == 2) {           /* it may be given rights again meanwhile */
         result = vmfs_rights_drop(inode, io->flags & VMFS_IO_DROP_SET_ID);
         if (result == 0)
@@ -547,7 +549,7 @@ vmfs_io_try(struct vmfs_io *io)
     struct vmfs_volume *vol = inode->vol;
     enum vmfs_lock_want want = io->write ? VMFS_LOCK_WRITE : VMFS_LOCK_READ;
     io_init(io);
-    if (vol->read_only || io->snapshot || io->size == 0 || (io->flags & VMFS_IO_APPEND) || io->offset > INT64_MAX - io->size ||
+    if (vol->read_only || io->snapshot || io->size == 0 || (io->flags & VMFS_IO_APPEND) || io->offset > vmfs_file_max(vol) - io->size ||
         !is_aligned(vol, io->offset, io->size) || vmfs_check(vol) || vmfs_lock_begin_held(vol, inode->lock, want))
         return false;
     int err = -EAGAIN;

@@ -13,6 +13,13 @@ struct vmfs_segment {
     size_t bytes;
 };
 
+/* The largest size of a file: whole clusters, as vmfs_extents_check() allows them. */
+static inline uint64_t
+vmfs_file_max(const struct vmfs_volume *vol)
+{
+    return (uint64_t)INT64_MAX >> vol->super.cluster_shift << vol->super.cluster_shift;
+}
+
 /* Ends 'io', whose data has been moved or io->error set: out of the gate, end of the lock, done(). */
 void vmfs_data_answer(struct vmfs_io *io);
 /* Makes one of segments that are next to each other on the LUN.  Without memory for that (-ENOMEM) they stay as they are, which those of

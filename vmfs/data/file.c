@@ -160,7 +160,7 @@ vmfs_truncate(struct vmfs_inode *inode, uint64_t size)
 {
     struct vmfs_volume *vol = inode->vol;
     uint64_t old;
-    if (size > INT64_MAX)
+    if (size > vmfs_file_max(vol))
         return -EFBIG;
     if (vol->read_only)
         return -EROFS;
@@ -232,7 +232,8 @@ vmfs_fallocate(struct vmfs_inode *inode, int mode, uint64_t offset, uint64_t len
         return -EOPNOTSUPP;
     if (length == 0)
         return -EINVAL;
-    if (offset > INT64_MAX || length > INT64_MAX - offset)
+    uint64_t limit = mode & FALLOC_FL_PUNCH_HOLE ? INT64_MAX : vmfs_file_max(vol);
+    if (offset > limit || length > limit - offset)
         return -EFBIG;
     if (vol->read_only)
         return -EROFS;
