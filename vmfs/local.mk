@@ -9,6 +9,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/relay.c vmfs/relay.h \
 	vmfs/tree.h \
 	vmfs/vmfs.h \
+	vmfs/data/baseline.c vmfs/data/baseline.h \
 	vmfs/data/data.c vmfs/data/data.h \
 	vmfs/data/file.c \
 	vmfs/data/first.c vmfs/data/first.h \
@@ -17,6 +18,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/data/first_private.h \
 	vmfs/data/flow.c vmfs/data/flow.h \
 	vmfs/data/gather.c \
+	vmfs/data/merge.c \
 	vmfs/data/slow.c \
 	vmfs/flock/flock.c vmfs/flock/flock.h \
 	vmfs/flock/flock_record.c \

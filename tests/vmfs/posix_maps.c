@@ -2,6 +2,7 @@
 /* Files in memory: mmap(), and programs run from the volume. */
 #include "tests/vmfs/posix.h"
 
+#include <signal.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 
@@ -51,6 +52,114 @@ shared_maps(void)
     IS(pread(fd, data, 1, 9000) == 1 && data[0] == 'z');
     OK(close(fd));
     IS(stat_of("f").st_size == SIZE);
+}
+
+/* Maps a new file "f" of one page.  NULL: this kernel cannot. */
+static volatile char *
+map_page(int *ret_fd)
+{
+    make_file("f", 0644, 4096);
+    *ret_fd = open("f", O_RDWR);
+    char *map = mmap(NULL, 4096, PROT_READ | PROT_WRITE, MAP_SHARED, *ret_fd, 0);
+    if (map != MAP_FAILED)
+        return map;
+    IS(!is_linux_6_6());
+    return NULL;
+}
+
+static void
+sync_page(volatile char *map, int fd, char data[4096])
+{
+    OK(msync((void *)(uintptr_t)map, 4096, MS_SYNC));
+    OK(fsync(fd));
+    IS(pread(fd, data, 4096, 0) == 4096);
+}
+
+/* A child counts in the map while its parent writes other bytes of the page: both keep all. */
+static void
+stores_beside_writes(void)
+{
+    char data[4096];
+    unsigned lost = 0;
+    int fd, status;
+    volatile char *map = map_page(&fd);
+    if (!map)
+        return;
+    fflush(stdout);
+    pid_t pid = fork();
+    if (pid == 0) {
+        alarm(120);
+        for (char count = 'x'; map[3000] == count; map[3000] = count = (char)((count + 1) & 127))
+            if (map[3001] == 'e')
+                _exit(0);
+        _exit(1);
+    }
+    for (off_t at = 0; at < 2000; at++)
+        IS(pwrite(fd, "w", 1, at) == 1);
+    map[3001] = 'e';
+    IS(waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0);
+    sync_page(map, fd, data);
+    for (unsigned at = 0; at < 2000; at++)
+        lost += data[at] != 'w';
+    if (!IS(lost == 0))
+        printf("# %u writes are lost\n", lost);
+    IS(data[2000] == 'x' && data[3000] == map[3000] && data[3001] == 'e');
+    OK(close(fd));
+}
+
+/* Storing the value that a byte had when it was mapped is a change, too. */
+static void
+stores_of_earlier_values(void)
+{
+    char data[4096];
+    int fd;
+    volatile char *map = map_page(&fd);
+    if (!map)
+        return;
+    map[1] = 'y';
+    sync_page(map, fd, data);
+    map[1] = 'x';
+    sync_page(map, fd, data);
+    IS(data[1] == 'x');
+    IS(pwrite(fd, "w", 1, 2) == 1);
+    map[2] = 'x';
+    sync_page(map, fd, data);
+    IS(data[2] == 'x');
+    OK(fallocate(fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 10, 10));
+    map[10] = 'x';
+    sync_page(map, fd, data);
+    IS(data[10] == 'x' && data[11] == 0);
+    IS(map[200] == 'x');
+    OK(ftruncate(fd, 100));
+    OK(ftruncate(fd, 4096));
+    map[200] = 'x';
+    sync_page(map, fd, data);
+    IS(data[200] == 'x' && data[201] == 0);
+    OK(close(fd));
+}
+
+/* More pages than the daemon keeps copies of, and an end within a page. */
+static void
+large_maps(void)
+{
+    const size_t size = (40u << 20) + 100;
+    char data = 0;
+    int fd = open("f", O_CREAT | O_RDWR, 0644);
+    OK(ftruncate(fd, (off_t)size));
+    char *map = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+    if (map == MAP_FAILED) {
+        IS(!is_linux_6_6());
+        return;
+    }
+    for (size_t at = 99; at < size; at += 4096)
+        map[at] = (char)(1 + at % 101);
+    OK(msync(map, size, MS_SYNC));
+    OK(munmap(map, size));
+    for (size_t at = 99; at < size; at += 4096)
+        if (!IS(pread(fd, &data, 1, (off_t)at) == 1 && data == (char)(1 + at % 101)))
+            break;
+    IS(stat_of("f").st_size == (off_t)size);
+    OK(close(fd));
 }
 
 static void
@@ -107,6 +216,9 @@ set_id_programs(void)
 const struct posix_check posix_maps[] = {
     { "private maps", POSIX_USER, private_maps },
     { "shared maps", POSIX_USER, shared_maps },
+    { "maps: stores beside writes", POSIX_USER, stores_beside_writes },
+    { "maps: stores of earlier values", POSIX_USER, stores_of_earlier_values },
+    { "maps: 40 MiB", POSIX_USER, large_maps },
     { "running programs", POSIX_USER, programs },
     { "programs that run as their owner", POSIX_ROOT, set_id_programs },
     { 0 },

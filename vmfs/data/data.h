@@ -32,6 +32,10 @@ void vmfs_data_send(struct vmfs_io *io);
  * written, fewer than 'size' only if space ran out, or an error. */
 ssize_t vmfs_data_write(struct vmfs_inode *inode, uint64_t offset, const uint8_t *data, size_t size) BOT_CHECK_RESULT;
 
+/* Writes the bytes of 'io', which begins on a unit, for which 'changed' is nonzero; the others keep what the file has.  Takes the lock and
+ * closes the gate itself.  Returns what vmfs_io_run() would. */
+ssize_t vmfs_data_merge(const struct vmfs_io *io, const uint8_t *changed) BOT_CHECK_RESULT;
+
 /* Makes the written part of [from, to), which lies in one unit, read as zero; the gate closed or entered, lock begun. */
 int vmfs_data_zero(struct vmfs_inode *inode, uint64_t from, uint64_t to) BOT_CHECK_RESULT;
 

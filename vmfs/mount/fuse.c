@@ -411,6 +411,9 @@ vmfs_fuse_new(struct vmfs_volume *vol, const struct vmfs_fuse_options *options, 
     int err = vmfs_fuse_nodes_init(&fuse->nodes, vol, options->relay);
     fuse->nodes.exit_file = options->exit_file;
     fuse->nodes.keeps_spans = options->keeps_spans;
+    fuse->nodes.baselines = fuse->requests.baselines = vmfs_baselines_new();
+    if (!err && !fuse->nodes.baselines)
+        err = -ENOMEM;
     if (!err && options->device >= 0)
         err = reopen_all(fuse);
     if (err) {
@@ -464,6 +467,7 @@ vmfs_fuse_close(struct vmfs_fuse *fuse)
         fuse_session_unmount(fuse->session);
     if (fuse->session)
         fuse_session_destroy(fuse->session);
+    vmfs_baselines_free(fuse->nodes.baselines);
     vmfs_fuse_nodes_free(&fuse->nodes);
     pthread_mutex_destroy(&fuse->mutex);
     pthread_cond_destroy(&fuse->work);

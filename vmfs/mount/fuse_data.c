@@ -18,6 +18,7 @@
 #define SAME(field) (offsetof(struct fuse_read_in, field) == offsetof(struct fuse_write_in, field))
 _Static_assert(SAME(fh) && SAME(offset) && SAME(size) && SAME(flags) && sizeof(struct fuse_read_in) == sizeof(struct fuse_write_in),
                "READ and WRITE differ");
+_Static_assert(offsetof(struct fuse_read_in, read_flags) == offsetof(struct fuse_write_in, write_flags), "their flags differ");
 
 static _Thread_local struct fuse_request *current;      /* what this thread serves; NULL once it goes its own way */
 static _Thread_local enum { NO_HURRY, IN_HURRY, GAVE_UP } haste;        /* fuse_data_answer() */
@@ -35,10 +36,20 @@ is_write(const struct fuse_request *request)
     return header->opcode == FUSE_WRITE;
 }
 
+/* Whether a READ or WRITE is for the page cache, which maps use.  The kernel names a lock owner in all other READs. */
+static bool
+is_cached(const struct fuse_request *request)
+{
+    uint32_t flags = asked(request)->write_flags;
+    return request->all->baselines && (is_write(request) ? flags & FUSE_WRITE_CACHE : !(flags & FUSE_READ_LOCKOWNER));
+}
+
 static void
 io_done(struct vmfs_io *io, ssize_t result)
 {
     struct fuse_request *request = io->arg;
+    if (!io->write && !io->snapshot && result >= 0 && is_cached(request))
+        vmfs_baselines_fill(request->all->baselines, io, (size_t)result);
     vmfs_inode_put(io->inode);
     fuse_request_end(request, result);
 }
@@ -145,7 +156,7 @@ fuse_data_try(struct vmfs_volume *vol, struct fuse_request *request)
     if (header->opcode == FUSE_FSYNC)
         return try_flush(vol, request);
     if ((header->opcode != FUSE_READ && header->opcode != FUSE_WRITE) || header->nodeid == FUSE_ROOT_ID ||
-        vmfs_view_is(header->nodeid) || !is_sound(request) || (is_write(request) && (in->flags & O_DSYNC)))
+        vmfs_view_is(header->nodeid) || !is_sound(request) || (is_write(request) && ((in->flags & O_DSYNC) || is_cached(request))))
         return false;
     if (vmfs_inode_get(vol, header->nodeid, (uint32_t)in->fh, &inode))
         return false;
@@ -301,7 +312,9 @@ serve(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi)
     current = NULL;
     int sync = is_write(request) ? fi->flags & O_SYNC : 0;
     begin(request, inode, snapshot);
-    if (sync & O_DSYNC)
+    if (is_write(request) && is_cached(request) && vmfs_baselines_cover(request->all->baselines, &request->io))
+        io_done(&request->io, vmfs_baselines_write(request->all->baselines, &request->io));
+    else if (sync & O_DSYNC)
         write_synced(request, sync == O_DSYNC);
     else
         vmfs_io_submit(&request->io);

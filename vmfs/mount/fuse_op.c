@@ -8,12 +8,14 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/data/baseline.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 #include <linux/fuse.h>
 
 #ifndef FOPEN_PARALLEL_DIRECT_WRITES
@@ -486,6 +488,18 @@ op_fsync(fuse_req_t req, fuse_ino_t node, int data_only, struct fuse_file_info *
     reply(req, err);
 }
 
+/* The kernel drops the cached pages within a range that was zeroed, and zeroes parts of the two at its ends. */
+static void
+note_zeroed(fuse_req_t req, struct vmfs_inode *inode, uint64_t offset, uint64_t length)
+{
+    struct vmfs_baselines *baselines = vmfs_fuse_nodes(req)->baselines;
+    uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE);
+    for (uint64_t at = 0; baselines && at < page; at += VMFS_BASELINE_BYTES) {
+        vmfs_baselines_drop(baselines, inode, ROUND_DOWN(offset, page) + at);
+        vmfs_baselines_drop(baselines, inode, ROUND_DOWN(offset + length - 1, page) + at);
+    }
+}
+
 static void
 op_fallocate(fuse_req_t req, fuse_ino_t node, int mode, off_t offset, off_t length, struct fuse_file_info *fi)
 {
@@ -493,6 +507,8 @@ op_fallocate(fuse_req_t req, fuse_ino_t node, int mode, off_t offset, off_t leng
     int err = vmfs_fuse_inode(req, node, fi, &inode);
     if (!err) {
         err = vmfs_fallocate(inode, mode, (uint64_t)offset, (uint64_t)length);
+        if (!err && (mode & (FALLOC_FL_PUNCH_HOLE | FALLOC_FL_ZERO_RANGE)))
+            note_zeroed(req, inode, (uint64_t)offset, (uint64_t)length);
         vmfs_inode_put(inode);
     }
     reply(req, err);

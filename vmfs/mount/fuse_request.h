@@ -23,6 +23,7 @@
 #ifndef BOTELLA_VMFS_MOUNT_FUSE_REQUEST_H
 #define BOTELLA_VMFS_MOUNT_FUSE_REQUEST_H
 
+#include "vmfs/data/baseline.h"
 #include "vmfs/relay.h"
 #include "vmfs/vmfs.h"
 
@@ -66,6 +67,7 @@ struct fuse_left {
 struct fuse_requests {
     int fd;                         /* /dev/fuse; does not block */
     struct relay *relay;            /* NULL: the buffers are our own */
+    struct vmfs_baselines *baselines;   /* of mapped pages; NULL: none are kept */
     uint8_t *slots;                 /* in the relay */
     unsigned slots_free_count;
     uint16_t slots_free[FUSE_LEFT_MAX];

@@ -1,0 +1,67 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Writes selected bytes of a range: read, modify and write while no other I/O of the file runs. */
+#include "vmfs/data/data.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "vmfs/inode/xattr.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+
+static int
+drop_rights(const struct vmfs_io *io)
+{
+    bool set_id = io->flags & VMFS_IO_DROP_SET_ID;
+    struct vmfs_access access;
+    int err = vmfs_access_map(&access, io->inode, false);
+    if (err)
+        return err;
+    int lost = vmfs_rights_are_lost(&access.tree, set_id);
+    vmfs_access_unmap(&access);
+    return lost > 0 ? vmfs_rights_drop(io->inode, set_id) : lost;
+}
+
+/* The gate is closed and the lock begun. */
+static ssize_t
+merge(const struct vmfs_io *io, const uint8_t *changed)
+{
+    const uint8_t *data = io->data;
+    size_t room = ROUND_UP(io->size, (size_t)VMFS_UNIT_BYTES);
+    uint8_t *merged = aligned_alloc(VMFS_UNIT_BYTES, room);
+    ssize_t result = merged ? drop_rights(io) : -ENOMEM;
+    if (result == 0)
+        result = vmfs_data_read(io->inode, io->offset, io->offset + room, merged);
+    if (result == 0) {
+        for (size_t i = 0; i < io->size; i++)
+            merged[i] = changed[i] ? data[i] : merged[i];
+        result = vmfs_data_write(io->inode, io->offset, merged, io->size);
+    }
+    if (result > 0)
+        io->inode->written_ns = clock_wall_ns();
+    free(merged);
+    return result;
+}
+
+ssize_t
+vmfs_data_merge(const struct vmfs_io *io, const uint8_t *changed)
+{
+    struct vmfs_inode *inode = io->inode;
+    struct vmfs_volume *vol = inode->vol;
+    assert(io->offset % VMFS_UNIT_BYTES == 0 && io->size > 0 && io->size <= VMFS_IO_MAX);
+    if (vol->read_only)
+        return -EROFS;
+    if (vmfs_check(vol))
+        return -EIO;
+    if (io->offset > vmfs_file_max(vol) - io->size)
+        return -EFBIG;
+    int err = vmfs_lock_begin(vol, inode->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
+    if (err)
+        return err == BOT_ELOCKED ? -EIO : err;
+    vmfs_gate_close(&inode->gate);
+    ssize_t result = merge(io, changed);
+    vmfs_gate_open(&inode->gate);
+    vmfs_lock_close(vol, inode->lock, VMFS_LOCK_WRITE);
+    return result;
+}
