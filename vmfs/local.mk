@@ -25,6 +25,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/flock/flock_relay.c \
 	vmfs/flock/flock_span.c \
 	vmfs/flock/flock_wait.c \
+	vmfs/flock/image.c vmfs/flock/image.h \
 	vmfs/flock/spans.c vmfs/flock/spans.h \
 	vmfs/format/bits.h \
 	vmfs/format/format.c vmfs/format/format.h \

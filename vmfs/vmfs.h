@@ -52,6 +52,7 @@ struct vmfs_mount_options {
     const char *host_name;
     const char *const *zones;       /* of this host, NULL at the end; NULL: the zone is not checked */
     bool read_only;                 /* no slot, nothing is written */
+    bool local_spans;               /* of byte-range locks, only QEMU's image locks hold between hosts */
     bool resigns;                   /* it may be a copy that is being made a volume of its own (resign.h) */
     /* What the daemon before this one has left, and this one leaves to the next; stays the caller's.  NULL: there is none, nor will be. */
     struct relay *relay;
@@ -207,7 +208,8 @@ void vmfs_flock_submit(struct vmfs_flock *flock);
 void vmfs_flock_cancel(struct vmfs_flock *flock);
 /* Lets go of what 'owner' has by flock(2), if anything. */
 void vmfs_flock_drop(struct vmfs_volume *vol, uint64_t number, uint32_t generation, uint64_t owner);
-/* Lets go of the bytes of 'what' (mode NONE), as far as its owner has them.  -ENOLCK: no memory; nothing has changed. */
+/* Lets go of the bytes of 'what' (mode NONE), as far as its owner has them.  Nothing has changed after -ENOLCK (no memory)
+ * and -EAGAIN (vmfs_hurry()). */
 int vmfs_flock_drop_span(struct vmfs_volume *vol, uint64_t number, uint32_t generation, const struct vmfs_span *what) BOT_CHECK_RESULT;
 /* Lets go of all bytes that were locked through the open file 'handle', which is no more. */
 void vmfs_flock_drop_handle(struct vmfs_volume *vol, uint64_t number, uint32_t generation, uint64_t handle);

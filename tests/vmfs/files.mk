@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Files, names, guests, whole mounts.
 vmfs_file_tests = tests/vmfs/test-bypass tests/vmfs/test-clone tests/vmfs/test-damage tests/vmfs/test-data tests/vmfs/test-first tests/vmfs/test-flock tests/vmfs/test-flush tests/vmfs/test-fuse \
-	tests/vmfs/test-fuse-data \
+	tests/vmfs/test-flock-image tests/vmfs/test-fuse-data \
 	tests/vmfs/test-fuse-flock tests/vmfs/test-fuse-hurry tests/vmfs/test-fuse-relay tests/vmfs/test-grow tests/vmfs/test-guest tests/vmfs/test-io-errors \
 	tests/vmfs/test-many tests/vmfs/test-mode tests/vmfs/test-names tests/vmfs/test-places tests/vmfs/test-punch tests/vmfs/test-readcache \
 	tests/vmfs/test-orphan tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-vhost tests/vmfs/test-xattr
@@ -31,6 +31,8 @@ tests_vmfs_test_first_SOURCES = tests/vmfs/test-first.c $(vmfs_mount_fixture)
 tests_vmfs_test_first_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_flock_SOURCES = tests/vmfs/test-flock.c $(vmfs_mount_fixture)
 tests_vmfs_test_flock_LDADD = $(VMFS_TEST_LIBS)
+tests_vmfs_test_flock_image_SOURCES = tests/vmfs/test-flock-image.c $(vmfs_mount_fixture)
+tests_vmfs_test_flock_image_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_flush_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_fuse_flock_SOURCES = tests/vmfs/test-fuse-flock.c vmfs/mount/fuse_flock.c $(vmfs_mount_fixture)
 tests_vmfs_test_fuse_flock_LDADD = $(VMFS_TEST_LIBS) $(FUSE_LIBS)
@@ -85,7 +87,7 @@ tests_vmfs_posix_SOURCES = tests/vmfs/posix.c tests/vmfs/posix.h tests/vmfs/posi
 	tests/vmfs/posix_renames.c tests/vmfs/posix_space.c tests/vmfs/posix_times.c tests/vmfs/posix_xattrs.c
 
 # Real mounts, a few seconds each.
-vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-umount.sh
+vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-locks.sh tests/vmfs/test-umount.sh
 SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 QUICK_SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh

@@ -25,7 +25,7 @@ tests=0 failed=0
 mkdir "$work"/{a,b,run,upper,overlay}
 
 # daemon HOST, keeper HOST: their process IDs.
-daemon() { pgrep -f "mount.botella $lun $work/$1 "; }
+daemon() { pgrep -f "mount.botella (--resume=[0-9,]* )?$lun $work/$1 "; }
 keeper() { pgrep -f "^botella-keeper $work/$1( |\$)"; }
 
 kill_host() {

@@ -141,15 +141,34 @@ vmfs_flock_file_put(struct vmfs_flocks *flocks, struct flock_file *file)
 
 /* --- the record; 'file->lock' is begun ----------------------------------------------------------------------------------------- */
 
-/* The other hosts that have the file.  Entries of a file that had this place before mean nothing. */
+/* Entries of a file that had this place before mean nothing. */
+void
+vmfs_flock_others(struct vmfs_flocks *flocks, const struct flock_file *file, const uint8_t app[VMFS_LOCK_APP_BYTES],
+                  struct vmfs_flock_record *ret_others)
+{
+    if (!vmfs_flock_decode(app, ret_others) || ret_others->generation != file->generation)
+        *ret_others = (struct vmfs_flock_record){ .count = 0 };
+    vmfs_flock_drop_hosts(flocks->vol->ls, ret_others, flocks->self);
+    if (flocks->vol->local_spans)
+        ret_others->modes[VMFS_FLOCK_SPAN] = VMFS_FLOCK_NONE;
+}
+
 static void
 read_others(struct vmfs_flocks *flocks, const struct flock_file *file, struct vmfs_flock_record *ret_others)
 {
     uint8_t app[VMFS_LOCK_APP_BYTES];
     vmfs_lock_get_app(flocks->vol, file->lock, app);
-    if (!vmfs_flock_decode(app, ret_others) || ret_others->generation != file->generation)
-        *ret_others = (struct vmfs_flock_record){ .count = 0 };
-    vmfs_flock_drop_hosts(flocks->vol->ls, ret_others, flocks->self);
+    vmfs_flock_others(flocks, file, app, ret_others);
+    /* The guest's lock has taken the disk from other hosts; what they had open must not block its start or failover. */
+    for (unsigned i = 0; file->lock->root->pinned && i < ret_others->count; i++)
+        ret_others->hosts[i].image = 0;
+}
+
+/* Whether only the image locks among those of 'kind' concern other hosts. */
+static bool
+is_local(const struct vmfs_flocks *flocks, enum vmfs_flock_kind kind)
+{
+    return kind == VMFS_FLOCK_SPAN && flocks->vol->local_spans;
 }
 
 /* Whether the file of generation 'a' had its place after that of 'b'. */
@@ -159,7 +178,8 @@ is_newer(uint32_t a, uint32_t b)
     return (int32_t)(a - b) > 0;
 }
 
-/* What is to be said of this host; the file that has the place now counts.  'with_guest': flock.h says what is left out. */
+/* What is to be said of this host; the file that has the place now counts.  'with_guest': flock.h says what is left out.
+ * Its image locks are in hosts[0]. */
 static struct vmfs_flock_record
 describe(struct vmfs_flocks *flocks, uint64_t number, bool with_guest)
 {
@@ -172,9 +192,12 @@ describe(struct vmfs_flocks *flocks, uint64_t number, bool with_guest)
         return (struct vmfs_flock_record){ .count = 0 };
     newest->told[VMFS_FLOCK_FILE] = mode_of_holders(newest);
     newest->told[VMFS_FLOCK_SPAN] = with_guest ? VMFS_FLOCK_NONE : vmfs_spans_mode(&newest->spans);
+    newest->told_image = with_guest ? 0 : vmfs_image_held(&newest->spans, NULL);
+    if (is_local(flocks, VMFS_FLOCK_SPAN))
+        newest->told[VMFS_FLOCK_SPAN] = newest->told_image ? VMFS_FLOCK_SHARED : VMFS_FLOCK_NONE;
     newest->untold_spans |= with_guest && newest->spans.first;
     return (struct vmfs_flock_record){ .modes = { newest->told[0], newest->told[1] }, .wanted = newest->elsewhere,
-                                       .generation = newest->generation };
+                                       .generation = newest->generation, .hosts[0].image = newest->told_image };
 }
 
 /* Puts what is so of this host into 'record', which has no host of this life.  If others have locked a newer file in this place, what we
@@ -190,7 +213,7 @@ merge(struct vmfs_flock_record *record, const struct vmfs_flock_record *ours, ui
         if (record->generation != ours->generation)
             *record = (struct vmfs_flock_record){ .generation = ours->generation };
         if (has && record->count < VMFS_FLOCK_HOSTS_MAX) {
-            record->hosts[record->count++] = (struct vmfs_flock_host){ .life = self, .has = has };
+            record->hosts[record->count++] = (struct vmfs_flock_host){ .life = self, .has = has, .image = ours->hosts[0].image };
             for (unsigned kind = 0; kind < VMFS_FLOCK_KINDS; kind++)
                 record->modes[kind] = MAX_OF(record->modes[kind], ours->modes[kind]);
         }
@@ -249,7 +272,7 @@ must_yield(struct vmfs_flocks *flocks, const struct flock_file *file)
 
 /* What 'others', the hosts that have the file, say to 'flock'. */
 static int
-check_elsewhere(struct flock_file *file, struct vmfs_flock *flock, const struct vmfs_flock_record *others)
+check_elsewhere(const struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock, const struct vmfs_flock_record *others)
 {
     enum vmfs_flock_mode mode = others->modes[flock->kind];
     if (vmfs_flock_is_shut_out(mode, flock)) {
@@ -257,7 +280,13 @@ check_elsewhere(struct flock_file *file, struct vmfs_flock *flock, const struct 
         flock->blocker = (struct vmfs_span){ .last = INT64_MAX, .mode = mode };
         return -EWOULDBLOCK;
     }
-    return others->count == VMFS_FLOCK_HOSTS_MAX && !flock->test ? -ENOLCK : 0;
+    unsigned image = flock->test ? vmfs_image_wanted(flock) & vmfs_flock_images(others) : 0;
+    if (image) {
+        flock->blocker = vmfs_image_blocker(image);
+        return -EWOULDBLOCK;
+    }
+    /* Any number of hosts can share an image: those in the record keep out what must be kept out. */
+    return others->count == VMFS_FLOCK_HOSTS_MAX && !flock->test && !is_local(flocks, flock->kind) ? -ENOLCK : 0;
 }
 
 /* As on any Linux, who changes what he has loses it first. */
@@ -297,7 +326,7 @@ take_span(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock
 static int
 take(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock, const struct vmfs_flock_record *others)
 {
-    int elsewhere = check_elsewhere(file, flock, others);
+    int elsewhere = check_elsewhere(flocks, file, flock, others);
     int err = flock->kind == VMFS_FLOCK_FILE ? take_file(flocks, file, flock, elsewhere) : take_span(flocks, file, flock, elsewhere);
     if (!flock->test)
         vmfs_flock_leave(flocks, file);
@@ -337,6 +366,37 @@ has_enough(struct vmfs_flocks *flocks, struct flock_file *file, const struct vmf
            (file->told[flock->kind] >= flock->mode || vmfs_lock_is_held(flocks->vol, file->lock));
 }
 
+/* Whether 'flock' can be decided without the record; under the mutex. */
+static bool
+is_decided_here(struct vmfs_flocks *flocks, struct flock_file *file, const struct vmfs_flock *flock, bool lowers)
+{
+    if (!file->lock)
+        return true;
+    if (is_local(flocks, flock->kind))
+        return !vmfs_image_wanted(flock);
+    /* While other hosts are kept from all bytes they have no image locks, and need not know ours. */
+    if (vmfs_image_wanted(flock) && file->told[VMFS_FLOCK_SPAN] != VMFS_FLOCK_EXCLUSIVE)
+        return false;
+    return !lowers && has_enough(flocks, file, flock);
+}
+
+/* Another host keeps the record: its guest has the disk, or it does not respond.  A guest's disk is protected by the guest's lock, and a
+ * reader does no harm, so only the image lock of a writer of another file is refused. */
+static int
+take_without_record(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock)
+{
+    const struct vmfs_flock_record nobody = { .count = 0 };
+    struct lock_record record;
+    if (!is_local(flocks, flock->kind))
+        return -EWOULDBLOCK;
+    int err = lockspace_read(flocks->vol->ls, file->lock->address, &record);
+    if (err)
+        return err;
+    SCOPED_LOCK(&flocks->mutex);
+    unsigned image = vmfs_image_held(&file->spans, NULL) | (flock->test ? 0 : vmfs_image_wanted(flock));
+    return !record.parent && (image & VMFS_IMAGE_WRITES) ? -EWOULDBLOCK : take(flocks, file, flock, &nobody);
+}
+
 int
 vmfs_flock_try(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock)
 {
@@ -345,7 +405,7 @@ vmfs_flock_try(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_
     if (err)
         return err;
     pthread_mutex_lock(&flocks->mutex);
-    bool lowers = may_lower(file, flock), is_enough = !file->lock || (!lowers && has_enough(flocks, file, flock));
+    bool lowers = !is_local(flocks, flock->kind) && may_lower(file, flock), is_enough = is_decided_here(flocks, file, flock, lowers);
     err = check_here(flocks, file, flock);
     if (!err && is_enough)
         err = take(flocks, file, flock, &others);
@@ -355,7 +415,7 @@ vmfs_flock_try(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_
     flock->blocker = (struct vmfs_span){ .last = INT64_MAX, .mode = VMFS_FLOCK_EXCLUSIVE };     /* who keeps the record: a guest */
     err = vmfs_lock_begin(flocks->vol, file->lock, VMFS_LOCK_WRITE, flocks->patience_ms);
     if (err)
-        return err == BOT_ELOCKED ? -EWOULDBLOCK : err;
+        return err == BOT_ELOCKED ? take_without_record(flocks, file, flock) : err;
     read_others(flocks, file, &others);
     pthread_mutex_lock(&flocks->mutex);
     err = take(flocks, file, flock, &others);
@@ -409,7 +469,8 @@ let_go(struct vmfs_flocks *flocks, struct flock_file *file, uint64_t owner, cons
 {
     enum vmfs_flock_kind kind = span ? VMFS_FLOCK_SPAN : VMFS_FLOCK_FILE;
     enum vmfs_flock_mode after = span ? vmfs_spans_mode_after(&file->spans, span) : mode_without(file, owner);
-    bool lowers = file->lock && after < file->told[kind];       /* else nobody need hear of it */
+    bool ends_image = span && (file->told_image & ~vmfs_image_held(&file->spans, span));
+    bool lowers = file->lock && (ends_image || (!is_local(flocks, kind) && after < file->told[kind]));  /* else nobody need hear of it */
     int untold = 0, err = 0;
     if (lowers) {
         pthread_mutex_unlock(&flocks->mutex);
@@ -456,6 +517,8 @@ vmfs_flock_drop_span(struct vmfs_volume *vol, uint64_t number, uint32_t generati
     struct flock_file *file = file_find(flocks, number, generation);
     if (!file || !vmfs_spans_has(&file->spans, what))
         return 0;
+    if (vmfs_in_hurry())
+        return -EAGAIN;
     file->users++;
     int err = let_go(flocks, file, what->owner, what);
     vmfs_flock_file_put(flocks, file);
@@ -497,6 +560,7 @@ have(struct vmfs_flocks *flocks, const struct vmfs_flock *had)
     }
     if (file) {
         file->told[had->kind] = mode_here(file, had->kind);
+        file->told_image = vmfs_image_held(&file->spans, NULL);
         vmfs_flock_file_put(flocks, file);
     }
     return err;

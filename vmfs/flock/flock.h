@@ -21,12 +21,15 @@
  * Bytes of a guest's disk are not told of when the guest is handed over: QEMU locks some as long as it has the disk open, and the new host's
  * must get them while the old one's is still there.
  *
+ * QEMU's image locks (image.h) are recorded exactly, for each host.  With 'local_spans' they are the only byte ranges that other hosts see.
+ *
  * Order of locks: vmfs_lock, begun -> 'tell' -> 'mutex' -> the table of cluster locks.
  */
 #ifndef BOTELLA_VMFS_FLOCK_FLOCK_H
 #define BOTELLA_VMFS_FLOCK_FLOCK_H
 
 #include "vmfs/core.h"
+#include "vmfs/flock/image.h"
 #include "vmfs/flock/spans.h"
 #include "vmfs/meta/vlock.h"
 
@@ -41,6 +44,7 @@
 struct vmfs_flock_host {
     uint64_t life;                      /* vmfs_flock_life() */
     unsigned has;                       /* of these kinds it has some; at least one */
+    unsigned image;                     /* VMFS_IMAGE_*; only if it has VMFS_FLOCK_SPAN */
 };
 
 struct vmfs_flock_record {
@@ -58,6 +62,8 @@ void vmfs_flock_encode(const struct vmfs_flock_record *record, uint8_t to[VMFS_L
 bool vmfs_flock_decode(const uint8_t from[VMFS_LOCK_APP_BYTES], struct vmfs_flock_record *ret_record);
 /* Of which its hosts have some. */
 unsigned vmfs_flock_kinds(const struct vmfs_flock_record *record);
+/* The image locks of all its hosts. */
+unsigned vmfs_flock_images(const struct vmfs_flock_record *record);
 /* Takes the host 'life' out, and all whose slot has gone on to another life. */
 void vmfs_flock_drop_hosts(struct lockspace *ls, struct vmfs_flock_record *record, uint64_t life);
 
@@ -81,6 +87,7 @@ struct flock_file {
     TAILQ_HEAD(, vmfs_flock) waiters;   /* only the thread that serves it takes out of it */
     unsigned users;                     /* calls that use it without the mutex */
     enum vmfs_flock_mode told[VMFS_FLOCK_KINDS];        /* what other hosts may have read of this one */
+    unsigned told_image;                /* the same of image locks */
     bool untold_spans;                  /* they may have read less of them than there was */
     unsigned elsewhere;                 /* kinds of which another host has what a program here waits for */
     bool untold;                        /* somebody let go and the record could not be had: it may still have our name */
@@ -118,6 +125,9 @@ int vmfs_flocks_tell(struct vmfs_volume *vol, struct vmfs_lock *lock) BOT_CHECK_
 
 /* --- between flock*.c ----------------------------------------------------------------------------------------------------- */
 
+/* The other hosts that have 'file' according to 'app', as far as they count on this mount. */
+void vmfs_flock_others(struct vmfs_flocks *flocks, const struct flock_file *file, const uint8_t app[VMFS_LOCK_APP_BYTES],
+                       struct vmfs_flock_record *ret_others);
 /* Tries once, without the mutex; 'file' is in use.  -EWOULDBLOCK: another one has the file. */
 int vmfs_flock_try(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock) BOT_CHECK_RESULT;
 /* Takes the record once more and puts it right; without the mutex. */

@@ -8,6 +8,8 @@
  *      2  generation of the inode                           4
  *      6  number of hosts                                   1
  *      7  hosts: incarnation 2, generation 3, slot 1        6 each
+ *     61  image locks: two bits for each of hosts 0 to 7;
+ *         those of host 8 are bits 6 and 7 of byte 1        2
  *
  * Bit 6 of a slot: the host has nothing by flock(2); bit 7: it has something by fcntl(2).
  *
@@ -29,9 +31,11 @@
 #define SPANS       (1ull << 47)
 #define LIFE_MASK   0xffffffffffffull
 #define ANY_VOLUME  1
+#define IMAGE_AT    (7 + 6 * VMFS_FLOCK_HOSTS_MAX)
+#define IMAGE_MASK  0x3u
 
 _Static_assert(LOCK_SLOTS_MAX <= 64, "two bits of a slot are free");
-_Static_assert(7 + 6 * VMFS_FLOCK_HOSTS_MAX <= VMFS_LOCK_APP_BYTES, "all hosts have room");
+_Static_assert(IMAGE_AT + 2 <= VMFS_LOCK_APP_BYTES && VMFS_FLOCK_HOSTS_MAX <= 9, "all hosts have room");
 
 uint64_t
 vmfs_flock_life(struct lock_host host, uint32_t incarnation)
@@ -46,6 +50,28 @@ vmfs_flock_kinds(const struct vmfs_flock_record *record)
     for (unsigned i = 0; i < record->count; i++)
         kinds |= record->hosts[i].has;
     return kinds;
+}
+
+unsigned
+vmfs_flock_images(const struct vmfs_flock_record *record)
+{
+    unsigned image = 0;
+    for (unsigned i = 0; i < record->count; i++)
+        image |= record->hosts[i].image;
+    return image;
+}
+
+/* The byte that has the image locks of host number 'i'. */
+static unsigned
+image_byte(unsigned i)
+{
+    return i < 8 ? IMAGE_AT + i / 4 : 1;
+}
+
+static unsigned
+image_shift(unsigned i)
+{
+    return i < 8 ? i % 4 * 2 : 6;
 }
 
 /* Whether each host has something, and each mode a host. */
@@ -101,6 +127,7 @@ vmfs_flock_encode(const struct vmfs_flock_record *record, uint8_t to[VMFS_LOCK_A
         uint64_t packed = pack(&record->hosts[i]);
         wire_put32(&w, (uint32_t)packed);
         wire_put16(&w, (uint16_t)(packed >> 32));
+        to[image_byte(i)] |= (uint8_t)(record->hosts[i].image << image_shift(i));
     }
     assert(!wire_error(&w));
 }
@@ -124,6 +151,8 @@ vmfs_flock_decode(const uint8_t from[VMFS_LOCK_APP_BYTES], struct vmfs_flock_rec
     for (unsigned i = 0; i < record.count && i < VMFS_FLOCK_HOSTS_MAX; i++) {
         uint64_t low = wire_get32(&w);
         record.hosts[i] = unpack(low | (uint64_t)wire_get16(&w) << 32);
+        if (record.hosts[i].has & VMFS_FLOCK_BIT(VMFS_FLOCK_SPAN))
+            record.hosts[i].image = from[image_byte(i)] >> image_shift(i) & IMAGE_MASK;
     }
     if (is_sound(&record))
         *ret_record = record;           /* else damaged: as if nobody had it */

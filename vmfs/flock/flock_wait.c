@@ -72,11 +72,8 @@ peek(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock_reco
         vmfs_lock_get_app(vol, file->lock, record.app);
     else
         err = lockspace_read(vol->ls, file->lock->address, &record);
-    if (!err) {
-        if (!vmfs_flock_decode(record.app, &others) || others.generation != file->generation)
-            others = (struct vmfs_flock_record){ .count = 0 };
-        vmfs_flock_drop_hosts(vol->ls, &others, flocks->self);
-    }
+    if (!err)
+        vmfs_flock_others(flocks, file, record.app, &others);
     pthread_mutex_lock(&flocks->mutex);
     if (err)
         return err;

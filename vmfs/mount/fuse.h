@@ -23,7 +23,7 @@ struct vmfs_fuse_options {
     const char *source;         /* shown as what is mounted */
     const char *mount_options;  /* more options for the kernel, "nosuid,noexec", or NULL */
     const char *exit_file;      /* the value of VMFS_XATTR_EXIT_FILE, or NULL */
-    bool keeps_spans;           /* locks of fcntl(2) hold between hosts: the kernel leaves them to us */
+    bool keeps_spans;           /* the kernel leaves the locks of fcntl(2) to us */
     bool debug;                 /* print every request */
     /* For the daemon after this one, and of the one before if 'device' (its /dev/fuse; becomes ours) is not -1.  NULL: there is none. */
     struct relay *relay;

@@ -179,6 +179,7 @@ is_quick(struct fuse_request *request)
     case FUSE_CREATE:
     case FUSE_UNLINK:
     case FUSE_FORGET:
+    case FUSE_FLUSH:
         return true;
     default:
         return fuse_statx_is(request);

@@ -2,7 +2,7 @@
 /*
  * FUSE: locks of programs.  Who waits keeps no thread; the kernel's word that he was interrupted ends it.
  *
- * flock(2) always comes here.  Locks of bytes (fcntl(2)) come with the mount option "range-locks", all of them: the kernel does not say which
+ * flock(2) always comes here.  Locks of bytes (fcntl(2)) do, all of them, unless the mount has "local-locks".  The kernel does not say which
  * are a process's (F_SETLK) and which an open file's (F_OFD_SETLK, as QEMU locks its images), nor that an open file which had some is gone.
  *
  *      F_SETLK        owner = the process      gone with FLUSH, at each close() of the file by that process

@@ -316,7 +316,7 @@ make_fuse(void *arg, struct vmfs_volume *vol)
     struct daemon *d = arg;
     const struct vmfs_fuse_options options = {
         .source = d->options.shown ? d->options.shown : d->options.source,
-        .debug = d->options.debug && d->options.verbose, .keeps_spans = d->options.range_locks,
+        .debug = d->options.debug && d->options.verbose, .keeps_spans = !d->options.local_locks,
         .mount_options = d->options.kernel[0] ? d->options.kernel : NULL, .relay = d->relay, .device = d->device,
         .exit_file = d->exit_file.path,
     };
@@ -329,7 +329,7 @@ mount_volume(struct daemon *d, char *why, size_t why_size)
     const struct vmfs_mount_options options = {
         .host_name = d->options.host_name, .zones = (const char *const *)d->options.zones,
         .read_only = d->options.read_only, .relay = d->relay, .reopen = d->device >= 0 ? make_fuse : NULL,
-        .watch = &watch, .arg = d,
+        .local_spans = !d->options.range_locks, .watch = &watch, .arg = d,
     };
     struct vmfs_mount_options copy = options;
     memcpy(copy.host_uuid, d->options.host_uuid, sizeof copy.host_uuid);
@@ -662,8 +662,8 @@ usage(void)
          "  -n, -t TYPE, -N NAMESPACE  accepted from mount(8), without effect\n"
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --help, --version\n"
-         "Options: ro, rejoin, range-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, timeout=MS,\n"
-         "         initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
+         "Options: ro, rejoin, range-locks, local-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR,\n"
+         "         timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
 }
 
 int

@@ -106,6 +106,8 @@ take_word(struct mount_options *options, const char *word)
         options->rejoin = true;
     else if (strcmp(word, "range-locks") == 0)
         options->range_locks = true;
+    else if (strcmp(word, "local-locks") == 0)
+        options->local_locks = true;
     else if (is_in(for_kernel, ARRAY_SIZE(for_kernel), word)) {
         size_t used = strlen(options->kernel);
         snprintf(options->kernel + used, sizeof options->kernel - used, "%s%s", used ? "," : "", word);
@@ -178,6 +180,10 @@ mount_options_parse(int argc, char **argv, struct mount_options *ret_options, ch
     /* The list is cut into words as it is read. */
     options.given = lists && lists[0] ? strdup(lists + 1) : strdup("");
     int err = lists && options.given ? take_list(&options, lists, why, why_size) : -ENOMEM;
+    if (!err && options.range_locks && options.local_locks) {
+        snprintf(why, why_size, "the options range-locks and local-locks cannot be combined");
+        err = -EINVAL;
+    }
     bool asks = options.help || options.version;
     if (!err && !asks && argc - optind != 2) {
         snprintf(why, why_size, "a source and a directory are needed: mount.botella SOURCE DIR [-o OPTIONS]");

@@ -22,6 +22,7 @@ struct mount_options {
     bool remount;                           /* it is mounted, and 'given' is to change: remount.h */
     bool rejoin;                            /* botellad may mount it again when it was lost: then with 'given' */
     bool range_locks;                       /* those of fcntl(2) hold between hosts */
+    bool local_locks;                       /* they stay in the kernel, QEMU's image locks included */
     char *given;                            /* what all -o said, joined by commas */
     char *host_name, *host_id;              /* of this host; host_id as text */
     uint8_t host_uuid[16];
