@@ -87,6 +87,9 @@ node_host_start() {
         for program in mount.botella mkfs.botella fsck.botella; do
             ln -sf "${dir%/*}/bin/$program" "/usr/sbin/$program"
         done
+        for program in mount.fuse.botella umount.fuse.botella umount.fuse; do
+            ln -sf mount.botella "/usr/sbin/$program"
+        done
         mkdir -p /vmfs
         mount -t tmpfs -o mode=755 tmpfs /vmfs
         # Last: the state folder of the lab is below /run and stays visible through a bind mount.
