@@ -23,6 +23,7 @@
 #define KEEP 5000
 #define BATCH 100
 #define EVENT_BYTES_MAX 4096
+#define TEXT_BYTES_MAX 400
 #define FILE_MAX (1u << 20)
 
 struct event {
@@ -210,8 +211,18 @@ agent_events_add(struct agent_events *events, json_t *event)
     CLEANUP_FREE char *line = json_dumps(event, JSON_COMPACT);
     if (line)
         logfile_append(&events->file, line);
-    if (keep(events, event))
+    /* One that is too long is kept without its details, which the file has. */
+    json_t *kept = line && strlen(line) > EVENT_BYTES_MAX ? json_copy(event) : json_incref(event),
+           *value;
+    const char *key;
+    void *next;
+    json_object_foreach_safe(kept != event ? kept : NULL, next, key, value)
+        if (json_is_array(value) || json_is_object(value) ||
+            json_string_length(value) > TEXT_BYTES_MAX)
+            json_object_del(kept, key);
+    if (keep(events, kept))
         gossip_changed(events->agent->gossip);
+    json_decref(kept);
 }
 
 json_t *

@@ -33,9 +33,41 @@ call_volume(struct down *down, const char *verb, json_t *args,
 }
 
 static void
+on_stopped(void *arg, int error, const char *why)
+{
+    struct down *down = arg;
+    if (error)
+        rpc_request_error(down->request, error, "guest %s: %s", down->guest, why);
+    else
+        rpc_request_result(down->request,
+                           json_pack("{s:s, s:s}", "guest", down->guest, "state", "stopped"));
+    free(down);
+}
+
+/* Failover may have begun to start the guest on this host meanwhile.  Returns whether it has. */
+static bool
+stop_if_starting(struct down *down)
+{
+    char why[GUEST_WHY_SIZE] = "";
+    struct guest *guest = guest_find(down->guests->host, down->guest);
+    const struct volume *volume = guest ? guests_volume_of(down->guests, guest) : NULL;
+    if (!volume || strcmp(volume->uuid, down->volume) != 0 || guest_is_down(guest))
+        return false;
+    int error = guest_wish_by(guest, GUEST_EV_STOP, "botella stop", on_stopped, down, why,
+                              sizeof why);
+    if (error) {
+        rpc_request_error(down->request, error, "%s", why);
+        free(down);
+    }
+    return true;
+}
+
+static void
 on_unwanted(void *data, const struct rpc_answer *answer)
 {
     struct down *down = data;
+    if (stop_if_starting(down))
+        return;
     if (answer->error)
         rpc_request_error(down->request, answer->error,
                           "guest %s is down, but failover may still start it: %s", down->guest,
@@ -63,6 +95,10 @@ on_record(void *data, const struct rpc_answer *answer)
     const char *verb = rpc_request_verb(down->request);
     const json_t *owner = json_object_get(answer->result, "owner");
     bool stops = strcmp(verb, "guest.stop") == 0 || strcmp(verb, "guest.shutdown") == 0;
+    if (stops && stop_if_starting(down))
+        return;
+    if (!json_is_true(json_object_get(owner, "alive")))
+        owner = json_object_get(answer->result, "other"); /* its source died in a hand-over */
     if (answer->error && answer->error != -ENOENT) {
         rpc_request_error(down->request, answer->error, "cannot tell where guest %s runs: %s",
                           down->guest, answer->message);

@@ -19,6 +19,7 @@ struct reporting {
 struct tidying {
     struct guests *guests;
     const struct inventory_table *table;
+    json_t *migrations;
 };
 
 const struct volume *
@@ -87,8 +88,13 @@ static void
 tidy_guest(void *arg, struct guest *guest)
 {
     const struct tidying *tidying = arg;
+    const json_t *migration;
+    size_t i;
     if (!guest_is_idle(guest))
         return;
+    json_array_foreach(tidying->migrations, i, migration)
+        if (strcmp(json_text(migration, "guest"), guest_name(guest)) == 0)
+            return; /* it may yet be started from the definition that came with it */
     const struct volume *volume = guests_volume_of(tidying->guests, guest);
     const struct inventory_entry *entry =
         volume ? inventory_table_find(tidying->table, volume->uuid, guest_name(guest)) : NULL;
@@ -102,6 +108,8 @@ tidy_guest(void *arg, struct guest *guest)
 void
 guests_tidy(void *self, const struct inventory_table *table)
 {
-    struct tidying tidying = { self, table };
-    guest_host_each(tidying.guests->host, tidy_guest, &tidying);
+    struct guests *guests = self;
+    struct tidying tidying = { guests, table, migrations_list(guests->migrations) };
+    guest_host_each(guests->host, tidy_guest, &tidying);
+    json_decref(tidying.migrations);
 }

@@ -14,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LIST_PAGE 1000      /* guests in one answer */
+#define LIST_PAGE 300      /* guests in one answer */
 
 /* JSON also without --json: scripts rely on that. */
 void

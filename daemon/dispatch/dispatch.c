@@ -18,6 +18,7 @@
 #define AUDIT_BYTES_MAX (16 << 20)
 #define MERGES_MAX 16
 #define RELAY_MS (24ULL * 3600 * 1000)
+#define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
 #define RELAY_SHOW_MS 15000
 
 struct dispatcher {
@@ -115,6 +116,8 @@ relayed_args(const struct call *call)
     return args;
 }
 
+static void relay(struct call *call);
+
 static void
 on_relayed(void *data, const struct rpc_answer *outcome)
 {
@@ -124,8 +127,14 @@ on_relayed(void *data, const struct rpc_answer *outcome)
         on_outcome(call, outcome);
         return;
     }
+    /* A long wait is relayed in rounds, so that it ends soon after its caller has gone. */
+    if (outcome->error == -EINPROGRESS && rpc_request_conn(call->request)) {
+        relay(call);
+        return;
+    }
     if (outcome->error == -ENOSYS)
-        snprintf(why, sizeof why, "host %s does not support %s: upgrade its botellad",
+        snprintf(why, sizeof why,
+                 "host %s runs an older botellad without %s: run the command on that host",
                  call->route.host, call->verb->call);
     else if (outcome->error == BOT_EUNKNOWN && call->task_id[0])
         snprintf(why, sizeof why, "host %s: %.700s; for the outcome see: botella task wait %s",
@@ -152,6 +161,16 @@ relay(struct call *call)
     const struct rpc_callback callback = { on_relayed, on_relayed_progress, call };
     bool only_shows = call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES);
     char why[200];
+    unsigned count = 0;
+    for (const struct call *other = call->dispatcher->calls; other; other = other->next)
+        count += strcmp(other->route.host, call->route.host) == 0;
+    if (count > RELAYS_MAX) {
+        snprintf(why, sizeof why,
+                 "the limit of %d calls in progress to host %s is reached; try again later",
+                 RELAYS_MAX, call->route.host);
+        fail(call, -EBUSY, why);
+        return;
+    }
     int error = agent_call_host(call->dispatcher->agent, call->route.host, call->verb->call,
                                 relayed_args(call), only_shows ? RELAY_SHOW_MS : RELAY_MS,
                                 &callback);
@@ -356,12 +375,7 @@ resume(void *arg, struct task *task, const struct api_verb *verb, json_t *args,
         snprintf(call->route.guest, sizeof call->route.guest, "%s", json_text(args, "guest"));
         snprintf(call->route.volume, sizeof call->route.volume, "%s", json_text(args, "volume"));
     }
-    if (verb->flags & API_RESUMES)
-        run_handler(call, true);
-    else
-        fail(call, BOT_EUNKNOWN,
-             "botellad was restarted before the task finished; check its effect, and run the "
-             "command again if necessary");
+    run_handler(call, true);
     return true;
 }
 

@@ -21,6 +21,7 @@ struct routing {
     json_t *args;
     unsigned hops;
     struct route route;
+    bool rechecked; /* the guest that its UUID has led to was read again */
     route_done *done;
     void *arg;
 };
@@ -186,10 +187,16 @@ find_guest(void *arg)
             return;
         }
     }
-    if (error || !entry)
+    if (error || !entry) {
         refuse(routing, error, "%s", why);
-    else
+    } else if (strcmp(entry->name, name) != 0 && !routing->rechecked) {
+        /* Its folder may hold another guest by now. */
+        routing->rechecked = true;
+        inventory_publish(routing->agent->inventory, entry->volume,
+                          (const char *const[]){ entry->name, NULL }, find_guest, routing);
+    } else {
         guest_found(routing, table, entry->volume, entry->name);
+    }
 }
 
 static void

@@ -14,11 +14,23 @@
 #define TICK_MS 1000
 #define WAIT_POLL_MS 50
 #define AGE_EVERY_TICKS 10
-#define AGE_LIMIT 60           /* ten minutes */
-#define EVENT_SETTLE_MS 2000   /* until a volume's daemon has read the slots after an event */
+#define AGE_LIMIT 60         /* ten minutes */
+#define EVENT_SETTLE_MS 2000 /* until a volume's daemon has read the slots after an event */
+#define STATUS_GUESTS_SAFE 200
 #define STATUS_GUESTS_MAX 1000 /* a message holds 1 MiB */
 
 /* --- this host's report ----------------------------------------------------------------------- */
+
+/* A host that uses 'volume' but cannot tell this one of its changes, or NULL. */
+static const char *
+unheard_host(const struct inventory *inventory, const struct volume *volume)
+{
+    for (int i = 0; !volume->lost && i < VOLUME_SLOTS_MAX; i++)
+        if (volume->slots[i].active && i != volume->self_slot &&
+            !gossip_is_current(inventory->agent->gossip, volume->slots[i].host))
+            return volume->slots[i].host;
+    return NULL;
+}
 
 static json_t *
 report_volumes(const struct inventory *inventory)
@@ -28,12 +40,14 @@ report_volumes(const struct inventory *inventory)
     for (struct volume *volume = all ? volumes_first(all) : NULL; volume; volume = volume->next) {
         if (!volume->known || (volume->lost && volumes_find(all, volume->uuid)))
             continue;
-        bool ok = !volume->lost && reader_is_ok(readers_find(&inventory->readers, volume->uuid));
+        const struct reader *reader = readers_find(&inventory->readers, volume->uuid);
         json_object_set_new(volumes, volume->uuid,
-                            json_pack("{s:s, s:s, s:s, s:b, s:b, s:b}", "label", volume->label,
-                                      "zone", volume->zone, "mount_point", volume->mount_point,
-                                      "read_only", volume->read_only, "lost", volume->lost, "ok",
-                                      ok));
+                            json_pack("{s:s, s:s, s:s, s:b, s:b, s:b, s:b, s:s*}", "label",
+                                      volume->label, "zone", volume->zone, "mount_point",
+                                      volume->mount_point, "read_only", volume->read_only, "lost",
+                                      volume->lost, "ok", !volume->lost && reader_is_ok(reader),
+                                      "old", reader && reader->old_daemon, "unheard",
+                                      unheard_host(inventory, volume)));
     }
     return volumes;
 }
@@ -137,8 +151,12 @@ apply_facts(void *self, const char *from, json_t *items, bool all)
     size_t i;
     (void)from;
     inventory_table_apply(&inventory->table, items, all);
-    json_array_foreach(all ? NULL : items, i, item)
-        reader_yield(readers_find(&inventory->readers, json_text(item, "volume")));
+    json_array_foreach(all ? NULL : items, i, item) {
+        struct reader *reader = readers_find(&inventory->readers, json_text(item, "volume"));
+        reader_yield(reader);
+        if (reader && !json_is_object(json_object_get(item, "facts")))
+            reader->stamp[0] = '\0'; /* the next listing confirms that it is gone */
+    }
     /* A host that was away may bring back guests that were deleted long ago. */
     for (struct reader *reader = inventory->readers.first; all && reader; reader = reader->next)
         reader->stamp[0] = '\0';
@@ -223,6 +241,9 @@ inventory_is_quiet(struct inventory *inventory, const char *volume)
     struct reader *reader = readers_find(&inventory->readers, volume);
     if (!reader_is_ok(reader) || !reader->loaded || reader->old_daemon || reader->too_many)
         return false;
+    const struct volume *mounted = volumes_find(inventory->agent->volumes, volume);
+    if (!mounted || unheard_host(inventory, mounted))
+        return false;
     if (reader->event_ms) {
         if (clock_now_ms() - reader->event_ms >= EVENT_SETTLE_MS)
             reader->event_ms = 0;
@@ -248,9 +269,8 @@ void
 inventory_add_alarms(const struct inventory *inventory, json_t *status)
 {
     for (const struct reader *reader = inventory->readers.first; reader; reader = reader->next) {
-        const struct volume *volume = reader->mounted
-                                          ? volumes_find(inventory->agent->volumes, reader->volume)
-                                          : NULL;
+        struct volumes *volumes = inventory->agent->volumes;
+        const struct volume *volume = volumes ? volumes_find(volumes, reader->volume) : NULL;
         if (volume && reader->old_daemon)
             agent_alarm(status,
                         "volume %s is served by an older mount.botella, so its guests are listed "
@@ -268,8 +288,13 @@ inventory_add_status(struct inventory *inventory, json_t *status)
     const struct inventory_table *table = inventory_table(inventory);
     json_t *told = json_object(), *alarm;
     size_t total, n;
-    json_object_set_new(status, "guests",
-                        inventory_list(table, NULL, 0, STATUS_GUESTS_MAX, &total));
+    json_t *guests = inventory_list(table, NULL, 0, STATUS_GUESTS_MAX, &total);
+    /* Long tags and error texts could make even these too many. */
+    while (json_array_size(guests) > STATUS_GUESTS_SAFE &&
+           json_dumpb(guests, NULL, 0, JSON_COMPACT) > RPC_LINE_MAX * 3 / 4)
+        for (n = json_array_size(guests) / 4; n > 0; n--)
+            json_array_remove(guests, json_array_size(guests) - 1);
+    json_object_set_new(status, "guests", guests);
     json_object_set_new(status, "guests_total", json_integer((json_int_t)total));
     json_object_set_new(status, "cluster_volumes", inventory_list_volumes(table));
     json_array_foreach(json_object_get(status, "alarms"), n, alarm)

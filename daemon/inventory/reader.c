@@ -269,15 +269,20 @@ background_round(struct reader *reader, const struct volume *volume)
     }
 }
 
-/* A read-only mount has no slot and cannot tell which owners are alive: it is the last resort. */
+/* An old mount.botella tells no definitions, and a read-only mount cannot tell which owners are
+ * alive.  They are read only if no host has anything better. */
 static bool
-is_ours_to_read(const struct readers *readers, const struct volume *volume)
+is_ours_to_read(const struct reader *reader, const struct volume *volume)
 {
-    for (size_t i = 0; volume->read_only && i < readers->table->host_count; i++) {
-        const struct inventory_host *host = &readers->table->hosts[i];
-        const json_t *told = inventory_host_volume(host, volume->uuid);
-        if (host->reachable && json_is_true(json_object_get(told, "ok")) &&
-            !json_is_true(json_object_get(told, "read_only")))
+    const struct inventory_table *table = reader->readers->table;
+    unsigned ours = volume->read_only +
+                    2 * (reader->old_daemon && reader->daemon == volume->daemon);
+    for (size_t i = 0; ours && i < table->host_count; i++) {
+        const json_t *told = inventory_host_volume(&table->hosts[i], volume->uuid);
+        unsigned theirs = json_is_true(json_object_get(told, "read_only")) +
+                          2 * json_is_true(json_object_get(told, "old"));
+        if (table->hosts[i].reachable && strcmp(table->hosts[i].name, table->self) != 0 &&
+            json_is_true(json_object_get(told, "ok")) && theirs < ours)
             return false;
     }
     return true;
@@ -286,7 +291,7 @@ is_ours_to_read(const struct readers *readers, const struct volume *volume)
 static void
 follow_mount(struct reader *reader, const struct volume *volume)
 {
-    bool mounted = volume && is_ours_to_read(reader->readers, volume);
+    bool mounted = volume && is_ours_to_read(reader, volume);
     if (mounted && !reader->mounted) {
         reader->loaded = reader->failed = false;
         reader->daemon = -1;

@@ -6,7 +6,7 @@
  * A *report* is what a host says about itself.  Only that host changes it.
  *
  *      { epoch, serial, maintenance, standby, used_bytes, quarantined: [HOST], alarms: [TEXT],
- *        volumes: { UUID: { label, zone, mount_point, read_only, lost, ok } },
+ *        volumes: { UUID: { label, zone, mount_point, read_only, lost, ok, old, unheard } },
  *        guests: { "UUID/NAME": { uuid, state, held, wanted, paused_by, memory_bytes, cpus } } }
  *
  * The *facts* of an entry are what a volume stores about a guest.  Any host that has the volume

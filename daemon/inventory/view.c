@@ -65,7 +65,9 @@ place_of(const struct inventory_table *table, const struct inventory_entry *entr
 {
     char key[INVENTORY_KEY_SIZE];
     const char *owner = record_owner(entry);
-    bool has_record = json_object_get(record_of(entry), "phase") != NULL;
+    /* A guest that is known to be deleted has no owner either. */
+    bool has_record = json_object_get(record_of(entry), "phase") ||
+                      (entry->version && !entry->facts);
     struct place place = { 0 };
     unsigned best = 0;
     inventory_key(entry, key);
@@ -167,10 +169,24 @@ view_record(const struct inventory_entry *entry, bool ours)
     return json_pack("{s:s, s:s, s:b}", "phase", phase, "owner", owner ? owner : "", "ours", ours);
 }
 
+/* A host that has the volume mounted but does not tell what it does there, or NULL. */
+static const char *
+unheard_host(const struct inventory_table *table, const char *volume)
+{
+    for (size_t i = 0; i < table->host_count; i++) {
+        const char *host = rpc_args_text(inventory_host_volume(&table->hosts[i], volume),
+                                         "unheard");
+        if (host && table->hosts[i].reachable)
+            return host;
+    }
+    return NULL;
+}
+
 static void
 mark_stale(json_t *view, const struct inventory_table *table, const struct inventory_entry *entry,
            const struct place *place)
 {
+    const char *unheard = place->host ? NULL : unheard_host(table, entry->volume);
     char why[200] = "";
     if (place->stale && place->host)
         snprintf(why, sizeof why, "host %.64s does not respond", place->host);
@@ -178,6 +194,9 @@ mark_stale(json_t *view, const struct inventory_table *table, const struct inven
         snprintf(why, sizeof why, "no reachable host can read its volume");
     else if (entry->unread)
         snprintf(why, sizeof why, "its folder on the volume could not be read yet");
+    else if (unheard)
+        snprintf(why, sizeof why, "host %.64s does not respond, and could have started it",
+                 unheard);
     json_object_set_new(view, "stale", json_boolean(why[0]));
     if (why[0])
         json_object_set_new(view, "stale_why", rpc_json_text(why));

@@ -2,6 +2,7 @@
 /* task.list, task.show, task.wait and task.cancel. */
 #include "daemon/tasks/private.h"
 
+#include "base/log.h"
 #include "base/table.h"
 #include "daemon/dispatch/dispatch.h"
 
@@ -11,6 +12,7 @@
 
 #define LIST_DEFAULT 20
 #define WAITERS_MAX 256
+#define RELAYED_WAIT_MS 20000
 
 static bool
 is_in(const json_t *summary, const char *state)
@@ -101,13 +103,35 @@ task_answer_waiters(struct task *task)
 {
     for (struct task_waiter *waiter; (waiter = task->waiters);) {
         task->waiters = waiter->next;
+        agent_timer_stop(task->tasks->agent, &waiter->timer);
         answer_waiter(task, waiter->request, waiter->cancels);
         free(waiter);
     }
 }
 
-/* Has 'request' answered when the task has ended.  Returns false if it has refused it. */
-static bool
+/* The caller has gone, or is another host's, which asks again if its own caller is still there. */
+static void
+stop_waiting(void *data)
+{
+    struct task_waiter *waiter = data, **link = &waiter->task->waiters;
+    while (*link != waiter)
+        link = &(*link)->next;
+    *link = waiter->next;
+    agent_timer_stop(waiter->task->tasks->agent, &waiter->timer);
+    rpc_request_error(waiter->request, -EINPROGRESS, "task %s is still running",
+                      task_id(waiter->task));
+    free(waiter);
+}
+
+static void
+on_round_over(void *data)
+{
+    ((struct task_waiter *)data)->timer = 0;
+    stop_waiting(data);
+}
+
+/* Has 'request' answered when the task has ended. */
+static void
 wait_for(struct task *task, struct rpc_request *request, bool cancels)
 {
     unsigned count = 0;
@@ -117,11 +141,13 @@ wait_for(struct task *task, struct rpc_request *request, bool cancels)
     if (!waiter) {
         rpc_request_error(request, -EBUSY, "task %s has reached the limit of %d waiting callers",
                           task_id(task), WAITERS_MAX);
-        return false;
+        return;
     }
-    *waiter = (struct task_waiter){ task->waiters, request, cancels };
+    *waiter = (struct task_waiter){ task->waiters, task, .request = request, .cancels = cancels };
     task->waiters = waiter;
-    return true;
+    rpc_request_on_gone(request, stop_waiting, waiter);
+    if (!cancels && rpc_request_peer(request)->kind == RPC_PEER_HOST)
+        agent_timer(task->tasks->agent, &waiter->timer, RELAYED_WAIT_MS, on_round_over, waiter);
 }
 
 static void
@@ -131,7 +157,7 @@ on_wait(struct rpc_request *request, json_t *args, void *data)
     if (task && !task->restart)
         answer_waiter(task, request, false);
     else if (task)
-        (void)wait_for(task, request, false);
+        wait_for(task, request, false);
 }
 
 static void
@@ -141,18 +167,23 @@ on_cancel(struct rpc_request *request, json_t *args, void *data)
     if (!task)
         return;
     /* Without a request its handler has answered already, and the task is about to end. */
-    if (task->request && !task->cancelled && !rpc_request_cancel(task->request)) {
+    bool again = json_object_get(task->restart, "cancelled");
+    if (task->request && !again && !rpc_request_cancel(task->request)) {
         rpc_request_error(request, BOT_EREFUSED, "task %s (%s) cannot be cancelled", task_id(task),
                           json_text(task->summary, "call"));
         return;
     }
-    task->cancelled = true;
+    if (task->restart && !again) { /* the next botellad must not continue it */
+        json_object_set_new(task->restart, "cancelled", json_true());
+        if (task_store(task, NULL))
+            log_warn("task %s: its cancellation cannot be stored", task_id(task));
+    }
     if (!task->restart)
         answer_waiter(task, request, true);
     else if (json_is_true(json_object_get(args, "no_wait")))
         rpc_request_result(request, task_load_full(task));
     else
-        (void)wait_for(task, request, true);
+        wait_for(task, request, true);
 }
 
 int

@@ -9,6 +9,8 @@
 
 struct task_waiter {
     struct task_waiter *next;
+    struct task *task;
+    qb_loop_timer_handle timer;
     struct rpc_request *request;
     bool cancels; /* it expects the task to end as cancelled */
 };
@@ -18,10 +20,9 @@ struct task {
     struct tasks *tasks;
     uint64_t number;
     json_t *summary; /* as task.list has it; the result is only in its file */
-    json_t *restart; /* while it runs: {args, caller} */
+    json_t *restart; /* while it runs: {args, caller, cancelled} */
     struct rpc_request *request;
     struct task_waiter *waiters;
-    bool cancelled;
 };
 
 struct tasks {
@@ -29,6 +30,7 @@ struct tasks {
     char folder[HOST_PATH_SIZE + 16];
     struct sequence sequence;
     struct task *newest;
+    bool rebooted; /* since the last botellad: no QEMU and no migration is left */
     bool stopped;
 };
 

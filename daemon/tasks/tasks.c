@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 static json_t *
 wall_ms(void)
@@ -156,12 +157,18 @@ tasks_resume(struct tasks *tasks,
         json_t *args = json_object_get(task->restart, "args");
         struct rpc_peer caller = caller_from_json(json_object_get(task->restart, "caller"),
                                                   tasks->agent->host.name);
-        if (!verb || !json_is_object(args) || api_validate(verb, args, why, sizeof why) ||
-            !resume(arg, task, verb, args, &caller))
-            task_end(task, &(struct rpc_answer){ BOT_EUNKNOWN,
-                                                 "botellad was restarted and cannot continue the "
-                                                 "task",
-                                                 NULL });
+        bool resumes = verb && verb->flags & API_RESUMES && !tasks->rebooted &&
+                       json_is_object(args) && !api_validate(verb, args, why, sizeof why);
+        if (resumes && resume(arg, task, verb, args, &caller)) {
+            if (task->request && json_object_get(task->restart, "cancelled"))
+                (void)rpc_request_cancel(task->request);
+            continue;
+        }
+        snprintf(why, sizeof why,
+                 "%s was restarted before the task finished; check its effect, and run the "
+                 "command again if necessary",
+                 tasks->rebooted ? "the host" : "botellad");
+        task_end(task, &(struct rpc_answer){ BOT_EUNKNOWN, why, NULL });
     }
 }
 
@@ -177,6 +184,8 @@ tasks_open(struct agent *agent, struct dispatcher *dispatcher, struct tasks **re
     int error = file_make_folder(tasks->folder, 0700);
     if (error)
         log_warn("cannot create %s: %s; tasks are not stored", tasks->folder, bot_strerror(error));
+    /* The run directory does not outlive a reboot. */
+    tasks->rebooted = mkdir(host_path(agent->host.run_dir, "tasks", path, sizeof path), 0700) == 0;
     tasks_load(tasks);
     sequence_open(&tasks->sequence,
                   host_path(agent->host.state_dir, "tasks.seq", path, sizeof path),

@@ -26,8 +26,8 @@ int tasks_open(struct agent *agent, struct dispatcher *dispatcher,
 void tasks_stop(struct tasks *tasks);
 void tasks_close(struct tasks *tasks);
 
-/* Calls 'resume' for each task that an earlier botellad has left running.  It sees to task_end(),
- * or returns false. */
+/* Of the tasks that an earlier botellad has left running, passes those that can continue to
+ * 'resume', which sees to task_end() or returns false.  The others fail. */
 void tasks_resume(struct tasks *tasks,
                   bool (*resume)(void *arg, struct task *task, const struct api_verb *verb,
                                  json_t *args, const struct rpc_peer *caller),

@@ -51,12 +51,12 @@ bad: memory is missing
 db: QEMU exited
 Stale data for 1 guest: host h3 does not respond
 TEXT
-guests 2000 | answer guest.list
-answers 0 g2000 botella list --refresh --volume=fast
-[[ $(sort -u "$dir/last.out" | wc -l) == 2001 && $(wc -l <"$dir/last.out") == 2001 ]] ||
+guests 600 | answer guest.list
+answers 0 g0600 botella list --refresh --volume=fast
+[[ $(sort -u "$dir/last.out" | wc -l) == 601 && $(wc -l <"$dir/last.out") == 601 ]] ||
     fail "pages are missing or repeated"
-sent 'guest.list {"limit":1000,"offset":0,"refresh":true,"volume":"fast"}'
-sent 'guest.list {"limit":1000,"offset":1000,"volume":"fast"}'
+sent 'guest.list {"limit":300,"offset":0,"refresh":true,"volume":"fast"}'
+sent 'guest.list {"limit":300,"offset":300,"volume":"fast"}'
 
 echo "# status fits on a screen"
 answer status <<JSON

@@ -61,6 +61,10 @@ lab_on h3 sh -c "mkdir $VOLUME/vms/hand && sed -e 's/^name.*/name = hand/' \
 guest_is h3 hand .state stopped || test_fail "a guest made by hand is not listed"
 lab_on h3 sh -c "echo 'memroy = 1G' >>$VOLUME/vms/hand/guest.conf"
 until_true 30 "the typo to be seen" guest_is h4 hand '.errors | test("memroy")?' true
+old=$(b h2 show db10 --json | jq -r .uuid)
+lab_on h2 sed -i 's/^uuid.*/uuid = 7f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162/' \
+    "$VOLUME/vms/db10/guest.conf"
+refused 1 "there is no guest $old" b h2 delete "$old" --yes
 lab_on h2 rm -r "$VOLUME/vms/hand"
 guest_is h2 hand .state "" || test_fail "a guest removed by hand is listed"
 until_true 10 "h4 to forget it" guest_is h4 hand .state ""

@@ -96,5 +96,13 @@ is "done alpha" "$(a task show "$task" --json | jq -r '"\(.state) \(.result.host
 (($(a events --json | jq '.events[0].seq') > last)) || fail "an event's number was used again"
 [[ $(a evacuate alpha --json | jq -r .task) != "$task" ]] || fail "a task's id was used again"
 expect 3 "too late" a task cancel "$task"
+
+echo "# a migration that a reboot has cut short is never taken for done"
+kill_hard a
+rm -r "$dir/a/run/botella"
+echo '{"id":"alpha:5000","call":"guest.migrate","state":"running",
+    "restart":{"args":{"guest":"web"},"caller":{"uid":0}}}' >"$state/tasks/5000.json"
+start
+expect 4 "the host was restarted" a task wait alpha:5000
 kill "${running[a]}"
 wait "${running[a]}" || fail "botellad does not exit cleanly"

@@ -145,6 +145,25 @@ what_cannot_be_confirmed_is_stale(void **state)
 }
 
 static void
+a_dead_host_does_not_bring_back_a_deleted_guest(void **state)
+{
+    (void)state;
+    report("h2", false, HAS_FAST RUNS("running", "true"));
+    define(FAST, "web", NULL);
+    assert_list("");
+}
+
+static void
+an_unheard_host_may_have_started_a_stopped_guest(void **state)
+{
+    (void)state;
+    define(FAST, "db", FREE("stopped"));
+    define(FAST, "web", HELD("h1", "true"));
+    report("h1", true, "'volumes':{'" FAST "':{'ok':true,'unheard':'h2'}}" RUNS("running", "true"));
+    assert_list("db stopped - stale, web running h1");
+}
+
+static void
 a_record_left_behind_needs_failover(void **state)
 {
     (void)state;
@@ -383,6 +402,8 @@ main(void)
         TEST(guests_are_sorted_and_folders_are_no_guests),
         TEST(a_migrating_guest_is_on_one_host),
         TEST(what_cannot_be_confirmed_is_stale),
+        TEST(a_dead_host_does_not_bring_back_a_deleted_guest),
+        TEST(an_unheard_host_may_have_started_a_stopped_guest),
         TEST(a_record_left_behind_needs_failover),
         TEST(a_crashed_guest_that_was_deleted_is_gone),
         TEST(names_are_resolved_or_refused),
