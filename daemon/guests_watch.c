@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/guests_watch.h"
 
+#include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/worker.h"
@@ -13,6 +14,7 @@
 #include <sys/stat.h>
 
 #define FAULT_SIZE 240
+#define CHECK_INTERVAL_MS 1000 /* between two checks in the whole cluster, on average */
 
 /* One running guest in one round. */
 struct watched {
@@ -20,6 +22,8 @@ struct watched {
     char name[GUEST_NAME_SIZE], uuid[37], folder[GUEST_PATH_SIZE * 2];
     char images[GUEST_CDROMS_MAX][GUEST_PATH_SIZE], boot[2][GUEST_PATH_SIZE]; /* "": none */
 
+    bool due;
+    uint64_t checked_ms;
     bool image_missing[GUEST_CDROMS_MAX], boot_missing[2];
     struct stat read;       /* guest.conf when it was last found good, to skip reading it */
     char fault[FAULT_SIZE]; /* of guest.conf; "": none */
@@ -28,6 +32,7 @@ struct watched {
 struct round {
     struct guests_watch *watch;
     struct watched *guests;
+    uint64_t period_ms; /* between two checks of one guest */
 };
 
 struct guests_watch {
@@ -84,6 +89,9 @@ round_work(void *arg)
 {
     const struct round *round = arg;
     for (struct watched *guest = round->guests; guest; guest = guest->next) {
+        if (!guest->due)
+            continue;
+        guest->fault[0] = '\0';
         check_definition(guest);
         for (size_t n = 0; n < ARRAY_SIZE(guest->images); n++)
             guest->image_missing[n] = guest_folder_lacks(guest->folder, guest->images[n]);
@@ -115,6 +123,14 @@ round_done(void *arg)
     round->watch->busy = false;
 }
 
+static bool
+uses_same_files(const struct watched *a, const struct watched *b)
+{
+    return !strcmp(a->folder, b->folder) && !strcmp(a->uuid, b->uuid) &&
+           !memcmp(a->images, b->images, sizeof a->images) &&
+           !memcmp(a->boot, b->boot, sizeof a->boot);
+}
+
 static void
 add_guest(void *arg, struct guest *guest)
 {
@@ -137,19 +153,23 @@ add_guest(void *arg, struct guest *guest)
             memcpy(new->images[n], conf->cdroms[n].file, GUEST_PATH_SIZE);
     const struct round *last = round->watch->last;
     for (const struct watched *old = last ? last->guests : NULL; old; old = old->next)
-        if (!strcmp(old->folder, new->folder))
-            new->read = old->read;
+        if (uses_same_files(old, new))
+            *new = *old;
+    new->due = !new->checked_ms || clock_now_ms() - new->checked_ms >= round->period_ms;
+    if (new->due)
+        new->checked_ms = clock_now_ms();
     new->next = round->guests;
     round->guests = new;
 }
 
 void
-guests_watch_tick(struct guests_watch *watch)
+guests_watch_tick(struct guests_watch *watch, size_t running_in_cluster)
 {
     struct round *round = watch->busy ? NULL : calloc(1, sizeof *round);
     if (!round)
         return;
     round->watch = watch;
+    round->period_ms = running_in_cluster * CHECK_INTERVAL_MS;
     guest_host_each(watch->host, add_guest, round);
     watch->busy = !worker_submit(watch->worker, round_work, round_done, round_free, round);
     if (!watch->busy)

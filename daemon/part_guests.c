@@ -552,7 +552,10 @@ on_inventory(void *self, const struct inventory_table *table)
 {
     struct guests *guests = self;
     guests_tidy(guests, table);
-    guests_watch_tick(guests->watch);
+    size_t running = 0;
+    for (size_t i = 0; i < table->host_count; i++)
+        running += json_object_size(json_object_get(table->hosts[i].report, "guests"));
+    guests_watch_tick(guests->watch, running);
 }
 
 const struct agent_part part_guests = {

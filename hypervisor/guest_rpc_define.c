@@ -98,7 +98,10 @@ show_looked(void *arg)
     char why[GUEST_WHY_SIZE] = "";
     struct guest *guest = NULL;
     int error = guest_get(showing->host, showing->name, showing->volume, &guest, why, sizeof why);
-    if (error)
+    if (error == -ETIMEDOUT)
+        rpc_request_error(showing->request, error, "guest %s was saved, but volume %s does not respond; check with: botella show %s",
+                          showing->name, showing->volume, showing->name);
+    else if (error)
         rpc_request_error(showing->request, error, "%s", *why ? why : bot_strerror(error));
     else
         guest_rpc_show(showing->request, guest);
