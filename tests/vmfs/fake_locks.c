@@ -4,6 +4,7 @@
 #include "base/scope.h"
 #include "vmfs/space/group.h"
 #include "vmfs/inode/inode.h"
+#include "vmfs/inode/name.h"
 #include "vmfs/meta/vlock.h"
 
 #include <assert.h>
@@ -132,6 +133,14 @@ void
 vmfs_orphan_ready(struct vmfs_volume *vol, uint64_t number)
 {
     (void)vol, (void)number;
+}
+
+/* The fake volume has no guests. */
+int
+vmfs_guest_allows_size(struct vmfs_inode *inode, uint64_t size)
+{
+    (void)inode, (void)size;
+    return 0;
 }
 
 int
