@@ -34,6 +34,7 @@ struct tls_stream {
     bool polled;                /* the handshake watches 'fd' */
     bool connecting;
     bool read_wants_write;
+    bool has_read;
     size_t half_written;        /* bytes of a record that GnuTLS keeps and wants to be asked about again */
 };
 
@@ -381,6 +382,7 @@ stream_read(void *transport, void *to, size_t size)
     struct tls_stream *stream = transport;
     const char *why;
     ssize_t n = gnutls_record_recv(stream->session, to, size);
+    stream->has_read = stream->has_read || n > 0;
     if (n >= 0)
         return n;
     if (!gnutls_error_is_fatal((int)n)) {
@@ -407,6 +409,10 @@ stream_write(void *transport, const void *from, size_t size)
         stream->half_written = size;
         return -EAGAIN;
     }
+    /* A server that refuses us sends an alert and closes.  Our write can fail before we have read that alert. */
+    char byte;
+    if (n == GNUTLS_E_PUSH_ERROR && !stream->has_read && stream_read(stream, &byte, 1) == BOT_EAUTH)
+        return BOT_EAUTH;
     return map_error(stream, (int)n, &why);
 }
 
