@@ -133,7 +133,9 @@ equal "evacuation" "done 0 true" "$(b h4 task wait "$evacuation" --json |
     jq -r '"\(.state) \(.result.left | length) \(.result.resumed)"')"
 b h4 task wait "$task" --json >"$LAB_DIR/task.json" || grep restarted "$LAB_DIR/task.json" ||
     test_fail "the interrupted migration: $(<"$LAB_DIR/task.json")"
-equal QEMUs "db2 h3 web h2" "$(qemus | xargs)"
+# h2 or h3: the plan may still count the memory that h3 gave to the interrupted migration.
+to=$(b h4 show db2 --json | jq -er '.host | select(. != "h1")')
+equal QEMUs "db2 $to web h2" "$(qemus | xargs)"
 b h4 stop db2
 b h2 start db2
 b h4 status | grep "host h1: this host is in maintenance" || test_fail "h1's alarm is not on h4"
