@@ -160,7 +160,8 @@ read_others(struct vmfs_flocks *flocks, const struct flock_file *file, struct vm
     vmfs_lock_get_app(flocks->vol, file->lock, app);
     vmfs_flock_others(flocks, file, app, ret_others);
     /* The guest's lock has taken the disk from other hosts; what they had open must not block its start or failover. */
-    for (unsigned i = 0; file->lock->root->pinned && i < ret_others->count; i++)
+    bool pinned = vmfs_lock_is_pinned(flocks->vol, file->lock);
+    for (unsigned i = 0; pinned && i < ret_others->count; i++)
         ret_others->hosts[i].image = 0;
 }
 

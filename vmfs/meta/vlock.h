@@ -103,6 +103,8 @@ void vmfs_locks_unready(struct vmfs_volume *vol, uint64_t from, uint64_t to);
 
 /* Pins 'lock' (begun for WRITE by the caller): it is not given away on request, and other hosts do not even ask. */
 int vmfs_lock_pin(struct vmfs_volume *vol, struct vmfs_lock *lock, bool pinned) BOT_CHECK_RESULT;
+/* Whether the root of 'lock', which is begun, is pinned. */
+bool vmfs_lock_is_pinned(struct vmfs_volume *vol, const struct vmfs_lock *lock);
 /* The caller's bytes in the record of 'lock', as this host knows it. */
 void vmfs_lock_get_app(struct vmfs_volume *vol, const struct vmfs_lock *lock, uint8_t ret_app[VMFS_LOCK_APP_BYTES]);
 /* Stores the caller's bytes in the record of 'lock' (begun for WRITE, or in its release hook). */

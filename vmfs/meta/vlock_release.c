@@ -487,6 +487,13 @@ vmfs_lock_pin(struct vmfs_volume *vol, struct vmfs_lock *lock, bool pinned)
     return vlock_update(vol, vmfs_vlock_of(vol, lock), app, lock->record.parent);
 }
 
+bool
+vmfs_lock_is_pinned(struct vmfs_volume *vol, const struct vmfs_lock *lock)
+{
+    SCOPED_LOCK(&vol->locks->mutex);
+    return lock->root->pinned;
+}
+
 void
 vmfs_lock_get_app(struct vmfs_volume *vol, const struct vmfs_lock *lock, uint8_t ret_app[VMFS_LOCK_APP_BYTES])
 {
