@@ -2,7 +2,8 @@
 # One Makefile, a fragment per folder, in the order in which data flows.
 
 AM_CPPFLAGS = -I$(top_srcdir) -include config.h \
-	-DBOTELLA_SYSCONFDIR='"$(sysconfdir)/botella"' -DBOTELLA_RUNDIR='"/run/botella"'
+	-DBOTELLA_SYSCONFDIR='"$(sysconfdir)/botella"' -DBOTELLA_RUNDIR='"/run/botella"' \
+	-DBOTELLA_LIBEXECDIR='"$(pkglibexecdir)"'
 if YIELDS
 AM_CPPFLAGS += -include $(top_srcdir)/tests/yields.h
 endif
@@ -15,6 +16,7 @@ BASE_LIBS = base/libbase.a $(QB_LIBS) $(JANSSON_LIBS) $(UUID_LIBS) $(ISAL_LIBS) 
 
 bin_PROGRAMS =
 sbin_PROGRAMS =
+pkglibexec_PROGRAMS =
 noinst_LIBRARIES =
 noinst_PROGRAMS =
 check_PROGRAMS =
@@ -51,10 +53,19 @@ include api/local.mk
 include storage/local.mk
 include daemon/local.mk
 include cli/local.mk
+include docs/local.mk
+# These also add to the lists of the programs above.
+include hypervisor/change/local.mk
+include hypervisor/agent/local.mk
+include templates/local.mk
+include import/local.mk
+include backup/target/local.mk
+include backup/local.mk
+include backup/jobs/local.mk
 include sim/local.mk
 include lab/local.mk
+include lab/debian/local.mk
 include bench/local.mk
-include docs/local.mk
 include tests/local.mk
 TESTS += $(SYSTEM_TESTS)
 

@@ -6,5 +6,7 @@ api_libapi_a_SOURCES = \
 	api/news.c api/news.h \
 	api/space_history.c api/space_history.h \
 	api/verb.c api/verb.h api/verbs.h \
+	api/verbs_backup.c api/verbs_devices.c api/verbs_import.c api/verbs_jobs.c \
+	api/verbs_monitor.c api/verbs_templates.c \
 	api/verbs_cluster.c api/verbs_guests.c api/verbs_moving.c api/verbs_storage.c
 API_LIBS = api/libapi.a

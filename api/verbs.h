@@ -7,6 +7,12 @@
 
 /* Each ends with an entry that has no summary. */
 extern const struct api_verb api_guest_verbs[];
+extern const struct api_verb api_devices_verbs[];
+extern const struct api_verb api_monitor_verbs[];
+extern const struct api_verb api_templates_verbs[];
+extern const struct api_verb api_import_verbs[];
+extern const struct api_verb api_backup_verbs[];
+extern const struct api_verb api_jobs_verbs[];
 extern const struct api_verb api_moving_verbs[];
 extern const struct api_verb api_cluster_verbs[];
 extern const struct api_verb api_storage_verbs[];

@@ -25,6 +25,9 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   scale     1 to 64 disks at once, a disk in a million pieces, 64 hosts on one LUN
   format    mkfs and mount of 64 TiB, replay of a journal
   control   list and status with 1, 64 and 640 guests on 9 hosts; idle LUN reads; memory of botellad (only when named)
+  templates 64 guests from a template, beside 64 clones (only when named)
+  import    a VMware guest, beside qemu-img convert (only when named)
+  backup    backup and restore, beside restic, borg and qemu-img (only when named)
   failover  hosts that die in a lab, until their guest runs elsewhere (only when named)
 
 Options:
@@ -48,7 +51,7 @@ while (($#)); do
     -h | --help) usage; exit 0 ;;
     --profile) profile=${2:-}; shift; [[ $profile == fast || $profile == safe ]] || { echo "bench: --profile takes fast or safe" >&2; exit 2; } ;;
     --kills) kills=${2:-}; shift; [[ $kills =~ ^[1-9][0-9]*$ ]] || { echo "bench: --kills takes a number" >&2; exit 2; } ;;
-    data | guest | locks | thin | snapshots | files | scale | format | failover | control) names+=("$1") ;;
+    data | guest | locks | thin | snapshots | files | scale | format | failover | control | templates | import | backup) names+=("$1") ;;
     *) echo "bench: what is $1? See ./setup bench --help" >&2; exit 2 ;;
     esac
     shift || { echo "bench: the last option wants a value" >&2; exit 2; }

@@ -13,6 +13,12 @@ cli_botella_SOURCES = \
 	cli/verb.h \
 	cli/verbs.c \
 	cli/cmd/cmd.h \
+	cli/cmd/cmd_backup.c \
+	cli/cmd/cmd_devices.c \
+	cli/cmd/cmd_import.c \
+	cli/cmd/cmd_jobs.c \
+	cli/cmd/cmd_monitor.c \
+	cli/cmd/cmd_templates.c \
 	cli/cmd/cmd_check.c \
 	cli/cmd/cmd_debug.c \
 	cli/cmd/cmd_df.c \

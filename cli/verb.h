@@ -4,7 +4,7 @@
  *
  * A verb needs no code here: its command line, help and call come from the table, and its result
  * is printed as "key: value" lines.  For other output, or to do more than one call, add an entry
- * to the list in cli/verbs.c.  cli/run.h has the pieces for a runner.
+ * to a list in cli/verbs.c.   cli/run.h has the pieces for a runner.
  */
 #ifndef BOTELLA_CLI_VERB_H
 #define BOTELLA_CLI_VERB_H
@@ -31,6 +31,14 @@ struct verb_code {
     int (*run)(struct command *command);        /* returns the exit code; NULL: run_generic() */
     verb_formatter *show;                       /* for run_report(); NULL: fields_show() */
 };
+
+/* Lists in cli/cmd/; each ends with an entry that has no name. */
+extern const struct verb_code devices_codes[];
+extern const struct verb_code monitor_codes[];
+extern const struct verb_code templates_codes[];
+extern const struct verb_code import_codes[];
+extern const struct verb_code backup_codes[];
+extern const struct verb_code jobs_codes[];
 
 /* Returns the entry of 'verb', or an empty one. */
 const struct verb_code *verb_code(const struct api_verb *verb);

@@ -66,14 +66,19 @@ static const struct verb_code codes[] = {
     { "lock", "ls", cmd_lock_ls },
     { "lock", "show", cmd_lock_show },
     { "lock", "break", cmd_lock_break },
+    { 0 },
 };
 
 const struct verb_code *
 verb_code(const struct api_verb *verb)
 {
     static const struct verb_code none;
-    for (size_t i = 0; i < ARRAY_SIZE(codes); i++)
-        if (api_verb_by_name(codes[i].noun, codes[i].name) == verb)
-            return &codes[i];
+    static const struct verb_code *const lists[] = {
+        codes, devices_codes, monitor_codes, templates_codes, import_codes, backup_codes, jobs_codes,
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(lists); i++)
+        for (const struct verb_code *code = lists[i]; code->name; code++)
+            if (api_verb_by_name(code->noun, code->name) == verb)
+                return code;
     return &none;
 }

@@ -332,7 +332,7 @@ start_parts(struct agent *agent)
     for (unsigned i = 0; agent_parts[i]; i++) {
         void *self = NULL;
         assert(i < AGENT_PARTS_MAX);
-        int error = agent_parts[i]->open(agent, &self);
+        int error = agent_parts[i]->open ? agent_parts[i]->open(agent, &self) : 0;
         if (error) {
             start_alarm(agent, "%s does not start: %s", agent_parts[i]->name, bot_strerror(error));
             continue;

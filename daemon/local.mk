@@ -18,6 +18,12 @@ daemon_botellad_SOURCES = \
 	daemon/logfile.c daemon/logfile.h \
 	daemon/maintenance.c daemon/maintenance.h \
 	daemon/net_lease.c daemon/net_lease.h \
+	daemon/part_backup.c \
+	daemon/part_devices.c \
+	daemon/part_import.c \
+	daemon/part_jobs.c \
+	daemon/part_monitor.c \
+	daemon/part_templates.c \
 	daemon/part_guests.c \
 	daemon/part_hosts.c \
 	daemon/part_roster.c \

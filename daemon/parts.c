@@ -8,5 +8,11 @@ const struct agent_part *const agent_parts[] = {
     &part_snapshots,
     &part_space,
     &part_storage,
+    &part_devices,
+    &part_monitor,
+    &part_templates,
+    &part_import,
+    &part_backup,
+    &part_jobs,
     NULL,
 };

@@ -11,5 +11,11 @@ extern const struct agent_part part_guests;
 extern const struct agent_part part_snapshots;
 extern const struct agent_part part_space;
 extern const struct agent_part part_storage;
+extern const struct agent_part part_devices;
+extern const struct agent_part part_monitor;
+extern const struct agent_part part_templates;
+extern const struct agent_part part_import;
+extern const struct agent_part part_backup;
+extern const struct agent_part part_jobs;
 
 #endif

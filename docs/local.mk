@@ -30,9 +30,11 @@ docs/man/%: docs/man/%.pod
 	$(AM_V_GEN)$(pod_to_man)
 
 # The synopses in botella(8) come from the verb table.
-EXTRA_DIST += docs/man/synopses.pl
+verb_pods = docs/man/verbs/devices.pod docs/man/verbs/monitor.pod docs/man/verbs/templates.pod \
+	docs/man/verbs/import.pod docs/man/verbs/backup.pod docs/man/verbs/jobs.pod
+EXTRA_DIST += docs/man/synopses.pl $(verb_pods)
 CLEANFILES += docs/man/botella.8.full
-docs/man/botella.8.full: docs/man/botella.8.pod docs/man/synopses.pl cli/botella$(EXEEXT)
+docs/man/botella.8.full: docs/man/botella.8.pod $(verb_pods) docs/man/synopses.pl cli/botella$(EXEEXT)
 	@$(MKDIR_P) docs/man
 	$(AM_V_GEN)perl $(srcdir)/docs/man/synopses.pl cli/botella$(EXEEXT) $< >$@.tmp && mv $@.tmp $@
 docs/man/botella.8: docs/man/botella.8.full

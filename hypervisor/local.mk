@@ -48,3 +48,4 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \
 	hypervisor/qemu/report.h
 HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_LIBS)
+EXTRA_DIST += hypervisor/packages

@@ -20,6 +20,12 @@ include tests/migrate/local.mk
 include tests/api/local.mk
 include tests/daemon/local.mk
 include tests/cli/local.mk
+include tests/devices/local.mk
+include tests/monitor/local.mk
+include tests/templates/local.mk
+include tests/import/local.mk
+include tests/backup/local.mk
+include tests/jobs/local.mk
 include tests/sim/local.mk
 include tests/lab/local.mk
 include tests/models/local.mk

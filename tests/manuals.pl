@@ -30,6 +30,7 @@ sub manual_of {
     open my $in, '<:encoding(UTF-8)', "$srcdir/docs/man/$page.pod" or return complain("$page: there is no manual page"), '';
     my $text = do { local $/; <$in> };
     close $in;
+    $text =~ s/^=for include (\S+)\.pod$/manual_of($1)/gme;
     $text =~ s/E<gt>/>/g;
     1 while $text =~ s/[BICFLS]<(?:<\s)?([^<>]*)(?:\s>)?>/$1/g;
     return $text;

@@ -7,7 +7,8 @@ use strict;
 use warnings;
 use File::Find;
 
-my @folders = qw(api base cli cluster daemon hypervisor lock lun migrate vmfs zones);
+my @folders = qw(api backup base cli cluster daemon hypervisor import lock lun migrate templates
+    vmfs zones);
 
 # Files in those folders that are not checked.  base/mutate.h describes the simulator's mutations.
 # iscsi_source.c has the suffix ":beat" of an initiator name, which arrays know.
