@@ -1,2 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += backup/target/packages
+AM_CFLAGS += $(SMBCLIENT_CFLAGS) $(LIBNFS_CFLAGS) $(LIBCURL_CFLAGS)
+
+# libtargeturl.a needs no protocol library, so botellad and botella may link it.
+noinst_LIBRARIES += backup/target/libtargeturl.a backup/target/libtarget.a
+backup_target_libtargeturl_a_SOURCES = \
+	backup/target/credentials.c backup/target/credentials.h \
+	backup/target/listing.c backup/target/listing.h \
+	backup/target/url.c backup/target/url.h
+backup_target_libtarget_a_SOURCES = \
+	backup/target/curl.c \
+	backup/target/directory.c \
+	backup/target/driver.h \
+	backup/target/nfs.c \
+	backup/target/smb.c \
+	backup/target/target.c backup/target/target.h
+BACKUP_TARGET_LIBS = backup/target/libtarget.a backup/target/libtargeturl.a \
+	$(SMBCLIENT_LIBS) $(LIBNFS_LIBS) $(LIBCURL_LIBS)

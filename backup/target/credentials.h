@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A credentials file: `key = value` lines, owned by the user who reads it, mode 0600.
+ *
+ *      user, password, domain      as for mount.cifs, whose "username" is accepted too
+ *      key-file, known-hosts       SFTP; with a key, the password is its passphrase
+ *      ca-file                     FTPS and SMTP: instead of the system's certificate authorities
+ *      encrypt                     SMB: refuse a server that does not encrypt
+ *      uid, gid                    NFS
+ *
+ * A value is the rest of its line, without the blanks around it.  Unlike base/conf.h, nothing in it
+ * is a comment or a quotation mark, since a password may contain those, and no message shows a line.
+ */
+#ifndef BOTELLA_BACKUP_TARGET_CREDENTIALS_H
+#define BOTELLA_BACKUP_TARGET_CREDENTIALS_H
+
+#include "backup/target/target.h"
+
+#define CREDENTIAL_SIZE 256
+
+/* "": not given. */
+struct credentials {
+    char user[CREDENTIAL_SIZE], password[CREDENTIAL_SIZE], domain[CREDENTIAL_SIZE];
+    char key_file[CREDENTIAL_SIZE], known_hosts[CREDENTIAL_SIZE], ca_file[CREDENTIAL_SIZE];
+    bool encrypt;
+    int64_t uid, gid; /* -1: not given */
+};
+
+/* 'path' NULL: no credentials.  Both return 0, or BOT_ECONFIG with '*why'. */
+int credentials_read(const char *path, struct credentials *ret_credentials,
+                     struct target_error *why) BOT_CHECK_RESULT;
+/* Changes 'text', which ends with NUL after 'size' bytes.  'name' is for messages. */
+int credentials_parse(const char *name, char *text, size_t size,
+                      struct credentials *ret_credentials,
+                      struct target_error *why) BOT_CHECK_RESULT;
+
+#endif

@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A directory of this host.  It is held open, so nothing lands below an unmounted mount point. */
+#include "backup/target/driver.h"
+
+#include "backup/target/listing.h"
+#include "base/scope.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+struct directory {
+    int fd;
+};
+
+/* Returns errno as an error.  A removed root is not the same as a missing object. */
+static int
+failure(const struct directory *root)
+{
+    struct stat status;
+    int error = -errno;
+    if (error == -ENOENT && (fstat(root->fd, &status) || status.st_nlink == 0))
+        return -ENOTCONN;
+    return error;
+}
+
+static int
+sync_parent(const struct directory *root, const char *path)
+{
+    char parent[DRIVER_PATH_SIZE];
+    const char *slash = strrchr(path, '/');
+    snprintf(parent, sizeof parent, "./%.*s", slash ? (int)(slash - path) : 0, path);
+    CLEANUP_CLOSE int fd = openat(root->fd, parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    /* EINVAL: the file system, CIFS for one, cannot flush directories. */
+    return fd < 0 || (fsync(fd) && errno != EINVAL) ? failure(root) : 0;
+}
+
+static int
+directory_open(struct driver_config *config, void **ret_self)
+{
+    struct directory *root = malloc(sizeof *root);
+    if (!root)
+        return -ENOMEM;
+    *ret_self = root;
+    root->fd = open(*config->url.path ? config->url.path : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return root->fd < 0 ? -errno : 0;
+}
+
+static void
+directory_close(void *self)
+{
+    struct directory *root = self;
+    scope_close(&root->fd);
+    free(root);
+}
+
+static int
+directory_write(void *self, const char *path, const void *data, size_t size)
+{
+    const struct directory *root = self;
+    CLEANUP_CLOSE int fd = openat(root->fd, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return failure(root);
+    for (size_t done = 0; done < size;) {
+        ssize_t count = TEMP_FAILURE_RETRY(write(fd, (const char *)data + done, size - done));
+        if (count < 0)
+            return -errno;
+        done += (size_t)count;
+    }
+    if (fdatasync(fd))
+        return -errno;
+    (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED); /* the memory is the guests' */
+    return 0;
+}
+
+static int
+directory_rename(void *self, const char *from, const char *to)
+{
+    const struct directory *root = self;
+    return renameat(root->fd, from, root->fd, to) ? failure(root) : sync_parent(root, to);
+}
+
+static int
+directory_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
+{
+    const struct directory *root = self;
+    CLEANUP_CLOSE int fd = openat(root->fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return failure(root);
+    for (size_t done = 0; done < size;) {
+        ssize_t count = TEMP_FAILURE_RETRY(
+            pread(fd, (char *)data + done, size - done, (off_t)(offset + done)));
+        if (count <= 0)
+            return count ? -errno : -ENODATA;
+        done += (size_t)count;
+    }
+    return 0;
+}
+
+static int
+directory_size(void *self, const char *path, uint64_t *ret_size)
+{
+    const struct directory *root = self;
+    struct stat status;
+    if (fstatat(root->fd, path, &status, 0))
+        return failure(root);
+    *ret_size = (uint64_t)status.st_size;
+    return 0;
+}
+
+static int
+add_entries(DIR *directory, struct target_listing *listing)
+{
+    const struct dirent *entry;
+    struct stat status;
+    int error = 0;
+    while (!error && (errno = 0, entry = readdir(directory))) {
+        if (fstatat(dirfd(directory), entry->d_name, &status, 0))
+            error = errno == ENOENT ? 0 : -errno;
+        else
+            error = listing_add(listing, entry->d_name, S_ISDIR(status.st_mode),
+                                (uint64_t)status.st_size);
+    }
+    return error ? error : -errno;
+}
+
+static int
+directory_list(void *self, const char *path, struct target_listing *listing)
+{
+    const struct directory *root = self;
+    struct stat status;
+    int fd = openat(root->fd, *path ? path : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return failure(root);
+    DIR *directory = fdopendir(fd);
+    if (!directory) {
+        close(fd);
+        return -ENOMEM;
+    }
+    int error = add_entries(directory, listing);
+    closedir(directory);
+    if (!error && !listing->count && (fstat(root->fd, &status) || status.st_nlink == 0))
+        return -ENOTCONN;
+    return error;
+}
+
+static int
+directory_unlink(void *self, const char *path)
+{
+    const struct directory *root = self;
+    return unlinkat(root->fd, path, 0) ? failure(root) : sync_parent(root, path);
+}
+
+static int
+directory_mkdir(void *self, const char *path)
+{
+    const struct directory *root = self;
+    return mkdirat(root->fd, path, 0700) ? failure(root) : sync_parent(root, path);
+}
+
+static int
+directory_rmdir(void *self, const char *path)
+{
+    const struct directory *root = self;
+    return unlinkat(root->fd, path, AT_REMOVEDIR) ? failure(root) : 0;
+}
+
+const struct driver driver_directory = {
+    .concurrent = true,
+    .open = directory_open,
+    .close = directory_close,
+    .write = directory_write,
+    .rename = directory_rename,
+    .read = directory_read,
+    .size = directory_size,
+    .list = directory_list,
+    .unlink = directory_unlink,
+    .mkdir = directory_mkdir,
+    .rmdir = directory_rmdir,
+};

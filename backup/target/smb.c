@@ -1,0 +1,233 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* SMB 2 and 3 through libsmbclient, which has global state and no flush. */
+#include "backup/target/driver.h"
+
+#include "backup/target/listing.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <libsmbclient.h>
+#include <stdio.h>
+#include <string.h>
+
+#define SLICE_BYTES ((size_t)1 << 20) /* each must be transferred within the timeout */
+#define ATTRIBUTE_DIRECTORY 0x10
+
+struct smb {
+    struct driver_config *config;
+    SMBCCTX *context;
+};
+
+static pthread_mutex_t library_mutex = PTHREAD_MUTEX_INITIALIZER;
+
+static char *
+url_of(const struct smb *smb, const char *path)
+{
+    char full[DRIVER_PATH_SIZE];
+    snprintf(full, sizeof full, "%s%s%s", smb->config->url.path, *path ? "/" : "", path);
+    return target_url_format("smb", &smb->config->url, full);
+}
+
+/* The library reports a broken connection as any of these. */
+static int
+failure(void)
+{
+    return !errno || errno == EINVAL || errno == EBADF ? -ENOTCONN : -errno;
+}
+
+static void
+authenticate(SMBCCTX *context, const char *server, const char *share, char *domain, int domain_size,
+             char *user, int user_size, char *password, int password_size)
+{
+    const struct credentials *credentials = smbc_getOptionUserData(context);
+    (void)server;
+    (void)share;
+    if (*credentials->domain)
+        snprintf(domain, (size_t)domain_size, "%s", credentials->domain);
+    snprintf(user, (size_t)user_size, "%s", credentials->user);
+    snprintf(password, (size_t)password_size, "%s", credentials->password);
+}
+
+/* The library would write to standard output. */
+static void
+drop_log(void *data, int level, const char *message)
+{
+    (void)data;
+    (void)level;
+    (void)message;
+}
+
+static int
+stat_path(const struct smb *smb, const char *path, struct stat *status)
+{
+    CLEANUP_FREE char *url = url_of(smb, path);
+    return smbc_getFunctionStat(smb->context)(smb->context, url, status) ? failure() : 0;
+}
+
+static int
+smb_open(struct driver_config *config, void **ret_self)
+{
+    struct stat status;
+    struct smb *smb = calloc(1, sizeof *smb);
+    if (!smb)
+        return -ENOMEM;
+    *ret_self = smb;
+    smb->config = config;
+    SMBCCTX *context = smb->context = smbc_new_context();
+    if (!context)
+        return -ENOMEM;
+    smbc_setLogCallback(context, NULL, drop_log);
+    smbc_setOptionUserData(context, &config->credentials);
+    smbc_setFunctionAuthDataWithContext(context, authenticate);
+    smbc_setOptionNoAutoAnonymousLogin(context, config->credentials.user[0] != 0);
+    smbc_setOptionUseCCache(context, false);
+    smbc_setTimeout(context, (int)config->timeout_s * 1000);
+    if (config->credentials.encrypt)
+        smbc_setOptionSmbEncryptionLevel(context, SMBC_ENCRYPTLEVEL_REQUIRE);
+    if (!smbc_init_context(context))
+        return target_fail(&config->detail, -EIO, "libsmbclient: %m");
+    int error = stat_path(smb, "", &status);
+    if (error == -EPERM || error == -EACCES)
+        return target_fail(&config->detail, BOT_EAUTH,
+                           "wrong user name or password, or no access to the share%s",
+                           config->credentials.encrypt ? ", or no encryption" : "");
+    if (error == -ENOENT || error == -ENODEV)
+        return target_fail(&config->detail, -ENOENT, "the share and the directory must exist");
+    return error ? error : S_ISDIR(status.st_mode) ? 0 : -ENOTDIR;
+}
+
+static void
+smb_close(void *self)
+{
+    struct smb *smb = self;
+    if (smb->context)
+        smbc_free_context(smb->context, 1);
+    free(smb);
+}
+
+static SMBCFILE *
+open_file(const struct smb *smb, const char *path, int flags)
+{
+    CLEANUP_FREE char *url = url_of(smb, path);
+    return smbc_getFunctionOpen(smb->context)(smb->context, url, flags, 0600);
+}
+
+static int
+smb_write(void *self, const char *path, const void *data, size_t size)
+{
+    const struct smb *smb = self;
+    SMBCCTX *context = smb->context;
+    SMBCFILE *file = open_file(smb, path, O_WRONLY | O_CREAT | O_TRUNC);
+    int error = 0;
+    if (!file)
+        return failure();
+    for (size_t done = 0; !error && done < size;) {
+        ssize_t count = smbc_getFunctionWrite(context)(context, file, (const char *)data + done,
+                                                       MIN_OF(size - done, SLICE_BYTES));
+        if (count <= 0)
+            error = count ? failure() : -EIO;
+        else
+            done += (size_t)count;
+    }
+    if (smbc_getFunctionClose(context)(context, file) && !error)
+        error = failure();
+    return error;
+}
+
+static int
+smb_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
+{
+    const struct smb *smb = self;
+    SMBCCTX *context = smb->context;
+    SMBCFILE *file = open_file(smb, path, O_RDONLY);
+    if (!file)
+        return failure();
+    int error = smbc_getFunctionLseek(context)(context, file, (off_t)offset, SEEK_SET) < 0
+                    ? failure()
+                    : 0;
+    for (size_t done = 0; !error && done < size;) {
+        ssize_t count = smbc_getFunctionRead(context)(context, file, (char *)data + done,
+                                                      MIN_OF(size - done, SLICE_BYTES));
+        if (count <= 0)
+            error = count ? failure() : -ENODATA;
+        else
+            done += (size_t)count;
+    }
+    (void)smbc_getFunctionClose(context)(context, file);
+    return error;
+}
+
+static int
+smb_rename(void *self, const char *from, const char *to)
+{
+    const struct smb *smb = self;
+    CLEANUP_FREE char *from_url = url_of(smb, from);
+    CLEANUP_FREE char *to_url = url_of(smb, to);
+    SMBCCTX *context = smb->context;
+    return smbc_getFunctionRename(context)(context, from_url, context, to_url) ? failure() : 0;
+}
+
+static int
+smb_size(void *self, const char *path, uint64_t *ret_size)
+{
+    struct stat status;
+    int error = stat_path(self, path, &status);
+    if (!error)
+        *ret_size = (uint64_t)status.st_size;
+    return error;
+}
+
+static int
+smb_list(void *self, const char *path, struct target_listing *listing)
+{
+    const struct smb *smb = self;
+    const struct libsmb_file_info *entry;
+    CLEANUP_FREE char *url = url_of(smb, path);
+    SMBCCTX *context = smb->context;
+    SMBCFILE *directory = smbc_getFunctionOpendir(context)(context, url);
+    int error = 0;
+    if (!directory)
+        return failure();
+    while (!error && (entry = smbc_getFunctionReaddirPlus(context)(context, directory)))
+        error = listing_add(listing, entry->name, entry->attrs & ATTRIBUTE_DIRECTORY, entry->size);
+    (void)smbc_getFunctionClosedir(context)(context, directory);
+    return error;
+}
+
+static int
+smb_unlink(void *self, const char *path)
+{
+    const struct smb *smb = self;
+    CLEANUP_FREE char *url = url_of(smb, path);
+    return smbc_getFunctionUnlink(smb->context)(smb->context, url) ? failure() : 0;
+}
+
+static int
+smb_mkdir(void *self, const char *path)
+{
+    const struct smb *smb = self;
+    CLEANUP_FREE char *url = url_of(smb, path);
+    return smbc_getFunctionMkdir(smb->context)(smb->context, url, 0700) ? failure() : 0;
+}
+
+static int
+smb_rmdir(void *self, const char *path)
+{
+    const struct smb *smb = self;
+    CLEANUP_FREE char *url = url_of(smb, path);
+    return smbc_getFunctionRmdir(smb->context)(smb->context, url) ? failure() : 0;
+}
+
+const struct driver driver_smb = {
+    .lock = &library_mutex,
+    .open = smb_open,
+    .close = smb_close,
+    .write = smb_write,
+    .rename = smb_rename,
+    .read = smb_read,
+    .size = smb_size,
+    .list = smb_list,
+    .unlink = smb_unlink,
+    .mkdir = smb_mkdir,
+    .rmdir = smb_rmdir,
+};

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/target/url.h"
+
+#include "base/scope.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+
+static const struct {
+    const char *prefix;
+    enum target_kind kind;
+} schemes[] = {
+    { "file://", TARGET_DIRECTORY }, { "smb://", TARGET_SMB }, { "cifs://", TARGET_SMB },
+    { "nfs://", TARGET_NFS },        { "ftp://", TARGET_FTP }, { "ftps://", TARGET_FTPS },
+    { "sftp://", TARGET_SFTP },
+};
+
+int
+target_fail(struct target_error *why, int error, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why->text, sizeof why->text, format, args);
+    va_end(args);
+    return error;
+}
+
+bool
+target_path_valid(const char *path)
+{
+    if (strlen(path) > TARGET_PATH_MAX)
+        return false;
+    while (*path) {
+        size_t length = strspn(path, ALNUM "._+=@-");
+        if (!length || *path == '.' || *path == '-')
+            return false;
+        path += length;
+        if (*path && (*path++ != '/' || !*path))
+            return false;
+    }
+    return true;
+}
+
+static int
+parse_path(const char *text, bool encoded, struct target_url *url, struct target_error *why)
+{
+    size_t length = 0;
+    for (; *text; text++) {
+        unsigned char byte = (unsigned char)*text;
+        if (encoded && byte == '%') {
+            if (!isxdigit((unsigned char)text[1]) || !isxdigit((unsigned char)text[2]))
+                return target_fail(why, BOT_ECONFIG, "write a %% in the target URL as %%25");
+            byte = (unsigned char)strtoul((char[]){ text[1], text[2], 0 }, NULL, 16);
+            text += 2;
+        } else if (encoded && byte == '?') {
+            return target_fail(why, BOT_ECONFIG, "a target URL takes no options after ?");
+        }
+        if (byte < ' ' || byte == 0x7f)
+            return target_fail(why, BOT_ECONFIG, "the target contains a control character");
+        url->path[length++] = (char)byte;
+    }
+    while (length && url->path[length - 1] == '/')
+        length--;
+    url->path[length] = 0;
+    return 0;
+}
+
+/* Reads HOST[:PORT] and advances '*text' to the path. */
+static int
+parse_server(const char **text, struct target_url *url, struct target_error *why)
+{
+    const char *at = *text;
+    bool bracket = *at == '[';
+    if (memchr(at, '@', strcspn(at, "/")))
+        return target_fail(why, BOT_ECONFIG,
+                           "a target URL must not contain a user name or password: "
+                           "put them into a credentials file");
+    at += bracket;
+    size_t length = strspn(at, bracket ? "0123456789abcdefABCDEF:." : ALNUM "._-");
+    if (!length || length >= sizeof url->host || (bracket && at[length] != ']'))
+        return target_fail(why, BOT_ECONFIG, "the target URL has no valid host name");
+    memcpy(url->host, at, length);
+    at += length + bracket;
+    if (*at == ':' && at[1] != '/') {
+        length = strspn(++at, "0123456789");
+        unsigned long port = length ? strtoul(at, NULL, 10) : 0;
+        if (port < 1 || port > 65535)
+            return target_fail(why, BOT_ECONFIG, "the target's port must be from 1 to 65535");
+        url->port = (unsigned)port;
+        at += length;
+    } else if (*at == ':') {
+        at++; /* nfs://server:/export, as mount(8) has it */
+    }
+    if (*at && *at != '/')
+        return target_fail(why, BOT_ECONFIG, "the target URL has no valid host name");
+    *text = at;
+    return 0;
+}
+
+static int
+check_protocol(const struct target_url *url, struct target_error *why)
+{
+    if (url->kind == TARGET_SMB && (!url->path[0] || url->path[1] == '/'))
+        return target_fail(why, BOT_ECONFIG, "the target names no share: use smb://HOST/SHARE");
+    if (url->kind == TARGET_NFS && url->port)
+        return target_fail(why, BOT_ECONFIG,
+                           "an NFS target takes no port: the server's rpcbind provides it");
+    if (url->kind == TARGET_SFTP && strncmp(url->path, "/~", 2) == 0)
+        return target_fail(why, BOT_ECONFIG, "an SFTP target needs an absolute path, without ~");
+    return 0;
+}
+
+int
+target_url_parse(const char *text, struct target_url *ret_url, struct target_error *why)
+{
+    *ret_url = (struct target_url){ .kind = TARGET_DIRECTORY };
+    if (strlen(text) >= TARGET_URL_MAX)
+        return target_fail(why, BOT_ECONFIG, "the target is longer than %d bytes",
+                           TARGET_URL_MAX - 1);
+    if (strncmp(text, "\\\\", 2) == 0)
+        return target_fail(why, BOT_ECONFIG, "write a Windows share as smb://HOST/SHARE");
+    if (*text == '/')
+        return parse_path(text, false, ret_url, why);
+    for (size_t i = 0; i < ARRAY_SIZE(schemes); i++) {
+        size_t length = strlen(schemes[i].prefix);
+        if (strncasecmp(text, schemes[i].prefix, length) != 0)
+            continue;
+        ret_url->kind = schemes[i].kind;
+        text += length;
+        if (ret_url->kind == TARGET_DIRECTORY && *text != '/')
+            break;
+        int error = ret_url->kind == TARGET_DIRECTORY ? 0 : parse_server(&text, ret_url, why);
+        if (!error)
+            error = parse_path(text, true, ret_url, why);
+        return error ? error : check_protocol(ret_url, why);
+    }
+    return target_fail(why, BOT_ECONFIG,
+                       "a target is an absolute path, or a URL that begins with "
+                       "smb://, nfs://, ftp://, ftps:// or sftp://");
+}
+
+int
+target_url_check(const char *text, struct target_error *why)
+{
+    struct target_url url;
+    return target_url_parse(text, &url, why);
+}
+
+char *
+target_url_format(const char *scheme, const struct target_url *url, const char *path)
+{
+    char *text = NULL;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    if (!out)
+        return NULL;
+    fprintf(out, strchr(url->host, ':') ? "%s://[%s]" : "%s://%s", scheme, url->host);
+    if (url->port)
+        fprintf(out, ":%u", url->port);
+    for (; *path; path++)
+        fprintf(out, strchr(ALNUM "/._-", *path) ? "%c" : "%%%02X", (unsigned char)*path);
+    if (fclose(out) == 0)
+        return text;
+    free(text);
+    return NULL;
+}
