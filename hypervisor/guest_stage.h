@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Staging: guests are built in a hidden folder of their volume and published by one rename, so
+ * that a failure, a cancel or a crash leaves no incomplete guest.
+ *
+ *      VOLUME/.staging/ID.lock     locked with flock() for as long as the stage is open
+ *      VOLUME/.staging/ID/NAME/    becomes VOLUME/vms/NAME/
+ *
+ * flock() holds between hosts, so a stage whose lock is free was abandoned, and any host may
+ * remove it.
+ *
+ * File I/O on a volume: not for the thread of a loop.  Functions that return an int return 0, or a
+ * negative error with a message in 'why'.
+ */
+#ifndef BOTELLA_HYPERVISOR_GUEST_STAGE_H
+#define BOTELLA_HYPERVISOR_GUEST_STAGE_H
+
+#include "base/err.h"
+
+#include <stddef.h>
+
+#define GUEST_STAGE_FOLDER ".staging"
+#define GUEST_STAGE_PATH_SIZE 1024
+
+struct guest_stage;
+
+/* Opens a new stage on the volume mounted at 'volume', after guest_stage_sweep(). */
+int guest_stage_open(const char *volume, struct guest_stage **ret_stage, char *why,
+                     size_t why_size) BOT_CHECK_RESULT;
+/* Removes everything in the stage that was not published, and frees it.  Accepts NULL. */
+void guest_stage_close(struct guest_stage *stage);
+/* Returns the stage's own folder.  Scratch files in it have names that begin with a dot. */
+const char *guest_stage_path(const struct guest_stage *stage);
+
+/* Checks that 'name' is valid (else -EINVAL) and not in use on 'volume' (else -EEXIST). */
+int guest_stage_check_name(const char *volume, const char *name, char *why,
+                           size_t why_size) BOT_CHECK_RESULT;
+/* Checks 'name' and creates the empty folder of that guest. */
+int guest_stage_add(struct guest_stage *stage, const char *name,
+                    char ret_folder[GUEST_STAGE_PATH_SIZE], char *why,
+                    size_t why_size) BOT_CHECK_RESULT;
+/* Validates 'conf_text' and writes it as the guest.conf of 'name'.  Only needed to complete several
+ * guests before the first is published. */
+int guest_stage_define(struct guest_stage *stage, const char *name, const char *conf_text,
+                       char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Calls guest_stage_define() unless 'conf_text' is NULL, syncs the files of 'name', and moves its
+ * folder to VOLUME/vms durably.  -EEXIST: the name was taken in the meantime. */
+int guest_stage_publish(struct guest_stage *stage, const char *name, const char *conf_text,
+                        char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* Removes the abandoned stages of 'volume'.  Returns how many. */
+unsigned guest_stage_sweep(const char *volume);
+
+#endif
