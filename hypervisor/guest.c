@@ -301,6 +301,10 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
 {
     bool start = event == GUEST_EV_START || event == GUEST_EV_START_OWNED;
     assert(event <= GUEST_EV_RESUME);
+    if (guest->switching && event == GUEST_EV_RESUME) {
+        snprintf(why, why_size, "guest %s: its disks are being switched to another volume", guest->name);
+        return -EBUSY;
+    }
     int error = start && guest_is_down(guest) ? check_start(guest, event, rescue, why, why_size) : 0;
     if (error)
         return error;
@@ -377,6 +381,10 @@ guest_stays(const struct guest *guest)
 {
     if (guest->conf.migrate == GUEST_MIGRATE_OFF)
         return "migrate = off in its guest.conf";
+    if (guest->change[0])
+        return "its devices or disks are being changed; see botella tasks";
+    if (guest->resolved && guest->resolved->conf.passthrough[0])
+        return "it uses a PCI device of its host (passthrough)";
     return guest->machine.asleep ? "it was paused when it was migrated here, and QEMU can migrate it again only after it has run: resume it" : NULL;
 }
 
@@ -422,7 +430,7 @@ guest_new(struct guest_host *host, const char *name, const char *volume)
         return NULL;
     guest->host = host;
     guest->aio = host->aio;
-    guest->process = (struct process)PROCESS_NONE;
+    guest->process = guest->tpm = (struct process)PROCESS_NONE;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         guest->bypasses[n] = (struct bypass)BYPASS_NONE;
     snprintf(guest->name, sizeof guest->name, "%s", name);
@@ -438,6 +446,7 @@ guest_new(struct guest_host *host, const char *name, const char *volume)
 void
 guest_free(struct guest *guest)
 {
+    process_forget(&guest->tpm);
     struct guest **link = &guest->host->guests;
     while (*link != guest)
         link = &(*link)->next;

@@ -6,6 +6,7 @@
 #include "base/loop.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_priv.h"
 
@@ -68,8 +69,7 @@ look_at_disks(struct guest_look *look, const char *directory)
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         if (!look->conf.disks[n].present)
             continue;
-        snprintf(path, sizeof path, "%s/%s", directory, look->conf.disks[n].file);
-        if (stat(path, &st))
+        if (guest_disk_path(directory, &look->conf, n, path, sizeof path) || stat(path, &st))
             continue;
         look->disks[n] = (struct guest_look_disk){ .there = true, .size_bytes = (uint64_t)st.st_size,
                                                    .used_bytes = (uint64_t)st.st_blocks * 512 };

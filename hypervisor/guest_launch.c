@@ -45,7 +45,8 @@ decide(struct guest *guest)
     struct guest_host *host = guest->host;
     char why[GUEST_WHY_SIZE] = "";
     struct qemu_resolver resolver = { host->machine_q35, host->machine_pc, host->config.accel,
-                                      host->zone_cpu_model[0] ? host->zone_cpu_model : NULL };
+                                      host->zone_cpu_model[0] ? host->zone_cpu_model : NULL,
+                                      .bridges = true, .vhost_net = host->config.accel == ACCEL_KVM };
     struct qemu_config *config = guest->resolved ? guest->resolved : calloc(1, sizeof *config);
     if (!config)
         return -ENOMEM;
@@ -108,6 +109,27 @@ guest_check_alone(const struct guest *guest, char *why, size_t why_size)
 }
 
 static int
+set_limits(struct guest *guest, char *why, size_t why_size)
+{
+    const struct guest_conf *conf = &guest->resolved->conf;
+    /* Room for QEMU itself; TCG keeps what it has translated, up to 1 GiB. */
+    uint64_t own_bytes = (guest->resolved->accel == ACCEL_TCG ? 1536ull << 20 : 512ull << 20) + conf->memory_bytes / 16;
+    struct cgroup_limits limits = { conf->cpu_limit_percent, conf->cpu_weight, conf->memory_bytes + own_bytes,
+                                    PIDS_MAX };
+    return cgroup_create(&guest->group, &limits, why, why_size);
+}
+
+int
+guest_apply_limits(struct guest *guest)
+{
+    char why[GUEST_WHY_SIZE] = "";
+    int error = guest->grouped ? set_limits(guest, why, sizeof why) : 0;
+    if (error)
+        guest_say(guest, error, "%s", why);
+    return error;
+}
+
+static int
 make_group(struct guest *guest)
 {
     const struct guest_conf *conf = &guest->resolved->conf;
@@ -120,12 +142,8 @@ make_group(struct guest *guest)
     }
     if (!error)
         error = check_empty(&guest->group, why, sizeof why);
-    /* Room for QEMU itself; TCG keeps what it has translated, up to 1 GiB. */
-    uint64_t own_bytes = (guest->resolved->accel == ACCEL_TCG ? 1536ull << 20 : 512ull << 20) + conf->memory_bytes / 16;
-    struct cgroup_limits limits = { conf->cpu_limit_percent, conf->cpu_weight, conf->memory_bytes + own_bytes,
-                                    PIDS_MAX };
     if (!error)
-        error = cgroup_create(&guest->group, &limits, why, sizeof why);
+        error = set_limits(guest, why, sizeof why);
     if (error)
         guest_say(guest, error, "%s", *why ? why : bot_strerror(error));
     guest->grouped = !error;
@@ -228,24 +246,37 @@ open_taps(struct guest *guest, struct start *start)
     return 0;
 }
 
-static int
-run(struct guest *guest, struct start *start)
+int
+guest_spawn(const struct guest *guest, struct process_options *options, struct process *ret_process)
 {
-    struct guest_host *host = guest->host;
+    const struct qemu_user *user = &guest->host->user;
     int entries[CGROUP_DIRECTORIES_MAX];
     int count = guest->grouped ? cgroup_open_entries(&guest->group, entries) : 0;
     if (count < 0)
         return count;
-    struct process_options options = {
-        .argv = start->command.argv, .fds = start->command.fds, .fd_count = start->command.fd_count,
-            .output = start->log,
-        .uid = guest->as_root ? 0 : host->user.uid, .gid = host->user.gid, .groups = host->user.groups,
-        .group_count = (size_t)host->user.group_count,
-        .cgroup_fds = entries, .cgroup_count = (size_t)count, .cpus = guest->resolved->conf.cpu_pin,
-    };
-    int error = process_start(&options, &guest->process);
+    options->uid = guest->as_root ? 0 : user->uid;
+    options->gid = user->gid;
+    options->groups = user->groups;
+    options->group_count = (size_t)user->group_count;
+    options->cgroup_fds = entries;
+    options->cgroup_count = (size_t)count;
+    options->cpus = guest->resolved->conf.cpu_pin;
+    int error = process_start(options, ret_process);
+    options->cgroup_fds = NULL;
     for (int i = 0; i < count; i++)
         close(entries[i]);
+    return error;
+}
+
+static int
+run(struct guest *guest, struct start *start)
+{
+    struct guest_host *host = guest->host;
+    struct process_options options = {
+        .argv = start->command.argv, .fds = start->command.fds, .fd_count = start->command.fd_count,
+        .output = start->log,
+    };
+    int error = guest_spawn(guest, &options, &guest->process);
     if (error) {
         guest_say(guest, error, "%s cannot be started: %s", host->qemu, bot_strerror(error));
         return error;
@@ -270,6 +301,8 @@ prepare_and_run(struct guest *guest, struct start *start)
         error = open_sockets(guest, start);
     if (!error)
         error = open_taps(guest, start);
+    if (!error)
+        error = guest_hardware_open(guest, &start->place, start->log);
     if (!error) {
         error = qemu_command_build(guest->resolved, &start->place, &start->command, why, sizeof why);
         if (error)
@@ -308,6 +341,7 @@ guest_launch(struct guest *guest, bool incoming)
     if (!error)
         error = prepare_and_run(guest, &start);
     guest_bypass_close(guest);
+    guest_hardware_close(&start.place);
     qemu_command_free(&start.command);
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         tap_close(&start.taps[n]);
@@ -450,6 +484,7 @@ guest_clean(struct guest *guest)
     }
     if (!guest->prepared)
         return; /* what may be there under this name is not ours */
+    guest_hardware_clean(guest);
     if (guest->grouped) {
         (void)!cgroup_kill(&guest->group);
         /* The kernel takes a moment to empty a group after its processes have ended. */

@@ -14,7 +14,9 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_nvram.h"
 #include "hypervisor/host/file_rights.h"
 
 #include <errno.h>
@@ -22,16 +24,17 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define FILES_MAX (GUEST_DISKS_MAX + GUEST_CDROMS_MAX + 2)  /* with kernel and initrd */
+#define FILES_MAX (GUEST_DISKS_MAX + GUEST_CDROMS_MAX + 3)  /* with kernel, initrd and cloud-init */
 
 struct owning {
     struct guest_host *host;
     char name[GUEST_NAME_SIZE], directory[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
     uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
     bool incoming;
+    bool unprivileged;                  /* else QEMU runs as we do, and needs no rights */
     struct file_user user;
     struct guest_conf conf;
-    char disks[GUEST_DISKS_MAX][GUEST_PATH_SIZE];   /* "": none */
+    char disks[GUEST_DISKS_MAX + 2][GUEST_PATH_SIZE];   /* with UEFI and TPM state */
     char files[FILES_MAX][GUEST_PATH_SIZE]; /* in its directory, which it only reads */
     unsigned disk_count, file_count;
 
@@ -76,19 +79,46 @@ lend_file(struct owning *owning, int folder, const char *file)
         note(owning, file, "opened to", file_rights_lend(fd, &owning->user, 4));
 }
 
+/* MOUNT/disks/UUID/FILE on another volume, which nobody else may be able to enter. */
+static void
+own_foreign_disk(struct owning *owning, unsigned n)
+{
+    const struct guest_disk *disk = &owning->conf.disks[n];
+    char path[GUEST_DISK_PATH_SIZE];
+    if (guest_disk_path(owning->directory, &owning->conf, n, path, sizeof path))
+        return;
+    path[strlen(path) - strlen(disk->file) - 1] = '\0';
+    CLEANUP_CLOSE int folder = file_rights_open_folder(path);
+    *strrchr(path, '/') = '\0';
+    CLEANUP_CLOSE int parent = file_rights_open_folder(path);
+    if (folder < 0 || parent < 0)
+        return;
+    note(owning, disk->file, "opened to", file_rights_lend(parent, &owning->user, 1));
+    note(owning, disk->file, "opened to", file_rights_lend(folder, &owning->user, 1));
+    if (disk->readonly)
+        lend_file(owning, folder, disk->file);
+    else
+        own_disk(owning, folder, disk->file);
+}
+
 /* Of files that are missing, and of links, QEMU tells if it cannot open them. */
 static void
 own_work(void *arg)
 {
     struct owning *owning = arg;
+    if (!owning->incoming)
+        owning->error = guest_nvram_make(owning->directory, &owning->conf, owning->why, sizeof owning->why);
     CLEANUP_CLOSE int folder = file_rights_open_folder(owning->directory);
-    if (folder < 0)
+    if (folder < 0 || owning->error || !owning->unprivileged)
         return;
     note(owning, "", "opened to", file_rights_lend(folder, &owning->user, 1));
     for (unsigned n = 0; n < owning->disk_count && !owning->error; n++)
         own_disk(owning, folder, owning->disks[n]);
     for (unsigned n = 0; n < owning->file_count && !owning->error; n++)
         lend_file(owning, folder, owning->files[n]);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && !owning->error; n++)
+        if (owning->conf.disks[n].present && owning->conf.disks[n].volume[0])
+            own_foreign_disk(owning, n);
     if (!owning->incoming && !owning->error)
         guest_folder_mark_disks(owning->directory, &owning->conf);
 }
@@ -137,14 +167,28 @@ add_file(struct owning *owning, const char *file)
 }
 
 static void
+add_writable(struct owning *owning, const char *file)
+{
+    snprintf(owning->disks[owning->disk_count++], sizeof owning->disks[0], "%s", file);
+}
+
+static void
 list_files(struct owning *owning, const struct guest_conf *conf)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        if (conf->disks[n].present && conf->disks[n].readonly)
+        if (!guest_disk_is_local(&conf->disks[n]))
+            continue;
+        if (conf->disks[n].readonly)
             add_file(owning, conf->disks[n].file);
-        else if (conf->disks[n].present)
-            snprintf(owning->disks[owning->disk_count++], sizeof owning->disks[0], "%s", conf->disks[n].file);
+        else
+            add_writable(owning, conf->disks[n].file);
     }
+    if (conf->firmware == GUEST_FIRMWARE_UEFI)
+        add_writable(owning, guest_nvram_uefi_name(conf));
+    if (conf->tpm)
+        add_writable(owning, GUEST_TPM_STATE_NAME);
+    if (conf->cloud_init)
+        add_file(owning, GUEST_CLOUD_INIT_NAME);
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
         if (conf->cdroms[n].present)
             add_file(owning, conf->cdroms[n].file);
@@ -165,6 +209,7 @@ begin(struct guest *guest, bool incoming)
     text_copy(owning->directory, guest->directory);
     owning->launch_id = guest->launch_id;
     owning->incoming = incoming;
+    owning->unprivileged = host->config.unprivileged;
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
     owning->conf = *guest_conf_of_launch(guest, incoming);
     list_files(owning, &owning->conf);
@@ -180,7 +225,8 @@ guest_own_and_launch(struct guest *guest, bool incoming)
     struct guest_host *host = guest->host;
     guest->launch_id = ++host->launch_ids;
     guest->as_root = false;
-    if (!host->config.unprivileged) {
+    const struct guest_conf *conf = guest_conf_of_launch(guest, incoming);
+    if (!host->config.unprivileged && conf->firmware == GUEST_FIRMWARE_BIOS && !conf->tpm) {
         guest_serve_and_launch(guest, incoming);
         return;
     }

@@ -16,6 +16,7 @@
 
 #define GUEST_EVENTS_MAX 32
 #define GUEST_MOUNT_SIZE 80
+#define GUEST_AGENT_SOCKET "agent.sock" /* for guest_run_path() */
 #define RUN_DIRECTORY_SIZE 108  /* sockets below it must fit sun_path */
 
 struct guest_waiter {
@@ -50,8 +51,10 @@ struct guest {
     bool starting_fresh;                /* the next LAUNCH decides anew from conf */
 
     struct process process;
+    struct process tpm;                 /* its swtpm, if this botellad has started it */
     bool watched;                       /* its pidfd is in the loop */
     struct qmp *qmp;
+    struct guest_agent *agent;          /* guest_agent.c; NULL without QMP or with agent = no */
     struct guest_record_call *call;     /* the operation on the run record that is under way */
     struct guest_record_call *wanted_call;
     enum guest_wanted told_wanted;      /* what the record says */
@@ -72,6 +75,9 @@ struct guest {
     bool owning;                        /* guest_own.c or guest_bypass.c is at work: there is no QEMU yet */
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for the next QEMU */
     bool as_root;                       /* its QEMU cannot be host->user (guest_own.c) */
+    char change[48];                    /* the change in progress (hypervisor/change/), which bars migration; "": none */
+    bool switching;                     /* its disks are being switched to their copies: it stays paused */
+    bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
     bool prepared;                      /* RUNDIR/guests/NAME and the group are ours to clean */
 
     enum guest_event queue[GUEST_EVENTS_MAX];
@@ -96,6 +102,7 @@ struct guest_host {
     char zone_cpu_model[GUEST_NAME_SIZE];
     char machine_q35[GUEST_NAME_SIZE], machine_pc[GUEST_NAME_SIZE];
     char boot_id[40];
+    bool probed, reconnect_ms;          /* qemu_has_reconnect_ms(), once a guest needs it */
     struct qemu_user user;              /* with config.unprivileged */
     char no_user[512];                  /* why there is none: no guest starts */
     enum qemu_aio aio;
@@ -174,6 +181,11 @@ void guest_launch_or_fail(struct guest *guest, bool incoming);
 int guest_launch(struct guest *guest, bool incoming) BOT_CHECK_RESULT;
 /* Whether nothing of 'guest', which is down as far as we know, runs on this host: 0, or BOT_ERUNNING with a sentence in 'why'. */
 int guest_check_alone(const struct guest *guest, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Sets the limits of its control group from guest->resolved.  Returns 0 or a negative error. */
+int guest_apply_limits(struct guest *guest) BOT_CHECK_RESULT;
+/* Starts 'options->argv' as the guest's user in its control group. */
+int guest_spawn(const struct guest *guest, struct process_options *options, struct process *ret_process)
+    BOT_CHECK_RESULT;
 void guest_clean(struct guest *guest);
 void guest_kill(struct guest *guest);
 int guest_watch_process(struct guest *guest) BOT_CHECK_RESULT;
@@ -181,6 +193,16 @@ void guest_unwatch_process(struct guest *guest);
 const char *guest_run_path(const struct guest *guest, const char *file, char *to, size_t size);
 /* Takes the last thing QEMU said since its start as what went wrong. */
 void guest_say_log(struct guest *guest, const char *what);
+
+/* guest_hardware.c: readies the host for the guest's hardware and puts descriptors into 'place';
+ * helper programs write to 'log'.  On failure guest_say() has the reason. */
+int guest_hardware_open(struct guest *guest, struct qemu_place *place, int log) BOT_CHECK_RESULT;
+/* Returns a descriptor of vhost-net for a NIC of 'model', or -1: QEMU moves its packets. */
+int guest_open_vhost_net(const struct guest *guest, enum guest_nic_model model);
+/* Closes the descriptors in 'place'. */
+void guest_hardware_close(struct qemu_place *place);
+/* Ends helper programs and removes their files. */
+void guest_hardware_clean(struct guest *guest);
 
 /* guest_gate.c: its taps at the gate */
 void guest_gate(struct guest *guest);

@@ -8,10 +8,12 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
 	hypervisor/guest_folder.c hypervisor/guest_folder.h \
 	hypervisor/guest_gate.c \
+	hypervisor/guest_hardware.c \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
 	hypervisor/guest_launch.c \
 	hypervisor/guest_media.c \
+	hypervisor/guest_nvram.c hypervisor/guest_nvram.h \
 	hypervisor/guest_own.c \
 	hypervisor/guest_priv.h \
 	hypervisor/guest_qmp.h \
@@ -31,21 +33,46 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/conf/guest_conf.c hypervisor/conf/guest_conf.h \
 	hypervisor/conf/guest_define.c hypervisor/conf/guest_define.h \
 	hypervisor/conf/guest_key.c hypervisor/conf/guest_key.h \
+	hypervisor/conf/guest_paths.c hypervisor/conf/guest_paths.h \
+	hypervisor/conf/guest_profile.c hypervisor/conf/guest_profile.h \
 	hypervisor/host/cgroup.c hypervisor/host/cgroup.h \
 	hypervisor/host/console.c hypervisor/host/console.h \
 	hypervisor/host/disk_format.c hypervisor/host/disk_format.h \
 	hypervisor/host/file_rights.c hypervisor/host/file_rights.h \
+	hypervisor/host/hugepages.c hypervisor/host/hugepages.h \
+	hypervisor/host/ksm.c hypervisor/host/ksm.h \
+	hypervisor/host/sysfs.c hypervisor/host/sysfs.h \
+	hypervisor/host/vfio.c hypervisor/host/vfio.h \
 	hypervisor/host/process.c hypervisor/host/process.h \
 	hypervisor/net/netgate.c hypervisor/net/netgate.h \
 	hypervisor/net/netgate_nft.c \
 	hypervisor/net/netgate_script.c \
 	hypervisor/net/tap.c hypervisor/net/tap.h \
 	hypervisor/qemu/accel.c hypervisor/qemu/accel.h \
+	hypervisor/qemu/pvscsi_rom.c hypervisor/qemu/pvscsi_rom.h \
 	hypervisor/qemu/qemu.c hypervisor/qemu/qemu.h \
 	hypervisor/qemu/qemu_config.c hypervisor/qemu/qemu_config.h \
+	hypervisor/qemu/qemu_device.c hypervisor/qemu/qemu_device.h \
 	hypervisor/qemu/qemu_user.c hypervisor/qemu/qemu_user.h \
 	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \
 	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \
 	hypervisor/qemu/report.h
 HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_LIBS)
 EXTRA_DIST += hypervisor/packages
+
+# A UEFI driver for guests, which pvscsi_rom.c includes.  The host's CFLAGS do not apply to it.
+EFI_CFLAGS = -isystem /usr/include/efi -isystem /usr/include/efi/x86_64 -DGNU_EFI_USE_MS_ABI \
+	-Os -Wall -Wextra -ffreestanding -fpic -fshort-wchar -fno-stack-protector -mno-red-zone \
+	-mgeneral-regs-only
+hypervisor/qemu/pvscsi.efi: hypervisor/qemu/pvscsi_uefi.c
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && \
+	$(CC) $(EFI_CFLAGS) -c -o $@.o $(srcdir)/hypervisor/qemu/pvscsi_uefi.c && \
+	ld -shared -Bsymbolic -nostdlib --no-undefined -z nocombreloc -z noexecstack \
+		-T /usr/lib/elf_x86_64_efi.lds -o $@.so /usr/lib/crt0-efi-x86_64.o $@.o \
+		/usr/lib/libgnuefi.a /usr/lib/libefi.a && \
+	objcopy --strip-all -j .text -j .sdata -j .data -j .rodata -j .dynamic -j '.rel*' \
+		--target efi-bsdrv-x86_64 $@.so $@ && \
+	rm $@.o $@.so
+hypervisor/qemu/pvscsi_rom.$(OBJEXT): hypervisor/qemu/pvscsi.efi
+EXTRA_DIST += hypervisor/qemu/pvscsi_uefi.c
+CLEANFILES += hypervisor/qemu/pvscsi.efi

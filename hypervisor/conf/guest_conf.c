@@ -13,6 +13,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
+#include "hypervisor/conf/guest_profile.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -21,7 +22,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define KEYS_MAX 512    /* more than all keys with all numbers */
+#define KEYS_MAX 1280   /* more than all keys with all numbers */
 
 /* What was found so far: which keys in which line, and how many errors. */
 struct reader {
@@ -58,7 +59,14 @@ guest_conf_defaults(struct guest_conf *conf)
         .migrate = GUEST_MIGRATE_LIVE, .migrate_downtime_ms = 300,
     };
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        conf->disks[n].discard = true;
+        conf->disks[n].discard = conf->disks[n].backup = true;
+}
+
+void
+guest_conf_defaults_of(const struct guest_conf *conf, struct guest_conf *defaults)
+{
+    guest_conf_defaults(defaults);
+    guest_profile_apply(guest_profile(conf->os), conf->machine, defaults);
 }
 
 /* Tells an error in 'line' (0: of the whole file). */
@@ -82,9 +90,12 @@ tell(struct reader *reader, unsigned line, const char *format, ...)
 static unsigned
 line_of(const struct reader *reader, const char *name)
 {
-    char have[64];
+    char why[1];
+    struct guest_key_ref ref;
+    if (guest_key_find(name, &ref, why, sizeof why))
+        return 0;
     for (size_t i = 0; i < reader->seen_count; i++)
-        if (!strcmp(guest_key_name(&reader->seen[i].ref, have, sizeof have), name))
+        if (reader->seen[i].ref.key == ref.key && reader->seen[i].ref.number == ref.number)
             return reader->seen[i].line;
     return 0;
 }
@@ -121,7 +132,10 @@ check_general(struct reader *reader, const struct guest_conf *conf)
     else if (conf->memory_bytes % (1u << 20))
         tell(reader, line_of(reader, "memory"), "memory must be a whole number of MiB");
     uint64_t per_core = conf->cpu_sockets * conf->cpu_threads;
-    if (conf->cpu_count % per_core)
+    if (conf->cpu_max % per_core)
+        tell(reader, line_of(reader, "cpu.max"),
+             "cpu.max must be a multiple of cpu.sockets times cpu.threads");
+    if (!conf->cpu_max && conf->cpu_count % per_core)
         tell(reader, line_of(reader, conf->cpu_sockets > 1 ? "cpu.sockets" : "cpu.threads"),
              "cpu.count (%u) must be a multiple of cpu.sockets (%u) times cpu.threads (%u)", (unsigned)conf->cpu_count,
              (unsigned)conf->cpu_sockets, (unsigned)conf->cpu_threads);
@@ -132,10 +146,64 @@ check_general(struct reader *reader, const struct guest_conf *conf)
 }
 
 static void
+check_memory(struct reader *reader, const struct guest_conf *conf)
+{
+    uint64_t page = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1u << 30 : 2u << 20;
+    unsigned huge = line_of(reader, "memory.hugepages"), max = line_of(reader, "memory.max");
+    if (conf->memory_max_bytes && conf->memory_max_bytes < conf->memory_bytes)
+        tell(reader, max, "memory.max must be at least as much as memory");
+    if (conf->memory_max_bytes % (1u << 20))
+        tell(reader, max, "memory.max must be a whole number of MiB");
+    if (conf->memory_hugepages && conf->memory_bytes % page)
+        tell(reader, huge, "with memory.hugepages, memory must be a multiple of %u MiB",
+             (unsigned)(page >> 20));
+    if (conf->memory_hugepages && conf->memory_share)
+        tell(reader, huge, "huge pages cannot be merged: memory.hugepages needs memory.share = no");
+    if (conf->balloon && (conf->memory_hugepages || conf->passthrough[0]))
+        tell(reader, line_of(reader, "balloon"), "balloon cannot free memory of a guest with %s",
+             conf->memory_hugepages ? "memory.hugepages" : "passthrough");
+}
+
+static void
+check_machine(struct reader *reader, const struct guest_conf *conf)
+{
+    if (conf->cpu_max && conf->cpu_max < conf->cpu_count)
+        tell(reader, line_of(reader, "cpu.max"), "cpu.max must be at least cpu.count");
+    if (conf->secure_boot && conf->firmware != GUEST_FIRMWARE_UEFI)
+        tell(reader, line_of(reader, "secure-boot"), "secure-boot needs firmware = uefi");
+    if (conf->secure_boot && conf->machine != GUEST_MACHINE_Q35)
+        tell(reader, line_of(reader, "secure-boot"), "secure-boot needs machine = q35");
+}
+
+/* What a disk is made of: a file, here or on another volume, or a LUN. */
+static void
+check_storage(struct reader *reader, const struct guest_conf *conf, unsigned n)
+{
+    const struct guest_disk *disk = &conf->disks[n];
+    const char *key = disk->lun[0] ? "lun" : "file";
+    if (disk->lun[0] && (disk->file[0] || disk->volume[0]))
+        tell(reader, line_of_number(reader, "disk", n, "lun"),
+             "disk.%u.lun excludes disk.%u.file and disk.%u.volume", n, n, n);
+    if (disk->shared && !disk->lun[0])
+        tell(reader, line_of_number(reader, "disk", n, "shared"),
+             "disk.%u.shared needs disk.%u.lun: a disk file has one writer", n, n);
+    if ((disk->lun[0] || disk->volume[0]) && disk->backend != GUEST_BACKEND_FILE)
+        tell(reader, line_of_number(reader, "disk", n, "backend"),
+             "disk.%u.backend must be file for a LUN or a disk on another volume", n);
+    for (unsigned m = 0; m < n; m++) {
+        const struct guest_disk *other = &conf->disks[m];
+        if (other->present && !strcmp(other->file, disk->file) && !strcmp(other->lun, disk->lun) &&
+            !strcmp(other->volume, disk->volume))
+            tell(reader, line_of_number(reader, "disk", n, key),
+                 "disk.%u.%s is the same as disk.%u.%s", n, key, m, key);
+    }
+}
+
+static void
 check_disk(struct reader *reader, const struct guest_conf *conf, unsigned n)
 {
     const struct guest_disk *disk = &conf->disks[n];
-    if (!disk->file[0]) {
+    if (!disk->file[0] && !disk->lun[0]) {
         tell(reader, line_of_group(reader, GUEST_KEYS_DISK, n), "disk.%u has no file: add disk.%u.file = NAME", n,
              n);
         return;
@@ -148,9 +216,7 @@ check_disk(struct reader *reader, const struct guest_conf *conf, unsigned n)
         tell(reader, line_of_number(reader, "disk", n, "readonly"),
              "disk.%u.readonly: %s disks cannot be read-only; use virtio-blk or scsi", n,
              disk->bus == GUEST_BUS_IDE ? "IDE" : "SATA");
-    for (unsigned m = 0; m < n; m++)
-        if (conf->disks[m].present && !strcmp(conf->disks[m].file, disk->file))
-            tell(reader, line_of_number(reader, "disk", n, "file"), "disk.%u.file is the same as disk.%u.file", n, m);
+    check_storage(reader, conf, n);
 }
 
 /* What QEMU does not do itself it cannot limit either, and memory that others see, too, is not merged.  Where the kernel writes, the array may
@@ -178,7 +244,7 @@ check_backend(struct reader *reader, const struct guest_conf *conf, unsigned n)
 static void
 check_ports(struct reader *reader, const struct guest_conf *conf)
 {
-    unsigned used = 0;
+    unsigned used = conf->cloud_init && !guest_profile(conf->os)->linux_kernel;
     unsigned places = conf->machine == GUEST_MACHINE_Q35 ? 6 : 4;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         used += conf->disks[n].present && (conf->disks[n].bus == GUEST_BUS_SATA || conf->disks[n].bus == GUEST_BUS_IDE);
@@ -210,6 +276,8 @@ static void
 check_whole(struct reader *reader, const struct guest_conf *conf)
 {
     check_general(reader, conf);
+    check_memory(reader, conf);
+    check_machine(reader, conf);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         if (conf->disks[n].present)
             check_disk(reader, conf, n), check_backend(reader, conf, n);
@@ -287,10 +355,33 @@ read_version(struct reader *reader, const struct conf *lines)
     return 0;
 }
 
+/* Sets 'key' ahead of its turn, if the file has a valid value for it; returns whether it has. */
+static bool
+read_early(struct guest_conf *conf, const struct conf *lines, const char *key)
+{
+    char why[1];
+    struct guest_key_ref ref;
+    const struct conf_entry *entry = conf_find(lines, key);
+    return entry && !guest_key_find(key, &ref, why, sizeof why) &&
+           !guest_key_set(conf, &ref, entry->value, why, sizeof why);
+}
+
+/* The OS profile decides the defaults of other keys, so it goes before them. */
+static void
+read_profile(struct guest_conf *conf, const struct conf *lines)
+{
+    if (!read_early(conf, lines, "os"))
+        return;
+    const struct guest_profile *profile = guest_profile(conf->os);
+    bool chosen = read_early(conf, lines, "machine");
+    guest_profile_apply(profile, chosen ? conf->machine : profile->machine, conf);
+}
+
 static int
 read_all(struct reader *reader, struct guest_conf *conf, const struct conf *lines)
 {
     int error = read_version(reader, lines);
+    read_profile(conf, lines);
     for (size_t i = 0; i < lines->count && !error; i++)
         read_entry(reader, conf, &lines->entries[i]);
     if (!error && !reader->error)
@@ -402,7 +493,7 @@ guest_conf_format(const struct guest_conf *conf)
         free(text);
         return NULL;
     }
-    guest_conf_defaults(defaults);
+    guest_conf_defaults_of(conf, defaults);
     struct writer writer = { to, false, conf, defaults };
     guest_key_walk(write_key, &writer);
     if (fclose(to) || writer.failed) {

@@ -4,7 +4,7 @@
  *
  * The file is made to be edited by people, so reading it says everything that is wrong, each with file and line and
  * with what is allowed there, and accepts nothing it does not know.  A key that is known but that this version cannot
- * honour is refused too, unless its value asks for nothing ("tpm = no"): a guest never runs with less than its file
+ * honour is refused too, unless its value asks for nothing ("nic.0.filter = none"): a guest never runs with less than its file
  * says.
  *
  *      guest.conf --guest_conf_read()--> struct guest_conf --qemu_resolve()--> struct qemu_config --> argv
@@ -23,27 +23,50 @@
 #define GUEST_CONF_VERSION 1
 #define GUEST_CONF_NAME "guest.conf"
 #define GUEST_SNAPSHOT_PREFIX ".snapshot-"  /* of the files beside it that hold its earlier versions */
+/* State that hardware keeps in the guest's folder. */
+#define GUEST_UEFI_VARS_NAME "uefi-vars.fd"
+#define GUEST_UEFI_SECURE_VARS_NAME "uefi-vars-secure.fd"
+#define GUEST_TPM_STATE_NAME "tpm.state"
+#define GUEST_CLOUD_INIT_NAME "cloud-init.iso"
 #define GUEST_CONF_BYTES_MAX (256 * 1024)
 
 #define GUEST_NAME_SIZE 64
 #define GUEST_PATH_SIZE 512
 #define GUEST_TEXT_SIZE 1024
-#define GUEST_DISKS_MAX 14  /* a PCI slot each: see qemu.c */
+#define GUEST_DISKS_MAX 60  /* a PCI slot each: see qemu_config.h */
 #define GUEST_CDROMS_MAX 2
-#define GUEST_NICS_MAX 8
+#define GUEST_NICS_MAX 12
+#define GUEST_PASSTHROUGH_MAX 4
+#define GUEST_LUN_SIZE 256
 #define GUEST_CPUS_MAX 255
 
 enum guest_machine_type { GUEST_MACHINE_Q35, GUEST_MACHINE_PC };
-enum guest_firmware { GUEST_FIRMWARE_BIOS };
-enum guest_os { GUEST_OS_LINUX, GUEST_OS_WINDOWS, GUEST_OS_OTHER };
+enum guest_firmware { GUEST_FIRMWARE_BIOS, GUEST_FIRMWARE_UEFI };
+enum guest_os {
+    GUEST_OS_LINUX, GUEST_OS_WINDOWS, GUEST_OS_OTHER,
+    GUEST_OS_RHEL5, GUEST_OS_RHEL6, GUEST_OS_RHEL7, GUEST_OS_RHEL8, GUEST_OS_RHEL9, GUEST_OS_RHEL10,
+    GUEST_OS_WINDOWS_XP, GUEST_OS_WINDOWS_2003, GUEST_OS_WINDOWS_2008, GUEST_OS_WINDOWS_7,
+    GUEST_OS_WINDOWS_2012, GUEST_OS_WINDOWS_8, GUEST_OS_WINDOWS_2016, GUEST_OS_WINDOWS_10,
+    GUEST_OS_WINDOWS_2019, GUEST_OS_WINDOWS_2022, GUEST_OS_WINDOWS_11, GUEST_OS_WINDOWS_2025,
+};
+#define GUEST_OS_WORDS \
+    "linux|windows|other|rhel5|rhel6|rhel7|rhel8|rhel9|rhel10|windows-xp|windows-2003|" \
+    "windows-2008|windows-7|windows-2012|windows-8|windows-2016|windows-10|windows-2019|" \
+    "windows-2022|windows-11|windows-2025"
+enum guest_hugepages { GUEST_HUGEPAGES_NO, GUEST_HUGEPAGES_2M, GUEST_HUGEPAGES_1G };
 enum guest_rtc { GUEST_RTC_UTC, GUEST_RTC_LOCAL };
 enum guest_display { GUEST_DISPLAY_VNC, GUEST_DISPLAY_NONE };
-enum guest_bus { GUEST_BUS_VIRTIO_BLK, GUEST_BUS_SCSI, GUEST_BUS_SATA, GUEST_BUS_IDE };
+enum guest_bus {
+    GUEST_BUS_VIRTIO_BLK, GUEST_BUS_SCSI, GUEST_BUS_SATA, GUEST_BUS_IDE, GUEST_BUS_PVSCSI,
+    GUEST_BUS_LSI_SAS,
+};
 enum guest_backend { GUEST_BACKEND_FILE, GUEST_BACKEND_VHOST_USER, GUEST_BACKEND_KERNEL };
 enum guest_format { GUEST_FORMAT_CHECK, GUEST_FORMAT_RAW };
 enum guest_media { GUEST_MEDIA_INSERTED, GUEST_MEDIA_EJECTED };
 enum guest_on_error { GUEST_ON_ERROR_STOP, GUEST_ON_ERROR_REPORT };
-enum guest_nic_model { GUEST_NIC_VIRTIO, GUEST_NIC_E1000E, GUEST_NIC_E1000, GUEST_NIC_RTL8139 };
+enum guest_nic_model {
+    GUEST_NIC_VIRTIO, GUEST_NIC_E1000E, GUEST_NIC_E1000, GUEST_NIC_RTL8139, GUEST_NIC_VMXNET3,
+};
 enum guest_link { GUEST_LINK_UP, GUEST_LINK_DOWN };
 enum guest_watchdog { GUEST_WATCHDOG_NONE, GUEST_WATCHDOG_RESET, GUEST_WATCHDOG_PAUSE };
 enum guest_failover { GUEST_FAILOVER_RESTART, GUEST_FAILOVER_OFF };
@@ -52,7 +75,12 @@ enum guest_migrate { GUEST_MIGRATE_LIVE, GUEST_MIGRATE_OFF };
 
 struct guest_disk {
     bool present;
-    char file[GUEST_PATH_SIZE];     /* relative to the guest's directory */
+    char file[GUEST_PATH_SIZE];     /* guest_disk_path() finds it; empty for a LUN */
+    char volume[GUEST_NAME_SIZE];   /* label; empty: the guest's own */
+    char lun[GUEST_LUN_SIZE];       /* a whole LUN instead of a file */
+    bool shared;                    /* other guests write to that LUN too */
+    bool backup;
+    bool hotplug;                   /* it is in its hot-pluggable slot */
     enum guest_format format;
     enum guest_bus bus;
     char serial[21];                /* what virtio-blk can carry; empty: none */
@@ -76,6 +104,7 @@ struct guest_nic {
     char mac[18];                   /* empty: derived from the UUID, the same on every host */
     enum guest_nic_model model;
     enum guest_link link;
+    bool hotplug;                   /* it is in its hot-pluggable slot */
 };
 
 struct guest_conf {
@@ -85,17 +114,24 @@ struct guest_conf {
     char description[GUEST_TEXT_SIZE];
     char tags[GUEST_TEXT_SIZE];
     char zone[GUEST_NAME_SIZE];     /* empty: the volume's */
+    bool is_template;
 
     uint64_t cpu_count, cpu_sockets, cpu_threads;
+    uint64_t cpu_max;               /* with those that can be hot-added; 0: none can */
     char cpu_model[GUEST_NAME_SIZE];/* "zone" or a model of QEMU */
     uint64_t cpu_weight;            /* 1 to 10000, 100 is normal */
     uint64_t cpu_limit_percent;     /* of one CPU: 150 = one and a half; 0: none */
     char cpu_pin[GUEST_NAME_SIZE];  /* "0-3,6"; empty: none */
     uint64_t memory_bytes;
+    uint64_t memory_max_bytes;      /* with what can be hot-added; 0: nothing can */
+    enum guest_hugepages memory_hugepages;
+    bool balloon;
     bool memory_share;              /* let KSM merge equal pages */
 
     enum guest_machine_type machine;
     enum guest_firmware firmware;
+    bool secure_boot, tpm;
+    bool hotplug;                   /* of every disk and NIC */
     enum guest_os os;
     enum guest_rtc rtc;
     char boot_order[GUEST_NAME_SIZE];   /* "disk,cdrom,network" in any order */
@@ -108,6 +144,9 @@ struct guest_conf {
     enum guest_watchdog watchdog;
     bool rng;
     bool usb;
+    bool agent;
+    bool cloud_init;
+    char passthrough[GUEST_NAME_SIZE];  /* PCI addresses separated by commas; empty: none */
 
     enum guest_failover failover;
     uint64_t failover_priority;     /* 0 to 1000, the highest goes first */
@@ -140,6 +179,13 @@ struct guest_conf_text {
 };
 /* The 'say' of a guest_conf_report whose arg is a struct guest_conf_text; what does not fit is dropped. */
 void guest_conf_collect(void *text, const char *message);
+
+/* Sets 'defaults' to what the keys of 'conf' would be if its file did not set them; that depends
+ * on its OS profile. */
+void guest_conf_defaults_of(const struct guest_conf *conf, struct guest_conf *defaults);
+
+/* Whether 'os' is any version of Windows. */
+bool guest_os_is_windows(enum guest_os os);
 
 /* Sets every field to its default; uuid, name and memory have none. */
 void guest_conf_defaults(struct guest_conf *conf);

@@ -29,7 +29,9 @@ static const struct guest_key general_keys[] = {
     { "tags", GUEST_KEY_NAMES, FIELD(guest_conf, tags) },
     { "owner", GUEST_KEY_UNSUPPORTED, .reason = "group permissions are not enforced yet" },
     { "zone", GUEST_KEY_NAME, FIELD(guest_conf, zone) },
+    { "template", GUEST_KEY_YESNO, FIELD(guest_conf, is_template), .words = YESNO, .later = true },
     { "cpu.count", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_count), 1, GUEST_CPUS_MAX },
+    { "cpu.max", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_max), 0, GUEST_CPUS_MAX, .later = true },
     { "cpu.sockets", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_sockets), 1, GUEST_CPUS_MAX },
     { "cpu.threads", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_threads), 1, 8 },
     { "cpu.model", GUEST_KEY_MODEL, FIELD(guest_conf, cpu_model) },
@@ -37,27 +39,30 @@ static const struct guest_key general_keys[] = {
     { "cpu.limit", GUEST_KEY_CPU_LIMIT, FIELD(guest_conf, cpu_limit_percent), 0, GUEST_CPUS_MAX * 100 },
     { "cpu.pin", GUEST_KEY_CPUS, FIELD(guest_conf, cpu_pin) },
     { "memory", GUEST_KEY_SIZE, FIELD(guest_conf, memory_bytes), 16ull << 20, 4 * TIB },
-    { "memory.max", GUEST_KEY_UNSUPPORTED, .reason = "memory cannot be added to a running guest yet" },
-    { "memory.hugepages", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "huge pages are not reserved yet" },
+    { "memory.max", GUEST_KEY_SIZE, FIELD(guest_conf, memory_max_bytes), 0, 4 * TIB, .later = true },
+    { "memory.hugepages", GUEST_KEY_WORD, FIELD(guest_conf, memory_hugepages), .words = "no|yes|1G",
+      .later = true },
+    { "balloon", GUEST_KEY_YESNO, FIELD(guest_conf, balloon), .words = YESNO, .later = true },
     { "memory.share", GUEST_KEY_YESNO, FIELD(guest_conf, memory_share), .words = YESNO },
     { "machine", GUEST_KEY_WORD, FIELD(guest_conf, machine), .words = "q35|pc" },
-    { "firmware", GUEST_KEY_WORD, FIELD(guest_conf, firmware), .words = "bios" },
-    { "secure-boot", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "it needs UEFI firmware, which is not supported yet" },
-    { "tpm", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "TPM state is not kept on the volume yet" },
-    { "os", GUEST_KEY_WORD, FIELD(guest_conf, os), .words = "linux|windows|other" },
+    { "firmware", GUEST_KEY_WORD, FIELD(guest_conf, firmware), .words = "bios|uefi" },
+    { "secure-boot", GUEST_KEY_YESNO, FIELD(guest_conf, secure_boot), .words = YESNO, .later = true },
+    { "tpm", GUEST_KEY_YESNO, FIELD(guest_conf, tpm), .words = YESNO, .later = true },
+    { "hotplug", GUEST_KEY_YESNO, FIELD(guest_conf, hotplug), .words = YESNO, .later = true },
+    { "os", GUEST_KEY_WORD, FIELD(guest_conf, os), .words = GUEST_OS_WORDS },
     { "rtc", GUEST_KEY_WORD, FIELD(guest_conf, rtc), .words = "utc|local" },
     { "boot.order", GUEST_KEY_ORDER, FIELD(guest_conf, boot_order), .words = "disk|cdrom|network" },
     { "boot.kernel", GUEST_KEY_PATH, FIELD(guest_conf, boot_kernel) },
     { "boot.initrd", GUEST_KEY_PATH, FIELD(guest_conf, boot_initrd) },
     { "boot.append", GUEST_KEY_TEXT, FIELD(guest_conf, boot_append) },
-    { "cloud-init", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "cloud-init disks are not supported yet" },
+    { "cloud-init", GUEST_KEY_YESNO, FIELD(guest_conf, cloud_init), .words = YESNO, .later = true },
     { "display", GUEST_KEY_WORD, FIELD(guest_conf, display), .words = "vnc|none" },
     { "serial", GUEST_KEY_YESNO, FIELD(guest_conf, serial), .words = YESNO },
-    { "agent", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "guest agents are not supported yet" },
+    { "agent", GUEST_KEY_YESNO, FIELD(guest_conf, agent), .words = YESNO, .later = true },
     { "watchdog", GUEST_KEY_WORD, FIELD(guest_conf, watchdog), .words = "none|reset|pause" },
     { "rng", GUEST_KEY_YESNO, FIELD(guest_conf, rng), .words = YESNO },
     { "usb", GUEST_KEY_YESNO, FIELD(guest_conf, usb), .words = YESNO },
-    { "passthrough", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "host device passthrough is not supported yet" },
+    { "passthrough", GUEST_KEY_PCI, FIELD(guest_conf, passthrough) },
     { "failover", GUEST_KEY_WORD, FIELD(guest_conf, failover), .words = "restart|off" },
     { "failover.priority", GUEST_KEY_NUMBER, FIELD(guest_conf, failover_priority), 0, 1000 },
     { "failover.limit", GUEST_KEY_NUMBER, FIELD(guest_conf, failover_limit), 0, 100 },
@@ -76,16 +81,17 @@ static const struct guest_key general_keys[] = {
 
 static const struct guest_key disk_keys[] = {
     { "file", GUEST_KEY_FILE, FIELD(guest_disk, file) },
-    { "volume", GUEST_KEY_UNSUPPORTED, .reason = "a guest's disks must be on its own volume for now" },
-    { "lun", GUEST_KEY_UNSUPPORTED, .reason = "LUN passthrough is not supported yet" },
-    { "bus", GUEST_KEY_WORD, FIELD(guest_disk, bus), .words = "virtio-blk|scsi|sata|ide" },
+    { "volume", GUEST_KEY_NAME, FIELD(guest_disk, volume) },
+    { "lun", GUEST_KEY_LUN, FIELD(guest_disk, lun) },
+    { "bus", GUEST_KEY_WORD, FIELD(guest_disk, bus), .words = "virtio-blk|scsi|sata|ide|pvscsi|lsi-sas" },
     { "serial", GUEST_KEY_TEXT, FIELD(guest_disk, serial) },
     { "discard", GUEST_KEY_YESNO, FIELD(guest_disk, discard), .words = YESNO },
     { "iops", GUEST_KEY_NUMBER, FIELD(guest_disk, iops), 0, 10000000 },
     { "bandwidth", GUEST_KEY_SIZE, FIELD(guest_disk, bandwidth), 0, 800 * GBIT_PER_S },
     { "readonly", GUEST_KEY_YESNO, FIELD(guest_disk, readonly), .words = YESNO },
-    { "shared", GUEST_KEY_UNSUPPORTED, .words = "no", .reason = "a disk has one writer" },
-    { "backup", GUEST_KEY_UNSUPPORTED, .reason = "there are no backups yet" },
+    { "shared", GUEST_KEY_YESNO, FIELD(guest_disk, shared), .words = YESNO, .later = true },
+    { "backup", GUEST_KEY_YESNO, FIELD(guest_disk, backup), .words = YESNO, .later = true },
+    { "hotplug", GUEST_KEY_YESNO, FIELD(guest_disk, hotplug), .words = YESNO, .later = true },
     { "on-error", GUEST_KEY_WORD, FIELD(guest_disk, on_error), .words = "stop|report" },
     { "backend", GUEST_KEY_WORD, FIELD(guest_disk, backend), .words = "file|vhost-user|kernel", .later = true },
     { "format", GUEST_KEY_WORD, FIELD(guest_disk, format), .words = "check|raw", .later = true },
@@ -99,9 +105,10 @@ static const struct guest_key cdrom_keys[] = {
 static const struct guest_key nic_keys[] = {
     { "network", GUEST_KEY_NAME, FIELD(guest_nic, network) },
     { "mac", GUEST_KEY_MAC, FIELD(guest_nic, mac) },
-    { "model", GUEST_KEY_WORD, FIELD(guest_nic, model), .words = "virtio-net|e1000e|e1000|rtl8139" },
+    { "model", GUEST_KEY_WORD, FIELD(guest_nic, model), .words = "virtio-net|e1000e|e1000|rtl8139|vmxnet3" },
     { "limit", GUEST_KEY_UNSUPPORTED, .reason = "traffic is not limited yet" },
     { "link", GUEST_KEY_WORD, FIELD(guest_nic, link), .words = "up|down" },
+    { "hotplug", GUEST_KEY_YESNO, FIELD(guest_nic, hotplug), .words = YESNO, .later = true },
     { "filter", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "traffic is not filtered yet" },
 };
 
@@ -238,6 +245,8 @@ choice_index(const char *words, const char *value)
         off = word_index(words, offs[i]);
     if (off < 0 || !yes)
         return off;
+    if ((index = word_index(words, "yes")) >= 0)
+        return index;
     const char *bar = strchr(words, '|');
     return bar && !strchr(bar + 1, '|') ? 1 - off : -1;
 }
@@ -273,9 +282,10 @@ respell(const struct guest_key *key, const char *value, char to[GUEST_TEXT_SIZE]
     text_tidy(to);
     if (key->kind == GUEST_KEY_MAC)
         mac_with_colons(to);
-    if (key->kind == GUEST_KEY_ORDER)
+    if (key->kind == GUEST_KEY_ORDER || key->kind == GUEST_KEY_PCI)
         text_lower(to);
-    if (key->kind == GUEST_KEY_CPUS || key->kind == GUEST_KEY_CPU_LIMIT) { /* "0-3, 6", "150 %" */
+    if (key->kind == GUEST_KEY_CPUS || key->kind == GUEST_KEY_CPU_LIMIT ||
+        key->kind == GUEST_KEY_PCI) { /* "0-3, 6", "150 %" */
         for (char *c = to; (c = strchr(c, ' ')) != NULL;)
             if (isdigit((unsigned char)c[-1]) && isdigit((unsigned char)c[1]))
                 c++;
@@ -368,6 +378,35 @@ path_ok(const char *value, bool relative_only)
     }
 }
 
+/* "0000:03:00.0,0000:04:00.1", each address once. */
+static bool
+pci_ok(const char *value)
+{
+    static const char form[] = "xxxx:xx:xx.x";
+    const size_t length = sizeof form - 1;
+    for (unsigned count = 0; count < GUEST_PASSTHROUGH_MAX; count++, value += length + 1) {
+        for (size_t i = 0; i < length; i++)
+            if (form[i] == 'x' ? !isxdigit((unsigned char)value[i]) : value[i] != form[i])
+                return false;
+        if (value[length] != ',')
+            return !value[length];
+        if (memmem(value + length, strlen(value + length), value, length))
+            return false;
+    }
+    return false;
+}
+
+/* An iSCSI URL must not hold a CHAP secret: guest.conf is no place for one. */
+static bool
+lun_ok(const char *value)
+{
+    if (!strncmp(value, "/dev/", 5))
+        return path_ok(value, false);
+    if (!strncmp(value, "iscsi://", 8))
+        return !strpbrk(value, "@%? ");
+    return text_check_name(value) == 0;
+}
+
 static bool
 model_ok(const char *value)
 {
@@ -435,6 +474,8 @@ text_kind_ok(const struct guest_key *key, const char *value)
     case GUEST_KEY_PATH: return path_ok(value, false);
     case GUEST_KEY_MAC: return mac_ok(value);
     case GUEST_KEY_CPUS: return cpus_ok(value);
+    case GUEST_KEY_PCI: return pci_ok(value);
+    case GUEST_KEY_LUN: return lun_ok(value);
     default: return true;
     }
 }
@@ -458,6 +499,14 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
                                   "a file in the guest's directory or an absolute path, without \"..\""); break;
     case GUEST_KEY_MAC: snprintf(to, size, "six bytes in hexadecimal with colons or dashes, not a multicast address"); break;
     case GUEST_KEY_CPUS: snprintf(to, size, "CPUs of the host such as 0-3,6"); break;
+    case GUEST_KEY_PCI:
+        snprintf(to, size, "none, or up to %d different PCI addresses such as 0000:03:00.0, "
+                 "separated by commas", GUEST_PASSTHROUGH_MAX);
+        break;
+    case GUEST_KEY_LUN:
+        snprintf(to, size, "a WWID, a block device in /dev, or iscsi://PORTAL/TARGET/LUN without "
+                 "credentials");
+        break;
     case GUEST_KEY_CPU_LIMIT: snprintf(to, size, "a number of CPUs such as 1.5, or 150%%"); break;
     case GUEST_KEY_NUMBER:
         snprintf(to, size, "a number from %" PRIu64 " to %" PRIu64, key->minimum, key->maximum);
@@ -512,7 +561,9 @@ set_field(char *field, const struct guest_key *key, const char *value)
     case GUEST_KEY_UNSUPPORTED:
         return choice_index(key->words, value) >= 0;
     default:
-        if (!text_kind_ok(key, value))
+        if (key->kind == GUEST_KEY_PCI && choice_index("none", value) == 0)
+            value = "";
+        else if (!text_kind_ok(key, value))
             return false;
         text_copy_into(field, key->size, value);
         return true;
@@ -534,7 +585,7 @@ guest_key_set(struct guest_conf *conf, const struct guest_key_ref *ref, const ch
         }
         return 0;
     }
-    char name[64], allowed[256];
+    char name[64], allowed[512];
     guest_key_name(ref, name, sizeof name);
     say_allowed(ref->key, allowed, sizeof allowed);
     if (means_bits(ref->key, value))

@@ -18,6 +18,8 @@ enum guest_key_kind {
     GUEST_KEY_PATH,         /* char[size]: absolute, or relative to the guest's directory */
     GUEST_KEY_MAC,          /* char[18] */
     GUEST_KEY_CPUS,         /* char[size]: "0-3,6" */
+    GUEST_KEY_PCI,          /* char[size]: PCI addresses separated by commas; "none" is stored as "" */
+    GUEST_KEY_LUN,          /* char[size]: a WWID, a path in /dev or an iSCSI URL */
     GUEST_KEY_ORDER,        /* char[size]: some of disk, cdrom, network */
     GUEST_KEY_NUMBER,       /* uint64_t within minimum and maximum */
     GUEST_KEY_CPU_LIMIT,    /* uint64_t, percent: "1.5" CPUs or "150%" */
@@ -37,7 +39,7 @@ struct guest_key {
     uint64_t minimum, maximum;
     const char *words;      /* separated by | */
     const char *reason;     /* UNSUPPORTED: what is missing */
-    bool later;             /* WORD that older hosts do not know: they are sent it only if it is not the first one, the default */
+    bool later;             /* older hosts do not know it: they are sent it only if it is not at its default */
 };
 
 /* A key as found in a file: which one and, for disks and so on, which number. */

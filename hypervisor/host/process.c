@@ -62,7 +62,7 @@ move_up(int fd)
 static int
 place_fds(const struct process_options *options, int pipe_fd)
 {
-    int moved[64];
+    int moved[PROCESS_FDS_MAX];
     pipe_fd = move_up(pipe_fd);
     int output = move_up(options->output);
     int null = open("/dev/null", O_RDWR | O_CLOEXEC);
@@ -105,6 +105,17 @@ drop_rights(const struct process_options *options)
     return 0;
 }
 
+/* systemd's soft limit is 1024, and QEMU needs several descriptors for each queue of each disk. */
+static void
+allow_all_descriptors(void)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit))
+        return;
+    limit.rlim_cur = limit.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &limit);
+}
+
 static void
 default_signals(void)
 {
@@ -120,6 +131,7 @@ static void
 child(const struct process_options *options, const cpu_set_t *cpus, int pipe_fd)
 {
     default_signals();
+    allow_all_descriptors();
     (void)setsid();
     (void)umask(077);
     if (enter_cgroups(options) == 0 && (!cpus || sched_setaffinity(0, sizeof *cpus, cpus) == 0)) {
@@ -157,7 +169,7 @@ process_start(const struct process_options *options, struct process *ret_process
 {
     cpu_set_t cpus;
     bool pinned = options->cpus && *options->cpus;
-    if (options->fd_count > 64 || (pinned && !read_cpus(options->cpus, &cpus)))
+    if (options->fd_count > PROCESS_FDS_MAX || (pinned && !read_cpus(options->cpus, &cpus)))
         return -EINVAL;
     int ends[2];
     if (pipe2(ends, O_CLOEXEC))

@@ -23,6 +23,7 @@ struct process {
 #define PROCESS_NONE { 0, 0, -1 }
 #define PROCESS_CGROUPS_MAX 8
 #define PROCESS_FD_FIRST 3
+#define PROCESS_FDS_MAX 256
 
 struct process_options {
     char *const *argv;          /* argv[0] is the path of the program */

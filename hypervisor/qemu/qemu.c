@@ -6,6 +6,8 @@
 #include "hypervisor/qemu/qemu.h"
 
 #include "base/scope.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/host/process.h"
 
 #include <assert.h>
@@ -16,15 +18,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SERVED_QUEUES_MAX 4         /* part of what the guest sees: never to be changed for a machine type that has been used */
+#define BALLOON_STATS_S 5
 #define FDSET_DISKS 10u             /* the number of disk.0's set of descriptors; the console's log has 1 */
 
 struct builder {
     struct qemu_command command;
     const struct qemu_config *config;
     const struct qemu_place *place;
-    const char *bus;                    /* the PCI root bus */
-    unsigned ata_ports;                 /* SATA ports or IDE units used so far */
     char *why;
     size_t why_size;
     int error;
@@ -74,6 +74,22 @@ add_json(struct builder *builder, const char *option, json_t *json)
     json_decref(json);
 }
 
+/* Adds the options that do what the QMP 'commands' do; takes the reference over. */
+static void
+add_commands(struct builder *builder, json_t *commands)
+{
+    size_t i;
+    json_t *command;
+    builder->command.failed = builder->command.failed || !commands;
+    json_array_foreach (commands, i, command) {
+        const char *execute = json_string_value(json_object_get(command, "execute"));
+        char option[16];
+        snprintf(option, sizeof option, "-%.*s", (int)strcspn(execute, "-_"), execute);
+        add_json(builder, option, json_incref(json_object_get(command, "arguments")));
+    }
+    json_decref(commands);
+}
+
 /* Returns the number that 'fd' will have inside QEMU. */
 static int
 add_fd(struct builder *builder, int fd)
@@ -120,46 +136,46 @@ static void
 add_cpus(struct builder *builder)
 {
     const struct guest_conf *conf = &builder->config->conf;
-    uint64_t cores = conf->cpu_count / (conf->cpu_sockets * conf->cpu_threads);
+    char most[32] = "";
     /*
      * Where there can be but one CPU, QEMU's TCG leaves out memory barriers and makes locked instructions plain ones (seen in 7.2).
      * The guest's virtio drivers need them towards QEMU's other threads: without, a notification is lost now and then, and a disk
      * or a card stands still for good.  So there could be a second CPU.
      */
-    bool alone = builder->config->accel == ACCEL_TCG && conf->cpu_count == 1;
+    bool alone = builder->config->accel == ACCEL_TCG && conf->cpu_count == 1 && conf->cpu_max <= 1;
+    if (alone || conf->cpu_max)
+        snprintf(most, sizeof most, ",maxcpus=%" PRIu64, alone ? 2 : conf->cpu_max);
     add(builder, "-smp");
-    add(builder, "cpus=%" PRIu64 ",sockets=%" PRIu64 ",cores=%" PRIu64 ",threads=%" PRIu64 "%s", conf->cpu_count,
-        alone ? 2 : conf->cpu_sockets, cores, conf->cpu_threads, alone ? ",maxcpus=2" : "");
-}
-
-/* Who serves a disk past QEMU reads and writes the guest's memory. */
-static bool
-shares_memory(const struct guest_conf *conf)
-{
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present && conf->disks[n].backend == GUEST_BACKEND_VHOST_USER)
-            return true;
-    return false;
+    add(builder, "cpus=%" PRIu64 ",sockets=%" PRIu64 ",cores=%u,threads=%" PRIu64 "%s", conf->cpu_count,
+        alone ? 2 : conf->cpu_sockets, qemu_cpu_cores(conf), conf->cpu_threads, most);
 }
 
 static void
 add_memory(struct builder *builder)
 {
     const struct guest_conf *conf = &builder->config->conf;
-    uint64_t kib = conf->memory_bytes >> 10;
+    uint64_t base = qemu_base_memory(builder->config), kib = base >> 10;
     /*
      * A live migration loses what an emulated CPU writes, where QEMU looks for changed pages 64 at a time: it leaves the CPU's TLB as
      * it is, and that marks no page twice.  The guest crashes on the other host.  Mended in QEMU 9.0, by "physmem: Fix migration dirty
      * bitmap coherency with TCG memory access"; not in Debian's 7.2.  A memory that is no multiple of 64 pages is looked at page by page.
      */
-    if (builder->config->accel == ACCEL_TCG)
+    if (builder->config->accel == ACCEL_TCG && !conf->memory_hugepages)
         kib -= 8;
     add(builder, "-m");
-    add(builder, "size=%" PRIu64 "K", kib);
-    if (shares_memory(conf)) {
+    if (conf->memory_max_bytes > base)
+        add(builder, "size=%" PRIu64 "K,slots=%d,maxmem=%" PRIu64 "K", kib, QEMU_DIMMS_MAX,
+            conf->memory_max_bytes >> 10);
+    else
+        add(builder, "size=%" PRIu64 "K", kib);
+    if (conf->memory_hugepages) {
+        add_json(builder, "-object", qemu_memory_object(conf, "memory", base));
+    } else if (qemu_memory_is_special(conf)) {
         add(builder, "-object");
         add(builder, "memory-backend-memfd,id=memory,share=on,merge=off,dump=off,size=%" PRIu64 "K", kib);
     }
+    for (unsigned k = 0; k < builder->config->dimm_count; k++)
+        add_commands(builder, qemu_dimm_commands(builder->config, k));
 }
 
 static void
@@ -183,19 +199,22 @@ add_machine(struct builder *builder)
     add(builder, "-display");
     add(builder, "none");
     add(builder, "-machine");
-    add(builder, "%s,usb=off,vmport=off,dump-guest-core=off,mem-merge=%s%s", config->machine, conf->memory_share ? "on" : "off",
-        shares_memory(conf) ? ",memory-backend=memory" : "");
+    add(builder, "%s,usb=off,vmport=off,dump-guest-core=off,mem-merge=%s%s%s%s", config->machine, conf->memory_share ? "on" : "off",
+        qemu_memory_is_special(conf) ? ",memory-backend=memory" : "",
+        conf->firmware == GUEST_FIRMWARE_UEFI ? ",pflash0=uefi-code,pflash1=uefi-vars" : "",
+        conf->secure_boot ? ",smm=on" : "");
     add(builder, "-accel");
     add(builder, "%s", accel_name(config->accel));
     add(builder, "-cpu");
     /* With KVM a feature that this host lacks is an error, not silently left out: else a migration would find out. */
-    add(builder, "%s%s%s", config->cpu_model, config->accel == ACCEL_KVM ? ",enforce=on" : "",
-        conf->os == GUEST_OS_WINDOWS ? ",hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff,hv-time=on" : "");
+    add(builder, "%s%s%s%s", config->cpu_model, config->accel == ACCEL_KVM ? ",enforce=on" : "",
+        guest_os_is_windows(conf->os) ? ",hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff,hv-time=on" : "",
+        guest_profile(conf->os)->hv_timers ? ",hv-vpindex=on,hv-synic=on,hv-stimer=on" : "");
     add_cpus(builder);
     add_memory(builder);
     add(builder, "-rtc");
     add(builder, "base=%s%s", conf->rtc == GUEST_RTC_LOCAL ? "localtime" : "utc",
-        conf->os == GUEST_OS_WINDOWS ? ",driftfix=slew" : "");
+        guest_os_is_windows(conf->os) ? ",driftfix=slew" : "");
     add(builder, "-boot");
     add(builder, "menu=off,strict=on");
     if (builder->place->incoming) {
@@ -257,220 +276,205 @@ add_sockets(struct builder *builder)
 static void
 add_pci(struct builder *builder, const char *driver, const char *id, unsigned slot, json_t *more)
 {
-    char address[16];
-    snprintf(address, sizeof address, "0x%x", slot);
-    json_t *device = json_pack("{s:s, s:s, s:s, s:s}", "driver", driver, "id", id, "bus", builder->bus, "addr",
-                               address);
-    if (device && more && json_object_update(device, more)) {
-        json_decref(device);
-        device = NULL;
+    const struct qemu_address address = { 0, slot };
+    add_json(builder, "-device", qemu_pci_device(builder->config, driver, id, address, more));
+}
+
+/* The same behind the first bridge. */
+static void
+add_bridged(struct builder *builder, const char *driver, const char *id, unsigned slot, json_t *more)
+{
+    const struct qemu_address address = { 1, slot };
+    add_json(builder, "-device", qemu_pci_device(builder->config, driver, id, address, more));
+}
+
+static void
+add_bridges(struct builder *builder)
+{
+    static const struct qemu_address addresses[QEMU_BRIDGES] = {
+        { 0, QEMU_SLOT_BRIDGE1 }, { 0, QEMU_SLOT_BRIDGE2 }, { 2, QEMU_SLOT_LAST },
+    };
+    for (int i = 0; builder->config->bridges && i < QEMU_BRIDGES; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "pci.%d", i + 1);
+        add_json(builder, "-device", qemu_pci_device(builder->config, "pci-bridge", id, addresses[i],
+                                                     json_pack("{s:i}", "chassis_nr", i + 1)));
     }
-    json_decref(more);
-    add_json(builder, "-device", device);
 }
 
-/* Returns the place of 'what' in boot.order times 100, or -1. */
-static int
-boot_rank(const struct guest_conf *conf, const char *what)
+static void
+add_file_node(struct builder *builder, const char *node, const char *path, bool readonly)
 {
-    int rank = 0;
-    size_t length = strlen(what);
-    for (const char *word = conf->boot_order; *word; rank++) {
-        word += strspn(word, ", ");
-        size_t end = strcspn(word, ", ");
-        if (end == length && !strncmp(word, what, length))
-            return rank * 100;
-        word += end;
+    add_json(builder, "-blockdev", qemu_raw_node("file", node, path, builder->place->aio, readonly, false));
+}
+
+static void
+add_firmware(struct builder *builder)
+{
+    const struct guest_conf *conf = &builder->config->conf;
+    char path[4096];
+    if (conf->firmware != GUEST_FIRMWARE_UEFI)
+        return;
+    add_json(builder, "-blockdev",
+             json_pack("{s:s, s:s, s:s, s:b}", "driver", "file", "node-name", "uefi-code", "filename",
+                       conf->secure_boot ? QEMU_OVMF_SECURE_CODE : QEMU_OVMF_CODE, "read-only", true));
+    guest_path(builder, conf->secure_boot ? GUEST_UEFI_SECURE_VARS_NAME : GUEST_UEFI_VARS_NAME, path,
+               sizeof path);
+    add_file_node(builder, "uefi-vars", path, false);
+    if (conf->secure_boot) { /* only the firmware may write the keys */
+        add(builder, "-global");
+        add(builder, "driver=cfi.pflash01,property=secure,value=on");
     }
-    return -1;
 }
 
 static void
-set_bootindex(struct builder *builder, json_t *device, const char *what, unsigned number)
+add_tpm(struct builder *builder)
 {
-    int rank = boot_rank(&builder->config->conf, what);
-    if (rank >= 0 && json_object_set_new(device, "bootindex", json_integer(rank + (int)number + 1)))
-        builder->command.failed = true;
-}
-
-/* A raw file opened past the page cache by 'driver', as node 'node'.  "auto-read-only" lets QEMU open the path for reading first
- * and for writing only when the device may write: a QEMU that waits for a guest cannot open for writing what is
- * still another host's. */
-static void
-add_node(struct builder *builder, const char *driver, const char *node, const char *path, bool readonly, bool discard)
-{
-    const char *aio = builder->place->aio == QEMU_AIO_IO_URING ? "io_uring" : "threads";
-    json_t *cache = json_pack("{s:b, s:b}", "direct", true, "no-flush", false);
-    json_t *file = json_pack("{s:s, s:s, s:s, s:s, s:b, s:O}", "driver", driver, "filename", path, "aio", aio, "discard",
-                             discard ? "unmap" : "ignore", "auto-read-only", !readonly, "cache", cache);
-    json_t *raw = json_pack("{s:s, s:s, s:b, s:b, s:s, s:o, s:o}", "driver", "raw", "node-name", node, "read-only",
-                            readonly, "auto-read-only", !readonly, "discard", discard ? "unmap" : "ignore", "cache",
-                            cache, "file", file);
-    add_json(builder, "-blockdev", raw);
+    if (!builder->config->conf.tpm)
+        return;
+    add(builder, "-chardev");
+    add(builder, "socket,id=tpm0-socket,fd=%d", add_fd(builder, builder->place->tpm_fd));
+    add(builder, "-tpmdev");
+    add(builder, "emulator,id=tpm0,chardev=tpm0-socket");
+    add(builder, "-device");
+    add(builder, "tpm-tis,id=tpm0,tpmdev=tpm0");
 }
 
 static void
-add_file_node(struct builder *builder, const char *node, const char *path, bool readonly, bool discard)
+add_agent(struct builder *builder)
 {
-    add_node(builder, "file", node, path, readonly, discard);
+    if (!builder->config->conf.agent)
+        return;
+    add(builder, "-chardev");
+    add(builder, "socket,id=agent0,fd=%d,server=on,wait=off", add_fd(builder, builder->place->agent_fd));
+    add_bridged(builder, "virtio-serial-pci", "channels0", QEMU_SLOT_AGENT,
+                json_pack("{s:i}", "max_ports", 4));
+    add(builder, "-device");
+    add(builder, "virtserialport,id=agent0,bus=channels0.0,nr=1,chardev=agent0,name=org.qemu.guest_agent.0");
+}
+
+static void
+add_passthrough(struct builder *builder)
+{
+    const char *list = builder->config->conf.passthrough;
+    for (unsigned i = 0; *list; i++) {
+        char id[24];
+        size_t length = strcspn(list, ",");
+        snprintf(id, sizeof id, "hostdev%u", i);
+        add_bridged(builder, "vfio-pci", id, QEMU_SLOT_PASSTHROUGH + i, json_pack("{s:s%}", "host", list, length));
+        list += length + (list[length] == ',');
+    }
 }
 
 /* A disk of the kernel, of which QEMU gets descriptors, as it may not open it: it chooses the one that is open as it wants.  What the guest
  * discards stays allocated: the file would no longer be whole. */
 static void
-add_bypass_node(struct builder *builder, const char *node, unsigned n)
+add_bypass_disk(struct builder *builder, unsigned n)
 {
     const struct bypass *bypass = &builder->place->bypasses[n];
     const int fds[] = { bypass->loop, bypass->reads, bypass->writes };
-    char path[32];
+    char node[32], path[32];
     for (unsigned i = 0; i < ARRAY_SIZE(fds); i++) {
         add(builder, "-add-fd");
         add(builder, "fd=%d,set=%u", add_fd(builder, fds[i]), FDSET_DISKS + n);
     }
+    snprintf(node, sizeof node, QEMU_ID_DISK, n);
     snprintf(path, sizeof path, "/dev/fdset/%u", FDSET_DISKS + n);
-    add_node(builder, "host_device", node, path, false, false);
-}
-
-/* Puts limits between 'node' and the device; returns the node that the device takes. */
-static const char *
-add_throttle(struct builder *builder, unsigned n, const char *node, char *name, size_t size)
-{
-    const struct guest_disk *disk = &builder->config->conf.disks[n];
-    if (!disk->iops && !disk->bandwidth)
-        return node;
-    char group[32];
-    snprintf(group, sizeof group, "limit%u", n);
-    snprintf(name, size, "limited%u", n);
-    json_t *limits = json_object();
-    if ((disk->iops && json_object_set_new(limits, "iops-total", json_integer((json_int_t)disk->iops))) ||
-        (disk->bandwidth && json_object_set_new(limits, "bps-total", json_integer((json_int_t)disk->bandwidth))))
-        builder->command.failed = true;
-    add_json(builder, "-object", json_pack("{s:s, s:s, s:o}", "qom-type", "throttle-group", "id", group, "limits",
-                                           limits));
-    add_json(builder, "-blockdev", json_pack("{s:s, s:s, s:s, s:s}", "driver", "throttle", "node-name", name,
-                                             "throttle-group", group, "file", node));
-    return name;
-}
-
-/* The place of the next disk or CD-ROM on SATA (q35: six ports) or IDE (pc: two channels of two). */
-static void
-set_ata_place(struct builder *builder, json_t *device)
-{
-    unsigned port = builder->ata_ports++;
-    bool sata = builder->config->conf.machine == GUEST_MACHINE_Q35;
-    char bus[16];
-    snprintf(bus, sizeof bus, "ide.%u", sata ? port : port / 2);
-    if (json_object_set_new(device, "bus", json_string(bus)) ||
-        json_object_set_new(device, "unit", json_integer(sata ? 0 : port % 2)))
-        builder->command.failed = true;
+    json_t *raw = qemu_raw_node("host_device", node, path, builder->place->aio, false, false);
+    add_commands(builder, qemu_disk_commands_on(builder->config, n, raw));
 }
 
 /*
  * A disk that mount.botella serves.  QEMU opens the file all the same, and does nothing with it: so the mount is in use as long as the
- * guest is, and the file stays.  The queues are served by one thread, so more than a few are of no use.
+ * guest is, and the file stays.
  */
 static void
-add_served_disk(struct builder *builder, unsigned n)
+add_served_disk(struct builder *builder, unsigned n, const char *path)
 {
-    const struct guest_conf *conf = &builder->config->conf;
     const char *socket = builder->place->disk_sockets[n];
-    char id[32], node[48], path[4096];
+    char name[48];
     if (!path_fits(builder, socket))
         return;
-    snprintf(id, sizeof id, QEMU_ID_DISK, n);
-    snprintf(node, sizeof node, "%s-file", id);
-    add_file_node(builder, node, guest_path(builder, conf->disks[n].file, path, sizeof path), true, false);
+    snprintf(name, sizeof name, QEMU_ID_DISK "-file", n);
+    add_file_node(builder, name, path, true);
+    snprintf(name, sizeof name, QEMU_ID_DISK "-socket", n);
     add(builder, "-chardev");
-    add(builder, "socket,id=%s-socket,path=%s,reconnect=1", id, socket);
-    snprintf(node, sizeof node, "%s-socket", id);
-    json_t *device = json_pack("{s:s, s:i}", "chardev", node, "num-queues", (int)MIN_OF(conf->cpu_count, (uint64_t)SERVED_QUEUES_MAX));
-    set_bootindex(builder, device, "disk", n);
-    add_pci(builder, "vhost-user-blk-pci", id, builder->config->disk_slots[n], device);
+    add(builder, "socket,id=%s,path=%s,%s", name, socket,
+        builder->place->reconnect_ms ? "reconnect-ms=1000" : "reconnect=1");
+    add_json(builder, "-device", qemu_served_disk_device(builder->config, n, name));
 }
 
 static void
 add_disk(struct builder *builder, unsigned n)
 {
+    const struct qemu_place *place = builder->place;
     const struct guest_disk *disk = &builder->config->conf.disks[n];
-    if (disk->backend == GUEST_BACKEND_VHOST_USER) {
-        add_served_disk(builder, n);
-        return;
-    }
-    char node[32], limited[32], path[4096];
-    snprintf(node, sizeof node, QEMU_ID_DISK, n);
-    if (disk->backend == GUEST_BACKEND_KERNEL && builder->place->bypasses[n].writes >= 0)
-        add_bypass_node(builder, node, n);
+    char path[GUEST_DISK_PATH_SIZE];
+    int error = guest_disk_path(place->guest_directory, &builder->config->conf, n, path, sizeof path);
+    if (error == -ENODEV)
+        refuse(builder, "disk.%u: volume %s is not mounted on this host", n, disk->volume);
+    else if (error)
+        refuse(builder, "disk.%u: %s", n, bot_strerror(error));
+    else if (disk->backend == GUEST_BACKEND_VHOST_USER)
+        add_served_disk(builder, n, path);
+    else if (disk->backend == GUEST_BACKEND_KERNEL && place->bypasses[n].writes >= 0)
+        add_bypass_disk(builder, n);
     else
-        add_file_node(builder, node, guest_path(builder, disk->file, path, sizeof path), disk->readonly, disk->discard);
-    const char *drive = add_throttle(builder, n, node, limited, sizeof limited);
-    const char *on_error = disk->on_error == GUEST_ON_ERROR_STOP ? "stop" : "report";
-    json_t *device = json_pack("{s:s, s:s, s:s, s:s}", "drive", drive, "werror", on_error, "rerror", on_error,
-                               "write-cache",
-                               "on");
-    if (disk->serial[0] && json_object_set_new(device, "serial", json_string(disk->serial)))
-        builder->command.failed = true;
-    set_bootindex(builder, device, "disk", n);
-    if (disk->bus == GUEST_BUS_VIRTIO_BLK) {
-        add_pci(builder, "virtio-blk-pci", node, builder->config->disk_slots[n], device);
-        return;
-    }
-    bool scsi = disk->bus == GUEST_BUS_SCSI;
-    if (json_object_set_new(device, "driver", json_string(scsi ? "scsi-hd" : "ide-hd")) ||
-        json_object_set_new(device, "id", json_string(node)))
-        builder->command.failed = true;
-    if (!scsi)
-        set_ata_place(builder, device);
-    else if (json_object_set_new(device, "bus", json_string("scsi0.0")) ||
-             json_object_set_new(device, "scsi-id", json_integer((json_int_t)n)))
-        builder->command.failed = true;
-    add_json(builder, "-device", device);
+        add_commands(builder, qemu_disk_commands(builder->config, n, path, place->aio));
 }
 
 static void
 add_disks(struct builder *builder)
 {
-    const struct guest_conf *conf = &builder->config->conf;
-    bool scsi = false;
+    const struct qemu_config *config = builder->config;
+    for (unsigned bit = 0; bit < QEMU_CONTROLLERS; bit++) {
+        if (!(config->controllers & 1u << bit))
+            continue;
+        json_t *device = qemu_controller_device(config, bit);
+        if (config->boot_controllers & 1u << bit &&
+            json_object_update_new(device, json_pack("{s:s+, s:i}", "romfile", builder->place->io_directory,
+                                                     "/" QEMU_PVSCSI_ROM, "romsize", QEMU_PVSCSI_ROM_BYTES)))
+            builder->command.failed = true;
+        add_json(builder, "-device", device);
+    }
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        scsi = scsi || (conf->disks[n].present && conf->disks[n].bus == GUEST_BUS_SCSI);
-    if (scsi)
-        add_pci(builder, "virtio-scsi-pci", "scsi0", builder->config->scsi_slot, NULL);
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present)
+        if (config->conf.disks[n].present)
             add_disk(builder, n);
+}
+
+static void
+add_cdroms(struct builder *builder)
+{
+    const struct guest_conf *conf = &builder->config->conf;
+    char path[4096];
     for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
         if (!conf->cdroms[n].present)
             continue;
-        char node[32], path[4096];
-        snprintf(node, sizeof node, "cdrom%u", n);
-        bool inserted = conf->cdroms[n].media == GUEST_MEDIA_INSERTED;
-        if (inserted)
-            add_file_node(builder, node, guest_path(builder, conf->cdroms[n].file, path, sizeof path), true, false);
-        json_t *device = json_pack("{s:s, s:s, s:s*}", "driver", "ide-cd", "id", node, "drive", inserted ? node : NULL);
-        set_ata_place(builder, device);
-        set_bootindex(builder, device, "cdrom", n);
-        add_json(builder, "-device", device);
+        guest_path(builder, conf->cdroms[n].file, path, sizeof path);
+        if (conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
+            add_json(builder, "-blockdev", qemu_cdrom_node(n, path, builder->place->aio));
+        add_json(builder, "-device", qemu_cdrom_device(builder->config, n));
+    }
+    if (conf->cloud_init) {
+        add_file_node(builder, "cloud-init", guest_path(builder, GUEST_CLOUD_INIT_NAME, path, sizeof path), true);
+        add_json(builder, "-device", qemu_cloud_init_device(builder->config, "cloud-init"));
     }
 }
 
 static void
 add_nics(struct builder *builder)
 {
-    static const char *const drivers[] = { "virtio-net-pci", "e1000e", "e1000", "rtl8139" };
-    const struct guest_conf *conf = &builder->config->conf;
+    const struct qemu_place *place = builder->place;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
-        if (!conf->nics[n].present)
+        if (!builder->config->conf.nics[n].present)
             continue;
-        char id[32];
-        snprintf(id, sizeof id, QEMU_ID_NIC, n);
+        char vhost[48] = "";
+        int tap = add_fd(builder, place->nic_fds[n]);
+        if (place->vhost_fds[n] > 0)
+            snprintf(vhost, sizeof vhost, ",vhost=on,vhostfd=%d", add_fd(builder, place->vhost_fds[n]));
         add(builder, "-netdev");
-        add(builder, "tap,id=%s,fd=%d", id, add_fd(builder, builder->place->nic_fds[n]));
-        json_t *device = json_pack("{s:s, s:s}", "netdev", id, "mac", conf->nics[n].mac);
-        set_bootindex(builder, device, "network", n);
-        /* A boot ROM only where it is asked for: it is part of what a migration compares. */
-        if (boot_rank(conf, "network") < 0 && json_object_set_new(device, "romfile", json_string("")))
-            builder->command.failed = true;
-        add_pci(builder, drivers[conf->nics[n].model], id, builder->config->nic_slots[n], device);
+        add(builder, "tap,id=" QEMU_ID_NIC ",fd=%d%s", n, tap, vhost);
+        add_json(builder, "-device", qemu_nic_device(builder->config, n));
     }
 }
 
@@ -483,6 +487,10 @@ add_others(struct builder *builder)
         add_pci(builder, "VGA", "video0", config->display_slot, NULL);
     if (conf->rng)
         add_pci(builder, "virtio-rng-pci", "rng0", config->rng_slot, NULL);
+    if (conf->balloon)
+        add_bridged(builder, "virtio-balloon-pci", "balloon0", QEMU_SLOT_BALLOON,
+                    json_pack("{s:b, s:b, s:i}", "deflate-on-oom", true, "free-page-reporting", true,
+                              "guest-stats-polling-interval", BALLOON_STATS_S));
     if (conf->usb) {
         add_pci(builder, "qemu-xhci", "usb0", config->usb_slot, NULL);
         add_json(builder, "-device", json_pack("{s:s, s:s, s:s}", "driver", "usb-tablet", "id", "tablet0", "bus",
@@ -536,13 +544,18 @@ int
 qemu_command_build(const struct qemu_config *config, const struct qemu_place *place, struct qemu_command *ret_command,
                    char *why, size_t why_size)
 {
-    struct builder builder = { .config = config, .place = place, .why = why, .why_size = why_size,
-                               .bus = config->conf.machine == GUEST_MACHINE_Q35 ? "pcie.0" : "pci.0" };
+    struct builder builder = { .config = config, .place = place, .why = why, .why_size = why_size };
     add_machine(&builder);
     add_kernel(&builder);
     add_sockets(&builder);
+    add_bridges(&builder);
+    add_firmware(&builder);
+    add_tpm(&builder);
     add_others(&builder);
+    add_agent(&builder);
+    add_passthrough(&builder);
     add_disks(&builder);
+    add_cdroms(&builder);
     add_nics(&builder);
     add_extra(&builder);
     if (builder.command.failed)
@@ -563,6 +576,15 @@ qemu_aio_here(void)
         return QEMU_AIO_THREADS;
     io_uring_queue_exit(&ring);
     return QEMU_AIO_IO_URING;
+}
+
+bool
+qemu_has_reconnect_ms(const char *program)
+{
+    CLEANUP_FREE char *text = NULL;
+    char *const argv[] = { (char *)program, (char *)"-chardev", (char *)"socket,id=a,reconnect-ms=1",
+                           (char *)"-version", NULL };
+    return process_output(argv, 10000, &text) == 0;
 }
 
 /* Finds "NAME   description (alias of EXACT)" in the output of -machine help. */

@@ -13,15 +13,20 @@
 #ifndef BOTELLA_HYPERVISOR_QEMU_QEMU_H
 #define BOTELLA_HYPERVISOR_QEMU_QEMU_H
 
-#include "hypervisor/qemu/qemu_config.h"
+#include "hypervisor/qemu/qemu_device.h"
 #include "lun/block/bypass.h"
 
 #define QEMU_PROGRAM "/usr/bin/qemu-system-x86_64"
 #define QEMU_FD_FIRST 3                 /* descriptors are handed to QEMU from here on,
     in the order of qemu_command.fds */
-#define QEMU_FDS_MAX (3 + GUEST_NICS_MAX + 3 * GUEST_DISKS_MAX)
+#define QEMU_FDS_MAX (6 + 2 * GUEST_NICS_MAX + 3 * GUEST_DISKS_MAX)
 
-enum qemu_aio { QEMU_AIO_IO_URING, QEMU_AIO_THREADS };
+#define QEMU_OVMF_CODE "/usr/share/OVMF/OVMF_CODE_4M.fd"
+#define QEMU_OVMF_VARS "/usr/share/OVMF/OVMF_VARS_4M.fd"
+#define QEMU_OVMF_SECURE_CODE "/usr/share/OVMF/OVMF_CODE_4M.secboot.fd"
+#define QEMU_OVMF_SECURE_VARS "/usr/share/OVMF/OVMF_VARS_4M.ms.fd" /* with Microsoft's keys */
+#define QEMU_PVSCSI_ROM "pvscsi.rom"    /* in io_directory */
+#define QEMU_PVSCSI_ROM_BYTES 32768
 
 struct qemu_place {
     const char *program;                /* QEMU_PROGRAM */
@@ -32,6 +37,10 @@ struct qemu_place {
     char disk_sockets[GUEST_DISKS_MAX][108];    /* of disks that mount.botella serves */
     int nic_fds[GUEST_NICS_MAX];        /* taps */
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for disks with backend = kernel; BYPASS_NONE: the file is opened */
+    int vhost_fds[GUEST_NICS_MAX];      /* /dev/vhost-net; 0 or less: QEMU moves the packets */
+    int agent_fd;                       /* a listening UNIX socket, if the guest has an agent */
+    int tpm_fd;                         /* connected to swtpm, if the guest has a TPM */
+    bool reconnect_ms;                  /* qemu_has_reconnect_ms() */
     enum qemu_aio aio;
     bool incoming;                      /* -incoming defer */
 };
@@ -60,9 +69,7 @@ int qemu_machine_types(const char *program, char ret_q35[GUEST_NAME_SIZE],
 /* Whether this process may use io_uring (the kernel may have it switched off). */
 enum qemu_aio qemu_aio_here(void);
 
-/* Names of things inside QEMU that others need: "disk0" is the device and the node of disk.0, "nic0" device and
- * netdev. */
-#define QEMU_ID_DISK "disk%u"
-#define QEMU_ID_NIC "nic%u"
+/* Whether sockets of 'program' have the option reconnect-ms, which replaces reconnect.  Blocks. */
+bool qemu_has_reconnect_ms(const char *program);
 
 #endif

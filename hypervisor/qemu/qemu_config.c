@@ -3,7 +3,8 @@
  * Deciding what guest.conf leaves open, and the JSON of it:
  *
  *   {"version": 1, "machine": "pc-q35-7.2", "accel": "tcg", "cpu_model": "qemu64",
- *    "conf": {"name": "web1", "memory": "256M", ...}, "pci": {"display": 2, "nic0": 8, "disk0": 16, ...}}
+ *    "conf": {"name": "web1", "memory": "256M", ...}, "pci": {"display": 2, "nic0": 8, "disk0": 16, ...},
+ *    "devices": {"bridges": true, "controllers": 0, "dimms": [], ...}}
  *
  * "conf" has the keys of guest.conf and is read by the same code, so a resolved configuration from another host (it
  * comes over the network in a migration) is checked like a file that somebody typed.
@@ -15,6 +16,7 @@
 #include "base/siphash.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
+#include "hypervisor/conf/guest_profile.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,6 +25,9 @@
 #define CPU_MODEL_TCG "qemu64"
 #define CPU_MODEL_KVM "Nehalem"     /* x86-64-v2: what everything since 2009 has */
 #define PCI_SLOT_LAST 30u
+#define GIB (1ull << 30)
+#define PHYS_BITS_DEFAULT 40u
+#define PVSCSI_CONTROLLERS ((1u << QEMU_CONTROLLER_SAS) - (1u << QEMU_CONTROLLER_PVSCSI))
 
 void
 qemu_derive_mac(const char *uuid, unsigned number, char ret_mac[18])
@@ -42,7 +47,7 @@ struct slot {
     unsigned *value;
 };
 
-#define SLOTS_MAX (5 + GUEST_NICS_MAX + GUEST_DISKS_MAX)
+#define SLOTS_MAX (5 + QEMU_ROOT_NICS + QEMU_ROOT_DISKS)
 
 static size_t
 list_slots(struct qemu_config *config, struct slot slots[SLOTS_MAX])
@@ -53,15 +58,92 @@ list_slots(struct qemu_config *config, struct slot slots[SLOTS_MAX])
     slots[count++] = (struct slot){ "scsi", &config->scsi_slot };
     slots[count++] = (struct slot){ "usb", &config->usb_slot };
     slots[count++] = (struct slot){ "watchdog", &config->watchdog_slot };
-    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+    for (unsigned n = 0; n < QEMU_ROOT_NICS; n++) {
         slots[count].value = &config->nic_slots[n];
         snprintf(slots[count++].name, sizeof slots[0].name, "nic%u", n);
     }
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+    for (unsigned n = 0; n < QEMU_ROOT_DISKS; n++) {
         slots[count].value = &config->disk_slots[n];
         snprintf(slots[count++].name, sizeof slots[0].name, "disk%u", n);
     }
     return count;
+}
+
+struct qemu_address
+qemu_disk_address(const struct qemu_config *config, unsigned n)
+{
+    if (n < QEMU_ROOT_DISKS && !config->conf.hotplug && !config->conf.disks[n].hotplug)
+        return (struct qemu_address){ 0, config->disk_slots[n] };
+    return (struct qemu_address){ 2 + n / QEMU_BRIDGE_DISKS, 1 + n % QEMU_BRIDGE_DISKS };
+}
+
+struct qemu_address
+qemu_nic_address(const struct qemu_config *config, unsigned n)
+{
+    if (n < QEMU_ROOT_NICS && !config->conf.hotplug && !config->conf.nics[n].hotplug)
+        return (struct qemu_address){ 0, config->nic_slots[n] };
+    return (struct qemu_address){ 1, 1 + n };
+}
+
+int
+qemu_disk_controller(const struct qemu_config *config, unsigned n)
+{
+    const struct guest_disk *disk = &config->conf.disks[n];
+    bool bridged = config->conf.hotplug || disk->hotplug;
+    switch (disk->bus) {
+    case GUEST_BUS_SCSI: return bridged ? QEMU_CONTROLLER_SCSI_BRIDGED : QEMU_CONTROLLER_SCSI;
+    case GUEST_BUS_PVSCSI: return QEMU_CONTROLLER_PVSCSI + (int)n / QEMU_PVSCSI_TARGETS;
+    case GUEST_BUS_LSI_SAS: return QEMU_CONTROLLER_SAS + (int)n / QEMU_SAS_TARGETS;
+    default: return -1;
+    }
+}
+
+uint64_t
+qemu_base_memory(const struct qemu_config *config)
+{
+    uint64_t bytes = config->conf.memory_bytes;
+    for (unsigned k = 0; k < config->dimm_count; k++)
+        bytes -= config->dimm_bytes[k];
+    return bytes;
+}
+
+static unsigned
+needed_controllers(const struct qemu_config *config)
+{
+    unsigned controllers = 0;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        int bit = config->conf.disks[n].present ? qemu_disk_controller(config, n) : -1;
+        controllers |= bit < 0 ? 0 : 1u << bit;
+    }
+    return controllers;
+}
+
+static bool
+needs_bridges(const struct qemu_config *config)
+{
+    const struct guest_conf *conf = &config->conf;
+    bool needs = conf->hotplug || conf->agent || conf->balloon || conf->cloud_init ||
+                 conf->passthrough[0] || config->controllers >> QEMU_CONTROLLER_SCSI_BRIDGED;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        needs = needs || (conf->disks[n].present && qemu_disk_address(config, n).bridge);
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        needs = needs || (conf->nics[n].present && qemu_nic_address(config, n).bridge);
+    return needs;
+}
+
+/* The address space also holds the hole below 4 GiB, padding of DIMMs and 64-bit PCI windows.  For
+ * AMD models QEMU moves a large memory above 1 TiB. */
+static void
+widen_addresses(struct qemu_config *config)
+{
+    uint64_t top = MAX_OF(config->conf.memory_bytes, config->conf.memory_max_bytes) + 64 * GIB;
+    unsigned bits = PHYS_BITS_DEFAULT;
+    if (top < 1012 * GIB || strstr(config->cpu_model, "phys-bits"))
+        return;
+    while (1ull << bits < top + 1024 * GIB)
+        bits++;
+    size_t length = strlen(config->cpu_model);
+    snprintf(config->cpu_model + length, sizeof config->cpu_model - length, ",phys-bits=%u", bits);
 }
 
 int
@@ -87,18 +169,24 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
                 : config->accel == ACCEL_KVM ? CPU_MODEL_KVM
                                              : CPU_MODEL_TCG;
     snprintf(config->cpu_model, sizeof config->cpu_model, "%s", model);
+    widen_addresses(config);
     config->display_slot = QEMU_SLOT_DISPLAY;
     config->rng_slot = QEMU_SLOT_RNG;
     config->scsi_slot = QEMU_SLOT_SCSI;
     config->usb_slot = QEMU_SLOT_USB;
     config->watchdog_slot = QEMU_SLOT_WATCHDOG;
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+    for (unsigned n = 0; n < QEMU_ROOT_DISKS; n++)
         config->disk_slots[n] = QEMU_SLOT_DISK + n;
-    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+    for (unsigned n = 0; n < QEMU_ROOT_NICS; n++)
         config->nic_slots[n] = QEMU_SLOT_NIC + n;
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         if (conf->nics[n].present && !conf->nics[n].mac[0])
             qemu_derive_mac(conf->uuid, n, config->conf.nics[n].mac);
-    }
+    config->controllers = needed_controllers(config);
+    if (conf->firmware == GUEST_FIRMWARE_UEFI)
+        config->boot_controllers = config->controllers & PVSCSI_CONTROLLERS;
+    config->bridges = resolver->bridges || needs_bridges(config);
+    config->vhost_net = resolver->vhost_net;
     *ret_config = *config;
     return 0;
 }
@@ -106,7 +194,7 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
 /* --- JSON --------------------------------------------------------------------------------------------------------- */
 
 struct conf_to_json {
-    const struct guest_conf *conf;
+    const struct guest_conf *conf, *defaults;
     json_t *to;
     bool failed;
 };
@@ -123,20 +211,39 @@ static void
 key_to_json(void *arg, const struct guest_key_ref *ref)
 {
     struct conf_to_json *out = arg;
-    char name[64], value[GUEST_TEXT_SIZE];
+    char name[64], value[GUEST_TEXT_SIZE], normal[GUEST_TEXT_SIZE];
     if (ref->key->kind == GUEST_KEY_UNSUPPORTED || !group_present(out->conf, ref))
         return;
     guest_key_value(out->conf, ref, value);
-    if (ref->key->later && strcspn(ref->key->words, "|") == strlen(value) && !strncmp(ref->key->words, value, strlen(value)))
+    guest_key_value(out->defaults, ref, normal);
+    if (ref->key->later && !strcmp(value, normal))
         return;
     if (*value && json_object_set_new(out->to, guest_key_name(ref, name, sizeof name), json_string(value)))
         out->failed = true;
 }
 
+static json_t *
+devices_to_json(const struct qemu_config *config)
+{
+    json_t *dimms = json_array();
+    for (unsigned k = 0; k < config->dimm_count; k++)
+        if (json_array_append_new(dimms, json_integer((json_int_t)config->dimm_bytes[k]))) {
+            json_decref(dimms);
+            return NULL;
+        }
+    return json_pack("{s:b, s:b, s:i, s:i, s:o}", "bridges", config->bridges, "vhost_net",
+                     config->vhost_net, "controllers", (int)config->controllers, "boot_controllers",
+                     (int)config->boot_controllers, "dimms", dimms);
+}
+
 json_t *
 qemu_config_to_json(const struct qemu_config *config)
 {
-    struct conf_to_json out = { &config->conf, json_object(), false };
+    CLEANUP_FREE struct guest_conf *defaults = malloc(sizeof *defaults);
+    if (!defaults)
+        return NULL;
+    guest_conf_defaults_of(&config->conf, defaults);
+    struct conf_to_json out = { &config->conf, defaults, json_object(), false };
     guest_key_walk(key_to_json, &out);
     json_t *pci = json_object();
     struct slot slots[SLOTS_MAX];
@@ -149,9 +256,10 @@ qemu_config_to_json(const struct qemu_config *config)
         json_decref(pci);
         return NULL;
     }
-    return json_pack("{s:i, s:s, s:s, s:s, s:o, s:o}", "version", QEMU_CONFIG_VERSION, "machine", config->machine,
+    return json_pack("{s:i, s:s, s:s, s:s, s:o, s:o, s:o}", "version", QEMU_CONFIG_VERSION, "machine", config->machine,
                      "accel",
-                     accel_name(config->accel), "cpu_model", config->cpu_model, "conf", out.to, "pci", pci);
+                     accel_name(config->accel), "cpu_model", config->cpu_model, "conf", out.to, "pci", pci,
+                     "devices", devices_to_json(config));
 }
 
 static int
@@ -201,6 +309,35 @@ slots_from_json(json_t *pci, struct qemu_config *config, char *why, size_t why_s
     return 0;
 }
 
+/* 'devices' is NULL in the records of older versions. */
+static int
+devices_from_json(json_t *devices, struct qemu_config *config, char *why, size_t why_size)
+{
+    int bridges = 0, vhost_net = 0, controllers = 0, boot = 0;
+    json_t *dimms = NULL;
+    bool good = !devices ||
+                (!json_unpack(devices, "{s:b, s:b, s:i, s:i, s:o}", "bridges", &bridges, "vhost_net",
+                              &vhost_net, "controllers", &controllers, "boot_controllers", &boot,
+                              "dimms", &dimms) &&
+                 json_is_array(dimms) && json_array_size(dimms) <= QEMU_DIMMS_MAX);
+    uint64_t left = config->conf.memory_bytes;
+    for (size_t k = 0; good && k < json_array_size(dimms); k++) {
+        uint64_t bytes = (uint64_t)json_integer_value(json_array_get(dimms, k));
+        good = bytes > 0 && bytes < left;
+        left -= bytes;
+        config->dimm_bytes[config->dimm_count++] = bytes;
+    }
+    config->bridges = bridges;
+    config->vhost_net = vhost_net;
+    config->controllers = (unsigned)controllers | needed_controllers(config);
+    config->boot_controllers = (unsigned)boot;
+    if (good && !(config->controllers >> QEMU_CONTROLLERS) &&
+        !(config->boot_controllers & ~PVSCSI_CONTROLLERS) && (bridges || !needs_bridges(config)))
+        return 0;
+    snprintf(why, why_size, "\"devices\" is not valid for this definition");
+    return BOT_ECONFIG;
+}
+
 int
 qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, char *why, size_t why_size)
 {
@@ -232,6 +369,8 @@ qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, char *
     int error = conf_from_json(conf, &config->conf, why, why_size);
     if (!error)
         error = slots_from_json(pci, config, why, why_size);
+    if (!error)
+        error = devices_from_json(json_object_get(json, "devices"), config, why, why_size);
     for (unsigned n = 0; n < GUEST_NICS_MAX && !error; n++)
         if (config->conf.nics[n].present && !config->conf.nics[n].mac[0]) {
             snprintf(why, why_size, "nic.%u has no MAC", n);

@@ -16,22 +16,59 @@
 
 #define QEMU_CONFIG_VERSION 1
 
-/* PCI slots on the root bus (function 0 everywhere): fixed, so that adding a disk moves nothing else.
- *   0 host bridge   1 pc: ISA, IDE, ACPI   2 display   3 rng   4 virtio-scsi   5 USB   6 watchdog   7 kept
- *   8-15 nic.0-7    16-29 disk.0-13        30 kept     31 q35: LPC, SATA, SMBus */
+#define QEMU_CPU_MODEL_SIZE 320
+#define QEMU_DIMMS_MAX 16
+
+/*
+ * PCI slots (function 0 everywhere): fixed, so that adding a disk moves nothing else.
+ *
+ *   root    0 host bridge   1 pc: ISA, IDE, ACPI   2 display   3 rng   4 virtio-scsi   5 USB
+ *           6 watchdog   7 pci.1   8-15 nic.0-7   16-29 disk.0-13   30 pci.2   31 q35: LPC, SATA
+ *   pci.1   1-12 nic.0-11   13-16 passthrough   17 agent   18 balloon   19 virtio-scsi
+ *           20-23 pvscsi   24-31 LSI SAS
+ *   pci.2   1-30 disk.0-29   31 pci.3
+ *   pci.3   1-30 disk.30-59   31 cloud-init
+ *
+ * A disk or NIC that has a slot on the root bus uses it, unless "hotplug" is set for it.
+ */
 enum qemu_slot {
     QEMU_SLOT_DISPLAY = 2, QEMU_SLOT_RNG = 3, QEMU_SLOT_SCSI = 4, QEMU_SLOT_USB = 5, QEMU_SLOT_WATCHDOG = 6,
-    QEMU_SLOT_NIC = 8, QEMU_SLOT_DISK = 16,
+    QEMU_SLOT_BRIDGE1 = 7, QEMU_SLOT_NIC = 8, QEMU_SLOT_DISK = 16, QEMU_SLOT_BRIDGE2 = 30,
+    QEMU_SLOT_PASSTHROUGH = 13, QEMU_SLOT_AGENT = 17, QEMU_SLOT_BALLOON = 18,
+    QEMU_SLOT_CONTROLLER = 19, QEMU_SLOT_LAST = 31,
 };
+#define QEMU_BRIDGES 3
+#define QEMU_ROOT_NICS 8
+#define QEMU_ROOT_DISKS 14
+#define QEMU_BRIDGE_DISKS 30
+
+struct qemu_address {
+    unsigned bridge;                    /* 0: the root bus */
+    unsigned slot;
+};
+
+/* Storage controllers, as numbers of bits: two virtio-scsi, four pvscsi, eight LSI SAS. */
+enum qemu_controller {
+    QEMU_CONTROLLER_SCSI, QEMU_CONTROLLER_SCSI_BRIDGED, QEMU_CONTROLLER_PVSCSI,
+    QEMU_CONTROLLER_SAS = 6, QEMU_CONTROLLERS = 14,
+};
+#define QEMU_PVSCSI_TARGETS 15
+#define QEMU_SAS_TARGETS 8
 
 struct qemu_config {
     struct guest_conf conf;             /* with every nic's MAC filled in */
     char machine[GUEST_NAME_SIZE];      /* "pc-q35-7.2" */
     enum accel accel;
-    char cpu_model[GUEST_NAME_SIZE];    /* never "zone" */
-    /* Slots of this guest; of devices that it does not have they mean nothing. */
+    char cpu_model[QEMU_CPU_MODEL_SIZE];    /* never "zone" */
+    /* Slots of this guest on the root bus; of devices that it does not have they mean nothing. */
     unsigned display_slot, rng_slot, scsi_slot, usb_slot, watchdog_slot;
-    unsigned nic_slots[GUEST_NICS_MAX], disk_slots[GUEST_DISKS_MAX];
+    unsigned nic_slots[QEMU_ROOT_NICS], disk_slots[QEMU_ROOT_DISKS];
+    bool bridges;                       /* it has pci.1 to pci.3 */
+    bool vhost_net;                     /* its virtio NICs offer only what vhost-net can do */
+    unsigned controllers;               /* those that it has; they outlast their disks */
+    unsigned boot_controllers;          /* those with a UEFI driver in their option ROM */
+    unsigned dimm_count;                /* hot-added memory; conf.memory_bytes includes it */
+    uint64_t dimm_bytes[QEMU_DIMMS_MAX];
 };
 
 /* What the host and the zone decide. */
@@ -39,7 +76,16 @@ struct qemu_resolver {
     const char *machine_q35, *machine_pc;   /* exact types, from qemu_machine_types() */
     enum accel accel;
     const char *zone_cpu_model;             /* for cpu.model = zone; NULL: a model that everything has */
+    bool bridges;                           /* also for a guest that has nothing on them yet */
+    bool vhost_net;
 };
+
+struct qemu_address qemu_disk_address(const struct qemu_config *config, unsigned n);
+struct qemu_address qemu_nic_address(const struct qemu_config *config, unsigned n);
+/* Returns the enum qemu_controller of disk 'n', or -1 if it needs none. */
+int qemu_disk_controller(const struct qemu_config *config, unsigned n);
+/* The memory that the guest was started with. */
+uint64_t qemu_base_memory(const struct qemu_config *config);
 
 /* Decides everything that 'conf' (checked) leaves open.  Returns 0 or BOT_ECONFIG with a sentence in 'why'. */
 int qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver, struct qemu_config *ret_config,

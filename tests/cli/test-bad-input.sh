@@ -288,7 +288,7 @@ one_wrong "memory was already set in line" 'memory = 2G\n'
 one_wrong "not of the form key = value" 'nonsense\n'
 one_wrong "not UTF-8 text" '\0377\0000\0001\n'
 one_wrong 'failover' 'failover = perhaps\n'
-one_wrong '"disk.99.file": disk is followed by a number from 0 to 13' 'disk.99.file = x.img\n'
+one_wrong '"disk.99.file": disk is followed by a number from 0 to 59' 'disk.99.file = x.img\n'
 one_wrong 'unknown key "disk.0.size"' 'disk.0.size = 5G\n'
 sed -i 's/^memory = .*/memory = 0/' "$guest"
 bad_guest "memory"

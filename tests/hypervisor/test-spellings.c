@@ -80,7 +80,7 @@ doubtful_values_are_refused(void **state)
         { HEAD MEMORY "migrate.bandwidth = 1Gb", "bits or bytes" },
         { HEAD MEMORY "start.delay = 1.500", "a time such as" },
         { HEAD MEMORY "watchdog = yes", "one of none|reset|pause" },
-        { HEAD MEMORY "tpm = true", "cannot be honoured" },
+        { HEAD MEMORY "nic.0.filter = true", "cannot be honoured" },
         { HEAD MEMORY "cpu.pin = 1 2", "CPUs of the host" },
         { HEAD MEMORY "nic.0.mac = 01-00-5e-00-00-01", "not a multicast" },
         { "version = 1\rname = web\r", "guest.conf:1: a carriage return" },

@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What a guest's hardware needs of the host before its QEMU starts: huge pages, KSM, vhost-net, PCI
+ * devices, the agent's socket, an option ROM, and swtpm.
+ */
+#include "hypervisor/guest_priv.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/host/console.h"
+#include "hypervisor/host/hugepages.h"
+#include "hypervisor/host/ksm.h"
+#include "hypervisor/host/vfio.h"
+#include "hypervisor/qemu/pvscsi_rom.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#define SWTPM_PROGRAM "/usr/bin/swtpm"
+#define SWTPM_END_MS 100
+
+static int
+ready_memory(const struct guest *guest, char *why, size_t why_size)
+{
+    const struct guest_conf *conf = &guest->resolved->conf;
+    int error = conf->memory_share ? ksm_start() : 0;
+    if (error)
+        log_warn("guest %s: KSM cannot be started: %s", guest->name, bot_strerror(error));
+    if (!conf->memory_hugepages)
+        return 0;
+    uint64_t page_bytes = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1u << 30 : 2u << 20;
+    return hugepages_check(HUGEPAGES_POOLS, page_bytes, conf->memory_bytes, why, why_size);
+}
+
+static int
+lend_pci_devices(const struct guest *guest, char *why, size_t why_size)
+{
+    char list[GUEST_NAME_SIZE], path[32];
+    uid_t uid = guest->host->user.uid;
+    text_copy(list, guest->resolved->conf.passthrough);
+    for (char *rest = *list ? list : NULL; rest;) {
+        int group = vfio_group(VFIO_DEVICES, strsep(&rest, ","), why, why_size);
+        if (group < 0)
+            return group;
+        snprintf(path, sizeof path, "/dev/vfio/%d", group);
+        if (uid && chown(path, uid, (gid_t)-1)) {
+            int error = -errno;
+            snprintf(why, why_size, "passthrough: %s: %s", path, bot_strerror(error));
+            return error;
+        }
+    }
+    return 0;
+}
+
+int
+guest_open_vhost_net(const struct guest *guest, enum guest_nic_model model)
+{
+    if (!guest->resolved->vhost_net || model != GUEST_NIC_VIRTIO)
+        return -1;
+    int fd = open("/dev/vhost-net", O_RDWR | O_CLOEXEC);
+    if (fd < 0)
+        log_note("guest %s: vhost-net is not used: /dev/vhost-net: %m", guest->name);
+    return fd;
+}
+
+static int
+write_rom(const struct guest *guest)
+{
+    char path[GUEST_PATH_SIZE];
+    CLEANUP_FREE uint8_t *rom = malloc(QEMU_PVSCSI_ROM_BYTES);
+    if (!rom)
+        return -ENOMEM;
+    size_t size = pvscsi_rom_build(rom, QEMU_PVSCSI_ROM_BYTES);
+    guest_run_path(guest, "io/" QEMU_PVSCSI_ROM, path, sizeof path);
+    return file_replace(path, rom, size, 0644);
+}
+
+/* swtpm ends when QEMU closes its side; it is also in the guest's control group. */
+static int
+start_tpm(struct guest *guest, struct qemu_place *place, int log, char *why, size_t why_size)
+{
+    char state[sizeof guest->directory + 64], control[64];
+    int ends[2];
+    if (strchr(guest->directory, ',')) {
+        snprintf(why, why_size, "%s: swtpm takes no comma in this path", guest->directory);
+        return BOT_ECONFIG;
+    }
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+        return -errno;
+    place->tpm_fd = ends[0];
+    snprintf(state, sizeof state, "backend-uri=file://%s/" GUEST_TPM_STATE_NAME, guest->directory);
+    snprintf(control, sizeof control, "type=unixio,clientfd=%d", PROCESS_FD_FIRST);
+    const char *argv[] = { SWTPM_PROGRAM, "socket", "--tpm2", "--terminate", "--tpmstate",
+                           state,         "--ctrl", control,  NULL };
+    struct process_options options = {
+        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = log
+    };
+    int error = guest_spawn(guest, &options, &guest->tpm);
+    close(ends[1]);
+    if (error)
+        snprintf(why, why_size, "tpm = yes: " SWTPM_PROGRAM " cannot be started: %s%s",
+                 bot_strerror(error), error == -ENOENT ? "; install the package swtpm" : "");
+    return error;
+}
+
+static void
+ready_disks(struct guest *guest, struct qemu_place *place)
+{
+    struct guest_host *host = guest->host;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct bypass *bypass = &place->bypasses[n];
+        if (!host->probed && guest->resolved->conf.disks[n].backend == GUEST_BACKEND_VHOST_USER) {
+            host->reconnect_ms = qemu_has_reconnect_ms(host->qemu);
+            host->probed = true;
+        }
+        /* QEMU 9.1 and later take a descriptor from a set only if its O_DIRECT is as they want. */
+        if (bypass->writes >= 0 &&
+            (fcntl(bypass->writes, F_SETFL, O_DIRECT) || fcntl(bypass->reads, F_SETFL, O_DIRECT)))
+            log_warn("guest %s: disk.%u cannot be set to O_DIRECT: %m", guest->name, n);
+    }
+    place->reconnect_ms = host->reconnect_ms;
+}
+
+int
+guest_hardware_open(struct guest *guest, struct qemu_place *place, int log)
+{
+    const struct guest_conf *conf = &guest->resolved->conf;
+    char why[GUEST_WHY_SIZE] = "", path[GUEST_PATH_SIZE];
+    ready_disks(guest, place);
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present)
+            place->vhost_fds[n] = guest_open_vhost_net(guest, conf->nics[n].model);
+    int error = ready_memory(guest, why, sizeof why);
+    if (!error)
+        error = lend_pci_devices(guest, why, sizeof why);
+    if (!error && guest->resolved->boot_controllers)
+        error = write_rom(guest);
+    if (!error && conf->agent) {
+        guest_run_path(guest, GUEST_AGENT_SOCKET, path, sizeof path);
+        place->agent_fd = console_listen(path);
+        error = MIN_OF(place->agent_fd, 0);
+    }
+    if (!error && conf->tpm)
+        error = start_tpm(guest, place, log, why, sizeof why);
+    if (error && *why)
+        guest_say(guest, error, "%s", why);
+    return error;
+}
+
+void
+guest_hardware_close(struct qemu_place *place)
+{
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        if (place->vhost_fds[n] > 0)
+            close(place->vhost_fds[n]);
+    if (place->agent_fd > 0)
+        close(place->agent_fd);
+    if (place->tpm_fd > 0)
+        close(place->tpm_fd);
+}
+
+void
+guest_hardware_clean(struct guest *guest)
+{
+    char path[GUEST_PATH_SIZE];
+    if (guest->tpm.pidfd >= 0) {
+        /* It may be writing its state, and ends by itself now that QEMU is gone. */
+        if (!process_wait(&guest->tpm, SWTPM_END_MS, NULL)) {
+            (void)process_signal(&guest->tpm, SIGKILL);
+            (void)process_wait(&guest->tpm, SWTPM_END_MS, NULL);
+        }
+        process_forget(&guest->tpm);
+    }
+    (void)unlink(guest_run_path(guest, GUEST_AGENT_SOCKET, path, sizeof path));
+    (void)unlink(guest_run_path(guest, "io/" QEMU_PVSCSI_ROM, path, sizeof path));
+}

@@ -1,0 +1,35 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/host/ksm.h"
+
+#include "base/scope.h"
+#include "hypervisor/host/sysfs.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+
+#define KSM "/sys/kernel/mm/ksm"
+#define PAGE_BYTES 4096u
+
+int
+ksm_start(void)
+{
+    if (sysfs_number(KSM, "run") == 1)
+        return 0;
+    CLEANUP_CLOSE int fd = open(KSM "/run", O_WRONLY | O_CLOEXEC);
+    return fd < 0 || write(fd, "1", 1) != 1 ? -errno : 0;
+}
+
+uint64_t
+ksm_saved_bytes(void)
+{
+    return (sysfs_number(KSM, "pages_sharing") + sysfs_number(KSM, "ksm_zero_pages")) * PAGE_BYTES;
+}
+
+uint64_t
+ksm_process_bytes(pid_t pid)
+{
+    char directory[32];
+    snprintf(directory, sizeof directory, "/proc/%d", (int)pid);
+    return sysfs_number(directory, "ksm_merging_pages") * PAGE_BYTES;
+}

@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* All of this is visible to the guest: a change breaks the migration of guests that are running. */
+#include "hypervisor/qemu/qemu_device.h"
+
+#include "base/scope.h"
+#include "hypervisor/conf/guest_profile.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define SERVED_QUEUES_MAX 4u /* one thread serves them all */
+#define ID_SIZE 32
+
+/* Returns 'object' with the members of 'more' added; takes both over. */
+static json_t *
+merged(json_t *object, json_t *more)
+{
+    bool good = json_object_update(object, more) == 0;
+    json_decref(more);
+    if (good)
+        return object;
+    json_decref(object);
+    return NULL;
+}
+
+/* Returns 'commands' with one more; takes 'commands' and 'arguments' over. */
+static json_t *
+then(json_t *commands, const char *execute, json_t *arguments)
+{
+    json_t *command = json_pack("{s:s, s:o}", "execute", execute, "arguments", arguments);
+    if (json_array_append_new(commands, command) == 0)
+        return commands;
+    json_decref(commands);
+    return NULL;
+}
+
+/* Returns the place of 'what' in boot.order times 100, or -1. */
+static int
+boot_rank(const struct guest_conf *conf, const char *what)
+{
+    int rank = 0;
+    size_t length = strlen(what);
+    for (const char *word = conf->boot_order; *word; rank++) {
+        word += strspn(word, ", ");
+        size_t end = strcspn(word, ", ");
+        if (end == length && !strncmp(word, what, length))
+            return rank * 100;
+        word += end;
+    }
+    return -1;
+}
+
+static json_t *
+bootable(const struct guest_conf *conf, json_t *device, const char *what, unsigned n)
+{
+    int rank = boot_rank(conf, what);
+    return rank < 0 ? device : merged(device, json_pack("{s:i}", "bootindex", rank + (int)n + 1));
+}
+
+json_t *
+qemu_pci_device(const struct qemu_config *config, const char *driver, const char *id,
+                struct qemu_address address, json_t *more)
+{
+    char bus[ID_SIZE], slot[ID_SIZE];
+    bool express = !address.bridge && config->conf.machine == GUEST_MACHINE_Q35;
+    snprintf(bus, sizeof bus, "%s.%u", express ? "pcie" : "pci", address.bridge);
+    snprintf(slot, sizeof slot, "0x%x", address.slot);
+    json_t *device =
+        json_pack("{s:s, s:s, s:s, s:s}", "driver", driver, "id", id, "bus", bus, "addr", slot);
+    return more ? merged(device, more) : device;
+}
+
+/* --- disks ----------------------------------------------------------------------------------- */
+
+/* Writes the id of controller 'bit'; returns its driver. */
+static const char *
+controller_id(unsigned bit, char id[ID_SIZE])
+{
+    if (bit >= QEMU_CONTROLLER_SAS) {
+        snprintf(id, ID_SIZE, "sas%u", bit - QEMU_CONTROLLER_SAS);
+        return "mptsas1068";
+    }
+    if (bit >= QEMU_CONTROLLER_PVSCSI) {
+        snprintf(id, ID_SIZE, "pvscsi%u", bit - QEMU_CONTROLLER_PVSCSI);
+        return "pvscsi";
+    }
+    snprintf(id, ID_SIZE, "scsi%u", bit);
+    return "virtio-scsi-pci";
+}
+
+json_t *
+qemu_controller_device(const struct qemu_config *config, unsigned bit)
+{
+    char id[ID_SIZE];
+    const char *driver = controller_id(bit, id);
+    struct qemu_address address = { 1, QEMU_SLOT_CONTROLLER + bit - QEMU_CONTROLLER_SCSI_BRIDGED };
+    if (bit == QEMU_CONTROLLER_SCSI)
+        address = (struct qemu_address){ 0, config->scsi_slot };
+    return qemu_pci_device(config, driver, id, address, NULL);
+}
+
+/* "auto-read-only" lets QEMU open the path for reading first, and for writing only when the device
+ * may write: a QEMU that waits for a guest cannot open for writing what is still another host's. */
+json_t *
+qemu_raw_node(const char *driver, const char *name, const char *path, enum qemu_aio aio,
+              bool readonly, bool discard)
+{
+    const char *trim = discard ? "unmap" : "ignore";
+    json_t *cache = json_pack("{s:b, s:b}", "direct", true, "no-flush", false);
+    json_t *file = json_pack("{s:s, s:s, s:s, s:s, s:b, s:O}", "driver", driver, "filename", path,
+                             "aio", aio == QEMU_AIO_IO_URING ? "io_uring" : "threads", "discard",
+                             trim, "auto-read-only", !readonly, "cache", cache);
+    return json_pack("{s:s, s:s, s:b, s:b, s:s, s:o, s:o}", "driver", "raw", "node-name", name,
+                     "read-only", readonly, "auto-read-only", !readonly, "discard", trim, "cache",
+                     cache, "file", file);
+}
+
+/* SATA (q35: six ports) and IDE (pc: two channels of two) are filled in order: disks, then CD-ROMs.
+ * Returns the device 'driver' that comes after 'disks' disk numbers and 'cdroms' CD-ROM numbers. */
+static json_t *
+ata_device(const struct guest_conf *conf, const char *driver, const char *id, unsigned disks,
+           unsigned cdroms)
+{
+    char bus[ID_SIZE];
+    bool sata = conf->machine == GUEST_MACHINE_Q35;
+    unsigned port = 0;
+    for (unsigned n = 0; n < disks; n++)
+        port += conf->disks[n].present &&
+                (conf->disks[n].bus == GUEST_BUS_SATA || conf->disks[n].bus == GUEST_BUS_IDE);
+    for (unsigned n = 0; n < cdroms; n++)
+        port += conf->cdroms[n].present;
+    snprintf(bus, sizeof bus, "ide.%u", sata ? port : port / 2);
+    return json_pack("{s:s, s:s, s:s, s:i}", "driver", driver, "id", id, "bus", bus, "unit",
+                     sata ? 0 : (int)port % 2);
+}
+
+static json_t *
+scsi_device(const struct qemu_config *config, unsigned n, const char *id)
+{
+    const struct guest_disk *disk = &config->conf.disks[n];
+    char controller[ID_SIZE], bus[ID_SIZE + 2];
+    controller_id((unsigned)qemu_disk_controller(config, n), controller);
+    snprintf(bus, sizeof bus, "%s.0", controller);
+    unsigned target = disk->bus == GUEST_BUS_PVSCSI    ? n % QEMU_PVSCSI_TARGETS
+                      : disk->bus == GUEST_BUS_LSI_SAS ? n % QEMU_SAS_TARGETS
+                                                       : n;
+    return json_pack("{s:s, s:s, s:s, s:i}", "driver", "scsi-hd", "id", id, "bus", bus, "scsi-id",
+                     (int)target);
+}
+
+static json_t *
+disk_device(const struct qemu_config *config, unsigned n, const char *id, const char *drive)
+{
+    const struct guest_disk *disk = &config->conf.disks[n];
+    const char *on_error = disk->on_error == GUEST_ON_ERROR_STOP ? "stop" : "report";
+    json_t *device;
+    if (disk->bus == GUEST_BUS_VIRTIO_BLK)
+        device = qemu_pci_device(config, "virtio-blk-pci", id, qemu_disk_address(config, n), NULL);
+    else if (qemu_disk_controller(config, n) >= 0)
+        device = scsi_device(config, n, id);
+    else
+        device = ata_device(&config->conf, "ide-hd", id, n, 0);
+    device = merged(device, json_pack("{s:s, s:s, s:s, s:s, s:s*}", "drive", drive, "werror",
+                                      on_error, "rerror", on_error, "write-cache", "on", "serial",
+                                      disk->serial[0] ? disk->serial : NULL));
+    if (disk->shared)
+        device = merged(device, json_pack("{s:b}", "share-rw", true));
+    return bootable(&config->conf, device, "disk", n);
+}
+
+struct disk_ids {
+    char disk[ID_SIZE], group[ID_SIZE], limited[ID_SIZE];
+};
+
+/* Returns whether there are I/O limits, which are a node between the file and the device. */
+static bool
+name_disk(const struct guest_disk *disk, unsigned n, struct disk_ids *ids)
+{
+    snprintf(ids->disk, sizeof ids->disk, QEMU_ID_DISK, n);
+    snprintf(ids->group, sizeof ids->group, "limit%u", n);
+    snprintf(ids->limited, sizeof ids->limited, "limited%u", n);
+    return disk->iops || disk->bandwidth;
+}
+
+json_t *
+qemu_disk_commands_on(const struct qemu_config *config, unsigned n, json_t *node)
+{
+    const struct guest_disk *disk = &config->conf.disks[n];
+    struct disk_ids ids;
+    bool limited = name_disk(disk, n, &ids);
+    json_t *commands = then(json_array(), "blockdev-add", node);
+    if (limited) {
+        commands = then(commands, "object-add",
+                        json_pack("{s:s, s:s, s:{s:I, s:I}}", "qom-type", "throttle-group", "id",
+                                  ids.group, "limits", "iops-total", (json_int_t)disk->iops,
+                                  "bps-total", (json_int_t)disk->bandwidth));
+        commands = then(commands, "blockdev-add",
+                        json_pack("{s:s, s:s, s:s, s:s, s:b}", "driver", "throttle", "node-name",
+                                  ids.limited, "throttle-group", ids.group, "file", ids.disk,
+                                  "read-only", disk->readonly));
+    }
+    return then(commands, "device_add",
+                disk_device(config, n, ids.disk, limited ? ids.limited : ids.disk));
+}
+
+json_t *
+qemu_disk_commands(const struct qemu_config *config, unsigned n, const char *path,
+                   enum qemu_aio aio)
+{
+    const struct guest_disk *disk = &config->conf.disks[n];
+    struct disk_ids ids;
+    name_disk(disk, n, &ids);
+    json_t *node = qemu_raw_node("file", ids.disk, path, aio, disk->readonly, disk->discard);
+    return qemu_disk_commands_on(config, n, node);
+}
+
+json_t *
+qemu_disk_cleanup_commands(const struct qemu_config *config, unsigned n)
+{
+    struct disk_ids ids;
+    json_t *commands = json_array();
+    if (name_disk(&config->conf.disks[n], n, &ids)) {
+        commands = then(commands, "blockdev-del", json_pack("{s:s}", "node-name", ids.limited));
+        commands = then(commands, "object-del", json_pack("{s:s}", "id", ids.group));
+    }
+    return then(commands, "blockdev-del", json_pack("{s:s}", "node-name", ids.disk));
+}
+
+json_t *
+qemu_served_disk_device(const struct qemu_config *config, unsigned n, const char *chardev)
+{
+    const struct guest_conf *conf = &config->conf;
+    char id[ID_SIZE];
+    snprintf(id, sizeof id, QEMU_ID_DISK, n);
+    uint64_t cpus = conf->cpu_max ? conf->cpu_max : conf->cpu_count;
+    json_t *device =
+        qemu_pci_device(config, "vhost-user-blk-pci", id, qemu_disk_address(config, n), NULL);
+    device = merged(device, json_pack("{s:s, s:i}", "chardev", chardev, "num-queues",
+                                      (int)MIN_OF(cpus, (uint64_t)SERVED_QUEUES_MAX)));
+    return bootable(conf, device, "disk", n);
+}
+
+json_t *
+qemu_cdrom_node(unsigned n, const char *path, enum qemu_aio aio)
+{
+    char id[ID_SIZE];
+    snprintf(id, sizeof id, QEMU_ID_CDROM, n);
+    return qemu_raw_node("file", id, path, aio, true, false);
+}
+
+json_t *
+qemu_cdrom_device(const struct qemu_config *config, unsigned n)
+{
+    const struct guest_conf *conf = &config->conf;
+    char id[ID_SIZE];
+    snprintf(id, sizeof id, QEMU_ID_CDROM, n);
+    json_t *device = ata_device(conf, "ide-cd", id, GUEST_DISKS_MAX, n);
+    if (conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
+        device = merged(device, json_pack("{s:s}", "drive", id));
+    return bootable(conf, device, "cdrom", n);
+}
+
+/* The kernels of Linux cloud images have no SATA driver; other systems have none for virtio. */
+json_t *
+qemu_cloud_init_device(const struct qemu_config *config, const char *node)
+{
+    const struct qemu_address last = { QEMU_BRIDGES, QEMU_SLOT_LAST };
+    if (!guest_profile(config->conf.os)->linux_kernel)
+        return merged(ata_device(&config->conf, "ide-cd", node, GUEST_DISKS_MAX, GUEST_CDROMS_MAX),
+                      json_pack("{s:s}", "drive", node));
+    return merged(qemu_pci_device(config, "virtio-blk-pci", node, last, NULL),
+                  json_pack("{s:s, s:s}", "drive", node, "serial", node));
+}
+
+/* --- networks -------------------------------------------------------------------------------- */
+
+json_t *
+qemu_nic_device(const struct qemu_config *config, unsigned n)
+{
+    static const char *const drivers[] = { "virtio-net-pci", "e1000e", "e1000", "rtl8139",
+                                           "vmxnet3" };
+    const struct guest_nic *nic = &config->conf.nics[n];
+    char id[ID_SIZE];
+    snprintf(id, sizeof id, QEMU_ID_NIC, n);
+    json_t *device =
+        qemu_pci_device(config, drivers[nic->model], id, qemu_nic_address(config, n), NULL);
+    /* A boot ROM only where it is asked for: it is part of what a migration compares. */
+    const char *rom = boot_rank(&config->conf, "network") < 0 ? "" : NULL;
+    device = merged(device,
+                    json_pack("{s:s, s:s, s:s*}", "netdev", id, "mac", nic->mac, "romfile", rom));
+    return bootable(&config->conf, device, "network", n);
+}
+
+/* --- memory and processors ------------------------------------------------------------------- */
+
+/* Whoever serves a disk past QEMU reads and writes the guest's memory. */
+static bool
+shares_memory(const struct guest_conf *conf)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present && conf->disks[n].backend == GUEST_BACKEND_VHOST_USER)
+            return true;
+    return false;
+}
+
+bool
+qemu_memory_is_special(const struct guest_conf *conf)
+{
+    return conf->memory_hugepages || shares_memory(conf);
+}
+
+json_t *
+qemu_memory_object(const struct guest_conf *conf, const char *id, uint64_t bytes)
+{
+    bool special = qemu_memory_is_special(conf);
+    json_t *object =
+        json_pack("{s:s, s:s, s:b, s:b, s:b, s:I}", "qom-type",
+                  special ? "memory-backend-memfd" : "memory-backend-ram", "id", id, "share",
+                  special, "merge", conf->memory_share, "dump", false, "size", (json_int_t)bytes);
+    if (!conf->memory_hugepages)
+        return object;
+    int page = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1 << 30 : 2 << 20;
+    return merged(object, json_pack("{s:b, s:i}", "hugetlb", true, "hugetlbsize", page));
+}
+
+json_t *
+qemu_dimm_commands(const struct qemu_config *config, unsigned k)
+{
+    char memory[ID_SIZE], dimm[ID_SIZE];
+    snprintf(memory, sizeof memory, "mem%u", k);
+    snprintf(dimm, sizeof dimm, "dimm%u", k);
+    json_t *commands = then(json_array(), "object-add",
+                            qemu_memory_object(&config->conf, memory, config->dimm_bytes[k]));
+    return then(commands, "device_add",
+                json_pack("{s:s, s:s, s:s, s:i}", "driver", "pc-dimm", "id", dimm, "memdev", memory,
+                          "slot", (int)k));
+}
+
+unsigned
+qemu_cpu_cores(const struct guest_conf *conf)
+{
+    uint64_t all = conf->cpu_max ? conf->cpu_max : conf->cpu_count;
+    return (unsigned)(all / (conf->cpu_sockets * conf->cpu_threads));
+}
+
+json_t *
+qemu_cpu_device(const struct qemu_config *config, unsigned k)
+{
+    char driver[sizeof config->cpu_model + 16], id[ID_SIZE];
+    unsigned threads = (unsigned)config->conf.cpu_threads, cores = qemu_cpu_cores(&config->conf);
+    snprintf(driver, sizeof driver, "%.*s-x86_64-cpu", (int)strcspn(config->cpu_model, ","),
+             config->cpu_model);
+    snprintf(id, sizeof id, "cpu%u", k);
+    return json_pack("{s:s, s:s, s:i, s:i, s:i}", "driver", driver, "id", id, "socket-id",
+                     (int)(k / threads / cores), "core-id", (int)(k / threads % cores), "thread-id",
+                     (int)(k % threads));
+}
+
+/* --- what can be hot-plugged ----------------------------------------------------------------- */
+
+/* The root bus of q35 has no hot-plug. */
+static bool
+slot_is_pluggable(const struct qemu_config *config, unsigned bridge)
+{
+    return bridge ? config->bridges : config->conf.machine == GUEST_MACHINE_PC;
+}
+
+bool
+qemu_disk_is_pluggable(const struct qemu_config *config, unsigned n)
+{
+    const struct guest_disk *disk = &config->conf.disks[n];
+    int bit = qemu_disk_controller(config, n);
+    if (disk->backend != GUEST_BACKEND_FILE || disk->lun[0])
+        return false;
+    if (bit >= 0)
+        return config->controllers & 1u << bit ||
+               slot_is_pluggable(config, bit != QEMU_CONTROLLER_SCSI);
+    return disk->bus == GUEST_BUS_VIRTIO_BLK &&
+           slot_is_pluggable(config, qemu_disk_address(config, n).bridge);
+}
+
+bool
+qemu_nic_is_pluggable(const struct qemu_config *config, unsigned n)
+{
+    return slot_is_pluggable(config, qemu_nic_address(config, n).bridge);
+}
