@@ -188,6 +188,8 @@ translate(const struct remote *remote, CURLcode code)
     case CURLE_UPLOAD_FAILED:
     case CURLE_FTP_COULDNT_RETR_FILE:
         return -EACCES;
+    case CURLE_SSH: /* SSH_FX_FAILURE is an answer; anything else is the connection */
+        return strstr(remote->message, "Operation failed (4/") ? -EACCES : -ENOTCONN;
     case CURLE_WRITE_ERROR:
         return -EFBIG;
     case CURLE_OUT_OF_MEMORY:
