@@ -2,4 +2,73 @@
 /* The part of botellad for looking into running guests. */
 #include "daemon/parts.h"
 
-const struct agent_part part_monitor = { .name = "monitor" };
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/guests_private.h"
+#include "daemon/monitor.h"
+
+#include <errno.h>
+#include <string.h>
+
+static struct guest_host *
+guest_host(const struct agent *agent)
+{
+    for (unsigned i = 0; i < agent->part_count; i++)
+        if (agent->parts[i].part == &part_guests)
+            return ((struct guests *)agent->parts[i].self)->host;
+    return NULL;
+}
+
+struct guest *
+monitor_find_guest(const struct agent *agent, const char *name, const char *volume)
+{
+    struct guest_host *host = guest_host(agent);
+    struct guest *guest = host && name ? guest_find(host, name) : NULL;
+    if (!guest || guest_is_down(guest))
+        return NULL;
+    if (!volume)
+        return guest;
+    const struct volume *on = volumes_find(agent->volumes, volume);
+    return on && !strcmp(on->mount_point, guest_volume(guest)) ? guest : NULL;
+}
+
+void
+monitor_release(struct monitor *monitor)
+{
+    if (--monitor->references == 0)
+        free(monitor);
+}
+
+static void
+close_part(void *self)
+{
+    struct monitor *monitor = self;
+    monitor->closed = true;
+    monitor_close_screenshots(monitor);
+    monitor_close_tops(monitor);
+    monitor_release(monitor);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct monitor *monitor = malloc(sizeof *monitor);
+    if (!monitor)
+        return -ENOMEM;
+    *monitor = (struct monitor){ .agent = agent, .host = guest_host(agent), .references = 1 };
+    int error = rpc_verbs_add(agent->verbs, "guest.screenshot", monitor_on_screenshot, monitor);
+    if (!error)
+        error = dispatch_add_merged(agent->dispatcher, "guest.top", monitor_on_top, monitor,
+                                    monitor_merge_tops);
+    if (error) {
+        close_part(monitor);
+        return error;
+    }
+    *ret_self = monitor;
+    return 0;
+}
+
+const struct agent_part part_monitor = {
+    .name = "monitor",
+    .open = open_part,
+    .close = close_part,
+};

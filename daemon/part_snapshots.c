@@ -4,16 +4,22 @@
  *
  *      dispatcher -> snapshot.list of the volume -> its snapshot.create, delete, diff, clone or rollback
  *
+ * A guest with an agent has its file systems frozen around snapshot.create.
+ *
  * The volume's daemon decides, by its locks; what is said here before is for people.
  */
 #include "daemon/parts.h"
 
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/monitor.h"
 #include "hypervisor/conf/guest_clone.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
@@ -22,6 +28,7 @@
 #include <time.h>
 
 #define LIST_MS 10000
+#define FREEZE_TIMEOUT_S 30
 #define WORK_MS (24 * 3600 * 1000ull)   /* a rollback writes all that has changed */
 
 static const char *const verbs[] = {
@@ -49,12 +56,15 @@ struct ask {
     char why[1024];
     json_t *result;
     bool has_definition;                /* create, rollback: guest.conf was saved, restored */
+    bool was_active, wants_freeze;      /* create */
+    struct freeze freeze;
 };
 
 static void
 ask_free(void *data)
 {
     struct ask *ask = data;
+    freeze_abandon(&ask->freeze);
     json_decref(ask->args);
     json_decref(ask->list);
     json_decref(ask->result);
@@ -93,6 +103,19 @@ tell(const struct ask *ask)
 }
 
 static void
+add_consistency(const struct ask *ask, json_t *result)
+{
+    bool quiesced = ask->wants_freeze && !ask->freeze.why[0];
+    const char *consistency = quiesced ? "quiesced" : ask->was_active ? "crash-consistent" : "stopped";
+    json_object_set_new(result, "quiesced", json_boolean(quiesced));
+    json_object_set_new(result, "consistency", json_string(consistency));
+    if (quiesced)
+        json_object_set_new(result, "frozen_ms", json_integer((json_int_t)ask->freeze.frozen_ms));
+    else if (ask->wants_freeze)
+        json_object_set_new(result, "quiesce_error", rpc_json_text(ask->freeze.why));
+}
+
+static void
 finish(struct ask *ask)
 {
     json_t *result = json_is_object(ask->result) ? json_incref(ask->result) : json_object();
@@ -106,6 +129,8 @@ finish(struct ask *ask)
         json_object_set(result, "clone", json_object_get(ask->args, "to"));
     if (is(ask, "snapshot.create") || is(ask, "snapshot.rollback"))
         json_object_set_new(result, "definition", json_boolean(ask->has_definition));
+    if (is(ask, "snapshot.create"))
+        add_consistency(ask, result);
     tell(ask);
     rpc_request_result(ask->request, result);
     ask_free(ask);
@@ -167,10 +192,30 @@ defined(void *data)
         finish(ask);
 }
 
+/* A freeze also ends when botellad stops, after this part and the volumes have closed. */
+static bool
+refuse_stopping(struct ask *ask, int error)
+{
+    if (ask->agent->volumes)
+        return false;
+    REFUSE(ask, error, "botellad is stopping");
+    return true;
+}
+
+static void
+submit_define(void *data)
+{
+    struct ask *ask = data;
+    if (!refuse_stopping(ask, BOT_EUNKNOWN) && worker_submit(ask->part->worker, define, defined, ask_free, ask))
+        REFUSE(ask, -ENOMEM, "out of memory");
+}
+
 static void
 done(void *data, const struct rpc_answer *answer)
 {
     struct ask *ask = data;
+    if (answer->error)
+        freeze_abandon(&ask->freeze);
     struct volume *volume = answer->error == BOT_ELOCKED ? volumes_find(ask->agent->volumes, ask->uuid) : NULL;
     const struct rpc_callback callback = { .done = owner_shown, .data = ask };
     if (volume && !volume_call(volume, "guest.show", json_pack("{s:s}", "name", ask->guest), LIST_MS, &callback))
@@ -189,10 +234,12 @@ done(void *data, const struct rpc_answer *answer)
         REFUSE(ask, answer->error, "guest %s: %s", ask->guest, answer->message);
     else {
         ask->result = json_deep_copy(answer->result);
+        ask->was_active |= monitor_find_guest(ask->agent, ask->guest, ask->uuid) != NULL;
+        ask->freeze.done = submit_define;
         if (is(ask, "snapshot.diff"))
             finish(ask);
-        else if (worker_submit(ask->part->worker, define, defined, ask_free, ask))
-            REFUSE(ask, -ENOMEM, "out of memory");
+        else if (!freeze_end(&ask->freeze))
+            submit_define(ask);
     }
 }
 
@@ -209,9 +256,40 @@ act(struct ask *ask)
                                                      "snapshot", ask->snapshot, "running", true));
 }
 
+static void
+frozen(void *data)
+{
+    if (!refuse_stopping(data, -ECANCELED))
+        act(data);
+}
+
+/* A snapshot is taken even if the freeze fails; its result says so. */
+static void
+freeze_and_act(struct ask *ask)
+{
+    struct guest *guest = monitor_find_guest(ask->agent, ask->guest, ask->uuid);
+    long long seconds = json_number(ask->args, "freeze_timeout");
+    ask->was_active = guest != NULL;
+    ask->wants_freeze = guest && guest_has_agent(guest) && !json_is_true(json_object_get(ask->args, "no_quiesce"));
+    ask->freeze = (struct freeze){ (uint32_t)(seconds ? seconds : FREEZE_TIMEOUT_S) * 1000, frozen, .arg = ask };
+    if (!ask->wants_freeze || !guest_freeze(guest, &ask->freeze))
+        act(ask);
+}
+
 /* --- the definition that a clone or a rollback needs ---------------------------------------------------------------------------- */
 
 static const json_t *find(const struct ask *ask, const char *name);
+
+/* A clone would share such a disk with its original. */
+static int
+check_clone(struct ask *ask)
+{
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    int error = conf ? guest_conf_parse(ask->text, strlen(ask->text), GUEST_CONF_NAME, NULL, conf) : -ENOMEM;
+    if (error)
+        snprintf(ask->why, sizeof ask->why, "%s", bot_strerror(error));
+    return error ? error : guest_conf_foreign_disk(conf, ask->why, sizeof ask->why) ? BOT_EREFUSED : 0;
+}
 
 /* On the worker. */
 static void
@@ -221,6 +299,10 @@ prepare(void *data)
     const struct guest_snapshot snapshot = snapshot_of(ask);
     const char *to = rpc_args_text(ask->args, "to");
     uint8_t uuid[16];
+    if (is(ask, "snapshot.create")) {
+        ask->error = guest_snapshot_check_whole(&snapshot, ask->why, sizeof ask->why);
+        return;
+    }
     if (ask->snapshot[0])
         ask->error = guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->why,
                                          sizeof ask->why);
@@ -230,13 +312,18 @@ prepare(void *data)
     ask->text = NULL;
     ask->error = saved ? guest_clone_conf(saved, to, ask->snapshot, &ask->text, uuid, ask->why, sizeof ask->why)
                        : guest_clone_text(ask->mount_point, ask->guest, to, &ask->text, ask->why, sizeof ask->why);
+    if (!ask->error)
+        ask->error = check_clone(ask);
 }
 
 static void
 act_or_tell(struct ask *ask)
 {
     if (!json_is_true(json_object_get(ask->args, "dry_run"))) {
-        act(ask);
+        if (is(ask, "snapshot.create"))
+            freeze_and_act(ask);
+        else
+            act(ask);
         return;
     }
     rpc_request_result(ask->request, json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot",
@@ -248,7 +335,9 @@ static void
 prepared(void *data)
 {
     struct ask *ask = data;
-    if (ask->error)
+    if (ask->error && is(ask, "snapshot.create"))
+        REFUSE(ask, ask->error, "guest %s: %s; to take a snapshot of its other disks, use --partial", ask->guest, ask->why);
+    else if (ask->error)
         REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest, is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);
     else
         act_or_tell(ask);
@@ -321,9 +410,10 @@ proceed(struct ask *ask)
         return;
     const struct inventory_table *table = inventory_table(ask->agent->inventory);
     const struct inventory_entry *entry = inventory_table_find(table, ask->uuid, ask->guest);
+    bool whole = is(ask, "snapshot.create") && !json_is_true(json_object_get(ask->args, "partial"));
     if (is(ask, "snapshot.rollback") && entry && inventory_holds(table, entry, table->self)) {
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, table->self);
-    } else if (!is(ask, "snapshot.clone") && !is(ask, "snapshot.rollback")) {
+    } else if (!whole && !is(ask, "snapshot.clone") && !is(ask, "snapshot.rollback")) {
         act_or_tell(ask);
     } else if (worker_submit(ask->part->worker, prepare, prepared, ask_free, ask)) {
         REFUSE(ask, -ENOMEM, "out of memory");

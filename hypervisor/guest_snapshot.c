@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/conf/guest_clone.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
 
 #include <errno.h>
@@ -42,6 +43,17 @@ present_definition(const struct paths *paths)
     free(text);
     CLEANUP_FREE struct guest_conf *last = guest_folder_last_started(paths->folder);
     return last ? guest_conf_format(last) : NULL;
+}
+
+int
+guest_snapshot_check_whole(const struct guest_snapshot *snapshot, char *why, size_t why_size)
+{
+    struct paths paths = paths_of(snapshot);
+    CLEANUP_FREE char *text = present_definition(&paths);
+    CLEANUP_FREE struct guest_conf *conf = text ? malloc(sizeof *conf) : NULL;
+    if (!conf || guest_conf_parse(text, strlen(text), paths.conf, NULL, conf))
+        return 0;
+    return guest_conf_foreign_disk(conf, why, why_size) ? BOT_EREFUSED : 0;
 }
 
 int

@@ -19,6 +19,10 @@ struct guest_snapshot {
     const char *volume, *guest, *name; /* 'volume' is the mount point */
 };
 
+/* Returns BOT_EREFUSED with 'why' if the guest has a disk outside its folder, which a snapshot
+ * would lack; else 0, also if it has no valid definition. */
+int guest_snapshot_check_whole(const struct guest_snapshot *snapshot, char *why,
+                               size_t why_size) BOT_CHECK_RESULT;
 /* Saves the definition with the names in 'files'.  If guest.conf is invalid, the definition that
  * the guest was last started with is saved.  Returns 0 or a negative error. */
 int guest_snapshot_save(const struct guest_snapshot *snapshot, json_t *files) BOT_CHECK_RESULT;

@@ -8,6 +8,7 @@
 #include "hypervisor/guest_priv.h"
 
 #include "base/log.h"
+#include "hypervisor/guest_agent.h"
 #include "hypervisor/qemu/qmp_migration.h"
 
 #include <errno.h>
@@ -23,6 +24,7 @@ static void
 on_event(void *arg, const struct qmp_event *event)
 {
     struct guest *guest = arg;
+    guest_agent_event(guest, event->name, event->data);
     const char *reason = json_string_value(json_object_get(event->data, "reason"));
     const char *action = json_string_value(json_object_get(event->data, "action"));
     bool no_space = json_is_true(json_object_get(event->data, "nospace"));
@@ -34,6 +36,8 @@ on_event(void *arg, const struct qmp_event *event)
         guest_feed(guest, GUEST_EV_POWERED_OFF); /* host-...: we ended it, or somebody's signal; its end follows */
     else if (!strcmp(event->name, "BLOCK_IO_ERROR") && action && !strcmp(action, "stop"))
         guest_feed(guest, no_space ? GUEST_EV_NO_SPACE : GUEST_EV_IO_ERROR);
+    else if (!strcmp(event->name, "DEVICE_DELETED"))
+        guest->devices_changed = true; /* a guest may release a device long after it was asked to */
     const struct guest_host_ops *ops = guest->host->config.ops;
     const struct vm_event decoded = qmp_decode_event(event);
     if (ops && ops->vm_event)
@@ -63,6 +67,7 @@ static void
 on_ready(void *arg)
 {
     set_links(arg);
+    guest_agent_open(arg);
     guest_feed(arg, GUEST_EV_QMP_READY);
 }
 
@@ -98,6 +103,7 @@ guest_disconnect(struct guest *guest)
     struct qmp *qmp = guest->qmp;
     guest->qmp = NULL;
     qmp_close(qmp);
+    guest_agent_close(guest);
 }
 
 /* --- commands ----------------------------------------------------------------------------------------------------- */

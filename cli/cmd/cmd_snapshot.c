@@ -47,6 +47,10 @@ show_snapshot_created(const json_t *result)
 {
     printf("%s: snapshot %s of %zu files; writes were paused for %.1f ms\n", subject(result), json_text(result, "snapshot"),
            json_array_size(json_object_get(result, "files")), (double)json_number(result, "held_ns") / 1e6);
+    if (json_is_true(json_object_get(result, "quiesced")))
+        printf("%s: quiesced; its file systems were frozen for %lld ms\n", subject(result), json_number(result, "frozen_ms"));
+    else if (json_object_get(result, "quiesce_error"))
+        fprintf(stderr, "botella: warning: the snapshot is only crash-consistent: %s\n", json_text(result, "quiesce_error"));
 }
 
 void

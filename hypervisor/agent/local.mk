@@ -1,2 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += hypervisor/agent/packages
+hypervisor_libhypervisor_a_SOURCES += \
+	hypervisor/agent/freeze_state.c hypervisor/agent/freeze_state.h \
+	hypervisor/agent/freezer.c hypervisor/agent/freezer.h \
+	hypervisor/agent/qga.c hypervisor/agent/qga.h \
+	hypervisor/agent/qga_reply.c hypervisor/agent/qga_reply.h \
+	hypervisor/agent/thaw_guard.c hypervisor/agent/thaw_guard.h \
+	hypervisor/guest_agent.c hypervisor/guest_agent.h \
+	hypervisor/guest_screen.c hypervisor/guest_screen.h \
+	hypervisor/guest_usage.c hypervisor/guest_usage.h
+daemon_botellad_SOURCES += daemon/monitor.h daemon/monitor_screen.c daemon/monitor_top.c
+dist_doc_DATA += docs/guide/guest-agent.md

@@ -1,1 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
+monitor_tests = tests/monitor/test-monitor tests/monitor/test-freezer tests/monitor/fuzz-qga
+check_PROGRAMS += $(monitor_tests)
+TESTS += $(monitor_tests)
+tests_monitor_test_monitor_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_monitor_test_freezer_SOURCES = tests/monitor/test-freezer.c tests/hypervisor/wait.h
+tests_monitor_test_freezer_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_monitor_fuzz_qga_SOURCES = tests/monitor/fuzz-qga.c $(FUZZ_DRIVER)
+tests_monitor_fuzz_qga_LDADD = $(HYPERVISOR_LIBS)
+EXTRA_DIST += tests/monitor/corpus
