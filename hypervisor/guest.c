@@ -4,6 +4,7 @@
  * action that fails at once puts its event into the same queue, so that nothing is ever nested.
  */
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/guest_agent.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -89,7 +90,7 @@ guest_perform(struct guest *guest, unsigned actions)
     if (actions & GUEST_DO_PAUSE)
         guest_stop_cpus(guest);
     if (actions & GUEST_DO_POWERDOWN)
-        guest_command(guest, "system_powerdown");
+        guest_power_down(guest);
     if (actions & GUEST_DO_QUIT)
         guest_command(guest, "quit");
     if (actions & GUEST_DO_KILL)

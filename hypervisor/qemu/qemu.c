@@ -350,7 +350,9 @@ add_agent(struct builder *builder)
     add_bridged(builder, "virtio-serial-pci", "channels0", QEMU_SLOT_AGENT,
                 json_pack("{s:i}", "max_ports", 4));
     add(builder, "-device");
-    add(builder, "virtserialport,id=agent0,bus=channels0.0,nr=1,chardev=agent0,name=org.qemu.guest_agent.0");
+    /* As JSON, like its bus: QEMU creates those devices after all others. */
+    add(builder, "{\"driver\":\"virtserialport\",\"id\":\"agent0\",\"bus\":\"channels0.0\",\"nr\":1,"
+                 "\"chardev\":\"agent0\",\"name\":\"org.qemu.guest_agent.0\"}");
 }
 
 static void
