@@ -71,7 +71,8 @@ send_piece(const struct screenshot *shot, struct rpc_request *request, size_t of
 {
     const struct guest_screen *screen = &shot->screen;
     size_t size = MIN_OF(screen->size - offset, PIECE_BYTES);
-    bool more = offset + size < screen->size;
+    size_t end = offset + size;
+    bool more = end < screen->size;
     gnutls_datum_t text;
     if (gnutls_base64_encode2(&(gnutls_datum_t){ screen->png + offset, (unsigned)size }, &text)) {
         rpc_request_error(request, -ENOMEM, "out of memory");
@@ -83,7 +84,7 @@ send_piece(const struct screenshot *shot, struct rpc_request *request, size_t of
                                "png_base64", text.data, (int)text.size);
     gnutls_free(text.data);
     if (more)
-        json_object_set_new(result, "next", json_integer((json_int_t)(offset + size)));
+        json_object_set_new(result, "next", json_integer((json_int_t)end));
     rpc_request_result(request, result);
     return more;
 }

@@ -5,6 +5,7 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/guests_private.h"
 #include "daemon/monitor.h"
+#include "hypervisor/guest_agent.h"
 
 #include <errno.h>
 #include <string.h>
@@ -67,8 +68,27 @@ open_part(struct agent *agent, void **ret_self)
     return 0;
 }
 
+static void
+add_alarm(void *status, struct guest *guest)
+{
+    if (guest_thaw_is_overdue(guest))
+        agent_alarm(status,
+                    "guest %s: its file systems may be frozen, as its agent has not confirmed the "
+                    "thaw; if this lasts, check its console or reset it",
+                    guest_name(guest));
+}
+
+static void
+on_status(void *self, json_t *status)
+{
+    const struct monitor *monitor = self;
+    if (monitor->host)
+        guest_host_each(monitor->host, add_alarm, status);
+}
+
 const struct agent_part part_monitor = {
     .name = "monitor",
     .open = open_part,
     .close = close_part,
+    .status = on_status,
 };

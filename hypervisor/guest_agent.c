@@ -191,6 +191,12 @@ guest_agent_show(struct guest *guest, struct rpc_request *request, json_t *shown
 }
 
 bool
+guest_thaw_is_overdue(const struct guest *guest)
+{
+    return guest->agent && freezer_is_overdue(guest->agent->freezer);
+}
+
+bool
 guest_freeze(struct guest *guest, struct freeze *freeze)
 {
     enum guest_state state = guest->machine.state;

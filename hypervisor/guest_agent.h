@@ -20,7 +20,9 @@ void guest_agent_show(struct guest *guest, struct rpc_request *request, json_t *
 
 /* Whether the guest runs with agent = yes. */
 bool guest_has_agent(const struct guest *guest);
-/* As freeze_begin(), for such a guest. */
+/* As freezer_is_overdue(), for any guest. */
+bool guest_thaw_is_overdue(const struct guest *guest);
+/* As freeze_begin(), for a guest that has an agent. */
 bool guest_freeze(struct guest *guest, struct freeze *freeze);
 
 #endif

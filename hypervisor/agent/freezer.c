@@ -214,6 +214,12 @@ freezer_is_idle(const struct freezer *freezer)
     return freezer->state == FREEZE_IDLE;
 }
 
+bool
+freezer_is_overdue(const struct freezer *freezer)
+{
+    return freezer->state == FREEZE_RECOVERING;
+}
+
 struct freezer *
 freezer_new(qb_loop_t *loop, struct qga *qga, const char *name)
 {

@@ -27,6 +27,8 @@ void freezer_free(struct freezer *freezer);
  * botellad.  With 'wanted' false, the question is not repeated any more. */
 void freezer_check(struct freezer *freezer, bool wanted);
 bool freezer_is_idle(const struct freezer *freezer);
+/* Whether the guest should be thawed by now, and may not be. */
+bool freezer_is_overdue(const struct freezer *freezer);
 
 /* These two return true if 'done' will be called, false if there is nothing to wait for.  Between
  * them the guest is frozen, unless 'why' says otherwise after the second. */

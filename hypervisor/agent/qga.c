@@ -240,7 +240,9 @@ qga_free(struct qga *qga)
     if (!qga)
         return;
     qga->closing = true;
-    while (qga->calls)
-        finish(qga->calls, -ECANCELED, NULL, "the guest has stopped or left this host");
+    for (struct call *call = qga->calls, *next; call; call = next) {
+        next = call->next;
+        finish(call, -ECANCELED, NULL, "the guest has stopped or left this host");
+    }
     free(qga);
 }

@@ -6,11 +6,13 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 
 #define RENEW 'r'
@@ -87,7 +89,8 @@ guard(int fd, const struct sockaddr_un *address, int timeout_ms)
     _exit(0);
 }
 
-/* Forks twice, so that nobody has to wait for the guard.  It has all signals blocked. */
+/* Forks twice, so that nobody has to wait for the guard, which has all signals blocked.  The first
+ * child shares our descriptors: closing copies at its exit could wait for a volume. */
 static int
 spawn(int fd, const struct sockaddr_un *address, int timeout_ms)
 {
@@ -95,9 +98,9 @@ spawn(int fd, const struct sockaddr_un *address, int timeout_ms)
     int status = 0;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    pid_t child = fork();
+    pid_t child = (pid_t)syscall(SYS_clone, CLONE_FILES | SIGCHLD, 0, 0, 0, 0);
     if (child == 0) {
-        pid_t grandchild = fork();
+        pid_t grandchild = _Fork();
         if (grandchild == 0)
             guard(fd, address, timeout_ms);
         _exit(grandchild < 0);
