@@ -18,6 +18,8 @@
 #define API_PARAMS_MAX 24
 #define API_TEXT_MAX 4096 /* bytes of a text */
 #define API_ITEMS_MAX 512 /* members of a list or of settings */
+#define API_DEPLOY_COUNT_MAX 1000
+#define API_DEPLOY_FIRST_MAX 999999
 
 enum api_type {
     API_TEXT,
@@ -69,7 +71,8 @@ enum api_object {
 enum api_route {
     API_ROUTE_LOCAL,   /* on the host that is asked */
     API_ROUTE_OWNER,   /* where "guest" runs; if it runs nowhere, as API_ROUTE_GUEST */
-    API_ROUTE_GUEST,   /* on a host that has the volume of "guest" mounted, preferably this one */
+    API_ROUTE_GUEST,   /* on a host that has the volume of "guest" mounted, preferably this one;
+                        * on "on" if that is given; with "destination", one with that volume too */
     API_ROUTE_VOLUME,  /* on a host that has "volume" mounted, preferably this one */
     API_ROUTE_HOST,    /* on "host" */
     API_ROUTE_TASK,    /* on the host that runs "task" */

@@ -14,6 +14,7 @@ const struct api_verb api_guest_verbs[] = {
         .params = {
             OPTION("volume", "VOLUME", "only the guests on this volume"),
             SWITCH("refresh", "read every guest from its volume first"),
+            CLIENT_SWITCH("templates", "only the templates"),
             { "offset", API_INT, .help = "skip so many guests", .max = INT32_MAX },
             { "limit", API_INT, .help = "at most so many guests", .min = 1, .max = INT32_MAX },
         },
@@ -32,7 +33,10 @@ const struct api_verb api_guest_verbs[] = {
         .name = "create",
         .call = "guest.create",
         .summary = "create a guest",
-        .help = "KEY=VALUE as in guest.conf(5): memory=512M nic.0.network=lan ...",
+        .help = "KEY=VALUE as in guest.conf(5): memory=512M nic.0.network=lan ...\n"
+                "With --from, KEY=VALUE changes the template's definition, --volume defaults\n"
+                "to its volume, and --disk grows its first disk.  With --count, the guests are\n"
+                "named GUEST-1, GUEST-2 ..., or by a pattern: web## gives web01, web02 ...",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_VOLUME,
@@ -44,6 +48,23 @@ const struct api_verb api_guest_verbs[] = {
                    "where to create it (default: the only volume mounted here)"),
             CLIENT_OPTION("disk", "SIZE", "create a thin disk of that size"),
             { "disks", API_LIST, .help = "thin disks to create: SIZE or {size, file}" },
+            /* From here on: for template.deploy. */
+            CLIENT_OPTION("from", "TEMPLATE", "deploy this template; the options below need it"),
+            { "count", API_INT, API_OPTION | API_CLIENT, "N", "create so many guests", .min = 1,
+              .max = API_DEPLOY_COUNT_MAX },
+            { "first", API_INT, API_OPTION | API_CLIENT, "N", "number them from N (default: 1)",
+              .max = API_DEPLOY_FIRST_MAX },
+            CLIENT_SWITCH("full", "copy the disks (default: linked clones)"),
+            CLIENT_SWITCH("cloud_init", "set the host name by cloud-init"),
+            CLIENT_OPTION("address", "IP/PREFIX", "static address of the first guest"),
+            CLIENT_OPTION("gateway", "IP", "default gateway"),
+            CLIENT_OPTION("dns", "IP,...", "name servers"),
+            CLIENT_OPTION("user", "NAME,...", "cloud-init: users to create, with sudo"),
+            CLIENT_OPTION("ssh_keys", "FILE", "cloud-init: authorized SSH keys"),
+            CLIENT_OPTION("user_data", "FILE", "cloud-init: your own user data"),
+            CLIENT_OPTION("unattend", "FILE", "Windows answer file"),
+            CLIENT_SWITCH("dry_run", "only show what would be done"),
+            CLIENT_SWITCH("no_wait", "return once the task has started; see botella tasks"),
         },
     },
     {
@@ -93,7 +114,12 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_TASK,
-        .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .params = {
+            GUEST_ARG,
+            OPTION("on", "HOST", "start it on this host instead"),
+            VOLUME_OPTION,
+            NO_WAIT_SWITCH,
+        },
     },
     {
         .name = "shutdown",

@@ -32,6 +32,8 @@ static const struct source {
     { "VOLUME", "status", "cluster_volumes", "label" },
     { "ZONE", "zone.list", NULL, "name" },
     { "TASK", "task.list", "tasks", "id" },
+    { "TEMPLATE", "guest.list", NULL, "name" },
+    { "IMAGE", "iso.list", NULL, "name" },
     { "SNAPSHOT", "snapshot.list", NULL, "snapshot" },
 };
 
@@ -95,7 +97,8 @@ offer_names(const struct line *line, const struct source *source)
     if (volumes && !result && volumes_get(&command, &result) == 0) /* these need no botellad */
         list = result;
     json_array_foreach(list, i, item)
-        offer(line, rpc_args_text(item, source->key));
+        if (strcmp(source->placeholder, "TEMPLATE") != 0 || json_object_get(item, "template"))
+            offer(line, rpc_args_text(item, source->key));
     json_decref(result);
 }
 

@@ -131,6 +131,10 @@ may_start(void *context, const char *volume_path, const struct guest_conf *conf,
         snprintf(why, why_size, "its volume %s is not mounted here", volume_path);
         return -ENODEV;
     }
+    if (conf->is_template) {
+        snprintf(why, why_size, "%s is a template: deploy it with botella create --from, or use botella template --undo", conf->name);
+        return BOT_EREFUSED;
+    }
     if (!volume->zone[0] && !conf->zone[0])
         return net_lease_allows(guests->net_lease, volume, conf, why, why_size);
     snprintf(host.name, sizeof host.name, "%s", guests->agent->host.name);

@@ -5,6 +5,7 @@
 #include "api/news.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "cli/cmd/cmd_templates.h"
 #include "cli/cmd/guest_table.h"
 
 #include "hypervisor/host/console.h"
@@ -82,6 +83,9 @@ cmd_guest_list(struct command *command)
         json_array_extend(guests, page);
     }
     json_decref(args);
+    for (size_t i = json_array_size(guests); command_has(command, "templates") && i--;)
+        if (!json_is_true(json_object_get(json_array_get(guests, i), "template")))
+            json_array_remove(guests, i);
     if (!code)
         code = command_show(command, json_incref(guests), guest_table_show);
     json_decref(guests);
@@ -134,6 +138,8 @@ int
 cmd_guest_create(struct command *command)
 {
     json_t *args, *result;
+    if (cmd_deploy_is_meant(command))
+        return cmd_deploy(command);
     int code = run_args(command, &args);
     if (code)
         return code;

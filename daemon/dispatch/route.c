@@ -141,6 +141,53 @@ find_owner(struct routing *routing, const struct inventory_table *table)
     }
 }
 
+static void route_host(struct routing *routing, const char *host);
+
+static bool
+has_volume(const struct inventory_host *host, const char *volume)
+{
+    const json_t *told = inventory_host_volume(host, volume);
+    return told && !json_is_true(json_object_get(told, "lost"));
+}
+
+/* The caller has chosen the host. */
+static void
+send_to_chosen(struct routing *routing, const struct inventory_table *table, const char *name)
+{
+    const struct inventory_host *host = inventory_table_host(table, name);
+    if (!routing->hops && host && host->reachable && !has_volume(host, routing->route.volume))
+        refuse(routing, BOT_EREFUSED, "guest %s: its volume is not mounted on host %s",
+               routing->route.guest, name);
+    else
+        route_host(routing, name);
+}
+
+/* To a host that has the guest's volume and 'other', preferably this one. */
+static void
+send_to_both(struct routing *routing, const struct inventory_table *table, const char *other)
+{
+    const char *found = NULL;
+    char uuid[37], why[400];
+    int error = inventory_find_volume(table, other, uuid, why, sizeof why);
+    if (error) {
+        refuse(routing, error, "%s", why);
+        return;
+    }
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        if (host->reachable && has_volume(host, uuid) && has_volume(host, routing->route.volume) &&
+            (!found || strcmp(host->name, table->self) == 0))
+            found = host->name;
+    }
+    if (!found) {
+        refuse(routing, BOT_EREFUSED, "no reachable host has both volume %.200s and that of %s",
+               other, routing->route.guest);
+        return;
+    }
+    json_object_set_new(routing->args, "destination", json_string(uuid));
+    send_to(routing, found);
+}
+
 static void
 guest_found(struct routing *routing, const struct inventory_table *table, const char *volume,
             const char *name)
@@ -151,6 +198,10 @@ guest_found(struct routing *routing, const struct inventory_table *table, const 
     json_object_set_new(routing->args, "volume", json_string(routing->route.volume));
     if (routing->verb->route == API_ROUTE_OWNER)
         find_owner(routing, table);
+    else if (rpc_args_text(routing->args, "on"))
+        send_to_chosen(routing, table, rpc_args_text(routing->args, "on"));
+    else if (rpc_args_text(routing->args, "destination") && !routing->hops)
+        send_to_both(routing, table, rpc_args_text(routing->args, "destination"));
     else
         send_to_volume(routing);
 }
@@ -183,7 +234,10 @@ find_guest(void *arg)
             /* The inventory may be behind: the handler looks at the volumes itself. */
             if (only)
                 json_object_set_new(routing->args, "volume", json_string(volume));
-            send_to(routing, NULL);
+            if (rpc_args_text(routing->args, "on"))
+                route_host(routing, rpc_args_text(routing->args, "on"));
+            else
+                send_to(routing, NULL);
             return;
         }
     }

@@ -28,7 +28,7 @@ void
 shown_complete(struct agent *agent, struct call *call)
 {
     static const char *const always[] = { "host", "volume_label", "volume_uuid", "stale",
-                                          "stale_why" };
+                                          "stale_why", "template" };
     static const char *const running[] = { "state", "wanted", "paused_by" };
     static const char *const relative[] = { "held", "volume" };
     json_t *view = cached(agent, &call->route), *result = call->result;

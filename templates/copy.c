@@ -1,0 +1,165 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "templates/copy.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/host/disk_format.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <gnutls/crypto.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#define CHUNK_BYTES ((size_t)4 << 20)
+#define CLUSTER_BYTES ((size_t)64 << 10)
+
+struct copy {
+    struct work *work;
+    const char *from, *to; /* 'to' may be NULL */
+    int in, out;
+    off_t size;
+    char *buffer;
+    gnutls_hash_hd_t hash; /* may be NULL */
+};
+
+static int
+copy_open(struct copy *copy, struct work *work, const char *from, const char *to)
+{
+    struct stat st;
+    *copy = (struct copy){ .work = work, .from = from, .to = to, .out = -1 };
+    copy->in = open(from, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (copy->in < 0 || fstat(copy->in, &st))
+        return work_fail_at(work, -errno, from);
+    if (!S_ISREG(st.st_mode))
+        return work_fail(work, -EINVAL, "%s is not a regular file", from);
+    copy->size = st.st_size;
+    if (!to)
+        return 0;
+    copy->out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+    return copy->out < 0 || ftruncate(copy->out, copy->size) ? work_fail_at(work, -errno, to) : 0;
+}
+
+static void
+copy_close(struct copy *copy)
+{
+    scope_close(&copy->in);
+    scope_close(&copy->out);
+    free(copy->buffer);
+}
+
+/* Finds the first range of data from '*start' on.  At the end of the file, it is empty. */
+static int
+next_data(struct copy *copy, off_t *start, off_t *ret_end)
+{
+    off_t data = lseek(copy->in, *start, SEEK_DATA);
+    off_t hole = data < 0 ? -1 : lseek(copy->in, data, SEEK_HOLE);
+    if (hole < 0 && errno != ENXIO)
+        return work_fail_at(copy->work, -errno, copy->from);
+    *start = hole < 0 ? copy->size : data;
+    *ret_end = hole < 0 ? copy->size : hole;
+    return 0;
+}
+
+static bool
+is_zero(const char *bytes, size_t size)
+{
+    return !bytes[0] && !memcmp(bytes, bytes + 1, size - 1);
+}
+
+/* Writes the clusters of the buffer that are not all zeros. */
+static int
+write_chunk(struct copy *copy, off_t offset, size_t size)
+{
+    for (size_t at = 0, end; at < size; at = end + CLUSTER_BYTES) {
+        end = at;
+        while (end < size && !is_zero(copy->buffer + end, MIN_OF(size - end, CLUSTER_BYTES)))
+            end = MIN_OF(end + CLUSTER_BYTES, size);
+        while (at < end) {
+            ssize_t n = pwrite(copy->out, copy->buffer + at, end - at, offset + (off_t)at);
+            if (n <= 0)
+                return work_fail_at(copy->work, n ? -errno : -ENOSPC, copy->to);
+            at += (size_t)n;
+        }
+    }
+    return 0;
+}
+
+static int
+copy_range(struct copy *copy, off_t offset, off_t end)
+{
+    struct work *work = copy->work;
+    if (!copy->buffer && !(copy->buffer = aligned_alloc(4096, CHUNK_BYTES)))
+        return work_fail_at(work, -ENOMEM, copy->from);
+    while (offset < end) {
+        if (work_check_cancel(work))
+            return -ECANCELED;
+        ssize_t n = pread(copy->in, copy->buffer, MIN_OF((size_t)(end - offset), CHUNK_BYTES),
+                          offset);
+        if (n < 0)
+            return work_fail_at(work, -errno, copy->from);
+        if (n == 0)
+            return work_fail(work, -EIO, "%s was truncated while it was read", copy->from);
+        if (copy->hash && gnutls_hash(copy->hash, copy->buffer, (size_t)n))
+            return work_fail(work, -EIO, "%s: SHA-256 failed", copy->from);
+        int error = copy->to ? write_chunk(copy, offset, (size_t)n) : 0;
+        if (error)
+            return error;
+        offset += n;
+        work->done_bytes += (uint64_t)n;
+    }
+    return 0;
+}
+
+int
+copy_measure(struct work *work, const char *path, uint64_t *ret_bytes)
+{
+    struct copy copy;
+    int error = copy_open(&copy, work, path, NULL);
+    *ret_bytes = 0;
+    for (off_t start = 0, end = 0; !error && start < copy.size; start = end) {
+        error = next_data(&copy, &start, &end);
+        *ret_bytes += error ? 0 : (uint64_t)(end - start);
+    }
+    copy_close(&copy);
+    return error;
+}
+
+int
+copy_thin(struct work *work, const char *from, const char *to)
+{
+    struct copy copy;
+    char mark[128];
+    int error = copy_open(&copy, work, from, to);
+    for (off_t start = 0, end = 0; !error && start < copy.size; start = end) {
+        error = next_data(&copy, &start, &end);
+        if (!error)
+            error = copy_range(&copy, start, end);
+    }
+    ssize_t marked = error ? -1 : fgetxattr(copy.in, DISK_FORMAT_MARK, mark, sizeof mark);
+    if (marked >= 0 && fsetxattr(copy.out, DISK_FORMAT_MARK, mark, (size_t)marked, 0))
+        error = work_fail_at(work, -errno, to);
+    if (!error && fsync(copy.out))
+        error = work_fail_at(work, -errno, to);
+    copy_close(&copy);
+    return error;
+}
+
+int
+copy_with_checksum(struct work *work, const char *from, const char *to,
+                   char ret_sha256[COPY_SHA256_SIZE])
+{
+    uint8_t digest[COPY_SHA256_SIZE / 2];
+    struct copy copy;
+    int error = copy_open(&copy, work, from, to);
+    if (!error && gnutls_hash_init(&copy.hash, GNUTLS_DIG_SHA256))
+        error = work_fail(work, -EIO, "%s: SHA-256 is not available", from);
+    if (!error) {
+        error = copy_range(&copy, 0, copy.size);
+        gnutls_hash_deinit(copy.hash, digest);
+        text_hex(digest, sizeof digest, ret_sha256);
+    }
+    copy_close(&copy);
+    return error;
+}

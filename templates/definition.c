@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "templates/definition.h"
+
+#include "base/conf.h"
+#include "base/file.h"
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_stage.h"
+#include "templates/pieces.h"
+#include "templates/rewrite.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <gnutls/crypto.h>
+#include <stdio.h>
+#include <string.h>
+
+struct change {
+    struct work *work;
+    const char *name;
+    char folder[GUEST_STAGE_PATH_SIZE], path[WORK_PATH_SIZE];
+    char *old_text, *new_text;
+    size_t old_size;
+    struct guest_conf old, new;
+};
+
+/* Runs 'step' with the present guest.conf read. */
+static int
+with_definition(struct work *work, int (*step)(struct change *change))
+{
+    CLEANUP_FREE struct change *change = calloc(1, sizeof *change);
+    if (!change)
+        return work_fail(work, -ENOMEM, "out of memory");
+    change->work = work;
+    change->name = json_text(work->args, "guest");
+    snprintf(change->folder, sizeof change->folder, "%s/vms/%s", work->volume->mount_point,
+             change->name);
+    work->result = json_pack("{s:s, s:s}", "guest", change->name, "volume", work->volume->label);
+    int error = work_read_conf(work, change->name, change->path, &change->old_text,
+                               &change->old_size);
+    if (!error)
+        error = step(change);
+    free(change->old_text);
+    free(change->new_text);
+    return error;
+}
+
+static int
+change_key(struct change *change, const char *key, const char *value)
+{
+    struct work *work = change->work;
+    int error = rewrite_parse(change->old_text, change->old_size, change->path, &change->old,
+                              work->why, sizeof work->why);
+    if (error)
+        return error;
+    json_t *settings = json_pack("{s:s}", key, value);
+    error = rewrite_conf(change->old_text, settings, &change->new_text, &change->new, work->why,
+                         sizeof work->why);
+    json_decref(settings);
+    return error;
+}
+
+static int
+save(struct change *change)
+{
+    int error = file_replace(change->path, change->new_text, strlen(change->new_text), 0640);
+    return error ? work_fail_at(change->work, error, change->path) : 0;
+}
+
+/* Takes save() back after 'error', which it returns. */
+static int
+restore(struct change *change, int error)
+{
+    if (file_replace(change->path, change->old_text, change->old_size, 0640))
+        work_fail(change->work, error, "%s; %s was changed and could not be restored",
+                  change->work->why, change->path);
+    return error;
+}
+
+/* Saves a definition with which the guest cannot start.  A start may have slipped in before. */
+static int
+save_stopped(struct change *change)
+{
+    int error = work_check_stopped(change->work, change->name);
+    if (!error)
+        error = save(change);
+    if (error)
+        return error;
+    error = work_check_stopped(change->work, change->name);
+    return error ? restore(change, error) : 0;
+}
+
+/* --- template --------------------------------------------------------------------------------- */
+
+static int
+mark(struct change *change)
+{
+    struct work *work = change->work;
+    bool wanted = !work_has(work, "undo");
+    char why[512];
+    int error = change_key(change, "template", wanted ? "yes" : "");
+    json_object_set_new(work->result, "template", json_boolean(wanted));
+    if (error || change->old.is_template == wanted)
+        return error;
+    if (wanted && guest_conf_foreign_disk(&change->old, why, sizeof why))
+        return work_fail(work, BOT_EREFUSED, "guest %s cannot be a template: %s", change->name,
+                         why);
+    snprintf(work->news, sizeof work->news, "guest %s: %s a template", change->name,
+             wanted ? "is now" : "is no longer");
+    return wanted ? save_stopped(change) : save(change);
+}
+
+int
+definition_template(struct work *work)
+{
+    return with_definition(work, mark);
+}
+
+/* --- rename ----------------------------------------------------------------------------------- */
+
+/* Such a path would lead nowhere after the folder has moved. */
+static const char *
+absolute_own_file(const struct change *change)
+{
+    const struct guest_conf *conf = &change->old;
+    const char *files[2 + GUEST_CDROMS_MAX] = { conf->boot_kernel, conf->boot_initrd };
+    size_t length = strlen(change->folder);
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
+        files[2 + n] = conf->cdroms[n].file;
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        if (!strncmp(files[i], change->folder, length) && files[i][length] == '/')
+            return files[i];
+    return NULL;
+}
+
+static int
+move(struct change *change)
+{
+    struct work *work = change->work;
+    const char *to = json_text(work->args, "to"), *own;
+    char folder[WORK_PATH_SIZE];
+    int error = guest_stage_check_name(work->volume->mount_point, to, work->why, sizeof work->why);
+    if (!error)
+        error = change_key(change, "name", to);
+    if (!error && (own = absolute_own_file(change)))
+        error = work_fail(work, BOT_EREFUSED,
+                          "guest %s names %s by its absolute path; make that relative first",
+                          change->name, own);
+    if (!error)
+        error = save_stopped(change);
+    if (error)
+        return error;
+    snprintf(folder, sizeof folder, "%s/vms/%s", work->volume->mount_point, to);
+    if (renameat2(AT_FDCWD, change->folder, AT_FDCWD, folder, RENAME_NOREPLACE))
+        return restore(change, work_fail(work, -errno, "guest %s cannot be renamed to %s: %s",
+                                         change->name, to, strerror(errno)));
+    error = file_sync_folder_of(folder);
+    if (error)
+        return work_fail(work, BOT_EUNKNOWN, "guest %s was renamed, but not durably: %s",
+                         change->name, bot_strerror(error));
+    json_object_set_new(work->result, "name", json_string(to));
+    snprintf(work->news, sizeof work->news, "guest %s: renamed to %s", change->name, to);
+    return 0;
+}
+
+int
+definition_rename(struct work *work)
+{
+    return with_definition(work, move);
+}
+
+/* --- edit ------------------------------------------------------------------------------------- */
+
+/* The old file may be invalid: that is one reason to edit it. */
+static bool
+changes_uuid(const struct change *change)
+{
+    struct conf_error wrong;
+    struct conf *old = NULL;
+    if (conf_parse(change->path, change->old_text, change->old_size, &old, &wrong))
+        return false;
+    const char *uuid = conf_text(old, "uuid", "");
+    bool changes = strlen(uuid) == 36 && strcasecmp(uuid, change->new.uuid);
+    conf_free(old);
+    return changes;
+}
+
+static int
+check_edited(struct change *change)
+{
+    struct work *work = change->work;
+    bool was_valid = !guest_conf_parse(change->old_text, change->old_size, change->path, NULL,
+                                       &change->old);
+    if (rewrite_parse(change->new_text, strlen(change->new_text), GUEST_CONF_NAME, &change->new,
+                      work->why, sizeof work->why))
+        return -EINVAL;
+    if (strcmp(change->new.name, change->name))
+        return work_fail(work, -EINVAL, "name must be %s; to change it, use botella rename",
+                         change->name);
+    if (changes_uuid(change))
+        return work_fail(work, -EINVAL, "a guest's uuid cannot be changed");
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &change->new.disks[n];
+        bool is_new = !was_valid || strcmp(disk->file, change->old.disks[n].file);
+        if (is_new && guest_disk_is_local(disk) &&
+            guest_folder_check_disk(change->folder, &change->new, n, work->why, sizeof work->why))
+            return -EINVAL;
+    }
+    return 0;
+}
+
+static int
+edit(struct change *change)
+{
+    struct work *work = change->work;
+    const json_t *pieces = json_object_get(work->args, "text");
+    const char *expected = rpc_args_text(work->args, "checksum");
+    uint8_t digest[32];
+    char checksum[2 * sizeof digest + 1];
+    if (gnutls_hash_fast(GNUTLS_DIG_SHA256, change->old_text, change->old_size, digest))
+        return work_fail(work, -EIO, "%s: SHA-256 failed", change->path);
+    text_hex(digest, sizeof digest, checksum);
+    if (work_has(work, "dry_run") && !json_is_array(pieces)) {
+        json_object_set_new(work->result, "text", rpc_json_text(change->old_text));
+        json_object_set_new(work->result, "checksum", json_string(checksum));
+        return 0;
+    }
+    change->new_text = pieces_join(pieces);
+    if (!change->new_text)
+        return work_fail(work, -EINVAL, "\"text\" must be a list of texts, at most %zu KiB in all",
+                         PIECES_BYTES_MAX / 1024);
+    if (expected && strcmp(expected, checksum))
+        return work_fail(work, BOT_ESTALE, "the guest.conf of %s was changed in the meantime",
+                         change->name);
+    int error = check_edited(change);
+    bool differs = strlen(change->new_text) != change->old_size ||
+                   strcmp(change->new_text, change->old_text);
+    json_object_set_new(work->result, "changed", json_boolean(differs));
+    if (error || !differs || work_has(work, "dry_run"))
+        return error;
+    snprintf(work->news, sizeof work->news, "guest %s: guest.conf edited", change->name);
+    return save(change);
+}
+
+int
+definition_edit(struct work *work)
+{
+    return with_definition(work, edit);
+}

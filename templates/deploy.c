@@ -1,0 +1,423 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "templates/deploy.h"
+
+#include "api/args.h"
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_stage.h"
+#include "templates/copy.h"
+#include "templates/plan.h"
+#include "templates/rewrite.h"
+#include "templates/seed_image.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define BASE_SNAPSHOT "base"
+#define GUEST_OVERHEAD_BYTES ((uint64_t)512 << 10) /* its definition, seed and inodes */
+
+struct deployment {
+    struct work *work;
+    const char *template;
+    char folder[GUEST_STAGE_PATH_SIZE]; /* the template's */
+    char *text;
+    struct guest_conf source;
+    struct plan plan;
+    struct plan_guest guest; /* the one in hand */
+    json_t *files;           /* names of the template's files that each guest gets */
+    json_t *guests;          /* for the result */
+    uint64_t disk_bytes;     /* new size of the first disk; 0: unchanged */
+    bool linked, moves;      /* 'moves': to another volume */
+    struct guest_stage *from, *to; /* on the template's volume and the destination; may be one */
+};
+
+/* --- checking --------------------------------------------------------------------------------- */
+
+/* Each guest has its own of these. */
+static bool
+is_personal(const char *name)
+{
+    static const char *const names[] = { GUEST_CONF_NAME, "run.json", GUEST_TPM_STATE_NAME,
+                                         GUEST_CLOUD_INIT_NAME, PLAN_ANSWER_IMAGE };
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (!strcmp(name, names[i]))
+            return true;
+    return name[0] == '.';
+}
+
+static int
+list_files(struct deployment *job)
+{
+    const struct dirent *entry;
+    int error = 0;
+    DIR *dir = opendir(job->folder);
+    if (!dir)
+        return work_fail_at(job->work, -errno, job->folder);
+    while (!error && (errno = 0, entry = readdir(dir)))
+        if (entry->d_type == DT_REG && !is_personal(entry->d_name) &&
+            json_array_append_new(job->files, json_string(entry->d_name)))
+            error = work_fail(job->work, BOT_EREFUSED, "%s has a file whose name is not UTF-8",
+                              job->folder);
+    if (!error && errno)
+        error = work_fail_at(job->work, -errno, job->folder);
+    closedir(dir);
+    return error;
+}
+
+static int
+read_template(struct deployment *job)
+{
+    struct work *work = job->work;
+    char path[WORK_PATH_SIZE];
+    size_t size;
+    snprintf(job->folder, sizeof job->folder, "%s/vms/%s", work->volume->mount_point,
+             job->template);
+    int error = work_read_conf(work, job->template, path, &job->text, &size);
+    if (!error)
+        error = rewrite_parse(job->text, size, path, &job->source, work->why, sizeof work->why);
+    if (!error && !job->source.is_template)
+        error = work_fail(work, BOT_EREFUSED,
+                          "guest %s is not a template; make it one with botella template, or "
+                          "copy it with botella clone",
+                          job->template);
+    if (!error)
+        error = work_check_stopped(work, job->template);
+    return error ? error : list_files(job);
+}
+
+static int
+check_file(struct deployment *job, const char *file)
+{
+    const json_t *name;
+    size_t i;
+    if (!*file || *file == '/' || !strcmp(file, PLAN_ANSWER_IMAGE))
+        return 0;
+    json_array_foreach(job->files, i, name)
+        if (!strcmp(json_string_value(name), file))
+            return 0;
+    return work_fail(job->work, BOT_EREFUSED,
+                     "template %s: %s is missing, or is not a regular file directly in %s",
+                     job->template, file, job->folder);
+}
+
+/* Whether a guest with 'conf' will have all that it names. */
+static int
+check_files(struct deployment *job, const struct guest_conf *conf)
+{
+    char why[512];
+    if (guest_conf_foreign_disk(conf, why, sizeof why))
+        return work_fail(job->work, BOT_EREFUSED, "template %s cannot be deployed: %s",
+                         job->template, why);
+    int error = check_file(job, conf->boot_kernel);
+    if (!error)
+        error = check_file(job, conf->boot_initrd);
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present)
+            error = check_file(job, conf->disks[n].file);
+    for (unsigned n = 0; !error && n < GUEST_CDROMS_MAX; n++)
+        if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
+            error = check_file(job, conf->cdroms[n].file);
+    return error;
+}
+
+static const char *
+first_disk(const struct guest_conf *conf)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present)
+            return conf->disks[n].file;
+    return NULL;
+}
+
+static int
+check_growth(struct deployment *job, const char *disk)
+{
+    const char *wanted = rpc_args_text(job->work->args, "disk");
+    char path[WORK_PATH_SIZE], size[32];
+    struct stat st;
+    if (!wanted)
+        return 0;
+    if (text_size(wanted, &job->disk_bytes) || job->disk_bytes % 4096 ||
+        job->disk_bytes > INT64_MAX)
+        return work_fail(job->work, -EINVAL,
+                         "--disk needs a size, a multiple of 4096 bytes such as 10G");
+    if (!disk)
+        return work_fail(job->work, -EINVAL, "--disk: template %s has no disk", job->template);
+    snprintf(path, sizeof path, "%s/%s", job->folder, disk);
+    if (stat(path, &st))
+        return work_fail_at(job->work, -errno, path);
+    if (job->disk_bytes >= (uint64_t)st.st_size)
+        return 0;
+    return work_fail(job->work, -EINVAL, "--disk: a disk cannot shrink; that of %s has %s",
+                     job->template, text_format_size((uint64_t)st.st_size, size, sizeof size));
+}
+
+static int
+check_guest(struct deployment *job, unsigned index)
+{
+    struct work *work = job->work;
+    struct plan_guest *guest = &job->guest;
+    int error = plan_guest(&job->plan, index, guest, work->why, sizeof work->why);
+    if (!error && index == 0)
+        error = check_files(job, &guest->conf);
+    if (!error && index == 0)
+        error = check_growth(job, first_disk(&guest->conf));
+    if (!error)
+        error = guest_stage_check_name(work->destination->mount_point, guest->name, work->why,
+                                       sizeof work->why);
+    if (!error) {
+        const json_t *subnet = json_array_get(json_object_get(guest->network, "subnets"), 0);
+        json_array_append_new(job->guests, json_pack("{s:s, s:s*}", "name", guest->name, "address",
+                                                     rpc_args_text(subnet, "address")));
+    }
+    plan_guest_clear(guest);
+    return error;
+}
+
+static int
+check_space(struct deployment *job)
+{
+    unsigned copies = job->linked ? job->moves : job->plan.count;
+    uint64_t total = 0, bytes;
+    for (size_t i = 0; copies && i < json_array_size(job->files); i++) {
+        char path[WORK_PATH_SIZE];
+        snprintf(path, sizeof path, "%s/%s", job->folder,
+                 json_string_value(json_array_get(job->files, i)));
+        int error = copy_measure(job->work, path, &bytes);
+        if (error)
+            return error;
+        total += bytes * copies;
+    }
+    job->work->total_bytes = total;
+    return work_check_space(job->work, job->work->destination,
+                            total + job->plan.count * GUEST_OVERHEAD_BYTES);
+}
+
+static int
+check(struct deployment *job)
+{
+    struct work *work = job->work;
+    int error = read_template(job);
+    if (!error)
+        error = plan_init(&job->plan, work->args, job->text, &job->source, work->why,
+                          sizeof work->why);
+    for (unsigned i = 0; !error && i < job->plan.count; i++)
+        error = check_guest(job, i);
+    return error ? error : check_space(job);
+}
+
+/* --- the base --------------------------------------------------------------------------------- */
+
+/* The name is unique, because a clone's temporary snapshot of the template is named after it. */
+static const char *
+base_path(const struct guest_stage *stage, size_t index, char to[WORK_PATH_SIZE])
+{
+    const char *folder = guest_stage_path(stage);
+    snprintf(to, WORK_PATH_SIZE, "%s/.%s-%zu", folder, strrchr(folder, '/') + 1, index);
+    return to;
+}
+
+static const char *
+inside(const struct work_volume *volume, const char *path)
+{
+    return path + strlen(volume->mount_point) + 1;
+}
+
+static int
+clone_file(struct work *work, const struct work_volume *volume, const char *from,
+           const char *snapshot, const char *to)
+{
+    return work_call(work, volume, "snapshot.clone",
+                     json_pack("{s:s, s:s*, s:s}", "path", inside(volume, from), "snapshot",
+                               snapshot, "to", inside(volume, to)),
+                     NULL);
+}
+
+static bool
+shares_base(const struct deployment *job)
+{
+    return job->linked && job->plan.count > 1;
+}
+
+static int
+make_base(struct deployment *job)
+{
+    struct work *work = job->work;
+    char from[WORK_PATH_SIZE], to[WORK_PATH_SIZE];
+    size_t count = json_array_size(job->files);
+    int error = 0;
+    for (size_t i = 0; !error && i < count; i++) {
+        snprintf(from, sizeof from, "%s/%s", job->folder,
+                 json_string_value(json_array_get(job->files, i)));
+        error = clone_file(work, work->volume, from, NULL, base_path(job->from, i, to));
+    }
+    /* Had it been started meanwhile, its files would be from different moments. */
+    if (!error)
+        error = work_check_stopped(work, job->template);
+    for (size_t i = 0; !error && job->linked && job->moves && i < count; i++)
+        error = copy_thin(work, base_path(job->from, i, from), base_path(job->to, i, to));
+    for (size_t i = 0; !error && shares_base(job) && i < count; i++)
+        error = work_call(work, work->destination, "snapshot.create",
+                          json_pack("{s:s, s:s}", "path",
+                                    inside(work->destination, base_path(job->to, i, to)),
+                                    "snapshot", BASE_SNAPSHOT),
+                          NULL);
+    return error;
+}
+
+/* --- the guests ------------------------------------------------------------------------------- */
+
+static int
+give_file(struct deployment *job, size_t index, const char *folder)
+{
+    struct work *work = job->work;
+    const char *name = json_string_value(json_array_get(job->files, index));
+    const char *disk = first_disk(&job->guest.conf);
+    char base[WORK_PATH_SIZE], path[WORK_PATH_SIZE];
+    int error = 0;
+    snprintf(path, sizeof path, "%s/%s", folder, name);
+    base_path(job->linked ? job->to : job->from, index, base);
+    if (!job->linked)
+        error = copy_thin(work, base, path);
+    else if (shares_base(job))
+        error = clone_file(work, work->destination, base, BASE_SNAPSHOT, path);
+    else if (rename(base, path))
+        error = work_fail_at(work, -errno, path);
+    if (!error && job->disk_bytes && disk && !strcmp(name, disk) &&
+        truncate(path, (off_t)job->disk_bytes))
+        error = work_fail_at(work, -errno, path);
+    return error;
+}
+
+static int
+give_image(struct work *work, const char *folder, const char *name, const char *label,
+           json_t *files)
+{
+    char path[WORK_PATH_SIZE];
+    snprintf(path, sizeof path, "%s/%s", folder, name);
+    int error = files ? seed_image_write(path, label, files) : 0;
+    return error ? work_fail_at(work, error, path) : 0;
+}
+
+static int
+build_guest(struct deployment *job, unsigned index)
+{
+    struct work *work = job->work;
+    struct plan_guest *guest = &job->guest;
+    char folder[GUEST_STAGE_PATH_SIZE];
+    int error = plan_guest(&job->plan, index, guest, work->why, sizeof work->why);
+    if (!error)
+        error = guest_stage_add(job->to, guest->name, folder, work->why, sizeof work->why);
+    for (size_t i = 0; !error && i < json_array_size(job->files); i++)
+        error = give_file(job, i, folder);
+    if (!error)
+        error = give_image(work, folder, GUEST_CLOUD_INIT_NAME, "cidata", guest->cloud_init);
+    if (!error)
+        error = give_image(work, folder, PLAN_ANSWER_IMAGE, "UNATTEND", guest->answers);
+    if (!error)
+        error = guest_stage_define(job->to, guest->name, guest->text, work->why, sizeof work->why);
+    if (!error)
+        json_object_set_new(json_array_get(job->guests, index), "uuid",
+                            json_string(guest->conf.uuid));
+    plan_guest_clear(guest);
+    work->done_guests += !error;
+    return error ? error : work_check_cancel(work);
+}
+
+static int
+build(struct deployment *job)
+{
+    struct work *work = job->work;
+    work->total_guests = job->plan.count;
+    int error = guest_stage_open(work->volume->mount_point, &job->from, work->why,
+                                 sizeof work->why);
+    if (!error && job->moves)
+        error = guest_stage_open(work->destination->mount_point, &job->to, work->why,
+                                 sizeof work->why);
+    else
+        job->to = job->from;
+    if (!error)
+        error = make_base(job);
+    for (unsigned i = 0; !error && i < job->plan.count; i++)
+        error = build_guest(job, i);
+    if (error && error != -ECANCELED)
+        work_fail(work, error, "no guest was created: %s", work->why);
+    return error;
+}
+
+/* Leaves those that were published in job->guests. */
+static int
+publish(struct deployment *job)
+{
+    struct work *work = job->work;
+    for (size_t i = 0; i < json_array_size(job->guests); i++) {
+        const char *name = json_text(json_array_get(job->guests, i), "name");
+        int error = guest_stage_publish(job->to, name, NULL, work->why, sizeof work->why);
+        if (!error)
+            continue;
+        while (json_array_size(job->guests) > i)
+            json_array_remove(job->guests, json_array_size(job->guests) - 1);
+        return work_fail(work, error, "%zu of %u guests were created: %s", i, job->plan.count,
+                         work->why);
+    }
+    return 0;
+}
+
+static int
+deploy(struct deployment *job)
+{
+    struct work *work = job->work;
+    bool dry_run = work_has(work, "dry_run");
+    int error = check(job);
+    if (!error && !dry_run)
+        error = build(job);
+    if (error)
+        return error;
+    error = dry_run ? 0 : publish(job);
+    size_t count = json_array_size(job->guests);
+    if (!count)
+        return error;
+    work->result = json_pack("{s:s, s:s, s:b, s:I, s:O}", "template", job->template, "volume",
+                             work->destination->label, "linked", job->linked, "copied_bytes",
+                             (json_int_t)work->total_bytes, "guests", job->guests);
+    if (error)
+        api_set_incomplete(work->result, error, work->why);
+    if (dry_run)
+        json_object_set_new(work->result, "dry_run", json_true());
+    else
+        snprintf(work->news, sizeof work->news, "template %s: deployed as %s%s%s on volume %s",
+                 job->template, json_text(json_array_get(job->guests, 0), "name"),
+                 count > 1 ? " to " : "",
+                 count > 1 ? json_text(json_array_get(job->guests, count - 1), "name") : "",
+                 work->destination->label);
+    return 0;
+}
+
+int
+deploy_run(struct work *work)
+{
+    CLEANUP_FREE struct deployment *job = calloc(1, sizeof *job);
+    if (!job)
+        return work_fail(work, -ENOMEM, "out of memory");
+    job->work = work;
+    job->template = json_text(work->args, "guest");
+    job->linked = !work_has(work, "full");
+    job->moves = work->destination != work->volume;
+    job->files = json_array();
+    job->guests = json_array();
+    int error = deploy(job);
+    if (job->to != job->from)
+        guest_stage_close(job->to);
+    guest_stage_close(job->from);
+    plan_clear(&job->plan);
+    json_decref(job->files);
+    json_decref(job->guests);
+    free(job->text);
+    return error;
+}

@@ -1,0 +1,301 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "templates/iso.h"
+
+#include "api/args.h"
+#include "base/file.h"
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/guest_stage.h"
+#include "templates/copy.h"
+#include "templates/iso_users.h"
+
+#include <dirent.h>
+#include <endian.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#define CHECKSUM_ATTRIBUTE "user.botella.sha256"
+#define NAME_LENGTH_MAX 200
+#define SECTOR_BYTES 2048
+#define DESCRIPTOR_OFFSET ((off_t)16 * SECTOR_BYTES) /* ECMA-119: after the system area */
+#define DESCRIPTOR_SECTORS_AT 80                     /* in it: the size of the volume */
+#define PADDING_BYTES ((uint64_t)1 << 20)            /* some tools cut it off */
+
+static bool
+is_name(const char *name)
+{
+    size_t length = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+                                 "0123456789._+-");
+    return length && length <= NAME_LENGTH_MAX && !name[length] && !strchr(".-", name[0]);
+}
+
+/* --- listing ---------------------------------------------------------------------------------- */
+
+/* Adds the image 'name' of 'volume' to 'images', if there is one. */
+static int
+describe(struct work *work, const struct work_volume *volume, const char *name, json_t *images)
+{
+    char path[WORK_PATH_SIZE], checksum[COPY_SHA256_SIZE] = "";
+    struct stat st;
+    snprintf(path, sizeof path, "%s/" ISO_FOLDER "/%s", volume->mount_point, name);
+    if (lstat(path, &st))
+        return errno == ENOENT ? 0 : work_fail_at(work, -errno, path);
+    if (!S_ISREG(st.st_mode))
+        return 0;
+    bool known = lgetxattr(path, CHECKSUM_ATTRIBUTE, checksum, sizeof checksum - 1) > 0;
+    json_array_append_new(images, json_pack("{s:o, s:s, s:o, s:I, s:o}", "name",
+                                            rpc_json_text(name), "volume", volume->label, "path",
+                                            rpc_json_text(path), "size_bytes",
+                                            (json_int_t)st.st_size, "sha256",
+                                            known ? rpc_json_text(checksum) : json_null()));
+    return 0;
+}
+
+static int
+describe_all(struct work *work, const struct work_volume *volume, const char *only, json_t *images)
+{
+    char path[WORK_PATH_SIZE];
+    struct dirent **entries;
+    int error = 0;
+    snprintf(path, sizeof path, "%s/" ISO_FOLDER, volume->mount_point);
+    int count = scandir(path, &entries, NULL, versionsort);
+    if (count < 0)
+        return errno == ENOENT ? 0 : work_fail_at(work, -errno, path);
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        if (!error && name[0] != '.' && (!only || !strcmp(name, only)))
+            error = describe(work, volume, name, images);
+        free(entries[i]);
+    }
+    free(entries);
+    return error;
+}
+
+/* Finds the images that the call is about: all, or those with its "name". */
+static int
+find(struct work *work, json_t *images)
+{
+    const char *name = rpc_args_text(work->args, "name");
+    int error = 0;
+    for (unsigned i = 0; !error && i < work->volume_count; i++)
+        if (!work->volume || work->volume == &work->volumes[i])
+            error = describe_all(work, &work->volumes[i], name, images);
+    if (!error && name && !json_array_size(images))
+        return work_fail(work, -ENOENT, "there is no image %.200s; see botella iso ls", name);
+    return error;
+}
+
+int
+iso_list(struct work *work)
+{
+    work->result = json_array();
+    int error = find(work, work->result);
+    return error ? error : iso_users_find(work, work->result);
+}
+
+/* --- adding ----------------------------------------------------------------------------------- */
+
+/* Catches a web page saved as .iso, and an interrupted download. */
+static int
+check_source(struct work *work, const char *path, uint64_t *ret_size)
+{
+    char sector[SECTOR_BYTES] = "", has[32], needs[32];
+    struct stat st;
+    uint32_t sectors;
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st))
+        return work_fail_at(work, -errno, path);
+    if (!S_ISREG(st.st_mode))
+        return work_fail(work, -EINVAL, "%s is not a regular file", path);
+    if (pread(fd, sector, sizeof sector, DESCRIPTOR_OFFSET) < 0)
+        return work_fail_at(work, -errno, path);
+    if (memcmp(sector + 1, "CD001", 5) && memcmp(sector + 1, "BEA01", 5))
+        return work_fail(work, -EINVAL, "%s is not an ISO 9660 or UDF image", path);
+    memcpy(&sectors, sector + DESCRIPTOR_SECTORS_AT, sizeof sectors);
+    uint64_t declared = sector[0] == 1 ? (uint64_t)le32toh(sectors) * SECTOR_BYTES : 0;
+    *ret_size = (uint64_t)st.st_size;
+    if (declared <= *ret_size + PADDING_BYTES)
+        return 0;
+    return work_fail(work, -EINVAL, "%s is truncated: it has %s of %s", path,
+                     text_format_size(*ret_size, has, sizeof has),
+                     text_format_size(declared, needs, sizeof needs));
+}
+
+/* QEMU's user must be able to read it, whatever our umask. */
+static int
+seal(const char *path, const char *checksum)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fsetxattr(fd, CHECKSUM_ATTRIBUTE, checksum, strlen(checksum), 0))
+        return -errno;
+    return fchmod(fd, 0444) || fsync(fd) ? -errno : 0;
+}
+
+static int
+refuse_taken(struct work *work, const char *path)
+{
+    return work_fail(work, -EEXIST, "%s already exists; remove it, or choose another name", path);
+}
+
+static int
+store(struct work *work, struct guest_stage *stage, const char *from, const char *to)
+{
+    const char *expected = rpc_args_text(work->args, "sha256");
+    char path[WORK_PATH_SIZE], folder[WORK_PATH_SIZE], checksum[COPY_SHA256_SIZE];
+    snprintf(path, sizeof path, "%s/.image", guest_stage_path(stage));
+    int error = copy_with_checksum(work, from, path, checksum);
+    if (error)
+        return error;
+    if (expected && strcasecmp(expected, checksum))
+        return work_fail(work, BOT_ECHECKSUM, "%s has the SHA-256 %s, not the one given", from,
+                         checksum);
+    error = seal(path, checksum);
+    if (error)
+        return work_fail_at(work, error, path);
+    snprintf(folder, sizeof folder, "%s/" ISO_FOLDER, work->volume->mount_point);
+    if (mkdir(folder, 0755) ? errno != EEXIST : chmod(folder, 0755))
+        return work_fail_at(work, -errno, folder);
+    if (renameat2(AT_FDCWD, path, AT_FDCWD, to, RENAME_NOREPLACE))
+        return errno == EEXIST ? refuse_taken(work, to) : work_fail_at(work, -errno, to);
+    error = file_sync_folder_of(to);
+    return error ? work_fail_at(work, error, to) : 0;
+}
+
+static int
+check_addition(struct work *work, const char *from, const char *name)
+{
+    const char *sum = rpc_args_text(work->args, "sha256");
+    if (*from != '/')
+        return work_fail(work, -EINVAL, "\"file\" must be an absolute path");
+    if (!is_name(name))
+        return work_fail(work, -EINVAL,
+                         "\"%.200s\" cannot be an image's name; give a NAME of 1 to %d of "
+                         "A-Z a-z 0-9 . _ + -",
+                         name, NAME_LENGTH_MAX);
+    if (sum && (strlen(sum) != COPY_SHA256_SIZE - 1 || sum[strspn(sum, "0123456789abcdefABCDEF")]))
+        return work_fail(work, -EINVAL, "--sha256 needs 64 hexadecimal digits");
+    if (!work->volume && work->volume_count != 1)
+        return work_fail(work, -EINVAL, "%s",
+                         work->volume_count ? "several volumes are mounted: choose with --volume"
+                                            : "no volume is mounted on this host");
+    if (!work->volume)
+        work->volume = &work->volumes[0];
+    return 0;
+}
+
+int
+iso_add(struct work *work)
+{
+    const char *from = json_text(work->args, "file"), *name = rpc_args_text(work->args, "name");
+    struct guest_stage *stage = NULL;
+    char to[WORK_PATH_SIZE];
+    uint64_t size = 0;
+    if (!name)
+        name = basename(from);
+    int error = check_addition(work, from, name);
+    if (error)
+        return error;
+    snprintf(to, sizeof to, "%s/" ISO_FOLDER "/%s", work->volume->mount_point, name);
+    error = access(to, F_OK) ? check_source(work, from, &size) : refuse_taken(work, to);
+    work->total_bytes = size;
+    if (!error)
+        error = work_check_space(work, work->volume, size);
+    if (!error)
+        error = guest_stage_open(work->volume->mount_point, &stage, work->why, sizeof work->why);
+    if (!error)
+        error = store(work, stage, from, to);
+    guest_stage_close(stage);
+    if (error)
+        return error;
+    json_t *images = json_array();
+    error = describe(work, work->volume, name, images);
+    work->result = json_incref(json_array_get(images, 0));
+    json_decref(images);
+    snprintf(work->news, sizeof work->news, "volume %s: ISO image %.160s added",
+             work->volume->label, name);
+    return error;
+}
+
+/* --- verifying and removing ------------------------------------------------------------------- */
+
+int
+iso_verify(struct work *work)
+{
+    char checksum[COPY_SHA256_SIZE];
+    json_t *images = json_array(), *image;
+    size_t i, damaged = 0;
+    work->result = json_pack("{s:o}", "images", images);
+    int error = work->result ? find(work, images) : work_fail(work, -ENOMEM, "out of memory");
+    if (error)
+        return error;
+    json_array_foreach(images, i, image)
+        if (rpc_args_text(image, "sha256"))
+            work->total_bytes += (uint64_t)json_number(image, "size_bytes");
+    json_array_foreach(images, i, image) {
+        const char *stored = rpc_args_text(image, "sha256"), *state = "no checksum";
+        error = stored ? copy_with_checksum(work, json_text(image, "path"), NULL, checksum) : 0;
+        if (error == -ECANCELED)
+            return error;
+        bool bad = stored && (error || strcmp(stored, checksum));
+        if (stored)
+            state = error ? "unreadable" : bad ? "damaged" : "good";
+        json_object_set_new(image, "state", json_string(state));
+        damaged += bad;
+    }
+    if (damaged) {
+        work_fail(work, BOT_ECHECKSUM, "%zu of %zu images failed verification; add them again",
+                  damaged, json_array_size(images));
+        api_set_incomplete(work->result, BOT_ECHECKSUM, work->why);
+    }
+    return 0;
+}
+
+static int
+check_removal(struct work *work, json_t *images)
+{
+    const json_t *image = json_array_get(images, 0);
+    const char *name = json_text(image, "name");
+    char users[400];
+    if (json_array_size(images) > 1)
+        return work_fail(work, BOT_EREFUSED, "image %s is on volumes %s and %s: use --volume", name,
+                         json_text(image, "volume"),
+                         json_text(json_array_get(images, 1), "volume"));
+    int error = iso_users_find(work, images);
+    if (error)
+        return work_fail(work, error, "cannot tell whether image %s is in use: %s", name,
+                         work->why);
+    if (json_array_size(json_object_get(image, "used_by")))
+        return work_fail(work, -EBUSY, "image %s is in use; eject it first from: %s", name,
+                         json_list(image, "used_by", users, sizeof users));
+    if (work->unseen[0] && !work_has(work, "force"))
+        return work_fail(work, BOT_EREFUSED,
+                         "guests on volume %s may use image %s, but that volume is not mounted "
+                         "here; run this on a host that has it, or use --force",
+                         work->unseen, name);
+    return 0;
+}
+
+int
+iso_remove(struct work *work)
+{
+    json_t *images = json_array();
+    int error = find(work, images);
+    if (!error)
+        error = check_removal(work, images);
+    json_t *image = work->result = json_incref(json_array_get(images, 0));
+    json_decref(images);
+    if (error)
+        return error;
+    if (work_has(work, "dry_run"))
+        return json_object_set_new(image, "dry_run", json_true()) ? -ENOMEM : 0;
+    snprintf(work->news, sizeof work->news, "volume %s: ISO image %.160s removed",
+             json_text(image, "volume"), json_text(image, "name"));
+    error = file_remove(json_text(image, "path"));
+    return error ? work_fail_at(work, error, json_text(image, "path")) : 0;
+}

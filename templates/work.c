@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "templates/work.h"
+
+#include "base/file.h"
+#include "base/rpc.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_conf.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+#define CALL_MS ((uint64_t)10 * 60 * 1000)
+
+int
+work_fail(struct work *work, int error, const char *format, ...)
+{
+    char why[sizeof work->why]; /* an argument may be work->why */
+    va_list args;
+    va_start(args, format);
+    vsnprintf(why, sizeof why, format, args);
+    va_end(args);
+    text_copy(work->why, why);
+    return error;
+}
+
+int
+work_fail_at(struct work *work, int error, const char *path)
+{
+    return work_fail(work, error, "%s: %s", path, bot_strerror(error));
+}
+
+int
+work_check_cancel(struct work *work)
+{
+    return work->cancelled ? work_fail(work, -ECANCELED, "cancelled; nothing was changed") : 0;
+}
+
+int
+work_check_space(struct work *work, const struct work_volume *volume, uint64_t bytes)
+{
+    char needed[32], available[32];
+    struct statvfs st;
+    if (statvfs(volume->mount_point, &st))
+        return work_fail_at(work, -errno, volume->mount_point);
+    uint64_t free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    if (bytes <= free_bytes)
+        return 0;
+    return work_fail(work, -ENOSPC, "not enough space on volume %s: %s needed, %s free",
+                     volume->label, text_format_size(bytes, needed, sizeof needed),
+                     text_format_size(free_bytes, available, sizeof available));
+}
+
+bool
+work_has(const struct work *work, const char *key)
+{
+    return json_is_true(json_object_get(work->args, key));
+}
+
+int
+work_call(struct work *work, const struct work_volume *volume, const char *call, json_t *args,
+          json_t **ret_result)
+{
+    struct rpc_client *client = NULL;
+    json_t *result = NULL;
+    int error = rpc_client_open(volume->socket, &client);
+    if (error) {
+        json_decref(args);
+        return work_fail(work, -ENOTCONN, "volume %s does not respond: %s", volume->label,
+                         bot_strerror(error));
+    }
+    error = rpc_client_call(client, call, args, CALL_MS, NULL, &result);
+    if (error)
+        work_fail(work, error, "volume %s: %s", volume->label, rpc_client_message(client));
+    else if (ret_result)
+        *ret_result = result;
+    else
+        json_decref(result);
+    rpc_client_close(client);
+    return error;
+}
+
+int
+work_check_stopped(struct work *work, const char *name)
+{
+    json_t *record = NULL;
+    int error = work_call(work, work->volume, "guest.show", json_pack("{s:s}", "name", name),
+                          &record);
+    if (error)
+        return error == -ENOENT ? 0 : error; /* it has never been started */
+    const json_t *owner = json_object_get(record, "owner");
+    if (json_is_true(json_object_get(record, "changing")))
+        error = work_fail(work, -EBUSY, "guest %s is being rolled back; try again later", name);
+    else if (json_is_true(json_object_get(owner, "alive")))
+        error = work_fail(work, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", name,
+                          json_text(owner, "host"));
+    else if (!strcmp(json_text(record, "wanted"), "running"))
+        error = work_fail(work, BOT_ERUNNING,
+                          "guest %s is waiting to be restarted; first run: botella stop %s", name,
+                          name);
+    json_decref(record);
+    return error;
+}
+
+int
+work_read_conf(struct work *work, const char *name, char ret_path[WORK_PATH_SIZE], char **ret_text,
+               size_t *ret_size)
+{
+    snprintf(ret_path, WORK_PATH_SIZE, "%s/vms/%s/" GUEST_CONF_NAME, work->volume->mount_point,
+             name);
+    int error = file_read(ret_path, GUEST_CONF_BYTES_MAX, ret_text, ret_size);
+    if (error == -ENOENT)
+        return work_fail(work, error, "there is no guest %s on volume %s", name,
+                         work->volume->label);
+    return error ? work_fail_at(work, error, ret_path) : 0;
+}
