@@ -74,7 +74,7 @@ enum api_route {
     API_ROUTE_GUEST,   /* on a host that has the volume of "guest" mounted, preferably this one;
                         * on "on" if that is given; with "destination", one with that volume too */
     API_ROUTE_VOLUME,  /* on a host that has "volume" mounted, preferably this one */
-    API_ROUTE_HOST,    /* on "host" */
+    API_ROUTE_HOST,    /* on "host"; if that is optional and absent, on this one */
     API_ROUTE_TASK,    /* on the host that runs "task" */
     API_ROUTE_ALL,     /* on every host; the answers are merged */
     API_ROUTE_OFFLINE, /* in the command, without botellad */

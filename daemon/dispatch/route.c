@@ -347,7 +347,7 @@ route_find(struct agent *agent, const struct api_verb *verb, json_t *args, unsig
         route_guest(routing);
     else if (verb->route == API_ROUTE_VOLUME)
         route_volume(routing);
-    else if (verb->route == API_ROUTE_HOST)
+    else if (verb->route == API_ROUTE_HOST && rpc_args_text(args, "host"))
         route_host(routing, json_text(args, "host"));
     else if (verb->route == API_ROUTE_TASK)
         route_task(routing);
