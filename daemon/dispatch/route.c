@@ -150,7 +150,16 @@ has_volume(const struct inventory_host *host, const char *volume)
     return told && !json_is_true(json_object_get(told, "lost"));
 }
 
-/* The caller has chosen the host. */
+/* Returns the host that the caller has chosen with --on, or NULL. */
+static const char *
+chosen_host(const struct routing *routing)
+{
+    const struct api_param *on = api_verb_param(routing->verb, "on");
+    bool is_host = on && on->value && strcmp(on->value, "HOST") == 0;
+    return is_host && routing->verb->route == API_ROUTE_GUEST ? rpc_args_text(routing->args, "on")
+                                                              : NULL;
+}
+
 static void
 send_to_chosen(struct routing *routing, const struct inventory_table *table, const char *name)
 {
@@ -198,8 +207,8 @@ guest_found(struct routing *routing, const struct inventory_table *table, const 
     json_object_set_new(routing->args, "volume", json_string(routing->route.volume));
     if (routing->verb->route == API_ROUTE_OWNER)
         find_owner(routing, table);
-    else if (rpc_args_text(routing->args, "on"))
-        send_to_chosen(routing, table, rpc_args_text(routing->args, "on"));
+    else if (chosen_host(routing))
+        send_to_chosen(routing, table, chosen_host(routing));
     else if (rpc_args_text(routing->args, "destination") && !routing->hops)
         send_to_both(routing, table, rpc_args_text(routing->args, "destination"));
     else
@@ -234,8 +243,8 @@ find_guest(void *arg)
             /* The inventory may be behind: the handler looks at the volumes itself. */
             if (only)
                 json_object_set_new(routing->args, "volume", json_string(volume));
-            if (rpc_args_text(routing->args, "on"))
-                route_host(routing, rpc_args_text(routing->args, "on"));
+            if (chosen_host(routing))
+                route_host(routing, chosen_host(routing));
             else
                 send_to(routing, NULL);
             return;
