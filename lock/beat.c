@@ -41,6 +41,7 @@ beat_tell_lost(struct lockspace *ls)
         ls->registering = false;
         guard_resume(ls->guard);
     }
+    guard_wake(ls->guard);
     guard_flushes_checked(ls->guard);
     guard_send_strays(ls->guard);
     log_err("lock: slot %u generation %u has lost its lease on the volume: %s", ls->self.slot, ls->self.generation, why);
@@ -58,21 +59,23 @@ beat_why(int error)
     }
 }
 
-/* Feeds the step and does what it says. */
-static void
-beat_feed(struct lockspace *ls, const struct beat_event *event)
+void
+ls_beat_feed(struct lockspace *ls, const struct beat_event *event)
 {
     static const enum lockspace_event news[] = {
         [BEAT_ACT_JOINED] = LOCKSPACE_HOST_JOINED, [BEAT_ACT_LEFT] = LOCKSPACE_HOST_LEFT,
         [BEAT_ACT_RECOVERED] = LOCKSPACE_RECOVERED_ELSEWHERE, [BEAT_ACT_LATE] = LOCKSPACE_HOST_LATE,
-        [BEAT_ACT_BACK] = LOCKSPACE_HOST_BACK,
+        [BEAT_ACT_BACK] = LOCKSPACE_HOST_BACK, [BEAT_ACT_SUSPENDED] = LOCKSPACE_SUSPENDED, [BEAT_ACT_RESUMED] = LOCKSPACE_RESUMED,
     };
     struct beat_action actions[BEAT_ACTIONS_MAX];
     pthread_mutex_lock(&ls->mutex);
     uint64_t now_ns = clock_now_ns();
     unsigned count = beat_step(&ls->beat, event, now_ns, actions);
-    if (!ls->read_only && !ls->beat.lost)
+    if (!ls->read_only && !ls->beat.lost) {
+        ls->outage.resumed_ns = ls->beat.resumed_ns;
+        ls->outage.suspended = ls->beat.suspended_ns != 0;      /* before the lease: see ls_rights() */
         ls->lease_end_ns = beat_lease_end_ns(&ls->beat);
+    }
     ls_tell_voice(ls);
     beat_view(&ls->beat, &ls->view);
     if (!ls->read_only) {
@@ -98,13 +101,26 @@ beat_feed(struct lockspace *ls, const struct beat_event *event)
             ls_event(ls, news[actions[i].act], actions[i].slot);
         if (actions[i].act == BEAT_ACT_RECOVERED)
             ls_caw_doubt(ls);
+        if (actions[i].act == BEAT_ACT_RESUMED)
+            guard_wake(ls->guard);
     }
 }
 
 static void
 beat_feed_simple(struct lockspace *ls, enum beat_event_kind kind)
 {
-    beat_feed(ls, &(struct beat_event){ .kind = kind });
+    ls_beat_feed(ls, &(struct beat_event){ .kind = kind });
+}
+
+/* Tells of a lease that has expired while the thread waits. */
+static void
+beat_look_at_lease(struct lockspace *ls)
+{
+    int rights = ls->read_only ? 0 : ls_rights(ls);
+    if (rights == -EAGAIN)
+        beat_feed_simple(ls, BEAT_EVENT_TICK);
+    else if (rights < 0)
+        beat_tell_lost(ls);
 }
 
 /* --- waiting without falling silent ------------------------------------------------------------------------------- */
@@ -148,8 +164,7 @@ ls_beat_run(struct lockspace *ls, struct lun_queue *queue, struct lun_io *io)
     while (!wait.done) {
         ls_wait(ls, &ls->beat_cond, beat_lease_left_ms(ls, 100));
         pthread_mutex_unlock(&ls->mutex);
-        if (!ls->read_only && lockspace_check(ls) < 0)
-            beat_tell_lost(ls);
+        beat_look_at_lease(ls);
         pthread_mutex_lock(&ls->mutex);
     }
     pthread_mutex_unlock(&ls->mutex);
@@ -249,7 +264,7 @@ beat_send_round(struct lockspace *ls)
 {
     const struct lock_geometry *g = &ls->geometry;
     /* The registering before may have taken longer than the lease, and the array that should refuse a late BEAT may have lost its power. */
-    bool renew = !ls->read_only && ls_fence_may_beat(ls) && lockspace_check(ls) == 0;
+    bool renew = !ls->read_only && ls_may_beat(ls) == 0;
     pthread_mutex_lock(&ls->mutex);
     ls->round++;
     ls->round_broke = false;
@@ -286,7 +301,7 @@ beat_take_renewal(struct lockspace *ls, struct ls_part *part)
     part->taken = true;
     if (part->result >= 0) {
         uint64_t start_ns = MUTATE(LEASE_FROM_END) ? part->end_ns : part->start_ns;
-        beat_feed(ls, &(struct beat_event){ .kind = BEAT_EVENT_RENEWED, .start_ns = start_ns });
+        ls_beat_feed(ls, &(struct beat_event){ .kind = BEAT_EVENT_RENEWED, .start_ns = start_ns });
         return;
     }
     if (part->result == BOT_ERESERVED && ls->geometry.fence == LOCK_FENCE_PR && !ls_fence_may_be_reset(ls))
@@ -363,8 +378,7 @@ static void
 beat_wait_round(struct lockspace *ls, uint64_t round_start_ns)
 {
     while (beat_go_on(ls, round_start_ns)) {
-        if (!ls->read_only && lockspace_check(ls) < 0)
-            beat_tell_lost(ls);
+        beat_look_at_lease(ls);
         pthread_mutex_lock(&ls->mutex);
         bool ready = false, pending = false;
         for (unsigned i = 0; i < LS_PARTS; i++) {
@@ -481,7 +495,7 @@ beat_take_round(struct lockspace *ls, unsigned count)
     if (good) {
         beat_decode_scan(ls, count, sights, beats);
         uint64_t start_ns = states->start_ns < blocks->start_ns ? states->start_ns : blocks->start_ns;
-        beat_feed(ls, &(struct beat_event){ .kind = BEAT_EVENT_SCANNED, .start_ns = start_ns, .sights = sights });
+        ls_beat_feed(ls, &(struct beat_event){ .kind = BEAT_EVENT_SCANNED, .start_ns = start_ns, .sights = sights });
     } else {
         beat_feed_simple(ls, BEAT_EVENT_SCAN_FAILED);
     }
@@ -490,7 +504,7 @@ beat_take_round(struct lockspace *ls, unsigned count)
     if (keys->used && keys->result >= 0 && reservation->result >= 0 && !ls->lost)
         ls_fence_check(ls, &keys->pr, &reservation->pr, ls->round_resets);
     guard_send_strays(ls->guard);
-    beat_tell_lun(ls, good && (!renew->used || renew->result >= 0));
+    beat_tell_lun(ls, good && (renew->used ? renew->result >= 0 : !ls->outage.suspended));
     for (unsigned i = 0; good && !ls->lost && !ls->read_only && i < ls->geometry.slot_count; i++)
         if (i != ls->self.slot)
             beat_hear(ls, &sights[i], &beats[i], i);
@@ -510,7 +524,7 @@ beat_take_words(struct lockspace *ls)
         pthread_mutex_unlock(&ls->mutex);
         /* Who has the slot next, perhaps another host, is not silent because the last one was. */
         if (word != LS_WORD_NONE && (same_life || MUTATE(WORD_OF_SLOT)))
-            beat_feed(ls, &(struct beat_event){ .kind = BEAT_EVENT_NETWORK, .slot = i, .silent_until_ns = until_ns });
+            ls_beat_feed(ls, &(struct beat_event){ .kind = BEAT_EVENT_NETWORK, .slot = i, .silent_until_ns = until_ns });
     }
 }
 
@@ -546,6 +560,8 @@ beat_round(struct lockspace *ls)
     bool beat_waits = !ls->read_only && !(renew->used && renew->result >= 0) && atomic_load(&ls->paths_due[1]);
     if (!alone && !ls->lost && !beat_waits)
         ls_paths_look(ls, ls->data);
+    if (!ls->read_only)
+        ls_outage_look(ls);
     if (atomic_exchange(&ls->pool_low, false)) {
         log_warn("lock: the array says that the pool below the LUN runs low");
         ls_event(ls, LOCKSPACE_POOL_LOW, ls->read_only ? LOCK_SLOT_NONE : ls->self.slot);

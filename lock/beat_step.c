@@ -122,7 +122,7 @@ bool
 beat_may_recover(const struct beat_state *state, unsigned slot, uint32_t generation, uint64_t now_ns)
 {
     const struct beat_config *config = &state->config;
-    if (state->lost || !beat_has_slot(state) || slot >= config->slot_count || slot == config->self.slot)
+    if (state->lost || state->suspended_ns || !beat_has_slot(state) || slot >= config->slot_count || slot == config->self.slot)
         return false;
     const struct beat_peer *peer = &state->peers[slot];
     if (!peer->seen || peer->state.generation != generation || peer->state.state == LOCK_SLOT_FREE)
@@ -134,6 +134,8 @@ beat_may_recover(const struct beat_state *state, unsigned slot, uint32_t generat
         return beat_recoverer_is_over(state, &peer->state);
     if (config->network_counts && peer->forced_generation == generation)
         return true;
+    if (peer->away && now_ns - state->resumed_ns < config->grace_ns && !MUTATE(NO_GRACE))
+        return false;
     uint64_t still_ns = beat_still_ns(state, peer);
     uint64_t good_ns = state->looked_ns > state->streak_since_ns ? state->looked_ns - state->streak_since_ns : 0;
     if (still_ns >= config->dead_ns && good_ns >= config->dead_ns)
@@ -212,8 +214,35 @@ beat_judge(struct beat_state *state, uint64_t now_ns, struct beat_out *out)
 static void
 beat_check_lease(struct beat_state *state, uint64_t now_ns, struct beat_out *out)
 {
-    if (beat_has_slot(state) && !state->lost && now_ns >= beat_lease_end_ns(state))
+    const struct beat_config *config = &state->config;
+    if (!beat_has_slot(state) || state->lost)
+        return;
+    bool expired = now_ns >= beat_lease_end_ns(state);
+    if (state->suspended_ns ? now_ns - state->suspended_ns >= config->suspend_ns : expired && config->suspend_ns == 0) {
         beat_lose(state, out, BOT_ELEASE);
+        return;
+    }
+    if (!expired || state->expired)
+        return;
+    state->expired = true;
+    state->lapses++;
+    state->lapsed_ns = now_ns;
+    for (unsigned i = 0; i < config->slot_count; i++)
+        state->peers[i].away = 2;               /* the first move that we see may be from before its own outage */
+    if (!state->suspended_ns)
+        beat_out(out, BEAT_ACT_SUSPENDED, config->self.slot, config->self.generation, 0);
+    state->suspended_ns = state->suspended_ns ? state->suspended_ns : now_ns;
+}
+
+static void
+beat_on_proven(struct beat_state *state, uint32_t lapse, uint64_t now_ns, struct beat_out *out)
+{
+    beat_check_lease(state, now_ns, out);
+    if (state->lost || !state->suspended_ns || state->expired || lapse != state->lapses)
+        return;
+    state->suspended_ns = 0;
+    state->resumed_ns = now_ns;
+    beat_out(out, BEAT_ACT_RESUMED, state->config.self.slot, state->config.self.generation, 0);
 }
 
 static void
@@ -224,6 +253,7 @@ beat_on_renewed(struct beat_state *state, uint64_t start_ns, uint64_t now_ns, st
         beat_check_lease(state, now_ns, out);   /* a renewal that ends after the lease comes too late */
     if (!state->lost && start_ns > state->lease_start_ns)
         state->lease_start_ns = start_ns;
+    state->expired = state->expired && now_ns >= beat_lease_end_ns(state);
 }
 
 /* Our own slot must be as we left it. */
@@ -293,6 +323,8 @@ static void
 beat_see_peer(struct beat_state *state, const struct beat_sight *sight, unsigned slot, uint64_t now_ns, struct beat_out *out)
 {
     struct beat_peer *peer = &state->peers[slot];
+    if (state->looked_ns > state->lapsed_ns && peer->away > 0 && sight->beat_valid && sight->beat_sequence > peer->sequence && peer->matches)
+        peer->away--;
     if (!sight->state_valid) {          /* the life that we know may go on all the same */
         if (peer->phase != BEAT_ABSENT)
             beat_see_beat(peer, sight, slot, now_ns, out);
@@ -369,6 +401,9 @@ beat_step(struct beat_state *state, const struct beat_event *event, uint64_t now
         assert(event->slot < LOCK_SLOTS_MAX);
         state->peers[event->slot].silent = event->silent_until_ns != 0;
         state->peers[event->slot].silent_until_ns = event->silent_until_ns;
+        break;
+    case BEAT_EVENT_PROVEN:
+        beat_on_proven(state, event->lapse, now_ns, &out);
         break;
     }
     beat_check_lease(state, now_ns, &out);

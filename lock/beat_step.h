@@ -15,7 +15,12 @@
  *      same work, each waits for its turn: by its rank among the living, and longer if it hears fewer than half of them (in
  *      a partition the larger party starts first).
  *
- *      ourselves:  JOINED --- lease runs out, fenced, slot in other hands ---> LOST, for ever
+ *      ourselves:  JOINED --- fenced, slot in other hands, or the lease expires and we may not wait ---> LOST, for ever
+ *                   |  ^                                                                                  ^
+ *     lease expires v  | renewed, and the slot is confirmed after that                                    |
+ *                 SUSPENDED --- fenced, slot in other hands, or we have waited for too long --------------'
+ *
+ *      While suspended we recover nobody.  After that, hosts that have not come back yet are spared for grace_ns.
  */
 #ifndef BOTELLA_LOCK_BEAT_STEP_H
 #define BOTELLA_LOCK_BEAT_STEP_H
@@ -28,7 +33,8 @@ struct beat_config {
     unsigned slot_count;
     struct lock_host self;              /* slot LOCK_SLOT_NONE: we only look (read-only) */
     uint32_t incarnation;
-    uint64_t beat_ns, suspect_ns, lease_ns, dead_ns, gap_ns;
+    uint64_t beat_ns, suspect_ns, lease_ns, dead_ns, gap_ns, grace_ns;
+    uint64_t suspend_ns;                /* how long we may stay suspended; 0: an expired lease is lost */
     bool network_counts;                /* late and silent is enough (fence = pr) */
 };
 
@@ -53,6 +59,7 @@ struct beat_peer {
     bool silent;                        /* the network says so */
     uint64_t silent_until_ns;           /* and that counts so long */
     uint64_t due_since_ns;
+    unsigned away;                      /* after our lease expired: its BEAT must move so often until it counts as back */
     uint32_t forced_generation;         /* an administrator wants this life to end; 0: none */
 };
 
@@ -60,6 +67,10 @@ struct beat_state {
     struct beat_config config;
     int lost;                           /* 0, or why we have no rights any more */
     uint64_t lease_start_ns;            /* start of the last good renewal */
+    uint64_t suspended_ns, resumed_ns;  /* since when; 0: we are not.  When the last suspension ended; 0: none has */
+    uint32_t lapses;                    /* how often the lease has expired */
+    uint64_t lapsed_ns;                 /* when it did last */
+    bool expired;                       /* and it was not renewed since */
     uint64_t streak_since_ns;           /* our own I/O is good since then */
     uint64_t scanned_ns, looked_ns;     /* end and start of the last good scan; 0: none yet */
     uint64_t whole_ns;                  /* start of the last one in which every STATE could be read; 0: none yet */
@@ -74,6 +85,7 @@ enum beat_event_kind {
     BEAT_EVENT_SCAN_FAILED,
     BEAT_EVENT_FENCED,          /* a write got RESERVATION CONFLICT, or our key is gone: error */
     BEAT_EVENT_NETWORK,         /* slot, silent_until_ns (0: it is heard) */
+    BEAT_EVENT_PROVEN,          /* lapse: our slot was confirmed after that expiry */
 };
 
 struct beat_event {
@@ -82,6 +94,7 @@ struct beat_event {
     const struct beat_sight *sights;
     unsigned slot;
     uint64_t silent_until_ns;
+    uint32_t lapse;
     int error;
 };
 
@@ -93,6 +106,8 @@ enum beat_act {
     BEAT_ACT_BACK,
     BEAT_ACT_RECOVER,           /* start recovery of (slot, generation), if not under way */
     BEAT_ACT_LOST,              /* error; once */
+    BEAT_ACT_SUSPENDED,
+    BEAT_ACT_RESUMED,
 };
 
 struct beat_action {

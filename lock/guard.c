@@ -10,14 +10,15 @@
  *                                                                  again: once more a little later.  So, too, if the kernel
  *                                                                  took a path that is not registered yet (paths.c)
  *
- * Reads need no copy on pr volumes and go straight down.  Writes are counted there, so that none is under way while our key is
+ * While the volume is suspended (outage.c) everything waits.  Otherwise:
+ * Reads go straight down on pr volumes.  Writes are counted there, so that none is under way while our key is
  * registered again (see fence.c); they wait until guard_resume().  A flush that was good after a reset is kept until it is known
  * that the array has not lost its power (see power.c); over a device of the kernel each one is (see proof.c).  So is a durable write where it is
  * two commands, the second one a flush: a good one does not tell what the array has lost between them.  On reserve6 volumes everything is
  * counted, so that a change of a lock can have the session for itself (see reserve6.c).  A thread brings back what
  * has to wait.
  */
-#include "lock/lockspace_private.h"
+#include "lock/guard_private.h"
 
 #include "base/clock.h"
 #include "base/mutate.h"
@@ -32,48 +33,20 @@
 #define GUARD_PATH_MS   20
 #define GUARD_POOL_MAX  256
 
-struct guard_io {
-    struct lun_io lower;
-    struct lun_io *upper;
-    struct guard *guard;
-    struct guard_io *next;
-    uint64_t due_ns;
-    uint64_t since_ns;              /* who asked for it waits since */
-    uint64_t stray_ns;              /* its outcome is unknown since */
-    uint64_t covers;                /* of what ends with a flush: ls_power_flush_covers() */
-    int good;                       /* the same, kept: its result, if it counts */
-    uint64_t look;                  /* the same, kept: good with a look of this number, or a later one (power.c) */
-    int refuse;                     /* 0, or the error */
-};
-
-struct guard {
-    struct lun_queue queue;
-    struct lun_queue *lower;
-    struct lockspace *ls;
-    bool reserve6;
-    struct proof *proof;            /* NULL: no reset passes unheard */
-    _Atomic uint64_t lands_until_ns;        /* a write whose outcome is unknown to who asked for it may land until then */
-    pthread_mutex_t mutex;          /* guards all below */
-    pthread_cond_t cond;            /* something waits, or ended */
-    unsigned in_flight;
-    _Atomic unsigned harmless;      /* of these: nothing that could do harm if it came late (guard_hold_kernel()) */
-    bool held, stop;
-    struct guard_io *waiting;       /* to be sent at due_ns, or on guard_resume() */
-    struct guard_io *flushes;       /* good, but there was a reset, or may have been: kept until it is known what it has cost (power.c) */
-    struct guard_io *strays;        /* writes that may land still: until due_ns, or, if that is 0, nobody knows how long */
-    struct guard_io *pool;
-    unsigned pool_count;
-    pthread_t thread;
-    bool thread_started;
-};
-
-/* Whether I/O may go down: who looks only has nothing to lose. */
+/* Whether I/O may go down, or -EAGAIN: later.  Who looks only has nothing to lose. */
 static int
 guard_rights(const struct lockspace *ls)
 {
     if (MUTATE(NO_GUARD))
         return 0;
-    return ls->read_only ? ls->lost : lockspace_check(ls);
+    return ls->read_only ? ls->lost : ls_rights(ls);
+}
+
+/* With the mutex: whether what waits must go on waiting. */
+static bool
+guard_is_closed(const struct guard *guard)
+{
+    return guard->held || (guard->ls->outage.suspended && !guard->ls->lost && !MUTATE(WRITES_SUSPENDED));
 }
 
 static struct guard_io *
@@ -130,7 +103,7 @@ guard_lands_until_ns(const struct guard *guard)
     return guard->lands_until_ns;
 }
 
-static void
+void
 guard_finish(struct guard_io *io, int result)
 {
     struct guard *guard = io->guard;
@@ -150,7 +123,7 @@ guard_refused(struct lun_io *lower, int result)
 }
 
 /* Completes 'io' with 'result' on the queue's thread. */
-static void
+void
 guard_refuse(struct guard_io *io, int result)
 {
     io->refuse = result;
@@ -158,7 +131,7 @@ guard_refuse(struct guard_io *io, int result)
     lun_submit(io->guard->lower, &io->lower);
 }
 
-static void
+void
 guard_wait(struct guard_io *io, uint64_t delay_ms)
 {
     struct guard *guard = io->guard;
@@ -305,6 +278,7 @@ guard_keep_stray(struct guard_io *io)
     assert(guard->in_flight > 0);
     guard->in_flight--;
     io->due_ns = MUTATE(STRAYS_AT_ONCE);
+    io->refuse = 0;
     io->stray_ns = clock_now_ns();
     io->next = guard->strays;
     guard->strays = io;
@@ -348,7 +322,7 @@ guard_take_stray(struct guard *guard)
     for (struct guard_io **at = &guard->strays; *at; at = &(*at)->next) {
         struct guard_io *io = *at;
         bool late = ls_stray_left_ms(ls, io->since_ns) == 0;
-        if (!over && !late && (io->due_ns == 0 || now_ns < io->due_ns || guard->held))
+        if (!over && !late && (io->due_ns == 0 || now_ns < io->due_ns || guard_is_closed(guard)))
             continue;
         if (over || late)
             io->refuse = ls->lost ? ls->lost : BOT_EUNKNOWN;
@@ -362,6 +336,7 @@ guard_take_stray(struct guard *guard)
 void
 guard_send_strays(struct guard *guard)
 {
+    guard_retry_failed(guard);
     for (struct guard_io *io; (io = guard_take_stray(guard));)
         if (io->refuse)
             guard_refuse(io, io->refuse);
@@ -374,7 +349,7 @@ static uint32_t
 guard_stray_timeout_ms(const struct guard_io *io)
 {
     const struct lockspace *ls = io->guard->ls;
-    uint32_t usual_ms = MAX_OF(ls->geometry.lease_ms, ls->lun->timeout_ms);
+    uint32_t usual_ms = MAX_OF(ls->geometry.fence == LOCK_FENCE_PR ? ls->geometry.lease_ms : 0, ls->lun->timeout_ms);
     uint64_t left_ms = ls_stray_left_ms(ls, io->since_ns);
     return left_ms == 0 ? 1 : left_ms < usual_ms ? (uint32_t)left_ms : usual_ms;
 }
@@ -398,6 +373,8 @@ guard_done(struct lun_io *lower, int result)
     if (guard_needs_flush(guard, lower))
         atomic_fetch_add(&guard->ls->power.ended, 1);
     if (result == BOT_EUNKNOWN && guard_keep_stray(io))
+        return;
+    if (result < 0 && guard_keep_failed(io, result))
         return;
     if (result == BOT_EATTENTION && !lower->once && !guard_is_harmless(lower->op)) {
         guard_wait(io, GUARD_PATH_MS);          /* over a path that is not registered */
@@ -436,10 +413,15 @@ guard_send(struct guard_io *io)
     io->lower.arg = io;
     /* The clock is looked at last. */
     int r = guard_rights(guard->ls);
+    if (r == -EAGAIN) {
+        guard_wait(io, GUARD_RETRY_MS);
+        return;
+    }
     if (r < 0) {
         guard_refuse(io, r);
         return;
     }
+    io->outages = guard->ls->outage.count;
     if (io->stray_ns)
         io->lower.timeout_ms = guard_stray_timeout_ms(io);
     if (guard_ends_with_flush(guard, &io->lower))
@@ -468,13 +450,18 @@ guard_submit(struct lun_queue *queue, struct lun_io *upper)
 {
     struct guard *guard = (struct guard *)queue;
     bool changes = guard_changes_something(upper->op);
-    if (!changes && !guard->reserve6 && guard_rights(guard->ls) == 0) {
+    int rights = changes || guard->reserve6 ? -EBUSY : guard_rights(guard->ls);
+    if (upper->op == LUN_NOTHING ? rights == 0 || rights == -EAGAIN : rights == 0 && !guard->ls->outage.retries) {
         lun_submit(guard->lower, upper);
         return;
     }
     struct guard_io *io;
     while (!(io = guard_get(guard, upper)))
         clock_sleep_ms(1);          /* no memory for a moment; it must not be completed from here */
+    if (rights == 0) {
+        guard_read(io);
+        return;
+    }
     pthread_mutex_lock(&guard->mutex);
     guard->in_flight++;
     bool wait = guard->held;
@@ -493,16 +480,17 @@ guard_thread(void *arg)
 {
     struct guard *guard = arg;
     pthread_mutex_lock(&guard->mutex);
-    while (!guard->stop || guard->waiting || guard->in_flight > 0) {     /* what is in flight may have to wait once more */
+    while (!guard->stop || guard->waiting || guard->in_flight > 0 || guard->reading > 0) {     /* what is in flight may have to wait once more */
         uint64_t now_ns = clock_now_ns();
         struct guard_io *io = guard->waiting;
-        if (io && !guard->held && (io->due_ns <= now_ns || guard->stop)) {
+        bool open = !guard_is_closed(guard);
+        if (io && open && (io->due_ns <= now_ns || guard->stop)) {
             guard->waiting = io->next;
             guard->in_flight++;
             pthread_mutex_unlock(&guard->mutex);
             guard_send(io);
             pthread_mutex_lock(&guard->mutex);
-        } else if (io && !guard->held) {
+        } else if (io && open) {
             pthread_mutex_unlock(&guard->mutex);
             clock_sleep_ms(1);
             pthread_mutex_lock(&guard->mutex);
@@ -566,6 +554,13 @@ guard_is_idle(struct guard *guard)
 {
     SCOPED_LOCK(&guard->mutex);
     return guard->in_flight == 0;
+}
+
+void
+guard_wake(struct guard *guard)
+{
+    SCOPED_LOCK(&guard->mutex);
+    pthread_cond_broadcast(&guard->cond);
 }
 
 void

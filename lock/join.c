@@ -484,7 +484,7 @@ join_init_beat(struct join *j)
         .slot_count = g->slot_count, .self = ls->self, .incarnation = ls->incarnation,
         .beat_ns = g->beat_interval_ms * NS_PER_MS, .suspect_ns = g->suspect_ms * NS_PER_MS,
         .lease_ns = g->lease_ms * NS_PER_MS, .dead_ns = lock_dead_ms(g) * NS_PER_MS, .gap_ns = lock_gap_ms(g) * NS_PER_MS,
-        .network_counts = g->fence == LOCK_FENCE_PR,
+        .grace_ns = lock_grace_ms(g) * NS_PER_MS, .network_counts = g->fence == LOCK_FENCE_PR,
     };
     beat_init(&ls->beat, &config, j->lease_start_ns);
     if (!ls->read_only) {

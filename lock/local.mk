@@ -5,13 +5,14 @@ lock_liblock_a_SOURCES = \
 	lock/beat_step.c lock/beat_step.h \
 	lock/caw_watch.c \
 	lock/fence.c \
-	lock/guard.c \
+	lock/guard.c lock/guard_private.h lock/guard_retry.c \
 	lock/heir.c \
 	lock/join.c \
 	lock/life.h \
 	lock/locks.c \
 	lock/netlease.c lock/netlease.h \
 	lock/lockspace.c lock/lockspace.h lock/lockspace_private.h \
+	lock/outage.c \
 	lock/paths.c \
 	lock/power.c \
 	lock/proof.c \

@@ -69,8 +69,10 @@ locks_run(struct lockspace *ls, struct take_state *take)
 {
     struct take_event event = { .kind = TAKE_BEGIN };
     struct lock_record seen;
+    uint64_t lease_ns = ls->geometry.lease_ms * NS_PER_MS;
     for (;;) {
         struct lock_view view;
+        take->deadline_ns = ls_outage_since_ns(ls, take->deadline_ns - lease_ns) + lease_ns;
         pthread_mutex_lock(&ls->mutex);
         view = ls->view;
         pthread_mutex_unlock(&ls->mutex);

@@ -136,7 +136,7 @@ lockspace_check(const struct lockspace *ls)
         return lost;
     if (ls->read_only)
         return -EROFS;
-    if (clock_now_ns() < ls->lease_end_ns)
+    if (ls->outage.suspends || clock_now_ns() < ls->lease_end_ns)
         return 0;
     if (MUTATE(LEASE_COMES_BACK))
         return BOT_ELEASE;
@@ -156,7 +156,7 @@ uint64_t
 lockspace_confirmed(const struct lockspace *ls)
 {
     bool whole = !ls->registering && !ls->paths_down[0] && !ls->paths_down[1] && !ls->paths_back[0] && !ls->paths_back[1];
-    return whole && lockspace_shuts_out(ls) && lockspace_check(ls) == 0 ? atomic_load(&ls->confirmed) : 0;
+    return whole && lockspace_shuts_out(ls) && ls_rights(ls) == 0 ? atomic_load(&ls->confirmed) : 0;
 }
 
 bool
@@ -268,6 +268,12 @@ lockspace_set_journal(struct lockspace *ls, uint64_t offset, uint64_t bytes)
 }
 
 int
+ls_touch_state(struct lockspace *ls)
+{
+    return own_write(ls, own_begin(ls));
+}
+
+int
 ls_keep_key(struct lockspace *ls, bool keeps_key)
 {
     struct slot_state state = own_begin(ls);
@@ -285,7 +291,7 @@ void
 ls_tell_voice(struct lockspace *ls)
 {
     uint64_t silent = 0;
-    if (ls->read_only || ls->lost || !ls->ops.voice)
+    if (ls->read_only || ls->lost || ls->outage.suspended || !ls->ops.voice)
         return;
     for (unsigned i = 0; i < ls->geometry.slot_count; i++)
         silent |= (uint64_t)(ls->words[i] == LS_WORD_SILENT) << i;
@@ -329,7 +335,7 @@ lockspace_network_ends(struct lockspace *ls)
 uint64_t
 lockspace_absent_until_ns(struct lockspace *ls, const uint8_t host_uuid[16])
 {
-    if (lockspace_check(ls) < 0)
+    if (ls_rights(ls) < 0)
         return 0;
     SCOPED_LOCK(&ls->mutex);
     for (unsigned i = 0; i < ls->geometry.slot_count; i++) {
@@ -403,6 +409,10 @@ ls_leave_slot(struct lockspace *ls)
     int r = lockspace_check(ls);
     if (r == 0)
         r = ls_change_state(ls, &ls->own, &state, &now);
+    if (r == BOT_ESTALE && own_is(ls, &now)) {
+        const struct slot_state old = now;
+        r = ls_change_state(ls, &old, &state, &now);
+    }
     if (r < 0) {
         log_warn("lock: slot %u could not be freed (%s): another host will recover it", ls->self.slot, bot_strerror(r));
         return;
@@ -422,10 +432,12 @@ static void
 ls_end(struct lockspace *ls, bool leave_slot)
 {
     assert(ls->magic == LS_MAGIC);
+    ls_outage_end(ls);
     if (leave_slot && !ls->read_only && ls->guard)
         ls_wait_landed(ls);             /* while the heartbeat goes on */
     ls_recovery_stop(ls);
     ls_beat_stop(ls);
+    ls_outage_close(ls);
     if (leave_slot && !ls->read_only && ls->self.slot != LOCK_SLOT_NONE && !ls->lost)
         ls_leave_slot(ls);
     guard_close(ls->guard);

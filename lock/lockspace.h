@@ -8,7 +8,7 @@
  *
  * Every write to the volume goes through lockspace_queue(), a guard on top of the LUN's data queue: once the lease has run
  * out, or the array has answered RESERVATION CONFLICT, it lets nothing through any more (BOT_ELEASE, BOT_EFENCED) and
- * ops->lost() is called.
+ * ops->lost() is called.  After lockspace_ride_through() an expired lease only makes I/O wait.
  *
  * Threads: all functions may be called from any thread but those of ops callbacks, unless said otherwise.  ops callbacks
  * come on the lockspace's own threads.
@@ -81,6 +81,8 @@ enum lockspace_event {
     LOCKSPACE_CAW_BROKEN,           /* the array's compare-and-write is not atomic any more: nothing is taken over (BOT_ECAW) */
     LOCKSPACE_CAW_SOUND,            /* it is again: the array was restarted */
     LOCKSPACE_POOL_LOW,             /* the array says that the pool below the LUN runs low */
+    LOCKSPACE_SUSPENDED,            /* our lease has expired; I/O waits (lockspace_ride_through()) */
+    LOCKSPACE_RESUMED,              /* nobody has recovered us meanwhile; I/O goes on */
 };
 
 struct netlease_voice;
@@ -148,8 +150,25 @@ uint32_t lockspace_incarnation(const struct lockspace *ls);
 /* The first incarnation of those that went on with what the one before had (lockspace_options.ended); ours, if none did. */
 uint32_t lockspace_since(const struct lockspace *ls);
 
-/* 0 while we may write; BOT_EFENCED, BOT_ELEASE, -ENODEV once we may not; -EROFS if we joined read-only.  Cheap (one clock read); from any thread. */
+/* 0 while we may write or are suspended; BOT_EFENCED, BOT_ELEASE, -ENODEV once we may not; -EROFS if we joined read-only.
+ * Cheap (one clock read); from any thread. */
 int lockspace_check(const struct lockspace *ls) BOT_CHECK_RESULT;
+
+#define LOCKSPACE_FOREVER UINT64_MAX
+
+/*
+ * From now on I/O that fails in a storage outage is retried.  With fence = pr an expired lease also suspends the volume, for up to 'limit_ms',
+ * instead of losing it (outage.c).  0, as after joining: neither; a suspended volume is lost at once.  Does not block.
+ */
+void lockspace_ride_through(struct lockspace *ls, uint64_t limit_ms);
+/* Cheap; from any thread. */
+bool lockspace_is_suspended(const struct lockspace *ls);
+/* Returns when the volume is not suspended: resumed, or lost.  Not from a completion. */
+void lockspace_wait_resumed(struct lockspace *ls);
+/* When a wait of 'timeout_ms' for another host ends that began at 'since_ms' of clock_now_ms().  A suspension restarts it. */
+uint64_t lockspace_deadline_ms(const struct lockspace *ls, uint64_t since_ms, uint64_t timeout_ms);
+/* Ends our rights; 'error' and 'why', a constant, go to ops->lost(). */
+void lockspace_give_up(struct lockspace *ls, int error, const char *why);
 
 /* Whether no write or UNMAP of this host can land any more whose outcome was told to be unknown (timeouts.h, 11).  As long as one can no place
  * that it may have been for is put to another use.  Cheap; from any thread. */

@@ -8,6 +8,7 @@
  *      recovery.c   thread "recover": carries recover_step() out
  *      locks.c      carries take_step() out
  *      guard.c      the queue that everybody else writes through
+ *      outage.c     suspends the volume while the LUN is unreachable, and resumes it
  *      fence.c      persistent reservations
  *      paths.c      paths that are lost, come back, or are removed
  *      power.c      whether the array has lost what it had confirmed
@@ -178,6 +179,19 @@ struct lockspace {
         _Atomic uint64_t looks, good;   /* so many looks began; the last of them that found nothing, or told */
     } power;
 
+    struct {
+        _Atomic bool retries, suspends; /* lockspace_ride_through() */
+        _Atomic bool suspended;         /* as the beat step says */
+        _Atomic uint64_t resumed_ns;    /* 0: never */
+        _Atomic uint64_t good_ns;       /* start of the last good renewal outside a suspension */
+        _Atomic uint32_t count;         /* outages that have ended, however short */
+        bool failing, thread_started;   /* the beat thread's: one is under way */
+        uint64_t stuck_ns;              /* the same: since when it cannot end; 0: it can */
+        bool proving;                   /* with the mutex: the thread confirms our slot after this expiry; the last one that it has */
+        uint32_t proves, proven;
+        pthread_t thread;
+    } outage;
+
     pthread_mutex_t reserve6;           /* one change at a time; the beat thread holds it during a round, on reserve6 */
     _Atomic bool beat_waits;            /* the beat thread wants it: it comes first */
     bool hanging;                       /* with 'reserve6': a write of a change may still land: the LUN must stay reserved */
@@ -241,6 +255,8 @@ void ls_slot_info(const struct lockspace *ls, const struct slot_state *state, co
 void ls_wait(struct lockspace *ls, pthread_cond_t *cond, uint64_t ms);
 /* Writes into our STATE whether our registration has to outlive us, so that a restarted daemon, or who recovers us, knows. */
 int ls_keep_key(struct lockspace *ls, bool keeps_key) BOT_CHECK_RESULT;
+/* Changes only the token of our STATE: 0 proves that the slot is ours, and that the array takes our writes. */
+int ls_touch_state(struct lockspace *ls) BOT_CHECK_RESULT;
 /* Sleeps; ends early when stopped or lost. */
 void ls_sleep(struct lockspace *ls, uint64_t ms);
 /* Before others may have what a lock of ours protects: waits until nothing lands any more whose outcome is unknown by now. */
@@ -290,6 +306,8 @@ void ls_scan_again(struct ls_lost *lost, unsigned place);
 
 int ls_beat_start(struct lockspace *ls) BOT_CHECK_RESULT;
 void ls_beat_stop(struct lockspace *ls);
+/* For the beat thread: feeds the step and does what it says. */
+void ls_beat_feed(struct lockspace *ls, const struct beat_event *event);
 /* A round now. */
 void ls_beat_kick(struct lockspace *ls);
 /* The array was reset: it may have forgotten registrations, and what was not flushed. */
@@ -300,6 +318,20 @@ void ls_queue_event_beat(void *arg, enum lun_event event, unsigned path);
 void ls_beat_fill(struct lockspace *ls, struct slot_beat *ret_beat);
 /* As lun_run(), for the beat thread: gives up after half the time of a beat's I/O, and tells of a lease that runs out meanwhile. */
 int ls_beat_run(struct lockspace *ls, struct lun_queue *queue, struct lun_io *io) BOT_CHECK_RESULT;
+
+/* --- outage.c ----------------------------------------------------------------------------------------------------- */
+
+/* As lockspace_check(), but -EAGAIN while the volume is suspended. */
+int ls_rights(const struct lockspace *ls) BOT_CHECK_RESULT;
+/* For the beat thread: 0 if our BEAT may be written now. */
+int ls_may_beat(struct lockspace *ls) BOT_CHECK_RESULT;
+/* From when a wait counts that began at 'since_ns': a suspension restarts it. */
+uint64_t ls_outage_since_ns(const struct lockspace *ls, uint64_t since_ns);
+/* For the beat thread, after each round: takes the next step towards resuming. */
+void ls_outage_look(struct lockspace *ls);
+/* Before the threads are stopped: nothing waits for the LUN any more.  And after that. */
+void ls_outage_end(struct lockspace *ls);
+void ls_outage_close(struct lockspace *ls);
 
 /* --- recovery.c --------------------------------------------------------------------------------------------------- */
 
@@ -409,6 +441,8 @@ void ls_path_event(struct lockspace *ls, unsigned which, enum lun_event event, u
 /* Paths of 'queue' came back: registers there, looks at our STATE, lets writes pass.  Those for heartbeats come first: what they tell must
  * come before other registrations (power.c). */
 void ls_paths_look(struct lockspace *ls, const struct lun_queue *queue);
+/* Whether a path of the heartbeat's queue is in use. */
+bool ls_paths_can_beat(const struct lockspace *ls);
 
 /* --- reach.c ------------------------------------------------------------------------------------------------------ */
 
@@ -426,6 +460,8 @@ void ls_reach_look(struct lockspace *ls);
 bool ls_power_is_watched(const struct lockspace *ls);
 /* Whether all resets seen so far have been looked at. */
 bool ls_power_is_checked(const struct lockspace *ls);
+/* The same, nothing is doubted, and other hosts know what we know. */
+bool ls_power_is_settled(const struct lockspace *ls);
 /* Whether a reset of the array may pass unheard: a device of the kernel. */
 bool ls_power_is_silent(const struct lockspace *ls);
 /* A look at what the array knows begins, and gets a number; it has ended, and what it found is known.  A flush that had ended when look n
@@ -516,6 +552,12 @@ int guard_hold(struct guard *guard, uint64_t timeout_ms) BOT_CHECK_RESULT;
  * late. */
 int guard_hold_kernel(struct guard *guard, uint64_t timeout_ms) BOT_CHECK_RESULT;
 void guard_resume(struct guard *guard);
+/* A suspension has ended. */
+void guard_wake(struct guard *guard);
+/* Sends again what failed in an outage that is over; reports other failures. */
+void guard_retry_failed(struct guard *guard);
+/* If new logins have ended all in-doubt writes, they are due to be sent again. */
+void guard_settle_strays(struct guard *guard);
 /* Lets nothing down from now on until guard_resume(), without waiting. */
 void guard_stop(struct guard *guard);
 /* Whether nothing that changes something is in flight. */

@@ -285,3 +285,10 @@ ls_paths_look(struct lockspace *ls, const struct lun_queue *queue)
     if (hold)
         paths_go_on(ls);
 }
+
+bool
+ls_paths_can_beat(const struct lockspace *ls)
+{
+    unsigned paths = ls->lun->info.path_count > 0 ? ls->lun->info.path_count : 1;
+    return (unsigned)__builtin_popcount(ls->paths_down[1]) < paths;
+}

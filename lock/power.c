@@ -240,9 +240,7 @@ power_tell(struct lockspace *ls, ls_runner *run)
 {
     uint32_t resets = atomic_load(&ls->resets);
     struct slot_beat beat;
-    if (!ls_fence_may_beat(ls))
-        return BOT_EATTENTION;
-    int rights = lockspace_check(ls);       /* last: it may have stood still */
+    int rights = ls_may_beat(ls);           /* last: it may have stood still */
     if (rights < 0)
         return rights;
     pthread_mutex_lock(&ls->mutex);
@@ -293,18 +291,10 @@ power_is_looked_at(const struct lockspace *ls)
     return ls->power.known && !ls->power.doubted && ls_power_is_checked(ls);
 }
 
-static bool
-power_is_settled(const struct lockspace *ls)
+bool
+ls_power_is_settled(const struct lockspace *ls)
 {
     return power_is_looked_at(ls) && !ls->power.untold;
-}
-
-/* Whether our BEAT can be written: not before one path of its queue is registered. */
-static bool
-power_can_tell(const struct lockspace *ls)
-{
-    unsigned paths = ls->lun->info.path_count > 0 ? ls->lun->info.path_count : 1;
-    return (unsigned)__builtin_popcount(ls->paths_down[1]) < paths;
 }
 
 /* Whether a member would take the number that it finds for one of before the loss, if we made it grow now. */
@@ -363,21 +353,21 @@ ls_power_before_key(struct lockspace *ls, ls_runner *run)
 {
     if (!ls_power_is_watched(ls))
         return 0;
-    int r = power_is_settled(ls) ? power_ask(ls, run) : 0;
+    int r = ls_power_is_settled(ls) ? power_ask(ls, run) : 0;
     if (r < 0 && r != BOT_EATTENTION)
         return r;
-    if (power_is_settled(ls))
+    if (ls_power_is_settled(ls))
         return 0;
     if (run == ls_beat_run)             /* ls_power_look() comes first, in the next round */
-        return power_is_looked_at(ls) && !power_can_tell(ls) ? 0 : BOT_EATTENTION;
+        return power_is_looked_at(ls) && !ls_paths_can_beat(ls) ? 0 : BOT_EATTENTION;
     if (!ls->beat_started)
         return power_wait(ls);
     uint64_t until_ns = clock_now_ns() + ls->geometry.suspect_ms * NS_PER_MS;
-    while (!power_is_settled(ls) && !ls->stop && !ls->lost && clock_now_ns() < until_ns) {
+    while (!ls_power_is_settled(ls) && !ls->stop && !ls->lost && clock_now_ns() < until_ns) {
         ls_beat_kick(ls);
         ls_sleep(ls, ls->geometry.beat_interval_ms / 4);
     }
-    return power_is_settled(ls) ? 0 : BOT_EATTENTION;
+    return ls_power_is_settled(ls) ? 0 : BOT_EATTENTION;
 }
 
 void
@@ -423,7 +413,7 @@ power_took_key(struct lockspace *ls)
 int
 ls_power_tell(struct lockspace *ls)
 {
-    if (!ls->power.untold || !power_can_tell(ls))
+    if (!ls->power.untold || !ls_paths_can_beat(ls))
         return 0;
     int r = power_tell(ls, ls_beat_run);
     ls->power.untold = r < 0 && r != BOT_ERESERVED;         /* a reservation that shuts us out: others have told, and gone on */

@@ -248,6 +248,8 @@ recovery_run(struct lockspace *ls, struct lock_host victim)
             ls_sleep(ls, action.delay_ms);
         if (ls->lost || ls->stop)
             return ls->lost ? ls->lost : -ESHUTDOWN;
+        if (lockspace_is_suspended(ls))
+            return BOT_EREFUSED;
         event = recovery_do(ls, &s, &action, &seen);
     }
 }

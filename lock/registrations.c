@@ -201,7 +201,7 @@ lockspace_forget_key(struct lockspace *ls, uint64_t key)
     uint64_t keys[LUN_PR_KEYS_MAX];
     if (ls->read_only || ls->geometry.fence != LOCK_FENCE_PR)
         return -EOPNOTSUPP;
-    int r = lockspace_check(ls);
+    int r = ls_rights(ls);
     int count = r < 0 ? r : ls_fence_keys(ls, keys, ls_fence_wait);
     if (count < 0)
         return count;

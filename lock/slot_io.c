@@ -148,7 +148,7 @@ caw_wait_for_beat(struct lockspace *ls)
             break;
         ls_sleep(ls, PLACE_RETRY_MS);
     }
-    return r;
+    return r < 0 ? r : ls->beat_started ? ls->lost : 0;
 }
 
 int

@@ -18,7 +18,7 @@
  * What the array had let in before is over when PREEMPT AND ABORT returns, or after fence_wait_ms, as the probe found.  Where it found that only
  * a LUN RESET helps there is none, as that meets what all hosts have under way: there LOCK_DRAIN_MS pass (timeouts.h, 10).
  *
- * Failure modes: what fails is tried again with the next beat; without heartbeats the lease ends, and strays with it; one that gets lost
+ * Failure modes: what fails is tried again with the next beat; strays wait while the volume is suspended, and end with our rights; one that gets lost
  * again and again, or for which the array does not do all that, is told to be unknown in time for who waits for it (LOCK_GUEST_PATIENCE_MS).
  *
  * Not where time fences: nothing can be taken from a path there.  Nor where the kernel chooses the path (block devices): it may send a write again
@@ -45,7 +45,7 @@ stray_wait_ms(const struct lockspace *ls, bool doubt)
 uint64_t
 ls_stray_left_ms(const struct lockspace *ls, uint64_t since_ns)
 {
-    uint64_t spent_ms = (clock_now_ns() - since_ns) / NS_PER_MS;
+    uint64_t start_ns = ls_outage_since_ns(ls, since_ns), spent_ms = (clock_now_ns() - start_ns) / NS_PER_MS;
     return spent_ms < ls->patience_ms ? ls->patience_ms - spent_ms : 0;
 }
 
@@ -111,7 +111,11 @@ void
 ls_stray_look(struct lockspace *ls)
 {
     uint64_t quarter_ns = ls->geometry.lease_ms / 4 * NS_PER_MS;       /* others follow from the same path: they would be waited for */
+    guard_settle_strays(ls->guard);
     if (ls->registering || ls->lost || !guard_has_strays(ls->guard, quarter_ns))
+        return;
+    uint64_t resumed_ns = ls_outage_since_ns(ls, 0);
+    if (resumed_ns && clock_now_ns() - resumed_ns < quarter_ns)        /* the other paths are about to log in */
         return;
     log_warn("lock: in-doubt writes on a failed path: telling the array to refuse them");
     ls_fence_stop_writes(ls);

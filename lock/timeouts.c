@@ -137,3 +137,9 @@ lock_geometry_check(const struct lock_geometry *geometry, char *why, size_t why_
         snprintf(why, why_size, "%s", wrong);
     return -EINVAL;
 }
+
+uint32_t
+lock_grace_ms(const struct lock_geometry *geometry)
+{
+    return 3 * geometry->lease_ms < LOCK_GRACE_MAX_MS ? 3 * geometry->lease_ms : LOCK_GRACE_MAX_MS;
+}

@@ -25,9 +25,9 @@
  *
  *    The guard on the data queue reads the clock (CLOCK_BOOTTIME: it goes on while the machine sleeps) at every write and
  *    lets it through only before t0 + L.  t0 is taken before the renewal is submitted, so it is not later than the moment at
- *    which anybody could see the renewal.  A renewal whose end is reported after t0 + L comes too late: a lease that has run
- *    out once never comes back (the host stops its guests and joins again in a new generation).  Without this rule an observer
- *    that read the BEAT just before the late renewal landed would be wrong.
+ *    which anybody could see the renewal.  A renewal whose end is reported after t0 + L comes too late: an observer
+ *    may have read the BEAT just before it landed.  With fence = time the volume is lost then.  With fence = pr it is suspended
+ *    until the host has confirmed its slot by compare-and-write (outage.c).
  *
  * 2. Who counts D has waited longer than L.
  *
@@ -87,11 +87,12 @@
  *
  * 6. How long a hiccup of the array may last.
  *
- *    A host survives an outage of its LUN of up to L - B - (duration of one renewal).  A renewal that hangs is given up after
- *    T = L/4, so that at least two more can be tried in time.  `safe` outlives the fail-over of an array's controller of
- *    up to 15 s; there is no profile for one that takes longer.  With fence = pr data is tried for L, so that guests
- *    notice nothing but a pause: what is still under way then meets the array's refusal.  (With fence = time it must end in
- *    LOCK_IO_TIMEOUT_MS, see 5, and guests get an error after that.)
+ *    Without a suspension a host survives an outage of its LUN of up to L - B - (duration of one renewal).  A renewal that hangs
+ *    is given up after T = L/4, so that at least two more can be tried in time.  Data is tried for L with fence = pr, and for
+ *    LOCK_IO_TIMEOUT_MS with fence = time (5); what fails in an outage is retried (guard_retry.c).
+ *
+ *    With fence = pr a longer outage suspends the volume.  After it a host spares the others that are not back yet for 3 L, at
+ *    most LOCK_GRACE_MAX_MS.  That is for availability only: no promise depends on it.
  *
  * 7. How long guests wait.
  *
@@ -168,6 +169,7 @@
 #define LOCK_BEAT_MAX_MS        5000
 #define LOCK_LEASE_MAX_MS       45000
 #define LOCK_GUEST_PATIENCE_MS  70000
+#define LOCK_GRACE_MAX_MS       30000
 #define LOCK_REPLAY_BUDGET_MS   5000    /* fencing and replay, with room to spare (target: 1 s) */
 #ifndef LOCK_DRAIN_MS                   /* the simulator's arrays are faster */
 #define LOCK_DRAIN_MS           15000   /* an array that lets nothing more in is through with what it had let in: see 10 */
@@ -192,6 +194,9 @@ uint32_t lock_fence_wait_min_ms(const struct lock_geometry *geometry);
 
 /* How long a write may land after its outcome was reported as unknown: see 11. */
 uint32_t lock_landing_ms(const struct lock_geometry *geometry);
+
+/* How long hosts are spared that have not come back after an outage: see 6. */
+uint32_t lock_grace_ms(const struct lock_geometry *geometry);
 
 /* D, G and T above. */
 uint32_t lock_dead_ms(const struct lock_geometry *geometry);

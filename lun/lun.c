@@ -218,6 +218,12 @@ lun_path_allow(struct lun_queue *queue, unsigned path, bool allow)
     return queue->ops->path_allow(queue, path, allow);
 }
 
+bool
+lun_has_doubts(struct lun_queue *queue)
+{
+    return !queue->ops->has_doubts || queue->ops->has_doubts(queue);
+}
+
 uint32_t
 lun_late_keys(struct lun_queue *queue)
 {

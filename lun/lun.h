@@ -193,6 +193,7 @@ struct lun_ops {
     void (*submit)(struct lun_queue *queue, struct lun_io *io);
     int (*path_allow)(struct lun_queue *queue, unsigned path, bool allow);
     uint32_t (*late_keys)(struct lun_queue *queue);                     /* NULL: none ever is */
+    bool (*has_doubts)(struct lun_queue *queue);                        /* NULL: it cannot tell */
     int (*watch)(struct lun_queue *queue, struct lun_watch *watch);     /* NULL: cannot */
     int (*expel)(struct lun *lun, const char *host_id, const struct lun_portals *portals);      /* NULL: cannot */
     /* Waits for what is in flight (at most its time-outs), then frees. */
@@ -282,6 +283,10 @@ int lun_path_allow(struct lun_queue *queue, unsigned path, bool allow) BOT_CHECK
  * keeps the command for as long as it pleases.  What is written meanwhile could land behind it, though this host was fenced before: only
  * what is written 'once' keeps to a path that is registered. */
 uint32_t lun_late_keys(struct lun_queue *queue);
+
+/* Whether a plain write or UNMAP that has ended with BOT_EUNKNOWN may still land.  False once new logins have ended the sessions of all of them;
+ * always true where the backend cannot tell. */
+bool lun_has_doubts(struct lun_queue *queue);
 
 /* For so long after its login no session that has registered a key carries a compare-and-write (lun/iscsi/iscsi_guard.c). */
 #define LUN_CAW_QUIET_MS 1500

@@ -508,12 +508,15 @@ client_event(void *arg, enum lockspace_event event, unsigned slot, uint64_t now_
         [LOCKSPACE_HOST_BACK] = "is back", [LOCKSPACE_FENCE_BEGIN] = "is being fenced", [LOCKSPACE_FENCED] = "is fenced",
         [LOCKSPACE_REPLAYED] = "is replayed", [LOCKSPACE_RECOVERED] = "is recovered",
         [LOCKSPACE_RECOVERED_ELSEWHERE] = "is recovered elsewhere", [LOCKSPACE_LUN_LOST] = "LUN lost", [LOCKSPACE_LUN_BACK] = "LUN back",
+        [LOCKSPACE_SUSPENDED] = "is suspended", [LOCKSPACE_RESUMED] = "has resumed",
     };
     struct client *c = arg;
     (void)now_ns;
     TRACE("host %u sees: slot %u %s", c->host, slot, names[event]);
     if (event == LOCKSPACE_FENCE_BEGIN)
         oracle_fences(c->host, slot);
+    if (event == LOCKSPACE_SUSPENDED || event == LOCKSPACE_RESUMED)
+        oracle_suspended(c->host, event == LOCKSPACE_SUSPENDED);
     failover_volume_event(c->host, event, slot);
 }
 
@@ -590,6 +593,8 @@ client_main(void *arg)
     TRACE("host %u has joined: slot %u generation %u incarnation %u", c->host, c->ls->self.slot, c->ls->self.generation,
           c->ls->incarnation);
     oracle_joined(c->host);
+    if (sim.config.ride_through)
+        lockspace_ride_through(c->ls, LOCKSPACE_FOREVER);
     /* What the last daemon held and we know nothing of. */
     for (unsigned i = 0; c->ls->incarnation > 1 && i < sim.config.locks; i++)
         if (!client_is_over(c))

@@ -146,6 +146,8 @@ failover_volume_event(unsigned host, enum lockspace_event event, unsigned slot)
 {
     if (event == LOCKSPACE_LUN_LOST || event == LOCKSPACE_LUN_BACK || event == LOCKSPACE_CAW_BROKEN || event == LOCKSPACE_CAW_SOUND)
         return;
+    if (event == LOCKSPACE_SUSPENDED || event == LOCKSPACE_RESUMED)
+        return;
     keeper_get(host, &(struct letter){ .news = N_EVENT, .volume = fiber_context(), .event = event, .slot = slot,
                                        .seen = slot_seen(client_lockspace(host), slot) });
 }

@@ -69,7 +69,7 @@ bool
 oracle_has_rights(unsigned host)
 {
     const struct lockspace *ls = oracle->leases[host].ls ? *oracle->leases[host].ls : NULL;
-    return ls && ls->lost == 0 && ls->beat_started && sim_local_ns(&sim.hosts[host]) < ls->lease_end_ns;
+    return ls && ls->lost == 0 && ls->beat_started && !ls->outage.suspended && sim_local_ns(&sim.hosts[host]) < ls->lease_end_ns;
 }
 
 /* --- STATE ---------------------------------------------------------------------------------------------------------- */
@@ -93,6 +93,8 @@ oracle_check_told(void *arg, uint64_t value)
     const struct lockspace *ls = lease->ls ? *lease->ls : NULL;
     if (!sim.hosts[host].up || oracle_about(host, oracle_self(host)) != value || lease->told_lost || !ls || ls->stop || oracle_is_member(host))
         return;
+    if (lease->suspended)
+        return;                         /* its guests are paused; it finds out when it has the LUN */
     /* Who joins has nothing yet that could be told; or it stood still since it was asked first. */
     uint64_t due_ns = (lease->joined ? sim.hosts[host].frozen_until_ns : fiber_now_ns()) + TELLING_NS;
     if (due_ns <= fiber_now_ns())
@@ -216,6 +218,11 @@ oracle_state_written(const struct array_task *task, unsigned slot, const uint8_t
     bool taken = old->state == LOCK_SLOT_ACTIVE && new.state == LOCK_SLOT_RECOVERING;
     if (new.generation != old->generation || new.incarnation != old->incarnation)
         verdict_life(slot);
+    if (new.state == LOCK_SLOT_ACTIVE) {
+        struct oracle_lease *lease = &oracle->leases[task->sender.host];
+        lease->lapsed_ns = 0;
+        lease->must_not_resume = lease->power_lost;
+    }
     if (new.state == LOCK_SLOT_ACTIVE)
         oracle->lived[slot][task->sender.host] = new.generation;
     if (new.generation > oracle->freed[slot])
@@ -436,6 +443,8 @@ oracle_written(const struct array_task *task, unsigned place)
 void
 oracle_power_lost(void)
 {
+    for (unsigned i = 0; i < sim.config.hosts; i++)
+        oracle->leases[i].power_lost = oracle->leases[i].suspended && !sim.config.weak_cache;
     for (unsigned i = 0; i < sim.config.geometry.slot_count; i++) {
         struct slot_state old = oracle->slots[i];
         int r = slot_state_decode(array_block(SIM_PLACE_STATE + i), (uint16_t)i, sim.config.geometry.volume_key, &oracle->slots[i]);

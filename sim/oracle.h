@@ -64,6 +64,8 @@ void oracle_completed(unsigned host, const struct lun_io *io, int result);
 
 void oracle_daemon_begins(unsigned host, struct lockspace **ls);
 void oracle_told_lost(unsigned host);
+/* It was told that it is suspended, or has resumed. */
+void oracle_suspended(unsigned host, bool suspended);
 /* Begins to replay a journal: that life is fenced from now on, unless it is its own. */
 void oracle_replays(unsigned host, struct lock_host victim);
 void oracle_joined(unsigned host);

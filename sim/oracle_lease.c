@@ -60,6 +60,8 @@ oracle_submit(unsigned host, bool data, const struct lun_io *io)
         sim_fail("host %u writes at place %u before its first heartbeat", host, place);
     else if (fiber_looked() >= end_ns)
         sim_fail("host %u writes at place %u, its lease ended %.3f ms ago", host, place, (double)(fiber_looked() - end_ns) / 1e6);
+    else if (lease->lapsed_ns && fiber_looked() > lease->lapsed_ns)
+        sim_fail("host %u writes at place %u, and has not confirmed its slot since its lease expired", host, place);
 }
 
 void
@@ -87,6 +89,9 @@ oracle_completed(unsigned host, const struct lun_io *io, int result)
         return;
     lease->renewal = NULL;
     oracle_check_held(host, result >= 0, lease->renewal_ns - lease->start_ns);
+    uint64_t end_ns = lease->start_ns + g->lease_ms * SIM_MS;
+    if (result >= 0 && lease->start_ns && sim_local_ns(&sim.hosts[host]) >= end_ns)
+        lease->lapsed_ns = end_ns;
     if (result >= 0)
         lease->start_ns = lease->renewal_ns;
 }
@@ -104,8 +109,25 @@ oracle_fences(unsigned host, unsigned slot)
         since_ns = lease->last_streak_ns;
     if (oracle->slots[slot].state == LOCK_SLOT_ACTIVE && now_ns - since_ns < least_ns)
         sim_fail("host %u begins to fence slot %u after looking at it for %.1f ms", host, slot, (double)(now_ns - since_ns) / 1e6);
-    if (oracle->slots[slot].state == LOCK_SLOT_ACTIVE)
-        verdict_fences(host, &oracle->slots[slot]);
+    if (oracle->slots[slot].state != LOCK_SLOT_ACTIVE)
+        return;
+    bool grace = lease->resumed_ns && now_ns - lease->resumed_ns < lock_grace_ms(g) * SIM_MS * 3 / 4;
+    if (grace && !lease->suspended && verdict_last_life_ns(slot) < lease->suspended_ns)
+        sim_fail("host %u begins to fence slot %u, which had the same outage, %.1f ms after it has resumed", host, slot,
+                 (double)(now_ns - lease->resumed_ns) / 1e6);
+    verdict_fences(host, &oracle->slots[slot]);
+}
+
+void
+oracle_suspended(unsigned host, bool suspended)
+{
+    struct oracle_lease *lease = &oracle->leases[host];
+    const struct lockspace *ls = *lease->ls;
+    if (!suspended && lease->must_not_resume && sim.config.volatile_cache && ls->power.begun != ls->power.flushed)
+        sim_fail("host %u resumes, though the array lost its power with writes that were not flushed", host);
+    lease->suspended = suspended;
+    lease->power_lost = lease->must_not_resume = false;
+    *(suspended ? &lease->suspended_ns : &lease->resumed_ns) = fiber_now_ns();
 }
 
 void

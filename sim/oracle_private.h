@@ -13,6 +13,10 @@ struct oracle_lease {
     const struct lun_io *renewal;       /* under way */
     uint64_t renewal_ns, start_ns;      /* its start; of the last good one; 0: none */
     uint64_t held_ns;                   /* for so long each was good, and writes were held */
+    uint64_t lapsed_ns;                 /* its lease expired, and it has not changed its STATE since; by its clock */
+    uint64_t suspended_ns, resumed_ns;  /* it was last told so */
+    bool suspended;
+    bool power_lost, must_not_resume;   /* since it was suspended; and before it changed its STATE */
     bool joined, told_lost;
     bool narrows;                       /* a block could not be read: the others are, in parts */
 };

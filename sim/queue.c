@@ -146,6 +146,9 @@ queue_deadline(void *arg, uint64_t serial)
     for (unsigned path = 0; path < sim.config.paths; path++)
         if (paths & 1u << path)
             queue_keeps_key(q, command, path);
+    for (unsigned path = 0; path < sim.config.paths && op_writes(command_op(command)); path++)
+        if (paths & 1u << path || (command->lost_life && command->only_path == (int)path && !command_has_ended(command)))
+            q->paths[path].doubt_life = q->paths[path].life;
     command_ends(command, sent ? BOT_EUNKNOWN : -ETIMEDOUT);
     for (unsigned path = 0; path < sim.config.paths; path++)
         if (paths & 1u << path)
@@ -503,6 +506,16 @@ queue_late_keys(struct lun_queue *queue)
     return late;
 }
 
+static bool
+queue_has_doubts(struct lun_queue *queue)
+{
+    const struct sim_queue *q = (const struct sim_queue *)queue;
+    bool doubts = sim.config.kernel;
+    for (unsigned path = 0; path < sim.config.paths; path++)
+        doubts = doubts || (q->paths[path].doubt_life && q->paths[path].doubt_life == q->paths[path].life);
+    return doubts;
+}
+
 static int
 queue_info(struct lun *lun, struct lun_info *ret_info)
 {
@@ -518,7 +531,7 @@ queue_lun_close(struct lun *lun)
 
 static const struct lun_ops queue_ops = {
     .name = "simulated", .info = queue_info, .queue_open = queue_open, .submit = queue_submit, .path_allow = queue_path_allow,
-    .late_keys = queue_late_keys, .queue_close = queue_close, .close = queue_lun_close,
+    .late_keys = queue_late_keys, .has_doubts = queue_has_doubts, .queue_close = queue_close, .close = queue_lun_close,
 };
 
 /* Where reservations fence leases are shorter than real ones, and so is what an I/O may take. */

@@ -181,6 +181,7 @@ run_draw_array(struct sim_config *config)
     config->fua_works = config->latency_us / 16 % 4 == 3;
     config->bad_blocks = config->latency_us % 8 == 7;
     config->weak_cache = config->volatile_cache && config->latency_us % 8 == 5;
+    config->ride_through = config->latency_us % 7 != 0;
     config->tardy = config->latency_us % 9 == 0 ? 6 : 0;
     config->can_expel = config->can_expel && !config->kernel;
     config->aptpl = config->aptpl || config->kernel;        /* docs/simulator.md, "What is not" */

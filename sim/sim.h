@@ -87,6 +87,7 @@ struct sim_config {
     unsigned tardy;                 /* of 1024: how often the reply of what was carried out is late */
     unsigned latency_us;
     bool controllers;               /* each path leads to a controller of its own, and one may be unavailable for a while */
+    bool ride_through;              /* hosts wait for a LUN that is away */
     bool faults;
 };
 

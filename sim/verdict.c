@@ -103,6 +103,12 @@ landed_before_ns(unsigned slot, uint64_t ns)
     return UINT64_MAX;
 }
 
+uint64_t
+verdict_last_life_ns(unsigned slot)
+{
+    return landed_before_ns(slot, UINT64_MAX);
+}
+
 /* --- what follows ------------------------------------------------------------------------------------------------------ */
 
 /* Whether what the ring of 'at' says of 'about' is "heard", and has been known there for longer than 'slack_ns'. */

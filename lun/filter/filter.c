@@ -161,6 +161,12 @@ filter_late_keys(struct lun_queue *base)
     return lun_late_keys(((struct filter_queue *)base)->lower);
 }
 
+static bool
+filter_has_doubts(struct lun_queue *base)
+{
+    return lun_has_doubts(((struct filter_queue *)base)->lower);
+}
+
 static int
 filter_watch(struct lun_queue *base, struct lun_watch *watch)
 {
@@ -192,7 +198,8 @@ filter_close(struct lun *base)
 
 static const struct lun_ops lun_filter_ops = {
     .name = "filter", .info = filter_info, .queue_open = filter_queue_open, .submit = filter_submit,
-    .path_allow = filter_path_allow, .late_keys = filter_late_keys, .watch = filter_watch, .expel = filter_expel, .queue_close = filter_queue_close,
+    .path_allow = filter_path_allow, .late_keys = filter_late_keys, .has_doubts = filter_has_doubts,
+    .watch = filter_watch, .expel = filter_expel, .queue_close = filter_queue_close,
     .close = filter_close,
 };
 

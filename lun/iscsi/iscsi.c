@@ -56,6 +56,8 @@ on_up(void *arg, struct iscsi_session *session)
     /* Who does not listen cannot allow.  One that is late may have missed a registration. */
     path->allowed = first || (!q->options.event && (path->ever_up || !q->registers));
     path->ever_up = true;
+    if (((struct iscsi_lun *)q->queue.lun)->logins_end && session->group == path->doubt_group)
+        atomic_fetch_and(&q->doubts, ~(1u << session->path));
     q->down_since_ns = 0;
     q->told_gone = false;
     if (!first)
@@ -494,10 +496,16 @@ iscsi_close(struct lun *base)
     free(lun);
 }
 
+static bool
+iscsi_has_doubts(struct lun_queue *queue)
+{
+    return atomic_load(&((struct iscsi_queue *)queue)->doubts) != 0;
+}
+
 static const struct lun_ops iscsi_ops = {
     .name = "iscsi", .info = iscsi_info, .queue_open = iscsi_queue_open, .submit = iscsi_submit,
     .path_allow = iscsi_path_allow, .watch = iscsi_watch, .expel = iscsi_expel, .queue_close = iscsi_queue_close,
-    .close = iscsi_close,
+    .has_doubts = iscsi_has_doubts, .close = iscsi_close,
 };
 
 static int

@@ -27,6 +27,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -472,6 +473,14 @@ ends_session(const struct iscsi_part *part)
     return part->command.op == LUN_WRITE || part->command.op == LUN_UNMAP;
 }
 
+/* A write that is given up may land until a login to the same portal group has ended its session on 'path'. */
+static void
+doubt(struct iscsi_queue *q, unsigned path, uint32_t group)
+{
+    bool other = atomic_fetch_or(&q->doubts, 1u << path) & 1u << path && q->paths[path].doubt_group != group;
+    q->paths[path].doubt_group = other ? -1 : (int64_t)group;
+}
+
 static void
 end_late(struct iscsi_queue *q, uint64_t now)
 {
@@ -487,8 +496,10 @@ end_late(struct iscsi_queue *q, uint64_t now)
         if (now < part->owner->deadline_ns)
             continue;
         iscsi_command_abandon(&part->command);
-        if (ends_session(part))
+        if (ends_session(part)) {
+            doubt(q, part->path, path->session.group);
             iscsi_session_give_up(&path->session, "a write had no answer in time");
+        }
         list_remove(&q->sent, part);
         part_end(part, BOT_EUNKNOWN);
     }
@@ -501,6 +512,8 @@ iscsi_io_pump(struct iscsi_queue *q, uint64_t now)
     for (struct iscsi_part *part = q->waiting.first, *next; part; part = next) {
         next = part->next;
         if (now >= part->owner->deadline_ns) {
+            if (may_land(q, part))
+                doubt(q, (unsigned)part->blocked_path, part->blocked_group);
             list_remove(&q->waiting, part);
             part_end(part, part->maybe_done ? BOT_EUNKNOWN : part->busy_ms ? -EBUSY : -ETIMEDOUT);
             continue;

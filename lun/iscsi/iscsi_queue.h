@@ -41,6 +41,7 @@ struct iscsi_path {
     struct iscsi_session session;
     struct iscsi_alua alua;
     bool allowed;                   /* for what changes something */
+    int64_t doubt_group;            /* with its bit in 'doubts': a login to this group ends them; -1: none does */
     bool ever_up, failed;           /* since the queue was opened */
     bool given_up;                  /* lun_path_allow(false) */
     uint64_t key;                   /* registered over this session; 0: none */
@@ -76,6 +77,7 @@ struct iscsi_queue {
     uint64_t scan_ns;               /* when to look for I/O that takes too long */
     uint64_t down_since_ns;         /* no path up since; 0: some is */
     bool told_gone;
+    _Atomic uint32_t doubts;        /* paths over which a write that was given up may still land */
     bool flushes_by_10;             /* the unit has rejected SYNCHRONIZE CACHE(16) */
     bool writes_lost;               /* LUN_EVENT_WRITES_LOST, and nobody listens */
     struct iscsi_standin standin;   /* ends what dead paths have under way, over a living one */

@@ -51,3 +51,9 @@ THREAD_TESTS += $(netlease_tests)
 tests_lock_test_netlease_LDADD = $(LOCK_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_lock_test_voice_SOURCES = tests/lock/test-voice.c tests/lock/hosts.c tests/lock/hosts.h
 tests_lock_test_voice_LDADD = $(LOCK_TEST_LIBS)
+
+check_PROGRAMS += tests/lock/test-outage
+TESTS += tests/lock/test-outage
+THREAD_TESTS += tests/lock/test-outage
+tests_lock_test_outage_SOURCES = tests/lock/test-outage.c tests/lock/hosts.c tests/lock/hosts.h
+tests_lock_test_outage_LDADD = $(LOCK_TEST_LIBS)

@@ -63,6 +63,14 @@ for place in 1 2 3; do
     expect violated recovery -DEXPEL -DREACH=$place
 done
 
+expect holds outage
+for mutant in NO_LOGIN UNPROVEN NO_COMPARE NO_POWER_CHECK OLD_PROOF; do
+    expect violated outage -DMUTANT_$mutant
+done
+for place in 1 2 3; do
+    expect violated outage -DREACH=$place
+done
+
 expect holds heir
 for mutant in AT_ONCE UNFENCED END_BEFORE; do
     expect violated heir -DMUTANT_$mutant

@@ -44,6 +44,10 @@ vmfs_host_event_name(enum lockspace_event event)
         return "caw_sound";
     case LOCKSPACE_POOL_LOW:
         return "pool_low";
+    case LOCKSPACE_SUSPENDED:
+        return "lun_suspended";
+    case LOCKSPACE_RESUMED:
+        return "lun_resumed";
     }
     return "unknown";
 }
@@ -157,7 +161,9 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
     json_object_set_new(json, "beat_interval_ms", json_integer(super->beat_interval_ms));
     json_object_set_new(json, "lease_ms", json_integer(super->lease_ms));
     json_object_set_new(json, "suspect_ms", json_integer(super->suspect_ms));
-    json_object_set_new(json, "space", lost->error ? json_null() : json_space(vol));
+    bool suspended = ls && lockspace_is_suspended(ls);
+    json_object_set_new(json, "suspended", json_boolean(suspended));
+    json_object_set_new(json, "space", lost->error || suspended ? json_null() : json_space(vol));
     json_object_set_new(json, "lost", json_lost(lost));
     json_object_set_new(json, "net_lease", vmfs_json_net_lease(net_lease));
     json_object_set_new(json, "rejoin", options->rejoin ? rpc_json_text(options->rejoin) : json_null());
