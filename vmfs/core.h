@@ -187,6 +187,8 @@ void vmfs_lock_put(struct vmfs_volume *vol, struct vmfs_lock *lock);
  */
 int vmfs_lock_begin(struct vmfs_volume *vol, struct vmfs_lock *lock, enum vmfs_lock_want want, uint64_t timeout_ms)
     BOT_CHECK_RESULT;
+/* When a wait for a lock ends that began at 'since_ms'.  A storage outage restarts it, unless it is shorter than a second: a mere try. */
+uint64_t vmfs_lock_deadline_ms(const struct vmfs_volume *vol, uint64_t since_ms, uint64_t timeout_ms);
 /* As vmfs_lock_begin() for READ or WRITE if that takes no waiting: the lock is held here and nobody else's turn.  Else -EAGAIN, or why
  * the host has no rights. */
 int vmfs_lock_begin_held(struct vmfs_volume *vol, struct vmfs_lock *lock, enum vmfs_lock_want want) BOT_CHECK_RESULT;

@@ -41,7 +41,8 @@ botellad() {
 botellad
 truncate -s 512M "$lun"
 "$builddir/mkfs.botella" -q -L here --zone here --profile fast "$lun"
-mount -t botella -o "rejoin,host=alpha,hostid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf"),zone=here,run-dir=$root/run/botella" \
+mount -t botella -o rejoin,suspend=off \
+    -o "host=alpha,hostid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf"),zone=here,run-dir=$root/run/botella" \
     "$lun" "$volume"
 echo one >"$volume/file"
 sync "$volume/file" "$volume"

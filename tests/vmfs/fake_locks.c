@@ -74,6 +74,13 @@ vmfs_lock_put(struct vmfs_volume *vol, struct vmfs_lock *lock)
     locks.lock[i].refs--;
 }
 
+uint64_t
+vmfs_lock_deadline_ms(const struct vmfs_volume *vol, uint64_t since_ms, uint64_t timeout_ms)
+{
+    (void)vol;
+    return since_ms + timeout_ms;
+}
+
 int
 vmfs_lock_begin(struct vmfs_volume *vol, struct vmfs_lock *lock, enum vmfs_lock_want want, uint64_t timeout_ms)
 {

@@ -435,6 +435,40 @@ lockspace_check(const struct lockspace *ls)
     return atomic_load(&ls->dead);
 }
 
+/* Its LUN is never away. */
+bool
+lockspace_is_suspended(const struct lockspace *ls)
+{
+    (void)ls;
+    return false;
+}
+
+void
+lockspace_wait_resumed(struct lockspace *ls)
+{
+    (void)ls;
+}
+
+void
+lockspace_ride_through(struct lockspace *ls, uint64_t limit_ms)
+{
+    (void)ls, (void)limit_ms;
+}
+
+uint64_t
+lockspace_deadline_ms(const struct lockspace *ls, uint64_t since_ms, uint64_t timeout_ms)
+{
+    (void)ls;
+    return since_ms + timeout_ms;
+}
+
+void
+lockspace_give_up(struct lockspace *ls, int error, const char *why)
+{
+    (void)error, (void)why;
+    fake_lockspace_kill(ls, true);
+}
+
 bool
 lockspace_shuts_out(const struct lockspace *ls)
 {

@@ -33,6 +33,12 @@ vmfs_locks_rights(const struct vmfs_volume *vol)
     return vol->read_only ? 0 : lockspace_check(vol->ls);
 }
 
+uint64_t
+vmfs_lock_deadline_ms(const struct vmfs_volume *vol, uint64_t since_ms, uint64_t timeout_ms)
+{
+    return vol->ls && timeout_ms >= 1000 ? lockspace_deadline_ms(vol->ls, since_ms, timeout_ms) : since_ms + timeout_ms;
+}
+
 struct vmfs_vlock *
 vmfs_vlock_root_of(const struct vmfs_vlock *vlock)
 {
@@ -412,7 +418,7 @@ vlock_begin_read(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_l
 static int
 vlock_begin(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lock_want want, uint64_t timeout_ms)
 {
-    uint64_t until_ms = clock_now_ms() + timeout_ms;
+    uint64_t since_ms = clock_now_ms(), until_ms = since_ms + timeout_ms;
 
     for (;;) {
         bool begun = false;
@@ -436,7 +442,10 @@ vlock_begin(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lock_w
         } else {
             r = vlock_begin_read(locks, vlock, want, until_ms, &begun);
         }
-        if (r < 0 || begun)
+        uint64_t later_ms = r == BOT_ELOCKED ? vmfs_lock_deadline_ms(locks->vol, since_ms, timeout_ms) : 0;
+        if (later_ms > until_ms && clock_now_ms() >= until_ms)
+            until_ms = later_ms;
+        else if (r < 0 || begun)
             return r;
     }
 }

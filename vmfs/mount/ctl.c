@@ -313,6 +313,7 @@ VOLUME_CALL(run_grow, vmfs_ctl_grow)
 VOLUME_CALL(run_registrations, vmfs_ctl_registrations)
 VOLUME_CALL(run_forget_key, vmfs_ctl_forget_key)
 VOLUME_CALL(run_force, vmfs_ctl_force)
+VOLUME_CALL(run_fenced, vmfs_ctl_fenced)
 VOLUME_CALL(run_snapshot_create, vmfs_ctl_snapshot_create)
 VOLUME_CALL(run_snapshot_list, vmfs_ctl_snapshot_list)
 VOLUME_CALL(run_snapshot_delete, vmfs_ctl_snapshot_delete)
@@ -334,6 +335,7 @@ static const struct verb verbs[] = {
     { "volume.scrub", .run_long = run_scrub },
     { "volume.usage", run_usage },
     { "volume.grow", run_grow },
+    { "volume.fenced", run_fenced },
     { "bypass.expect", run_bypass },
     { "bypass.list", run_bypass_list },
     { "guest.prepare", run_prepare },

@@ -208,3 +208,18 @@ vmfs_ctl_force(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
         return -EINVAL;
     return ls ? lockspace_force(ls, (unsigned)json_integer_value(slot), (uint32_t)json_integer_value(generation)) : -EROFS;
 }
+
+int
+vmfs_ctl_fenced(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    struct lockspace *ls = vmfs_lockspace(vol);
+    (void)ret_result;
+    if (!ls || !lockspace_is_suspended(ls))
+        return BOT_EREFUSED;
+    struct lock_host self = lockspace_self(ls);
+    if (json_integer_value(json_object_get(args, "slot")) != self.slot ||
+        json_integer_value(json_object_get(args, "generation")) != self.generation)
+        return BOT_ESTALE;
+    lockspace_give_up(ls, BOT_EFENCED, "another host reports that it has recovered this host's slot");
+    return 0;
+}

@@ -182,6 +182,19 @@ take(struct vmfs_fuse *fuse)
     return request;
 }
 
+/* While the volume is suspended another host may have taken over, so nothing is answered from memory either: only what df(1) and umount(8) ask. */
+static bool
+must_wait(const struct vmfs_fuse *fuse, const struct fuse_request *request)
+{
+    const struct lockspace *ls = vmfs_lockspace(fuse->vol);
+    if (!ls || !lockspace_is_suspended(ls))
+        return false;
+    const struct fuse_in_header *header = fuse_request_header(request);
+    uint32_t opcode = header->opcode;
+    bool looks = opcode == FUSE_GETATTR || opcode == FUSE_GETXATTR || fuse_statx_is(request);
+    return opcode != FUSE_STATFS && opcode != FUSE_INTERRUPT && !(looks && header->nodeid == FUSE_ROOT_ID);
+}
+
 static void *
 worker(void *arg)
 {
@@ -190,6 +203,8 @@ worker(void *arg)
     pthread_mutex_lock(&fuse->mutex);
     while ((request = take(fuse))) {
         pthread_mutex_unlock(&fuse->mutex);
+        if (must_wait(fuse, request))
+            lockspace_wait_resumed(vmfs_lockspace(fuse->vol));
         fuse_data_serve(fuse->session, request);
         pthread_mutex_lock(&fuse->mutex);
         fuse->idle_threads++;
@@ -310,12 +325,14 @@ on_request(struct lun_watch *watch)
         if (err == -ENOMEM || err == -EAGAIN)
             return true;
         if (err) {
+            if (vmfs_lockspace(fuse->vol))      /* unmounted: nothing waits for a LUN that is away */
+                lockspace_ride_through(vmfs_lockspace(fuse->vol), 0);
             finish(fuse);
             return false;
         }
         bytes += request->size;
         keep_greeting(fuse, request);
-        if (fuse->options.debug || (!fuse_data_try(fuse->vol, request) && !fuse_data_answer(fuse->session, request)))
+        if (fuse->options.debug || must_wait(fuse, request) || (!fuse_data_try(fuse->vol, request) && !fuse_data_answer(fuse->session, request)))
             hand_over(fuse, request);
     }
     return true;

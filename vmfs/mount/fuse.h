@@ -14,7 +14,7 @@
 #include "vmfs/vmfs.h"
 
 /* Unlisted attributes of the root directory, through which the helpers of mount(8) and umount(8) reach the daemon. */
-#define VMFS_XATTR_SYNC      "trusted.botella.sync"         /* reading it makes all completed changes durable */
+#define VMFS_XATTR_SYNC      "trusted.botella.sync"         /* reading it makes all completed changes durable; ENOLINK: suspended */
 #define VMFS_XATTR_EXIT_FILE "trusted.botella.exit-file"    /* the path of the exit file (exit_file.h) */
 
 struct vmfs_fuse;

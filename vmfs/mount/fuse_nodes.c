@@ -117,6 +117,7 @@ vmfs_fuse_nodes_init(struct fuse_nodes *nodes, struct vmfs_volume *vol, struct r
 {
     pthread_mutex_init(&nodes->mutex, NULL);
     nodes->vol = vol;
+    nodes->root = (struct stat){ .st_ino = FUSE_ROOT_ID, .st_mode = S_IFDIR | 0700, .st_nlink = 1 };
     nodes->bytes = NODES_BYTES;
     nodes->is_left = relay;
     if (relay) {

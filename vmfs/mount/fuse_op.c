@@ -103,13 +103,17 @@ reply_entry(fuse_req_t req, struct vmfs_inode *inode, int err)
 }
 
 static void
-reply_attr(fuse_req_t req, struct vmfs_inode *inode)
+reply_attr(fuse_req_t req, struct vmfs_inode *inode, bool is_root)
 {
     struct timespec birth = { 0 };
     struct stat st;
     int err = vmfs_stat(inode, &st);
     if (!err && vmfs_fuse_asks_birth())
         err = vmfs_birth(inode, &birth);
+    if (!err && is_root) {
+        SCOPED_LOCK(&vmfs_fuse_nodes(req)->mutex);
+        vmfs_fuse_nodes(req)->root = st;
+    }
     if (err)
         reply(req, err);
     else
@@ -200,6 +204,21 @@ op_forget(fuse_req_t req, fuse_ino_t node, uint64_t lookups)
     fuse_reply_none(req);
 }
 
+/* umount(8) asks for the mount point's attributes first, so a suspended volume answers with the last ones. */
+static bool
+reply_suspended_root(fuse_req_t req)
+{
+    struct fuse_nodes *nodes = vmfs_fuse_nodes(req);
+    const struct lockspace *ls = vmfs_lockspace(nodes->vol);
+    if (!ls || !lockspace_is_suspended(ls))
+        return false;
+    pthread_mutex_lock(&nodes->mutex);
+    struct stat st = nodes->root;
+    pthread_mutex_unlock(&nodes->mutex);
+    vmfs_fuse_reply_stat(req, &st, NULL);
+    return true;
+}
+
 static void
 op_getattr(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
@@ -208,12 +227,14 @@ op_getattr(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
         vmfs_view_getattr(req, node);
         return;
     }
+    if (node == FUSE_ROOT_ID && reply_suspended_root(req))
+        return;
     int err = vmfs_fuse_inode(req, node, fi, &inode);
     if (err) {
         reply(req, err);
         return;
     }
-    reply_attr(req, inode);
+    reply_attr(req, inode, node == FUSE_ROOT_ID);
     vmfs_inode_put(inode);
 }
 
@@ -259,7 +280,7 @@ op_setattr(fuse_req_t req, fuse_ino_t node, struct stat *st, int to_set, struct 
     if (err)
         reply(req, err);
     else
-        reply_attr(req, inode);
+        reply_attr(req, inode, node == FUSE_ROOT_ID);
     vmfs_inode_put(inode);
 }
 

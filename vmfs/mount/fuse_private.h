@@ -21,6 +21,7 @@ struct fuse_nodes {
     uint32_t free;                      /* list of nodes that are in no other */
     struct vmfs_baselines *baselines;   /* of the pages that it caches; NULL: none are kept */
     const char *exit_file;              /* as in vmfs_fuse_options */
+    struct stat root;                   /* as last answered; with the mutex */
     bool keeps_spans;                   /* F_SETLK of fcntl(2) comes to us */
 };
 

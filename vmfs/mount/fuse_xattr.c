@@ -111,7 +111,10 @@ static bool
 reply_to_helper(fuse_req_t req, const char *name, size_t size)
 {
     const char *path = vmfs_fuse_nodes(req)->exit_file;
-    if (strcmp(name, VMFS_XATTR_SYNC) == 0)
+    const struct lockspace *ls = vmfs_lockspace(vmfs_fuse_volume(req));
+    if (strcmp(name, VMFS_XATTR_SYNC) == 0 && ls && lockspace_is_suspended(ls))
+        reply_data(req, -ENOLINK, "", size, 0);
+    else if (strcmp(name, VMFS_XATTR_SYNC) == 0)
         reply_data(req, vmfs_in_hurry() ? -EAGAIN : vmfs_sync_all(vmfs_fuse_volume(req)), "", size, 0);
     else if (path && strcmp(name, VMFS_XATTR_EXIT_FILE) == 0)
         reply_data(req, size && size < strlen(path) ? -ERANGE : 0, path, size, strlen(path));

@@ -388,6 +388,8 @@ serve(struct daemon *d)
         err = vmfs_fuse_start(d->fuse, on_ended, d);
     if (err)
         return fail(d->dir, err, "");
+    if (vmfs_lockspace(d->vol))
+        lockspace_ride_through(vmfs_lockspace(d->vol), d->options.suspend_ms);
     if (d->relay)
         relay_head(d->relay)->serves_ms = clock_now_ms();
     return MOUNT_OK;
@@ -663,7 +665,7 @@ usage(void)
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --help, --version\n"
          "Options: ro, rejoin, range-locks, local-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR,\n"
-         "         timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
+         "         suspend=TIME, timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
 }
 
 int

@@ -82,6 +82,15 @@ take_value(struct mount_options *options, const char *name, const char *value)
     }
     if (strcmp(name, "user_id") == 0 || strcmp(name, "group_id") == 0)
         return 0;                       /* the kernel's own, which mount(8) finds in its table at a remount */
+    if (strcmp(name, "suspend") == 0) {
+        bool on = true;
+        if (text_time(value, &options->suspend_ms) == 0)
+            return 0;
+        if (strcmp(value, "forever") != 0 && text_bool(value, &on))
+            return -EINVAL;
+        options->suspend_ms = on ? UINT64_MAX : 0;
+        return 0;
+    }
     if (strcmp(name, "timeout") == 0) {
         if (text_u64(value, &number) || number < 100 || number > 600000)
             return -EINVAL;
@@ -151,7 +160,7 @@ mount_options_parse(int argc, char **argv, struct mount_options *ret_options, ch
         { "resume", required_argument, NULL, 'R' },
         { NULL, 0, NULL, 0 },
     };
-    struct mount_options options = { 0 };
+    struct mount_options options = { .suspend_ms = UINT64_MAX };
     CLEANUP_FREE char *lists = strdup("");
     int c;
     while ((c = getopt_long(argc, argv, "sfnvFdo:t:N:h", longs, NULL)) != -1) {

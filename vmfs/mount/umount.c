@@ -38,6 +38,7 @@ struct unmount {
     char flags[16]; /* for umount(8) */
     int exit_file;  /* -1: there is no daemon to wait for */
     int watch;      /* inotify */
+    bool suspended; /* unsynced changes wait for the LUN */
 };
 
 bool
@@ -98,8 +99,10 @@ prepare(struct unmount *u)
     if (!is_botella(u->dir) || getxattr(u->dir, VMFS_XATTR_EXIT_FILE, path, sizeof path - 1) <= 0)
         return;
     if (getxattr(u->dir, VMFS_XATTR_SYNC, NULL, 0) < 0) {
-        fprintf(stderr, NAME ": %s: cannot sync: %s; unsynced changes may be lost\n", u->dir,
-                strerror(errno));
+        u->suspended = errno == ENOLINK;
+        if (!u->suspended)
+            fprintf(stderr, NAME ": %s: cannot sync: %s; unsynced changes may be lost\n", u->dir,
+                    strerror(errno));
         return;
     }
     u->watch = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
@@ -184,6 +187,13 @@ vmfs_umount_main(int argc, char **argv)
         fprintf(stderr, NAME ": mount namespace %s: %s\n", u.namespace, strerror(-err));
     if (waits && !u.namespace)
         prepare(&u);
+    if (u.suspended) {
+        fprintf(stderr,
+                NAME ": %s is suspended: all paths to its LUN are down. Wait until the LUN is "
+                     "back, or discard unsynced changes with umount -f\n",
+                u.dir);
+        return MOUNT_FAILED;
+    }
     if (mounted_on(u.dir) != NOTHING)
         u.flags[strlen(u.flags)] = 'c'; /* umount(8) need not access the path either */
     int code = err ? MOUNT_SYSTEM : run_umount(&u);

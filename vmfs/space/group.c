@@ -298,8 +298,9 @@ vmfs_groups_shed(struct vmfs_groups *groups)
 int
 vmfs_group_ask_lock(struct vmfs_groups *groups, struct vmfs_lock *lock, uint64_t timeout_ms)
 {
-    uint64_t until_ms = clock_now_ms() + timeout_ms;
+    uint64_t since_ms = clock_now_ms();
     for (;;) {
+        uint64_t until_ms = vmfs_lock_deadline_ms(groups->vol, since_ms, timeout_ms);
         uint64_t now_ms = clock_now_ms(), left_ms = until_ms > now_ms ? until_ms - now_ms : 0;
         int err = vmfs_lock_begin(groups->vol, lock, VMFS_LOCK_WRITE, MIN_OF(left_ms, (uint64_t)GROUPS_ASK_SLICE_MS));
         if (err != BOT_ELOCKED || left_ms == 0)

@@ -209,6 +209,10 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
     struct lock_geometry geometry;
     vmfs_super_geometry(super, &geometry);
     lock_times_fill(&geometry, options->profile);
+    if (options->lease_ms)
+        geometry.lease_ms = options->lease_ms;
+    if (fence == LOCK_FENCE_TIME)
+        geometry.fence_wait_ms = MAX_OF(geometry.fence_wait_ms, lock_fence_wait_min_ms(&geometry));
     super->beat_interval_ms = geometry.beat_interval_ms;
     super->suspect_ms = geometry.suspect_ms;
     super->lease_ms = geometry.lease_ms;

@@ -19,6 +19,7 @@ struct vmfs_mkfs_options {
     enum lock_op_kind lockop;           /* 0: what the verdict says */
     enum lock_fence_kind fence;         /* 0: what the verdict says */
     enum lock_profile profile;
+    uint32_t lease_ms;                  /* 0: the profile's */
     uint64_t size_bytes;                /* of the volume; 0: all of the LUN */
     uint8_t uuid[16];                   /* zero: a random one */
 };

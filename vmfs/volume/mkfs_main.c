@@ -63,6 +63,7 @@ static const char usage[] =
     "      --lockop caw|reserve6   how locks change (what the LUN can do best)\n"
     "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
     "      --profile safe|fast how soon a silent host is declared dead (safe)\n"
+    "      --lease TIME        instead of the profile's lease, up to 45s; with --fence time, the longest outage that guests survive\n"
     "      --probe, --no-probe test the LUN's features, or trust what it reports (test, unless it is a plain file)\n"
     "  -U, --uuid UUID         instead of a random one\n"
     "  -f, --force             overwrite what is there; twice: even if a host uses it now\n"
@@ -78,13 +79,14 @@ static const char usage[] =
 
 /* --- arguments ------------------------------------------------------------------------------------------------------------ */
 
-enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE };
+enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_LEASE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE };
 
 static const struct option long_options[] = {
     { "label", required_argument, NULL, 'L' }, { "zone", required_argument, NULL, 'z' },
     { "cluster", required_argument, NULL, 'c' }, { "slots", required_argument, NULL, 's' },
     { "lockop", required_argument, NULL, OPT_LOCKOP }, { "fence", required_argument, NULL, OPT_FENCE },
     { "profile", required_argument, NULL, OPT_PROFILE }, { "uuid", required_argument, NULL, 'U' },
+    { "lease", required_argument, NULL, OPT_LEASE },
     { "force", no_argument, NULL, 'f' }, { "dry-run", no_argument, NULL, 'n' }, { "json", no_argument, NULL, OPT_JSON },
     { "quiet", no_argument, NULL, 'q' }, { "initiator", required_argument, NULL, OPT_INITIATOR },
     { "secret-file", required_argument, NULL, OPT_SECRET }, { "probe", no_argument, NULL, OPT_PROBE },
@@ -125,6 +127,18 @@ read_number(const char *option, const char *value, bool size, uint64_t *ret_valu
 }
 
 static int
+read_lease(const char *value, uint32_t *ret_ms)
+{
+    uint64_t ms;
+    if (text_time(value, &ms) || ms < 1000 || ms > LOCK_LEASE_MAX_MS) {
+        fprintf(stderr, "mkfs.botella: --lease: '%s' is not a time between 1s and 45s\n", value);
+        return -EINVAL;
+    }
+    *ret_ms = (uint32_t)ms;
+    return 0;
+}
+
+static int
 read_option(int option, const char *value, struct mkfs_arguments *a)
 {
     static const char *const lockops[] = { "caw", "reserve6" }, *const fences[] = { "pr", "time" };
@@ -154,6 +168,8 @@ read_option(int option, const char *value, struct mkfs_arguments *a)
             return 0;
         fprintf(stderr, "mkfs.botella: --profile: '%s' is not safe or fast\n", value);
         return -EINVAL;
+    case OPT_LEASE:
+        return read_lease(value, &a->options.lease_ms);
     case 'U':
         if (uuid_parse(value, a->options.uuid) == 0)
             return 0;
@@ -275,6 +291,9 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
         printf("  WARNING: this LUN cannot fence a host. A dead host's guests start elsewhere only after %u s, and a host\n"
                "  that froze and thaws could still write once unless a watchdog resets it: load one on every host.\n",
                (lock_dead_ms(&geometry) + super->fence_wait_ms + 999) / 1000);
+    if (super->fence == LOCK_FENCE_TIME)
+        printf("  A storage outage longer than the lease (%u s) stops all guests.%s\n", super->lease_ms / 1000,
+               super->lease_ms < LOCK_LEASE_MAX_MS ? " --lease 45s tolerates more, but slows failover down." : "");
 }
 
 static void
