@@ -17,6 +17,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests_watch.c daemon/guests_watch.h \
 	daemon/logfile.c daemon/logfile.h \
 	daemon/maintenance.c daemon/maintenance.h \
+	daemon/mounts.c daemon/mounts.h \
 	daemon/net_lease.c daemon/net_lease.h \
 	daemon/part_backup.c \
 	daemon/part_devices.c \
@@ -26,6 +27,8 @@ daemon_botellad_SOURCES = \
 	daemon/part_templates.c \
 	daemon/part_guests.c \
 	daemon/part_hosts.c \
+	daemon/part_fstab.c \
+	daemon/part_outage.c \
 	daemon/part_roster.c \
 	daemon/part_snapshots.c \
 	daemon/part_space.c \
@@ -52,6 +55,7 @@ daemon_botellad_SOURCES = \
 	daemon/tasks/private.h \
 	daemon/tasks/store.c \
 	daemon/tasks/tasks.c daemon/tasks/tasks.h
+hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_outage.h hypervisor/guest_state_outage.c
 daemon_botellad_LDADD = $(STORAGE_LIBS) $(MIGRATE_LIBS) zones/libzones.a $(HYPERVISOR_LIBS) \
 	$(CLUSTER_LIBS)
 

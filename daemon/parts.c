@@ -5,6 +5,8 @@ const struct agent_part *const agent_parts[] = {
     &part_roster,
     &part_hosts,
     &part_guests,
+    &part_outage,
+    &part_fstab,
     &part_snapshots,
     &part_space,
     &part_storage,

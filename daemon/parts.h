@@ -8,6 +8,8 @@
 extern const struct agent_part part_roster;
 extern const struct agent_part part_hosts;
 extern const struct agent_part part_guests;
+extern const struct agent_part part_outage;
+extern const struct agent_part part_fstab;
 extern const struct agent_part part_snapshots;
 extern const struct agent_part part_space;
 extern const struct agent_part part_storage;

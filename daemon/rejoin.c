@@ -6,21 +6,18 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/worker.h"
-#include "hypervisor/host/process.h"
+#include "daemon/mounts.h"
 
 #include <errno.h>
-#include <mntent.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #define TICK_MS         500
 #define FIRST_WAIT_MS   2000
 #define LAST_WAIT_MS    30000u
-#define PROGRAM_MS      60000       /* the longest umount or mount */
 #define DAEMON_MS       20000       /* until the old daemon is gone */
 #define WHY_SIZE        400
 
@@ -58,46 +55,6 @@ struct rejoin {
 
 /* --- on the thread ------------------------------------------------------------------------------------------------------ */
 
-/* Is something of ours still mounted there? */
-static bool
-is_mounted(const char *mount_point)
-{
-    FILE *file = setmntent("/proc/self/mounts", "re");
-    bool found = false;
-    for (struct mntent *entry; file && (entry = getmntent(file));)
-        found = found || (!strcmp(entry->mnt_dir, mount_point) && strstr(entry->mnt_type, "botella"));
-    if (file)
-        endmntent(file);
-    return found;
-}
-
-/* Runs a program to its end; 'why' gets the first line of what it said. */
-static int
-run(struct attempt *attempt, char *const *argv)
-{
-    CLEANUP_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
-    struct process process = PROCESS_NONE;
-    int status = 0, error = output < 0 ? -errno : process_start(&(struct process_options){ .argv = argv, .output = output }, &process);
-    if (error) {
-        snprintf(attempt->why, sizeof attempt->why, "%s: %s", argv[0], bot_strerror(error));
-        return error;
-    }
-    if (!process_wait(&process, PROGRAM_MS, &status)) {
-        (void)process_signal(&process, SIGKILL);
-        (void)process_wait(&process, 5000, NULL);
-        error = -ETIMEDOUT;
-    } else if (status) {
-        error = BOT_EREFUSED;
-    }
-    process_forget(&process);
-    ssize_t got = pread(output, attempt->why, sizeof attempt->why - 1, 0);
-    attempt->why[got > 0 ? got : 0] = '\0';
-    attempt->why[strcspn(attempt->why, "\n")] = '\0';
-    if (error && !attempt->why[0])
-        snprintf(attempt->why, sizeof attempt->why, "%s: %s", argv[0], error == -ETIMEDOUT ? "it does not exit" : "it failed");
-    return error;
-}
-
 static int
 wait_for_daemon(struct attempt *attempt)
 {
@@ -119,12 +76,12 @@ attempt_work(void *arg)
     char umount_program[] = "/bin/umount", lazily[] = "-l", mount_program[] = "/bin/mount", t[] = "-t", type[] = "botella", o[] = "-o";
     char *const unmount[] = { umount_program, lazily, attempt->mount_point, NULL };
     char *const mount[] = { mount_program, t, type, o, attempt->options, attempt->source, attempt->mount_point, NULL };
-    while (!attempt->error && is_mounted(attempt->mount_point))
-        attempt->error = run(attempt, unmount);
+    while (!attempt->error && mounts_have(attempt->mount_point))
+        attempt->error = mounts_run(unmount, attempt->why, sizeof attempt->why);
     if (!attempt->error)
         attempt->error = wait_for_daemon(attempt);
     if (!attempt->error)
-        attempt->error = run(attempt, mount);
+        attempt->error = mounts_run(mount, attempt->why, sizeof attempt->why);
 }
 
 /* --- on the loop -------------------------------------------------------------------------------------------------------- */
@@ -267,7 +224,7 @@ rejoin_volume_gone(struct rejoin *rejoin, const struct volume *volume, bool lost
         rejoin_volume_added(rejoin, volume);
     struct entry *entry = find(rejoin, volume->mount_point);
     /* Unmounted by somebody: nothing is there any more.  A daemon that died leaves a dead mount. */
-    if (!entry || entry->daemon != volume->daemon || (!lost && !is_mounted(entry->mount_point)))
+    if (!entry || entry->daemon != volume->daemon || (!lost && !mounts_have(entry->mount_point)))
         return;
     entry->wanted = entry->lost = true;
 }

@@ -3,6 +3,7 @@
  * The guests of a host: volumes, finding definitions, a tick a second, adoption after a restart of botellad.
  */
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/guest_outage.h"
 
 #include "base/clock.h"
 #include "base/log.h"
@@ -258,6 +259,12 @@ guest_host_remove_volume(struct guest_host *host, const char *mountpoint, bool l
     guest_files_volume_gone(host, mountpoint);
     worker_close(volume->worker);
     free(volume);
+}
+
+void
+guest_host_suspend_volume(struct guest_host *host, const char *mountpoint, bool suspended)
+{
+    feed_all(host, mountpoint, suspended ? GUEST_EV_VOLUME_SUSPENDED : GUEST_EV_VOLUME_RESUMED);
 }
 
 void

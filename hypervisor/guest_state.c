@@ -419,7 +419,7 @@ adopt(struct guest_machine *machine, uint64_t now_ms)
     case GUEST_EV_LOOK_PAUSED:
         if (!machine->ran && !machine->paused_by) /* it was being started */
             return move(machine, GUEST_STARTING, now_ms) | GUEST_DO_CONT;
-        machine->paused_by = (machine->paused_by & GUEST_PAUSED_ADMIN) | machine->look_reasons;
+        machine->paused_by = (machine->paused_by & (GUEST_PAUSED_ADMIN | GUEST_PAUSED_STORAGE)) | machine->look_reasons;
         if (!machine->paused_by)
             machine->paused_by = GUEST_PAUSED_OTHER;
         return move(machine, GUEST_PAUSED, now_ms);
@@ -651,16 +651,12 @@ tick(struct guest_machine *machine, uint64_t now_ms)
 
 /* --- whole -------------------------------------------------------------------------------------------------------- */
 
-void
-guest_machine_init(struct guest_machine *machine, uint32_t shutdown_ms, uint64_t now_ms)
-{
-    *machine = (struct guest_machine){ .state = GUEST_STOPPED, .shutdown_ms = shutdown_ms, .entered_ms = now_ms, .looked = GUEST_EV_TICK };
-}
-
 struct guest_step
 guest_machine_step(struct guest_machine *machine, enum guest_event event, uint64_t now_ms)
 {
     struct guest_step step = { 0, 0 };
+    if (machine->suspended && (event == GUEST_EV_RESUME || event == GUEST_EV_MIGRATE_BEGIN))
+        return (struct guest_step){ 0, -EBUSY };
     if (event <= GUEST_EV_SPACE_BACK)
         step = wish(machine, event, now_ms);
     else if (event <= GUEST_EV_MIGRATE_MOVED)
@@ -669,8 +665,9 @@ guest_machine_step(struct guest_machine *machine, enum guest_event event, uint64
         step.actions = outcome(machine, event, now_ms);
     else if (event <= GUEST_EV_QEMU_ENDED)
         step.actions = told(machine, event, now_ms);
-    else
+    else if (event == GUEST_EV_TICK)
         step.actions = tick(machine, now_ms);
+    step.actions = guest_machine_outage(machine, event, step.actions, now_ms);
     check(machine);
     return step;
 }

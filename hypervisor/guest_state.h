@@ -92,7 +92,10 @@ enum guest_state {
     X(NO_SPACE)         /* a write failed with ENOSPC; CPUS_STOPPED follows */                                         \
     X(IO_ERROR)         /* another error; CPUS_STOPPED follows */                                                      \
     X(QEMU_ENDED)                                                                                                      \
-    X(TICK)
+    X(TICK)                                                                                                            \
+    /* a storage outage: guest_state_outage.c */                                                                       \
+    X(VOLUME_SUSPENDED)                                                                                                \
+    X(VOLUME_RESUMED)
 
 enum guest_event {
 #define X(name) GUEST_EV_##name,
@@ -125,7 +128,7 @@ enum guest_action {
 };
 
 enum guest_pause {                      /* who stopped the CPUs */
-    GUEST_PAUSED_ADMIN = 1, GUEST_PAUSED_SPACE = 2, GUEST_PAUSED_ERROR = 4, GUEST_PAUSED_OTHER = 8,
+    GUEST_PAUSED_ADMIN = 1, GUEST_PAUSED_SPACE = 2, GUEST_PAUSED_ERROR = 4, GUEST_PAUSED_OTHER = 8, GUEST_PAUSED_STORAGE = 16,
 };
 
 enum guest_wanted { GUEST_WANT_STOPPED, GUEST_WANT_RUNNING };
@@ -148,6 +151,7 @@ struct guest_machine {
     bool cont_failed;                   /* in INCOMING; until it is tried again */
     bool record_known, adopt_stop;      /* in ADOPTING; it was being stopped */
     bool timed_out;                     /* the last shutdown or reboot did not happen in time */
+    bool suspended;                     /* one of its volumes is */
     bool refused_briefly;               /* an I/O error may be one of a path that is not registered yet (guest_bypass.c) */
     enum guest_event looked;            /* in ADOPTING: what QEMU said, or TICK */
     uint64_t entered_ms, retry_ms;
@@ -170,6 +174,9 @@ struct guest_step guest_machine_adopt(struct guest_machine *machine, const struc
 
 /* Takes 'event'.  GUEST_EV_TICK comes about every second, and brings the deadlines. */
 struct guest_step guest_machine_step(struct guest_machine *machine, enum guest_event event, uint64_t now_ms);
+
+/* The end of guest_machine_step(): returns 'actions' as a storage outage changes them. */
+unsigned guest_machine_outage(struct guest_machine *machine, enum guest_event event, unsigned actions, uint64_t now_ms);
 
 /* Whether what is ending here is only the QEMU that a migration has left behind: the guest is another host's. */
 bool guest_machine_is_leftover(const struct guest_machine *machine);

@@ -16,6 +16,12 @@ static const char *const state_names[] = {
     [GUEST_CRASHED] = "crashed",
 };
 
+void
+guest_machine_init(struct guest_machine *machine, uint32_t shutdown_ms, uint64_t now_ms)
+{
+    *machine = (struct guest_machine){ .state = GUEST_STOPPED, .shutdown_ms = shutdown_ms, .entered_ms = now_ms, .looked = GUEST_EV_TICK };
+}
+
 bool
 guest_machine_is_leftover(const struct guest_machine *machine)
 {

@@ -28,6 +28,8 @@ struct volumes {
     int inotify_fd;
     qb_loop_timer_handle timer, soon;
     unsigned looks;
+    volumes_suspension *suspension;
+    void *suspension_context;
 };
 
 /* --- what a daemon says ------------------------------------------------------------------------------------------------------- */
@@ -104,6 +106,18 @@ tell_lost(struct volume *volume, const char *why)
         volume->volumes->ops->gone(volume->volumes->context, volume, true, why ? why : "");
 }
 
+static void
+take_suspended(struct volume *volume, bool suspended)
+{
+    const struct volumes *volumes = volume->volumes;
+    if (!volume->known || volume->lost || suspended == (volume->suspended_ns != 0))
+        return;
+    uint64_t now_ns = clock_now_ns(), lasted_ms = suspended ? 0 : (now_ns - volume->suspended_ns) / NS_PER_MS;
+    volume->suspended_ns = suspended ? now_ns : 0;
+    if (volumes->suspension)
+        volumes->suspension(volumes->suspension_context, volume, lasted_ms);
+}
+
 /* Another daemon answers than before.  If it is of another life of this host, the volume was gone in between. */
 static void
 come_back(struct volume *volume, const json_t *status)
@@ -149,6 +163,9 @@ status_done(void *data, const struct rpc_answer *answer)
         tell_lost(volume, rpc_args_text(lost, "why"));
     else if (news)
         volume->volumes->ops->event(volume->volumes->context, volume, "net_lease", net_lease);
+    /* After an event the answer may be older than that: then the next one counts. */
+    if (!volume->outdated)
+        take_suspended(volume, json_is_true(json_object_get(answer->result, "suspended")));
 }
 
 static void
@@ -157,6 +174,7 @@ ask_status(struct volume *volume)
     const struct rpc_callback callback = { .done = status_done, .data = volume };
     if (volume->asking || !volume->conn)
         return;
+    volume->outdated = false;
     volume->asking = !rpc_conn_call(volume->conn, "volume.status", NULL, CALL_MS, &callback);
 }
 
@@ -164,6 +182,11 @@ static void
 on_event(void *data, const char *name, json_t *body)
 {
     struct volume *volume = data;
+    const char *what = rpc_args_text(body, "event");
+    if (what && (strcmp(what, "lun_suspended") == 0 || strcmp(what, "lun_resumed") == 0)) {
+        volume->outdated = true;
+        take_suspended(volume, strcmp(what, "lun_suspended") == 0);
+    }
     if (strcmp(name, "host") == 0) {
         take_slot(volume, body);
         ask_status(volume);
@@ -363,6 +386,13 @@ volumes_open(qb_loop_t *loop, const char *run_dir, const struct volumes_ops *ops
     on_timer(volumes);
     *ret_volumes = volumes;
     return 0;
+}
+
+void
+volumes_on_suspension(struct volumes *volumes, volumes_suspension *changed, void *context)
+{
+    volumes->suspension = changed;
+    volumes->suspension_context = context;
 }
 
 void

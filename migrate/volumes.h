@@ -39,7 +39,8 @@ struct volume {
     bool lost;                      /* this host has lost its rights on it */
     uint64_t lost_ns;               /* when we heard so */
     char lost_why[256];
-    bool asking;                    /* volume.status is under way */
+    uint64_t suspended_ns;          /* all paths are down, and I/O waits since then; 0: not so */
+    bool asking, outdated;          /* volume.status is under way; an event has come since it was sent */
     bool starts_wait;               /* guests with start = auto are started when the host's maintenance ends */
     char label[64], uuid[37], zone[64], mount_point[VOLUME_PATH_SIZE], source[VOLUME_PATH_SIZE];
     char rejoin[VOLUME_OPTIONS_SIZE];   /* options to mount it with again when it was lost; "" = nobody shall */
@@ -70,6 +71,9 @@ struct volumes_ops {
 /* Starts to look into 'run_dir'.  'ops' must stay.  Returns 0 or a negative error. */
 int volumes_open(qb_loop_t *loop, const char *run_dir, const struct volumes_ops *ops, void *context,
                  struct volumes **ret_volumes) BOT_CHECK_RESULT;
+/* Has 'changed' told when a volume is suspended, and when it is not any more after 'lasted_ms'; not when it is lost. */
+typedef void volumes_suspension(void *context, struct volume *volume, uint64_t lasted_ms);
+void volumes_on_suspension(struct volumes *volumes, volumes_suspension *changed, void *context);
 /* Closes all connections.  NULL is fine. */
 void volumes_close(struct volumes *volumes);
 

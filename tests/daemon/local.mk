@@ -19,3 +19,9 @@ SYSTEM_TESTS += $(daemon_lab_tests)
 QUICK_SYSTEM_TESTS += $(daemon_lab_tests)
 dist_check_SCRIPTS += $(daemon_lab_tests) tests/daemon/test-dispatch.sh
 EXTRA_DIST += tests/daemon/lab.sh tests/daemon/corpus
+
+check_PROGRAMS += tests/daemon/test-guest-outage
+TESTS += tests/daemon/test-guest-outage
+tests_daemon_test_guest_outage_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+dist_check_SCRIPTS += tests/daemon/test-fstab.sh
+SYSTEM_TESTS += tests/daemon/test-fstab.sh

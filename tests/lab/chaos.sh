@@ -51,15 +51,15 @@ host-freeze-10|all of it is frozen for 10 s|fenced; the guest boots elsewhere; w
 host-freeze-60|all of it is frozen for 60 s|fenced; the guest boots elsewhere; what thaws writes nothing, and rejoins
 host-kill|everything on the guest's host is killed|fenced; the guest boots elsewhere
 cut-lan|its network is cut for 10 s|the host is called isolated; the guest goes on, nobody is fenced
-cut-san|its path to the array is cut for 20 s|its own host ends the guest; it comes back, here or elsewhere
-cut-both|both are cut for 20 s|fenced; the guest boots elsewhere; the host ends its own and rejoins
+cut-san|its path to the array is cut for 20 s|fenced; the guest boots elsewhere; the host is told so and stops its copy
+cut-both|both are cut for 20 s|fenced; the guest boots elsewhere; the host pauses its copy, stops it when it is back, and rejoins
 split-2-1|the guest's host and the two others cannot hear each other for 10 s|nobody is fenced, as all have heartbeats on the LUN; the guest goes on
 two-cut|of two hosts, the third being off, each cannot hear the other for 10 s|nobody is fenced; the guest goes on
 array-freeze-3|the array is frozen for 3 s|the guest stalls and goes on; nobody is fenced
-array-restart|the array is switched off and on again|nobody is fenced by another; all come back by themselves, the guest boots again
-array-restart-aptpl|the same with an array that keeps registrations (APTPL)|nobody is fenced; all come back by themselves, the guest boots again
+array-restart|the array is switched off and on again|nobody is fenced by another; the guest boots again if it had unflushed writes
+array-restart-aptpl|the same with an array that keeps registrations (APTPL)|nobody is fenced; the guest boots again if it had unflushed writes
 san-all-3|all hosts lose the LUN for 3 s, shorter than the lease|the guest stalls and goes on; nobody is fenced or loses its lease
-san-all-10|all hosts lose the LUN for 10 s, longer than the lease|nobody is fenced by another; all come back by themselves, the guest boots again
+san-all-10|all hosts lose the LUN for 10 s, longer than the lease|the guest is paused and resumes; nobody is fenced or loses the volume
 full|the volume is full when the guest's host is killed|fenced, recovered; the guest boots elsewhere, and goes on when there is room
 saturated|all hosts write as fast as they can for 15 s|no lease is lost; the guest goes on
 recoverer-kill|the guest's host is killed, and so is who recovers it, once it has fenced it|the third host recovers both; the guest boots there
@@ -127,6 +127,9 @@ only_fenced() {
 }
 # Volumes on which a host has lost its lease, fenced or not; with `rejoin` it may be back already.
 volumes_lost() { case_events 'select(.event == "volume.lost") | .volume'; }
+is_suspended() { [[ -n $(case_events 'select(.event == "volume.suspended") | .volume') ]]; }
+# After a power loss of the array: a new boot if, and only if, the guest's host has lost the volume.
+boot_follows_loss() { if [[ -n $(case_events 'select(.event == "volume.lost" and .guests > 0) | .volume') ]]; then new_boot; else same_boot; fi; }
 nobody_lost() { [[ -z $(volumes_lost) ]] || test_fail "a host has lost its lease"; }
 state_is() { [[ $(on "$1" 10 botella status --json | jq -r ".failover.hosts[] | select(.host == \"$2\") | .state") == "$3" ]]; }
 # sees_volumes HOST COUNT: so many are mounted there, and it has not lost them.
@@ -237,10 +240,11 @@ case_cut-san() {
 }
 case_cut-both() {
     cut_off h1
-    until_true 40 "h1 to end the guest" gone h1 qemu-system
+    until_true 40 "h1 to suspend the volume" is_suspended
     chaos_stood_still 120
     sleep 10
     node_cut h1 all up
+    until_true 40 "h1 to end the guest" gone h1 qemu-system
     fenced
     new_boot
 }
@@ -268,7 +272,7 @@ case_two-cut() {
     nobody_fenced
 }
 case_array-freeze-3() { node_freeze array; sleep 3; node_thaw array; chaos_stood_still; same_boot; nobody_fenced; }
-case_array-restart() { lab array off; lab array on; chaos_stood_still 150; nobody_fenced; new_boot; }
+case_array-restart() { lab array off; lab array on; chaos_stood_still 150; nobody_fenced; boot_follows_loss; }
 # The first time it forgets them, as it had nowhere to keep them; the second time counts.
 case_array-restart-aptpl() {
     local host
@@ -285,7 +289,7 @@ case_array-restart-aptpl() {
     chaos_stood_still 150
     array_forgets
     nobody_fenced
-    new_boot
+    boot_follows_loss
 }
 all_lose_the_lun() { # SECONDS
     local host
@@ -296,7 +300,7 @@ all_lose_the_lun() { # SECONDS
     nobody_fenced
 }
 case_san-all-3() { all_lose_the_lun 3; nobody_lost; same_boot; }
-case_san-all-10() { all_lose_the_lun 10; new_boot; }
+case_san-all-10() { all_lose_the_lun 10; is_suspended || test_fail "nobody was suspended"; nobody_lost; same_boot; }
 # Takes all the space there is, in ever smaller pieces; nothing has to be written for it.  Where little is left each piece waits for what
 # other hosts may give back: so not for ever.
 fill_volume() { # HOST

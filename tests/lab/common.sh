@@ -6,7 +6,7 @@
 
 set -euo pipefail
 srcdir=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-export LAB_DIR=/run/botella-lab-t LAB_DATA=/var/tmp/botella-lab-t LAB_QUIET=yes
+export LAB_DIR=/run/botella-lab-${LAB_TEST_NAME:-t} LAB_DATA=/var/tmp/botella-lab-${LAB_TEST_NAME:-t} LAB_QUIET=yes
 LAB_BUILD=$(cd "${LAB_BUILD:-$PWD}" && pwd)
 export LAB_BUILD
 lab_sh=$srcdir/lab/lab.sh
@@ -266,9 +266,9 @@ judge() {
         [[ -e $(console "$host") ]] || : >"$(console "$host")"
         lab_alive "$host" || continue
         on "$host" 60 umount "$VOLUME" || test_fail "umount on $host"
-        until_true 20 "mount.botella on $host to end" gone "$host" mount.botella
+        until_true 20 "mount.botella on $host to end" gone "$host" " $VOLUME"
     done
-    on "$1" 60 fsck.botella "$(array_source)" || test_fail "fsck.botella found something"
+    on "$1" 60 fsck.botella "$(array_source "$UNIT")" || test_fail "fsck.botella found something"
     "$LAB_BUILD/lab/demo-check" --faults --disk "$LAB_DIR/disk" --cpus "$LAB_DIR/cpus" "${arguments[@]}" >"$LAB_DIR/verdict.json" || verdict=$?
     jq -c 'del(.hosts)' "$LAB_DIR/verdict.json" | sed 's/^/   /'
     ((verdict == 0)) || { sed 's/^/   /' "$LAB_DIR/cpus"; test_fail "promises are broken"; }

@@ -52,17 +52,18 @@ no_death_of h2
 restart_host h2
 restart_host h1
 
-test_say "h1 is cut off from everything: the guest boots on the standby; h1 ends its own and comes back without a reboot"
+test_say "h1 is cut off from everything: the guest boots on the standby; h1 pauses its own, ends it when it is back, and needs no reboot"
 moves_to h3 h1
 before=$(events_so_far h1)
 boot=$(boot_id h1)
 cut_off h1
-until_true 30 "h1 to end its guest" gone h1 qemu-system
+until_true 30 "h1 to suspend the volume" has_event h1 'select(.event == "volume.suspended") | .text'
 last=$(last_record h1)
+goes_on h3 90 "$last"
+node_cut h1 all up
 comes_back_on h3 "$boot" "$last"
 until_true 30 "h1 to say why" has_lost h1 "$before"
 tail -n +$((before + 1)) "$LAB_DIR/h1/var-lib-botella/events.jsonl" | jq -r 'select(.event == "volume.lost") | "   h1: " + .text'
-node_cut h1 all up
 remount h1
 until_true 30 "the hosts to see each other" cluster_is_whole h1 h2 h3
 
