@@ -11,6 +11,7 @@
  * The guest may lose interest in an operation, or go, before it ends: then its call has no guest any more.
  */
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/conf/guest_paths.h"
 
 #include "base/log.h"
 #include "base/scope.h"
@@ -150,7 +151,7 @@ guest_take(struct guest *guest)
         return;
     }
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (guest->conf.disks[n].present)
+        if (guest_disk_is_local(&guest->conf.disks[n]))
             disks[count++] = guest->conf.disks[n].file;
     guest->told = false;
     RECORD(guest)->prepare(CONTEXT(guest), guest->volume, guest->name, guest->conf.uuid, disks, count, on_prepared,
