@@ -41,7 +41,7 @@ static unsigned
 hold(struct guest_machine *machine, enum guest_event event, unsigned actions)
 {
     bool stop = may_run(machine, event);
-    if (stop || actions & GUEST_DO_CONT) {
+    if ((stop || actions & GUEST_DO_CONT) && !(machine->paused_by & GUEST_PAUSED_STORAGE)) {
         machine->paused_by |= GUEST_PAUSED_STORAGE;
         actions |= GUEST_DO_SAVE;
     }
