@@ -85,6 +85,7 @@ struct agent {
     struct inventory *inventory;
     struct dispatcher *dispatcher;
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
+    json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
     uint64_t started_ms;
     qb_loop_timer_handle trim_timer;
     char alarms[8][400];                /* from starting */

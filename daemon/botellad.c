@@ -4,6 +4,8 @@
 
 #include "base/log.h"
 #include "base/scope.h"
+#include "daemon/lun_server.h"
+#include "hypervisor/guest_luns.h"
 
 #include <errno.h>
 #include <getopt.h>
@@ -78,6 +80,8 @@ main(int argc, char **argv)
     struct options options = { .to_stderr = isatty(STDERR_FILENO) };
     struct conf_error why = { "" };
     qb_loop_signal_handle handle;
+    if (argc > 1 && strcmp(argv[1], GUEST_LUN_VERB) == 0)
+        return lun_server_main(argc, argv);
     int code = parse(argc, argv, &options);
     if (code >= 0)
         return code;

@@ -47,6 +47,14 @@ void guests_report_change(struct guests *guests, const struct guest *guest, enum
 /* The volume of 'guest', also if it is lost; NULL: its daemon is not known. */
 const struct volume *guests_volume_of(const struct guests *guests, const struct guest *guest);
 
+/* guests_hardware.c: asks QEMU what it offers, which blocks; guest_host_ops.zone; and volumes that
+ * may hold disks of other volumes' guests. */
+void guests_probe(struct guests *guests, enum accel accel);
+int guests_zone(void *guests, const char *mount_point, const struct guest_conf *conf,
+                struct qemu_zone *ret_zone, char *why, size_t why_size);
+void guests_disks_came(const struct volume *volume);
+void guests_disks_gone(struct guests *guests, struct volume *volume);
+
 /* Adds what people and other hosts may ask about guests, their moves and failover. */
 int guests_add_verbs(struct guests *guests) BOT_CHECK_RESULT;
 

@@ -9,6 +9,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests_calls.c \
 	daemon/guests_down.c \
 	daemon/guests_evacuate.c \
+	daemon/guests_hardware.c \
 	daemon/guests_identity.c daemon/guests_identity.h \
 	daemon/guests_migrate.c \
 	daemon/guests_private.h \
@@ -16,6 +17,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests_status.c \
 	daemon/guests_watch.c daemon/guests_watch.h \
 	daemon/logfile.c daemon/logfile.h \
+	daemon/lun_server.c daemon/lun_server.h \
 	daemon/maintenance.c daemon/maintenance.h \
 	daemon/mounts.c daemon/mounts.h \
 	daemon/net_lease.c daemon/net_lease.h \
@@ -36,6 +38,7 @@ daemon_botellad_SOURCES = \
 	daemon/parts.c daemon/parts.h \
 	daemon/rejoin.c daemon/rejoin.h \
 	daemon/sequence.c daemon/sequence.h \
+	daemon/zone_hardware.c daemon/zone_hardware.h \
 	daemon/dispatch/audit.c \
 	daemon/dispatch/call.h \
 	daemon/dispatch/caller.c daemon/dispatch/caller.h \
@@ -57,7 +60,7 @@ daemon_botellad_SOURCES = \
 	daemon/tasks/tasks.c daemon/tasks/tasks.h
 hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_outage.h hypervisor/guest_state_outage.c
 daemon_botellad_LDADD = $(STORAGE_LIBS) $(MIGRATE_LIBS) zones/libzones.a $(HYPERVISOR_LIBS) \
-	$(CLUSTER_LIBS)
+	$(CLUSTER_LIBS) $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS)
 
 # KillMode=process in it lets guests live on.
 systemddir = $(prefix)/lib/systemd/system

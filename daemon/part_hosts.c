@@ -5,9 +5,13 @@
 #include "api/hosts.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/zone_hardware.h"
+#include "hypervisor/host/ksm.h"
 
 #include <errno.h>
 #include <string.h>
+
+#define KSM_STEP_BYTES (16U << 20) /* smaller changes are not worth a report */
 
 /* Returns the member of 'list' whose 'key' is 'text', or NULL. */
 static json_t *
@@ -21,6 +25,19 @@ find(const json_t *list, const char *key, const char *text)
     return NULL;
 }
 
+static void
+add_hardware(struct agent *agent, json_t *host)
+{
+    const char *name = json_text(host, "name");
+    const struct inventory_host *known =
+        inventory_table_host(inventory_table(agent->inventory), name);
+    const json_t *report = known ? known->report : NULL, *offer = json_object_get(report, "offer");
+    json_object_set(host, "cpu_model", json_array_get(json_object_get(offer, "cpus"), 0));
+    json_object_set(host, "ksm_saved_bytes", json_object_get(report, "ksm_saved_bytes"));
+    if (strcmp(name, agent->host.name) == 0)
+        json_object_set_new(host, "ksm_saved_bytes", json_integer((json_int_t)ksm_saved_bytes()));
+}
+
 static json_t *
 list_hosts(struct agent *agent)
 {
@@ -28,6 +45,8 @@ list_hosts(struct agent *agent)
     api_join_host_states(status);
     json_t *hosts = json_incref(json_object_get(status, "hosts"));
     json_decref(status);
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        add_hardware(agent, json_array_get(hosts, i));
     return hosts;
 }
 
@@ -53,6 +72,13 @@ list_zones(struct agent *agent)
     json_array_foreach(volumes, n, volume)
         add_to_zone(zones, json_text(volume, "zone"), "volumes", json_text(volume, "label"));
     json_decref(volumes);
+    for (n = 0; n < json_array_size(zones); n++) {
+        struct qemu_zone common;
+        json_t *zone = json_array_get(zones, n);
+        zone_hardware_choose(agent, json_text(zone, "name"), &common);
+        json_object_set_new(zone, "cpu_model", json_string(common.cpu_name));
+        json_object_set_new(zone, "machine", json_string(common.machine_q35));
+    }
     return zones;
 }
 
@@ -111,11 +137,34 @@ part_open(struct agent *agent, void **ret_self)
     return error;
 }
 
-/* The part has no state. */
 static void
 part_close(void *self)
 {
-    (void)self;
+    struct agent *agent = self;
+    json_decref(agent->offer);
+    json_decref(agent->offers);
+    agent->offer = agent->offers = NULL;
 }
 
-const struct agent_part part_hosts = { .name = "hosts", .open = part_open, .close = part_close };
+static void
+part_report(void *self, json_t *report)
+{
+    const struct agent *agent = self;
+    uint64_t saved = ksm_saved_bytes() / KSM_STEP_BYTES * KSM_STEP_BYTES;
+    json_object_set(report, "offer", agent->offer);
+    json_object_set_new(report, "ksm_saved_bytes", json_integer((json_int_t)saved));
+}
+
+static void
+part_inventory(void *self, const struct inventory_table *table)
+{
+    zone_hardware_keep(self, table);
+}
+
+const struct agent_part part_hosts = {
+    .name = "hosts",
+    .open = part_open,
+    .close = part_close,
+    .report = part_report,
+    .inventory = part_inventory,
+};

@@ -21,7 +21,7 @@
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/guest_state.h"
 #include "hypervisor/net/netgate.h"
-#include "hypervisor/qemu/qemu_config.h"
+#include "hypervisor/qemu/qemu_offer.h"
 #include "hypervisor/qemu/report.h"
 #include "hypervisor/run_record.h"
 
@@ -51,6 +51,10 @@ struct guest_host_ops {
     bool (*closed)(void *context, char *why, size_t why_size);
     /* May the guest start (or come) here: zones, capacity.  Returns 0, or BOT_EZONE or BOT_EREFUSED with 'why'. */
     int (*may_start)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    /* At a cold start: what all hosts that may run the guest have.  Returns 0, or a negative error
+     * with 'why' if its disks are on volumes that it cannot use. */
+    int (*zone)(void *context, const char *volume, const struct guest_conf *conf,
+                struct qemu_zone *ret_zone, char *why, size_t why_size);
     /* Whether no other guest has its UUID or a MAC address of it: 0, or BOT_EREFUSED with 'why'.  Not
      * asked for failover and migration, which add no second guest. */
     int (*is_unique)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
@@ -73,6 +77,8 @@ struct guest_host_config {
     enum accel accel;
     const char *name;                   /* this host's, for messages; NULL: "this host" */
     const char *zone_cpu_model;         /* for cpu.model = zone; NULL: a model that everything has */
+    /* This host's UUID and /etc/botella, for raw LUNs (guest_luns.h); not copied.  NULL: no LUNs. */
+    const char *host_id, *conf_directory;
     bool unprivileged;                  /* QEMU runs as qemu_user.h says; else as we do */
     /* For programs whose loop may wait for a volume: guest_get() and guest_reload() read without guest_host_look(). */
     bool reads_at_once;
@@ -182,6 +188,10 @@ const char *guest_stays(const struct guest *guest);
 #define GUEST_SECRET_FILE "keys.psk"
 int guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, size_t size) BOT_CHECK_RESULT;
 void guest_forget_secret(struct guest *guest);
+
+/* The volume 'label' is gone.  If the guest has a disk there, its QEMU is ended as in a crash: its
+ * open files would never work again. */
+void guest_lose_disks(struct guest *guest, const char *label);
 
 /* Who has wished last. */
 const char *guest_by(const struct guest *guest);

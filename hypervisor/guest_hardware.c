@@ -148,6 +148,8 @@ guest_hardware_open(struct guest *guest, struct qemu_place *place, int log)
     }
     if (!error && conf->tpm)
         error = start_tpm(guest, place, log, why, sizeof why);
+    if (!error)
+        error = guest_luns_open(guest, place, log);
     if (error && *why)
         guest_say(guest, error, "%s", why);
     return error;
@@ -159,6 +161,9 @@ guest_hardware_close(struct qemu_place *place)
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         if (place->vhost_fds[n] > 0)
             close(place->vhost_fds[n]);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (place->lun_fds[n] > 0)
+            close(place->lun_fds[n]);
     if (place->agent_fd > 0)
         close(place->agent_fd);
     if (place->tpm_fd > 0)

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/host/console.h"
 
 #include <assert.h>
@@ -38,20 +39,50 @@ guest_run_path(const struct guest *guest, const char *file, char *to, size_t siz
 
 /* --- what it runs with -------------------------------------------------------------------------------------------- */
 
+/* Narrows 'resolver' to what the guest's zone has, which is kept in 'zone'. */
+static int
+ask_zone(const struct guest *guest, struct qemu_zone *zone, struct qemu_resolver *resolver, char *why,
+         size_t why_size)
+{
+    const struct guest_host_config *config = &guest->host->config;
+    unsigned level = guest_profile(guest->conf.os)->cpu_level;
+    if (!config->ops || !config->ops->zone)
+        return 0;
+    int error = config->ops->zone(config->context, guest->volume, &guest->conf, zone, why, why_size);
+    if (error)
+        return error;
+    if (level > zone->cpu_level && !strcmp(guest->conf.cpu_model, "zone")) {
+        snprintf(why, why_size, "its os needs a CPU of level x86-64-v%u, but the best model that all hosts of "
+                 "its zone have is %s (see botella host show); set cpu.model", level, zone->cpu_name);
+        return BOT_ECONFIG;
+    }
+    resolver->zone_cpu_model = zone->cpu_model;
+    resolver->machine_q35 = zone->machine_q35[0] ? zone->machine_q35 : resolver->machine_q35;
+    resolver->machine_pc = zone->machine_pc[0] ? zone->machine_pc : resolver->machine_pc;
+    resolver->bridges = !zone->old_hosts;
+    return 0;
+}
+
 /* Decides anew from guest.conf, for a cold start. */
 static int
 decide(struct guest *guest)
 {
     struct guest_host *host = guest->host;
     char why[GUEST_WHY_SIZE] = "";
+    struct qemu_zone zone;
     struct qemu_resolver resolver = { host->machine_q35, host->machine_pc, host->config.accel,
                                       host->zone_cpu_model[0] ? host->zone_cpu_model : NULL,
                                       .bridges = true, .vhost_net = host->config.accel == ACCEL_KVM };
+    int error = ask_zone(guest, &zone, &resolver, why, sizeof why);
+    if (error) {
+        guest_say(guest, error, "%s", why);
+        return error;
+    }
     struct qemu_config *config = guest->resolved ? guest->resolved : calloc(1, sizeof *config);
     if (!config)
         return -ENOMEM;
     guest->resolved = config;
-    int error = qemu_resolve(&guest->conf, &resolver, config, why, sizeof why);
+    error = qemu_resolve(&guest->conf, &resolver, config, why, sizeof why);
     if (error) {
         guest_say(guest, error, "%s", why);
         return error;
@@ -461,6 +492,17 @@ guest_kill(struct guest *guest)
         log_err("guest %s: QEMU %d cannot be killed: %s", guest->name, (int)guest->process.pid, bot_strerror(error));
     if (guest->grouped && cgroup_kill(&guest->group))
         log_warn("guest %s: its control group cannot be killed", guest->name);
+}
+
+void
+guest_lose_disks(struct guest *guest, const char *label)
+{
+    for (unsigned n = 0; guest->resolved && guest->process.pidfd >= 0 && n < GUEST_DISKS_MAX; n++)
+        if (*label && !strcmp(guest->resolved->conf.disks[n].volume, label)) {
+            log_warn("guest %s: volume %s, which holds disk.%u, is gone: ending its QEMU", guest->name, label, n);
+            guest_kill(guest);
+            return;
+        }
 }
 
 static void

@@ -204,6 +204,9 @@ void guest_hardware_close(struct qemu_place *place);
 /* Ends helper programs and removes their files. */
 void guest_hardware_clean(struct guest *guest);
 
+/* guest_luns.c: starts a server for each raw LUN and puts its socket into 'place'. */
+int guest_luns_open(struct guest *guest, struct qemu_place *place, int log) BOT_CHECK_RESULT;
+
 /* guest_gate.c: its taps at the gate */
 void guest_gate(struct guest *guest);
 void guest_ungate(struct guest *guest);

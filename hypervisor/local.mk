@@ -12,6 +12,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
 	hypervisor/guest_launch.c \
+	hypervisor/guest_luns.c hypervisor/guest_luns.h \
 	hypervisor/guest_media.c \
 	hypervisor/guest_nvram.c hypervisor/guest_nvram.h \
 	hypervisor/guest_own.c \
@@ -41,6 +42,8 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/host/file_rights.c hypervisor/host/file_rights.h \
 	hypervisor/host/hugepages.c hypervisor/host/hugepages.h \
 	hypervisor/host/ksm.c hypervisor/host/ksm.h \
+	hypervisor/host/lun_fence.c hypervisor/host/lun_fence.h \
+	hypervisor/host/lun_nbd.c hypervisor/host/lun_nbd.h \
 	hypervisor/host/sysfs.c hypervisor/host/sysfs.h \
 	hypervisor/host/vfio.c hypervisor/host/vfio.h \
 	hypervisor/host/process.c hypervisor/host/process.h \
@@ -53,6 +56,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qemu.c hypervisor/qemu/qemu.h \
 	hypervisor/qemu/qemu_config.c hypervisor/qemu/qemu_config.h \
 	hypervisor/qemu/qemu_device.c hypervisor/qemu/qemu_device.h \
+	hypervisor/qemu/qemu_offer.c hypervisor/qemu/qemu_offer.h \
 	hypervisor/qemu/qemu_user.c hypervisor/qemu/qemu_user.h \
 	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \
 	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \

@@ -3,6 +3,7 @@
 #include "cli/cmd/cmd.h"
 #include "cli/run.h"
 #include "base/table.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -63,6 +64,11 @@ show_host(const json_t *host)
     printf("Standby:   %s\n", json_yes(host, "standby"));
     if (json_is_true(json_object_get(host, "maintenance")))
         printf("Maintenance: it accepts no guests until: botella host maintenance %s off\n", json_text(host, "name"));
+    if (json_is_string(json_object_get(host, "cpu_model")))
+        printf("CPU model: %s\n", json_text(host, "cpu_model"));
+    if (json_number(host, "ksm_saved_bytes") > 0)
+        printf("KSM:       saves %s\n",
+               text_format_size((uint64_t)json_number(host, "ksm_saved_bytes"), text, sizeof text));
     printf("In ring:   %s\n", json_yes(host, "in_ring"));
     if (json_is_true(json_object_get(host, "self")))
         return;
@@ -132,4 +138,6 @@ show_zone(const json_t *zone)
     printf("Zone:    %s\n", json_text(zone, "name"));
     printf("Hosts:   %s\n", json_list(zone, "hosts", text, sizeof text));
     printf("Volumes: %s\n", json_list(zone, "volumes", text, sizeof text));
+    if (json_is_string(json_object_get(zone, "cpu_model")))
+        printf("CPU:     %s\nMachine: %s\n", json_text(zone, "cpu_model"), json_text(zone, "machine"));
 }

@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_paths.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -56,6 +57,11 @@ guest_clone_conf(const char *text, const char *to, const char *path, char **ret_
     if (!copy)
         return -ENOMEM;
     int error = guest_conf_parse(text, strlen(text), path, &report, old);
+    char foreign[128];
+    if (!error && guest_conf_foreign_disk(old, foreign, sizeof foreign)) {
+        snprintf(why, why_size, "%s, and only disks in the guest's directory can be cloned", foreign);
+        error = BOT_EREFUSED;
+    }
     if (!error)
         error = edit_identity(&copy, old, to, path, &report, ret_uuid);
     if (error)

@@ -6,6 +6,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_paths.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -101,37 +102,62 @@ make_text(const char *name, json_t *conf, json_t *disks, char **ret_text, char *
     return 0;
 }
 
+/* Writes the path of disk 'n' into 'path'. */
 static int
-make_disks(const char *directory, const struct guest_conf *conf, json_t *disks, char *why, size_t why_size)
+find_disk(const char *directory, const struct guest_conf *conf, unsigned n, char path[PATH_SIZE], char *why, size_t why_size)
+{
+    int error = guest_disk_path(directory, conf, n, path, PATH_SIZE);
+    if (error == -ENODEV)
+        return complain(error, why, why_size, "disk.%u: volume %s is not mounted on this host", n, conf->disks[n].volume);
+    return error ? complain(error, why, why_size, "disk.%u: %s", n, bot_strerror(error)) : 0;
+}
+
+/* Writes MOUNT/disks/UUID, of disk 'n' at 'path' on another volume, into 'to'; returns 'to'. */
+static const char *
+foreign_folder(const struct guest_conf *conf, size_t n, const char *path, char to[PATH_SIZE])
+{
+    snprintf(to, PATH_SIZE, "%.*s", (int)(strlen(path) - strlen(conf->disks[n].file) - 1), path);
+    return to;
+}
+
+/* '*made' counts the disks that were created. */
+static int
+make_disks(const char *directory, const struct guest_conf *conf, json_t *disks, unsigned *made, char *why, size_t why_size)
 {
     size_t n;
     json_t *disk;
     json_array_foreach (disks, n, disk) {
         uint64_t bytes = 0;
-        char path[PATH_SIZE], file[GUEST_PATH_SIZE];
+        char path[PATH_SIZE], folder[PATH_SIZE], file[GUEST_PATH_SIZE];
         int error = read_disk(disk, (unsigned)n, &bytes, file, why, why_size);
         if (error)
             return error;
         if (n >= GUEST_DISKS_MAX || !conf->disks[n].present)
             return complain(-EINVAL, why, why_size, "there is no disk.%zu to create", n);
-        snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
+        error = find_disk(directory, conf, (unsigned)n, path, why, why_size);
+        if (error)
+            return error;
+        bool foreign = conf->disks[n].volume[0];
+        if (foreign && (error = file_make_folder(foreign_folder(conf, n, path, folder), 0711)))
+            return complain(error, why, why_size, "%s: %s", folder, bot_strerror(error));
         CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+        *made += fd >= 0;
         if (fd < 0 || ftruncate(fd, (off_t)bytes) || fsync(fd))
             return complain(-errno, why, why_size, "%s: %s", path, strerror(errno));
+        if (foreign && (error = file_sync_folder_of(path)))
+            return complain(error, why, why_size, "%s: %s", folder, bot_strerror(error));
     }
     return 0;
 }
 
 /* Takes away again what was made. */
 static void
-undo(const char *directory, const struct guest_conf *conf)
+undo(const char *directory, const struct guest_conf *conf, unsigned made)
 {
-    char path[PATH_SIZE];
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present) {
-            snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
-            (void)unlink(path);
-        }
+    char path[PATH_SIZE], folder[PATH_SIZE];
+    for (unsigned n = 0; n < made; n++)
+        if (!guest_disk_path(directory, conf, n, path, sizeof path) && !unlink(path) && conf->disks[n].volume[0])
+            (void)rmdir(foreign_folder(conf, n, path, folder));
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
     (void)unlink(path);
     (void)rmdir(directory);
@@ -175,7 +201,8 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
     if (mkdir(directory, 0750))
         return errno == EEXIST ? complain_taken(directory, name, volume, why, why_size)
                                : complain(-errno, why, why_size, "%s: %s", directory, strerror(errno));
-    error = make_disks(directory, parsed, disks, why, why_size);
+    unsigned made = 0;
+    error = make_disks(directory, parsed, disks, &made, why, why_size);
     if (!error) {
         /* Last: a directory without it is not a guest. */
         snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
@@ -184,7 +211,7 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
             (void)complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
     }
     if (error)
-        undo(directory, parsed);
+        undo(directory, parsed, made);
     return error;
 }
 
@@ -232,8 +259,51 @@ is_in(const json_t *paths, const char *path)
     return false;
 }
 
+static bool
+goes_with_disks(const char *name)
+{
+    static const char *const state[] = { GUEST_UEFI_VARS_NAME, GUEST_UEFI_SECURE_VARS_NAME, GUEST_TPM_STATE_NAME,
+                                         GUEST_CLOUD_INIT_NAME };
+    for (size_t i = 0; i < ARRAY_SIZE(state); i++)
+        if (!strcmp(name, state[i]))
+            return true;
+    return !strncmp(name, GUEST_SNAPSHOT_PREFIX, strlen(GUEST_SNAPSHOT_PREFIX));
+}
+
+/* Whether another folder of 'volume' defines a guest with this UUID: a copy, or its original. */
+static bool
+has_twin(const char *volume, const char *name, const char *uuid)
+{
+    char path[PATH_SIZE];
+    CLEANUP_FREE struct guest_conf *other = malloc(sizeof *other);
+    snprintf(path, sizeof path, "%s/vms", volume);
+    DIR *dir = opendir(path);
+    bool found = !dir || !other;
+    for (const struct dirent *entry; !found && (entry = readdir(dir));) {
+        snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, volume, entry->d_name);
+        found = strcmp(entry->d_name, name) && !guest_conf_read(path, NULL, other) && !strcasecmp(other->uuid, uuid);
+    }
+    if (dir)
+        closedir(dir);
+    return found;
+}
+
+/* Disks on other volumes are found by the guest's UUID; a raw LUN is left as it is. */
+static int
+remove_disk(const char *directory, const struct guest_conf *conf, unsigned n, bool dry_run, json_t *removed, char *why,
+            size_t why_size)
+{
+    char path[PATH_SIZE], folder[PATH_SIZE];
+    int error = find_disk(directory, conf, n, path, why, why_size);
+    if (!error)
+        error = remove_one(path, dry_run, removed, why, why_size);
+    if (!error && !dry_run && conf->disks[n].volume[0])
+        (void)rmdir(foreign_folder(conf, n, path, folder));
+    return error;
+}
+
 /* What else is in the folder: nobody has named it, so it stays, and is told; unless all is to go.  The
- * definitions in snapshots go with the disks. */
+ * definitions in snapshots, and UEFI and TPM state, go with the disks. */
 static int
 look_after_rest(const char *directory, enum guest_undefine_what what, bool dry_run, json_t *removed, json_t *left, char *why, size_t why_size)
 {
@@ -249,8 +319,7 @@ look_after_rest(const char *directory, enum guest_undefine_what what, bool dry_r
         if (!strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, GUEST_CONF_NAME) || !strcmp(name, RUN_RECORD_NAME) ||
             is_in(removed, path))
             continue;
-        bool of_snapshot = !strncmp(name, GUEST_SNAPSHOT_PREFIX, strlen(GUEST_SNAPSHOT_PREFIX));
-        bool goes = what == GUEST_UNDEFINE_ALL || (what == GUEST_UNDEFINE_DISKS && of_snapshot);
+        bool goes = what == GUEST_UNDEFINE_ALL || (what == GUEST_UNDEFINE_DISKS && goes_with_disks(name));
         if (goes && !dry_run)
             error = remove_tree(dirfd(dir), name);
         if (error)
@@ -267,16 +336,21 @@ guest_undefine(const char *volume, const char *name, const struct guest_conf *co
                json_t **ret_files, char *why, size_t why_size)
 {
     char directory[PATH_SIZE / 2], path[PATH_SIZE];
-    json_t *removed = json_array(), *left = json_array();
+    bool foreign = false;
     snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && what != GUEST_UNDEFINE_CONF; n++) {
+        foreign = foreign || conf->disks[n].volume[0];
+        if (conf->disks[n].volume[0] && find_disk(directory, conf, n, path, why, why_size))
+            return -ENODEV;
+    }
+    bool twin = foreign && has_twin(volume, name, conf->uuid);
+    json_t *removed = json_array(), *left = json_array();
     /* First: from then on nobody can start it. */
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
     int error = remove_one(path, dry_run, removed, why, why_size);
     for (unsigned n = 0; n < GUEST_DISKS_MAX && what != GUEST_UNDEFINE_CONF && !error; n++)
-        if (conf->disks[n].present) {
-            snprintf(path, sizeof path, "%s/%s", directory, conf->disks[n].file);
-            error = remove_one(path, dry_run, removed, why, why_size);
-        }
+        if (conf->disks[n].file[0] && !(twin && conf->disks[n].volume[0]))
+            error = remove_disk(directory, conf, n, dry_run, removed, why, why_size);
     if (!error)
         error = look_after_rest(directory, what, dry_run, removed, left, why, why_size);
     json_t *files = json_pack("{s:o, s:o}", "removed", removed, "left", left);

@@ -400,7 +400,7 @@ pci_ok(const char *value)
 static bool
 lun_ok(const char *value)
 {
-    if (!strncmp(value, "/dev/", 5))
+    if (*value == '/')
         return path_ok(value, false);
     if (!strncmp(value, "iscsi://", 8))
         return !strpbrk(value, "@%? ");
@@ -504,7 +504,7 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
                  "separated by commas", GUEST_PASSTHROUGH_MAX);
         break;
     case GUEST_KEY_LUN:
-        snprintf(to, size, "a WWID, a block device in /dev, or iscsi://PORTAL/TARGET/LUN without "
+        snprintf(to, size, "a WWID, an absolute path, or iscsi://PORTAL/TARGET/LUN without "
                  "credentials");
         break;
     case GUEST_KEY_CPU_LIMIT: snprintf(to, size, "a number of CPUs such as 1.5, or 150%%"); break;

@@ -407,13 +407,28 @@ add_served_disk(struct builder *builder, unsigned n, const char *path)
 }
 
 static void
+add_lun(struct builder *builder, unsigned n)
+{
+    const struct guest_disk *disk = &builder->config->conf.disks[n];
+    char node[32], fd[16];
+    snprintf(node, sizeof node, QEMU_ID_DISK, n);
+    snprintf(fd, sizeof fd, "%d", add_fd(builder, builder->place->lun_fds[n]));
+    json_t *nbd = json_pack("{s:s, s:s, s:b, s:s, s:{s:s, s:s}}", "driver", "nbd", "node-name", node,
+                            "read-only", disk->readonly, "discard", disk->discard ? "unmap" : "ignore",
+                            "server", "type", "fd", "str", fd);
+    add_commands(builder, qemu_disk_commands_on(builder->config, n, nbd));
+}
+
+static void
 add_disk(struct builder *builder, unsigned n)
 {
     const struct qemu_place *place = builder->place;
     const struct guest_disk *disk = &builder->config->conf.disks[n];
     char path[GUEST_DISK_PATH_SIZE];
     int error = guest_disk_path(place->guest_directory, &builder->config->conf, n, path, sizeof path);
-    if (error == -ENODEV)
+    if (disk->lun[0])
+        add_lun(builder, n);
+    else if (error == -ENODEV)
         refuse(builder, "disk.%u: volume %s is not mounted on this host", n, disk->volume);
     else if (error)
         refuse(builder, "disk.%u: %s", n, bot_strerror(error));

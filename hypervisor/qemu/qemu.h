@@ -38,6 +38,7 @@ struct qemu_place {
     int nic_fds[GUEST_NICS_MAX];        /* taps */
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for disks with backend = kernel; BYPASS_NONE: the file is opened */
     int vhost_fds[GUEST_NICS_MAX];      /* /dev/vhost-net; 0 or less: QEMU moves the packets */
+    int lun_fds[GUEST_DISKS_MAX];       /* connected to the NBD servers of raw LUNs */
     int agent_fd;                       /* a listening UNIX socket, if the guest has an agent */
     int tpm_fd;                         /* connected to swtpm, if the guest has a TPM */
     bool reconnect_ms;                  /* qemu_has_reconnect_ms() */

@@ -22,8 +22,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define CPU_MODEL_TCG "qemu64"
-#define CPU_MODEL_KVM "Nehalem"     /* x86-64-v2: what everything since 2009 has */
 #define PCI_SLOT_LAST 30u
 #define GIB (1ull << 30)
 #define PHYS_BITS_DEFAULT 40u
@@ -166,8 +164,8 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
     const char *model = conf->cpu_model;
     if (!strcmp(model, "zone"))
         model = resolver->zone_cpu_model  ? resolver->zone_cpu_model
-                : config->accel == ACCEL_KVM ? CPU_MODEL_KVM
-                                             : CPU_MODEL_TCG;
+                : config->accel == ACCEL_KVM ? QEMU_CPU_BASE_KVM
+                                             : QEMU_CPU_BASE_TCG;
     snprintf(config->cpu_model, sizeof config->cpu_model, "%s", model);
     widen_addresses(config);
     config->display_slot = QEMU_SLOT_DISPLAY;

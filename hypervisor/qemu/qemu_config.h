@@ -16,6 +16,8 @@
 
 #define QEMU_CONFIG_VERSION 1
 
+#define QEMU_CPU_BASE_TCG "qemu64"
+#define QEMU_CPU_BASE_KVM "Nehalem"     /* x86-64-v2: what everything since 2009 has */
 #define QEMU_CPU_MODEL_SIZE 320
 #define QEMU_DIMMS_MAX 16
 

@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Raw LUNs: this program is started again for each, with its socket as PROCESS_FD_FIRST. */
+#ifndef BOTELLA_HYPERVISOR_GUEST_LUNS_H
+#define BOTELLA_HYPERVISOR_GUEST_LUNS_H
+
+#include <stddef.h>
+
+#define GUEST_LUN_VERB "--serve-lun"
+
+/* Its arguments after GUEST_LUN_VERB. */
+enum {
+    GUEST_LUN_SOURCE = 2,
+    GUEST_LUN_FLAGS, /* some of s (shared), i (incoming), r (read-only) */
+    GUEST_LUN_GUEST, /* UUID */
+    GUEST_LUN_HOST,  /* UUID */
+    GUEST_LUN_RUN_DIR,
+    GUEST_LUN_CONF_DIR,
+    GUEST_LUN_ARGUMENTS,
+};
+
+/* Returns what lun_open() takes for the value 'lun' of disk.N.lun; that may be in 'to'. */
+const char *guest_lun_source(const char *lun, char *to, size_t size);
+
+#endif

@@ -1,0 +1,213 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/host/lun_fence.h"
+
+#include "base/scope.h"
+#include "base/siphash.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TAG_MASK (0xffULL << 56)
+#define TAG (0xb7ULL << 56)
+#define SHARED (1ULL << 55)
+#define EPOCH_MASK 0xffffULL
+#define GUEST_MASK (~(TAG_MASK | SHARED | EPOCH_MASK))
+#define TYPE LUN_PR_WRITE_EXCLUSIVE_ALL_REGISTRANTS
+#define ATTENTIONS_MAX 8
+
+/* --- keys ------------------------------------------------------------------------------------ */
+
+uint64_t
+lun_fence_base(const char *uuid, bool shared)
+{
+    static const uint8_t seed[16] = "botella raw lun";
+    char lower[40];
+    text_copy(lower, uuid);
+    text_lower(lower);
+    return TAG | (shared ? SHARED : 0) | (siphash24(seed, lower, strlen(lower)) & GUEST_MASK);
+}
+
+static bool
+same_guest(uint64_t a, uint64_t b)
+{
+    return !((a ^ b) & (TAG_MASK | GUEST_MASK));
+}
+
+/* Epochs wrap around. */
+static bool
+is_newer(uint64_t a, uint64_t b)
+{
+    return (int16_t)(uint16_t)(a - b) > 0;
+}
+
+uint64_t
+lun_fence_conflict(uint64_t key, const uint64_t *keys, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (!same_guest(key, keys[i]) && !((keys[i] & TAG_MASK) == TAG && keys[i] & key & SHARED))
+            return keys[i];
+    return 0;
+}
+
+/* Returns the guest's newest key, or 0. */
+static uint64_t
+newest(uint64_t base, const uint64_t *keys, size_t count)
+{
+    uint64_t found = 0;
+    for (size_t i = 0; i < count; i++)
+        if (same_guest(base, keys[i]) && (!found || is_newer(keys[i], found)))
+            found = keys[i];
+    return found;
+}
+
+uint64_t
+lun_fence_next(uint64_t base, bool incoming, const uint64_t *keys, size_t count)
+{
+    uint64_t last = newest(base, keys, count);
+    return base | ((incoming && last ? last : last + 1) & EPOCH_MASK);
+}
+
+/* --- the LUN --------------------------------------------------------------------------------- */
+
+struct registered {
+    uint64_t keys[LUN_PR_KEYS_MAX];
+    size_t count;
+    uint32_t generation;
+};
+
+static int
+run(struct lun_queue *queue, enum lun_op op, struct lun_pr *pr)
+{
+    int result = BOT_EATTENTION;
+    for (int i = 0; i < ATTENTIONS_MAX && result == BOT_EATTENTION; i++)
+        result = lun_run(queue, &(struct lun_io){ .op = op, .pr = pr });
+    return MIN_OF(result, 0);
+}
+
+static int
+read_keys(struct lun_queue *queue, struct registered *registered)
+{
+    struct lun_pr pr = { .keys = registered->keys };
+    int error = run(queue, LUN_PR_READ_KEYS, &pr);
+    registered->count = error ? 0 : MIN_OF(pr.key_count, (uint32_t)LUN_PR_KEYS_MAX);
+    registered->generation = pr.generation;
+    return error;
+}
+
+/* Reads the keys; BOT_EREFUSED with 'why' if somebody else uses the LUN. */
+static int
+check_keys(struct lun_queue *queue, uint64_t key, struct registered *registered, char *why,
+           size_t why_size)
+{
+    int error = read_keys(queue, registered);
+    uint64_t other = lun_fence_conflict(key, registered->keys, registered->count);
+    if (other)
+        snprintf(why, why_size, "it is in use by %s (reservation key 0x%016" PRIx64 ")",
+                 (other & TAG_MASK) == TAG ? "another guest, and not shared by both"
+                                           : "another system",
+                 other);
+    return other ? BOT_EREFUSED : error;
+}
+
+static int
+preempt(struct lun_queue *queue, uint64_t key, uint64_t victim)
+{
+    struct lun_pr pr = { .key = key, .victim = victim, .type = TYPE };
+    int error = run(queue, LUN_PR_PREEMPT_ABORT, &pr);
+    return error ? run(queue, LUN_PR_PREEMPT, &pr) : 0;
+}
+
+/* Ends with 'registered' as it is when no other epoch is left. */
+static int
+fence_earlier(struct lun_queue *queue, uint64_t key, struct registered *registered, char *why,
+              size_t why_size)
+{
+    int failure = BOT_ERESERVED;
+    for (int round = 0; round < ATTENTIONS_MAX; round++) {
+        uint64_t victim = 0;
+        int error = check_keys(queue, key, registered, why, why_size);
+        for (size_t i = 0; i < registered->count; i++)
+            if (same_guest(key, registered->keys[i]) && registered->keys[i] != key)
+                victim = registered->keys[i];
+        if (error || !victim)
+            return error;
+        if (newest(key, registered->keys, registered->count) != key)
+            break;
+        error = preempt(queue, key, victim); /* fails too if the key has just gone by itself */
+        failure = error ? error : failure;
+    }
+    snprintf(why, why_size, "the guest's previous host cannot be fenced: %s", bot_strerror(failure));
+    return failure;
+}
+
+int
+lun_fence_claim(struct lun_queue *queue, uint64_t base, bool incoming, struct lun_fence *ret_fence,
+                char *why, size_t why_size)
+{
+    struct registered registered;
+    struct lun_pr can = { 0 };
+    snprintf(why, why_size, "it cannot be fenced, as a persistent reservation failed");
+    int error = check_keys(queue, base, &registered, why, why_size);
+    if (error)
+        return error;
+    struct lun_fence fence = {
+        .key = lun_fence_next(base, incoming, registered.keys, registered.count),
+        .aptpl = !run(queue, LUN_PR_CAPABILITIES, &can) && can.aptpl_capable,
+    };
+    struct lun_pr pr = { .new_key = fence.key, .aptpl = fence.aptpl };
+    error = run(queue, LUN_PR_REGISTER, &pr);
+    if (!error)
+        error = run(queue, LUN_PR_RESERVE, &(struct lun_pr){ .key = fence.key, .type = TYPE });
+    if (!error)
+        error = fence_earlier(queue, fence.key, &registered, why, why_size);
+    if (error) {
+        lun_fence_release(queue, &fence);
+        return error;
+    }
+    fence.generation = registered.generation;
+    *ret_fence = fence;
+    return 0;
+}
+
+static bool
+is_current(uint64_t key, const struct registered *registered)
+{
+    return newest(key, registered->keys, registered->count) == key;
+}
+
+int
+lun_fence_renew(struct lun_queue *queue, struct lun_fence *fence, unsigned path)
+{
+    struct registered now;
+    int error = read_keys(queue, &now);
+    if (error)
+        return error;
+    /* An array may forget keys with a session or its power.  Preempting counts a generation. */
+    bool forgotten = !newest(fence->key, now.keys, now.count) &&
+                     (now.generation == fence->generation || (!now.generation && !now.count));
+    if (!forgotten && !is_current(fence->key, &now))
+        return BOT_ERESERVED;
+    struct lun_pr pr = {
+        .new_key = fence->key, .aptpl = fence->aptpl, .only_path = (uint8_t)(path + 1)
+    };
+    error = run(queue, LUN_PR_REGISTER, &pr);
+    if (!error)
+        error = read_keys(queue, &now);
+    if (error)
+        return error;
+    if (!is_current(fence->key, &now) || lun_fence_conflict(fence->key, now.keys, now.count)) {
+        lun_fence_release(queue, fence); /* it was fenced between the two reads */
+        return BOT_ERESERVED;
+    }
+    fence->generation = now.generation;
+    return run(queue, LUN_PR_RESERVE, &(struct lun_pr){ .key = fence->key, .type = TYPE });
+}
+
+int
+lun_fence_release(struct lun_queue *queue, const struct lun_fence *fence)
+{
+    return run(queue, LUN_PR_REGISTER, &(struct lun_pr){ .aptpl = fence->aptpl });
+}

@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/qemu/qemu_offer.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/host/process.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#define PROBE_S 20
+
+#define V2 "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt"
+#define V2_AES V2 ",+aes,+pclmulqdq"
+#define V3 V2_AES ",+xsave,+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe"
+
+/* The best first.  A vendor's models come before the generic one of their level, which serves
+ * zones with both Intel and AMD.  Names are exchanged between hosts: never change what one means. */
+static const struct cpu {
+    const char *name;
+    unsigned level;
+    const char *generic; /* NULL: the name is QEMU's */
+} cpus[] = {
+    { "EPYC-Genoa-v1", 4 },
+    { "SapphireRapids-v2", 4 },
+    { "Icelake-Server-v6", 4 },
+    { "Icelake-Server-v2", 4 },
+    { "Cascadelake-Server-v4", 4 },
+    { "Skylake-Server-v4", 4 },
+    { "EPYC-Milan-v1", 3 },
+    { "EPYC-Rome-v4", 3 },
+    { "EPYC-Rome-v2", 3 },
+    { "EPYC-v2", 3 },
+    { "Skylake-Client-v3", 3 },
+    { "Broadwell-v4", 3 },
+    { "Haswell-v4", 3 },
+    { "Haswell-v2", 3 },
+    { "x86-64-v3", 3, V3 },
+    { "IvyBridge-v2", 2 },
+    { "SandyBridge-v2", 2 },
+    { "Westmere-v2", 2 },
+    { "x86-64-v2-aes", 2, V2_AES },
+    { "x86-64-v2", 2, V2 },
+};
+
+/* --- one host -------------------------------------------------------------------------------- */
+
+static bool
+has_features(const json_t *props, const char *model)
+{
+    for (const char *plus = strchr(model, '+'); plus; plus = strchr(plus + 1, '+'))
+        if (!json_is_true(json_object_getn(props, plus + 1, strcspn(plus + 1, ","))))
+            return false;
+    return true;
+}
+
+static const char *
+name_of(const json_t *item)
+{
+    const char *name = json_string_value(json_object_get(item, "name"));
+    return name ? name : "";
+}
+
+static bool
+is_runnable(const json_t *definitions, const char *name)
+{
+    const json_t *definition;
+    size_t i;
+    json_array_foreach(definitions, i, definition) {
+        const json_t *missing = json_object_get(definition, "unavailable-features");
+        if (strcmp(name_of(definition), name) == 0)
+            return missing && !json_array_size(missing);
+    }
+    return false;
+}
+
+/* Whether 'name' is 'family' and a version. */
+static bool
+is_of(const char *name, const char *family)
+{
+    size_t length = strlen(family);
+    return strncmp(name, family, length) == 0 && strlen(name) < GUEST_NAME_SIZE &&
+           !name[length + strspn(name + length, "0123456789.")];
+}
+
+json_t *
+qemu_offer_make(const json_t *machines, const json_t *expansion, const json_t *definitions)
+{
+    const json_t *props = json_object_get(json_object_get(expansion, "model"), "props"), *machine;
+    json_t *models = json_array(), *types = json_array();
+    size_t i;
+    for (const struct cpu *cpu = cpus; cpu < cpus + ARRAY_SIZE(cpus); cpu++)
+        if (cpu->generic ? has_features(props, cpu->generic) : is_runnable(definitions, cpu->name))
+            json_array_append_new(models, json_string(cpu->name));
+    json_array_foreach(machines, i, machine)
+        if (is_of(name_of(machine), "pc-q35-") || is_of(name_of(machine), "pc-i440fx-"))
+            json_array_append_new(types, json_string(name_of(machine)));
+    return json_pack("{s:o, s:o}", "cpus", models, "machines", types);
+}
+
+/* Sends 'command' and returns its result, or NULL. */
+static json_t *
+ask(FILE *qmp, const char *command)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t size = 0;
+    if (send(fileno(qmp), command, strlen(command), MSG_NOSIGNAL) < 0)
+        return NULL;
+    while (getline(&line, &size, qmp) > 0) {
+        json_t *message = json_loads(line, 0, NULL);
+        json_t *result = json_incref(json_object_get(message, "return"));
+        bool failed = json_object_get(message, "error") != NULL;
+        json_decref(message);
+        if (result || failed)
+            return result;
+    }
+    return NULL;
+}
+
+/* Emulation gets generic models only: with a vendor's, guests slow themselves down to mitigate
+ * flaws that an emulated CPU does not have. */
+static json_t *
+converse(FILE *qmp, enum accel accel)
+{
+    json_decref(ask(qmp, "{\"execute\":\"qmp_capabilities\"}"));
+    json_t *machines = ask(qmp, "{\"execute\":\"query-machines\"}");
+    json_t *expansion = ask(qmp, "{\"execute\":\"query-cpu-model-expansion\",\"arguments\":"
+                                 "{\"type\":\"full\",\"model\":{\"name\":\"max\"}}}");
+    json_t *definitions =
+        accel == ACCEL_KVM ? ask(qmp, "{\"execute\":\"query-cpu-definitions\"}") : NULL;
+    json_t *offer = machines && expansion ? qemu_offer_make(machines, expansion, definitions) : NULL;
+    json_decref(machines);
+    json_decref(expansion);
+    json_decref(definitions);
+    return offer;
+}
+
+json_t *
+qemu_offer_probe(const char *program, enum accel accel)
+{
+    const char *argv[] = { program,    "-nodefaults", "-no-user-config",
+                           "-display", "none",        "-machine",
+                           "none",     "-accel",      accel_name(accel),
+                           "-chardev", "socket,id=qmp,fd=3",
+                           "-mon",     "chardev=qmp,mode=control",
+                           NULL };
+    const struct timeval limit = { .tv_sec = PROBE_S };
+    struct process process = PROCESS_NONE;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+        return NULL;
+    const struct process_options options = {
+        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = -1
+    };
+    int error = process_start(&options, &process);
+    close(ends[1]);
+    (void)setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+    FILE *qmp = error ? NULL : fdopen(ends[0], "r");
+    json_t *offer = qmp ? converse(qmp, accel) : NULL;
+    if (qmp)
+        fclose(qmp);
+    else
+        close(ends[0]);
+    if (!error) {
+        (void)process_signal(&process, SIGKILL);
+        (void)process_wait(&process, PROBE_S * 1000, NULL);
+        process_forget(&process);
+    }
+    return offer;
+}
+
+/* --- a zone ---------------------------------------------------------------------------------- */
+
+static bool
+contains(const json_t *list, const char *text)
+{
+    const json_t *item;
+    size_t i;
+    json_array_foreach(list, i, item)
+        if (json_is_string(item) && strcmp(json_string_value(item), text) == 0)
+            return true;
+    return false;
+}
+
+/* Whether every host that makes an offer has 'text' among its 'key'. */
+static bool
+all_have(const json_t *offers, const char *key, const char *text)
+{
+    const json_t *offer;
+    size_t i;
+    json_array_foreach(offers, i, offer)
+        if (json_is_object(offer) && !contains(json_object_get(offer, key), text))
+            return false;
+    return true;
+}
+
+static void
+newest_machine(const json_t *offers, const char *family, char to[GUEST_NAME_SIZE])
+{
+    const json_t *offer, *type;
+    size_t i, j;
+    json_array_foreach(offers, i, offer) {
+        json_array_foreach(json_object_get(offer, "machines"), j, type) {
+            const char *name = json_string_value(type);
+            if (name && is_of(name, family) && strverscmp(name, to) > 0 &&
+                all_have(offers, "machines", name))
+                text_copy_into(to, GUEST_NAME_SIZE, name);
+        }
+    }
+}
+
+void
+qemu_offer_choose(const json_t *offers, enum accel accel, struct qemu_zone *ret_zone)
+{
+    struct qemu_zone zone = {
+        .cpu_name = accel == ACCEL_KVM ? QEMU_CPU_BASE_KVM : QEMU_CPU_BASE_TCG,
+        .cpu_level = accel == ACCEL_KVM ? 2 : 1,
+        .old_hosts = !json_array_size(offers),
+    };
+    for (size_t i = 0; i < json_array_size(offers); i++)
+        zone.old_hosts = zone.old_hosts || !json_is_object(json_array_get(offers, i));
+    newest_machine(offers, "pc-q35-", zone.machine_q35);
+    newest_machine(offers, "pc-i440fx-", zone.machine_pc);
+    for (size_t i = 0; i < ARRAY_SIZE(cpus) && !zone.old_hosts && !zone.cpu_model; i++) {
+        if (!all_have(offers, "cpus", cpus[i].name))
+            continue;
+        zone.cpu_name = cpus[i].name;
+        zone.cpu_model = cpus[i].generic ? cpus[i].generic : cpus[i].name;
+        zone.cpu_level = cpus[i].level;
+    }
+    *ret_zone = zone;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What a host's QEMU offers, and the best that several hosts have in common.  An offer is
+ *
+ *      { "cpus": [NAME], "machines": [TYPE] }
+ *
+ * with the names of the CPU models in qemu_offer.c that the host can run, and its q35 and pc types.
+ */
+#ifndef BOTELLA_HYPERVISOR_QEMU_QEMU_OFFER_H
+#define BOTELLA_HYPERVISOR_QEMU_QEMU_OFFER_H
+
+#include "hypervisor/qemu/qemu_config.h"
+
+/* What all hosts of a zone have. */
+struct qemu_zone {
+    const char *cpu_name;  /* for people */
+    const char *cpu_model; /* for QEMU; NULL: the one that everything has */
+    unsigned cpu_level;    /* x86-64-vN */
+    char machine_q35[GUEST_NAME_SIZE], machine_pc[GUEST_NAME_SIZE]; /* "": none in common */
+    bool old_hosts; /* some host has a version that makes no offer, and knows no PCI bridges */
+};
+
+/* Asks 'program'.  Blocks for about 100 ms.  Returns the offer, or NULL. */
+json_t *qemu_offer_probe(const char *program, enum accel accel);
+
+/* Makes an offer of QEMU's answers to query-machines, query-cpu-model-expansion of "max", and
+ * query-cpu-definitions (NULL: named models are not offered). */
+json_t *qemu_offer_make(const json_t *machines, const json_t *expansion, const json_t *definitions);
+
+/* Chooses from 'offers', an array with null for each host of an older version. */
+void qemu_offer_choose(const json_t *offers, enum accel accel, struct qemu_zone *ret_zone);
+
+#endif
