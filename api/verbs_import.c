@@ -2,6 +2,51 @@
 /* The verbs for import and export. */
 #include "api/verbs.h"
 
+/* clang-format off */
 const struct api_verb api_import_verbs[] = {
+    {
+        .name = "import",
+        .call = "guest.import",
+        .summary = "import guests from VMware, libvirt or a disk image",
+        .help = "SOURCE is a .vmx file, OVF, OVA, libvirt XML, a disk image, or a VMFS-5 or\n"
+                "VMFS-6 LUN.  It is only read.  The volume must be mounted on this host.\n"
+                "KEY=VALUE overrides a key of guest.conf(5): memory=4G disk.0.bus=sata ...",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ARG("source", "SOURCE", "a file or a block device on this host"),
+            { "conf", API_SETTINGS, API_ARG | API_PRIVATE, "KEY=VALUE", "keys to override" },
+            CLIENT_SWITCH("inspect", "only describe the source; needs no cluster"),
+            OPTION("name", "NAME", "name of the new guest (default: the source's)"),
+            OPTION("volume", "VOLUME", "where to put it (default: the only volume mounted here)"),
+            OPTION("network", "MAP", "a bridge for all NICs, or NETWORK=BRIDGE,..."),
+            OPTION("guest", "NAME", "which guest of a datastore or vApp"),
+            SWITCH("all", "all guests of a datastore or vApp"),
+            OPTION("allow", "PATHS", "other folders that hold its disks, separated by commas"),
+            SWITCH("new_identity", "give it a new UUID and new MAC addresses"),
+            DRY_RUN_SWITCH,
+            NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .name = "export",
+        .call = "guest.export",
+        .summary = "write a stopped guest to an OVA or qcow2 file",
+        .help = "The volume must be mounted on this host.  For a running guest, export a clone.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            GUEST_ARG,
+            ARG("file", "FILE", "a new file on this host"),
+            OPTION("format", "FORMAT", "ova or qcow2 (default: by the name of FILE)"),
+            VOLUME_OPTION,
+            NO_WAIT_SWITCH,
+        },
+    },
     { 0 },
 };
+/* clang-format on */

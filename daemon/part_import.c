@@ -1,5 +1,302 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The part of botellad for import and export. */
+/* Import and export as tasks.  Each runs in a botella-convert process (import/helper.h). */
 #include "daemon/parts.h"
 
-const struct agent_part part_import = { .name = "import" };
+#include "base/scope.h"
+#include "base/text.h"
+#include "daemon/inventory/inventory.h"
+#include "import/helper.h"
+#include "import/machine.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TRANSFERS_MAX 16
+#define REAP_MS 5
+
+struct transfers {
+    struct agent *agent;
+    struct transfer *first;
+    unsigned count;
+};
+
+struct transfer {
+    struct transfer *next;
+    struct transfers *part;
+    struct rpc_request *request;
+    struct process process;
+    struct rpc_conn *conn;
+    qb_loop_timer_handle timer;
+    bool is_import;
+    char label[64], volume[37];
+    int error;
+    struct why why;
+    json_t *result;
+};
+
+/* The part may be closed by now. */
+static void
+answer(void *data)
+{
+    struct transfer *transfer = data;
+    if (transfer->error)
+        rpc_request_error(transfer->request, transfer->error, "%s", transfer->why.text);
+    else
+        rpc_request_result(transfer->request, json_incref(transfer->result));
+    json_decref(transfer->result);
+    free(transfer);
+}
+
+static void
+detach(struct transfer *transfer)
+{
+    struct transfer **link = &transfer->part->first;
+    while (*link != transfer)
+        link = &(*link)->next;
+    *link = transfer->next;
+    transfer->part->count--;
+    rpc_conn_close(transfer->conn);
+    transfer->conn = NULL;
+    agent_timer_stop(transfer->part->agent, &transfer->timer);
+    process_forget(&transfer->process);
+}
+
+static void
+tell(const struct transfer *transfer, const char *event, const char *guest, const char *what)
+{
+    agent_tell(transfer->part->agent, event,
+               json_pack("{s:s, s:s}", "guest", guest, "volume", transfer->label), "guest %s: %s",
+               guest, what);
+}
+
+static void
+reap(void *data)
+{
+    struct transfer *transfer = data;
+    struct agent *agent = transfer->part->agent;
+    size_t i;
+    const json_t *guest;
+    transfer->timer = 0;
+    rpc_conn_close(transfer->conn);
+    transfer->conn = NULL;
+    if (!process_ended(&transfer->process, NULL)) {
+        agent_timer(agent, &transfer->timer, REAP_MS, reap, transfer);
+        return;
+    }
+    detach(transfer);
+    member_set_text(transfer->result, "volume", transfer->label);
+    if (!transfer->is_import && !transfer->error)
+        tell(transfer, "guest.exported", member_text(transfer->result, "guest"), "exported");
+    if (!transfer->is_import || member_flag(transfer->result, "dry_run")) {
+        answer(transfer);
+        return;
+    }
+    json_array_foreach(json_object_get(transfer->result, "guests"), i, guest)
+        tell(transfer, "guest.imported", member_text(guest, "name"), "imported");
+    inventory_settle(agent->inventory, NULL, answer, transfer);
+}
+
+static void
+on_done(void *data, const struct rpc_answer *outcome)
+{
+    struct transfer *transfer = data;
+    transfer->error = outcome->error;
+    transfer->result = json_deep_copy(outcome->result);
+    why_set(&transfer->why, "%s%s",
+            outcome->error == BOT_EUNKNOWN ? HELPER_NAME " exited unexpectedly: " : "",
+            outcome->message);
+    agent_timer(transfer->part->agent, &transfer->timer, 0, reap, transfer);
+}
+
+static void
+on_progress(void *data, json_t *progress)
+{
+    const struct transfer *transfer = data;
+    rpc_request_progress(transfer->request, json_incref(progress));
+}
+
+static void
+on_closed(void *data, int error)
+{
+    struct transfer *transfer = data;
+    (void)error;
+    transfer->conn = NULL;
+}
+
+static void
+on_cancel(void *data)
+{
+    const struct transfer *transfer = data;
+    if (transfer->conn)
+        rpc_conn_event(transfer->conn, "cancel", json_object());
+}
+
+static int
+launch(struct transfer *transfer, json_t *args)
+{
+    int fd = helper_start(&transfer->process, &transfer->why);
+    if (fd < 0)
+        return fd;
+    const struct rpc_conn_config config = {
+        .loop = transfer->part->agent->loop,
+        .fd = fd,
+        .closed = on_closed,
+        .data = transfer,
+    };
+    const struct rpc_callback callback = { on_done, on_progress, transfer };
+    int error = fcntl(fd, F_SETFL, O_NONBLOCK) ? -errno : rpc_conn_open(&config, &transfer->conn);
+    if (error)
+        close(fd);
+    else
+        error = rpc_conn_call(transfer->conn, transfer->is_import ? "import" : "export",
+                              json_incref(args), 0, &callback);
+    if (error)
+        on_done(transfer, &(struct rpc_answer){ error, bot_strerror(error), NULL });
+    return 0;
+}
+
+/* 'name' NULL: the only one. */
+static int
+use_volume(struct transfer *transfer, const char *name, json_t *args)
+{
+    struct volumes *volumes = transfer->part->agent->volumes;
+    const struct volume *volume = !volumes ? NULL
+                                  : name   ? volumes_find(volumes, name)
+                                           : volumes_first(volumes);
+    if (!volume && name)
+        return WHY(&transfer->why, -ENOENT,
+                   "volume %s is not mounted on this host: run the command "
+                   "on a host that has it",
+                   name);
+    if (!volume || !volume->known)
+        return WHY(&transfer->why, -ENOENT, "no volume is mounted on this host");
+    if (!name && volume->next)
+        return WHY(&transfer->why, -EINVAL,
+                   "several volumes are mounted: choose one with --volume");
+    if (volume->lost || (volume->read_only && transfer->is_import))
+        return WHY(&transfer->why, BOT_EREFUSED, "volume %s is %s on this host", volume->label,
+                   volume->lost ? "lost" : "read-only");
+    text_copy(transfer->label, volume->label);
+    member_set_text(args, "mount_point", volume->mount_point);
+    return 0;
+}
+
+static int
+prepare_import(struct transfer *transfer, json_t *args)
+{
+    const struct inventory_table *table = inventory_table(transfer->part->agent->inventory);
+    if (*member_text(args, "source") != '/')
+        return WHY(&transfer->why, -EINVAL, "\"source\" must be an absolute path");
+    if (member_flag(args, "all") && (rpc_args_text(args, "guest") || rpc_args_text(args, "name")))
+        return WHY(&transfer->why, -EINVAL, "--all cannot be combined with --guest or --name");
+    json_t *uuids = json_array();
+    for (size_t i = 0; i < table->count; i++)
+        if (rpc_args_text(table->entries[i]->facts, "uuid"))
+            json_array_append(uuids, json_object_get(table->entries[i]->facts, "uuid"));
+    json_object_set_new(args, "uuids", uuids);
+    return use_volume(transfer, rpc_args_text(args, "volume"), args);
+}
+
+static int
+prepare_export(struct transfer *transfer, json_t *args)
+{
+    struct agent *agent = transfer->part->agent;
+    const struct inventory_table *table = inventory_table(agent->inventory);
+    const char *only = rpc_args_text(args, "volume");
+    const struct inventory_entry *entry = NULL;
+    struct why *why = &transfer->why;
+    if (*member_text(args, "file") != '/')
+        return WHY(why, -EINVAL, "\"file\" must be an absolute path");
+    int error = only ? inventory_find_volume(table, only, transfer->volume, why->text,
+                                             sizeof why->text)
+                     : 0;
+    if (!error)
+        error = inventory_find_guest(table, member_text(args, "guest"),
+                                     only ? transfer->volume : NULL, &entry, why->text,
+                                     sizeof why->text);
+    if (error)
+        return error;
+    if (inventory_owner(table, entry))
+        return WHY(why, BOT_ERUNNING,
+                   "guest %s runs on host %s: shut it down, or export a clone "
+                   "of it",
+                   entry->name, inventory_owner(table, entry));
+    error = use_volume(transfer, entry->volume, args);
+    if (error)
+        return error;
+    json_t *mounted = json_object();
+    for (const struct volume *volume = volumes_first(agent->volumes); volume; volume = volume->next)
+        if (volume->known && !volume->lost)
+            member_set_text(mounted, volume->label, volume->mount_point);
+    json_object_set_new(args, "volumes", mounted);
+    member_set_text(args, "guest", entry->name);
+    return 0;
+}
+
+static void
+on_call(struct rpc_request *request, json_t *given, void *data)
+{
+    struct transfers *part = data;
+    json_auto_t *args = json_copy(given);
+    struct transfer *transfer = calloc(1, sizeof *transfer);
+    if (!transfer) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    transfer->part = part;
+    transfer->request = request;
+    transfer->is_import = !strcmp(rpc_request_verb(request), "guest.import");
+    transfer->error = transfer->is_import ? prepare_import(transfer, args)
+                                          : prepare_export(transfer, args);
+    if (!transfer->error && part->count == TRANSFERS_MAX)
+        transfer->error = WHY(&transfer->why, -EBUSY,
+                              "the limit of %d imports and exports at a "
+                              "time is reached on this host",
+                              TRANSFERS_MAX);
+    int error = transfer->error ? transfer->error : launch(transfer, args);
+    if (error) {
+        transfer->error = error;
+        answer(transfer);
+        return;
+    }
+    transfer->next = part->first;
+    part->first = transfer;
+    part->count++;
+    rpc_request_on_gone(request, on_cancel, transfer);
+    rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "volume", transfer->label));
+}
+
+/* Each helper sees its socket close, removes its partial files and exits. */
+static void
+close_part(void *self)
+{
+    struct transfers *part = self;
+    while (part->first) {
+        struct transfer *transfer = part->first;
+        detach(transfer);
+        transfer->error = WHY(&transfer->why, -ECANCELED, "botellad is stopping");
+        answer(transfer);
+    }
+    free(part);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct transfers *part = calloc(1, sizeof *part);
+    if (!part)
+        return -ENOMEM;
+    part->agent = agent;
+    int error = rpc_verbs_add(agent->verbs, "guest.import", on_call, part);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "guest.export", on_call, part);
+    if (error)
+        free(part);
+    else
+        *ret_self = part;
+    return error;
+}
+
+const struct agent_part part_import = { .name = "import", .open = open_part, .close = close_part };

@@ -1,2 +1,47 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += import/packages
+AM_CFLAGS += $(patsubst -I%,-isystem%,$(LIBXML_CFLAGS) $(LIBARCHIVE_CFLAGS))
+dist_doc_DATA += docs/guide/from-vmware.md
+
+# What botella and botellad need to use the helper.
+noinst_LIBRARIES += import/libimport-client.a
+import_libimport_client_a_SOURCES = \
+	import/helper.c import/helper.h \
+	import/machine.c import/machine.h \
+	import/why.c import/why.h
+IMPORT_CLIENT_LIBS = import/libimport-client.a $(HYPERVISOR_LIBS)
+cli_botella_LDADD += $(IMPORT_CLIENT_LIBS)
+daemon_botellad_LDADD += $(IMPORT_CLIENT_LIBS)
+
+noinst_LIBRARIES += import/libimport.a
+import_libimport_a_SOURCES = \
+	import/calls.h \
+	import/child.c import/child.h \
+	import/datastore.c import/datastore.h \
+	import/export.c \
+	import/image.c import/image.h \
+	import/import.c \
+	import/jail.c import/jail.h \
+	import/job.c import/job.h \
+	import/loop.c import/loop.h \
+	import/os.c import/os.h \
+	import/ova_write.c import/ova_write.h \
+	import/ovf_write.c import/ovf_write.h \
+	import/paths.c import/paths.h \
+	import/plan.c import/plan.h \
+	import/source.c import/source.h \
+	import/read/archive.c \
+	import/read/identify.c import/read/identify.h \
+	import/read/libvirt.c \
+	import/read/manifest.c \
+	import/read/ovf.c \
+	import/read/package.c import/read/package.h \
+	import/read/vmx.c import/read/vmx.h \
+	import/read/vmx_text.c \
+	import/read/xml.c import/read/xml.h
+IMPORT_LIBS = import/libimport.a api/libapi.a $(IMPORT_CLIENT_LIBS) \
+	$(LIBXML_LIBS) $(LIBARCHIVE_LIBS) $(GNUTLS_LIBS) $(BLKID_LIBS)
+
+pkglibexec_PROGRAMS += import/botella-convert
+import_botella_convert_SOURCES = import/main.c
+import_botella_convert_LDADD = $(IMPORT_LIBS)

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The calls of botella-convert that write.  Their arguments are those of the verbs, and more. */
+#ifndef BOTELLA_IMPORT_CALLS_H
+#define BOTELLA_IMPORT_CALLS_H
+
+#include "import/job.h"
+
+/* + {mount_point, uuids: [in use]} -> {format, guests: [{name, uuid, conf, disks, notes}],
+ * failed: [{name, message}]} */
+int import_run(struct job *job, json_t **ret_result) BOT_CHECK_RESULT;
+
+/* + {mount_point, volumes: {label: mount point}} -> {guest, format, files, notes} */
+int export_run(struct job *job, json_t **ret_result) BOT_CHECK_RESULT;
+
+#endif

@@ -1,0 +1,292 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Exports a stopped guest.  The files are written in a hidden folder beside the destination, and
+ * get their names when all are complete.  Nothing is overwritten.
+ */
+#include "import/calls.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "import/image.h"
+#include "import/ova_write.h"
+#include "import/paths.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define ARCHIVE_NAME "archive.ova"
+
+struct exporter {
+    struct job *job;
+    bool is_ova;
+    struct guest_conf conf;
+    char folder[PATH_MAX], scratch[PATH_MAX];
+    struct ovf_disk disks[GUEST_DISKS_MAX];
+    char sources[GUEST_DISKS_MAX][PATH_MAX];
+    size_t count;
+    json_t *stamps; /* of the files that a start of the guest changes */
+    json_t *result;
+};
+
+static void
+watch(const struct exporter *exporter, const char *path)
+{
+    char stamp[64];
+    member_set_text(exporter->stamps, path, image_stamp(path, stamp));
+}
+
+static int
+check_unchanged(const struct exporter *exporter)
+{
+    const char *path;
+    const json_t *stamp;
+    char now[64];
+    json_object_foreach(exporter->stamps, path, stamp)
+        if (strcmp(image_stamp(path, now), json_string_value(stamp)))
+            return WHY(&exporter->job->why, BOT_ERUNNING,
+                       "guest %s was started or modified during the export", exporter->conf.name);
+    return job_check(exporter->job);
+}
+
+static int
+read_definition(struct exporter *exporter)
+{
+    const json_t *args = exporter->job->args, *mount_point;
+    char said[700] = "", path[PATH_MAX];
+    struct guest_conf_text collected = { said, sizeof said, 0 };
+    const char *label;
+    snprintf(exporter->folder, sizeof exporter->folder, "%s/vms/%s",
+             member_text(args, "mount_point"), member_text(args, "guest"));
+    json_object_foreach(json_object_get(args, "volumes"), label, mount_point)
+        (void)guest_paths_set_volume(json_string_value(mount_point), label);
+    watch(exporter, paths_join(exporter->folder, "run.json", path));
+    int error = guest_conf_read(paths_join(exporter->folder, GUEST_CONF_NAME, path),
+                                &(struct guest_conf_report){ guest_conf_collect, &collected },
+                                &exporter->conf);
+    return error ? WHY(&exporter->job->why, error, "%s", said) : 0;
+}
+
+static int
+add_disk(struct exporter *exporter, unsigned n)
+{
+    struct ovf_disk *disk = &exporter->disks[exporter->count];
+    struct why *why = &exporter->job->why;
+    char path[PATH_MAX];
+    struct stat st;
+    int error = guest_disk_path(exporter->folder, &exporter->conf, n, path, sizeof path);
+    if (error == -ENOTBLK) {
+        machine_note(exporter->result, "disk.%u is a raw LUN and is not exported", n);
+        return 0;
+    }
+    if (error)
+        return WHY(why, error, "disk.%u: its volume %s is not mounted on this host", n,
+                   exporter->conf.disks[n].volume);
+    /* QEMU's user can write to the folder: a link in it must not be followed. */
+    if (lstat(path, &st) || !realpath(path, exporter->sources[exporter->count]))
+        return WHY_ERRNO(why, path);
+    if (!S_ISREG(st.st_mode))
+        return WHY(why, BOT_EREFUSED, "%s is not a regular file", path);
+    watch(exporter, path);
+    *disk = (struct ovf_disk){ .number = n, .capacity_bytes = ROUND_UP((uint64_t)st.st_size, 512) };
+    snprintf(disk->file, sizeof disk->file, "%s-disk%zu.%s", exporter->conf.name, ++exporter->count,
+             exporter->is_ova ? "vmdk" : "qcow2");
+    return 0;
+}
+
+static void
+note_losses(const struct exporter *exporter)
+{
+    const struct guest_conf *conf = &exporter->conf;
+    if (!exporter->is_ova)
+        machine_note(exporter->result, "qcow2 files hold only the disks, not the definition");
+    if (conf->firmware == GUEST_FIRMWARE_UEFI)
+        machine_note(exporter->result, "UEFI boot entries are not exported");
+    if (conf->tpm)
+        machine_note(exporter->result, "the content of the TPM is not exported");
+    if (conf->boot_kernel[0])
+        machine_note(exporter->result, "boot.kernel is not exported");
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
+        if (conf->cdroms[n].present)
+            machine_note(exporter->result, "CD images are not exported");
+    for (size_t i = 0; exporter->is_ova && i < exporter->count; i++) {
+        enum guest_bus bus = conf->disks[exporter->disks[i].number].bus;
+        if (bus == GUEST_BUS_VIRTIO_BLK || bus == GUEST_BUS_SCSI)
+            machine_note(exporter->result,
+                         "other hypervisors attach virtio disks to LSI Logic SAS: "
+                         "the guest needs that driver at boot");
+    }
+}
+
+/* The first output is FILE; further disks are FILE-disk1.qcow2 and so on. */
+static const char *
+destination(const struct exporter *exporter, size_t i, char to[PATH_MAX])
+{
+    const char *file = member_text(exporter->job->args, "file");
+    size_t length = strlen(file) - (has_suffix(file, ".qcow2") ? strlen(".qcow2") : 0);
+    if (i)
+        snprintf(to, PATH_MAX, "%.*s-disk%u.qcow2", (int)length, file, exporter->disks[i].number);
+    else
+        snprintf(to, PATH_MAX, "%s", file);
+    return to;
+}
+
+static size_t
+output_count(const struct exporter *exporter)
+{
+    return exporter->is_ova ? 1 : exporter->count;
+}
+
+static int
+prepare(struct exporter *exporter)
+{
+    struct why *why = &exporter->job->why;
+    char path[PATH_MAX], folder[PATH_MAX];
+    struct stat st;
+    int error = read_definition(exporter);
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
+        if (exporter->conf.disks[n].present)
+            error = add_disk(exporter, n);
+    if (error)
+        return error;
+    if (!output_count(exporter))
+        return WHY(why, -ENOENT, "guest %s has no disk to export", exporter->conf.name);
+    for (size_t i = 0; i < output_count(exporter); i++)
+        if (!lstat(destination(exporter, i, path), &st))
+            return WHY(why, -EEXIST, "%s exists already", path);
+    if (!realpath(paths_folder(member_text(exporter->job->args, "file"), path), folder))
+        return WHY_ERRNO(why, path);
+    paths_join(folder, ".botella-export-XXXXXX", path);
+    if (!mkdtemp(path))
+        return WHY_ERRNO(why, folder);
+    memcpy(exporter->scratch, path, sizeof path);
+    note_losses(exporter);
+    return 0;
+}
+
+static int
+create(const struct exporter *exporter, const char *name, char path[PATH_MAX])
+{
+    int fd = open(paths_join(exporter->scratch, name, path),
+                  O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd < 0 ? WHY_ERRNO(&exporter->job->why, path) : fd;
+}
+
+static int
+convert_disk(struct exporter *exporter, size_t i)
+{
+    struct ovf_disk *disk = &exporter->disks[i];
+    char path[PATH_MAX];
+    struct stat st;
+    CLEANUP_CLOSE int fd = create(exporter, disk->file, path);
+    if (fd < 0)
+        return fd;
+    job_step(exporter->job, disk->capacity_bytes, "%s: converting disk.%u (%zu of %zu)",
+             exporter->conf.name, disk->number, i + 1, exporter->count);
+    int error = image_export(exporter->job, exporter->sources[i],
+                             exporter->is_ova ? "vmdk" : "qcow2",
+                             exporter->is_ova ? "subformat=streamOptimized,adapter_type=lsilogic"
+                                              : "compat=1.1",
+                             path);
+    if (error)
+        return error;
+    if (stat(path, &st) || (!exporter->is_ova && fsync(fd)))
+        return WHY_ERRNO(&exporter->job->why, path);
+    disk->file_bytes = (uint64_t)st.st_size;
+    return 0;
+}
+
+static int
+write_archive(const struct exporter *exporter)
+{
+    char path[PATH_MAX];
+    CLEANUP_CLOSE int fd = create(exporter, ARCHIVE_NAME, path);
+    int error = fd < 0 ? fd
+                       : ova_write(exporter->job, &exporter->conf, exporter->scratch,
+                                   exporter->disks, exporter->count, fd);
+    return !error && fsync(fd) ? WHY_ERRNO(&exporter->job->why, path) : error;
+}
+
+static bool
+rename_new(const char *from, const char *to)
+{
+    if (!renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
+        return true;
+    if (errno != EINVAL) /* as NFS answers */
+        return false;
+    return !mknod(to, S_IFREG | 0600, 0) && !rename(from, to);
+}
+
+static int
+publish(const struct exporter *exporter)
+{
+    char from[PATH_MAX], to[PATH_MAX];
+    struct stat st;
+    for (size_t i = 0; i < output_count(exporter); i++) {
+        paths_join(exporter->scratch, exporter->is_ova ? ARCHIVE_NAME : exporter->disks[i].file,
+                   from);
+        if (stat(from, &st) || !rename_new(from, destination(exporter, i, to))) {
+            int error = WHY_ERRNO(&exporter->job->why, destination(exporter, i, to));
+            while (i-- > 0)
+                (void)unlink(destination(exporter, i, to));
+            return error;
+        }
+        json_array_append_new(json_object_get(exporter->result, "files"),
+                              json_pack("{s:s, s:I}", "path", to, "bytes", (json_int_t)st.st_size));
+    }
+    int error = file_sync_folder_of(destination(exporter, 0, to));
+    return error ? WHY(&exporter->job->why, error, "%s: %s", to, bot_strerror(error)) : 0;
+}
+
+static void
+remove_scratch(const struct exporter *exporter)
+{
+    char path[PATH_MAX];
+    if (!exporter->scratch[0])
+        return;
+    for (size_t i = 0; i < exporter->count; i++)
+        (void)unlink(paths_join(exporter->scratch, exporter->disks[i].file, path));
+    (void)unlink(paths_join(exporter->scratch, ARCHIVE_NAME, path));
+    (void)rmdir(exporter->scratch);
+}
+
+int
+export_run(struct job *job, json_t **ret_result)
+{
+    const char *format = member_text(job->args, "format");
+    if (!*format)
+        format = has_suffix(member_text(job->args, "file"), ".qcow2") ? "qcow2"
+                 : has_suffix(member_text(job->args, "file"), ".ova") ? "ova"
+                                                                      : "";
+    if (strcmp(format, "ova") && strcmp(format, "qcow2"))
+        return WHY(&job->why, -EINVAL,
+                   "use a file name that ends in .ova or .qcow2, or give "
+                   "--format ova or --format qcow2");
+    json_auto_t *stamps = json_object();
+    json_auto_t *result = json_pack("{s:s, s:s, s:[], s:[]}", "guest",
+                                    member_text(job->args, "guest"), "format", format, "files",
+                                    "notes");
+    CLEANUP_FREE struct exporter *exporter = calloc(1, sizeof *exporter);
+    if (!exporter)
+        return WHY(&job->why, -ENOMEM, "out of memory");
+    exporter->job = job;
+    exporter->is_ova = !strcmp(format, "ova");
+    exporter->stamps = stamps;
+    exporter->result = result;
+    int error = prepare(exporter);
+    for (size_t i = 0; !error && i < exporter->count; i++)
+        error = convert_disk(exporter, i);
+    if (!error)
+        error = check_unchanged(exporter);
+    if (!error && exporter->is_ova)
+        error = write_archive(exporter);
+    if (!error)
+        error = publish(exporter);
+    remove_scratch(exporter);
+    if (!error)
+        *ret_result = json_incref(result);
+    return error;
+}

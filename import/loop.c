@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "import/loop.h"
+
+#include "base/scope.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/loop.h>
+#include <stdio.h>
+#include <sys/ioctl.h>
+
+#define TRIES 100
+
+int
+loop_attach(const char *path, uint64_t offset, char ret_device[LOOP_PATH_SIZE], struct why *why)
+{
+    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0)
+        return WHY_ERRNO(why, path);
+    CLEANUP_CLOSE int control = open("/dev/loop-control", O_RDWR | O_CLOEXEC);
+    if (control < 0)
+        return WHY_ERRNO(why, "/dev/loop-control");
+    const struct loop_config config = {
+        .fd = (unsigned)file,
+        .info = { .lo_offset = offset, .lo_flags = LO_FLAGS_READ_ONLY | LO_FLAGS_AUTOCLEAR },
+    };
+    /* Another process may take the free device first. */
+    for (unsigned n = 0; n < TRIES; n++) {
+        int number = ioctl(control, LOOP_CTL_GET_FREE);
+        snprintf(ret_device, LOOP_PATH_SIZE, "/dev/loop%d", number);
+        CLEANUP_CLOSE int device = number < 0 ? -1 : open(ret_device, O_RDONLY | O_CLOEXEC);
+        if (device >= 0 && !ioctl(device, LOOP_CONFIGURE, &config)) {
+            int attached = device;
+            device = -1;
+            return attached;
+        }
+        if (errno != EBUSY)
+            return WHY_ERRNO(why, "cannot attach a loop device");
+    }
+    return WHY(why, -EBUSY, "there is no free loop device");
+}

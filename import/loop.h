@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Read-only views of devices.  A loop device passes on neither writes nor SCSI commands. */
+#ifndef BOTELLA_IMPORT_LOOP_H
+#define BOTELLA_IMPORT_LOOP_H
+
+#include "import/why.h"
+
+#include <stdint.h>
+
+#define LOOP_PATH_SIZE 32
+
+/* Attaches 'path' from 'offset' on.  Returns a descriptor or a negative error.  The device is
+ * detached when its last descriptor is closed. */
+int loop_attach(const char *path, uint64_t offset, char ret_device[LOOP_PATH_SIZE],
+                struct why *why) BOT_CHECK_RESULT;
+
+#endif

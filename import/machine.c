@@ -1,0 +1,205 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "import/machine.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static json_t *
+one_line(const char *text)
+{
+    CLEANUP_FREE char *copy = strdup(text);
+    for (char *at = copy; at && *at; at++)
+        if ((unsigned char)*at < ' ' || *at == 0x7f)
+            *at = ' ';
+    return copy ? rpc_json_text(copy) : NULL;
+}
+
+void
+member_set_text(json_t *object, const char *key, const char *text)
+{
+    if (*text)
+        json_object_set_new(object, key, one_line(text));
+}
+
+void
+member_set_number(json_t *object, const char *key, uint64_t number)
+{
+    json_object_set_new(object, key, json_integer((json_int_t)number));
+}
+
+void
+member_set_flag(json_t *object, const char *key, bool flag)
+{
+    json_object_set_new(object, key, json_boolean(flag));
+}
+
+const char *
+member_text(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text ? text : "";
+}
+
+uint64_t
+member_number(const json_t *object, const char *key)
+{
+    json_int_t number = json_integer_value(json_object_get(object, key));
+    return number < 0 ? 0 : (uint64_t)number;
+}
+
+bool
+member_flag(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+bool
+member_is(const json_t *object, const char *key, const char *text)
+{
+    return !strcasecmp(member_text(object, key), text);
+}
+
+bool
+parse_decimal(const char *text, uint64_t *ret_number)
+{
+    char *end;
+    text += strspn(text, " \t");
+    if (!isdigit((unsigned char)*text))
+        return false;
+    uint64_t number = strtoull(text, &end, 10);
+    if (number > MACHINE_NUMBER_MAX || end[strspn(end, " \t")])
+        return false;
+    *ret_number = number;
+    return true;
+}
+
+bool
+has_prefix(const char *text, const char *part)
+{
+    return !strncasecmp(text, part, strlen(part));
+}
+
+bool
+has_suffix(const char *text, const char *part)
+{
+    size_t length = strlen(text), part_length = strlen(part);
+    return length >= part_length && !strcasecmp(text + length - part_length, part);
+}
+
+json_t *
+machine_new(const char *name)
+{
+    return json_pack("{s:o, s:i, s:i, s:s, s:b, s:b, s:[], s:[], s:[], s:[], s:[]}", "name",
+                     one_line(name), "vcpus", 1, "memory_mib", 0, "firmware", "bios", "secure_boot",
+                     false, "tpm", false, "disks", "cdroms", "nics", "notes", "problems");
+}
+
+__attribute__((format(printf, 2, 0))) static void
+add_sentence(json_t *list, const char *format, va_list args)
+{
+    char text[600];
+    size_t i;
+    const json_t *other;
+    vsnprintf(text, sizeof text, format, args);
+    json_auto_t *sentence = one_line(text);
+    json_array_foreach(list, i, other)
+        if (json_equal(other, sentence))
+            return;
+    if (json_array_size(list) < MACHINE_NOTES_MAX)
+        json_array_append(list, sentence);
+}
+
+void
+machine_note(json_t *machine, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    add_sentence(json_object_get(machine, "notes"), format, args);
+    va_end(args);
+}
+
+void
+machine_problem(json_t *machine, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    add_sentence(json_object_get(machine, "problems"), format, args);
+    va_end(args);
+}
+
+/* Fills each x of 'pattern' with the next digit of 'text'.  False unless they match in number. */
+static bool
+fill_digits(char *pattern, const char *text)
+{
+    bool all_zero = true;
+    for (; *text; text++) {
+        if (strchr(" :-.{}", *text))
+            continue;
+        char *slot = strchr(pattern, 'x');
+        if (!slot || !isxdigit((unsigned char)*text))
+            return false;
+        *slot = (char)tolower((unsigned char)*text);
+        all_zero &= *text == '0';
+    }
+    return !strchr(pattern, 'x') && !all_zero;
+}
+
+void
+machine_set_uuid(json_t *machine, const char *text)
+{
+    char uuid[] = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
+    if (fill_digits(uuid, text))
+        member_set_text(machine, "uuid", uuid);
+    else if (*text)
+        machine_note(machine, "\"%.64s\" is not a UUID: the guest gets a new one", text);
+}
+
+json_t *
+machine_add_disk(json_t *machine, const char *file, const char *bus)
+{
+    json_t *disk = json_object();
+    member_set_text(disk, "file", file);
+    member_set_text(disk, "bus", bus);
+    return json_array_append_new(json_object_get(machine, "disks"), disk) ? NULL : disk;
+}
+
+static const char *
+nic_model(const char *model)
+{
+    if (has_prefix(model, "virtio"))
+        return "virtio-net";
+    return *model ? model : "unknown";
+}
+
+json_t *
+machine_add_nic(json_t *machine, const char *mac, const char *model, const char *network)
+{
+    char address[] = "xx:xx:xx:xx:xx:xx", lower[32];
+    json_t *nic = json_pack("{s:n}", "mac");
+    if (fill_digits(address, mac) && strchr("02468ace", address[1]))
+        member_set_text(nic, "mac", address);
+    else if (*mac)
+        machine_note(machine, "\"%.64s\" is not a unicast MAC address: the NIC gets a new one",
+                     mac);
+    snprintf(lower, sizeof lower, "%s", nic_model(model));
+    text_lower(lower);
+    member_set_text(nic, "model", lower);
+    json_object_set_new(nic, "network", one_line(network));
+    member_set_flag(nic, "connected", true);
+    return json_array_append_new(json_object_get(machine, "nics"), nic) ? NULL : nic;
+}
+
+void
+machine_boot_from(json_t *machine, size_t index)
+{
+    json_t *disks = json_object_get(machine, "disks");
+    if (index && !json_array_insert(disks, 0, json_array_get(disks, index)))
+        json_array_remove(disks, index + 1);
+}

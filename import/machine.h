@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The description of a foreign guest: what every reader produces and `import --inspect` prints.
+ * It is JSON because it comes from a sandboxed process.
+ *
+ *      { name, uuid?, description?, os?, vcpus, sockets?, memory_mib, firmware, secure_boot, tpm,
+ *        machine?, rtc?, agent?, bare? (only a disk image),
+ *        disks:  [{ file?, format?, bus, address?, capacity_bytes?, serial?, readonly?,
+ * chunked_bytes? }], cdroms: [{ file }], nics:   [{ mac?, model, network, connected }], notes:
+ * [what is not carried over], problems: [what prevents the import] }
+ *
+ * A bus or a model has its name in guest.conf if QEMU emulates it, else the source's.  A disk
+ * without a file is empty.
+ */
+#ifndef BOTELLA_IMPORT_MACHINE_H
+#define BOTELLA_IMPORT_MACHINE_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define MACHINE_NOTES_MAX 100
+#define MACHINE_NUMBER_MAX (1ULL << 60)
+
+json_t *machine_new(const char *name);
+
+/* Add a sentence to "notes" or "problems", unless it is there already. */
+void machine_note(json_t *machine, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void machine_problem(json_t *machine, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* Takes 32 hexadecimal digits with any separators.  Anything else but "" gets a note. */
+void machine_set_uuid(json_t *machine, const char *text);
+/* Return the new entry (borrowed).  'file' and 'mac' may be "". */
+json_t *machine_add_disk(json_t *machine, const char *file, const char *bus);
+json_t *machine_add_nic(json_t *machine, const char *mac, const char *model, const char *network);
+/* Makes disk 'index' the first. */
+void machine_boot_from(json_t *machine, size_t index);
+
+/* Members of any object.  A text is stored as one line of UTF-8, and not at all if it is empty. */
+void member_set_text(json_t *object, const char *key, const char *text);
+void member_set_number(json_t *object, const char *key, uint64_t number);
+void member_set_flag(json_t *object, const char *key, bool flag);
+/* Return "", 0 or false for a member that is absent. */
+const char *member_text(const json_t *object, const char *key);
+uint64_t member_number(const json_t *object, const char *key);
+bool member_flag(const json_t *object, const char *key);
+/* Compares without regard to case. */
+bool member_is(const json_t *object, const char *key, const char *text);
+
+/* Reads a decimal number up to MACHINE_NUMBER_MAX; blanks around it are allowed. */
+bool parse_decimal(const char *text, uint64_t *ret_number);
+/* Whether 'text' begins or ends with 'part', in any case. */
+bool has_prefix(const char *text, const char *part);
+bool has_suffix(const char *text, const char *part);
+
+#endif

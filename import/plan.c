@@ -1,0 +1,356 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "import/plan.h"
+
+#include "base/conf.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "import/os.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+
+#define SATA_PORTS 6
+#define IDE_PORTS 4
+#define SERIAL_MAX 20
+
+struct plan {
+    json_t *machine, *keys;
+    const struct plan_options *options;
+    bool is_pc, is_uefi, is_windows, is_old_windows;
+    size_t ata_ports; /* free */
+};
+
+const char *
+plan_name(const char *text, char *to, size_t size)
+{
+    size_t length = 0;
+    for (; *text && length < size - 1; text++) {
+        if (isalnum((unsigned char)*text) || *text == '_' || (length && strchr(".-", *text)))
+            to[length++] = *text;
+        else if (length && to[length - 1] != '-')
+            to[length++] = '-';
+    }
+    while (length && to[length - 1] == '-')
+        length--;
+    to[length] = '\0';
+    return to;
+}
+
+/* Sets a key, unless the user has.  Returns the value that counts. */
+static const char *
+set(const struct plan *plan, const char *key, const char *value)
+{
+    const json_t *settings = plan->options->settings;
+    member_set_text(plan->keys, key,
+                    json_object_get(settings, key) ? member_text(settings, key) : value);
+    return member_text(plan->keys, key);
+}
+
+static const char *
+key_of(const char *kind, size_t n, const char *name, char to[48])
+{
+    snprintf(to, 48, "%s.%zu.%s", kind, n, name);
+    return to;
+}
+
+static const char *
+set_device(const struct plan *plan, const char *kind, size_t n, const char *name, const char *value)
+{
+    char key[48];
+    return set(plan, key_of(kind, n, name, key), value);
+}
+
+static bool
+is_overridden(const struct plan *plan, const char *kind, size_t n, const char *name)
+{
+    char key[48];
+    return json_object_get(plan->options->settings, key_of(kind, n, name, key));
+}
+
+static void
+set_number(const struct plan *plan, const char *key, uint64_t number, const char *unit)
+{
+    char text[32];
+    snprintf(text, sizeof text, "%llu%s", (unsigned long long)number, unit);
+    set(plan, key, text);
+}
+
+static bool
+set_flag(const struct plan *plan, const char *key, bool flag)
+{
+    (void)text_bool(set(plan, key, flag ? "yes" : "no"), &flag);
+    return flag;
+}
+
+static void
+plan_identity(const struct plan *plan)
+{
+    const char *uuid = member_text(plan->machine, "uuid");
+    const char *description = member_text(plan->machine, "description");
+    char text[GUEST_TEXT_SIZE];
+    size_t length = MIN_OF(strlen(description), sizeof text - 1);
+    while (length && (description[length] & 0xc0) == 0x80)
+        length--;
+    snprintf(text, sizeof text, "%.*s", (int)length, description);
+    text_tidy(text);
+    set_number(plan, "version", GUEST_CONF_VERSION, "");
+    set(plan, "uuid", *uuid && !plan->options->new_identity ? uuid : plan->options->uuid);
+    set(plan, "name", plan->options->name);
+    set(plan, "description", text);
+    if (description[length])
+        machine_note(plan->machine, "the description is cut to %zu bytes", length);
+}
+
+static void
+plan_platform(struct plan *plan)
+{
+    json_t *machine = plan->machine;
+    const json_t *first_disk = json_array_get(json_object_get(machine, "disks"), 0);
+    const char *os = set(plan, "os", os_profile(member_text(machine, "os")));
+    plan->is_windows = has_prefix(os, "windows");
+    plan->is_old_windows = !strcasecmp(os, "windows-xp") || !strcasecmp(os, "windows-2003");
+    set_number(plan, "cpu.count", member_number(machine, "vcpus"), "");
+    if (member_number(machine, "sockets") && !json_object_get(plan->options->settings, "cpu.count"))
+        set_number(plan, "cpu.sockets", member_number(machine, "sockets"), "");
+    set_number(plan, "memory", member_number(machine, "memory_mib"), "M");
+    plan->is_uefi = !strcasecmp(set(plan, "firmware", member_text(machine, "firmware")), "uefi");
+    bool secure = set_flag(plan, "secure-boot",
+                           plan->is_uefi && member_flag(machine, "secure_boot"));
+    bool wants_pc = *member_text(machine, "machine")
+                        ? member_is(machine, "machine", "pc")
+                        : plan->is_old_windows || member_is(first_disk, "bus", "ide");
+    plan->is_pc = !strcasecmp(set(plan, "machine", wants_pc && !secure ? "pc" : "q35"), "pc");
+    plan->ata_ports = (plan->is_pc ? IDE_PORTS : SATA_PORTS) -
+                      json_array_size(json_object_get(machine, "cdroms"));
+    if (set_flag(plan, "tpm", member_flag(machine, "tpm")) && member_flag(machine, "tpm"))
+        machine_note(machine,
+                     "the TPM starts empty: have the BitLocker or LUKS recovery key ready");
+    if (plan->is_uefi)
+        machine_note(machine, "UEFI boot entries are not imported: the guest boots from "
+                              "EFI/BOOT/BOOTX64.EFI, or from a file chosen in the firmware's menu");
+    const char *rtc = member_text(machine, "rtc");
+    set(plan, "rtc", *rtc ? rtc : plan->is_windows ? "local" : "utc");
+    if (member_flag(machine, "agent"))
+        set_flag(plan, "agent", true);
+}
+
+/* The same controller if QEMU has it; else the one that most systems can boot from. */
+static const char *
+choose_bus(struct plan *plan, const char *bus, size_t n)
+{
+    static const char *const same[] = { "virtio-blk", "scsi", "pvscsi" };
+    for (size_t i = 0; i < ARRAY_SIZE(same); i++)
+        if (!strcmp(bus, same[i]))
+            return same[i];
+    if (!strcmp(bus, "lsi-sas") && !(plan->is_uefi && n == 0))
+        return "lsi-sas";
+    if (!strcmp(bus, "xen") && !plan->is_windows)
+        return "virtio-blk";
+    if (!plan->ata_ports)
+        return "lsi-sas";
+    plan->ata_ports--;
+    return plan->is_pc ? "ide" : "sata";
+}
+
+static int
+plan_disk(struct plan *plan, const json_t *disk, size_t n, struct why *why)
+{
+    const char *from = member_text(disk, "bus"), *serial = member_text(disk, "serial");
+    char file[32];
+    if (is_overridden(plan, "disk", n, "file") || is_overridden(plan, "disk", n, "volume") ||
+        is_overridden(plan, "disk", n, "lun"))
+        return WHY(why, -EINVAL,
+                   "the place of disk.%zu cannot be set: use botella disk move after "
+                   "the import",
+                   n);
+    snprintf(file, sizeof file, PLAN_DISK_FILE, n);
+    set_device(plan, "disk", n, "file", file);
+    bool chosen = is_overridden(plan, "disk", n, "bus");
+    const char *bus = set_device(plan, "disk", n, "bus", chosen ? "" : choose_bus(plan, from, n));
+    if (!chosen && strcmp(bus, from))
+        machine_note(plan->machine,
+                     "disks on a controller of type %.32s are now on %s: the guest "
+                     "needs that driver at boot",
+                     from, bus);
+    if (strlen(serial) <= SERIAL_MAX)
+        set_device(plan, "disk", n, "serial", serial);
+    else
+        machine_note(plan->machine, "disk.%zu: the serial number is too long to be kept", n);
+    if (member_flag(disk, "readonly") && strcmp(bus, "sata") && strcmp(bus, "ide"))
+        set_device(plan, "disk", n, "readonly", "yes");
+    return 0;
+}
+
+static const char *
+choose_model(const struct plan *plan, const char *model)
+{
+    static const char *const same[] = { "virtio-net", "vmxnet3", "e1000", "rtl8139" };
+    for (size_t i = 0; i < ARRAY_SIZE(same); i++)
+        if (!strcmp(model, same[i]))
+            return same[i];
+    if (plan->is_old_windows)
+        return "rtl8139";
+    return !strcmp(model, "e1000e") && !plan->is_pc ? "e1000e" : "e1000";
+}
+
+/* Writes the bridge for 'network' (NULL: the default), or "" if the map has none. */
+static void
+map_network(const char *map, const char *network, char bridge[GUEST_NAME_SIZE])
+{
+    CLEANUP_FREE char *copy = strdup(map);
+    *bridge = '\0';
+    for (char *rest = copy, *entry; (entry = strsep(&rest, ","));) {
+        char *equals = strrchr(entry, '=');
+        if (equals)
+            *equals = '\0';
+        text_tidy(entry);
+        if (equals && (!network || strcasecmp(entry, network)))
+            continue;
+        snprintf(bridge, GUEST_NAME_SIZE, "%s", equals ? equals + 1 : entry);
+        text_tidy(bridge);
+        if (equals)
+            return;
+    }
+}
+
+static void
+plan_nic(const struct plan *plan, const json_t *nic, size_t n)
+{
+    const char *network = member_text(nic, "network"), *from = member_text(nic, "model");
+    char bridge[GUEST_NAME_SIZE];
+    map_network(plan->options->networks, network, bridge);
+    if (!strcmp(bridge, "none")) {
+        machine_note(plan->machine, "NICs on \"%s\" are left out", network);
+        return;
+    }
+    if (!*bridge && !is_overridden(plan, "nic", n, "network")) {
+        if (!*plan_name(network, bridge, IFNAMSIZ))
+            text_copy(bridge, "unmapped");
+        machine_note(plan->machine,
+                     "the network \"%s\" is not mapped with --network: its NICs "
+                     "need a bridge %s on every host",
+                     network, bridge);
+    }
+    set_device(plan, "nic", n, "network", bridge);
+    const char *model = set_device(plan, "nic", n, "model", choose_model(plan, from));
+    if (strcmp(model, from) && !is_overridden(plan, "nic", n, "model"))
+        machine_note(plan->machine, "NICs of type %.32s are now %s", from, model);
+    if (!plan->options->new_identity)
+        set_device(plan, "nic", n, "mac", member_text(nic, "mac"));
+    if (!member_flag(nic, "connected"))
+        set_device(plan, "nic", n, "link", "down");
+}
+
+static int
+plan_devices(struct plan *plan, struct why *why)
+{
+    const json_t *disks = json_object_get(plan->machine, "disks");
+    const json_t *nics = json_object_get(plan->machine, "nics");
+    char text[GUEST_NAME_SIZE];
+    for (size_t n = 0; n < json_array_size(disks); n++) {
+        int error = plan_disk(plan, json_array_get(disks, n), n, why);
+        if (error)
+            return error;
+    }
+    for (size_t n = 0; n < json_array_size(json_object_get(plan->machine, "cdroms")); n++) {
+        snprintf(text, sizeof text, PLAN_CDROM_FILE, n);
+        set_device(plan, "cdrom", n, "file", text);
+    }
+    for (size_t n = 0; n < json_array_size(nics); n++)
+        plan_nic(plan, json_array_get(nics, n), n);
+    map_network(plan->options->networks, NULL, text);
+    if (member_flag(plan->machine, "bare") && strcmp(text, "none"))
+        set_device(plan, "nic", 0, "network", text);
+    return 0;
+}
+
+static int
+check_limits(const json_t *machine, struct why *why)
+{
+    static const struct {
+        const char *key, *words;
+        size_t limit;
+    } limits[] = {
+        { "disks", "disks", GUEST_DISKS_MAX },
+        { "cdroms", "CD images", GUEST_CDROMS_MAX },
+        { "nics", "NICs", GUEST_NICS_MAX },
+    };
+    const char *problem =
+        json_string_value(json_array_get(json_object_get(machine, "problems"), 0));
+    if (problem)
+        return WHY(why, BOT_ECONFIG, "%s", problem);
+    for (size_t i = 0; i < ARRAY_SIZE(limits); i++) {
+        size_t count = json_array_size(json_object_get(machine, limits[i].key));
+        if (count > limits[i].limit)
+            return WHY(why, -E2BIG, "the guest has %zu %s; the limit is %zu", count,
+                       limits[i].words, limits[i].limit);
+    }
+    return 0;
+}
+
+static char *
+format_keys(json_t *keys)
+{
+    char *text = NULL;
+    size_t size;
+    const char *key;
+    const json_t *value;
+    FILE *to = open_memstream(&text, &size);
+    if (!to)
+        return NULL;
+    json_object_foreach(keys, key, value) {
+        CLEANUP_FREE char *quoted = conf_quote(json_string_value(value));
+        fprintf(to, "%s = %s\n", key, quoted ? quoted : "");
+    }
+    return fclose(to) ? NULL : text;
+}
+
+static int
+validate(const char *text, struct why *why)
+{
+    char said[700] = "";
+    struct guest_conf_text collected = { said, sizeof said, 0 };
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!text || !conf)
+        return WHY(why, -ENOMEM, "out of memory");
+    int error = guest_conf_parse(text, strlen(text), GUEST_CONF_NAME,
+                                 &(struct guest_conf_report){ guest_conf_collect, &collected },
+                                 conf);
+    said[strcspn(said, "\n")] = '\0';
+    return error ? WHY(why, error, "%s; give another value as KEY=VALUE", said) : 0;
+}
+
+int
+plan_guest(json_t *machine, const struct plan_options *options, json_t **ret_keys, char **ret_text,
+           struct why *why)
+{
+    json_auto_t *keys = json_object();
+    struct plan plan = { machine, keys, options };
+    const char *key;
+    const json_t *value;
+    int error = check_limits(machine, why);
+    if (error)
+        return error;
+    plan_identity(&plan);
+    plan_platform(&plan);
+    error = plan_devices(&plan, why);
+    if (error)
+        return error;
+    json_object_foreach(options->settings, key, value) {
+        if (!strcmp(key, "name") || strpbrk(key, "\r\n=#") || !json_is_string(value))
+            return WHY(why, -EINVAL, "%.64s cannot be set as KEY=VALUE%s", key,
+                       strcmp(key, "name") ? "" : ": use --name");
+        set(&plan, key, "");
+    }
+    CLEANUP_FREE char *text = format_keys(keys);
+    error = validate(text, why);
+    if (error)
+        return error;
+    *ret_keys = json_incref(keys);
+    *ret_text = text;
+    text = NULL;
+    return 0;
+}

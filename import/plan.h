@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Turns the description of a foreign guest into a guest.conf.  No I/O. */
+#ifndef BOTELLA_IMPORT_PLAN_H
+#define BOTELLA_IMPORT_PLAN_H
+
+#include "hypervisor/conf/guest_conf.h"
+#include "import/machine.h"
+#include "import/why.h"
+
+#define PLAN_DISK_FILE "disk%zu.img"
+#define PLAN_CDROM_FILE "cdrom%zu.iso"
+
+struct plan_options {
+    const char *name;
+    const char *uuid;     /* new: used if the source has none, or with 'new_identity' */
+    const char *networks; /* "SOURCE=BRIDGE,...,BRIDGE" or "" */
+    json_t *settings;     /* override keys; an empty value removes one; may be NULL */
+    bool new_identity;    /* neither the UUID nor MAC addresses are kept */
+};
+
+/* Returns the keys and the text (to be freed) of a valid guest.conf.  Adds what changes for the
+ * guest to the notes of 'machine'. */
+int plan_guest(json_t *machine, const struct plan_options *options, json_t **ret_keys,
+               char **ret_text, struct why *why) BOT_CHECK_RESULT;
+
+/* Writes a valid name that resembles 'text'; returns 'to'. */
+const char *plan_name(const char *text, char *to, size_t size);
+
+#endif

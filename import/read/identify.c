@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "import/read/identify.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+#include "hypervisor/host/disk_format.h"
+#include "import/read/package.h"
+#include "import/read/vmx.h"
+#include "import/read/xml.h"
+
+#include <blkid.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define SECTOR 512
+#define VMFS_HEADER_OFFSET (1 << 20)
+
+static bool
+is_vmx_name(const char *name)
+{
+    return has_suffix(name, ".vmx") || has_suffix(name, ".vmtx");
+}
+
+static const char *
+stem(const char *path, char to[NAME_MAX + 1])
+{
+    snprintf(to, NAME_MAX + 1, "%s", paths_name(path));
+    char *dot = strrchr(to, '.');
+    if (dot && dot != to)
+        *dot = '\0';
+    return to;
+}
+
+static int
+read_vmx(const char *path, const char *name, json_t **ret_machine, struct why *why)
+{
+    char base[NAME_MAX + 1];
+    CLEANUP_FREE char *data = NULL;
+    size_t size;
+    int error = file_read(path, VMX_BYTES_MAX, &data, &size);
+    if (error == -EFBIG)
+        return WHY(why, error, "a .vmx file may have at most %d KiB", VMX_BYTES_MAX >> 10);
+    if (error)
+        return WHY(why, error, "%s", bot_strerror(error));
+    return vmx_read(data, size, stem(name, base), ret_machine, why);
+}
+
+static int
+read_xml(const char *path, json_t **ret_source, struct why *why)
+{
+    CLEANUP_FREE char *data = NULL;
+    size_t size;
+    int error = file_read(path, XML_BYTES_MAX, &data, &size);
+    if (error == -EFBIG)
+        return WHY(why, error, "an XML file may have at most %d MiB", XML_BYTES_MAX >> 20);
+    if (error)
+        return WHY(why, error, "%s", bot_strerror(error));
+    return xml_read(data, size, ret_source, why);
+}
+
+/* In UTF-8 or UTF-16, with or without a byte order mark. */
+static bool
+looks_like_xml(const char head[SECTOR])
+{
+    size_t i = 0;
+    while (i < SECTOR - 1 &&
+           (head[i] ? strchr(" \t\r\n\xef\xbb\xbf\xff\xfe", head[i]) != NULL : i < 4))
+        i++;
+    return head[i] == '<';
+}
+
+static json_t *
+vmfs_at(int fd, off_t offset)
+{
+    unsigned char header[8];
+    if (pread(fd, header, sizeof header, offset + VMFS_HEADER_OFFSET) != sizeof header ||
+        memcmp(header, "\x0d\xd0\x01\xc0", 4))
+        return NULL;
+    return json_pack("{s:s, s:i, s:I}", "format", "vmfs", "version", header[4], "offset",
+                     (json_int_t)offset);
+}
+
+static json_t *
+find_vmfs(int fd)
+{
+    json_t *found = vmfs_at(fd, 0);
+    blkid_probe probe = found ? NULL : blkid_new_probe();
+    if (!probe)
+        return found;
+    blkid_partlist list = blkid_probe_set_device(probe, fd, 0, 0)
+                              ? NULL
+                              : blkid_probe_get_partitions(probe);
+    for (int i = 0; list && !found && i < blkid_partlist_numof_partitions(list); i++)
+        found = vmfs_at(fd,
+                        blkid_partition_get_start(blkid_partlist_get_partition(list, i)) * SECTOR);
+    blkid_free_probe(probe);
+    return found;
+}
+
+/* Any file could be a raw disk, so it needs a sign of being one. */
+static bool
+is_raw(const char *name, const struct stat *st, const char head[SECTOR])
+{
+    return S_ISBLK(st->st_mode) ||
+           (st->st_size && st->st_size % SECTOR == 0 &&
+            (has_suffix(name, ".img") || has_suffix(name, ".raw") ||
+             has_suffix(name, "-flat.vmdk") || !memcmp(head + SECTOR - 2, "\x55\xaa", 2)));
+}
+
+static const char *
+format_by_name(const char *name)
+{
+    static const char *const formats[][2] = {
+        { ".vmdk", "vmdk" }, { ".qcow2", "qcow2" }, { ".vhd", "vpc" },
+        { ".vhdx", "vhdx" }, { ".vdi", "vdi" },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(formats); i++)
+        if (has_suffix(name, formats[i][0]) && !has_suffix(name, "-flat.vmdk"))
+            return formats[i][1];
+    return NULL;
+}
+
+static int
+image_source(const char *format, json_t **ret_source)
+{
+    *ret_source = json_pack("{s:s, s:s}", "format", "image", "image_format", format);
+    return 0;
+}
+
+int
+identify_source(const json_t *args, json_t **ret_source, struct why *why)
+{
+    const char *path = member_text(args, "path"), *name = member_text(args, "name");
+    char head[SECTOR] = "";
+    struct stat st;
+    json_t *machine = NULL;
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st) || pread(fd, head, sizeof head, 0) < 0)
+        return WHY(why, -errno, "%m");
+    const struct disk_format *format = disk_format_detect(path);
+    if (format && format->qemu)
+        return image_source(format->qemu, ret_source);
+    if (format || has_suffix(name, ".ova"))
+        return package_describe(path, ret_source, why);
+    if (has_suffix(name, ".ovf") || has_suffix(name, ".xml") ||
+        (S_ISREG(st.st_mode) && looks_like_xml(head)))
+        return read_xml(path, ret_source, why);
+    if (!is_vmx_name(name)) {
+        if ((*ret_source = find_vmfs(fd)))
+            return 0;
+        if (format_by_name(name))
+            return image_source(format_by_name(name), ret_source);
+        if (is_raw(name, &st, head))
+            return image_source(S_ISBLK(st.st_mode) && has_prefix(head, "QFI\xfb") ? "" : "raw",
+                                ret_source);
+    }
+    int error = read_vmx(path, name, &machine, why);
+    if ((error == BOT_EMAGIC || error == -EFBIG) && !is_vmx_name(name))
+        return WHY(why, BOT_EMAGIC,
+                   "not a .vmx file, OVF, OVA, libvirt XML, disk image or VMFS "
+                   "datastore");
+    if (!error)
+        *ret_source = json_pack("{s:s, s:[o]}", "format", "vmx", "guests", machine);
+    return error;
+}
+
+static json_t *
+datastore_guest(const char *path)
+{
+    char base[NAME_MAX + 1], pattern[PATH_MAX], folder[PATH_MAX];
+    struct why why;
+    json_t *machine = NULL;
+    if (read_vmx(path, path, &machine, &why)) {
+        machine = machine_new(stem(path, base));
+        machine_problem(machine, "%s: %s", path, why.text);
+    }
+    member_set_text(machine, "path", path);
+    snprintf(pattern, sizeof pattern, "%s.lck", paths_name(path));
+    if (!access(paths_join(paths_folder(path, folder), pattern, (char[PATH_MAX]){ "" }), F_OK))
+        machine_note(machine,
+                     "%s exists: if an ESXi host still runs this guest, the copy is not "
+                     "consistent",
+                     pattern);
+    return machine;
+}
+
+int
+identify_datastore(const json_t *args, json_t **ret_guests, struct why *why)
+{
+    glob_t found = { 0 };
+    if (chdir(member_text(args, "path")))
+        return WHY_ERRNO(why, "cannot read the datastore");
+    int status = glob("{,*/,*/*/,*/*/*/}*.[vV][mM]{,[tT]}[xX]", GLOB_BRACE, NULL, &found);
+    size_t count = status ? 0 : found.gl_pathc;
+    json_auto_t *guests = json_array();
+    for (size_t i = 0; i < count && count <= DATASTORE_GUESTS_MAX; i++)
+        json_array_append_new(guests, datastore_guest(found.gl_pathv[i]));
+    globfree(&found);
+    if (status && status != GLOB_NOMATCH)
+        return WHY(why, -EIO, "cannot list the folders of the datastore");
+    if (count > DATASTORE_GUESTS_MAX)
+        return WHY(why, -E2BIG, "the datastore has more than %d guests", DATASTORE_GUESTS_MAX);
+    *ret_guests = json_incref(guests);
+    return 0;
+}

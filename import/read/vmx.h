@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* VMware's .vmx and .vmtx files.  No I/O. */
+#ifndef BOTELLA_IMPORT_READ_VMX_H
+#define BOTELLA_IMPORT_READ_VMX_H
+
+#include "import/machine.h"
+#include "import/why.h"
+
+#define VMX_BYTES_MAX (1 << 20)
+
+/* Describes the guest (import/machine.h), which is called 'name' if the file has no displayName.
+ * Returns 0, BOT_EMAGIC if this is not a .vmx file, or another error. */
+int vmx_read(const char *data, size_t size, const char *name, json_t **ret_machine,
+             struct why *why) BOT_CHECK_RESULT;
+
+/* Returns the settings as an object with lower-case keys, whatever the encoding and the line ends.
+ * Notes and problems go to 'machine'. */
+json_t *vmx_parse_settings(const char *data, size_t size, json_t *machine);
+
+#endif

@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The syntax of a .vmx file: lines of key = "value", in the encoding that .encoding names. */
+#include "import/read/vmx.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <ctype.h>
+#include <iconv.h>
+#include <stdio.h>
+#include <string.h>
+
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
+
+/* Returns the text in UTF-8, or NULL if it is not valid in 'encoding'. */
+static char *
+convert(const char *encoding, const char *data, size_t size)
+{
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if ((intptr_t)converter == -1)
+        return NULL;
+    size_t room = size * 4;
+    char *text = calloc(1, room + 1), *in = (char *)data, *out = text;
+    bool good = text && iconv(converter, &in, &size, &out, &room) != (size_t)-1;
+    iconv_close(converter);
+    /* A crash of the writer can leave NUL bytes behind the text; inside it they are damage. */
+    while (good && out > text && !out[-1])
+        out--;
+    if (good && strlen(text) == (size_t)(out - text))
+        return text;
+    free(text);
+    return NULL;
+}
+
+/* The first character is a byte order mark or ASCII. */
+static const char *
+wide_encoding(const unsigned char *data, size_t size)
+{
+    if (size < 4)
+        return NULL;
+    if (!data[2] && !data[3])
+        return "UTF-32LE";
+    if (!data[0] && !data[1])
+        return "UTF-32BE";
+    if ((data[0] == 0xff && data[1] == 0xfe) || !data[1])
+        return "UTF-16LE";
+    if ((data[0] == 0xfe && data[1] == 0xff) || !data[0])
+        return "UTF-16BE";
+    return NULL;
+}
+
+static char *
+decode(const char *data, size_t size)
+{
+    const char *wide = wide_encoding((const unsigned char *)data, size);
+    /* Valid UTF-8 overrides .encoding: an editor that converts the file leaves that line alone. */
+    char *text = convert(wide ? wide : "UTF-8", data, size), name[32];
+    if (text || wide)
+        return text;
+    char *bytes = convert("ISO-8859-1", data, size);
+    const char *declared = bytes ? strcasestr(bytes, ".encoding") : NULL;
+    if (declared) {
+        declared += strlen(".encoding");
+        declared += strspn(declared, " \t=\"");
+        snprintf(name, sizeof name, "%.*s", (int)strspn(declared, WORD_CHARACTERS), declared);
+        /* VMware's Shift_JIS is the code page of Windows, which keeps the backslash. */
+        text = *name ? convert(strcasecmp(name, "Shift_JIS") ? name : "CP932", data, size) : NULL;
+    }
+    if (!text)
+        text = convert("WINDOWS-1252", data, size);
+    if (!text)
+        return bytes;
+    free(bytes);
+    return text;
+}
+
+/* |22 stands for the byte 0x22. */
+static void
+unescape(char *value)
+{
+    char *to = value;
+    for (const char *at = value; *at; at++) {
+        if (*at == '|' && isxdigit((unsigned char)at[1]) && isxdigit((unsigned char)at[2])) {
+            long byte = strtol((char[]){ at[1], at[2], 0 }, NULL, 16);
+            *to++ = (char)(byte ? byte : ' ');
+            at += 2;
+        } else {
+            *to++ = *at;
+        }
+    }
+    *to = '\0';
+}
+
+/* Returns the value that begins at 'text', or NULL if its closing quote is missing. */
+static char *
+cut_value(char *text)
+{
+    static const char *const quotes[][2] = {
+        { "\"", "\"" },
+        { "'", "'" },
+        { "\xe2\x80\x9c", "\xe2\x80\x9d" }, /* pasted from a web page */
+    };
+    text = (char *)text_skip_blanks(text, text + strlen(text));
+    for (size_t i = 0; i < ARRAY_SIZE(quotes); i++) {
+        if (!has_prefix(text, quotes[i][0]))
+            continue;
+        text += strlen(quotes[i][0]);
+        char *end = strstr(text, quotes[i][1]);
+        if (end)
+            *end = '\0';
+        return end ? text : NULL;
+    }
+    text[strcspn(text, "#")] = '\0';
+    text_tidy(text);
+    return text;
+}
+
+static void
+parse_line(char *line, unsigned number, json_t *settings, json_t *machine)
+{
+    while (has_prefix(line, BYTE_ORDER_MARK))
+        line += strlen(BYTE_ORDER_MARK);
+    line = (char *)text_skip_blanks(line, line + strlen(line));
+    if (!*line || *line == '#' || *line == '\x1a')
+        return;
+    char *equals = strchr(line, '=');
+    if (!equals) {
+        machine_note(machine, "line %u is not key = \"value\" and is ignored", number);
+        return;
+    }
+    *equals = '\0';
+    text_tidy(line);
+    text_lower(line);
+    char *value = cut_value(equals + 1);
+    if (!value) {
+        machine_problem(machine, "line %u has no closing quote: is the file truncated?", number);
+        return;
+    }
+    unescape(value);
+    if (json_object_get(settings, line) && !member_is(settings, line, value))
+        machine_note(machine, "line %u sets %.64s again: the last value is used", number, line);
+    json_object_del(settings, line);
+    member_set_text(settings, line, value);
+}
+
+json_t *
+vmx_parse_settings(const char *data, size_t size, json_t *machine)
+{
+    CLEANUP_FREE char *text = decode(data, size);
+    json_t *settings = json_object();
+    unsigned number = 1;
+    for (char *line = text; line && *line; number++) {
+        char *end = line + strcspn(line, "\r\n"), *next = end + strspn(end, "\r");
+        next = *next == '\n' ? next + 1 : *end ? end + 1 : end;
+        *end = '\0';
+        parse_line(line, number, settings, machine);
+        line = next;
+    }
+    return settings;
+}
