@@ -109,9 +109,9 @@ ask(FILE *qmp, const char *command)
     if (send(fileno(qmp), command, strlen(command), MSG_NOSIGNAL) < 0)
         return NULL;
     while (getline(&line, &size, qmp) > 0) {
-        json_t *message = json_loads(line, 0, NULL);
+        json_t *message = json_loads(line, JSON_DECODE_INT_AS_REAL, NULL); /* some have 64 bits */
         json_t *result = json_incref(json_object_get(message, "return"));
-        bool failed = json_object_get(message, "error") != NULL;
+        bool failed = !message || json_object_get(message, "error");
         json_decref(message);
         if (result || failed)
             return result;
@@ -124,6 +124,8 @@ ask(FILE *qmp, const char *command)
 static json_t *
 converse(FILE *qmp, enum accel accel)
 {
+    if (ungetc(getc(qmp), qmp) == EOF) /* awaits the greeting */
+        return NULL;
     json_decref(ask(qmp, "{\"execute\":\"qmp_capabilities\"}"));
     json_t *machines = ask(qmp, "{\"execute\":\"query-machines\"}");
     json_t *expansion = ask(qmp, "{\"execute\":\"query-cpu-model-expansion\",\"arguments\":"
