@@ -2,6 +2,161 @@
 /* The verbs for backup and restore. */
 #include "api/verbs.h"
 
+/* clang-format off */
+#define TARGET(key, help) { key, API_TEXT, API_OPTION | API_REQUIRED, "TARGET", help }
+#define FROM TARGET("from", "a directory, or an smb, nfs, ftp, ftps or sftp URL")
+#define TO TARGET("to", "a directory, or an smb, nfs, ftp, ftps or sftp URL")
+#define CREDENTIALS OPTION("credentials", "FILE", "login for the target (mode 0600)")
+#define KEY_FILE OPTION("key_file", "FILE", "passphrase of the encryption (mode 0600)")
+#define BWLIMIT OPTION("bwlimit", "RATE", "bytes per second to the target, such as 5M")
+#define KEEP OPTION("keep", "RULES", "restore points to keep: 7, or daily=7,weekly=4,monthly=12")
+#define ANY_GUEST OPTIONAL_ARG("guest", "GUEST", "name or UUID of the guest (default: all)")
+#define ANY_SESSION OPTION("session", "NAME", "only this session (default: all)")
+#define ANY_POINT OPTION("at", "POINT", "only this restore point, or those of a date")
+#define RUN_OPTIONS                                                                    \
+    TO,                                                                                \
+    OPTION("session", "NAME", "an independent series of backups (default: default)"),  \
+    KEEP,                                                                              \
+    SWITCH("full", "read everything; share no data with earlier restore points"),      \
+    BWLIMIT,                                                                           \
+    CREDENTIALS,                                                                       \
+    KEY_FILE
+
 const struct api_verb api_backup_verbs[] = {
+    {
+        .noun = "backup",
+        .name = "run",
+        .call = "backup.run",
+        .summary = "back up guests while they run",
+        .help = "The first run reads the used space, later ones only what has changed.  It\n"
+                "fails if the backup of any guest fails.  Ctrl-C cancels it.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            { "guests", API_LIST, API_ARG, "GUEST", "names or UUIDs of the guests" },
+            OPTION("tag", "TAG", "the guests with this tag"),
+            OPTION("zone", "ZONE", "the guests of this zone"),
+            SWITCH("all", "all guests of the cluster"),
+            RUN_OPTIONS,
+            NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .call = "backup.guest",
+        .summary = "back up one guest on a host that has its volume",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_GUEST,
+        .flags = API_MUTATES | API_TASK,
+        .params = { GUEST_ARG, VOLUME_OPTION, RUN_OPTIONS, NO_WAIT_SWITCH },
+    },
+    {
+        .noun = "backup",
+        .name = "ls",
+        .call = "backup.list",
+        .summary = "list the restore points at a target",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .params = { ANY_GUEST, FROM, ANY_SESSION, ANY_POINT, CREDENTIALS },
+    },
+    {
+        .noun = "backup",
+        .name = "verify",
+        .call = "backup.verify",
+        .summary = "read restore points and check their checksums",
+        .help = "With --boot, the newest restore point of each guest is also started as a\n"
+                "temporary guest without a network.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ANY_GUEST, FROM, ANY_SESSION, ANY_POINT,
+            SWITCH("boot", "start it, and wait for its agent or a login prompt"),
+            OPTION("expect", "TEXT", "with --boot: wait for this on the serial console"),
+            OPTION("timeout", "TIME", "with --boot: how long to wait (default: 10min)"),
+            OPTION("volume", "VOLUME", "with --boot: where the temporary guest goes"),
+            CREDENTIALS, KEY_FILE, NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .noun = "backup",
+        .name = "prune",
+        .call = "backup.prune",
+        .summary = "delete old restore points",
+        .help = "The rules apply to each guest in each session.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ANY_GUEST, FROM, ANY_SESSION, KEEP,
+            OPTION("at", "POINT", "instead of --keep: delete this restore point"),
+            CREDENTIALS, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .noun = "backup",
+        .name = "copy",
+        .call = "backup.copy",
+        .summary = "replicate restore points to another target",
+        .help = "Only what the destination lacks is transferred, and nothing is deleted.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ANY_GUEST, FROM, TARGET("to", "the destination"), ANY_SESSION, ANY_POINT, BWLIMIT,
+            OPTION("credentials", "FILE", "login for the source (mode 0600)"),
+            OPTION("to_credentials", "FILE", "login for the destination (mode 0600)"),
+            NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .name = "restore",
+        .call = "backup.restore",
+        .summary = "create a guest from a backup",
+        .help = "By default from the newest restore point, as a new guest with its own UUID\n"
+                "and MAC addresses.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ARG("guest", "GUEST", "name or UUID of the guest in the backup"),
+            FROM,
+            OPTION("at", "POINT", "this restore point, or the last one of a date"),
+            ANY_SESSION,
+            OPTION("as", "NAME", "name of the restored guest (default: the same)"),
+            OPTION("volume", "VOLUME", "where it goes (default: the volume it was on)"),
+            SWITCH("replace", "delete the stopped guest of that name, with its snapshots"),
+            SWITCH("keep_identity", "keep the UUID and MAC addresses"),
+            CREDENTIALS, KEY_FILE, NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .noun = "zone",
+        .name = "restore",
+        .call = "zone.restore",
+        .summary = "restore all guests of a zone from a backup",
+        .help = "They keep their UUIDs and MAC addresses, and are not started.  Guests that\n"
+                "exist are skipped.  --dry-run shows which volumes they were on.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_ZONE,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            ARG("zone", "ZONE", "name of the zone"),
+            FROM,
+            OPTION("at", "DATE", "the last restore points of this date, such as 2026-03-01"),
+            ANY_SESSION,
+            OPTION("volume", "VOLUME", "where they go (default: the volumes they were on)"),
+            CREDENTIALS, KEY_FILE, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
+        },
+    },
     { 0 },
 };
+/* clang-format on */

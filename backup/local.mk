@@ -1,2 +1,47 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-EXTRA_DIST += backup/packages
+EXTRA_DIST += backup/packages backup/restore.sh
+AM_CFLAGS += $(ZSTD_CFLAGS) $(NETTLE_CFLAGS)
+
+noinst_LIBRARIES += backup/libbackup.a
+backup_libbackup_a_SOURCES = \
+	backup/copy.c \
+	backup/extract.c \
+	backup/find.c backup/find.h \
+	backup/frame.c backup/frame.h \
+	backup/index.c \
+	backup/lock.c backup/lock.h \
+	backup/manifest.c \
+	backup/point.c backup/point.h \
+	backup/pool.c backup/pool.h \
+	backup/prune.c \
+	backup/reader.c backup/reader.h \
+	backup/retention.c backup/retention.h \
+	backup/store.c backup/store.h \
+	backup/survey.c backup/survey.h \
+	backup/upkeep.h \
+	backup/verify.c \
+	backup/writer.c backup/writer.h
+nodist_backup_libbackup_a_SOURCES = backup/script.c
+BACKUP_LIBS = backup/libbackup.a $(BACKUP_TARGET_LIBS) $(ZSTD_LIBS) $(NETTLE_LIBS)
+
+# The recovery script as a C string.
+CLEANFILES += backup/script.c
+backup/script.c: backup/restore.sh
+	@$(MKDIR_P) backup
+	$(AM_V_GEN){ echo 'const char backup_script[] ='; \
+		sed -e 's/[\\"?]/\\&/g' -e 's/.*/"&\\n"/' $(srcdir)/backup/restore.sh; echo ';'; } >$@
+
+pkglibexec_PROGRAMS += backup/botella-backup
+backup_botella_backup_SOURCES = \
+	backup/worker/boot.c \
+	backup/worker/capture.c backup/worker/capture.h \
+	backup/worker/job.c backup/worker/job.h \
+	backup/worker/main.c \
+	backup/worker/points.c \
+	backup/worker/restore.c backup/worker/restore.h \
+	backup/worker/run.c \
+	backup/worker/zone.c
+backup_botella_backup_LDADD = $(BACKUP_LIBS) $(API_LIBS) zones/libzones.a $(HYPERVISOR_LIBS)
+
+daemon_botellad_SOURCES += daemon/backup_undo.c daemon/backup_worker.c daemon/backup_worker.h
+cli_botella_LDADD += backup/target/libtargeturl.a $(BASE_LIBS)

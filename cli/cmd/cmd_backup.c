@@ -2,6 +2,288 @@
 /* Runners and formatters of the verbs for backup and restore. */
 #include "cli/verb.h"
 
+#include "backup/target/url.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "cli/fields.h"
+#include "cli/run.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+struct cell {
+    char text[32];
+};
+
+static size_t guests_shown; /* while the run was in progress */
+
+static struct cell
+size_of(const json_t *object, const char *key)
+{
+    struct cell cell = { "-" };
+    if (json_object_get(object, key))
+        text_format_size((uint64_t)json_number(object, key), cell.text, sizeof cell.text);
+    return cell;
+}
+
+static struct cell
+duration_of(const json_t *object)
+{
+    struct cell cell;
+    text_duration((unsigned long long)json_number(object, "duration_ms"), cell.text,
+                  sizeof cell.text);
+    return cell;
+}
+
+static struct cell
+date_of(const json_t *object)
+{
+    struct cell cell = { "-" };
+    if (json_object_get(object, "time_ms"))
+        fields_date(json_number(object, "time_ms"), cell.text);
+    return cell;
+}
+
+static bool
+is_set(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+/* Prints a report that has failed, and returns whether it has. */
+static bool
+show_failure(const json_t *report)
+{
+    const char *point = rpc_args_text(report, "point");
+    if (!rpc_args_text(report, "error"))
+        return false;
+    printf("%s%s%s: FAILED: %s\n", json_text(report, "guest"), point ? " " : "", point ? point : "",
+           json_text(report, "error"));
+    return true;
+}
+
+static void
+show_texts(const json_t *report, const char *key, const char *label)
+{
+    const json_t *text;
+    size_t i;
+    json_array_foreach(json_object_get(report, key), i, text)
+        printf("  %s %s\n", label, json_is_string(text) ? json_string_value(text) : "-");
+}
+
+static void
+show_omitted(const json_t *result)
+{
+    if (json_number(result, "omitted"))
+        printf("%lld more entries are not shown.\n", json_number(result, "omitted"));
+}
+
+static void
+show_backup(const json_t *guest)
+{
+    const json_t *disk;
+    size_t i;
+    guests_shown++;
+    if (!show_failure(guest))
+        printf("%s: %s (%s, %s): read %s, wrote %s in %s\n", json_text(guest, "guest"),
+               json_text(guest, "point"), json_text(guest, "kind"), json_text(guest, "consistency"),
+               size_of(guest, "read_bytes").text, size_of(guest, "written_bytes").text,
+               duration_of(guest).text);
+    json_array_foreach(json_object_get(guest, "left_out"), i, disk)
+        printf("  left out: %s (%s)\n", json_text(disk, "disk"), json_text(disk, "why"));
+    show_texts(guest, "pruned", "pruned:");
+    show_texts(guest, "warnings", "warning:");
+}
+
+static void
+show_run(const json_t *result)
+{
+    const json_t *guest;
+    size_t i, shown = guests_shown;
+    json_array_foreach(json_object_get(result, "guests"), i, guest)
+        if (i >= shown)
+            show_backup(guest);
+    if (!shown)
+        show_omitted(result);
+    printf("%lld backed up, %lld failed (session %s at %s)\n", json_number(result, "ok"),
+           json_number(result, "failed"), json_text(result, "session"),
+           json_text(result, "target"));
+}
+
+static void
+show_list(const json_t *result)
+{
+    const json_t *points = json_object_get(result, "points"), *point;
+    size_t i;
+    if (!json_array_size(points)) {
+        puts("No restore points.");
+        return;
+    }
+    struct table *table =
+        table_new("GUEST|SESSION|POINT|TIME|KIND|CONSISTENCY|>SIZE|>WRITTEN|ENCRYPTED|STATE");
+    json_array_foreach(points, i, point)
+        table_row(table, "%s|%s|%s|%s|%s|%s|%s|%s|%s|%s", json_text(point, "guest"),
+                  json_text(point, "session"), json_text(point, "point"), date_of(point).text,
+                  json_text(point, "kind"), json_text(point, "consistency"),
+                  size_of(point, "size_bytes").text, size_of(point, "written_bytes").text,
+                  json_yes(point, "encrypted"), json_text(point, "state"));
+    table_print(table);
+    json_array_foreach(points, i, point)
+        if (rpc_args_text(point, "error"))
+            printf("%s %s: %s\n", json_text(point, "guest"), json_text(point, "point"),
+                   json_text(point, "error"));
+    show_omitted(result);
+}
+
+static void
+show_verified(const json_t *result)
+{
+    const json_t *point;
+    size_t i;
+    json_array_foreach(json_object_get(result, "points"), i, point) {
+        const json_t *boot = json_object_get(point, "boot");
+        if (show_failure(point))
+            continue;
+        printf("%s %s: ok", json_text(point, "guest"), json_text(point, "point"));
+        if (boot)
+            printf(", booted in %s (%s)", duration_of(boot).text, json_text(boot, "sign"));
+        putchar('\n');
+    }
+    show_omitted(result);
+    printf("%lld ok, %lld failed; read %s\n", json_number(result, "ok"),
+           json_number(result, "failed"), size_of(result, "read_bytes").text);
+}
+
+static void
+show_pruned(const json_t *result)
+{
+    bool dry_run = is_set(result, "dry_run");
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(json_object_get(result, "guests"), i, guest) {
+        if (!show_failure(guest))
+            printf("%s (session %s): %lld kept\n", json_text(guest, "guest"),
+                   json_text(guest, "session"), json_number(guest, "kept"));
+        show_texts(guest, "removed", dry_run ? "would delete" : "deleted");
+    }
+    show_omitted(result);
+    printf("%s %s\n", dry_run ? "Would free" : "Freed", size_of(result, "freed_bytes").text);
+}
+
+static void
+show_copied(const json_t *result)
+{
+    const json_t *point;
+    size_t i;
+    json_array_foreach(json_object_get(result, "points"), i, point)
+        if (!show_failure(point) && !is_set(point, "skipped"))
+            printf("%s %s: copied %s\n", json_text(point, "guest"), json_text(point, "point"),
+                   size_of(point, "copied_bytes").text);
+    show_omitted(result);
+    printf("%lld restore points are at the destination, %lld failed; copied %s\n",
+           json_number(result, "ok"), json_number(result, "failed"),
+           size_of(result, "copied_bytes").text);
+}
+
+static void
+show_restored(const json_t *guest)
+{
+    printf("%s: restored to volume %s from %s (session %s): %s in %s\n", json_text(guest, "guest"),
+           json_text(guest, "volume"), json_text(guest, "point"), json_text(guest, "session"),
+           size_of(guest, "data_bytes").text, duration_of(guest).text);
+    show_texts(guest, "warnings", "warning:");
+}
+
+static void
+show_zone_plan(const json_t *guests)
+{
+    struct table *table = table_new("GUEST|SESSION|POINT|>DATA|WAS ON|>OF SIZE|GOES TO");
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest)
+        table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(guest, "guest"),
+                  json_text(guest, "session"), json_text(guest, "point"),
+                  size_of(guest, "data_bytes").text, json_text(guest, "original_volume"),
+                  size_of(guest, "original_volume_bytes").text,
+                  is_set(guest, "skipped")         ? "(exists)"
+                  : rpc_args_text(guest, "volume") ? json_text(guest, "volume")
+                                                   : "(no volume)");
+    table_print(table);
+}
+
+static void
+show_zone_restored(const json_t *result)
+{
+    const json_t *guests = json_object_get(result, "guests"), *guest;
+    bool dry_run = is_set(result, "dry_run");
+    size_t i;
+    if (dry_run)
+        show_zone_plan(guests);
+    json_array_foreach(guests, i, guest) {
+        if (show_failure(guest) || dry_run)
+            continue;
+        if (is_set(guest, "skipped"))
+            printf("%s: exists, skipped\n", json_text(guest, "guest"));
+        else
+            show_restored(guest);
+    }
+    show_omitted(result);
+}
+
+/* botellad has another working directory. */
+static void
+make_absolute(json_t *args, const char *key)
+{
+    const char *path = rpc_args_text(args, key);
+    CLEANUP_FREE char *here = path && path[0] && path[0] != '/' ? getcwd(NULL, 0) : NULL;
+    if (here)
+        json_object_set_new(args, key, json_sprintf("%s/%s", here, path));
+}
+
+/* URLs are checked here, so that one with a password reaches no log. */
+static int
+prepare_paths(struct command *command, json_t *args)
+{
+    static const char *const files[] = { "credentials", "to_credentials", "key_file" };
+    static const char *const targets[] = { "from", "to" };
+    struct target_error why;
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++)
+        make_absolute(args, files[i]);
+    for (size_t i = 0; i < ARRAY_SIZE(targets); i++) {
+        if (!rpc_args_text(args, targets[i]))
+            continue;
+        if (!strpbrk(rpc_args_text(args, targets[i]), ":\\"))
+            make_absolute(args, targets[i]);
+        if (target_url_check(rpc_args_text(args, targets[i]), &why))
+            return command_fail(command, -EINVAL, "--%s: %s", targets[i], why.text);
+    }
+    return 0;
+}
+
+static int
+cmd_backup(struct command *command)
+{
+    json_t *args = NULL, *result;
+    command->step_key = "finished";
+    command->show_step = show_backup;
+    int code = run_args(command, &args);
+    if (!code)
+        code = prepare_paths(command, args);
+    if (!code)
+        code = run_call(command, json_incref(args), &result);
+    json_decref(args);
+    return code ? code : run_report(command, result);
+}
+
 const struct verb_code backup_codes[] = {
+    { "backup", "run", cmd_backup, show_run },
+    { "backup", "ls", cmd_backup, show_list },
+    { "backup", "verify", cmd_backup, show_verified },
+    { "backup", "prune", cmd_backup, show_pruned },
+    { "backup", "copy", cmd_backup, show_copied },
+    { NULL, "restore", cmd_backup, show_restored },
+    { "zone", "restore", cmd_backup, show_zone_restored },
     { 0 },
 };

@@ -1,0 +1,194 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Copies a whole file out of a restore point.  The blocks of a page are sorted by where they are
+ * stored, so that neighboring frames come with one request to the target.
+ */
+#include "backup/pool.h"
+#include "backup/reader.h"
+
+#include "base/scope.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define WINDOW_BYTES (8U << 20)
+#define GAP_MAX (1U << 20) /* unused bytes that are cheaper to read than another request */
+
+struct extraction {
+    struct backup_store *store;
+    const struct backup_point *point;
+    const char *name;
+    int fd;
+    uint64_t *done, total;
+    struct backup_pool *pool;
+
+    const struct backup_page *page;
+    uint64_t page_offset;
+    const struct backup_block *order[BACKUP_PAGE_BLOCKS]; /* an item has a slice of it */
+    unsigned count;
+
+    uint32_t window_pack, window_at, window_size;
+    uint8_t window[WINDOW_BYTES];
+};
+
+uint64_t
+backup_point_data_bytes(const struct backup_point *point)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < point->pack_count; i++)
+        sum += point->packs[i].live;
+    return sum;
+}
+
+static int
+write_all(int fd, const uint8_t *data, size_t size, uint64_t offset)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t written = pwrite(fd, data + done, size - done, (off_t)(offset + done));
+        if (written < 0 && errno != EINTR)
+            return -errno;
+        done += written < 0 ? 0 : (size_t)written;
+    }
+    return 0;
+}
+
+static int
+work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *raw)
+{
+    const struct extraction *x = arg;
+    const struct backup_block *const *blocks = x->order + item->first;
+    int error = backup_frame_decode(codec, &item->frame, item->stored, raw);
+    for (unsigned i = 0; !error && i < item->count;) {
+        const struct backup_block *first = blocks[i];
+        uint32_t length = 0;
+        for (unsigned n = 0; i < item->count && blocks[i] == first + n; n++, i++) {
+            if (blocks[i]->skip != first->skip + length ||
+                backup_is_zero(raw + blocks[i]->skip, backup_block_length(blocks[i])))
+                break;
+            length += backup_block_length(blocks[i]);
+        }
+        i += !length;
+        error =
+            write_all(x->fd, raw + first->skip, length,
+                      x->page_offset + (uint64_t)(first - x->page->blocks) * BACKUP_BLOCK_BYTES);
+    }
+    return error;
+}
+
+static int
+finish(void *arg, const struct backup_item *item, struct target_error *why)
+{
+    struct extraction *x = arg;
+    if (item->error == BOT_ECHECKSUM || item->error == BOT_ECORRUPT)
+        return backup_frame_failed(x->point, &item->frame, item->error, why);
+    if (item->error)
+        return backup_fail(why, item->error, "cannot write %s: %s", x->name,
+                           bot_strerror(item->error));
+    for (unsigned i = 0; i < item->count; i++)
+        *x->done += backup_block_length(x->order[item->first + i]);
+    return backup_store_step(x->store, *x->done, x->total, why);
+}
+
+static int
+compare_place(const void *left, const void *right)
+{
+    const struct backup_block *a = *(const struct backup_block *const *)left;
+    const struct backup_block *b = *(const struct backup_block *const *)right;
+    if (a->frame.pack != b->frame.pack)
+        return a->frame.pack < b->frame.pack ? -1 : 1;
+    if (a->frame.at != b->frame.at)
+        return a->frame.at < b->frame.at ? -1 : 1;
+    return a < b ? -1 : a > b;
+}
+
+/* Makes the window hold the frame of order[first], and as many of the following as fit. */
+static int
+fill_window(struct extraction *x, unsigned first, struct target_error *why)
+{
+    const struct backup_frame *frame = &x->order[first]->frame;
+    uint32_t end = frame->at + frame->stored;
+    if (frame->pack == x->window_pack && frame->at >= x->window_at &&
+        end <= x->window_at + x->window_size)
+        return 0;
+    for (unsigned i = first + 1; i < x->count; i++) {
+        const struct backup_frame *next = &x->order[i]->frame;
+        if (next->pack != frame->pack || next->at > end + GAP_MAX ||
+            next->at + next->stored - frame->at > WINDOW_BYTES)
+            break;
+        end = MAX_OF(end, next->at + next->stored);
+    }
+    x->window_pack = frame->pack;
+    x->window_at = frame->at;
+    x->window_size = end - frame->at;
+    struct backup_path path = backup_pack_path(x->point->folder, x->point->packs[frame->pack].name,
+                                               BACKUP_PACK_SUFFIX);
+    return target_get(x->store->target, path.text, x->window_at, x->window, x->window_size, why);
+}
+
+static int
+extract_page(struct extraction *x, struct target_error *why)
+{
+    x->count = 0;
+    for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++)
+        if (x->page->blocks[i].frame.raw)
+            x->order[x->count++] = &x->page->blocks[i];
+    qsort(x->order, x->count, sizeof x->order[0], compare_place);
+    for (unsigned first = 0, next; first < x->count; first = next) {
+        const struct backup_frame *frame = &x->order[first]->frame;
+        struct backup_item *item;
+        next = first + 1;
+        while (next < x->count && backup_frame_equal(&x->order[next]->frame, frame))
+            next++;
+        int error = fill_window(x, first, why);
+        if (!error)
+            error = backup_pool_next(x->pool, &item, why);
+        if (error)
+            return error;
+        *item = (struct backup_item){ *frame, item->stored, first, next - first };
+        memcpy(item->stored, x->window + (frame->at - x->window_at), frame->stored);
+        backup_pool_submit(x->pool);
+    }
+    return backup_pool_drain(x->pool, why);
+}
+
+static int
+extract_pages(struct extraction *x, struct backup_reader *reader, uint64_t size,
+              struct target_error *why)
+{
+    if (ftruncate(x->fd, (off_t)size))
+        return backup_fail(why, -errno, "cannot write %s: %s", x->name, bot_strerror(-errno));
+    for (x->page_offset = 0; x->page_offset < size; x->page_offset += BACKUP_PAGE_BYTES) {
+        int error = backup_reader_page(reader, x->page_offset / BACKUP_PAGE_BYTES, &x->page, why);
+        if (!error && x->page)
+            error = extract_page(x, why);
+        if (error)
+            return error;
+    }
+    return 0;
+}
+
+int
+backup_extract(struct backup_store *store, struct backup_point *point, unsigned file, int fd,
+               uint64_t *done, struct target_error *why)
+{
+    static const struct backup_pool_ops ops = { work, finish };
+    CLEANUP_FREE struct extraction *x = calloc(1, sizeof *x);
+    struct backup_reader *reader;
+    if (!x)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    int error = backup_reader_open(store, point, file, &reader, why);
+    if (error)
+        return error;
+    x->store = store;
+    x->point = point;
+    x->name = point->files[file].name;
+    x->fd = fd;
+    x->done = done;
+    x->total = backup_point_data_bytes(point);
+    x->pool = backup_pool_new(&ops, x, point->encrypted ? &point->key : NULL);
+    error = x->pool ? extract_pages(x, reader, point->files[file].size, why)
+                    : backup_fail(why, -ENOMEM, "out of memory");
+    backup_pool_free(x->pool);
+    backup_reader_close(reader);
+    return error;
+}

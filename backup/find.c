@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/find.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#define UUID_LENGTH 36
+
+bool
+backup_id_matches(const char *id, const char *at)
+{
+    return !at || strncmp(id, at, strlen(at)) == 0;
+}
+
+/* Splits the name of a directory NAME.UUID; returns false for anything else. */
+static bool
+parse_folder(const char *session, const struct target_entry *entry,
+             struct backup_folder *ret_folder)
+{
+    size_t length = strlen(entry->name);
+    uuid_t uuid;
+    if (!entry->is_directory || length < UUID_LENGTH + 2 || length > UUID_LENGTH + BACKUP_NAME_SIZE)
+        return false;
+    const char *dot = entry->name + length - UUID_LENGTH - 1;
+    if (*dot != '.' || uuid_parse(dot + 1, uuid))
+        return false;
+    *ret_folder = (struct backup_folder){ .time_ms = 0 };
+    snprintf(ret_folder->path, sizeof ret_folder->path, "%.63s/%.100s", session, entry->name);
+    snprintf(ret_folder->guest, sizeof ret_folder->guest, "%.*s", (int)(dot - entry->name),
+             entry->name);
+    text_copy(ret_folder->session, session);
+    uuid_unparse_lower(uuid, ret_folder->uuid);
+    return text_check_name(ret_folder->guest) == 0;
+}
+
+/* Reads manifests, newest first, until 'folder' is described. */
+static int
+describe(struct backup_store *store, const char *at, struct backup_folder *folder,
+         struct target_error *why)
+{
+    struct target_listing list;
+    int error = backup_store_list(store, folder->path, &list, why);
+    for (size_t i = list.count; !error && i-- > 0 && !(folder->zone[0] && folder->newest[0]);) {
+        const char *id = list.entries[i].name;
+        struct backup_point *point = NULL;
+        if (!backup_is_id(id) || (folder->zone[0] && !backup_id_matches(id, at)))
+            continue;
+        error = backup_point_peek(store, folder->path, id, &point, why);
+        if (error != -ENOENT && !folder->newest[0] && backup_id_matches(id, at)) {
+            text_copy(folder->newest, id);
+            folder->time_ms = point ? json_number(point->manifest, "time_ms") : 0;
+        }
+        if (point && !folder->zone[0]) {
+            text_copy(folder->guest, json_text(point->manifest, "guest"));
+            text_copy(folder->zone, json_text(point->manifest, "zone"));
+            text_copy(folder->volume, json_text(point->manifest, "volume"));
+        }
+        backup_point_free(point);
+        if (backup_is_damage(error) || error == BOT_EVERSION)
+            error = 0;
+    }
+    target_listing_free(&list);
+    return error;
+}
+
+static int
+add_folder(struct backup_store *store, const struct backup_query *query,
+           struct backup_folder *folder, struct backup_folders *folders, struct target_error *why)
+{
+    uuid_t uuid;
+    bool by_uuid = query->guest && uuid_parse(query->guest, uuid) == 0;
+    if (by_uuid && strcasecmp(query->guest, folder->uuid))
+        return 0;
+    int error = backup_store_step(store, 0, 0, why);
+    if (!error)
+        error = describe(store, query->at, folder, why);
+    if (error || (query->guest && !by_uuid && strcmp(query->guest, folder->guest)))
+        return error;
+    struct backup_folder *items = reallocarray(folders->items, folders->count + 1, sizeof *items);
+    if (!items)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    folders->items = items;
+    items[folders->count++] = *folder;
+    return 0;
+}
+
+static int
+add_session(struct backup_store *store, const struct backup_query *query, const char *session,
+            struct backup_folders *folders, struct target_error *why)
+{
+    struct target_listing list;
+    struct backup_folder folder;
+    int error = backup_store_list(store, session, &list, why);
+    for (size_t i = 0; !error && i < list.count; i++)
+        if (parse_folder(session, &list.entries[i], &folder))
+            error = add_folder(store, query, &folder, folders, why);
+    target_listing_free(&list);
+    return error;
+}
+
+int
+backup_folders(struct backup_store *store, const struct backup_query *query,
+               struct backup_folders *ret_folders, struct target_error *why)
+{
+    struct target_listing list;
+    *ret_folders = (struct backup_folders){ NULL, 0 };
+    if (query->session && text_check_name(query->session))
+        return backup_fail(why, -EINVAL, "\"%.64s\" is not a valid session name", query->session);
+    if (query->session)
+        return add_session(store, query, query->session, ret_folders, why);
+    int error = target_list(store->target, "", &list, why);
+    if (error)
+        return error;
+    for (size_t i = 0; !error && i < list.count; i++)
+        if (list.entries[i].is_directory && !text_check_name(list.entries[i].name))
+            error = add_session(store, query, list.entries[i].name, ret_folders, why);
+    target_listing_free(&list);
+    return error;
+}
+
+bool
+backup_folder_is_newer(const struct backup_folder *a, const struct backup_folder *b)
+{
+    if (a->time_ms && b->time_ms)
+        return a->time_ms > b->time_ms;
+    return strcmp(a->newest, b->newest) > 0;
+}
+
+int
+backup_folder_for(struct backup_store *store, const char *session, const char *guest,
+                  const char *uuid, char ret_path[BACKUP_FOLDER_SIZE], struct target_error *why)
+{
+    struct target_listing list;
+    struct backup_folder folder;
+    int error = backup_store_list(store, session, &list, why);
+    snprintf(ret_path, BACKUP_FOLDER_SIZE, "%.63s/%.63s.%.36s", session, guest, uuid);
+    for (size_t i = 0; !error && i < list.count; i++) {
+        if (parse_folder(session, &list.entries[i], &folder) && !strcasecmp(folder.uuid, uuid)) {
+            text_copy_into(ret_path, BACKUP_FOLDER_SIZE, folder.path);
+            break;
+        }
+    }
+    target_listing_free(&list);
+    return error;
+}
+
+/* A guest that was restored has a new UUID, but is on the same volume. */
+static bool
+is_another_guest(const struct backup_folder *a, const struct backup_folder *b)
+{
+    return strcmp(a->uuid, b->uuid) && a->zone[0] && b->zone[0] &&
+           (strcmp(a->zone, b->zone) || strcmp(a->volume, b->volume));
+}
+
+int
+backup_find(struct backup_store *store, const struct backup_query *query,
+            struct backup_point **ret_point, struct target_error *why)
+{
+    const struct backup_folder *best = NULL;
+    struct backup_folders folders;
+    int error = backup_folders(store, query, &folders, why);
+    CLEANUP_FREE struct backup_folder *items = folders.items;
+    if (error)
+        return error;
+    for (size_t i = 0; i < folders.count; i++) {
+        if (!items[i].newest[0])
+            continue;
+        if (best && is_another_guest(best, &items[i]))
+            return backup_fail(why, BOT_EREFUSED,
+                               "there are backups of %s from volume %s (%s) and from volume %s "
+                               "(%s): name the guest by its UUID",
+                               best->guest, best->volume, best->uuid, items[i].volume,
+                               items[i].uuid);
+        if (!best || backup_folder_is_newer(&items[i], best))
+            best = &items[i];
+    }
+    if (!best)
+        return backup_fail(why, -ENOENT,
+                           "%s has no restore point%s%.64s of guest %.64s; see botella backup ls",
+                           target_name(store->target), query->at ? " " : "",
+                           query->at ? query->at : "", query->guest ? query->guest : "*");
+    error = backup_point_load(store, best->path, best->newest, ret_point, why);
+    if (backup_is_damage(error))
+        backup_fail(why, error, "%s; choose another restore point with --at or --session",
+                    why->text);
+    return error;
+}

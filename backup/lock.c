@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/lock.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PREFIX "lock-"
+#define RENEW_MS 60000
+#define LOCK_BYTES_MAX 4096
+
+struct backup_lock {
+    struct backup_store *store;
+    char folder[BACKUP_FOLDER_SIZE], name[sizeof PREFIX + 16];
+    struct backup_path path;
+    json_t *content;
+    uint64_t renewed_ms;
+};
+
+static int64_t
+wall_ms(void)
+{
+    return clock_wall_ns() / (int64_t)NS_PER_MS;
+}
+
+/* On a full target, an empty file can often still be created, and pruning has to work there. */
+static int
+store_lock(struct backup_lock *lock, struct target_error *why)
+{
+    json_object_set_new(lock->content, "time_ms", json_integer(wall_ms()));
+    CLEANUP_FREE char *text = json_dumps(lock->content, 0);
+    if (!text)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    lock->renewed_ms = clock_now_ms();
+    int error = target_put(lock->store->target, lock->path.text, text, strlen(text), why);
+    if (error != -ENOSPC)
+        return error;
+    return target_put(lock->store->target, lock->path.text, "", 0, why);
+}
+
+static bool
+shares_guard(const json_t *ours, const json_t *theirs)
+{
+    const json_t *our, *their;
+    size_t i, j;
+    json_array_foreach(json_object_get(ours, "guards"), i, our)
+        json_array_foreach(json_object_get(theirs, "guards"), j, their)
+            if (json_equal(our, their))
+                return true;
+    return false;
+}
+
+/* The name tells when a lock without content was taken. */
+static int64_t
+time_of(const char *name, const json_t *content)
+{
+    char digits[9] = "";
+    if (content)
+        return json_number(content, "time_ms");
+    snprintf(digits, sizeof digits, "%.8s", name + strlen(PREFIX));
+    return strtoll(digits, NULL, 16) * 1000;
+}
+
+/* Removes the other lock 'name' if it is stale. */
+static int
+judge(struct backup_lock *lock, const char *name, struct target_error *why)
+{
+    struct backup_path path = backup_path("%s/%s", lock->folder, name);
+    CLEANUP_FREE void *text = NULL;
+    size_t size;
+    int error = target_get_all(lock->store->target, path.text, LOCK_BYTES_MAX, &text, &size, why);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+    json_t *other = json_loadb(text, size, 0, NULL);
+    int64_t time_ms = time_of(name, other), now_ms = wall_ms();
+    const char *host = json_text(other, "host"), *purpose = json_text(other, "purpose");
+    if (shares_guard(lock->content, other) || time_ms < now_ms - BACKUP_LOCK_STALE_MS)
+        error = backup_store_remove(lock->store, path.text, why);
+    else
+        error = backup_fail(why, BOT_ELOCKED,
+                            "%s is locked by a %s on host %s; if that has died, wait 30 minutes or "
+                            "remove %s",
+                            lock->folder, text_check_name(purpose) ? "process" : purpose,
+                            text_check_name(host) ? "(unknown)" : host, path.text);
+    json_decref(other);
+    return error;
+}
+
+static int
+contend(struct backup_lock *lock, struct target_error *why)
+{
+    struct target_listing list;
+    int error = backup_store_list(lock->store, lock->folder, &list, why);
+    for (size_t i = 0; !error && i < list.count; i++) {
+        const char *name = list.entries[i].name;
+        if (strncmp(name, PREFIX, strlen(PREFIX)) || strcmp(name, lock->name) == 0)
+            continue;
+        if (!strstr(name, TARGET_PARTIAL_SUFFIX))
+            error = judge(lock, name, why);
+        else if (time_of(name, NULL) < wall_ms() - BACKUP_LOCK_STALE_MS)
+            error = backup_store_remove(lock->store, backup_path("%s/%s", lock->folder, name).text,
+                                        why);
+    }
+    target_listing_free(&list);
+    return error;
+}
+
+int
+backup_lock_take(struct backup_store *store, const char *folder, const struct backup_holder *holder,
+                 struct backup_lock **ret_lock, struct target_error *why)
+{
+    struct backup_lock *lock = calloc(1, sizeof *lock);
+    uint32_t random;
+    if (!lock)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    lock->store = store;
+    text_copy(lock->folder, folder);
+    backup_random(&random, sizeof random);
+    snprintf(lock->name, sizeof lock->name, PREFIX "%08x%08x", (unsigned)(wall_ms() / 1000),
+             random);
+    lock->path = backup_path("%s/%s", folder, lock->name);
+    lock->content = json_pack("{s:s, s:s, s:[s*, s*]}", "host", holder->host, "purpose",
+                              holder->purpose, "guards", holder->guards[0], holder->guards[1]);
+    int error = target_mkdir(store->target, folder, why);
+    if (!error)
+        error = store_lock(lock, why);
+    if (!error)
+        error = contend(lock, why);
+    if (error) {
+        backup_lock_release(lock);
+        return error;
+    }
+    *ret_lock = lock;
+    return 0;
+}
+
+int
+backup_lock_renew(struct backup_lock *lock, bool confirm, struct target_error *why)
+{
+    bool due = clock_now_ms() - lock->renewed_ms >= RENEW_MS;
+    uint64_t size;
+    int error = due || confirm ? target_size(lock->store->target, lock->path.text, &size, why) : 0;
+    if (error == -ENOENT)
+        return backup_fail(why, BOT_ELOCKED,
+                           "%s has disappeared: another process has taken over, "
+                           "or the target was removed",
+                           lock->path.text);
+    return error || !due ? error : store_lock(lock, why);
+}
+
+void
+backup_lock_release(struct backup_lock *lock)
+{
+    struct target_error ignored;
+    if (!lock)
+        return;
+    if (!backup_store_remove(lock->store, lock->path.text, &ignored))
+        (void)!target_rmdir(lock->store->target, lock->folder, &ignored);
+    json_decref(lock->content);
+    free(lock);
+}

@@ -1,0 +1,78 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/point.h"
+
+#include "base/text.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#define ID_TIME "%Y-%m-%dT%H%M%SZ"
+
+void
+backup_point_free(struct backup_point *point)
+{
+    if (!point)
+        return;
+    json_decref(point->manifest);
+    free(point->text);
+    free(point->packs);
+    free(point->pages);
+    explicit_bzero(&point->key, sizeof point->key);
+    free(point);
+}
+
+int
+backup_point_file(const struct backup_point *point, const char *name)
+{
+    for (unsigned i = 0; i < point->file_count; i++)
+        if (strcmp(point->files[i].name, name) == 0)
+            return (int)i;
+    return -1;
+}
+
+uint64_t
+backup_point_size(const struct backup_point *point)
+{
+    uint64_t size = 0;
+    for (unsigned i = 0; i < point->file_count; i++)
+        size += point->files[i].size;
+    return size;
+}
+
+bool
+backup_is_id(const char *text)
+{
+    static const char shape[BACKUP_ID_SIZE] = "dddd-dd-ddTddddddZ-xxxxxx";
+    for (size_t i = 0; i < sizeof shape; i++) {
+        bool digit = text[i] >= '0' && text[i] <= '9';
+        bool fits = shape[i] == 'd'   ? digit
+                    : shape[i] == 'x' ? digit || (text[i] >= 'a' && text[i] <= 'f')
+                                      : text[i] == shape[i];
+        if (!fits)
+            return false;
+    }
+    return true;
+}
+
+void
+backup_new_id(int64_t now_ms, const char *newest, char ret_id[BACKUP_ID_SIZE])
+{
+    struct tm utc = { 0 };
+    time_t seconds = (time_t)(now_ms / 1000);
+    uint8_t random[3];
+    if (newest && strptime(newest, ID_TIME, &utc) && timegm(&utc) >= seconds)
+        seconds = timegm(&utc) + 1;
+    size_t length = strftime(ret_id, BACKUP_ID_SIZE - 2 * sizeof random, ID_TIME "-",
+                             gmtime_r(&seconds, &utc));
+    backup_random(random, sizeof random);
+    text_hex(random, sizeof random, ret_id + length);
+}
+
+bool
+backup_is_file_name(const char *name)
+{
+    return name[0] && name[0] != '.' && !strchr(name, '/') && strlen(name) <= NAME_MAX;
+}

@@ -1,0 +1,208 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Recovery script of a Botella restore point (format version 1). Run it with: bash restore.sh
+#
+# This text is the same for every restore point. It reads manifest.json, catalog and ../data/.
+set -euo pipefail
+export LC_ALL=C
+umask 077
+
+here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd -P)
+manifest=$here/manifest.json
+key_file='' data_key='' scratch=''
+
+usage() {
+    cat <<'HELP'
+Usage: bash restore.sh [--key-file FILE] [--extract DIRECTORY [FILE...]]
+
+Without --extract, describes this restore point and guides through a restore.
+
+  --extract DIRECTORY  rebuild the raw disks, guest.conf and the other files there, or only
+                       the named ones; Botella is not needed, and no file is overwritten
+  --key-file FILE      the passphrase of an encrypted backup; without it, it is asked for
+
+Needs the Debian packages jq and zstd, and openssl for an encrypted backup. Mount or download
+the guest's whole directory: the one above this script.
+HELP
+}
+
+die() { printf 'restore.sh: %s\n' "$*" >&2; exit 1; }
+need() { command -v "$1" >/dev/null || die "$1 is missing: apt-get install $1"; }
+get() { jq -r "$1" "$manifest"; }
+sha() { local sum; sum=$(sha256sum); echo "${sum%% *}"; }
+# Numbers are checked before the shell computes with them.
+numbers() {
+    local word
+    for word; do [[ $word =~ ^(0|[1-9][0-9]{0,16})$ ]] || die "the index is damaged"; done
+}
+
+cleanup() {
+    [[ -z $scratch ]] || rm -rf -- "$scratch"
+}
+
+# pad KEY BYTE: the hexadecimal KEY, filled up to 64 bytes, each combined with BYTE.
+pad() {
+    local i escape
+    for ((i = 0; i < 64; i++)); do
+        printf -v escape '\\x%02x' $((16#0${1:2*i:2} ^ $2))
+        printf '%b' "$escape"
+    done
+}
+
+# hmac KEY: HMAC-SHA256 of standard input. openssl would need the key on its command line.
+hmac() {
+    local inner i
+    inner=$({ pad "$1" 0x36; cat; } | sha)
+    { pad "$1" 0x5c; for ((i = 0; i < 64; i += 2)); do printf '%b' "\\x${inner:i:2}"; done; } | sha
+}
+
+unlock() {
+    local passphrase='' master
+    need openssl
+    if [[ -n $key_file ]]; then
+        [[ -r $key_file ]] || die "cannot read $key_file"
+        IFS= read -r passphrase <"$key_file" || true
+    else
+        [[ -t 0 ]] || die "this backup is encrypted: use --key-file"
+        IFS= read -rsp 'Passphrase: ' passphrase
+        echo >&2
+    fi
+    master=$(printf '%s\n' "${passphrase%$'\r'}" |
+        openssl enc -aes-256-ctr -pbkdf2 -md sha256 -iter "$(get .encryption.iterations)" \
+            -S "$(get .encryption.salt)" -pass stdin -P | sed -n 's/^key=//p')
+    [[ $(tail -n +2 "$manifest" | hmac "$(printf manifest | hmac "$master")") == "$(get .hmac)" ]] ||
+        die "wrong key, or the manifest was altered"
+    data_key=$(printf data | hmac "$master")
+}
+
+# decode PACK AT STORED RAW SHA256 OUTPUT
+decode() {
+    local pack=$here/../data/$1.pack frame=$scratch/frame nonce
+    [[ $1 =~ ^[0-9a-fTZ-]+/[0-9]+$ ]] || die "the index is damaged"
+    numbers "$2" "$3" "$4"
+    [[ -f $pack ]] || die "data/$1.pack is missing"
+    dd if="$pack" of="$frame" bs=1M iflag=skip_bytes,count_bytes skip="$2" count="$3" status=none
+    [[ $(sha <"$frame") == "$5" ]] || die "data/$1.pack is damaged at offset $2"
+    if [[ -n $data_key ]]; then
+        nonce=$(od -An -v -N16 -tx1 "$frame")
+        tail -c +17 "$frame" |
+            openssl enc -d -aes-256-ctr -pbkdf2 -md sha256 -iter 1 -nosalt -pass fd:3 \
+                3< <(printf '%s\n' "$data_key${nonce// /}") | zstd -dcq >"$6"
+    else
+        zstd -dcq <"$frame" >"$6"
+    fi
+}
+
+# extract_file NUMBER OUTPUT
+extract_file() {
+    local kind file page offset length skip frame decoded=''
+    while read -r kind file _ page; do
+        [[ $kind == page && $file == "$1" ]] || continue
+        read -ra page <<<"$page"
+        decode "${page[@]:0:5}" "$scratch/page"
+        sort -k4,4 -k5,5n -o "$scratch/page" "$scratch/page"
+        while read -r offset length skip frame; do
+            numbers "$offset" "$length" "$skip"
+            read -ra page <<<"$frame"
+            [[ $frame == "$decoded" ]] || decode "${page[@]:0:5}" "$scratch/data"
+            decoded=$frame
+            dd if="$scratch/data" of="$2" bs=64K iflag=skip_bytes,count_bytes oflag=seek_bytes \
+                skip="$skip" count="$length" seek="$offset" conv=notrunc,sparse status=none
+        done <"$scratch/page"
+    done <"$here/catalog"
+}
+
+# extract DIRECTORY [FILE...]
+extract() {
+    local directory=$1 number chosen=() name size
+    shift
+    need zstd
+    [[ $(sha <"$here/catalog") == "$(get .catalog_sha256)" ]] || die "catalog is damaged"
+    if [[ $(get '.encryption != null') == true ]]; then
+        unlock
+    elif [[ -n $key_file ]]; then
+        die "this backup is not encrypted: leave out --key-file"
+    fi
+    for name; do
+        number=$(jq --arg name "$name" '.files | map(.name) | index([$name])' "$manifest")
+        [[ $number != null ]] || die "there is no file ${name@Q} in this restore point"
+        chosen+=("$number")
+    done
+    (($#)) || mapfile -t chosen < <(get '.files | keys[]')
+    [[ $directory == /* ]] || directory=$PWD/$directory
+    mkdir -p "$directory"
+    scratch=$(mktemp -d "$directory/.restore.XXXXXX")
+    for number in "${chosen[@]}"; do
+        name=$(jq -j ".files[$number].name + \"/\"" "$manifest")
+        name=${name%/} size=$(get ".files[$number].size")
+        [[ $name && $name != .* && $name != */* ]] || die "the manifest is damaged"
+        numbers "$size"
+        [[ ! -e $directory/$name && ! -L $directory/$name ]] || die "${name@Q} exists already"
+        printf 'Rebuilding %q (%s bytes)\n' "$name" "$size"
+        truncate -s "$size" "$scratch/output"
+        extract_file "$number" "$scratch/output"
+        sync "$scratch/output"
+        mv -T "$scratch/output" "$directory/$name"
+    done
+    printf 'Done. The disks in %q are raw images.\n' "$directory"
+}
+
+describe() {
+    jq -r '"Guest:          \(.guest) (\(.uuid))",
+        "Zone, volume:   \(.zone), \(.volume)",
+        "Restore point:  \(.point), session \(.session), \(.consistency)",
+        "Encrypted:      \(if .encryption then "yes" else "no" end)",
+        (.files[] | "File:           \(.name | @json), \(.size) bytes"),
+        (.left_out[]? | "Left out:       \(.disk): \(.why)")' "$manifest" | tr -d '\000-\011\013-\037'
+}
+
+guide() {
+    local command answer
+    command=(botella restore "$(get .uuid)" --from "$(cd "$here/../../.." && pwd)"
+        --session "$(basename "$(cd "$here/../.." && pwd)")" --at "$(get .point)")
+    [[ $(get '.encryption != null') == false ]] || command+=(--key-file "${key_file:-FILE}")
+    describe
+    printf '\n1. To restore it as a new guest, on a Botella host:\n  '
+    printf ' %q' "${command[@]}"
+    printf '\n2. To rebuild the raw disks, without Botella:\n   bash %q --extract DIRECTORY\n' \
+        "$here/restore.sh"
+    [[ -t 0 ]] || return 0
+    read -rp $'\nWhich one (1, 2, or Enter to quit)? ' answer
+    case $answer in
+    1)
+        command -v botella >/dev/null || die "Botella is not installed here"
+        if [[ ${command[-1]} == FILE ]]; then
+            read -rp 'Key file: ' answer
+            command[-1]=$answer
+        fi
+        read -rp 'Name of the new guest (Enter: the same)? ' answer
+        "${command[@]}" ${answer:+--as "$answer"}
+        ;;
+    2)
+        read -rp 'Into which directory? ' answer
+        [[ -z $answer ]] || extract "$answer"
+        ;;
+    esac
+}
+
+directory='' files=()
+while (($#)); do
+    case $1 in
+    -h | --help) usage; exit 0 ;;
+    --key-file) key_file=${2:?--key-file needs a file}; shift ;;
+    --extract) directory=${2:?--extract needs a directory}; shift ;;
+    --) shift; files+=("$@"); break ;;
+    -*) usage >&2; exit 2 ;;
+    *) files+=("$1") ;;
+    esac
+    shift
+done
+[[ -n $directory || ${#files[@]} == 0 ]] || { usage >&2; exit 2; }
+trap cleanup EXIT
+trap 'exit 1' INT TERM HUP
+need jq
+[[ -f $manifest ]] || die "manifest.json is missing: this backup is not complete"
+[[ $(tail -n +2 "$manifest" | sha) == "$(get .sha256 2>/dev/null)" ]] ||
+    die "manifest.json is damaged"
+[[ $(get .version) == 1 ]] || die "this script reads only version 1 of the format"
+if [[ -n $directory ]]; then extract "$directory" "${files[@]}"; else guide; fi

@@ -1,0 +1,299 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/store.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define PASSPHRASE_MIN 12
+#define PASSPHRASE_MAX 1000 /* what `openssl enc` reads */
+#define PACE_STEP_MS 50
+
+int
+backup_fail(struct target_error *why, int error, const char *format, ...)
+{
+    struct target_error message;
+    va_list list;
+    va_start(list, format);
+    vsnprintf(message.text, sizeof message.text, format, list);
+    va_end(list);
+    *why = message;
+    return error;
+}
+
+bool
+backup_is_damage(int error)
+{
+    return error == BOT_ECHECKSUM || error == BOT_ECORRUPT || error == -ENOENT ||
+           error == -ENODATA || error == -EFBIG;
+}
+
+struct backup_path
+backup_path(const char *format, ...)
+{
+    struct backup_path path;
+    va_list list;
+    va_start(list, format);
+    vsnprintf(path.text, sizeof path.text, format, list);
+    va_end(list);
+    return path;
+}
+
+struct backup_path
+backup_pack_path(const char *folder, const char *name, const char *suffix)
+{
+    return backup_path("%s/data/%s%s", folder, name, suffix);
+}
+
+static int
+read_passphrase(const char *path, char **ret_passphrase, struct target_error *why)
+{
+    struct stat status;
+    char *text;
+    size_t size;
+    if (stat(path, &status))
+        return backup_fail(why, BOT_ECONFIG, "key file %s: %s", path, bot_strerror(-errno));
+    if (!S_ISREG(status.st_mode) || status.st_mode & 077)
+        return backup_fail(why, BOT_ECONFIG,
+                           "key file %s must be a file that only its owner can access: chmod 600",
+                           path);
+    int error = file_read(path, 1 << 16, &text, &size);
+    if (error)
+        return backup_fail(why, BOT_ECONFIG, "key file %s: %s", path, bot_strerror(error));
+    size_t length = strcspn(text, "\r\n");
+    /* Anything after the first line would look like a part of the key, and not be one. */
+    if (length < PASSPHRASE_MIN || length > PASSPHRASE_MAX ||
+        length + strspn(text + length, "\r\n") != size) {
+        explicit_bzero(text, size);
+        free(text);
+        return backup_fail(why, BOT_ECONFIG,
+                           "key file %s must hold one line of %d to %d bytes, such as the output "
+                           "of: openssl rand -base64 32",
+                           path, PASSPHRASE_MIN, PASSPHRASE_MAX);
+    }
+    text[length] = '\0';
+    *ret_passphrase = text;
+    return 0;
+}
+
+int
+backup_store_open(const struct backup_store_config *config, struct backup_store **ret_store,
+                  struct target_error *why)
+{
+    const struct target_options options = { .credentials = config->credentials };
+    struct backup_store *store = calloc(1, sizeof *store);
+    if (!store)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    store->config = *config;
+    int error = config->key_file ? read_passphrase(config->key_file, &store->passphrase, why) : 0;
+    if (!error)
+        error = target_open(config->url, &options, &store->target, why);
+    if (error) {
+        backup_store_close(store);
+        return error;
+    }
+    *ret_store = store;
+    return 0;
+}
+
+void
+backup_store_close(struct backup_store *store)
+{
+    if (!store)
+        return;
+    target_close(store->target);
+    if (store->passphrase)
+        explicit_bzero(store->passphrase, strlen(store->passphrase));
+    free(store->passphrase);
+    explicit_bzero(store, sizeof *store);
+    free(store);
+}
+
+bool
+backup_store_cancelled(const struct backup_store *store)
+{
+    return store->config.cancel && atomic_load(store->config.cancel);
+}
+
+int
+backup_store_step(struct backup_store *store, uint64_t done, uint64_t total,
+                  struct target_error *why)
+{
+    if (store->config.progress)
+        store->config.progress(store->config.arg, done, total);
+    return backup_store_cancelled(store) ? backup_fail(why, -ECANCELED, "cancelled") : 0;
+}
+
+int
+backup_store_put(struct backup_store *store, const char *path, const void *data, size_t size,
+                 struct target_error *why)
+{
+    if (store->config.bwlimit) {
+        while (clock_now_ns() < store->paced_ns) {
+            if (backup_store_cancelled(store))
+                return backup_fail(why, -ECANCELED, "cancelled");
+            clock_sleep_ms(MIN_OF((store->paced_ns - clock_now_ns()) / NS_PER_MS + 1,
+                                  (unsigned long long)PACE_STEP_MS));
+        }
+        store->paced_ns = clock_now_ns() + size * NS_PER_S / store->config.bwlimit;
+    }
+    return target_put(store->target, path, data, size, why);
+}
+
+int
+backup_store_list(struct backup_store *store, const char *path, struct target_listing *ret_list,
+                  struct target_error *why)
+{
+    int error = target_list(store->target, path, ret_list, why);
+    if (error)
+        *ret_list = (struct target_listing){ NULL, 0 };
+    return error == -ENOENT ? 0 : error;
+}
+
+int
+backup_store_remove(struct backup_store *store, const char *path, struct target_error *why)
+{
+    int error = target_remove(store->target, path, why);
+    return error == -ENOENT ? 0 : error;
+}
+
+int
+backup_store_get(struct backup_store *store, const char *path, size_t max,
+                 const uint8_t hash[BACKUP_HASH_BYTES], void **ret_data, size_t *ret_size,
+                 struct target_error *why)
+{
+    void *data;
+    int error = target_get_all(store->target, path, max, &data, ret_size, why);
+    if (error)
+        return error;
+    if (!backup_hash_matches(data, *ret_size, hash)) {
+        free(data);
+        return backup_fail(why, BOT_ECHECKSUM, "%s is damaged: checksum does not match", path);
+    }
+    *ret_data = data;
+    return 0;
+}
+
+void
+backup_store_derive(struct backup_store *store, struct backup_key *key)
+{
+    if (store->key.iterations != key->iterations ||
+        memcmp(store->key.salt, key->salt, sizeof key->salt)) {
+        store->key = *key;
+        backup_key_derive(&store->key, store->passphrase);
+    }
+    *key = store->key;
+}
+
+/* --- restore points --------------------------------------------------------------------------- */
+
+int
+backup_point_peek(struct backup_store *store, const char *folder, const char *id,
+                  struct backup_point **ret_point, struct target_error *why)
+{
+    struct backup_path path = backup_path("%s/%s/" BACKUP_MANIFEST, folder, id);
+    CLEANUP_FREE void *text = NULL;
+    struct backup_point *point;
+    uint64_t marker_size;
+    size_t size;
+    int error = target_get_all(store->target, path.text, BACKUP_MANIFEST_MAX, &text, &size, why);
+    if (error == -ENOENT) {
+        error = target_size(store->target, backup_path("%s/%s/" BACKUP_COMPLETE, folder, id).text,
+                            &marker_size, why);
+        /* A backup may have completed in between. */
+        if (!error && (error = target_get_all(store->target, path.text, BACKUP_MANIFEST_MAX, &text,
+                                              &size, why)) == -ENOENT)
+            return backup_fail(why, BOT_ECORRUPT, "%s is missing", path.text);
+    }
+    if (error)
+        return error;
+    error = backup_manifest_parse(text, size, &point);
+    if (error == BOT_EVERSION)
+        return backup_fail(why, error, "%s was written by a newer version of Botella", path.text);
+    if (error)
+        return backup_fail(why, error, "%s is damaged: %s", path.text, bot_strerror(error));
+    if (strcmp(point->id, id)) {
+        backup_point_free(point);
+        return backup_fail(why, BOT_ECORRUPT, "%s belongs to another restore point", path.text);
+    }
+    text_copy(point->folder, folder);
+    *ret_point = point;
+    return 0;
+}
+
+int
+backup_point_catalog(struct backup_store *store, struct backup_point *point,
+                     struct target_error *why)
+{
+    struct backup_path path = backup_path("%s/%s/" BACKUP_CATALOG, point->folder, point->id);
+    CLEANUP_FREE void *text = NULL;
+    size_t size;
+    int error = backup_store_get(store, path.text, BACKUP_CATALOG_MAX, point->catalog_hash, &text,
+                                 &size, why);
+    if (error)
+        return error;
+    error = backup_catalog_parse(point, text, size);
+    return error ? backup_fail(why, error, "%s: %s", path.text, bot_strerror(error)) : 0;
+}
+
+int
+backup_point_load(struct backup_store *store, const char *folder, const char *id,
+                  struct backup_point **ret_point, struct target_error *why)
+{
+    struct backup_point *point = NULL;
+    int error = backup_point_peek(store, folder, id, &point, why);
+    if (!error)
+        error = backup_point_catalog(store, point, why);
+    if (error) {
+        backup_point_free(point);
+        return error;
+    }
+    *ret_point = point;
+    return 0;
+}
+
+int
+backup_point_unlock(struct backup_store *store, struct backup_point *point,
+                    struct target_error *why)
+{
+    if (point->unlocked)
+        return 0;
+    if (point->encrypted != (store->passphrase != NULL))
+        return backup_fail(why, BOT_EAUTH, "restore point %s is %s --key-file", point->id,
+                           point->encrypted ? "encrypted: use" : "not encrypted: leave out");
+    if (point->encrypted) {
+        backup_store_derive(store, &point->key);
+        if (!backup_manifest_is_authentic(point))
+            return backup_fail(why, BOT_EAUTH,
+                               "wrong key for restore point %s, or its manifest was altered",
+                               point->id);
+    }
+    point->unlocked = true;
+    return 0;
+}
+
+int
+backup_point_commit(struct backup_store *store, const char *folder, const char *id,
+                    const char *catalog, const char *script, const char *manifest,
+                    struct target_error *why)
+{
+    static const char *const names[] = { BACKUP_CATALOG, BACKUP_SCRIPT, BACKUP_MANIFEST };
+    const char *const texts[] = { catalog, script, manifest };
+    struct target_error ignored;
+    int error = target_mkdir(store->target, backup_path("%s/%s", folder, id).text, why);
+    for (size_t i = 0; !error && i < ARRAY_SIZE(names); i++)
+        error = backup_store_put(store, backup_path("%s/%s/%s", folder, id, names[i]).text,
+                                 texts[i], strlen(texts[i]), why);
+    /* The point is valid without the marker, which only reveals a lost manifest. */
+    if (!error)
+        (void)!target_put(store->target, backup_path("%s/%s/" BACKUP_COMPLETE, folder, id).text, "",
+                          0, &ignored);
+    return error;
+}

@@ -1,0 +1,98 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A target that holds restore points (docs/backup-format.md):
+ *
+ *      SESSION/NAME.UUID/                  a guest's "folder"; folders share nothing
+ *          POINT/manifest.json, catalog, restore.sh, complete
+ *          data/POINT/NUMBER.pack
+ *          lock-ID
+ *
+ * Every call blocks and returns 0, or a negative error with '*why'.  One thread per store.
+ */
+#ifndef BOTELLA_BACKUP_STORE_H
+#define BOTELLA_BACKUP_STORE_H
+
+#include "backup/point.h"
+#include "backup/target/target.h"
+
+#include <stdatomic.h>
+
+#define BACKUP_MANIFEST "manifest.json"
+#define BACKUP_CATALOG "catalog"
+#define BACKUP_SCRIPT "restore.sh"
+#define BACKUP_COMPLETE "complete"
+#define BACKUP_PACK_SUFFIX ".pack"
+#define BACKUP_DAMAGED_SUFFIX ".damaged"
+
+struct backup_store_config {
+    const char *url;
+    const char *credentials, *key_file; /* may be NULL */
+    uint64_t bwlimit;                   /* bytes per second written; 0: no limit */
+    const atomic_bool *cancel;          /* long calls fail with -ECANCELED once set; may be NULL */
+    /* Called now and then during long calls, with bytes done and to do.  May be NULL. */
+    void (*progress)(void *arg, uint64_t done, uint64_t total);
+    void *arg;
+};
+
+struct backup_store {
+    struct target *target;
+    struct backup_store_config config;
+    char *passphrase;      /* NULL: no key file */
+    struct backup_key key; /* the one derived last; iterations is 0 if there is none */
+    uint64_t paced_ns;     /* when what was written is within the bandwidth limit */
+};
+
+struct backup_path {
+    char text[TARGET_PATH_MAX];
+};
+
+/* Fills '*why' and returns 'error'.  The arguments may include why->text. */
+int backup_fail(struct target_error *why, int error, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Whether 'error' means that stored data is damaged or missing, not that the target fails. */
+bool backup_is_damage(int error);
+struct backup_path backup_path(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Returns the path of a pack; 'suffix' is BACKUP_PACK_SUFFIX or BACKUP_DAMAGED_SUFFIX. */
+struct backup_path backup_pack_path(const char *folder, const char *name, const char *suffix);
+
+int backup_store_open(const struct backup_store_config *config, struct backup_store **ret_store,
+                      struct target_error *why) BOT_CHECK_RESULT;
+void backup_store_close(struct backup_store *store);
+bool backup_store_cancelled(const struct backup_store *store);
+/* Reports progress.  Returns -ECANCELED if the work is to end. */
+int backup_store_step(struct backup_store *store, uint64_t done, uint64_t total,
+                      struct target_error *why) BOT_CHECK_RESULT;
+/* As target_put(), within the bandwidth limit. */
+int backup_store_put(struct backup_store *store, const char *path, const void *data, size_t size,
+                     struct target_error *why) BOT_CHECK_RESULT;
+/* As target_list() and target_remove(); what does not exist is empty, or removed. */
+int backup_store_list(struct backup_store *store, const char *path, struct target_listing *ret_list,
+                      struct target_error *why) BOT_CHECK_RESULT;
+int backup_store_remove(struct backup_store *store, const char *path,
+                        struct target_error *why) BOT_CHECK_RESULT;
+/* Reads a whole object and compares its checksum.  The caller frees '*ret_data'. */
+int backup_store_get(struct backup_store *store, const char *path, size_t max,
+                     const uint8_t hash[BACKUP_HASH_BYTES], void **ret_data, size_t *ret_size,
+                     struct target_error *why) BOT_CHECK_RESULT;
+/* Completes 'key' from the store's passphrase. */
+void backup_store_derive(struct backup_store *store, struct backup_key *key);
+
+/* Loads only the manifest.  -ENOENT: there is no such point, or it was never completed. */
+int backup_point_peek(struct backup_store *store, const char *folder, const char *id,
+                      struct backup_point **ret_point, struct target_error *why) BOT_CHECK_RESULT;
+/* Adds the catalog to such a point. */
+int backup_point_catalog(struct backup_store *store, struct backup_point *point,
+                         struct target_error *why) BOT_CHECK_RESULT;
+/* Both of these.  No key is needed. */
+int backup_point_load(struct backup_store *store, const char *folder, const char *id,
+                      struct backup_point **ret_point, struct target_error *why) BOT_CHECK_RESULT;
+/* Checks the point against the store's key, before its files are read.  BOT_EAUTH: the key is wrong
+ * or missing, or the point is not encrypted although there is a key. */
+int backup_point_unlock(struct backup_store *store, struct backup_point *point,
+                        struct target_error *why) BOT_CHECK_RESULT;
+/* Stores a point whose packs are stored: the manifest, which makes it visible, comes last. */
+int backup_point_commit(struct backup_store *store, const char *folder, const char *id,
+                        const char *catalog, const char *script, const char *manifest,
+                        struct target_error *why) BOT_CHECK_RESULT;
+
+#endif

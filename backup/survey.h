@@ -1,0 +1,49 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a guest's folder at a target holds: its restore points, their state, and its packs. */
+#ifndef BOTELLA_BACKUP_SURVEY_H
+#define BOTELLA_BACKUP_SURVEY_H
+
+#include "backup/store.h"
+
+enum backup_state {
+    BACKUP_OK,         /* all its files exist, and none is known to be damaged */
+    BACKUP_DAMAGED,    /* see 'why' */
+    BACKUP_INCOMPLETE, /* being written or removed, or left by a crash */
+};
+
+struct backup_entry {
+    char id[BACKUP_ID_SIZE];
+    enum backup_state state;
+    struct backup_point *point; /* only its manifest; NULL if that cannot be read */
+    bool has_catalog;           /* it is known which packs it uses */
+    struct target_error why;
+};
+
+struct backup_stored_pack {
+    char name[BACKUP_PACK_NAME_SIZE];
+    uint64_t size; /* 0: only the marker exists */
+    bool damaged;  /* a verification has left a marker */
+    bool flag;     /* for the caller; false at first */
+};
+
+struct backup_survey {
+    char folder[BACKUP_FOLDER_SIZE];
+    struct backup_entry *entries; /* oldest first */
+    size_t count;
+    struct backup_stored_pack *packs; /* sorted by name */
+    size_t pack_count;
+    char newest_id[BACKUP_ID_SIZE]; /* in use by any file; "" if there is none */
+};
+
+/* Reads all manifests and catalogs and lists the packs.  It needs no key.  Free '*ret_survey' with
+ * backup_survey_clear(), also after an error. */
+int backup_survey(struct backup_store *store, const char *folder, struct backup_survey *ret_survey,
+                  struct target_error *why) BOT_CHECK_RESULT;
+void backup_survey_clear(struct backup_survey *survey);
+/* Each returns NULL if there is none. */
+struct backup_entry *backup_survey_entry(const struct backup_survey *survey, const char *id);
+struct backup_stored_pack *backup_survey_pack(const struct backup_survey *survey, const char *name);
+/* Returns NULL if 'pack' is stored as it should be; else "missing", "damaged" or the like. */
+const char *backup_survey_fault(const struct backup_survey *survey, const struct backup_pack *pack);
+
+#endif

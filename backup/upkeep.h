@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Pruning, verifying and copying the restore points of one folder.  None needs the key. */
+#ifndef BOTELLA_BACKUP_UPKEEP_H
+#define BOTELLA_BACKUP_UPKEEP_H
+
+#include "backup/lock.h"
+#include "backup/retention.h"
+#include "backup/survey.h"
+
+/* ---- prune.c ---- */
+
+struct backup_pruning {
+    const struct backup_keep *keep; /* NULL: all */
+    const char *only;               /* a point to remove whatever 'keep' says; may be NULL */
+    struct backup_lock *lock;       /* NULL: a dry run */
+    json_t *removed;                /* an array that gets the ids; may be NULL */
+    size_t kept;                    /* results */
+    uint64_t freed_bytes;
+};
+
+/*
+ * Removes points, then what interrupted runs have left, and the packs that no point uses.  A
+ * damaged point does not count as kept, and is removed once it is older than all that are.  After a
+ * crash, each point is whole or invisible.
+ */
+int backup_prune(struct backup_store *store, const char *folder, struct backup_pruning *pruning,
+                 struct target_error *why) BOT_CHECK_RESULT;
+
+/* ---- verify.c ---- */
+
+/*
+ * Reads all that 'entry' consists of, but for the packs that an earlier call with this survey has
+ * read, and sets its state.  Damaged packs get a marker if the target is writable, so that the next
+ * backup or copy replaces their data.  With a key it also authenticates the point and decodes its
+ * index.  An error means that it could not be verified.
+ */
+int backup_verify(struct backup_store *store, struct backup_survey *survey,
+                  struct backup_entry *entry, uint64_t *read_bytes,
+                  struct target_error *why) BOT_CHECK_RESULT;
+
+/* ---- copy.c ---- */
+
+struct backup_copying {
+    struct backup_store *from, *to;
+    const char *folder;           /* in 'from' */
+    struct backup_survey *survey; /* of the folder in 'to', taken under 'lock' */
+    struct backup_lock *lock;
+    uint64_t copied_bytes; /* result */
+};
+
+/* Copies the point 'id' with the packs that the destination lacks, and verifies them on the way.
+ * Points are to be copied oldest first. */
+int backup_copy(struct backup_copying *copying, const char *id,
+                struct target_error *why) BOT_CHECK_RESULT;
+
+#endif

@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/upkeep.h"
+
+#include "backup/reader.h"
+#include "base/scope.h"
+
+#include <errno.h>
+
+/* Reads a pack, and brings its marker up to date as far as the target allows. */
+static int
+read_pack(struct backup_store *store, const char *folder, const struct backup_pack *pack,
+          struct backup_stored_pack *stored, struct target_error *why)
+{
+    struct backup_path marker = backup_pack_path(folder, pack->name, BACKUP_DAMAGED_SUFFIX);
+    struct target_error ignored;
+    CLEANUP_FREE void *data = NULL;
+    size_t size;
+    int error = backup_store_get(store,
+                                 backup_pack_path(folder, pack->name, BACKUP_PACK_SUFFIX).text,
+                                 pack->size, pack->hash, &data, &size, why);
+    if (error && !backup_is_damage(error))
+        return error;
+    if (error && error != -ENOENT && !stored->damaged)
+        (void)!target_put(store->target, marker.text, "", 0, &ignored);
+    if (!error && stored->damaged)
+        (void)!backup_store_remove(store, marker.text, &ignored);
+    stored->damaged = error != 0;
+    stored->flag = true;
+    return 0;
+}
+
+/* Continues after damage, so that all of it gets its marker. */
+static int
+verify_packs(struct backup_store *store, struct backup_survey *survey,
+             const struct backup_point *point, uint64_t *read_bytes, struct target_error *why)
+{
+    uint64_t done = 0, total = 0;
+    for (size_t i = 0; i < point->pack_count; i++)
+        total += point->packs[i].size;
+    for (size_t i = 0; i < point->pack_count; i++) {
+        const struct backup_pack *pack = &point->packs[i];
+        struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
+        int error = backup_store_step(store, done, total, why);
+        if (!error && stored && !stored->flag) {
+            error = read_pack(store, survey->folder, pack, stored, why);
+            *read_bytes += pack->size;
+        }
+        if (error)
+            return error;
+        done += pack->size;
+    }
+    for (size_t i = 0; i < point->pack_count; i++) {
+        const char *fault = backup_survey_fault(survey, &point->packs[i]);
+        if (fault)
+            return backup_fail(
+                why, BOT_ECORRUPT, "%s is %s",
+                backup_pack_path(survey->folder, point->packs[i].name, BACKUP_PACK_SUFFIX).text,
+                fault);
+    }
+    return 0;
+}
+
+static int
+verify_index(struct backup_store *store, struct backup_point *point, struct target_error *why)
+{
+    int error = 0;
+    for (unsigned file = 0; !error && file < point->file_count; file++) {
+        struct backup_reader *reader = NULL;
+        const struct backup_page *page;
+        error = backup_reader_open(store, point, file, &reader, why);
+        for (size_t i = 0; !error && i < point->page_count; i++)
+            if (point->pages[i].file == file)
+                error = backup_reader_page(reader, point->pages[i].number, &page, why);
+        backup_reader_close(reader);
+    }
+    return error;
+}
+
+static int
+verify_script(struct backup_store *store, const struct backup_point *point,
+              struct target_error *why)
+{
+    CLEANUP_FREE void *text = NULL;
+    size_t size;
+    return backup_store_get(store,
+                            backup_path("%s/%s/" BACKUP_SCRIPT, point->folder, point->id).text,
+                            BACKUP_MANIFEST_MAX, point->script_hash, &text, &size, why);
+}
+
+int
+backup_verify(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
+              uint64_t *read_bytes, struct target_error *why)
+{
+    struct backup_point *point = NULL;
+    if (!entry->has_catalog)
+        return 0;
+    int error = backup_point_load(store, survey->folder, entry->id, &point, why);
+    if (!error && store->passphrase)
+        error = backup_point_unlock(store, point, why);
+    if (!error)
+        error = verify_packs(store, survey, point, read_bytes, why);
+    if (!error && (store->passphrase || !point->encrypted))
+        error = verify_index(store, point, why);
+    if (!error)
+        error = verify_script(store, point, why);
+    backup_point_free(point);
+    if (error && !backup_is_damage(error))
+        return error;
+    entry->state = error ? BACKUP_DAMAGED : BACKUP_OK;
+    if (error)
+        entry->why = *why;
+    return 0;
+}

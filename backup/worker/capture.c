@@ -1,0 +1,515 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/worker/capture.h"
+
+#include "backup/upkeep.h"
+#include "backup/writer.h"
+#include "base/file.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/host/disk_format.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+
+#define OPEN_TRIES 100
+#define OPEN_PAUSE_MS 200
+
+struct capture {
+    struct backup_job *job;
+    const struct backup_order *order;
+    const json_t *volume;
+    json_t *report;
+    const char *guest, *uuid;
+    char directory[GUEST_PATH_SIZE * 2]; /* the guest's, on the volume */
+    char folder[BACKUP_FOLDER_SIZE], id[BACKUP_ID_SIZE];
+    char prefix[sizeof "backup-01234567-"], snapshot[BACKUP_NAME_SIZE];
+    struct backup_claim claim;
+    struct backup_survey survey;
+    struct backup_point *parent;
+    json_t *snapshots; /* the guest's, before this run */
+    json_t *taken;     /* the answer to snapshot.create */
+    bool may_have_snapshot;
+    char *conf_text;
+    struct guest_conf conf;
+    struct backup_source sources[BACKUP_FILES_MAX];
+    uint8_t *bitmaps[BACKUP_FILES_MAX];
+    unsigned source_count;
+};
+
+/* Adds job->why to the warnings. */
+static void
+warn(struct capture *capture, const char *what)
+{
+    struct target_error text;
+    backup_fail(&text, 0, "%s: %s", what, capture->job->why.text);
+    json_array_append_new(json_object_get(capture->report, "warnings"), rpc_json_text(text.text));
+}
+
+/* --- snapshots -------------------------------------------------------------------------------- */
+
+static json_t *
+snapshot_args(const struct capture *capture, const char *snapshot)
+{
+    return json_pack("{s:s, s:s, s:s*}", "guest", capture->guest, "volume",
+                     json_text(capture->volume, "uuid"), "snapshot", snapshot);
+}
+
+static int
+delete_snapshot(struct capture *capture, const char *name)
+{
+    int error = backup_job_insist(capture->job, "snapshot.delete", snapshot_args(capture, name),
+                                  NULL);
+    return error == -ENOENT ? 0 : error;
+}
+
+static bool
+has_snapshot(const struct capture *capture, const char *name)
+{
+    const json_t *snapshot;
+    size_t i;
+    json_array_foreach(capture->snapshots, i, snapshot)
+        if (strcmp(json_text(snapshot, "snapshot"), name) == 0)
+            return true;
+    return false;
+}
+
+/* Deletes the earlier snapshots for this target and session, but for 'spared' (may be NULL). */
+static void
+delete_earlier_snapshots(struct capture *capture, const char *spared)
+{
+    for (size_t i = json_array_size(capture->snapshots); i-- > 0;) {
+        const char *name = json_text(json_array_get(capture->snapshots, i), "snapshot");
+        if (strncmp(name, capture->prefix, strlen(capture->prefix)) ||
+            (spared && strcmp(name, spared) == 0))
+            continue;
+        if (delete_snapshot(capture, name))
+            warn(capture, "an earlier snapshot is left for the next run to delete");
+        json_array_remove(capture->snapshots, i);
+    }
+}
+
+static void
+name_snapshot(struct capture *capture)
+{
+    char place[PATH_MAX], tag[9];
+    uint8_t hash[BACKUP_HASH_BYTES];
+    snprintf(place, sizeof place, "%s\n%s", target_name(capture->order->store->target),
+             capture->order->session);
+    backup_hash(place, strlen(place), hash);
+    text_hex(hash, 4, tag);
+    backup_new_id(backup_wall_ms(), capture->survey.newest_id, capture->id);
+    snprintf(capture->prefix, sizeof capture->prefix, "backup-%s-", tag);
+    snprintf(capture->snapshot, sizeof capture->snapshot, "%s%s", capture->prefix, capture->id);
+}
+
+static const char *
+base_snapshot(const struct capture *capture)
+{
+    return capture->parent ? json_text(capture->parent->manifest, "snapshot") : NULL;
+}
+
+/* The parent is the newest point whose snapshot still exists. */
+static int
+find_parent(struct capture *capture)
+{
+    struct backup_job *job = capture->job;
+    int error = backup_job_insist(job, "snapshot.list", snapshot_args(capture, NULL),
+                                  &capture->snapshots);
+    for (size_t i = capture->survey.count; !error && !capture->parent && i-- > 0;) {
+        const struct backup_entry *entry = &capture->survey.entries[i];
+        if (entry->has_catalog &&
+            has_snapshot(capture, json_text(entry->point->manifest, "snapshot")))
+            error = backup_point_load(capture->order->store, capture->folder, entry->id,
+                                      &capture->parent, &job->why);
+    }
+    if (error)
+        return error;
+    delete_earlier_snapshots(capture, base_snapshot(capture));
+    if (capture->order->full) {
+        backup_point_free(capture->parent);
+        capture->parent = NULL;
+    }
+    return 0;
+}
+
+static int
+take_snapshot(struct capture *capture)
+{
+    struct backup_job *job = capture->job;
+    json_t *args = snapshot_args(capture, capture->snapshot);
+    int error = backup_job_record_undo(job, json_text(capture->volume, "uuid"),
+                                       json_pack("[[s, O]]", "snapshot.delete", args));
+    json_object_set_new(args, "partial", json_true());
+    capture->may_have_snapshot = !error;
+    if (!error)
+        error = backup_job_insist(job, "snapshot.create", json_incref(args), &capture->taken);
+    json_decref(args);
+    if (rpc_args_text(capture->taken, "quiesce_error")) {
+        backup_fail(&job->why, 0, "%s", json_text(capture->taken, "quiesce_error"));
+        warn(capture, "not quiesced");
+    }
+    /* A guest without files has no snapshot; add_sources() notices a missing disk. */
+    return error == -ENOENT && capture->may_have_snapshot ? 0 : error;
+}
+
+/* --- the sources ------------------------------------------------------------------------------ */
+
+/* Prefers the definition that was saved with the snapshot. */
+static int
+read_definition(struct capture *capture)
+{
+    char path[PATH_MAX], problems[600] = "";
+    struct guest_conf_text collected = { problems, sizeof problems, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    size_t size;
+    snprintf(path, sizeof path, "%s/" GUEST_SNAPSHOT_PREFIX "%s.json", capture->directory,
+             capture->snapshot);
+    json_t *saved = json_load_file(path, 0, NULL);
+    if (rpc_args_text(saved, "conf"))
+        capture->conf_text = strdup(rpc_args_text(saved, "conf"));
+    json_decref(saved);
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, capture->directory);
+    int error = capture->conf_text
+                    ? 0
+                    : file_read(path, GUEST_CONF_BYTES_MAX, &capture->conf_text, &size);
+    if (error)
+        return backup_fail(&capture->job->why, error, "%s: %s", path, bot_strerror(error));
+    if (guest_conf_parse(capture->conf_text, strlen(capture->conf_text), path, &report,
+                         &capture->conf))
+        return backup_fail(&capture->job->why, BOT_ECONFIG, "%s", problems);
+    if (strcasecmp(capture->conf.uuid, capture->uuid))
+        return backup_fail(&capture->job->why, -ESTALE, "its UUID has changed; try again");
+    return 0;
+}
+
+static int
+add_definition(struct capture *capture)
+{
+    size_t size = strlen(capture->conf_text);
+    struct backup_source *source = &capture->sources[capture->source_count++];
+    source->entry = json_pack("{s:s, s:I}", "name", GUEST_CONF_NAME, "size", (json_int_t)size);
+    source->fd = memfd_create(GUEST_CONF_NAME, MFD_CLOEXEC);
+    if (source->fd < 0 || write(source->fd, capture->conf_text, size) != (ssize_t)size)
+        return backup_fail(&capture->job->why, -ENOMEM, "out of memory");
+    return 0;
+}
+
+static void
+snapshot_path(const struct capture *capture, const char *snapshot, const char *file,
+              char ret_path[PATH_MAX])
+{
+    snprintf(ret_path, PATH_MAX, "%s/.snapshots/%.63s/%.512s", capture->directory, snapshot, file);
+}
+
+/* In a snapshot, the inode number stands for the file and the snapshot. */
+static json_t *
+identity_of(const struct stat *status)
+{
+    return json_sprintf("%llx", (unsigned long long)status->st_ino);
+}
+
+/* Whether 'name' is the file that the parent has under that name; files can be renamed. */
+static bool
+continues_parent(const struct capture *capture, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat status;
+    int file = capture->parent ? backup_point_file(capture->parent, name) : -1;
+    if (file < 0)
+        return false;
+    snapshot_path(capture, base_snapshot(capture), name, path);
+    if (stat(path, &status))
+        return false;
+    json_t *identity = identity_of(&status);
+    bool same = json_equal(identity, json_object_get(capture->parent->files[file].entry, "source"));
+    json_decref(identity);
+    return same;
+}
+
+static int
+read_changes(struct capture *capture, const char *name, uint64_t size, uint8_t *bitmap)
+{
+    for (json_int_t offset = 0; offset >= 0;) {
+        json_t *args = snapshot_args(capture, base_snapshot(capture)), *result, *range;
+        size_t i;
+        json_object_update_new(args, json_pack("{s:s, s:s, s:I}", "to", capture->snapshot, "file",
+                                               name, "offset", offset));
+        int error = backup_job_insist(capture->job, "snapshot.diff", args, &result);
+        if (error)
+            return error;
+        const json_t *diff = json_array_get(json_object_get(result, "files"), 0);
+        const json_t *next = json_object_get(diff, "next");
+        bool valid = json_is_null(next) || json_integer_value(next) > offset;
+        json_array_foreach(json_object_get(diff, "ranges"), i, range)
+            backup_bitmap_add(bitmap, size, (uint64_t)json_integer_value(json_array_get(range, 0)),
+                              (uint64_t)json_integer_value(json_array_get(range, 1)));
+        offset = json_is_integer(next) ? json_integer_value(next) : -1;
+        json_decref(result);
+        if (!valid)
+            return backup_fail(&capture->job->why, BOT_EPROTO, "%s has no list of changes", name);
+    }
+    return 0;
+}
+
+static int
+open_source(struct capture *capture, const char *path, int *ret_fd, struct stat *ret_status)
+{
+    /* A snapshot that another host has just taken can take a moment to be readable here. */
+    for (unsigned tries = 1;; tries++) {
+        *ret_fd = open(path, O_RDONLY | O_CLOEXEC);
+        if (*ret_fd >= 0 && fstat(*ret_fd, ret_status) == 0)
+            return 0;
+        int error = -errno;
+        scope_close(ret_fd);
+        *ret_fd = -1;
+        if (tries == OPEN_TRIES || backup_job_pause(capture->job, OPEN_PAUSE_MS))
+            return backup_fail(&capture->job->why, error, "%s: %s", path, bot_strerror(error));
+    }
+}
+
+static int
+add_file(struct capture *capture, const char *name)
+{
+    char path[PATH_MAX];
+    struct stat status = { 0 };
+    unsigned index = capture->source_count++;
+    struct backup_source *source = &capture->sources[index];
+    snapshot_path(capture, capture->snapshot, name, path);
+    int error = open_source(capture, path, &source->fd, &status);
+    if (error)
+        return error;
+    uint64_t size = (uint64_t)status.st_size;
+    source->entry = json_pack("{s:s, s:I, s:i, s:b, s:o}", "name", name, "size", (json_int_t)size,
+                              "mode", (int)(status.st_mode & 0777), "raw",
+                              fgetxattr(source->fd, DISK_FORMAT_MARK, NULL, 0) >= 0, "source",
+                              identity_of(&status));
+    if (!continues_parent(capture, name))
+        return 0;
+    if (!(capture->bitmaps[index] = backup_bitmap_new(size)))
+        return backup_fail(&capture->job->why, -ENOMEM, "out of memory");
+    if (read_changes(capture, name, size, capture->bitmaps[index]))
+        warn(capture, "a file is read completely, as its changes are not known");
+    else
+        source->changed = capture->bitmaps[index];
+    return 0;
+}
+
+/* Returns the index of 'name' among the files of the snapshot, or -1. */
+static int
+find_taken(const struct capture *capture, const char *name)
+{
+    const json_t *file;
+    size_t i;
+    json_array_foreach(json_object_get(capture->taken, "files"), i, file)
+        if (json_is_string(file) && strcmp(json_string_value(file), name) == 0)
+            return (int)i;
+    return -1;
+}
+
+/* Notes disk 'n' as left out, and takes it off the snapshot's files, if it is not backed up. */
+static int
+check_disk(struct capture *capture, unsigned n)
+{
+    const struct guest_disk *disk = &capture->conf.disks[n];
+    bool elsewhere = disk->lun[0] || disk->volume[0];
+    int taken = elsewhere ? -1 : find_taken(capture, disk->file);
+    char path[PATH_MAX];
+    struct stat status;
+    if (disk->backup && !disk->lun[0] && taken < 0)
+        return backup_fail(&capture->job->why, BOT_EREFUSED,
+                           "disk.%u (%s) is %s; to leave it out, set disk.%u.backup = no", n,
+                           disk->file,
+                           elsewhere ? "on another volume and cannot be in the same snapshot"
+                                     : "not a file in the guest's folder",
+                           n);
+    if (disk->backup && !disk->lun[0])
+        return 0;
+    json_t *entry = json_pack("{s:o, s:s}", "disk", json_sprintf("disk.%u", n), "why",
+                              disk->lun[0] ? "raw LUN" : "backup = no");
+    snapshot_path(capture, capture->snapshot, disk->file, path);
+    if (taken >= 0 && stat(path, &status) == 0)
+        json_object_update_new(entry, json_pack("{s:s, s:I}", "file", disk->file, "size",
+                                                (json_int_t)status.st_size));
+    if (taken >= 0)
+        json_array_remove(json_object_get(capture->taken, "files"), (size_t)taken);
+    json_array_append_new(json_object_get(capture->report, "left_out"), entry);
+    return 0;
+}
+
+static int
+add_sources(struct capture *capture)
+{
+    const json_t *name;
+    size_t i;
+    int error = read_definition(capture);
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
+        if (capture->conf.disks[n].present)
+            error = check_disk(capture, n);
+    if (!error)
+        error = add_definition(capture);
+    json_array_foreach(json_object_get(capture->taken, "files"), i, name)
+        if (!error && json_is_string(name) && capture->source_count < BACKUP_FILES_MAX)
+            error = add_file(capture, json_string_value(name));
+    return error;
+}
+
+static void
+close_sources(struct capture *capture)
+{
+    for (unsigned i = 0; i < capture->source_count; i++) {
+        scope_close(&capture->sources[i].fd);
+        json_decref(capture->sources[i].entry);
+        free(capture->bitmaps[i]);
+    }
+}
+
+/* --- the run ---------------------------------------------------------------------------------- */
+
+static int
+write_point(struct capture *capture, int64_t time_ms)
+{
+    static const char *const reported[] = { "point", "kind", "consistency", "read_bytes",
+                                            "written_bytes" };
+    const char *consistency = rpc_args_text(capture->taken, "consistency");
+    const json_t *volume = capture->volume;
+    json_int_t size = 0;
+    const struct backup_plan plan = {
+        &capture->survey,
+        capture->claim.lock,
+        capture->id,
+        capture->parent,
+        capture->sources,
+        capture->source_count,
+        json_pack("{s:s, s:s, s:s, s:I, s:s, s:s, s:I, s:s, s:s, s:s, s:O}", "guest",
+                  capture->guest, "uuid", capture->uuid, "session", capture->order->session,
+                  "time_ms", (json_int_t)time_ms, "zone", json_text(volume, "zone"), "volume",
+                  json_text(volume, "label"), "volume_bytes", json_number(volume, "total_bytes"),
+                  "host", backup_job_host(capture->job), "consistency",
+                  consistency ? consistency : "crash-consistent", "snapshot", capture->snapshot,
+                  "left_out", json_object_get(capture->report, "left_out")),
+    };
+    int error = backup_write(capture->order->store, &plan, &capture->job->why);
+    for (size_t i = 0; !error && i < ARRAY_SIZE(reported); i++)
+        json_object_set(capture->report, reported[i], json_object_get(plan.manifest, reported[i]));
+    for (unsigned i = 0; i < capture->source_count; i++)
+        size += json_number(capture->sources[i].entry, "size");
+    json_object_set_new(capture->report, "size_bytes", json_integer(size));
+    json_decref(plan.manifest);
+    return error;
+}
+
+static int
+prune(struct capture *capture, const struct backup_keep *keep, struct target_error *why)
+{
+    struct backup_pruning pruning = { .keep = keep,
+                                      .lock = capture->claim.lock,
+                                      .removed = json_object_get(capture->report, "pruned") };
+    return backup_prune(capture->order->store, capture->folder, &pruning, why);
+}
+
+/* Whether an interrupted run has left packs, which may be what fills the target. */
+static bool
+has_leftovers(const struct backup_survey *survey)
+{
+    const struct backup_entry *newest = backup_survey_entry(survey, survey->newest_id);
+    return survey->newest_id[0] && (!newest || newest->state == BACKUP_INCOMPLETE);
+}
+
+static int
+prepare(struct capture *capture)
+{
+    struct backup_store *store = capture->order->store;
+    struct target_error *why = &capture->job->why;
+    int error = backup_survey(store, capture->folder, &capture->survey, why);
+    if (!error)
+        error = backup_check_key(store, &capture->survey, why);
+    if (!error && has_leftovers(&capture->survey))
+        error = prune(capture, NULL, why);
+    if (error)
+        return error;
+    if (capture->survey.count &&
+        capture->survey.entries[capture->survey.count - 1].state == BACKUP_DAMAGED) {
+        *why = capture->survey.entries[capture->survey.count - 1].why;
+        warn(capture, "the previous restore point is damaged");
+    }
+    name_snapshot(capture);
+    return find_parent(capture);
+}
+
+/* Keeps job->why. */
+static void
+undo(struct capture *capture)
+{
+    struct backup_job *job = capture->job;
+    struct target_error cause = job->why;
+    json_t *args = snapshot_args(capture, capture->snapshot);
+    int error = backup_job_call(job, "snapshot.delete", args, NULL);
+    /* If the answer to snapshot.create was lost, the snapshot may yet appear. */
+    if (error && (error != -ENOENT || !capture->taken))
+        backup_job_defer_undo(job);
+    else
+        backup_job_forget_undo(job);
+    if (!backup_lock_renew(capture->claim.lock, true, &job->why))
+        (void)!prune(capture, NULL, &job->why);
+    job->why = cause;
+}
+
+static int
+run_locked(struct capture *capture)
+{
+    struct backup_job *job = capture->job;
+    int error = prepare(capture);
+    if (!error)
+        error = take_snapshot(capture);
+    int64_t time_ms = backup_wall_ms();
+    if (!error)
+        error = add_sources(capture);
+    if (!error)
+        error = write_point(capture, time_ms);
+    close_sources(capture);
+    if (error && capture->may_have_snapshot)
+        undo(capture);
+    if (error)
+        return error;
+    backup_job_forget_undo(job);
+    delete_earlier_snapshots(capture, NULL);
+    if (capture->order->keep && prune(capture, capture->order->keep, &job->why))
+        warn(capture, "old restore points were not pruned");
+    return 0;
+}
+
+int
+backup_capture(struct backup_job *job, const struct backup_order *order, const json_t *volume,
+               json_t *report)
+{
+    CLEANUP_FREE struct capture *capture = malloc(sizeof *capture);
+    if (!capture)
+        return backup_fail(&job->why, -ENOMEM, "out of memory");
+    *capture = (struct capture){
+        job, order, volume, report, json_text(report, "guest"), json_text(report, "uuid")
+    };
+    snprintf(capture->directory, sizeof capture->directory, "%s/vms/%s",
+             json_text(volume, "mount_point"), capture->guest);
+    backup_job_activity(job, "backing up %s", capture->guest);
+    int error = backup_folder_for(order->store, order->session, capture->guest, capture->uuid,
+                                  capture->folder, &job->why);
+    if (error)
+        return error;
+    error = backup_job_claim(job, order->store, capture->folder, "backup", volume, &capture->claim);
+    if (!error)
+        error = run_locked(capture);
+    backup_job_release(&capture->claim);
+    backup_survey_clear(&capture->survey);
+    backup_point_free(capture->parent);
+    json_decref(capture->snapshots);
+    json_decref(capture->taken);
+    free(capture->conf_text);
+    return error;
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The backup of one guest whose volume is mounted here:
+ *
+ *      lock -> snapshot -> what changed since the parent's snapshot -> restore point -> prune
+ *
+ * The snapshot of the newest point stays on the volume, as the base of the next run; it is named
+ * backup-TAG-POINT, where TAG stands for target and session.  Any other with that TAG is deleted.
+ * Snapshots can be read on every host, so the guest may migrate or fail over meanwhile.
+ */
+#ifndef BOTELLA_BACKUP_WORKER_CAPTURE_H
+#define BOTELLA_BACKUP_WORKER_CAPTURE_H
+
+#include "backup/retention.h"
+#include "backup/worker/job.h"
+
+struct backup_order {
+    struct backup_store *store;
+    const char *session;
+    const struct backup_keep *keep; /* NULL: all */
+    bool full;
+};
+
+/* 'report' has "guest" and "uuid", and gets the details. */
+int backup_capture(struct backup_job *job, const struct backup_order *order, const json_t *volume,
+                   json_t *report) BOT_CHECK_RESULT;
+
+#endif

@@ -1,0 +1,439 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/worker/job.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/rpc_message.h"
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+
+#define REPORT_MS 500
+#define INSIST_MS 120000
+#define INSIST_PAUSE_MS 500
+#define GUARD_WAIT_MS 2000
+#define GUESTS_AT_ONCE 500
+#define REPORTS_BYTES_MAX (RPC_LINE_MAX - (64U << 10))
+
+static atomic_bool cancelled;
+
+static void
+on_signal(int number)
+{
+    (void)number;
+    atomic_store(&cancelled, true);
+}
+
+void
+backup_job_begin(void)
+{
+    const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
+    sigaction(SIGTERM, &action, NULL);
+    signal(SIGPIPE, SIG_IGN);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    fcntl(BACKUP_JOB_FD, F_SETFD, FD_CLOEXEC);
+}
+
+bool
+backup_job_cancelled(void)
+{
+    return atomic_load(&cancelled);
+}
+
+int
+backup_job_pause(struct backup_job *job, unsigned ms)
+{
+    clock_sleep_ms(ms);
+    return backup_job_cancelled() ? backup_fail(&job->why, -ECANCELED, "cancelled") : 0;
+}
+
+/* --- arguments -------------------------------------------------------------------------------- */
+
+const char *
+backup_job_text(const struct backup_job *job, const char *key)
+{
+    return rpc_args_text(job->args, key);
+}
+
+bool
+backup_job_flag(const struct backup_job *job, const char *key)
+{
+    return json_is_true(json_object_get(job->args, key));
+}
+
+const char *
+backup_job_host(const struct backup_job *job)
+{
+    return json_text(job->context, "host");
+}
+
+struct backup_query
+backup_job_query(const struct backup_job *job)
+{
+    return (struct backup_query){ backup_job_text(job, "guest"), backup_job_text(job, "session"),
+                                  backup_job_text(job, "at") };
+}
+
+const json_t *
+backup_job_volume(const struct backup_job *job, const char *name)
+{
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(json_object_get(job->context, "volumes"), i, volume)
+        if (!strcmp(json_text(volume, "label"), name) ||
+            !strcasecmp(json_text(volume, "uuid"), name) ||
+            !strcmp(json_text(volume, "mount_point"), name))
+            return volume;
+    return NULL;
+}
+
+int64_t
+backup_wall_ms(void)
+{
+    return clock_wall_ns() / (int64_t)NS_PER_MS;
+}
+
+/* --- progress and results --------------------------------------------------------------------- */
+
+static int
+send_message(const struct backup_job *job, enum rpc_kind kind, json_t *body)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t size = 0;
+    int error = rpc_message_line(kind, job->id, NULL, body, &line, &size);
+    for (size_t done = 0; !error && done < size;) {
+        ssize_t written = write(BACKUP_JOB_FD, line + done, size - done);
+        if (written < 0) {
+            atomic_store(&cancelled, true);
+            return -errno;
+        }
+        done += (size_t)written;
+    }
+    return error;
+}
+
+void
+backup_job_end(struct backup_job *job, int error)
+{
+    if (!error && (error = send_message(job, RPC_RESULT, json_incref(job->result))))
+        backup_fail(&job->why, error, "cannot send the result: %s", bot_strerror(error));
+    if (error)
+        send_message(job, RPC_ERROR,
+                     rpc_error_body(error == BOT_EUNKNOWN ? BOT_EPEER : error, job->why.text));
+    rpc_client_close(job->client);
+    json_decref(job->result);
+}
+
+void
+backup_job_progress(struct backup_job *job, json_t *progress)
+{
+    send_message(job, RPC_PROGRESS, progress);
+}
+
+static void
+on_store_progress(void *arg, uint64_t done, uint64_t total)
+{
+    struct backup_job *job = arg;
+    if (!total || clock_now_ms() - job->reported_ms < REPORT_MS)
+        return;
+    job->reported_ms = clock_now_ms();
+    backup_job_progress(job, json_pack("{s:o, s:I, s:I}", "text", rpc_json_text(job->activity),
+                                       "done_bytes", (json_int_t)done, "total_bytes",
+                                       (json_int_t)total));
+}
+
+void
+backup_job_activity(struct backup_job *job, const char *format, ...)
+{
+    va_list list;
+    va_start(list, format);
+    vsnprintf(job->activity, sizeof job->activity, format, list);
+    va_end(list);
+    backup_job_progress(job, json_pack("{s:o}", "text", rpc_json_text(job->activity)));
+}
+
+void
+backup_job_outcome(const struct backup_job *job, json_t *report, int error)
+{
+    json_object_set_new(report, "ok", json_boolean(!error));
+    if (!error)
+        return;
+    json_object_set_new(report, "error", rpc_json_text(job->why.text));
+    json_object_set_new(report, "error_number", json_integer(error));
+}
+
+static bool
+is_ok(const json_t *report)
+{
+    return json_is_true(json_object_get(report, "ok"));
+}
+
+/* Drops reports, good ones first, until the rest fits an answer.  Returns how many. */
+static size_t
+shorten(json_t *reports)
+{
+    size_t size = json_dumpb(reports, NULL, 0, JSON_COMPACT), before = json_array_size(reports);
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; size > REPORTS_BYTES_MAX && i < json_array_size(reports);) {
+            const json_t *report = json_array_get(reports, i);
+            if (!round && !is_ok(report)) {
+                i++;
+                continue;
+            }
+            size -= json_dumpb(report, NULL, 0, JSON_COMPACT);
+            json_array_remove(reports, i);
+        }
+    }
+    return before - json_array_size(reports);
+}
+
+void
+backup_job_summarize(struct backup_job *job, const char *key, json_t *reports, const char *what)
+{
+    const json_t *report, *first = NULL;
+    size_t i, failed = 0, count = json_array_size(reports);
+    struct target_error message;
+    json_array_foreach(reports, i, report)
+        if (!is_ok(report) && !failed++)
+            first = report;
+    json_object_set_new(job->result, "ok", json_integer((json_int_t)(count - failed)));
+    json_object_set_new(job->result, "failed", json_integer((json_int_t)failed));
+    if (first && what) {
+        /* A refusal of one among several is no refusal of the whole. */
+        int error = count == 1 ? (int)json_number(first, "error_number") : -EIO;
+        backup_fail(&message, error, "%zu of %zu %s; %s: %s", failed, count, what,
+                    json_text(first, "guest"), json_text(first, "error"));
+        api_set_incomplete(job->result, error, message.text);
+    }
+    if (backup_job_cancelled())
+        api_set_incomplete(job->result, -ECANCELED, "cancelled");
+    size_t omitted = shorten(reports);
+    if (omitted)
+        json_object_set_new(job->result, "omitted", json_integer((json_int_t)omitted));
+    json_object_set_new(job->result, key, reports);
+}
+
+/* --- targets ---------------------------------------------------------------------------------- */
+
+int
+backup_job_store(struct backup_job *job, const char *url_key, const char *credentials_key,
+                 struct backup_store **ret_store)
+{
+    const char *bwlimit = backup_job_text(job, "bwlimit");
+    struct backup_store_config config = {
+        .url = json_text(job->args, url_key),
+        .credentials = backup_job_text(job, credentials_key),
+        .key_file = backup_job_text(job, "key_file"),
+        .cancel = &cancelled,
+        .progress = on_store_progress,
+        .arg = job,
+    };
+    if (bwlimit &&
+        (text_size(bwlimit, &config.bwlimit) || (config.bwlimit && config.bwlimit < 64 << 10)))
+        return backup_fail(&job->why, -EINVAL,
+                           "bwlimit \"%.64s\": expected bytes per second, at least 64K, such as 5M",
+                           bwlimit);
+    if ((config.credentials && config.credentials[0] != '/') ||
+        (config.key_file && config.key_file[0] != '/'))
+        return backup_fail(&job->why, -EINVAL, "credentials and key files need an absolute path");
+    return backup_store_open(&config, ret_store, &job->why);
+}
+
+/* Returns the locked descriptor, or a negative error. */
+static int
+take_guard(const char *directory, const char *subdirectory, const char *key)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", directory, subdirectory);
+    if (mkdir(path, 0700) && errno != EEXIST)
+        return -errno;
+    snprintf(path, sizeof path, "%s/%s/%s", directory, subdirectory, key);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return -errno;
+    /* Other hosts see the lock of a process for a moment after its exit. */
+    for (uint64_t until_ms = clock_now_ms() + GUARD_WAIT_MS; flock(fd, LOCK_EX | LOCK_NB);) {
+        int error = -errno;
+        if (error != -EWOULDBLOCK || clock_now_ms() >= until_ms) {
+            close(fd);
+            return error;
+        }
+        clock_sleep_ms(100);
+    }
+    return fd;
+}
+
+int
+backup_job_claim(struct backup_job *job, struct backup_store *store, const char *folder,
+                 const char *purpose, const json_t *volume, struct backup_claim *ret_claim)
+{
+    const char *const directories[] = { json_text(job->context, "run_dir"),
+                                        rpc_args_text(volume, "mount_point") };
+    const char *const owners[] = { json_text(job->context, "host_uuid"),
+                                   json_text(volume, "uuid") };
+    struct backup_holder holder = { backup_job_host(job), purpose };
+    char place[2 * PATH_MAX], key[BACKUP_HASH_TEXT_SIZE], guards[BACKUP_GUARDS_MAX][128];
+    uint8_t hash[BACKUP_HASH_BYTES];
+    *ret_claim = (struct backup_claim){ NULL, { -1, -1 } };
+    snprintf(place, sizeof place, "%s\n%s", target_name(store->target), folder);
+    backup_hash(place, strlen(place), hash);
+    text_hex(hash, sizeof hash / 2, key);
+    for (unsigned i = 0; i < BACKUP_GUARDS_MAX && directories[i]; i++) {
+        int fd = take_guard(directories[i], ".backup-locks", key);
+        if (fd == -EWOULDBLOCK)
+            return backup_fail(&job->why, BOT_ELOCKED,
+                               "another backup, prune or copy is using %s; see botella tasks",
+                               folder);
+        if (fd < 0)
+            continue; /* the lock holds without it */
+        ret_claim->guard_fds[i] = fd;
+        snprintf(guards[i], sizeof guards[i], "%.36s/%s", owners[i], key);
+        holder.guards[i] = guards[i];
+    }
+    return backup_lock_take(store, folder, &holder, &ret_claim->lock, &job->why);
+}
+
+void
+backup_job_release(struct backup_claim *claim)
+{
+    backup_lock_release(claim->lock);
+    for (unsigned i = 0; i < BACKUP_GUARDS_MAX; i++) {
+        if (claim->guard_fds[i] < 0)
+            continue;
+        flock(claim->guard_fds[i], LOCK_UN);
+        close(claim->guard_fds[i]);
+    }
+}
+
+/* --- calls to botellad ------------------------------------------------------------------------ */
+
+struct follower {
+    struct backup_job *job;
+    char task[96];
+};
+
+static int
+connect_daemon(const struct backup_job *job, struct rpc_client **ret_client)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/botellad.sock", json_text(job->context, "run_dir"));
+    return rpc_client_open(path, ret_client);
+}
+
+static void
+on_call_progress(void *data, json_t *progress)
+{
+    struct follower *follower = data;
+    struct rpc_client *client;
+    json_t *result;
+    if (rpc_args_text(progress, "task"))
+        snprintf(follower->task, sizeof follower->task, "%s", rpc_args_text(progress, "task"));
+    else if (rpc_args_text(progress, "text"))
+        backup_job_progress(follower->job, json_incref(progress));
+    if (!backup_job_cancelled() || !follower->task[0] || connect_daemon(follower->job, &client))
+        return;
+    if (!rpc_client_call(client, "task.cancel",
+                         json_pack("{s:s, s:b}", "task", follower->task, "no_wait", true), 0, NULL,
+                         &result))
+        json_decref(result);
+    rpc_client_close(client);
+    follower->task[0] = '\0';
+}
+
+int
+backup_job_call(struct backup_job *job, const char *call, json_t *args, json_t **ret_result)
+{
+    struct follower follower = { job };
+    const struct rpc_client_hooks hooks = { .progress = on_call_progress, .data = &follower };
+    json_t *result;
+    int error = job->client ? 0 : connect_daemon(job, &job->client);
+    if (error) {
+        json_decref(args);
+        return backup_fail(&job->why, -ENOTCONN, "cannot reach botellad: %s", bot_strerror(error));
+    }
+    error = rpc_client_call(job->client, call, args, 0, &hooks, &result);
+    if (error)
+        return backup_fail(&job->why, error, "%s", rpc_client_message(job->client));
+    if (ret_result)
+        *ret_result = result;
+    else
+        json_decref(result);
+    return 0;
+}
+
+int
+backup_job_insist(struct backup_job *job, const char *call, json_t *args, json_t **ret_result)
+{
+    uint64_t until_ms = clock_now_ms() + INSIST_MS;
+    int error;
+    for (;;) {
+        error = backup_job_call(job, call, json_incref(args), ret_result);
+        bool may_pass = error == BOT_ELOCKED || error == -ENOTCONN || error == -EAGAIN;
+        if (!may_pass || clock_now_ms() >= until_ms || backup_job_cancelled())
+            break;
+        clock_sleep_ms(INSIST_PAUSE_MS);
+    }
+    json_decref(args);
+    return error;
+}
+
+int
+backup_job_guests(struct backup_job *job, json_t **ret_guests)
+{
+    json_t *guests = json_array(), *page = NULL;
+    for (size_t count = GUESTS_AT_ONCE; count == GUESTS_AT_ONCE;) {
+        int error = backup_job_call(job, "guest.list",
+                                    json_pack("{s:I, s:i}", "offset",
+                                              (json_int_t)json_array_size(guests), "limit",
+                                              GUESTS_AT_ONCE),
+                                    &page);
+        if (error) {
+            json_decref(guests);
+            return error;
+        }
+        count = json_array_size(page);
+        json_array_extend(guests, page);
+        json_decref(page);
+    }
+    *ret_guests = guests;
+    return 0;
+}
+
+/* --- the undo record -------------------------------------------------------------------------- */
+
+int
+backup_job_record_undo(struct backup_job *job, const char *volume, json_t *calls)
+{
+    const char *path = json_text(job->context, "undo");
+    json_t *record = json_pack("{s:s, s:o}", "volume", volume, "calls", calls);
+    CLEANUP_FREE char *text = json_dumps(record, 0);
+    json_decref(record);
+    int error = text ? file_replace(path, text, strlen(text), 0600) : -ENOMEM;
+    return error ? backup_fail(&job->why, error, "%s: %s", path, bot_strerror(error)) : 0;
+}
+
+void
+backup_job_forget_undo(struct backup_job *job)
+{
+    (void)!file_remove(json_text(job->context, "undo"));
+}
+
+void
+backup_job_defer_undo(struct backup_job *job)
+{
+    const char *path = json_text(job->context, "undo");
+    char other[PATH_MAX];
+    snprintf(other, sizeof other, "%s-%llu", path, (unsigned long long)clock_now_ns());
+    rename(path, other);
+}

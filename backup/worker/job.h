@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * botella-backup, the worker process.  botellad starts one for each call, so that a target that
+ * hangs delays nothing else:
+ *
+ *      botellad --the call, on descriptor 3--> worker --progress, answer--> botellad
+ *                                                `--snapshots and the like: botellad's socket
+ *
+ * SIGTERM cancels it.  It is killed if it does not exit soon after, and when botellad exits; what
+ * must not be left behind then is in an undo record, which botellad carries out.
+ *
+ * Functions that return an int return 0, or a negative error with job->why.
+ */
+#ifndef BOTELLA_BACKUP_WORKER_JOB_H
+#define BOTELLA_BACKUP_WORKER_JOB_H
+
+#include "backup/find.h"
+#include "backup/lock.h"
+#include "base/rpc.h"
+#include "base/table.h"
+
+#define BACKUP_JOB_FD 3
+
+struct backup_job {
+    json_t *args;
+    /* {host, host_uuid, run_dir, undo, volumes (mounted here), cluster_volumes} */
+    const json_t *context;
+    json_t *result; /* an object, empty at first */
+    struct target_error why;
+    json_int_t id;
+    struct rpc_client *client;
+    char activity[200];
+    uint64_t reported_ms;
+};
+
+/* A folder's lock with its guards. */
+struct backup_claim {
+    struct backup_lock *lock;
+    int guard_fds[BACKUP_GUARDS_MAX];
+};
+
+typedef int backup_handler(struct backup_job *job);
+
+/* run.c, restore.c, zone.c */
+backup_handler backup_run, backup_run_relayed, backup_restore, backup_restore_zone;
+/* points.c */
+backup_handler backup_list, backup_prune_all, backup_copy_all, backup_verify_all;
+
+/* Sets up the signals. */
+void backup_job_begin(void);
+/* Sends the answer; never BOT_EUNKNOWN, by which botellad recognizes a worker that has died. */
+void backup_job_end(struct backup_job *job, int error);
+bool backup_job_cancelled(void);
+/* Waits a moment.  Fails if the job is cancelled. */
+int backup_job_pause(struct backup_job *job, unsigned ms) BOT_CHECK_RESULT;
+
+/* Returns an argument, or NULL. */
+const char *backup_job_text(const struct backup_job *job, const char *key);
+bool backup_job_flag(const struct backup_job *job, const char *key);
+const char *backup_job_host(const struct backup_job *job);
+/* Returns the query of the arguments "guest", "session" and "at". */
+struct backup_query backup_job_query(const struct backup_job *job);
+/* Returns the volume with this label, UUID or mount point if it is mounted here, or NULL. */
+const json_t *backup_job_volume(const struct backup_job *job, const char *name);
+int64_t backup_wall_ms(void);
+
+/* Sends 'progress' (taken over). */
+void backup_job_progress(struct backup_job *job, json_t *progress);
+/* Names what is being done; the stores report their progress under this text. */
+void backup_job_activity(struct backup_job *job, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* Sets "ok" of 'report', and "error" and "error_number" from 'error' and job->why. */
+void backup_job_outcome(const struct backup_job *job, json_t *report, int error);
+/* Puts 'reports' (taken over) into the result as 'key', with the counts "ok" and "failed".  If any
+ * has failed, the result is incomplete: "2 of 5 'what': the first error". */
+void backup_job_summarize(struct backup_job *job, const char *key, json_t *reports,
+                          const char *what);
+
+/* Opens the target of the argument 'url_key' with the file of the argument 'credentials_key'. */
+int backup_job_store(struct backup_job *job, const char *url_key, const char *credentials_key,
+                     struct backup_store **ret_store) BOT_CHECK_RESULT;
+/* Locks 'folder'.  'volume' (may be NULL) is that of its guest.  Release also after an error. */
+int backup_job_claim(struct backup_job *job, struct backup_store *store, const char *folder,
+                     const char *purpose, const json_t *volume,
+                     struct backup_claim *ret_claim) BOT_CHECK_RESULT;
+void backup_job_release(struct backup_claim *claim);
+
+/* Calls botellad with 'args' (taken over).  'ret_result' may be NULL.  If the call is a task, its
+ * progress is passed on, and it is cancelled with the job. */
+int backup_job_call(struct backup_job *job, const char *call, json_t *args,
+                    json_t **ret_result) BOT_CHECK_RESULT;
+/* The same, repeated for a while if the guest is migrating or failing over. */
+int backup_job_insist(struct backup_job *job, const char *call, json_t *args,
+                      json_t **ret_result) BOT_CHECK_RESULT;
+/* Returns all guests of the cluster, as guest.list does. */
+int backup_job_guests(struct backup_job *job, json_t **ret_guests) BOT_CHECK_RESULT;
+
+/* Durably records 'calls' (taken over), [[CALL, ARGS]...], for botellad to make once 'volume' (a
+ * UUID) is mounted, should this process exit before backup_job_forget_undo(). */
+int backup_job_record_undo(struct backup_job *job, const char *volume,
+                           json_t *calls) BOT_CHECK_RESULT;
+void backup_job_forget_undo(struct backup_job *job);
+/* Leaves the record to botellad, and makes room for another. */
+void backup_job_defer_undo(struct backup_job *job);
+
+#endif

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella-backup: reads one call, carries it out, answers and exits; see job.h. */
+#include "backup/worker/job.h"
+
+#include "base/rpc_message.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static const struct {
+    const char *call;
+    backup_handler *handler;
+} handlers[] = {
+    { "backup.run", backup_run },         { "backup.guest", backup_run_relayed },
+    { "backup.list", backup_list },       { "backup.verify", backup_verify_all },
+    { "backup.prune", backup_prune_all }, { "backup.copy", backup_copy_all },
+    { "backup.restore", backup_restore }, { "zone.restore", backup_restore_zone },
+};
+
+static int
+read_call(struct rpc_message *ret_call)
+{
+    CLEANUP_FREE char *line = malloc(RPC_LINE_MAX);
+    const char *why;
+    size_t size = 0;
+    while (line && (!size || line[size - 1] != '\n')) {
+        ssize_t got = read(BACKUP_JOB_FD, line + size, RPC_LINE_MAX - size);
+        if (got <= 0)
+            return BOT_EPROTO;
+        size += (size_t)got;
+    }
+    return line ? rpc_message_parse(line, size - 1, ret_call, &why) : -ENOMEM;
+}
+
+int
+main(void)
+{
+    struct rpc_message call;
+    backup_job_begin();
+    if (read_call(&call)) {
+        fprintf(stderr, "botella-backup is started by botellad; use: botella backup --help\n");
+        return 2;
+    }
+    struct backup_job job = {
+        .args = call.body,
+        .context = json_object_get(call.body, "context"),
+        .result = json_object(),
+        .id = call.id,
+    };
+    int error = backup_fail(&job.why, -ENOSYS, "botella-backup does not know this call");
+    for (size_t i = 0; call.name && i < ARRAY_SIZE(handlers); i++)
+        if (strcmp(handlers[i].call, call.name) == 0)
+            error = handlers[i].handler(&job);
+    backup_job_end(&job, error);
+    rpc_message_clear(&call);
+    return 0;
+}

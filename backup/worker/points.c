@@ -1,0 +1,282 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* backup.list, .verify, .prune and .copy: each visits the folders that match the arguments. */
+#include "backup/worker/restore.h"
+
+#include "backup/upkeep.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <string.h>
+
+struct tour {
+    struct backup_job *job;
+    struct backup_query query;
+    struct backup_store *store, *destination;
+    struct backup_keep keep;
+    json_t *reports;
+    uint64_t bytes; /* read, freed or copied */
+};
+
+/* An error becomes a report of its own, and the tour continues. */
+typedef int visitor(struct tour *tour, const struct backup_folder *folder);
+
+static json_t *
+add_report(struct tour *tour, const struct backup_folder *folder, const char *id)
+{
+    json_t *report = json_pack("{s:s, s:s, s:s, s:s*}", "session", folder->session, "guest",
+                               folder->guest, "uuid", folder->uuid, "point", id);
+    json_array_append_new(tour->reports, report);
+    return report;
+}
+
+static int
+visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
+{
+    struct backup_job *job = tour->job;
+    struct backup_folders folders = { NULL, 0 };
+    tour->query = backup_job_query(job);
+    tour->reports = json_array();
+    int error = backup_job_store(job, "from", "credentials", &tour->store);
+    if (!error)
+        error = backup_folders(tour->store, &tour->query, &folders, &job->why);
+    for (size_t i = 0; !error && i < folders.count && !backup_job_cancelled(); i++) {
+        const struct backup_folder *folder = &folders.items[i];
+        if (tour->query.at && !folder->newest[0])
+            continue;
+        int failure = visit(tour, folder);
+        if (failure)
+            backup_job_outcome(job, add_report(tour, folder, NULL), failure);
+    }
+    if (!error && !may_be_empty && !backup_job_cancelled() && !json_array_size(tour->reports))
+        error = backup_fail(&job->why, -ENOENT, "%s has no matching restore point",
+                            target_name(tour->store->target));
+    free(folders.items);
+    backup_store_close(tour->store);
+    return error;
+}
+
+/* --- list and verify -------------------------------------------------------------------------- */
+
+static json_t *
+report_entry(struct tour *tour, const struct backup_folder *folder,
+             const struct backup_entry *entry)
+{
+    static const char *const copied[] = { "time_ms", "kind",   "consistency",
+                                          "zone",    "volume", "written_bytes" };
+    json_t *report = add_report(tour, folder, entry->id);
+    const struct backup_point *point = entry->point;
+    for (size_t i = 0; point && i < ARRAY_SIZE(copied); i++)
+        json_object_set(report, copied[i], json_object_get(point->manifest, copied[i]));
+    if (point)
+        json_object_update_new(report, json_pack("{s:I, s:b}", "size_bytes",
+                                                 (json_int_t)backup_point_size(point), "encrypted",
+                                                 point->encrypted));
+    bool ok = entry->state == BACKUP_OK;
+    json_object_set_new(report, "state", json_string(ok ? "ok" : "damaged"));
+    backup_job_outcome(tour->job, report,
+                       ok ? 0 : backup_fail(&tour->job->why, BOT_ECORRUPT, "%s", entry->why.text));
+    return report;
+}
+
+static bool
+is_selected(const struct tour *tour, const struct backup_entry *entry)
+{
+    return entry->state != BACKUP_INCOMPLETE && backup_id_matches(entry->id, tour->query.at);
+}
+
+static int
+list_folder(struct tour *tour, const struct backup_folder *folder)
+{
+    struct backup_survey survey;
+    int error = backup_survey(tour->store, folder->path, &survey, &tour->job->why);
+    for (size_t i = 0; !error && i < survey.count; i++)
+        if (is_selected(tour, &survey.entries[i]))
+            report_entry(tour, folder, &survey.entries[i]);
+    backup_survey_clear(&survey);
+    return error;
+}
+
+int
+backup_list(struct backup_job *job)
+{
+    struct tour tour = { job };
+    const json_t *report;
+    bool unreadable = false;
+    size_t i;
+    int error = visit_all(&tour, list_folder, true);
+    json_array_foreach(tour.reports, i, report)
+        unreadable |= !json_object_get(report, "point");
+    /* To list a damaged point is no failure. */
+    backup_job_summarize(job, "points", tour.reports, unreadable ? "entries have errors" : NULL);
+    return error;
+}
+
+static int
+boot_entry(struct tour *tour, const struct backup_folder *folder, const char *id, json_t *report)
+{
+    struct backup_point *point = NULL;
+    int error = backup_point_load(tour->store, folder->path, id, &point, &tour->job->why);
+    if (!error)
+        error = backup_try_boot(tour->job, tour->store, point, report);
+    backup_point_free(point);
+    return error;
+}
+
+static int
+verify_folder(struct tour *tour, const struct backup_folder *folder)
+{
+    struct backup_job *job = tour->job;
+    bool boots = backup_job_flag(job, "boot");
+    struct backup_survey survey;
+    int error = backup_survey(tour->store, folder->path, &survey, &job->why);
+    for (size_t i = 0; !error && i < survey.count; i++) {
+        struct backup_entry *entry = &survey.entries[i];
+        if (!is_selected(tour, entry) || (boots && strcmp(entry->id, folder->newest)))
+            continue;
+        backup_job_activity(job, "verifying %s %s", folder->guest, entry->id);
+        error = backup_verify(tour->store, &survey, entry, &tour->bytes, &job->why);
+        json_t *report = error ? NULL : report_entry(tour, folder, entry);
+        if (!error && boots && entry->state == BACKUP_OK)
+            backup_job_outcome(job, report, boot_entry(tour, folder, entry->id, report));
+    }
+    backup_survey_clear(&survey);
+    return error;
+}
+
+int
+backup_verify_all(struct backup_job *job)
+{
+    struct tour tour = { job };
+    if (!backup_job_flag(job, "boot") &&
+        (backup_job_text(job, "expect") || backup_job_text(job, "timeout") ||
+         backup_job_text(job, "volume")))
+        return backup_fail(&job->why, -EINVAL, "--expect, --timeout and --volume need --boot");
+    int error = visit_all(&tour, verify_folder, false);
+    json_object_set_new(job->result, "read_bytes", json_integer((json_int_t)tour.bytes));
+    backup_job_summarize(job, "points", tour.reports, "restore points failed verification");
+    return error;
+}
+
+/* --- prune ------------------------------------------------------------------------------------ */
+
+static int
+prune_folder(struct tour *tour, const struct backup_folder *folder)
+{
+    struct backup_job *job = tour->job;
+    struct backup_claim claim = { NULL, { -1, -1 } };
+    struct backup_pruning pruning = { .keep = tour->query.at ? NULL : &tour->keep,
+                                      .only = tour->query.at,
+                                      .removed = json_array() };
+    const json_t *volume = backup_job_volume(job, folder->volume);
+    backup_job_activity(job, "pruning %s", folder->guest);
+    int error = backup_job_flag(job, "dry_run")
+                    ? 0
+                    : backup_job_claim(job, tour->store, folder->path, "prune", volume, &claim);
+    pruning.lock = claim.lock;
+    if (!error)
+        error = backup_prune(tour->store, folder->path, &pruning, &job->why);
+    backup_job_release(&claim);
+    json_t *report = add_report(tour, folder, NULL);
+    json_object_update_new(report, json_pack("{s:o, s:I, s:I}", "removed", pruning.removed, "kept",
+                                             (json_int_t)pruning.kept, "freed_bytes",
+                                             (json_int_t)pruning.freed_bytes));
+    backup_job_outcome(job, report, error);
+    tour->bytes += pruning.freed_bytes;
+    return 0;
+}
+
+int
+backup_prune_all(struct backup_job *job)
+{
+    const char *keep = backup_job_text(job, "keep"), *at = backup_job_text(job, "at");
+    struct tour tour = { job };
+    if (!keep == !at)
+        return backup_fail(&job->why, -EINVAL, "use either --keep or --at");
+    if (at && !backup_is_id(at))
+        return backup_fail(&job->why, -EINVAL,
+                           "--at needs the whole name of a restore point; see botella backup ls");
+    int error = keep ? backup_keep_parse(keep, &tour.keep, job->why.text, sizeof job->why.text) : 0;
+    if (error)
+        return error;
+    error = visit_all(&tour, prune_folder, false);
+    json_object_update_new(job->result,
+                           json_pack("{s:b, s:I}", "dry_run", backup_job_flag(job, "dry_run"),
+                                     "freed_bytes", (json_int_t)tour.bytes));
+    backup_job_summarize(job, "guests", tour.reports, "guests were not pruned");
+    return error;
+}
+
+/* --- copy ------------------------------------------------------------------------------------- */
+
+static int
+copy_entries(struct tour *tour, const struct backup_folder *folder, struct backup_copying *copying)
+{
+    struct backup_job *job = tour->job;
+    struct backup_survey source;
+    int error = backup_survey(tour->store, folder->path, &source, &job->why);
+    for (size_t i = 0; !error && i < source.count; i++) {
+        const struct backup_entry *entry = &source.entries[i];
+        const struct backup_entry *there = backup_survey_entry(copying->survey, entry->id);
+        bool present = there && there->state == BACKUP_OK;
+        int failure = 0;
+        if (!is_selected(tour, entry))
+            continue;
+        copying->copied_bytes = 0;
+        if (!present) {
+            backup_job_activity(job, "copying %s %s", folder->guest, entry->id);
+            failure = backup_copy(copying, entry->id, &job->why);
+        }
+        tour->bytes += copying->copied_bytes;
+        if (failure && !backup_is_damage(failure)) {
+            error = failure;
+            break;
+        }
+        json_t *report = add_report(tour, folder, entry->id);
+        json_object_update_new(report, json_pack("{s:b, s:I}", "skipped", present, "copied_bytes",
+                                                 (json_int_t)copying->copied_bytes));
+        backup_job_outcome(job, report, failure);
+    }
+    backup_survey_clear(&source);
+    return error;
+}
+
+static int
+copy_folder(struct tour *tour, const struct backup_folder *folder)
+{
+    struct backup_job *job = tour->job;
+    struct backup_survey survey = { .count = 0 };
+    struct backup_claim claim;
+    char path[BACKUP_FOLDER_SIZE];
+    if (!folder->newest[0])
+        return 0;
+    int error = backup_folder_for(tour->destination, folder->session, folder->guest, folder->uuid,
+                                  path, &job->why);
+    if (error)
+        return error;
+    error = backup_job_claim(job, tour->destination, path, "copy", NULL, &claim);
+    struct backup_copying copying = { tour->store, tour->destination, folder->path, &survey,
+                                      claim.lock };
+    if (!error)
+        error = backup_survey(tour->destination, path, &survey, &job->why);
+    if (!error)
+        error = copy_entries(tour, folder, &copying);
+    backup_survey_clear(&survey);
+    backup_job_release(&claim);
+    return error;
+}
+
+int
+backup_copy_all(struct backup_job *job)
+{
+    struct tour tour = { job };
+    if (strcmp(json_text(job->args, "from"), json_text(job->args, "to")) == 0)
+        return backup_fail(&job->why, -EINVAL, "--from and --to are the same target");
+    int error = backup_job_store(job, "to", "to_credentials", &tour.destination);
+    if (error)
+        return error;
+    error = visit_all(&tour, copy_folder, false);
+    backup_store_close(tour.destination);
+    json_object_set_new(job->result, "copied_bytes", json_integer((json_int_t)tour.bytes));
+    backup_job_summarize(job, "points", tour.reports, "restore points were not copied");
+    return error;
+}

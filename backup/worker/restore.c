@@ -1,0 +1,382 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/worker/restore.h"
+
+#include "backup/reader.h"
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_clone.h"
+#include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/guest_stage.h"
+#include "hypervisor/host/disk_format.h"
+#include "zones/zone.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+struct restore {
+    struct backup_job *job;
+    const struct backup_restoration *how;
+    json_t *report;
+    const json_t *volume;
+    const char *name;
+    bool keep_identity, replaces;
+    char *text; /* guest.conf */
+    struct guest_conf conf;
+    struct guest_stage *stage;
+    char directory[GUEST_STAGE_PATH_SIZE];
+};
+
+/* --- where to --------------------------------------------------------------------------------- */
+
+const json_t *
+backup_restore_volume(struct backup_job *job, const struct backup_restoration *how, int *ret_error)
+{
+    const char *zone = json_text(how->point->manifest, "zone");
+    const char *label = json_text(how->point->manifest, "volume");
+    const json_t *volume = backup_job_volume(job, how->volume ? how->volume : label), *other;
+    struct zone_volume from = { "the backup" }, to;
+    size_t i, count = 0;
+    if (!how->volume && (!volume || strcmp(json_text(volume, "zone"), zone))) {
+        json_array_foreach(json_object_get(job->context, "volumes"), i, other)
+            if (strcmp(json_text(other, "zone"), zone) == 0 && !count++)
+                volume = other;
+        if (count != 1) {
+            *ret_error = backup_fail(&job->why, -ENODEV,
+                                     "volume %s of zone %s is not mounted on host %s: mount it, or "
+                                     "choose one of that zone with --volume",
+                                     label, zone, backup_job_host(job));
+            return NULL;
+        }
+    }
+    if (!volume) {
+        *ret_error = backup_fail(&job->why, -ENODEV, "volume %.64s is not mounted on host %s",
+                                 how->volume, backup_job_host(job));
+        return NULL;
+    }
+    text_copy(from.zone.name, zone);
+    text_copy(to.name, json_text(volume, "label"));
+    text_copy(to.zone.name, json_text(volume, "zone"));
+    *ret_error = zone_allows_copy(&from, &to, job->why.text, sizeof job->why.text);
+    return *ret_error ? NULL : volume;
+}
+
+static json_t *
+delete_args(const struct restore *restore, bool dry_run)
+{
+    return json_pack("{s:s, s:s, s:b, s:b}", "guest", restore->name, "volume",
+                     json_text(restore->volume, "uuid"), "all", true, "dry_run", dry_run);
+}
+
+static int
+check_replace(struct restore *restore, const json_t *guest)
+{
+    struct backup_job *job = restore->job;
+    const json_t *manifest = restore->how->point->manifest, *disk;
+    size_t i;
+    json_array_foreach(json_object_get(manifest, "left_out"), i, disk)
+        if (strcmp(json_text(disk, "why"), "raw LUN"))
+            return backup_fail(&job->why, BOT_EREFUSED,
+                               "--replace would delete %s, which is not in the backup; use --as",
+                               json_text(disk, "disk"));
+    restore->replaces = true;
+    restore->keep_identity |= !strcasecmp(json_text(guest, "uuid"), json_text(manifest, "uuid"));
+    return backup_job_call(job, "guest.delete", delete_args(restore, true), NULL);
+}
+
+static int
+check_guest(struct restore *restore, const json_t *guest)
+{
+    struct target_error *why = &restore->job->why;
+    const char *uuid = json_text(restore->how->point->manifest, "uuid");
+    bool same_name = strcmp(json_text(guest, "name"), restore->name) == 0;
+    bool same_volume = !strcmp(json_text(guest, "volume_uuid"), json_text(restore->volume, "uuid"));
+    if (same_name && same_volume && restore->how->replace)
+        return check_replace(restore, guest);
+    if (same_name && (same_volume || !restore->how->keep_identity))
+        return backup_fail(why, -EEXIST,
+                           "guest %s exists on volume %s: choose another name with --as%s",
+                           restore->name, json_text(guest, "volume_label"),
+                           same_volume ? ", or use --replace" : "");
+    if (restore->how->keep_identity && !strcasecmp(json_text(guest, "uuid"), uuid))
+        return backup_fail(why, -EEXIST, "guest %s on volume %s has the UUID %s already",
+                           json_text(guest, "name"), json_text(guest, "volume_label"), uuid);
+    return 0;
+}
+
+static int
+check_guests(struct restore *restore)
+{
+    json_t *guests = NULL, *guest;
+    size_t i;
+    int error = backup_job_guests(restore->job, &guests);
+    json_array_foreach(guests, i, guest)
+        if (!error)
+            error = check_guest(restore, guest);
+    json_decref(guests);
+    return error;
+}
+
+/* --- the definition --------------------------------------------------------------------------- */
+
+/* Removes the lines of the key 'key', or of all keys that begin with it if it ends in a dot. */
+static void
+drop_keys(char *text, const char *key)
+{
+    size_t length = strlen(key);
+    for (char *line = text; *line;) {
+        char *next = strchrnul(line, '\n');
+        const char *start = text_skip_blanks(line, next);
+        next += *next != '\0';
+        if (strncasecmp(start, key, length) == 0 &&
+            (key[length - 1] == '.' || *text_skip_blanks(start + length, next) == '='))
+            memmove(line, next, strlen(next) + 1);
+        else
+            line = next;
+    }
+}
+
+static void
+drop_foreign_disks(struct restore *restore)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &restore->conf.disks[n];
+        char key[16];
+        if (!disk->present || !(disk->lun[0] || disk->volume[0]))
+            continue;
+        snprintf(key, sizeof key, "disk.%u.", n);
+        drop_keys(restore->text, key);
+        json_array_append_new(json_object_get(restore->report, "warnings"),
+                              json_sprintf("disk.%u (%s) is not in the backup and was detached", n,
+                                           disk->lun[0] ? "a raw LUN" : "on another volume"));
+    }
+}
+
+static int
+parse_definition(struct restore *restore)
+{
+    char problems[800] = "";
+    struct guest_conf_text collected = { problems, sizeof problems, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    int error = guest_conf_parse(restore->text, strlen(restore->text), GUEST_CONF_NAME, &report,
+                                 &restore->conf);
+    return error ? backup_fail(&restore->job->why, error, "%s", problems) : 0;
+}
+
+static int
+isolate(struct restore *restore)
+{
+    static const char *const keys[] = { "nic.",      "passthrough", "qemu.args", "failover",
+                                        "failover.", "start",       "template",  "serial",
+                                        "tags",      "cpu.pin",     "boot.order" };
+    char *text;
+    /* The boot order stays unless it names the network. */
+    size_t count = ARRAY_SIZE(keys) - !strstr(restore->conf.boot_order, "network");
+    for (size_t i = 0; i < count; i++)
+        drop_keys(restore->text, keys[i]);
+    if (asprintf(&text, "%s\nfailover = off\nserial = yes\n", restore->text) < 0)
+        return backup_fail(&restore->job->why, -ENOMEM, "out of memory");
+    free(restore->text);
+    restore->text = text;
+    return 0;
+}
+
+static int
+adapt_definition(struct restore *restore)
+{
+    const struct backup_restoration *how = restore->how;
+    struct target_error *why = &restore->job->why;
+    uint8_t uuid[16];
+    char *text;
+    int error = backup_read_text(how->store, how->point, GUEST_CONF_NAME, GUEST_CONF_BYTES_MAX,
+                                 &restore->text, why);
+    if (!error)
+        error = parse_definition(restore);
+    if (!error && !restore->keep_identity)
+        drop_foreign_disks(restore);
+    if (!error && how->isolated)
+        error = isolate(restore);
+    if (error)
+        return error;
+    backup_fail(why, 0, "the name in " GUEST_CONF_NAME " cannot be changed");
+    if (!restore->keep_identity)
+        error = guest_clone_conf(restore->text, restore->name, GUEST_CONF_NAME, &text, uuid,
+                                 why->text, sizeof why->text);
+    else if (strcmp(restore->conf.name, restore->name))
+        error = guest_conf_edit(restore->text, "name", restore->name, GUEST_CONF_NAME, NULL, &text);
+    else
+        return 0;
+    if (error)
+        return error;
+    free(restore->text);
+    restore->text = text;
+    return parse_definition(restore);
+}
+
+/* --- the files -------------------------------------------------------------------------------- */
+
+static bool
+is_disk(const struct restore *restore, const char *name)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (restore->conf.disks[n].present && strcmp(restore->conf.disks[n].file, name) == 0)
+            return true;
+    return false;
+}
+
+/* Creates the file 'name' of 'entry', with the content of the point's 'file' unless that is -1. */
+static int
+create_file(struct restore *restore, const char *name, const json_t *entry, int file,
+            uint64_t *done)
+{
+    struct target_error *why = &restore->job->why;
+    json_int_t mode = json_integer_value(json_object_get(entry, "mode"));
+    char path[PATH_MAX];
+    if (!backup_is_file_name(name) || strcmp(name, "run.json") == 0)
+        return backup_fail(why, BOT_ECORRUPT, "the manifest names a file that a guest cannot have");
+    snprintf(path, sizeof path, "%s/%s", restore->directory, name);
+    CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                                (mode_t)(mode & 0666) | 0600);
+    if (fd < 0 || ftruncate(fd, json_number(entry, "size")))
+        return backup_fail(why, -errno, "cannot create %s: %s", name, bot_strerror(-errno));
+    int error = file < 0 ? 0
+                         : backup_extract(restore->how->store, restore->how->point, (unsigned)file,
+                                          fd, done, why);
+    if (error)
+        return error;
+    /* Whatever header the guest has written to its disk, it stays a raw image. */
+    error = json_is_true(json_object_get(entry, "raw")) ? disk_format_mark(path) : 0;
+    if (!error && fsync(fd))
+        error = -errno;
+    return error ? backup_fail(why, error, "cannot write %s: %s", name, bot_strerror(error)) : 0;
+}
+
+static int
+create_files(struct restore *restore)
+{
+    const struct backup_point *point = restore->how->point;
+    const json_t *disk;
+    uint64_t done = 0;
+    size_t i;
+    int error = 0;
+    for (unsigned n = 0; !error && n < point->file_count; n++) {
+        const struct backup_file *file = &point->files[n];
+        bool empty = restore->how->empty_disks && is_disk(restore, file->name);
+        if (strcmp(file->name, GUEST_CONF_NAME))
+            error = create_file(restore, file->name, file->entry, empty ? -1 : (int)n, &done);
+    }
+    json_array_foreach(json_object_get(point->manifest, "left_out"), i, disk) {
+        if (error || !rpc_args_text(disk, "file"))
+            continue;
+        error = create_file(restore, json_text(disk, "file"), disk, -1, &done);
+        json_array_append_new(json_object_get(restore->report, "warnings"),
+                              json_sprintf("%s is not in the backup and is empty",
+                                           json_text(disk, "disk")));
+    }
+    json_object_set_new(restore->report, "data_bytes", json_integer((json_int_t)done));
+    return error;
+}
+
+/* The old guest is deleted only when all data has been restored. */
+static int
+build(struct restore *restore)
+{
+    struct backup_job *job = restore->job;
+    char *why = job->why.text, final[GUEST_STAGE_PATH_SIZE], interim[BACKUP_NAME_SIZE];
+    const size_t size = sizeof job->why.text;
+    snprintf(interim, sizeof interim, "restore-%s", restore->conf.uuid);
+    int error = guest_stage_open(json_text(restore->volume, "mount_point"), &restore->stage, why,
+                                 size);
+    if (!error)
+        error = guest_stage_add(restore->stage, restore->replaces ? interim : restore->name,
+                                restore->directory, why, size);
+    if (!error)
+        error = create_files(restore);
+    if (!error)
+        error = backup_job_pause(job, 0);
+    if (!error && restore->replaces) {
+        error = backup_job_call(job, "guest.delete", delete_args(restore, false), NULL);
+        snprintf(final, sizeof final, "%s/%s", guest_stage_path(restore->stage), restore->name);
+        if (!error && rename(restore->directory, final))
+            error = backup_fail(&job->why, -errno, "%s: %s", final, bot_strerror(-errno));
+    }
+    if (!error)
+        error = guest_stage_publish(restore->stage, restore->name, restore->text, why, size);
+    guest_stage_close(restore->stage);
+    return error;
+}
+
+static int
+prepare(struct restore *restore)
+{
+    struct backup_job *job = restore->job;
+    const struct backup_restoration *how = restore->how;
+    if (text_check_name(restore->name))
+        return backup_fail(&job->why, -EINVAL,
+                           "a guest has a name of 1 to 63 letters, digits, dots, dashes and "
+                           "underscores, that begins with no dot or dash");
+    int error = backup_point_unlock(how->store, how->point, &job->why);
+    if (!error)
+        restore->volume = backup_restore_volume(job, how, &error);
+    if (!error)
+        error = check_guests(restore);
+    return error ? error : adapt_definition(restore);
+}
+
+int
+backup_restore_guest(struct backup_job *job, const struct backup_restoration *how, json_t *report)
+{
+    const json_t *manifest = how->point->manifest;
+    CLEANUP_FREE struct restore *restore = malloc(sizeof *restore);
+    uint64_t began_ms = clock_now_ms();
+    if (!restore)
+        return backup_fail(&job->why, -ENOMEM, "out of memory");
+    *restore = (struct restore){ job,
+                                 how,
+                                 report,
+                                 NULL,
+                                 how->name ? how->name : json_text(manifest, "guest"),
+                                 how->keep_identity };
+    json_object_update_new(report,
+                           json_pack("{s:s, s:s, s:s, s:I, s:[]}", "guest", restore->name, "point",
+                                     how->point->id, "session", json_text(manifest, "session"),
+                                     "time_ms", json_number(manifest, "time_ms"), "warnings"));
+    backup_job_activity(job, "restoring %s", json_text(manifest, "guest"));
+    int error = prepare(restore);
+    if (!error)
+        error = build(restore);
+    free(restore->text);
+    if (error)
+        return error;
+    json_object_update_new(report,
+                           json_pack("{s:s, s:s, s:s, s:b, s:I}", "uuid", restore->conf.uuid,
+                                     "volume", json_text(restore->volume, "label"), "volume_uuid",
+                                     json_text(restore->volume, "uuid"), "replaced",
+                                     restore->replaces, "duration_ms",
+                                     (json_int_t)(clock_now_ms() - began_ms)));
+    backup_job_progress(job, json_pack("{s:O}", "restored", report));
+    return 0;
+}
+
+int
+backup_restore(struct backup_job *job)
+{
+    const struct backup_query query = backup_job_query(job);
+    struct backup_restoration how = {
+        .name = backup_job_text(job, "as"),
+        .volume = backup_job_text(job, "volume"),
+        .keep_identity = backup_job_flag(job, "keep_identity"),
+        .replace = backup_job_flag(job, "replace"),
+    };
+    int error = backup_job_store(job, "from", "credentials", &how.store);
+    if (!error)
+        error = backup_find(how.store, &query, &how.point, &job->why);
+    if (!error)
+        error = backup_restore_guest(job, &how, job->result);
+    backup_point_free(how.point);
+    backup_store_close(how.store);
+    return error;
+}

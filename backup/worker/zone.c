@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * zone.restore: every guest of a zone from its newest restore point, with its UUID and MAC
+ * addresses.  Guests that exist are skipped, so it can be repeated after an interruption.
+ */
+#include "backup/worker/restore.h"
+
+#include "backup/reader.h"
+
+#include <errno.h>
+#include <string.h>
+
+struct recovery {
+    struct backup_job *job;
+    struct backup_store *store;
+    struct backup_folders folders;
+    json_t *guests; /* of the cluster, at the start */
+};
+
+/* The same guest in another session, or one that has taken its name after a restore. */
+static bool
+is_same_guest(const struct backup_folder *a, const struct backup_folder *b)
+{
+    return strcmp(a->uuid, b->uuid) == 0 ||
+           (!strcmp(a->guest, b->guest) && !strcmp(a->zone, b->zone) &&
+            !strcmp(a->volume, b->volume));
+}
+
+static bool
+is_superseded(const struct backup_folders *folders, const struct backup_folder *folder)
+{
+    for (const struct backup_folder *other = folders->items;
+         other < folders->items + folders->count; other++) {
+        if (other == folder || !other->newest[0] || !is_same_guest(other, folder))
+            continue;
+        if (backup_folder_is_newer(other, folder) ||
+            (other < folder && !backup_folder_is_newer(folder, other)))
+            return true;
+    }
+    return false;
+}
+
+static bool
+exists(const struct recovery *recovery, const struct backup_folder *folder)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(recovery->guests, i, guest)
+        if (strcasecmp(json_text(guest, "uuid"), folder->uuid) == 0)
+            return true;
+    return false;
+}
+
+static int
+recover(struct recovery *recovery, const struct backup_folder *folder, json_t *report)
+{
+    struct backup_job *job = recovery->job;
+    struct backup_restoration how = { .store = recovery->store,
+                                      .volume = backup_job_text(job, "volume"),
+                                      .keep_identity = true };
+    if (exists(recovery, folder)) {
+        json_object_set_new(report, "skipped", json_true());
+        return 0;
+    }
+    int error = backup_point_load(how.store, folder->path, folder->newest, &how.point, &job->why);
+    if (error)
+        return error;
+    const json_t *manifest = how.point->manifest;
+    json_object_update_new(report, json_pack("{s:I, s:s, s:I, s:I}", "time_ms",
+                                             json_number(manifest, "time_ms"), "original_volume",
+                                             json_text(manifest, "volume"), "original_volume_bytes",
+                                             json_number(manifest, "volume_bytes"), "data_bytes",
+                                             (json_int_t)backup_point_data_bytes(how.point)));
+    if (backup_job_flag(job, "dry_run")) {
+        int unplaced;
+        json_object_set(report, "volume",
+                        json_object_get(backup_restore_volume(job, &how, &unplaced), "label"));
+    } else {
+        error = backup_restore_guest(job, &how, report);
+    }
+    backup_point_free(how.point);
+    return error;
+}
+
+static int
+recover_all(struct recovery *recovery, const char *zone)
+{
+    struct backup_job *job = recovery->job;
+    json_t *reports = json_array();
+    for (size_t i = 0; i < recovery->folders.count && !backup_job_cancelled(); i++) {
+        const struct backup_folder *folder = &recovery->folders.items[i];
+        /* Without a readable manifest the zone is not known: that guest is reported as failed. */
+        if (!folder->newest[0] || (folder->zone[0] && strcmp(folder->zone, zone)) ||
+            is_superseded(&recovery->folders, folder))
+            continue;
+        json_t *report = json_pack("{s:s, s:s, s:s, s:s}", "guest", folder->guest, "uuid",
+                                   folder->uuid, "session", folder->session, "point",
+                                   folder->newest);
+        backup_job_outcome(job, report, recover(recovery, folder, report));
+        json_array_append_new(reports, report);
+    }
+    bool none = json_array_size(reports) == 0;
+    backup_job_summarize(job, "guests", reports, "guests were not restored");
+    if (none && !backup_job_cancelled())
+        return backup_fail(&job->why, -ENOENT,
+                           "%s has no restore point of zone %.64s; see botella backup ls",
+                           target_name(recovery->store->target), zone);
+    return 0;
+}
+
+int
+backup_restore_zone(struct backup_job *job)
+{
+    const struct backup_query query = backup_job_query(job);
+    const char *zone = json_text(job->args, "zone");
+    struct recovery recovery = { job };
+    json_object_update_new(job->result, json_pack("{s:s, s:b}", "zone", zone, "dry_run",
+                                                  backup_job_flag(job, "dry_run")));
+    int error = backup_job_store(job, "from", "credentials", &recovery.store);
+    if (!error)
+        error = backup_folders(recovery.store, &query, &recovery.folders, &job->why);
+    if (!error)
+        error = backup_job_guests(job, &recovery.guests);
+    if (!error)
+        error = recover_all(&recovery, zone);
+    json_decref(recovery.guests);
+    free(recovery.folders.items);
+    backup_store_close(recovery.store);
+    return error;
+}

@@ -1,0 +1,558 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/writer.h"
+
+#include "backup/pool.h"
+#include "backup/reader.h"
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define KDF_ITERATIONS 600000
+#define FRAME_BLOCKS (BACKUP_DATA_FRAME_MAX / BACKUP_BLOCK_BYTES)
+/* A pack of which less than 1/7 is in use is retired.  Over time, that reads 1/6 more than what has
+ * changed, at most. */
+#define SPARSE_PACK 7
+/* Reads fail for a moment while the guest's host changes its snapshots, or is being recovered. */
+#define READ_RETRY_MS 60000
+#define READ_PAUSE_MS 100
+
+struct writer {
+    struct backup_store *store;
+    const struct backup_plan *plan;
+    struct backup_point point; /* the parent's packs, then the new ones; the last is in 'pack' */
+    bool *retired;             /* of the parent's packs */
+    uint8_t *wanted[BACKUP_FILES_MAX]; /* blocks that have changed and are mapped */
+    uint64_t read, total, written;
+    struct backup_pool *pool;
+    struct backup_codec *codec;
+    uint32_t pack_limit, packs_begun;
+    bool pack_open;
+
+    /* The page in progress; constant while the pool has items. */
+    const struct backup_source *source;
+    uint64_t size, page_offset;
+
+    struct backup_page page;
+    bool to_read[BACKUP_PAGE_BLOCKS];
+    char text[BACKUP_FRAME_MAX];
+    uint8_t stored[BACKUP_STORED_MAX(BACKUP_FRAME_MAX)];
+    uint8_t pack[BACKUP_PACK_MAX];
+};
+
+static uint64_t
+blocks_in(uint64_t bytes)
+{
+    return (bytes + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
+}
+
+static bool
+has_bit(const uint8_t *bitmap, uint64_t block)
+{
+    return bitmap[block / 8] >> block % 8 & 1;
+}
+
+uint8_t *
+backup_bitmap_new(uint64_t size)
+{
+    /* Whole pages, so that one can be tested for zeros. */
+    return calloc(size / BACKUP_PAGE_BYTES + 1, BACKUP_PAGE_BLOCKS / 8);
+}
+
+void
+backup_bitmap_add(uint8_t *bitmap, uint64_t size, uint64_t offset, uint64_t length)
+{
+    if (offset >= size || !length)
+        return;
+    uint64_t end = blocks_in(offset + MIN_OF(length, size - offset));
+    for (uint64_t block = offset / BACKUP_BLOCK_BYTES; block < end; block++)
+        bitmap[block / 8] |= (uint8_t)(1U << block % 8);
+}
+
+static uint64_t
+size_of(const struct backup_source *source)
+{
+    return (uint64_t)json_number(source->entry, "size");
+}
+
+/* --- packs ------------------------------------------------------------------------------------ */
+
+static int
+flush_pack(struct writer *writer, struct target_error *why)
+{
+    const char *folder = writer->plan->survey->folder;
+    if (!writer->pack_open)
+        return 0;
+    struct backup_pack *pack = &writer->point.packs[writer->point.pack_count - 1];
+    writer->pack_open = false;
+    writer->written += pack->size;
+    backup_hash(writer->pack, pack->size, pack->hash);
+    int error = 0;
+    if (writer->packs_begun == 1)
+        error = target_mkdir(writer->store->target,
+                             backup_path("%s/data/%s", folder, writer->plan->id).text, why);
+    if (error)
+        return error;
+    return backup_store_put(writer->store,
+                            backup_pack_path(folder, pack->name, BACKUP_PACK_SUFFIX).text,
+                            writer->pack, pack->size, why);
+}
+
+/* Appends a frame to the open pack, and sets its place. */
+static int
+append(struct writer *writer, const uint8_t *stored, struct backup_frame *frame,
+       struct target_error *why)
+{
+    struct backup_point *point = &writer->point;
+    if (writer->pack_open &&
+        point->packs[point->pack_count - 1].size + frame->stored > writer->pack_limit) {
+        int error = flush_pack(writer, why);
+        if (error)
+            return error;
+    }
+    if (!writer->pack_open) {
+        struct backup_pack *packs = reallocarray(point->packs, point->pack_count + 1,
+                                                 sizeof *packs);
+        if (!packs)
+            return backup_fail(why, -ENOMEM, "out of memory");
+        point->packs = packs;
+        packs += point->pack_count++;
+        *packs = (struct backup_pack){ .size = 0 };
+        snprintf(packs->name, sizeof packs->name, "%.25s/%08u", writer->plan->id,
+                 ++writer->packs_begun % 100000000);
+        writer->pack_open = true;
+    }
+    frame->pack = (uint32_t)point->pack_count - 1;
+    frame->at = point->packs[frame->pack].size;
+    memcpy(writer->pack + frame->at, stored, frame->stored);
+    point->packs[frame->pack].size += frame->stored;
+    return 0;
+}
+
+/* --- reading the source ----------------------------------------------------------------------- */
+
+/* Waits if a call that has failed with 'error' should be repeated.  '*until_ms' starts at 0. */
+static bool
+try_again(const struct writer *writer, int error, uint64_t *until_ms)
+{
+    if (!*until_ms)
+        *until_ms = clock_now_ms() + READ_RETRY_MS;
+    bool may_pass = error == EIO || error == EAGAIN || error == EINTR || error == EBUSY ||
+                    error == ETIMEDOUT;
+    if (!may_pass || clock_now_ms() >= *until_ms || backup_store_cancelled(writer->store))
+        return false;
+    clock_sleep_ms(READ_PAUSE_MS);
+    return true;
+}
+
+static int
+source_failed(const struct backup_source *source, int error, struct target_error *why)
+{
+    bool gone = error == -ENOENT || error == -ESTALE;
+    return backup_fail(why, gone ? -ESTALE : error, "cannot read %s from the snapshot: %s",
+                       json_text(source->entry, "name"),
+                       gone ? "the file or the snapshot was deleted" : bot_strerror(error));
+}
+
+/* Returns the position, 'size' if there is no more data, or a negative error. */
+static int64_t
+seek(const struct writer *writer, int fd, uint64_t offset, int whence, uint64_t size)
+{
+    uint64_t until_ms = 0;
+    for (;;) {
+        off_t found = lseek(fd, (off_t)offset, whence);
+        int error = errno;
+        if (found >= 0 || error == ENXIO)
+            return found >= 0 ? found : (int64_t)size;
+        if (!try_again(writer, error, &until_ms))
+            return -error;
+    }
+}
+
+/* Finds the blocks of file 'index' that are mapped, and are among 'changed' unless that is NULL. */
+static int
+find_wanted(struct writer *writer, unsigned index, const uint8_t *changed, struct target_error *why)
+{
+    const struct backup_source *source = &writer->plan->sources[index];
+    uint64_t size = size_of(source), blocks = blocks_in(size), mapped_until = 0;
+    if (!(writer->wanted[index] = backup_bitmap_new(size)))
+        return backup_fail(why, -ENOMEM, "out of memory");
+    for (uint64_t block = 0; block < blocks; block++) {
+        if (changed && !has_bit(changed, block))
+            continue;
+        if (block >= mapped_until) {
+            int64_t data = seek(writer, source->fd, block * BACKUP_BLOCK_BYTES, SEEK_DATA, size);
+            if (data >= (int64_t)size)
+                break;
+            int64_t hole = data < 0 ? data : seek(writer, source->fd, data, SEEK_HOLE, size);
+            if (hole < 0)
+                return source_failed(source, (int)hole, why);
+            mapped_until = blocks_in((uint64_t)MAX_OF(hole, data + 1));
+            block = (uint64_t)data / BACKUP_BLOCK_BYTES;
+        }
+        if (changed && !has_bit(changed, block))
+            continue;
+        backup_bitmap_add(writer->wanted[index], size, block * BACKUP_BLOCK_BYTES, 1);
+        writer->total += MIN_OF(size - block * BACKUP_BLOCK_BYTES, (uint64_t)BACKUP_BLOCK_BYTES);
+    }
+    return 0;
+}
+
+/* Leaves frame.stored at 0 for zeros. */
+static int
+work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *raw)
+{
+    const struct writer *writer = arg;
+    uint64_t offset = writer->page_offset + (uint64_t)item->first * BACKUP_BLOCK_BYTES;
+    uint64_t until_ms = 0;
+    for (size_t done = 0; done < item->frame.raw;) {
+        ssize_t got = pread(writer->source->fd, raw + done, item->frame.raw - done,
+                            (off_t)(offset + done));
+        int error = got ? errno : ENODATA;
+        if (got > 0)
+            done += (size_t)got;
+        else if (!try_again(writer, error, &until_ms))
+            return -error;
+    }
+    if (backup_is_zero(raw, item->frame.raw))
+        return 0;
+    return backup_frame_encode(codec, raw, item->stored, &item->frame);
+}
+
+static int
+step(struct writer *writer, struct target_error *why)
+{
+    int error = backup_store_step(writer->store, writer->read, MAX_OF(writer->total, writer->read),
+                                  why);
+    return error ? error : backup_lock_renew(writer->plan->lock, false, why);
+}
+
+static int
+finish(void *arg, const struct backup_item *item, struct target_error *why)
+{
+    struct writer *writer = arg;
+    struct backup_frame frame = item->frame;
+    int error = step(writer, why);
+    if (!error && item->error)
+        error = source_failed(writer->source, item->error, why);
+    writer->read += frame.raw;
+    if (error || !frame.stored)
+        return error;
+    error = append(writer, item->stored, &frame, why);
+    if (error)
+        return error;
+    writer->point.packs[frame.pack].raw += frame.raw;
+    for (unsigned i = 0; i < item->count; i++)
+        writer->page.blocks[item->first + i] = (struct backup_block){ frame,
+                                                                      i * BACKUP_BLOCK_BYTES };
+    return 0;
+}
+
+static int
+read_blocks(struct writer *writer, struct target_error *why)
+{
+    for (unsigned first = 0, next; first < BACKUP_PAGE_BLOCKS; first = next) {
+        struct backup_item *item;
+        next = first + 1;
+        if (!writer->to_read[first])
+            continue;
+        while (next < BACKUP_PAGE_BLOCKS && next - first < FRAME_BLOCKS && writer->to_read[next])
+            next++;
+        int error = backup_pool_next(writer->pool, &item, why);
+        if (error)
+            return error;
+        uint64_t left = writer->size - writer->page_offset - (uint64_t)first * BACKUP_BLOCK_BYTES;
+        *item =
+            (struct backup_item){ .stored = item->stored, .first = first, .count = next - first };
+        item->frame.raw = (uint32_t)MIN_OF(left, (uint64_t)item->count * BACKUP_BLOCK_BYTES);
+        backup_pool_submit(writer->pool);
+    }
+    return backup_pool_drain(writer->pool, why);
+}
+
+/* --- pages ------------------------------------------------------------------------------------ */
+
+/* Decides for each block of the page whether it is inherited from 'old', read, or zeros. */
+static void
+plan_page(struct writer *writer, const struct backup_page *old, const uint8_t *wanted)
+{
+    uint64_t first = writer->page_offset / BACKUP_BLOCK_BYTES, blocks = blocks_in(writer->size);
+    memset(&writer->page, 0, sizeof writer->page);
+    for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
+        uint64_t block = first + i;
+        writer->to_read[i] = has_bit(wanted, block);
+        if (!old || !old->blocks[i].frame.raw || block >= blocks ||
+            has_bit(writer->source->changed, block))
+            continue;
+        bool cut = block * BACKUP_BLOCK_BYTES + backup_block_length(&old->blocks[i]) > writer->size;
+        if (cut || writer->retired[old->blocks[i].frame.pack])
+            writer->to_read[i] = true;
+        else
+            writer->page.blocks[i] = old->blocks[i];
+    }
+}
+
+/* For a page whose earlier version cannot be read. */
+static void
+plan_whole_page(struct writer *writer)
+{
+    memset(&writer->page, 0, sizeof writer->page);
+    for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++)
+        writer->to_read[i] = writer->page_offset + (uint64_t)i * BACKUP_BLOCK_BYTES < writer->size;
+}
+
+static int
+store_page(struct writer *writer, unsigned file, struct target_error *why)
+{
+    struct backup_point *point = &writer->point;
+    struct backup_page_ref ref = { file, (uint32_t)(writer->page_offset / BACKUP_PAGE_BYTES) };
+    ref.frame.raw = (uint32_t)backup_page_format(point, ref.number, &writer->page, writer->text);
+    if (!ref.frame.raw)
+        return 0;
+    for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
+        const struct backup_block *block = &writer->page.blocks[i];
+        if (block->frame.raw)
+            point->packs[block->frame.pack].live += backup_block_length(block);
+    }
+    void *pages = reallocarray(point->pages, point->page_count + 1, sizeof ref);
+    if (pages)
+        point->pages = pages;
+    if (!pages || backup_frame_encode(writer->codec, writer->text, writer->stored, &ref.frame))
+        return backup_fail(why, -ENOMEM, "out of memory");
+    int error = append(writer, writer->stored, &ref.frame, why);
+    point->pages[point->page_count++] = ref;
+    return error;
+}
+
+static int
+write_page(struct writer *writer, unsigned file, struct backup_reader *base,
+           struct target_error *why)
+{
+    const uint8_t *wanted = writer->wanted[file];
+    const struct backup_page *old = NULL;
+    uint64_t number = writer->page_offset / BACKUP_PAGE_BYTES;
+    int error = base ? backup_reader_page(base, number, &old, why) : 0;
+    if (error && !backup_is_damage(error))
+        return error;
+    if (error)
+        plan_whole_page(writer);
+    else if (old ||
+             !backup_is_zero(wanted + number * BACKUP_PAGE_BLOCKS / 8, BACKUP_PAGE_BLOCKS / 8))
+        plan_page(writer, old, wanted);
+    else
+        return 0;
+    error = step(writer, why);
+    if (!error)
+        error = read_blocks(writer, why);
+    return error ? error : store_page(writer, file, why);
+}
+
+/* Returns the parent's file that 'source' is described against, or -1. */
+static int
+base_of(const struct writer *writer, const struct backup_source *source)
+{
+    if (!writer->plan->parent || !source->changed)
+        return -1;
+    return backup_point_file(writer->plan->parent, json_text(source->entry, "name"));
+}
+
+static int
+write_file(struct writer *writer, unsigned file, struct target_error *why)
+{
+    struct backup_reader *base = NULL;
+    int error = 0;
+    writer->source = &writer->plan->sources[file];
+    writer->size = size_of(writer->source);
+    int old = base_of(writer, writer->source);
+    if (old >= 0)
+        error = backup_reader_open(writer->store, writer->plan->parent, (unsigned)old, &base, why);
+    for (uint64_t offset = 0; !error && offset < writer->size; offset += BACKUP_PAGE_BYTES) {
+        writer->page_offset = offset;
+        error = write_page(writer, file, base, why);
+    }
+    backup_reader_close(base);
+    return error;
+}
+
+/* --- the point -------------------------------------------------------------------------------- */
+
+static struct backup_point *
+newest_point(const struct backup_survey *survey)
+{
+    for (size_t i = survey->count; i-- > 0;)
+        if (survey->entries[i].point)
+            return survey->entries[i].point;
+    return NULL;
+}
+
+int
+backup_check_key(struct backup_store *store, const struct backup_survey *survey,
+                 struct target_error *why)
+{
+    struct backup_point *newest = newest_point(survey);
+    int error = newest ? backup_point_unlock(store, newest, why) : 0;
+    if (error)
+        backup_fail(why, error, "%s; to change the encryption, use another --session", why->text);
+    return error;
+}
+
+/* Points that share packs must share the key, so the salt is inherited. */
+static void
+choose_key(struct writer *writer)
+{
+    const struct backup_plan *plan = writer->plan;
+    const struct backup_point *model = plan->parent ? plan->parent : newest_point(plan->survey);
+    struct backup_key *key = &writer->point.key;
+    writer->point.encrypted = true;
+    if (model && model->encrypted) {
+        *key = model->key;
+    } else if (writer->store->key.iterations) {
+        *key = writer->store->key;
+    } else {
+        backup_random(key->salt, sizeof key->salt);
+        key->iterations = KDF_ITERATIONS;
+    }
+    backup_store_derive(writer->store, key);
+}
+
+static bool
+inherit_packs(struct writer *writer)
+{
+    const struct backup_point *parent = writer->plan->parent;
+    size_t count = parent ? parent->pack_count : 0;
+    writer->point.packs = calloc(count + 1, sizeof *writer->point.packs);
+    writer->retired = calloc(count + 1, sizeof *writer->retired);
+    if (!writer->point.packs || !writer->retired)
+        return false;
+    for (size_t i = 0; i < count; i++) {
+        const struct backup_pack *pack = &parent->packs[i];
+        writer->retired[i] = backup_survey_fault(writer->plan->survey, pack) ||
+                             pack->live * SPARSE_PACK < pack->raw;
+        writer->total += writer->retired[i] ? pack->live : 0;
+        writer->point.packs[i] = *pack;
+        writer->point.packs[i].live = 0;
+    }
+    writer->point.pack_count = count;
+    return true;
+}
+
+static int
+prepare(struct writer *writer, struct target_error *why)
+{
+    static const struct backup_pool_ops ops = { work, finish };
+    const struct backup_plan *plan = writer->plan;
+    uint64_t bwlimit = writer->store->config.bwlimit;
+    int error = plan->parent ? backup_point_unlock(writer->store, plan->parent, why) : 0;
+    if (error)
+        return error;
+    if (writer->store->passphrase)
+        choose_key(writer);
+    /* A pack is sent at full speed, so a limit makes them smaller: about a second's worth. */
+    bwlimit = MAX_OF(bwlimit ? bwlimit : UINT64_MAX, (uint64_t)2 * BACKUP_DATA_FRAME_MAX);
+    writer->pack_limit = (uint32_t)MIN_OF(bwlimit, (uint64_t)BACKUP_PACK_MAX);
+    const struct backup_key *key = writer->point.encrypted ? &writer->point.key : NULL;
+    writer->codec = backup_codec_new(key);
+    writer->pool = backup_pool_new(&ops, writer, key);
+    if (!writer->codec || !writer->pool || !inherit_packs(writer))
+        return backup_fail(why, -ENOMEM, "out of memory");
+    for (unsigned i = 0; !error && i < plan->source_count; i++) {
+        const struct backup_source *source = &plan->sources[i];
+        error = find_wanted(writer, i, base_of(writer, source) < 0 ? NULL : source->changed, why);
+    }
+    return error;
+}
+
+static json_t *
+hash_of(const char *text)
+{
+    uint8_t hash[BACKUP_HASH_BYTES];
+    char hex[BACKUP_HASH_TEXT_SIZE];
+    backup_hash(text, strlen(text), hash);
+    text_hex(hash, sizeof hash, hex);
+    return json_string(hex);
+}
+
+/* Returns the text of the manifest, or NULL. */
+static char *
+complete_manifest(const struct writer *writer, const char *catalog)
+{
+    const struct backup_plan *plan = writer->plan;
+    const struct backup_key *key = writer->point.encrypted ? &writer->point.key : NULL;
+    char salt[2 * BACKUP_SALT_BYTES + 1];
+    json_t *files = json_array(), *encryption = json_null();
+    for (unsigned i = 0; i < plan->source_count; i++)
+        json_array_append(files, plan->sources[i].entry);
+    if (key) {
+        text_hex(key->salt, sizeof key->salt, salt);
+        encryption = json_pack("{s:s, s:s, s:I, s:s}", "cipher", "aes-256-ctr", "kdf",
+                               "pbkdf2-sha256", "iterations", (json_int_t)key->iterations, "salt",
+                               salt);
+    }
+    json_t *members = json_pack("{s:s, s:i, s:s, s:s, s:I, s:I, s:o, s:o, s:o, s:o}", "format",
+                                "botella-backup", "version", BACKUP_VERSION, "point", plan->id,
+                                "kind", plan->parent ? "incremental" : "full", "read_bytes",
+                                (json_int_t)writer->read, "written_bytes",
+                                (json_int_t)writer->written, "encryption", encryption,
+                                "catalog_sha256", hash_of(catalog), "script_sha256",
+                                hash_of(backup_script), "files", files);
+    bool good = json_array_size(json_object_get(members, "files")) == plan->source_count &&
+                json_object_update(plan->manifest, members) == 0;
+    json_decref(members);
+    return good ? backup_manifest_format(plan->manifest, key) : NULL;
+}
+
+static int
+commit(struct writer *writer, struct target_error *why)
+{
+    struct backup_point *check = NULL;
+    size_t size = 0;
+    CLEANUP_FREE char *catalog = backup_catalog_format(&writer->point, &size);
+    CLEANUP_FREE char *manifest = catalog ? complete_manifest(writer, catalog) : NULL;
+    if (!manifest)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    /* Never report a point that could not be read back. */
+    int error = backup_manifest_parse(manifest, strlen(manifest), &check);
+    if (!error)
+        error = size > BACKUP_CATALOG_MAX ? -EFBIG : backup_catalog_parse(check, catalog, size);
+    backup_point_free(check);
+    if (error)
+        return backup_fail(why, error, "the guest does not fit the backup format: %s",
+                           bot_strerror(error));
+    error = backup_lock_renew(writer->plan->lock, true, why);
+    if (error)
+        return error;
+    return backup_point_commit(writer->store, writer->plan->survey->folder, writer->plan->id,
+                               catalog, backup_script, manifest, why);
+}
+
+int
+backup_write(struct backup_store *store, const struct backup_plan *plan, struct target_error *why)
+{
+    if (plan->source_count > BACKUP_FILES_MAX)
+        return backup_fail(why, -E2BIG, "more than %d files", BACKUP_FILES_MAX);
+    CLEANUP_FREE struct writer *writer = calloc(1, sizeof *writer);
+    if (!writer)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    writer->store = store;
+    writer->plan = plan;
+    int error = prepare(writer, why);
+    for (unsigned i = 0; !error && i < plan->source_count; i++)
+        error = write_file(writer, i, why);
+    backup_pool_free(writer->pool);
+    if (!error)
+        error = flush_pack(writer, why);
+    if (!error)
+        error = commit(writer, why);
+    for (unsigned i = 0; i < plan->source_count; i++)
+        free(writer->wanted[i]);
+    backup_codec_free(writer->codec);
+    free(writer->point.packs);
+    free(writer->point.pages);
+    free(writer->retired);
+    explicit_bzero(&writer->point.key, sizeof writer->point.key);
+    return error;
+}

@@ -1,0 +1,490 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Seeded sequences of writes, discards, resizes, backups, prunes and copies, of which many crash:
+ * every restore point that is visible reads back byte for byte, and no kept one is lost.
+ * BOTELLA_SEEDS=N runs more of them.
+ */
+#include "tests/test.h"
+
+#include "backup/find.h"
+#include "backup/reader.h"
+#include "backup/upkeep.h"
+#include "backup/writer.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "tests/backup/memory-target.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#define UUID "00000000-0000-4000-8000-000000000001"
+#define FOLDER "night/web." UUID
+#define STEPS 120
+#define POINTS_MAX STEPS
+/* The disk is written only in a window across the end of its first page. */
+#define WINDOW (3U << 19)
+#define WINDOW_AT (BACKUP_PAGE_BYTES - WINDOW / 4)
+#define SIZE_MAX_BYTES (WINDOW_AT + WINDOW)
+
+struct state {
+    char id[BACKUP_ID_SIZE];
+    uint64_t size;
+    uint8_t data[WINDOW];
+    uint8_t changed[WINDOW / BACKUP_BLOCK_BYTES]; /* since then */
+    bool kept;                                    /* it must exist */
+};
+
+static struct {
+    uint64_t random;
+    int fd;
+    struct state now, *points[POINTS_MAX];
+    unsigned count;
+    struct backup_store *store, *copy;
+    struct target_error why;
+    uint64_t read_bytes; /* by the last backup */
+} world;
+
+#define assert_ok(call)                                \
+    do {                                               \
+        if (call)                                      \
+            fail_msg("%s: %s", #call, world.why.text); \
+    } while (0)
+
+static unsigned
+below(unsigned limit)
+{
+    world.random = world.random * 6364136223846793005ULL + 1442695040888963407ULL;
+    return (unsigned)(world.random >> 33) % limit;
+}
+
+static struct backup_store *
+open_store(const char *url, bool encrypted)
+{
+    struct backup_store *store = NULL;
+    assert_ok(backup_store_open(&(struct backup_store_config){ url }, &store, &world.why));
+    if (store && encrypted) {
+        store->passphrase = strdup("correct horse battery");
+        store->key.iterations = 2; /* inherited by the first point; the default is slow */
+        backup_key_derive(&store->key, store->passphrase);
+    }
+    return store;
+}
+
+static void
+begin(unsigned seed, bool encrypted)
+{
+    memset(&world, 0, sizeof world);
+    world.random = seed;
+    world.fd = memfd_create("disk", 0);
+    world.now.size = SIZE_MAX_BYTES;
+    assert_int_equal(ftruncate(world.fd, (off_t)world.now.size), 0);
+    world.store = open_store("a", encrypted);
+    world.copy = open_store("b", encrypted);
+}
+
+static void
+end(void)
+{
+    while (world.count)
+        free(world.points[--world.count]);
+    backup_store_close(world.store);
+    backup_store_close(world.copy);
+    close(world.fd);
+    memory_clear();
+}
+
+/* --- the guest -------------------------------------------------------------------------------- */
+
+static void
+note_change(unsigned at, unsigned length)
+{
+    for (unsigned i = 0; length && i < world.count; i++)
+        for (unsigned block = at / BACKUP_BLOCK_BYTES; block * BACKUP_BLOCK_BYTES < at + length;
+             block++)
+            world.points[i]->changed[block] = true;
+}
+
+enum change { WRITE, WRITE_ZEROS, DISCARD };
+
+static void
+change(enum change how, unsigned at, unsigned length)
+{
+    uint8_t *data = world.now.data + at;
+    if (WINDOW_AT + at + length > world.now.size)
+        return;
+    memset(data, how == WRITE ? (int)below(256) : 0, length);
+    for (unsigned i = 0; how == WRITE && i < length; i += 509)
+        data[i] = (uint8_t)below(256);
+    if (how == DISCARD)
+        assert_int_equal(fallocate(world.fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                   (off_t)(WINDOW_AT + at), length),
+                         0);
+    else
+        assert_int_equal(pwrite(world.fd, data, length, (off_t)(WINDOW_AT + at)), length);
+    note_change(at, length);
+}
+
+static void
+resize(unsigned length)
+{
+    unsigned old = (unsigned)(world.now.size - WINDOW_AT);
+    world.now.size = WINDOW_AT + length;
+    assert_int_equal(ftruncate(world.fd, (off_t)world.now.size), 0);
+    memset(world.now.data + length, 0, WINDOW - length);
+    if (length < old)
+        note_change(length, old - length);
+}
+
+/* --- the operations --------------------------------------------------------------------------- */
+
+static struct state *
+state_of(const char *id)
+{
+    for (unsigned i = 0; i < world.count; i++)
+        if (strcmp(world.points[i]->id, id) == 0)
+            return world.points[i];
+    fail_msg("restore point %s was never written", id);
+    abort();
+}
+
+static int
+take_lock(struct backup_store *store, struct backup_lock **ret_lock)
+{
+    const struct backup_holder holder = { "h1", "test", { "guard" } };
+    return backup_lock_take(store, FOLDER, &holder, ret_lock, &world.why);
+}
+
+static int
+write_point(struct backup_plan *plan)
+{
+    CLEANUP_FREE uint8_t *bitmap = backup_bitmap_new(world.now.size);
+    struct backup_source source = { json_pack("{s:s, s:I}", "name", "disk", "size",
+                                              (json_int_t)world.now.size),
+                                    world.fd, bitmap };
+    const struct state *base = plan->parent ? state_of(plan->parent->id) : NULL;
+    for (unsigned block = 0; base && block < sizeof base->changed; block++)
+        if (base->changed[block])
+            backup_bitmap_add(bitmap, world.now.size, WINDOW_AT + block * BACKUP_BLOCK_BYTES, 1);
+    struct state *state = world.points[world.count++] = malloc(sizeof *state);
+    *state = world.now;
+    backup_new_id(1000000LL * world.count, plan->survey->newest_id, state->id);
+    plan->id = state->id;
+    plan->sources = &source;
+    plan->source_count = 1;
+    plan->manifest = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:i}", "guest", "web", "uuid", UUID,
+                               "session", "night", "zone", "dmz", "volume", "fast", "consistency",
+                               "stopped", "time_ms", 1000000 * (int)world.count);
+    int error = backup_write(world.store, plan, &world.why);
+    state->kept = !error;
+    world.read_bytes = (uint64_t)json_number(plan->manifest, "read_bytes");
+    json_decref(plan->manifest);
+    json_decref(source.entry);
+    return error;
+}
+
+/* The parent is the newest point but 'skip'; too many give a full backup. */
+static int
+back_up(unsigned skip)
+{
+    struct backup_survey survey = { .count = 0 };
+    struct backup_plan plan = { &survey };
+    int error = take_lock(world.store, &plan.lock);
+    if (!error)
+        error = backup_survey(world.store, FOLDER, &survey, &world.why);
+    for (size_t i = survey.count; !error && !plan.parent && i-- > 0;)
+        if (survey.entries[i].has_catalog && !skip--)
+            error = backup_point_load(world.store, FOLDER, survey.entries[i].id, &plan.parent,
+                                      &world.why);
+    if (!error)
+        error = write_point(&plan);
+    backup_point_free(plan.parent);
+    backup_survey_clear(&survey);
+    backup_lock_release(plan.lock);
+    return error;
+}
+
+static bool
+is_visible(const struct state *state)
+{
+    char path[TARGET_PATH_MAX];
+    snprintf(path, sizeof path, "a/" FOLDER "/%s/" BACKUP_MANIFEST, state->id);
+    for (size_t i = 0; memory_object(i); i++)
+        if (strcmp(memory_object(i)->path, path) == 0)
+            return true;
+    return false;
+}
+
+static int
+prune(unsigned last)
+{
+    struct backup_pruning pruning = { &(struct backup_keep){ { last } } };
+    for (unsigned i = world.count, seen = 0; i-- > 0;)
+        world.points[i]->kept = is_visible(world.points[i]) && seen++ < last;
+    int error = take_lock(world.store, &pruning.lock);
+    if (!error)
+        error = backup_prune(world.store, FOLDER, &pruning, &world.why);
+    backup_lock_release(pruning.lock);
+    for (unsigned i = 0; !error && i < world.count; i++)
+        assert_int_equal(is_visible(world.points[i]), world.points[i]->kept);
+    return error;
+}
+
+static int
+copy(void)
+{
+    struct backup_survey survey = { .count = 0 };
+    struct backup_copying copying = { world.store, world.copy, FOLDER, &survey };
+    struct backup_pruning pruning = { &(struct backup_keep){ { 2 } } };
+    int error = take_lock(world.copy, &copying.lock);
+    if (!error)
+        error = backup_survey(world.copy, FOLDER, &survey, &world.why);
+    for (unsigned i = 0; !error && i < world.count; i++)
+        if (world.points[i]->kept)
+            error = backup_copy(&copying, world.points[i]->id, &world.why);
+    pruning.lock = copying.lock;
+    if (!error)
+        error = backup_prune(world.copy, FOLDER, &pruning, &world.why);
+    backup_survey_clear(&survey);
+    backup_lock_release(copying.lock);
+    return error;
+}
+
+/* --- the checks ------------------------------------------------------------------------------- */
+
+static void
+check_reader(struct backup_store *store, struct backup_point *point, const struct state *state)
+{
+    static uint8_t data[WINDOW];
+    struct backup_reader *reader = NULL;
+    unsigned length = (unsigned)(state->size - WINDOW_AT), cut = below(length + 1);
+    uint64_t extent;
+    bool is_data;
+    assert_ok(backup_reader_open(store, point, 0, &reader, &world.why));
+    assert_ok(backup_reader_read(reader, data + cut, length - cut, WINDOW_AT + cut, &world.why));
+    assert_ok(backup_reader_read(reader, data, cut, WINDOW_AT, &world.why));
+    assert_true(memcmp(data, state->data, length) == 0);
+    assert_int_equal(backup_reader_read(reader, data, 1, state->size, &world.why), -EINVAL);
+    for (uint64_t at = 0; at < state->size; at += extent) {
+        assert_ok(backup_reader_extent(reader, at, &extent, &is_data, &world.why));
+        assert_true(extent > 0 && (at + BACKUP_DATA_FRAME_MAX > WINDOW_AT || !is_data));
+        uint64_t from = MAX_OF(at, WINDOW_AT);
+        if (!is_data && at + extent > from)
+            assert_true(backup_is_zero(state->data + (from - WINDOW_AT), at + extent - from));
+    }
+    backup_reader_close(reader);
+}
+
+static void
+check_extract(struct backup_store *store, struct backup_point *point, const struct state *state)
+{
+    static uint8_t data[WINDOW];
+    CLEANUP_CLOSE int fd = memfd_create("restored", 0);
+    uint64_t done = 0;
+    assert_ok(backup_extract(store, point, 0, fd, &done, &world.why));
+    assert_int_equal(done, backup_point_data_bytes(point));
+    assert_int_equal(lseek(fd, 0, SEEK_END), state->size);
+    assert_int_equal(pread(fd, data, WINDOW, WINDOW_AT), state->size - WINDOW_AT);
+    assert_true(memcmp(data, state->data, state->size - WINDOW_AT) == 0);
+}
+
+static void
+check_points(struct backup_store *store)
+{
+    struct backup_survey survey;
+    uint64_t read_bytes = 0;
+    assert_ok(backup_survey(store, FOLDER, &survey, &world.why));
+    for (size_t i = 0; i < survey.count; i++) {
+        struct backup_entry *entry = &survey.entries[i];
+        struct backup_point *point = NULL;
+        if (entry->state == BACKUP_INCOMPLETE)
+            continue;
+        assert_ok(backup_verify(store, &survey, entry, &read_bytes, &world.why));
+        assert_int_equal(entry->state, BACKUP_OK);
+        assert_ok(backup_point_load(store, FOLDER, entry->id, &point, &world.why));
+        (below(4) ? check_reader : check_extract)(store, point, state_of(entry->id));
+        backup_point_free(point);
+    }
+    backup_survey_clear(&survey);
+    for (unsigned i = 0; i < world.count; i++)
+        assert_true(!world.points[i]->kept || is_visible(world.points[i]));
+}
+
+/* With one point left, the target has its files and no others. */
+static void
+check_no_garbage(void)
+{
+    struct backup_point *point = NULL;
+    size_t files = 0;
+    assert_ok(back_up(0));
+    assert_ok(prune(1));
+    assert_ok(backup_find(world.store, &(struct backup_query){ "web" }, &point, &world.why));
+    for (size_t i = 0; memory_object(i); i++) {
+        const struct memory_object *object = memory_object(i);
+        files += object->path[0] == 'a' && !object->is_directory && !strstr(object->path, "lock-");
+    }
+    assert_true(point && files == point->pack_count + 4);
+    backup_point_free(point);
+}
+
+static void
+random_step(void)
+{
+    unsigned what = below(20), at = below(WINDOW);
+    unsigned length = 1 + below(below(3) ? 5000 : WINDOW);
+    if (what < 12) {
+        change(what < 8   ? WRITE
+               : what < 9 ? WRITE_ZEROS
+                          : DISCARD,
+               at, MIN_OF(length, WINDOW - at));
+        return;
+    }
+    if (what < 13) {
+        resize(below(2) ? WINDOW : at);
+        return;
+    }
+    bool crashes = below(3) == 0;
+    memory_crash_after(crashes ? 1 + (int)below(9) : -1);
+    int error = what < 17   ? back_up(below(4) ? 0 : below(5))
+                : what < 19 ? prune(1 + below(3))
+                            : copy();
+    memory_crash_after(-1);
+    assert_ok(crashes ? 0 : error);
+    check_points(what < 19 ? world.store : world.copy);
+}
+
+static void
+test_random_sequences(void **unused)
+{
+    const char *more = getenv("BOTELLA_SEEDS");
+    unsigned seeds = more ? (unsigned)strtoul(more, NULL, 10) : 6 / test_brief(3);
+    (void)unused;
+    for (unsigned seed = 1; seed <= seeds; seed++) {
+        print_message("# seed %u\n", seed);
+        begin(seed, seed % 2 == 0);
+        for (unsigned step = 1; step < STEPS; step++)
+            random_step();
+        check_no_garbage();
+        check_points(world.store);
+        end();
+    }
+}
+
+static void
+test_only_changes_are_read(void **unused)
+{
+    (void)unused;
+    begin(1, false);
+    change(WRITE, 0, WINDOW);
+    assert_ok(back_up(0));
+    assert_int_equal(world.read_bytes, WINDOW);
+    assert_ok(back_up(0));
+    assert_int_equal(world.read_bytes, 0);
+    change(WRITE, 70000, 10);
+    change(DISCARD, 3 * BACKUP_BLOCK_BYTES, WINDOW - 3 * BACKUP_BLOCK_BYTES);
+    assert_ok(back_up(0));
+    assert_int_equal(world.read_bytes, BACKUP_BLOCK_BYTES);
+    /* Now only two blocks of the first pack are in use: they are read again, and it can go. */
+    assert_ok(back_up(0));
+    assert_int_equal(world.read_bytes, 2 * BACKUP_BLOCK_BYTES);
+    assert_ok(prune(1));
+    for (size_t i = 0; memory_object(i); i++)
+        assert_null(strstr(memory_object(i)->path, world.points[0]->id));
+    check_points(world.store);
+    end();
+}
+
+static enum backup_state
+verify_first(void)
+{
+    struct backup_survey survey;
+    uint64_t read_bytes = 0;
+    assert_ok(backup_survey(world.store, FOLDER, &survey, &world.why));
+    assert_ok(backup_verify(world.store, &survey, survey.entries, &read_bytes, &world.why));
+    enum backup_state state = survey.entries[0].state;
+    backup_survey_clear(&survey);
+    return state;
+}
+
+/* It is found wherever it is, the next point is whole, and the damaged one is not what is kept. */
+static void
+test_flipped_bit(void **unused)
+{
+    (void)unused;
+    for (unsigned seed = 1; seed <= 40 / test_brief(4); seed++) {
+        struct memory_object *object;
+        begin(seed, seed % 2 == 0);
+        change(WRITE, 0, 200000);
+        assert_ok(back_up(0));
+        do
+            object = memory_object(below(16));
+        while (!object || !object->size);
+        object->data[below((unsigned)object->size)] ^= (uint8_t)(1 << below(8));
+        assert_int_equal(verify_first(), BACKUP_DAMAGED);
+        assert_ok(back_up(0));
+        assert_ok(prune(1));
+        check_points(world.store);
+        end();
+    }
+}
+
+static void
+test_damaged_point_does_not_displace_a_good_one(void **unused)
+{
+    struct backup_pruning pruning = { &(struct backup_keep){ { 1 } } };
+    (void)unused;
+    begin(1, false);
+    change(WRITE, 0, 1000);
+    assert_ok(back_up(0));
+    assert_ok(back_up(1));
+    assert_ok(target_remove(world.store->target,
+                            backup_path(FOLDER "/data/%s/00000001.pack", world.points[1]->id).text,
+                            &world.why));
+    assert_ok(take_lock(world.store, &pruning.lock));
+    assert_ok(backup_prune(world.store, FOLDER, &pruning, &world.why));
+    backup_lock_release(pruning.lock);
+    assert_int_equal(pruning.kept, 2);
+    assert_int_equal(verify_first(), BACKUP_OK);
+    end();
+}
+
+static void
+test_lock(void **unused)
+{
+    const struct backup_holder stranger = { "h2", "prune", { "other" } };
+    static const char old[] = "{\"time_ms\": 1000}";
+    struct backup_lock *first = NULL, *second = NULL;
+    (void)unused;
+    begin(1, false);
+    assert_ok(take_lock(world.store, &first));
+    assert_int_equal(backup_lock_take(world.store, FOLDER, &stranger, &second, &world.why),
+                     BOT_ELOCKED);
+    assert_non_null(strstr(world.why.text, "host h1"));
+    assert_ok(backup_lock_renew(first, true, &world.why));
+    assert_ok(target_put(world.store->target, FOLDER "/lock-old", old, strlen(old), &world.why));
+    assert_ok(take_lock(world.store, &second));
+    assert_int_equal(backup_lock_renew(first, true, &world.why), BOT_ELOCKED);
+    backup_lock_release(first);
+    backup_lock_release(second);
+    assert_null(memory_object(1));
+    end();
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_only_changes_are_read),
+        cmocka_unit_test(test_flipped_bit),
+        cmocka_unit_test(test_damaged_point_does_not_displace_a_good_one),
+        cmocka_unit_test(test_lock),
+        cmocka_unit_test(test_random_sequences),
+    };
+    /* MALLOC_PERTURB_ would fill the large buffers, of which little is used here. */
+    mallopt(M_PERTURB, 0);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
