@@ -1,7 +1,123 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The verbs for scheduled backup jobs. */
+/* The verbs for scheduled backup jobs, and the NBD export. */
 #include "api/verbs.h"
 
+#define JOB_ARG ARG("job", "JOB", "name of the job")
+#define JOB_HOST_OPTION OPTION("host", "HOST", "default: the host that runs its schedule")
+/* A target URL that is refused may contain a password. */
+#define SETTINGS_FLAGS (API_ARG | API_REQUIRED | API_PRIVATE)
+
 const struct api_verb api_jobs_verbs[] = {
+    {
+        .noun = "backup",
+        .name = "export",
+        .summary = "serve the disks of a restore point or snapshot read-only over NBD",
+        .help = "Each file is an export.  The default is disk0.img, or else the largest.\n"
+                "It serves until it is interrupted, or until the command of --run ends.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_OFFLINE,
+        .params = {
+            GUEST_ARG,
+            OPTION("from", "TARGET", "export a restore point of this target"),
+            OPTION("at", "POINT", "the restore point; default: the newest"),
+            OPTION("session", "NAME", "look in this session only"),
+            OPTION("credentials", "FILE", "credentials for the target"),
+            OPTION("key_file", "FILE", "the key of an encrypted backup"),
+            OPTION("snapshot", "NAME", "export this snapshot instead"),
+            VOLUME_OPTION,
+            OPTION("socket", "PATH", "create this UNIX socket"),
+            OPTION("run", "COMMAND", "run a shell command with $uri and $unixsocket set"),
+        },
+    },
+    {
+        .noun = "job",
+        .name = "create",
+        .call = "job.create",
+        .summary = "create a scheduled backup job",
+        .help = "Required:  schedule, to, and one of guests, tag, zone and all\n"
+                "Backup:    credentials, key-file, session, keep, full, bwlimit\n"
+                "Running:   enabled, hosts, takeover-delay, max-age\n"
+                "Hooks:     pre-hook, post-hook, hook-timeout\n"
+                "Report:    mail-to, mail-from, mail-on, mail-server, mail-credentials\n"
+                "\n"
+                "Example:   botella job create nightly schedule='daily 02:00' all=yes \\\n"
+                "               to=nfs://nas/backup keep=7 mail-to=ops@example.org",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = {
+            JOB_ARG,
+            { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" },
+        },
+    },
+    {
+        .noun = "job",
+        .name = "set",
+        .call = "job.set",
+        .summary = "change a backup job",
+        .help = "An empty VALUE removes the key.  A run in progress is not affected.",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = {
+            JOB_ARG,
+            { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see job create --help" },
+        },
+    },
+    {
+        .noun = "job",
+        .name = "ls",
+        .call = "job.list",
+        .summary = "list the backup jobs, with their last and next run",
+        .right = API_RIGHT_VIEW,
+    },
+    {
+        .noun = "job",
+        .name = "show",
+        .call = "job.show",
+        .summary = "show a job's settings, and the last good backup of its guests",
+        .right = API_RIGHT_VIEW,
+        .params = { JOB_ARG },
+    },
+    {
+        .noun = "job",
+        .name = "log",
+        .call = "job.log",
+        .summary = "list the runs of a job on all hosts",
+        .right = API_RIGHT_VIEW,
+        .params = {
+            JOB_ARG,
+            { "limit", API_INT, API_OPTION, "N", "only the last N; default: 20", NULL, 1, 200 },
+        },
+    },
+    {
+        .noun = "job",
+        .name = "run",
+        .call = "job.run",
+        .summary = "run a job now, with its hooks and its report",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES | API_TASK,
+        .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
+    },
+    {
+        .noun = "job",
+        .name = "test",
+        .call = "job.test",
+        .summary = "check that a job can write to its target, and send a test e-mail",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES | API_TASK,
+        .params = { JOB_ARG, JOB_HOST_OPTION },
+    },
+    {
+        .noun = "job",
+        .name = "delete",
+        .call = "job.delete",
+        .summary = "delete a job; its restore points are kept",
+        .confirm = "Delete this job and its history?",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = { JOB_ARG, YES_SWITCH },
+    },
     { 0 },
 };

@@ -12,6 +12,7 @@
 static const char *const calls[] = {
     "backup.run",   "backup.guest", "backup.list",    "backup.verify",
     "backup.prune", "backup.copy",  "backup.restore", "zone.restore",
+    "job.work",
 };
 
 static void

@@ -15,8 +15,10 @@
 #include <curl/curl.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #define IMPLICIT_TLS_PORT 990
 #define LISTING_BYTES_MAX ((size_t)128 << 20)
@@ -33,6 +35,7 @@ struct remote {
     char reply[200]; /* the last line from an FTP server */
     curl_off_t moved;
     uint64_t active_ms;
+    bool uploading;
 };
 
 struct buffer {
@@ -71,6 +74,23 @@ watch_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_
         remote->active_ms = clock_now_ms();
     remote->moved = down + up;
     return clock_now_ms() - remote->active_ms > remote->config->timeout_s * 1000ULL;
+}
+
+/* A TLS 1.3 server sends session tickets that libcurl does not read during an upload.  Closing the
+ * socket then resets the connection and loses the end of the file, so wait for the server to close. */
+static int
+close_socket(void *arg, curl_socket_t fd)
+{
+    const struct remote *remote = arg;
+    uint64_t until_ms = remote->active_ms + remote->config->timeout_s * 1000ULL, now_ms;
+    struct pollfd watch = { fd, POLLIN };
+    char unread[4096];
+    if (remote->uploading && remote->config->url.kind == TARGET_FTPS && !shutdown(fd, SHUT_WR))
+        while ((now_ms = clock_now_ms()) < until_ms &&
+               TEMP_FAILURE_RETRY(poll(&watch, 1, (int)(until_ms - now_ms))) > 0 &&
+               recv(fd, unread, sizeof unread, MSG_DONTWAIT) > 0)
+            continue;
+    return close(fd);
 }
 
 static void
@@ -121,6 +141,8 @@ begin(struct remote *remote, const char *path, const char *suffix)
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)config->timeout_s);
     curl_easy_setopt(curl, CURLOPT_SERVER_RESPONSE_TIMEOUT, (long)config->timeout_s);
     curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
+    curl_easy_setopt(curl, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
+    curl_easy_setopt(curl, CURLOPT_CLOSESOCKETDATA, remote);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, watch_progress);
     curl_easy_setopt(curl, CURLOPT_XFERINFODATA, remote);
@@ -389,7 +411,10 @@ upload(struct remote *remote, const char *path, struct buffer *buffer)
     curl_easy_setopt(remote->curl, CURLOPT_INFILESIZE_LARGE, (curl_off_t)buffer->size);
     curl_easy_setopt(remote->curl, CURLOPT_READFUNCTION, from_buffer);
     curl_easy_setopt(remote->curl, CURLOPT_READDATA, buffer);
-    return perform(remote);
+    remote->uploading = true;
+    int error = perform(remote);
+    remote->uploading = false;
+    return error;
 }
 
 static int
@@ -404,9 +429,11 @@ remote_write(void *self, const char *path, const void *data, size_t size)
         return error;
     /* vsftpd and OpenSSH report a full disk only by breaking off the transfer. */
     error = upload(remote, path, &buffer);
+    struct target_error cause = remote->config->detail;
     if (error == -ENOTCONN && buffer.done && probe(remote, path, false) == 0)
         return target_fail(&remote->config->detail, -ENOSPC,
-                           "presumably: the server broke off the upload twice, but still responds");
+                           "presumably: the server responds, but broke off the upload twice: %s",
+                           cause.text);
     return error;
 }
 

@@ -2,6 +2,7 @@
 /* botella-backup: reads one call, carries it out, answers and exits; see job.h. */
 #include "backup/worker/job.h"
 
+#include "backup/jobs/work.h"
 #include "base/rpc_message.h"
 #include "base/scope.h"
 
@@ -17,6 +18,7 @@ static const struct {
     { "backup.list", backup_list },       { "backup.verify", backup_verify_all },
     { "backup.prune", backup_prune_all }, { "backup.copy", backup_copy_all },
     { "backup.restore", backup_restore }, { "zone.restore", backup_restore_zone },
+    { "job.work", job_work },
 };
 
 static int

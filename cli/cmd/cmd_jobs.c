@@ -2,6 +2,170 @@
 /* Runners and formatters of the verbs for scheduled backup jobs. */
 #include "cli/verb.h"
 
+#include "backup/jobs/ledger.h"
+#include "backup/jobs/report.h"
+#include "base/table.h"
+#include "cli/cmd/nbd_export.h"
+#include "cli/fields.h"
+#include "cli/run.h"
+
+#include <errno.h>
+
+static const char *
+date_or(const json_t *object, const char *key, const char *otherwise, char to[FIELDS_DATE_SIZE])
+{
+    return json_number(object, key) ? fields_date(json_number(object, key), to) : otherwise;
+}
+
+static const char *
+next_run_of(const json_t *job, char to[FIELDS_DATE_SIZE])
+{
+    bool enabled = json_is_true(json_object_get(job, "enabled"));
+    return date_or(job, "next_ms", enabled ? "-" : "disabled", to);
+}
+
+static void
+show_list(const json_t *result)
+{
+    const json_t *jobs = json_object_get(result, "jobs"), *job;
+    size_t i;
+    if (!json_array_size(jobs)) {
+        printf("No backup jobs; see botella job create --help.\n");
+        return;
+    }
+    struct table *table = table_new("JOB|SCHEDULE|NEXT RUN|LAST RUN|RESULT|TARGET");
+    json_array_foreach(jobs, i, job) {
+        const json_t *settings = json_object_get(job, "settings");
+        const json_t *run = json_object_get(job, "last_run");
+        char next[FIELDS_DATE_SIZE], last[FIELDS_DATE_SIZE];
+        table_row(table, "%s|%s|%s|%s|%s|%s", json_text(job, "job"),
+                  json_text(settings, "schedule"), next_run_of(job, next),
+                  date_or(run, "started_ms", "never", last), json_text(run, "state"),
+                  json_text(settings, "to"));
+    }
+    table_print(table);
+}
+
+static void
+show_job(const json_t *job)
+{
+    const json_t *run = json_object_get(job, "last_run"), *guest;
+    const char *key, *host = rpc_args_text(job, "host");
+    char text[FIELDS_DATE_SIZE];
+    json_t *value;
+    size_t i;
+    printf("Job:       %s\n", json_text(job, "job"));
+    printf("Host:      %s\n", host ? host : "none of its hosts is up");
+    printf("Next run:  %s\n", next_run_of(job, text));
+    printf("Last run:  %s", date_or(run, "started_ms", "never\n", text));
+    if (json_is_object(run))
+        printf(" on %s, %s\n", json_text(run, "host"), json_text(run, "state"));
+    if (json_number(job, "max_age_ms"))
+        printf("Alarm age: %s\n",
+               text_duration((uint64_t)json_number(job, "max_age_ms"), text, sizeof text));
+    printf("\n");
+    json_object_foreach(json_object_get(job, "settings"), key, value)
+        printf("%s = %s\n", key, json_is_string(value) ? json_string_value(value) : "");
+    printf("\n");
+    if (!json_number(job, "guests_total")) {
+        printf("No guest matches this job at present.\n");
+        return;
+    }
+    struct table *table = table_new("GUEST|LAST GOOD BACKUP|");
+    json_array_foreach(json_object_get(job, "guests"), i, guest)
+        table_row(table, "%s|%s|%s", json_text(guest, "guest"),
+                  date_or(guest, "last_good_ms", "never", text),
+                  json_is_true(json_object_get(guest, "too_old")) ? "too old" : "");
+    table_print(table);
+}
+
+static void
+show_texts(const char *label, const json_t *texts)
+{
+    const json_t *text;
+    size_t i;
+    json_array_foreach(texts, i, text)
+        printf("    %s%s\n", label, json_is_string(text) ? json_string_value(text) : "");
+}
+
+static void
+show_log(const json_t *result)
+{
+    const json_t *runs = json_object_get(result, "runs"), *run;
+    size_t i;
+    if (!json_array_size(runs))
+        printf("Job %s has not run yet.\n", json_text(result, "job"));
+    json_array_foreach(runs, i, run) {
+        char date[FIELDS_DATE_SIZE], duration[32];
+        long long ms = json_number(run, "ended_ms") - json_number(run, "started_ms");
+        long long ok = json_number(run, "ok"), total = ok + json_number(run, "failed");
+        printf("%s  %-11s  %s on %s", fields_date(json_number(run, "started_ms"), date),
+               json_text(run, "state"), json_number(run, "slot_ms") ? "scheduled" : "manual",
+               json_text(run, "host"));
+        if (total && ms >= 0)
+            printf(", session %s: %lld of %lld guests in %s", json_text(run, "session"), ok, total,
+                   text_duration((uint64_t)ms, duration, sizeof duration));
+        printf("\n");
+        if (rpc_args_text(run, "message"))
+            printf("    %s\n", json_text(run, "message"));
+        show_texts("", json_object_get(run, "failures"));
+        show_texts("warning: ", json_object_get(run, "warnings"));
+    }
+}
+
+static void
+show_run(const json_t *outcome)
+{
+    report_write(stdout, outcome);
+}
+
+static void
+show_test(const json_t *result)
+{
+    printf("Host %s can write to %s.\n", json_text(result, "host"), json_text(result, "target"));
+    if (rpc_args_text(result, "mail_to"))
+        printf("A test e-mail was sent to %s.\n", json_text(result, "mail_to"));
+}
+
+static void
+show_deleted(const json_t *result)
+{
+    printf("Job %s deleted; its restore points are kept.\n", json_text(result, "job"));
+}
+
+/* The call names a host; by default the one that has the job's files and runs its schedule. */
+static int
+run_on_its_host(struct command *command)
+{
+    json_t *args, *job = NULL, *result;
+    int code = run_args(command, &args);
+    if (code)
+        return code;
+    if (!json_object_get(args, "host")) {
+        code = command_call(command, "job.show", json_copy(args), &job);
+        if (!code && !rpc_args_text(job, "host"))
+            code = command_fail(command, -EHOSTUNREACH, "none of the hosts of job %s is up",
+                                json_text(args, "job"));
+        json_object_set(args, "host", json_object_get(job, "host"));
+        json_decref(job);
+    }
+    if (code) {
+        json_decref(args);
+        return code;
+    }
+    code = run_call(command, args, &result);
+    return code ? code : run_report(command, result);
+}
+
 const struct verb_code jobs_codes[] = {
+    { "backup", "export", nbd_export },
+    { "job", "create", NULL, show_job },
+    { "job", "set", NULL, show_job },
+    { "job", "show", NULL, show_job },
+    { "job", "ls", NULL, show_list },
+    { "job", "log", NULL, show_log },
+    { "job", "run", run_on_its_host, show_run },
+    { "job", "test", run_on_its_host, show_test },
+    { "job", "delete", NULL, show_deleted },
     { 0 },
 };

@@ -11,3 +11,20 @@ target_tests = tests/jobs/test-target-directory.sh tests/jobs/test-target-smb.sh
 SYSTEM_TESTS += $(target_tests)
 dist_check_SCRIPTS += $(target_tests)
 EXTRA_DIST += tests/jobs/servers.sh tests/jobs/target-faults.sh
+
+jobs_tests = tests/jobs/test-target-input tests/jobs/fuzz-target tests/jobs/test-jobs \
+	tests/jobs/fuzz-job
+check_PROGRAMS += $(jobs_tests)
+TESTS += $(jobs_tests)
+tests_jobs_test_target_input_LDADD = backup/target/libtargeturl.a $(BASE_LIBS) $(TEST_LIBS)
+tests_jobs_fuzz_target_SOURCES = tests/jobs/fuzz-target.c $(FUZZ_DRIVER)
+tests_jobs_fuzz_target_LDADD = backup/target/libtargeturl.a $(BASE_LIBS)
+tests_jobs_test_jobs_LDADD = $(JOBS_LIBS) $(TEST_LIBS)
+tests_jobs_fuzz_job_SOURCES = tests/jobs/fuzz-job.c $(FUZZ_DRIVER)
+tests_jobs_fuzz_job_LDADD = $(JOBS_LIBS)
+
+jobs_system_tests = tests/jobs/test-job-run.sh tests/jobs/test-job-cluster.sh \
+	tests/jobs/test-export.sh tests/jobs/test-backup-over-network.sh
+SYSTEM_TESTS += $(jobs_system_tests)
+dist_check_SCRIPTS += $(jobs_system_tests)
+EXTRA_DIST += tests/jobs/hosts.sh tests/jobs/corpus

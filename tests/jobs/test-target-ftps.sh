@@ -8,5 +8,10 @@ set -euo pipefail
 need vsftpd
 check_protocol ftps
 
+asks ok open 100 "$credentials" "$url"
+for size in {1..40}; do # an upload must not end with a reset, which a slower server notices
+    asks ok put $((size * 100000)) d/kept
+done
+
 sed -i /ca-file/d "$credentials"
 asks 'BOT_EAUTH*certificate*' open 100 "$credentials" "$url"

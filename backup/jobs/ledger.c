@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/jobs/ledger.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define KEY_SIZE 130
+#define BATCH_BYTES ((size_t)128 << 10)
+#define TIME_MAX (1LL << 53)
+
+void
+ledger_init(struct ledger *ledger, const char *self)
+{
+    *ledger = (struct ledger){ .entries = json_object() };
+    text_copy(ledger->self, self);
+}
+
+void
+ledger_clear(struct ledger *ledger)
+{
+    json_decref(ledger->entries);
+    ledger->entries = NULL;
+}
+
+bool
+run_is(const json_t *run, const char *state)
+{
+    return strcmp(json_text(run, "state"), state) == 0;
+}
+
+static json_t *
+value_of(const struct ledger *ledger, const char *key)
+{
+    json_t *value = json_object_get(json_object_get(ledger->entries, key), "value");
+    return json_is_object(value) ? value : NULL;
+}
+
+/* The entry moves to the end, which keeps the object in the order of its changes. */
+static void
+store(struct ledger *ledger, const char *key, json_int_t version, const char *origin, json_t *value)
+{
+    json_t *entry = json_pack("{s:s, s:I, s:s, s:o?, s:I}", "key", key, "version", version,
+                              "origin", origin, "value", value, "change",
+                              (json_int_t)++ledger->changes);
+    json_object_del(ledger->entries, json_text(entry, "key"));
+    json_object_set_new(ledger->entries, json_text(entry, "key"), entry);
+}
+
+static void
+write_value(struct ledger *ledger, const char *key, json_t *value, int64_t now_ms)
+{
+    json_int_t version = json_number(json_object_get(ledger->entries, key), "version");
+    store(ledger, key, MAX_OF(version + 1, now_ms), ledger->self, value);
+}
+
+json_t *
+ledger_collect(const struct ledger *ledger, uint64_t after, uint64_t *ret_until)
+{
+    json_t *batch = NULL, *entry;
+    const char *key;
+    size_t bytes = 0;
+    *ret_until = ledger->changes;
+    json_object_foreach(ledger->entries, key, entry) {
+        uint64_t change = (uint64_t)json_number(entry, "change");
+        if (change <= after)
+            continue;
+        bytes += json_dumpb(entry, NULL, 0, JSON_COMPACT);
+        if (batch && bytes > BATCH_BYTES) {
+            *ret_until = change - 1;
+            break;
+        }
+        batch = batch ? batch : json_array();
+        json_array_append(batch, entry);
+    }
+    return batch;
+}
+
+static bool
+is_key(const char *key)
+{
+    char name[KEY_SIZE];
+    const char *slash = strchrnul(key, '/');
+    snprintf(name, sizeof name, "%.*s", (int)(slash - key), key);
+    return !text_check_name(name) && (!*slash || !text_check_name(slash + 1));
+}
+
+bool
+ledger_merge(struct ledger *ledger, const json_t *entries)
+{
+    uint64_t before = ledger->changes;
+    const json_t *entry;
+    size_t i;
+    json_array_foreach(entries, i, entry) {
+        const char *key = json_text(entry, "key"), *origin = json_text(entry, "origin");
+        const json_t *ours = json_object_get(ledger->entries, key);
+        json_int_t version = json_number(entry, "version"), known = json_number(ours, "version");
+        if (!is_key(key) || text_check_name(origin) || version <= 0 || version > TIME_MAX)
+            continue;
+        if (version > known || (version == known && strcmp(origin, json_text(ours, "origin")) > 0))
+            store(ledger, key, version, origin, json_incref(json_object_get(entry, "value")));
+    }
+    return ledger->changes != before;
+}
+
+json_t *
+ledger_job(const struct ledger *ledger, const char *name)
+{
+    return strchr(name, '/') ? NULL : value_of(ledger, name);
+}
+
+/* Inserts 'item' before the first element that it is less than. */
+static void
+insert_sorted(json_t *array, json_t *item, bool (*less)(const json_t *a, const json_t *b))
+{
+    size_t at = json_array_size(array);
+    while (at && less(item, json_array_get(array, at - 1)))
+        at--;
+    json_array_insert(array, at, item);
+}
+
+static bool
+name_less(const json_t *a, const json_t *b)
+{
+    return strcmp(json_string_value(a), json_string_value(b)) < 0;
+}
+
+json_t *
+ledger_names(const struct ledger *ledger)
+{
+    json_t *names = json_array(), *entry;
+    const char *key;
+    json_object_foreach(ledger->entries, key, entry)
+        if (ledger_job(ledger, key))
+            insert_sorted(names, json_object_get(entry, "key"), name_less);
+    return names;
+}
+
+static bool
+is_history_of(const char *key, const char *name)
+{
+    size_t length = strlen(name);
+    return strncmp(key, name, length) == 0 && key[length] == '/';
+}
+
+void
+ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_t now_ms)
+{
+    const char *key;
+    json_t *entry;
+    void *next;
+    json_object_foreach_safe(ledger->entries, next, key, entry)
+        if (!job && is_history_of(key, name) && value_of(ledger, key))
+            write_value(ledger, key, NULL, now_ms);
+    write_value(ledger, name, job, now_ms);
+}
+
+/* Returns the value of 'key' if it is a host's history of the present job 'name'. */
+static json_t *
+history_at(const struct ledger *ledger, const char *key, const char *name)
+{
+    json_t *history = is_history_of(key, name) ? value_of(ledger, key) : NULL;
+    const json_t *job = history ? ledger_job(ledger, name) : NULL;
+    return job && json_number(history, "created_ms") == json_number(job, "created_ms") ? history
+                                                                                       : NULL;
+}
+
+static bool
+run_less(const json_t *a, const json_t *b)
+{
+    long long first = json_number(a, "started_ms"), second = json_number(b, "started_ms");
+    return first != second ? first < second
+                           : strcmp(json_text(a, "host"), json_text(b, "host")) < 0;
+}
+
+json_t *
+ledger_runs(const struct ledger *ledger, const char *name)
+{
+    json_t *runs = json_array(), *entry, *run;
+    const char *key;
+    size_t i;
+    json_object_foreach(ledger->entries, key, entry) {
+        const json_t *own = json_object_get(history_at(ledger, key, name), "runs");
+        json_array_foreach(own, i, run)
+            if (json_is_object(run))
+                insert_sorted(runs, run, run_less);
+    }
+    return runs;
+}
+
+json_t *
+ledger_good(const struct ledger *ledger, const char *name)
+{
+    json_t *good = json_object(), *entry, *time;
+    const char *key, *uuid;
+    json_object_foreach(ledger->entries, key, entry) {
+        json_t *own = json_object_get(history_at(ledger, key, name), "good");
+        json_object_foreach(own, uuid, time)
+            if (json_integer_value(time) > json_number(good, uuid))
+                json_object_set(good, uuid, time);
+    }
+    return good;
+}
+
+/* The last scheduled run stays, or its slot would be due again. */
+static void
+trim_runs(json_t *runs)
+{
+    bool later_scheduled = false;
+    if (json_array_size(runs) <= LEDGER_RUNS_KEPT)
+        return;
+    for (size_t i = 1; i < json_array_size(runs); i++)
+        later_scheduled |= json_number(json_array_get(runs, i), "slot_ms") != 0;
+    json_array_remove(runs, !later_scheduled && json_number(json_array_get(runs, 0), "slot_ms"));
+}
+
+/* After a complete run, guests that the job no longer covers are forgotten. */
+static json_t *
+updated_good(json_t *old, const json_t *run, const json_t *guests)
+{
+    json_t *good = json_is_object(old) && !run_is(run, "ok") ? json_copy(old) : json_object();
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest)
+        if (json_is_true(json_object_get(guest, "ok")))
+            json_object_set(good, json_text(guest, "uuid"), json_object_get(run, "started_ms"));
+    return good;
+}
+
+void
+ledger_record(struct ledger *ledger, const char *name, const json_t *run, const json_t *guests,
+              int64_t now_ms)
+{
+    char key[KEY_SIZE];
+    const json_t *job = ledger_job(ledger, name);
+    json_t *other;
+    size_t i;
+    if (!job)
+        return;
+    snprintf(key, sizeof key, "%s/%s", name, ledger->self);
+    const json_t *history = history_at(ledger, key, name);
+    json_t *runs = json_array();
+    json_array_foreach(json_object_get(history, "runs"), i, other)
+        if (json_number(other, "started_ms") != json_number(run, "started_ms"))
+            json_array_append(runs, other);
+    json_array_append_new(runs, json_deep_copy(run));
+    trim_runs(runs);
+    write_value(ledger, key,
+                json_pack("{s:I, s:o, s:o}", "created_ms", json_number(job, "created_ms"), "runs",
+                          runs, "good",
+                          updated_good(json_object_get(history, "good"), run, guests)),
+                now_ms);
+}

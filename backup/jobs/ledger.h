@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The jobs of a cluster and their runs: a map of which every host has a copy.  No I/O, no clock.
+ *
+ *      NAME        { settings, created_ms, since_ms }; null once the job is deleted
+ *      NAME/HOST   { created_ms, runs: [RUN], good: { GUEST UUID: ms } }, written by HOST alone
+ *      RUN         { host, session, slot_ms, attempt, state, started_ms, ended_ms, ok, failed,
+ *                    written_bytes, message, failures: [TEXT], warnings: [TEXT] }
+ *
+ * Of two values of a key the higher (version, origin) wins, so copies converge in any order.
+ * 'created_ms' tells a job from an earlier one of that name.  The schedule counts from 'since_ms'.
+ * 'slot_ms' is the scheduled time, or 0 for a run started by hand.  'state' is running, ok, failed,
+ * cancelled, interrupted (botellad has ended) or skipped (another host has claimed the slot).
+ */
+#ifndef BOTELLA_BACKUP_JOBS_LEDGER_H
+#define BOTELLA_BACKUP_JOBS_LEDGER_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+#define LEDGER_JOBS_MAX 100
+#define LEDGER_RUNS_KEPT 50 /* per job and host */
+
+struct ledger {
+    json_t *entries; /* KEY: { key, version, origin, value, change } */
+    uint64_t changes;
+    char self[64];
+};
+
+void ledger_init(struct ledger *ledger, const char *self);
+void ledger_clear(struct ledger *ledger);
+
+/* Returns the next entries that changed after 'after', or NULL; '*ret_until' is how far that goes. */
+json_t *ledger_collect(const struct ledger *ledger, uint64_t after, uint64_t *ret_until);
+/* Merges an array of entries, skipping malformed ones.  Returns whether anything has changed. */
+bool ledger_merge(struct ledger *ledger, const json_t *entries);
+
+/* Returns the job (borrowed), or NULL. */
+json_t *ledger_job(const struct ledger *ledger, const char *name);
+/* Returns the names of all jobs, sorted. */
+json_t *ledger_names(const struct ledger *ledger);
+/* 'job' is taken over; NULL deletes it. */
+void ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_t now_ms);
+
+/* Returns the job's runs on all hosts, oldest first. */
+json_t *ledger_runs(const struct ledger *ledger, const char *name);
+/* Returns { GUEST UUID: when the last good backup began }. */
+json_t *ledger_good(const struct ledger *ledger, const char *name);
+/* Adds a run of this host, or replaces the one with the same "started_ms".  'guests' is the array of
+ * backup.run's result, or NULL.  Both are borrowed. */
+void ledger_record(struct ledger *ledger, const char *name, const json_t *run, const json_t *guests,
+                   int64_t now_ms);
+
+bool run_is(const json_t *run, const char *state);
+
+#endif

@@ -1,0 +1,138 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/jobs/report.h"
+
+#include "backup/jobs/ledger.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+/* Text from a guest, a server or a hook must not pass for lines of the report, or drive a terminal. */
+static void
+write_line(FILE *out, const char *label, const char *text)
+{
+    fputs(label, out);
+    for (; text && *text; text++) {
+        if (*text == '\n')
+            fprintf(out, "\n%*s| ", (int)strlen(label), "");
+        else
+            fputc((unsigned char)*text < ' ' || *text == 0x7f ? ' ' : *text, out);
+    }
+    fputc('\n', out);
+}
+
+static void
+write_lines(FILE *out, const char *label, const json_t *texts)
+{
+    const json_t *text;
+    size_t i;
+    json_array_foreach(texts, i, text)
+        write_line(out, label, json_string_value(text));
+}
+
+static const char *
+size_of(const json_t *object, const char *key, char to[32])
+{
+    return text_format_size((uint64_t)json_number(object, key), to, 32);
+}
+
+static void
+write_guest(FILE *out, const json_t *guest)
+{
+    char read[32], written[32], line[1024], duration[32];
+    const json_t *disk;
+    size_t i;
+    write_line(out, "\nGuest ", json_text(guest, "guest"));
+    if (json_is_true(json_object_get(guest, "ok"))) {
+        snprintf(line, sizeof line, "%s, %s, %s; %s read, %s written in %s",
+                 json_text(guest, "point"), json_text(guest, "kind"),
+                 json_text(guest, "consistency"), size_of(guest, "read_bytes", read),
+                 size_of(guest, "written_bytes", written),
+                 text_duration((uint64_t)json_number(guest, "duration_ms"), duration,
+                               sizeof duration));
+        write_line(out, "  OK:       ", line);
+    } else {
+        write_line(out, "  FAILED:   ", json_text(guest, "error"));
+    }
+    json_array_foreach(json_object_get(guest, "left_out"), i, disk) {
+        snprintf(line, sizeof line, "%s (%s)", json_text(disk, "disk"), json_text(disk, "why"));
+        write_line(out, "  Left out: ", line);
+    }
+    write_lines(out, "  Pruned:   ", json_object_get(guest, "pruned"));
+    write_lines(out, "  Warning:  ", json_object_get(guest, "warnings"));
+}
+
+void
+report_subject(const json_t *outcome, char *to, size_t size)
+{
+    long long ok = json_number(outcome, "ok"), total = ok + json_number(outcome, "failed");
+    const char *state = run_is(outcome, "ok")       ? "OK"
+                        : run_is(outcome, "failed") ? "FAILED"
+                                                    : json_text(outcome, "state");
+    if (total)
+        snprintf(to, size, "Backup job %s: %s, %lld of %lld guests backed up",
+                 json_text(outcome, "job"), state, ok, total);
+    else
+        snprintf(to, size, "Backup job %s: %s, no guests backed up", json_text(outcome, "job"),
+                 state);
+}
+
+void
+report_write(FILE *out, const json_t *outcome)
+{
+    long long started_ms = json_number(outcome, "started_ms");
+    long long ms = json_number(outcome, "ended_ms") - started_ms;
+    const json_t *guests = json_object_get(outcome, "guests"), *guest;
+    const char *hook;
+    json_t *output;
+    char text[256];
+    struct tm local = { 0 };
+    size_t i;
+    report_subject(outcome, text, sizeof text);
+    fprintf(out, "%s\n\n", text);
+    if (json_object_get(outcome, "message"))
+        write_line(out, "Error:    ", json_text(outcome, "message"));
+    write_lines(out, "Warning:  ", json_object_get(outcome, "warnings"));
+    write_line(out, "Target:   ", json_text(outcome, "target"));
+    write_line(out, "Session:  ", json_text(outcome, "session"));
+    write_line(out, "Host:     ", json_text(outcome, "host"));
+    localtime_r(&(time_t){ started_ms / 1000 }, &local);
+    strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S %Z", &local);
+    write_line(out, "Started:  ", text);
+    if (json_number(outcome, "attempt") > 1)
+        fprintf(out, "Attempt:  %lld; the one before was interrupted\n",
+                json_number(outcome, "attempt"));
+    write_line(out, "Duration: ", text_duration(ms > 0 ? (uint64_t)ms : 0, text, sizeof text));
+    write_line(out, "Written:  ", size_of(outcome, "written_bytes", text));
+    for (int ok = 0; ok <= 1; ok++) /* failures first */
+        json_array_foreach(guests, i, guest)
+            if (json_is_true(json_object_get(guest, "ok")) == ok)
+                write_guest(out, guest);
+    json_object_foreach(json_object_get(outcome, "hooks"), hook, output) {
+        fprintf(out, "\nOutput of %s\n  ", hook);
+        for (const char *at = json_string_value(output); at && *at; at++) {
+            if (*at == '\n')
+                fputs("\n  ", out);
+            else
+                fputc((unsigned char)*at < ' ' || *at == 0x7f ? ' ' : *at, out);
+        }
+        fputc('\n', out);
+    }
+}
+
+char *
+report_text(const json_t *outcome)
+{
+    char *text = NULL;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    if (!out)
+        return NULL;
+    report_write(out, outcome);
+    if (fclose(out) == 0)
+        return text;
+    free(text);
+    return NULL;
+}

@@ -1,0 +1,295 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/jobs/settings.h"
+
+#include "backup/retention.h"
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <string.h>
+
+#define SEPARATORS ", \t"
+#define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+#define DURATION_MS_MAX (3660ULL * 86400 * 1000)
+#define REFERENCE_TIME 1767225600 /* 2026-01-01: any time gives the gaps of a schedule */
+
+static bool
+is_name(const char *text)
+{
+    return text_check_name(text) == 0;
+}
+
+static bool
+all_words(const char *text, bool (*is_good)(const char *word))
+{
+    json_t *words = job_words(text), *word;
+    bool good = json_array_size(words) > 0 && json_array_size(words) <= 512;
+    size_t i;
+    json_array_foreach(words, i, word)
+        good = good && is_good(json_string_value(word));
+    json_decref(words);
+    return good;
+}
+
+static bool
+is_names(const char *text)
+{
+    return all_words(text, is_name);
+}
+
+static bool
+is_address(const char *text)
+{
+    size_t local = strspn(text, ALNUM "!#$%&'*+/=?^_`{|}~.-");
+    const char *domain = text + local + 1;
+    return local && text[local] == '@' && *domain && !domain[strspn(domain, ALNUM ".-")] &&
+           strlen(text) <= 254;
+}
+
+static bool
+is_addresses(const char *text)
+{
+    return all_words(text, is_address);
+}
+
+static bool
+is_mail_server(const char *text)
+{
+    size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) ? 0 : 8;
+    return scheme && text[scheme] && !text[scheme + strspn(text + scheme, ALNUM ".-:[]")];
+}
+
+static bool
+is_mail_condition(const char *text)
+{
+    return strcmp(text, "always") == 0 || strcmp(text, "failure") == 0;
+}
+
+static bool
+is_path(const char *text)
+{
+    return *text == '/';
+}
+
+static bool
+is_flag(const char *text)
+{
+    return text_bool(text, &(bool){ 0 }) == 0;
+}
+
+static bool
+is_rate(const char *text)
+{
+    return text_size(text, &(uint64_t){ 0 }) == 0;
+}
+
+static bool
+is_duration(const char *text)
+{
+    uint64_t ms;
+    return text[strspn(text, "0123456789. ")] && text_time(text, &ms) == 0 && ms >= 1000 &&
+           ms <= DURATION_MS_MAX;
+}
+
+static bool
+is_age(const char *text)
+{
+    return strcmp(text, "off") == 0 || is_duration(text);
+}
+
+static bool
+is_schedule(const char *text)
+{
+    return schedule_parse(text, &(struct schedule){ 0 }) == 0;
+}
+
+static bool
+is_keep(const char *text)
+{
+    char why[200];
+    return backup_keep_parse(text, &(struct backup_keep){ 0 }, why, sizeof why) == 0;
+}
+
+#define PATH "an absolute path"
+#define FLAG "yes or no"
+
+static const struct key {
+    const char *name;
+    bool (*is_good)(const char *text); /* NULL: checked elsewhere */
+    const char *expected, *otherwise;
+} keys[] = {
+    { "schedule", is_schedule,
+      "like \"daily 02:00\", \"mon-fri 22:30\", \"monthly 1 03:00\", \"every 4h\" or \"manual\"" },
+    { "enabled", is_flag, FLAG, "yes" },
+    { "guests", is_names, "up to 512 names of guests, separated by commas" },
+    { "tag", is_name, "one tag" },
+    { "zone", is_name, "the name of a zone" },
+    { "all", is_flag, FLAG },
+    { "to" },
+    { "credentials", is_path, PATH },
+    { "key-file", is_path, PATH },
+    { "session", is_names, "one or more names, separated by commas" },
+    { "keep", is_keep, "a count, or like \"daily=7,weekly=4,monthly=12\"" },
+    { "full", is_flag, FLAG },
+    { "bwlimit", is_rate, "bytes per second, such as 50M" },
+    { "max-age", is_age, "a duration with its unit, such as 36h, or off" },
+    { "hosts", is_names, "names of hosts, separated by commas" },
+    { "takeover-delay", is_duration, "a duration with its unit, such as 2min", "2min" },
+    { "pre-hook", is_path, PATH },
+    { "post-hook", is_path, PATH },
+    { "hook-timeout", is_duration, "a duration with its unit, such as 10min", "10min" },
+    { "mail-to", is_addresses, "addresses like ops@example.org, separated by commas" },
+    { "mail-from", is_address, "an address like botella@example.org" },
+    { "mail-on", is_mail_condition, "always or failure", "always" },
+    { "mail-server", is_mail_server, "smtp://HOST[:PORT] or smtps://HOST[:PORT]",
+      "smtp://localhost" },
+    { "mail-credentials", is_path, PATH },
+};
+
+static const struct key *
+find_key(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strcmp(keys[i].name, name) == 0)
+            return &keys[i];
+    return NULL;
+}
+
+int
+job_settings_check(const json_t *settings, struct target_error *why)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach((json_t *)settings, name, value) {
+        const struct key *key = find_key(name);
+        const char *text = json_string_value(value);
+        if (!key)
+            return target_fail(why, BOT_ECONFIG,
+                               "%.64s is not a setting of a job; see botella job create --help",
+                               name);
+        if (!text || (key->is_good && !key->is_good(text)))
+            return target_fail(why, BOT_ECONFIG, "%s must be %s", name,
+                               key->expected ? key->expected : "a text");
+    }
+    int selectors = !!job_text(settings, "guests") + !!job_text(settings, "tag") +
+                    !!job_text(settings, "zone") + job_flag(settings, "all");
+    if (selectors != 1)
+        return target_fail(why, BOT_ECONFIG,
+                           "a job needs exactly one of guests=, tag=, zone= and all=yes");
+    if (!job_text(settings, "schedule"))
+        return target_fail(why, BOT_ECONFIG,
+                           "a job needs a schedule, such as schedule=\"daily 02:00\"");
+    if (!job_text(settings, "to"))
+        return target_fail(why, BOT_ECONFIG, "a job needs a target: to=TARGET");
+    return target_url_check(job_text(settings, "to"), why);
+}
+
+const char *
+job_text(const json_t *settings, const char *key)
+{
+    const char *text = json_string_value(json_object_get(settings, key));
+    return text ? text : find_key(key)->otherwise;
+}
+
+bool
+job_flag(const json_t *settings, const char *key)
+{
+    const char *text = job_text(settings, key);
+    bool flag = false;
+    return text && text_bool(text, &flag) == 0 && flag;
+}
+
+int64_t
+job_duration_ms(const json_t *settings, const char *key)
+{
+    const char *text = job_text(settings, key);
+    uint64_t ms = 0;
+    return text && text_time(text, &ms) == 0 ? (int64_t)MIN_OF(ms, DURATION_MS_MAX) : 0;
+}
+
+json_t *
+job_words(const char *text)
+{
+    json_t *words = json_array();
+    while (text && *(text += strspn(text, SEPARATORS))) {
+        size_t length = strcspn(text, SEPARATORS);
+        json_array_append_new(words, json_stringn(text, length));
+        text += length;
+    }
+    return words;
+}
+
+bool
+job_has_word(const char *text, const char *word)
+{
+    while (text && word && *(text += strspn(text, SEPARATORS))) {
+        size_t length = strcspn(text, SEPARATORS);
+        if (length == strlen(word) && memcmp(text, word, length) == 0)
+            return true;
+        text += length;
+    }
+    return false;
+}
+
+struct schedule
+job_schedule(const json_t *settings)
+{
+    const char *text = job_text(settings, "schedule");
+    struct schedule schedule;
+    return text && schedule_parse(text, &schedule) == 0 ? schedule : (struct schedule){ 0 };
+}
+
+/* The default is the longest gap of the schedule, plus as much again but at most a day. */
+int64_t
+job_max_age_ms(const json_t *settings)
+{
+    if (job_text(settings, "max-age"))
+        return job_duration_ms(settings, "max-age");
+    struct schedule schedule = job_schedule(settings);
+    int64_t gap = schedule.every_s, time = gap ? 0 : schedule_next(&schedule, REFERENCE_TIME);
+    while (time && time < REFERENCE_TIME + (schedule.monthdays ? 62 : 14) * 86400) {
+        int64_t next = schedule_next(&schedule, time);
+        gap = MAX_OF(gap, next - time);
+        time = next;
+    }
+    return (gap + MIN_OF(gap, 86400)) * 1000;
+}
+
+bool
+job_selects(const json_t *settings, const char *name, const char *uuid, const char *tags,
+            const char *zone)
+{
+    const char *guests = job_text(settings, "guests");
+    return job_flag(settings, "all") || job_has_word(guests, name) || job_has_word(guests, uuid) ||
+           job_has_word(tags, job_text(settings, "tag")) ||
+           job_has_word(job_text(settings, "zone"), zone);
+}
+
+json_t *
+job_next_session(const json_t *settings, const char *previous)
+{
+    json_t *names = job_words(job_text(settings, "session")), *name;
+    size_t i, next = 0;
+    json_array_foreach(names, i, name)
+        if (previous && strcmp(json_string_value(name), previous) == 0)
+            next = (i + 1) % json_array_size(names);
+    name = json_incref(json_array_get(names, next));
+    json_decref(names);
+    return name;
+}
+
+json_t *
+job_backup_args(const json_t *settings, const char *session)
+{
+    const char *guests = job_text(settings, "guests");
+    json_t *args = json_pack("{s:s*, s:o*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*, s:s*}", "to",
+                             job_text(settings, "to"), "guests", guests ? job_words(guests) : NULL,
+                             "tag", job_text(settings, "tag"), "zone", job_text(settings, "zone"),
+                             "credentials", job_text(settings, "credentials"), "key_file",
+                             job_text(settings, "key-file"), "session", session, "keep",
+                             job_text(settings, "keep"), "bwlimit", job_text(settings, "bwlimit"));
+    if (job_flag(settings, "all"))
+        json_object_set_new(args, "all", json_true());
+    if (job_flag(settings, "full"))
+        json_object_set_new(args, "full", json_true());
+    return args;
+}

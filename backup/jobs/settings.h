@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The settings of a backup job: a JSON object of texts, as botella(8) lists them.  No I/O. */
+#ifndef BOTELLA_BACKUP_JOBS_SETTINGS_H
+#define BOTELLA_BACKUP_JOBS_SETTINGS_H
+
+#include "backup/jobs/schedule.h"
+#include "backup/target/url.h"
+
+#include <jansson.h>
+
+/* Returns 0, or BOT_ECONFIG with '*why'. */
+int job_settings_check(const json_t *settings, struct target_error *why) BOT_CHECK_RESULT;
+
+/* These return the default if the key is not set; NULL, false or 0 if it has none. */
+const char *job_text(const json_t *settings, const char *key);
+bool job_flag(const json_t *settings, const char *key);
+int64_t job_duration_ms(const json_t *settings, const char *key);
+/* Returns the words of 'text' (may be NULL), which commas or blanks separate, as a new array. */
+json_t *job_words(const char *text);
+bool job_has_word(const char *text, const char *word);
+
+struct schedule job_schedule(const json_t *settings);
+/* The age at which a guest's last good backup raises an alarm; 0: never. */
+int64_t job_max_age_ms(const json_t *settings);
+
+/* Whether the job covers a guest; 'tags' and 'zone' may be NULL. */
+bool job_selects(const json_t *settings, const char *name, const char *uuid, const char *tags,
+                 const char *zone);
+/* Returns the session that follows 'previous' (may be NULL) as a new string; NULL if none is set. */
+json_t *job_next_session(const json_t *settings, const char *previous);
+/* Returns the arguments of the call backup.run. */
+json_t *job_backup_args(const json_t *settings, const char *session);
+
+#endif

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/jobs/work.h"
+
+#include "api/args.h"
+#include "backup/jobs/claim.h"
+#include "backup/jobs/hook.h"
+#include "backup/jobs/ledger.h"
+#include "backup/jobs/mail.h"
+#include "backup/jobs/report.h"
+#include "backup/jobs/settings.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define LOG_BYTES_MAX (8 << 20)
+
+static const json_t *
+settings_of(const struct backup_job *job)
+{
+    return json_object_get(job->args, "settings");
+}
+
+static void
+set_text(struct backup_job *job, const char *key, const char *text)
+{
+    json_object_set_new(job->result, key, rpc_json_text(text));
+}
+
+static void
+warn(struct backup_job *job, const char *text)
+{
+    json_array_append_new(json_object_get(job->result, "warnings"), rpc_json_text(text));
+}
+
+/* The first failure is the run's; later ones are warnings. */
+static void
+note_failure(struct backup_job *job, int error)
+{
+    if (!error)
+        return;
+    if (json_object_get(job->result, "message")) {
+        warn(job, job->why.text);
+        return;
+    }
+    set_text(job, "state", error == -ECANCELED ? "cancelled" : "failed");
+    set_text(job, "message", job->why.text);
+    api_set_incomplete(job->result, error == -ECANCELED ? error : -EIO,
+                       json_text(job->result, "message"));
+}
+
+static int
+open_target(struct backup_job *job, struct target **ret_target)
+{
+    const struct target_options options = { job_text(settings_of(job), "credentials") };
+    return target_open(json_text(settings_of(job), "to"), &options, ret_target, &job->why);
+}
+
+static int
+claim(struct backup_job *job)
+{
+    struct target *target = NULL;
+    int64_t slot_ms = json_number(job->result, "slot_ms");
+    if (!slot_ms)
+        return 0;
+    int error = open_target(job, &target);
+    if (!error)
+        error = job_claim(target, json_text(job->args, "job"), slot_ms,
+                          (int)json_number(job->result, "attempt"), &job->why);
+    target_close(target);
+    return error;
+}
+
+static bool
+is_cancelled(void *data)
+{
+    (void)data;
+    return backup_job_cancelled();
+}
+
+static int
+run_hook(struct backup_job *job, const char *key)
+{
+    const json_t *outcome = job->result;
+    struct hook hook = {
+        .program = job_text(settings_of(job), key),
+        .input = outcome,
+        .timeout_ms = job_duration_ms(settings_of(job), "hook-timeout"),
+        .cancelled = run_is(outcome, "cancelled") ? NULL : is_cancelled,
+    };
+    if (!hook.program)
+        return 0;
+    backup_job_activity(job, "running the %s", key);
+    json_t *environment = json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", json_text(outcome, "job"),
+                                    "BOTELLA_TARGET", json_text(outcome, "target"),
+                                    "BOTELLA_SESSION", json_text(outcome, "session"),
+                                    "BOTELLA_STATE", json_text(outcome, "state"));
+    hook.environment = environment;
+    int error = hook_run(&hook, &job->why);
+    json_decref(environment);
+    if (*hook.output)
+        json_object_set_new(json_object_get(outcome, "hooks"), key, rpc_json_text(hook.output));
+    return error ? backup_fail(&job->why, error, "%s: %s", key, job->why.text) : 0;
+}
+
+static int
+run_backup(struct backup_job *job)
+{
+    static const char *const keys[] = { "ok", "failed", "guests" };
+    json_t *result = NULL, *guest;
+    const char *message;
+    json_int_t written = 0;
+    size_t i;
+    if (backup_job_cancelled())
+        return backup_fail(&job->why, -ECANCELED, "cancelled");
+    json_t *args = job_backup_args(settings_of(job), json_text(job->result, "session"));
+    int error = backup_job_call(job, "backup.run", args, &result);
+    if (error)
+        return error;
+    for (i = 0; i < ARRAY_SIZE(keys); i++)
+        json_object_set(job->result, keys[i], json_object_get(result, keys[i]));
+    json_array_foreach(json_object_get(result, "guests"), i, guest)
+        written += json_number(guest, "written_bytes");
+    json_object_set_new(job->result, "written_bytes", json_integer(written));
+    if ((error = api_incomplete(result, &message)))
+        backup_fail(&job->why, error, "%s", message);
+    json_decref(result);
+    return error;
+}
+
+static void
+send_report(struct backup_job *job)
+{
+    const json_t *settings = settings_of(job);
+    char subject[200];
+    if (!job_text(settings, "mail-to") ||
+        (run_is(job->result, "ok") && strcmp(job_text(settings, "mail-on"), "failure") == 0))
+        return;
+    backup_job_activity(job, "sending the report");
+    CLEANUP_FREE char *body = report_text(job->result);
+    report_subject(job->result, subject, sizeof subject);
+    if (mail_send(settings, backup_job_host(job), subject, body ? body : subject, &job->why))
+        warn(job, job->why.text);
+}
+
+static void
+append_to_log(struct backup_job *job)
+{
+    const char *directory = json_text(job->args, "logs");
+    char path[PATH_MAX], older[PATH_MAX + 2];
+    struct stat status;
+    snprintf(path, sizeof path, "%s/%s.log", directory, json_text(job->args, "job"));
+    snprintf(older, sizeof older, "%s.1", path);
+    (void)mkdir(directory, 0700);
+    if (stat(path, &status) == 0 && status.st_size > LOG_BYTES_MAX)
+        (void)rename(path, older);
+    FILE *log = fopen(path, "ae");
+    if (log) {
+        report_write(log, job->result);
+        fputs("\n----\n\n", log);
+    }
+    if (!log || fclose(log)) {
+        backup_fail(&job->why, -EIO, "cannot write the log %s: %m", path);
+        warn(job, job->why.text);
+    }
+}
+
+static int
+run_job(struct backup_job *job)
+{
+    json_object_update(job->result, json_object_get(job->args, "run"));
+    json_object_set_new(job->result, "warnings", json_array());
+    json_object_set_new(job->result, "hooks", json_object());
+    int error = claim(job);
+    if (error == -EEXIST) {
+        set_text(job, "state", "skipped");
+        set_text(job, "message", "another host has claimed this run");
+        return 0;
+    }
+    if (!error)
+        error = run_hook(job, "pre-hook");
+    if (!error)
+        error = run_backup(job);
+    set_text(job, "state", "ok");
+    note_failure(job, error);
+    note_failure(job, run_hook(job, "post-hook"));
+    json_object_set_new(job->result, "ended_ms", json_integer(backup_wall_ms()));
+    send_report(job);
+    append_to_log(job);
+    return 0;
+}
+
+static int
+test_job(struct backup_job *job)
+{
+    const char *name = json_text(job->args, "job"), *to = job_text(settings_of(job), "mail-to");
+    const struct backup_path path = backup_path("@jobs/@test.%s", backup_job_host(job));
+    struct target *target = NULL;
+    char text[300];
+    int error = open_target(job, &target);
+    if (!error)
+        error = target_mkdir(target, "@jobs", &job->why);
+    if (!error)
+        error = target_put(target, path.text, name, strlen(name), &job->why);
+    if (!error)
+        error = target_remove(target, path.text, &job->why);
+    target_close(target);
+    set_text(job, "host", backup_job_host(job));
+    if (error || !to)
+        return error;
+    set_text(job, "mail_to", to);
+    snprintf(text, sizeof text, "Backup job %s: test from host %s", name, backup_job_host(job));
+    return mail_send(settings_of(job), backup_job_host(job), text,
+                     "The reports of this job will be sent to this address.\n", &job->why);
+}
+
+int
+job_work(struct backup_job *job)
+{
+    set_text(job, "job", json_text(job->args, "job"));
+    set_text(job, "target", json_text(settings_of(job), "to"));
+    return json_object_get(job->args, "run") ? run_job(job) : test_job(job);
+}

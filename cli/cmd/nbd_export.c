@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Runs nbdkit with our plugin (backup/jobs/nbd_plugin.c) in the foreground. */
+#include "cli/cmd/nbd_export.h"
+
+#include "backup/target/url.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "cli/run.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+
+#define PLUGIN "nbdkit-botella-plugin.so"
+#define WORDS_MAX 20
+
+static const char *const point_keys[] = { "from", "at", "session", "credentials", "key_file" };
+
+/* The one of the build tree, if this program runs from there. */
+static json_t *
+find_plugin(void)
+{
+    CLEANUP_FREE char *self = realpath("/proc/self/exe", NULL);
+    char path[PATH_MAX];
+    if (self) {
+        *strrchr(self, '/') = 0;
+        snprintf(path, sizeof path, "%s/../backup/jobs/" PLUGIN, self);
+        if (access(path, R_OK) == 0)
+            return json_string_nocheck(path);
+    }
+    return json_string(BOTELLA_LIBEXECDIR "/" PLUGIN);
+}
+
+static int
+check_args(struct command *command, const json_t *args)
+{
+    const char *from = rpc_args_text(args, "from"), *socket = rpc_args_text(args, "socket");
+    const char *snapshot = rpc_args_text(args, "snapshot");
+    struct target_error why;
+    struct stat status;
+    if (!from == !snapshot)
+        return command_fail(command, -EINVAL, "give either --from or --snapshot");
+    if (!socket && !rpc_args_text(args, "run"))
+        return command_fail(command, -EINVAL, "give --socket or --run");
+    if (socket && lstat(socket, &status) == 0)
+        return command_fail(command, -EEXIST, "%s already exists", socket);
+    if (from && rpc_args_text(args, "volume"))
+        return command_fail(command, -EINVAL, "--volume goes with --snapshot only");
+    if (from)
+        return target_url_check(from, &why) ? command_fail(command, -EINVAL, "%s", why.text) : 0;
+    for (size_t i = 0; i < ARRAY_SIZE(point_keys); i++)
+        if (json_object_get(args, point_keys[i]))
+            return command_fail(command, -EINVAL,
+                                "--at, --session, --credentials and --key-file need --from");
+    return text_check_name(snapshot) ? command_fail(command, -EINVAL, "invalid snapshot name") : 0;
+}
+
+static bool
+is_mounted(const json_t *status, const char *uuid)
+{
+    const json_t *volume, *host;
+    size_t i, k;
+    json_array_foreach(json_object_get(status, "cluster_volumes"), i, volume)
+        json_array_foreach(json_object_get(volume, "hosts"), k, host)
+            if (json_equal(host, json_object_get(status, "host")) &&
+                strcmp(json_text(volume, "uuid"), uuid) == 0)
+                return true;
+    return false;
+}
+
+/* Any host that has the volume mounted can read the snapshot, wherever the guest runs. */
+static int
+add_snapshot(struct command *command, const json_t *args, json_t *words)
+{
+    json_t *guest = NULL, *status = NULL;
+    int code = command_call(command, "guest.show",
+                            json_pack("{s:s, s:s*}", "guest", json_text(args, "guest"), "volume",
+                                      rpc_args_text(args, "volume")),
+                            &guest);
+    if (!code)
+        code = command_call(command, "status", NULL, &status);
+    if (!code && !is_mounted(status, json_text(guest, "volume_uuid")))
+        code = command_fail(command, -ENODEV, "volume %s is not mounted on this host",
+                            json_text(guest, "volume_label"));
+    if (!code)
+        json_array_append_new(words,
+                              json_sprintf("snapshot=%s/vms/%s/.snapshots/%s", json_text(guest, "volume"),
+                                           json_text(guest, "name"), json_text(args, "snapshot")));
+    json_decref(guest);
+    json_decref(status);
+    return code;
+}
+
+/* Waits for nbdkit, and passes on the signals that would end this process. */
+static int
+supervise(pid_t pid, const sigset_t *signals)
+{
+    int status = 0;
+    while (waitpid(pid, &status, WNOHANG) == 0) {
+        int number = sigwaitinfo(signals, NULL);
+        if (number > 0 && number != SIGCHLD)
+            kill(pid, SIGTERM);
+    }
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+static int
+run_nbdkit(struct command *command, const json_t *words, const char *socket)
+{
+    char *argv[WORDS_MAX + 1] = { 0 };
+    posix_spawnattr_t attributes;
+    sigset_t signals, before;
+    struct stat file;
+    pid_t pid;
+    for (size_t i = 0; i < json_array_size(words) && i < WORDS_MAX; i++)
+        argv[i] = (char *)json_string_value(json_array_get(words, i));
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGCHLD);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGHUP);
+    signal(SIGCHLD, SIG_DFL);
+    sigprocmask(SIG_BLOCK, &signals, &before);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setsigmask(&attributes, &before);
+    int error = posix_spawnp(&pid, "nbdkit", NULL, &attributes, argv, environ);
+    posix_spawnattr_destroy(&attributes);
+    if (error)
+        return command_fail(command, -EIO, "cannot run nbdkit: %s; install the package nbdkit",
+                            strerror(error));
+    int status = supervise(pid, &signals);
+    if (socket && lstat(socket, &file) == 0 && S_ISSOCK(file.st_mode))
+        unlink(socket);
+    if (status)
+        return command_fail(command, -EIO, "the export or its command failed with status %d",
+                            status);
+    return command_show(command, json_pack("{s:b}", "done", true), NULL);
+}
+
+int
+nbd_export(struct command *command)
+{
+    json_t *args;
+    int code = run_args(command, &args);
+    if (code)
+        return code;
+    const char *socket = rpc_args_text(args, "socket"), *run = rpc_args_text(args, "run");
+    json_t *words = json_pack("[s, s, s, s, s, s, s*, s*, o]", "nbdkit", "--readonly",
+                              "--foreground", "--exit-with-parent", "--unix", socket ? socket : "-",
+                              run ? "--run" : NULL, run, find_plugin());
+    code = check_args(command, args);
+    if (!code && json_object_get(args, "snapshot"))
+        code = add_snapshot(command, args, words);
+    for (size_t i = 0; i < ARRAY_SIZE(point_keys); i++)
+        if (rpc_args_text(args, point_keys[i]))
+            json_array_append_new(
+                words, json_sprintf("%s=%s", point_keys[i], json_text(args, point_keys[i])));
+    json_array_append_new(words, json_sprintf("guest=%s", json_text(args, "guest")));
+    if (!code)
+        code = run_nbdkit(command, words, socket);
+    json_decref(words);
+    json_decref(args);
+    return code;
+}

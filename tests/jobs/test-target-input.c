@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Target URLs, credentials files and the listings of FTP and SFTP servers. */
+#include "backup/target/credentials.h"
+#include "backup/target/listing.h"
+#include "backup/target/url.h"
+#include "base/scope.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include <cmocka.h>
+
+static struct target_error why;
+
+static void
+test_urls(void **state)
+{
+    static const struct {
+        const char *text;
+        struct target_url url;
+    } cases[] = {
+        { "/mnt/100% b?/", { TARGET_DIRECTORY, "", 0, "/mnt/100% b?" } },
+        { "file:///a%20b", { TARGET_DIRECTORY, "", 0, "/a b" } },
+        { "CIFS://nas/backup$/a b", { TARGET_SMB, "nas", 0, "/backup$/a b" } },
+        { "nfs://nas:/export/", { TARGET_NFS, "nas", 0, "/export" } },
+        { "ftps://[fd00::1]:990", { TARGET_FTPS, "fd00::1", 990, "" } },
+        { "sftp://nas.example:22/a@b", { TARGET_SFTP, "nas.example", 22, "/a@b" } },
+    };
+    struct target_url url;
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        assert_int_equal(target_url_parse(cases[i].text, &url, &why), 0);
+        assert_int_equal(url.kind, cases[i].url.kind);
+        assert_string_equal(url.host, cases[i].url.host);
+        assert_int_equal(url.port, cases[i].url.port);
+        assert_string_equal(url.path, cases[i].url.path);
+    }
+}
+
+static void
+test_bad_urls(void **state)
+{
+    static const char *const cases[][2] = {
+        { "", "absolute path" },
+        { "nas:/export", "nfs://" },
+        { "http://nas/", "smb://" },
+        { "\\\\nas\\b", "smb://HOST/SHARE" },
+        { "smb://nas/", "no share" },
+        { "ftp://me:secret@nas/", "credentials file" },
+        { "ftp://me:secret/x@nas/", "port" },
+        { "ftp:///b", "host name" },
+        { "ftp://nas:65536/", "port" },
+        { "ftp://nas/a%0d%0aDELE", "control character" },
+        { "ftp://nas/100%", "%25" },
+        { "nfs://nas/b?version=4", "no options" },
+        { "sftp://nas/~/b", "absolute path" },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        assert_int_equal(target_url_check(cases[i][0], &why), BOT_ECONFIG);
+        if (!strstr(why.text, cases[i][1]) || strstr(why.text, "secret"))
+            fail_msg("%s: %s", cases[i][0], why.text);
+    }
+}
+
+static int
+read_text(const char *text, mode_t mode, struct credentials *credentials)
+{
+    char path[] = "/tmp/botella-credentials.XXXXXX";
+    CLEANUP_CLOSE int fd = mkstemp(path);
+    assert_true(fd >= 0 && fchmod(fd, mode) == 0 && dprintf(fd, "%s", text) >= 0);
+    int error = credentials_read(path, credentials, &why);
+    unlink(path);
+    return error;
+}
+
+static void
+test_credentials(void **state)
+{
+    static const char *const bad[][2] = {
+        { "user = a\nsecret\n", ":2: expected KEY = VALUE" },
+        { "secret=x", ":1: unknown key" },
+        { "password=secret\npassword=secret", ":2: this key is given twice" },
+        { "uid = secret", "numbers" },
+        { "key-file = secret", "absolute" },
+    };
+    struct credentials credentials;
+    (void)state;
+    assert_int_equal(read_text("\xef\xbb\xbf# NAS\r\nUserName=AD\\me\r\n\r\n"
+                               " password =\t\"a #b=c \r\nuid=0",
+                               0400, &credentials),
+                     0);
+    assert_string_equal(credentials.user, "AD\\me");
+    assert_string_equal(credentials.password, "\"a #b=c");
+    assert_true(credentials.uid == 0 && credentials.gid == -1);
+    assert_int_equal(read_text("user=a", 0640, &credentials), BOT_ECONFIG);
+    assert_non_null(strstr(why.text, "chmod 600"));
+    assert_int_equal(credentials_read("/tmp", &credentials, &why), BOT_ECONFIG);
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {
+        assert_int_equal(read_text(bad[i][0], 0600, &credentials), BOT_ECONFIG);
+        if (!strstr(why.text, bad[i][1]) || strstr(why.text, "secret"))
+            fail_msg("%s: %s", bad[i][0], why.text);
+    }
+}
+
+static void
+test_listings(void **state)
+{
+    char text[] = "total 12\r\n"
+                  "drwxr-xr-x    2 0  0  4096 Jan  2 03:04 .\r\n"
+                  "-rw-------+   1 1001 100 5368709120 Jan 02  2025 a.pack\r\n"
+                  "drwx------ 1 me domain users 0 Dec 31 23:59 b\n"
+                  "-rw-r--r-- 1 me 7 Mar 1 10:00 not ours\n"
+                  "lrwxrwxrwx 1 me us 1 Mar 1 10:00 link -> b\n"
+                  "01-02-26  03:04PM       <DIR>          c\r\n"
+                  "01-02-2026  15:04                 12 d\r\n";
+    struct target_listing listing = { 0 };
+    char found[200] = "";
+    (void)state;
+    assert_int_equal(listing_parse(&listing, text), 0);
+    for (size_t i = 0; i < listing.count; i++)
+        snprintf(found + strlen(found), sizeof found - strlen(found), "%s%s%llu ",
+                 listing.entries[i].name, listing.entries[i].is_directory ? "/" : "=",
+                 (unsigned long long)listing.entries[i].size);
+    assert_string_equal(found, "a.pack=5368709120 b/0 c/0 d=12 ");
+    assert_int_equal(listing_parse(&listing, (char[]){ "ls: permission denied" }), BOT_EPROTO);
+    assert_int_equal(listing_parse(&listing, (char[]){ "-rw------- 1 me" }), BOT_EPROTO);
+    target_listing_free(&listing);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_urls),
+        cmocka_unit_test(test_bad_urls),
+        cmocka_unit_test(test_credentials),
+        cmocka_unit_test(test_listings),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
