@@ -3,7 +3,8 @@
 #include "api/verbs.h"
 
 /* clang-format off */
-#define IMAGE_VOLUME_OPTION OPTION("volume", "VOLUME", "only this volume (default: all mounted here)")
+#define IMAGE_VOLUME_OPTION \
+    OPTION("volume", "VOLUME", "only this volume (default: all mounted here)")
 
 const struct api_verb api_templates_verbs[] = {
     {

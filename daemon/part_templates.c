@@ -137,16 +137,16 @@ on_progress_due(void *data)
     struct job *job = data;
     const struct work *work = &job->work;
     uint64_t done = work->done_bytes, total = work->total_bytes;
-    unsigned made = work->done_guests, guests = work->total_guests;
+    unsigned made = work->done_steps, steps = work->total_steps;
     json_t *progress = json_pack("{s:s}", "text", job->operation->doing);
     if (total) {
         json_object_set_new(progress, "done_bytes", json_integer((json_int_t)done));
         json_object_set_new(progress, "total_bytes", json_integer((json_int_t)total));
     }
-    if (total || guests)
+    if (total || steps)
         json_object_set_new(progress, "percent",
                             json_integer((json_int_t)(total ? MIN_OF(done, total) * 100 / total
-                                                            : made * 100 / guests)));
+                                                            : made * 100 / steps)));
     rpc_request_progress(job->request, progress);
     job->timer = 0;
     agent_timer(job->part->agent, &job->timer, PROGRESS_MS, on_progress_due, job);
@@ -198,6 +198,7 @@ copy_volumes(struct volumes *volumes, struct work *work)
         struct work_volume *copy = &work->volumes[work->volume_count++];
         text_copy(copy->label, volume->label);
         text_copy(copy->uuid, volume->uuid);
+        text_copy(copy->zone, volume->zone);
         text_copy(copy->mount_point, volume->mount_point);
         text_copy(copy->socket, volume->path);
     }
@@ -208,7 +209,8 @@ copy_volumes(struct volumes *volumes, struct work *work)
 static const struct work_volume *
 find_volume(const struct agent *agent, const struct work *work, const char *name)
 {
-    const struct volume *volume = name && agent->volumes ? volumes_find(agent->volumes, name) : NULL;
+    const struct volume *volume = name && agent->volumes ? volumes_find(agent->volumes, name)
+                                                         : NULL;
     for (unsigned i = 0; volume && i < work->volume_count; i++)
         if (!strcmp(work->volumes[i].uuid, volume->uuid))
             return &work->volumes[i];

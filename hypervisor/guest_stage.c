@@ -120,16 +120,15 @@ try_lock(struct guest_stage *stage)
     uuid_unparse_lower(uuid, id);
     snprintf(stage->path, sizeof stage->path, "%s/" GUEST_STAGE_FOLDER "/%s", stage->volume, id);
     snprintf(lock, sizeof lock, "%s" LOCK_SUFFIX, stage->path);
-    CLEANUP_CLOSE int fd = open(lock, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    int fd = open(lock, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return -errno;
-    if (flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st))
-        return errno == ESTALE || errno == ENOENT ? -EAGAIN : -errno;
-    if (!st.st_nlink)
-        return -EAGAIN;
-    stage->lock_fd = fd;
-    fd = -1;
-    return 0;
+    int error = flock(fd, LOCK_EX | LOCK_NB) || fstat(fd, &st) ? -errno : st.st_nlink ? 0 : -ENOENT;
+    if (error)
+        close(fd);
+    else
+        stage->lock_fd = fd;
+    return error == -ESTALE || error == -ENOENT ? -EAGAIN : error;
 }
 
 int
@@ -280,27 +279,39 @@ sync_files(const char *folder)
 }
 
 int
+guest_stage_move(struct guest_stage *stage, const char *name, char *why, size_t why_size)
+{
+    char from[PATH_SIZE], to[PATH_SIZE];
+    snprintf(to, sizeof to, "%s/vms", stage->volume);
+    if (mkdir(to, 0755) && errno != EEXIST)
+        return complain(-errno, to, why, why_size);
+    snprintf(from, sizeof from, "%s/%s", stage->path, name);
+    snprintf(to, sizeof to, "%s/vms/%s", stage->volume, name);
+    if (!renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
+        return 0;
+    return errno == EEXIST ? complain_taken(stage->volume, name, why, why_size)
+                           : complain(-errno, to, why, why_size);
+}
+
+int
 guest_stage_publish(struct guest_stage *stage, const char *name, const char *conf_text, char *why,
                     size_t why_size)
 {
-    char from[PATH_SIZE], to[PATH_SIZE];
+    char path[PATH_SIZE];
     if (text_check_name(name))
         return guest_stage_check_name(stage->volume, name, why, why_size);
     int error = conf_text ? guest_stage_define(stage, name, conf_text, why, why_size) : 0;
     if (error)
         return error;
-    snprintf(from, sizeof from, "%s/%s", stage->path, name);
-    error = sync_files(from);
+    snprintf(path, sizeof path, "%s/%s", stage->path, name);
+    error = sync_files(path);
     if (error)
-        return complain(error, from, why, why_size);
-    snprintf(to, sizeof to, "%s/vms", stage->volume);
-    if (mkdir(to, 0755) && errno != EEXIST)
-        return complain(-errno, to, why, why_size);
-    snprintf(to, sizeof to, "%s/vms/%s", stage->volume, name);
-    if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
-        return errno == EEXIST ? complain_taken(stage->volume, name, why, why_size)
-                               : complain(-errno, to, why, why_size);
-    error = file_sync_folder_of(to);
+        return complain(error, path, why, why_size);
+    error = guest_stage_move(stage, name, why, why_size);
+    if (error)
+        return error;
+    snprintf(path, sizeof path, "%s/vms/%s", stage->volume, name);
+    error = file_sync_folder_of(path);
     if (!error)
         return 0;
     snprintf(why, why_size, "guest %s was created, but may not survive a crash: %s", name,

@@ -47,6 +47,9 @@ int guest_stage_define(struct guest_stage *stage, const char *name, const char *
  * folder to VOLUME/vms durably.  -EEXIST: the name was taken in the meantime. */
 int guest_stage_publish(struct guest_stage *stage, const char *name, const char *conf_text,
                         char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Only the move, for a caller that publishes many guests and syncs the volume before and after. */
+int guest_stage_move(struct guest_stage *stage, const char *name, char *why,
+                     size_t why_size) BOT_CHECK_RESULT;
 
 /* Removes the abandoned stages of 'volume'.  Returns how many. */
 unsigned guest_stage_sweep(const char *volume);

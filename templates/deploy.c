@@ -29,11 +29,13 @@ struct deployment {
     char *text;
     struct guest_conf source;
     struct plan plan;
-    struct plan_guest guest; /* the one in hand */
-    json_t *files;           /* names of the template's files that each guest gets */
-    json_t *guests;          /* for the result */
-    uint64_t disk_bytes;     /* new size of the first disk; 0: unchanged */
-    bool linked, moves;      /* 'moves': to another volume */
+    struct plan_guest guest;       /* the one in hand */
+    json_t *files;                 /* names of the template's files that each guest gets */
+    json_t *guests;                /* for the result */
+    json_t *clones; /* the arguments of each snapshot.clone */
+    char disk[GUEST_PATH_SIZE]; /* file of the first disk */
+    uint64_t disk_bytes;           /* new size of the first disk; 0: unchanged */
+    bool linked, moves;            /* 'moves': to another volume */
     struct guest_stage *from, *to; /* on the template's volume and the destination; may be one */
 };
 
@@ -149,6 +151,7 @@ check_growth(struct deployment *job, const char *disk)
                          "--disk needs a size, a multiple of 4096 bytes such as 10G");
     if (!disk)
         return work_fail(job->work, -EINVAL, "--disk: template %s has no disk", job->template);
+    text_copy(job->disk, disk);
     snprintf(path, sizeof path, "%s/%s", job->folder, disk);
     if (stat(path, &st))
         return work_fail_at(job->work, -errno, path);
@@ -203,6 +206,10 @@ static int
 check(struct deployment *job)
 {
     struct work *work = job->work;
+    const struct work_volume *from = work->volume, *to = work->destination;
+    if (strcmp(from->zone, to->zone))
+        return work_fail(work, BOT_EZONE, "volume %s is not in the zone of %s, which has template %s",
+                         to->label, from->label, job->template);
     int error = read_template(job);
     if (!error)
         error = plan_init(&job->plan, work->args, job->text, &job->source, work->why,
@@ -229,14 +236,11 @@ inside(const struct work_volume *volume, const char *path)
     return path + strlen(volume->mount_point) + 1;
 }
 
-static int
-clone_file(struct work *work, const struct work_volume *volume, const char *from,
-           const char *snapshot, const char *to)
+static json_t *
+clone_args(const struct work_volume *volume, const char *from, const char *snapshot, const char *to)
 {
-    return work_call(work, volume, "snapshot.clone",
-                     json_pack("{s:s, s:s*, s:s}", "path", inside(volume, from), "snapshot",
-                               snapshot, "to", inside(volume, to)),
-                     NULL);
+    return json_pack("{s:s, s:s*, s:s}", "path", inside(volume, from), "snapshot", snapshot, "to",
+                     inside(volume, to));
 }
 
 static bool
@@ -255,7 +259,8 @@ make_base(struct deployment *job)
     for (size_t i = 0; !error && i < count; i++) {
         snprintf(from, sizeof from, "%s/%s", job->folder,
                  json_string_value(json_array_get(job->files, i)));
-        error = clone_file(work, work->volume, from, NULL, base_path(job->from, i, to));
+        error = work_call(work, work->volume, "snapshot.clone",
+                          clone_args(work->volume, from, NULL, base_path(job->from, i, to)), NULL);
     }
     /* Had it been started meanwhile, its files would be from different moments. */
     if (!error)
@@ -273,26 +278,21 @@ make_base(struct deployment *job)
 
 /* --- the guests ------------------------------------------------------------------------------- */
 
+/* A clone is only added to job->clones. */
 static int
 give_file(struct deployment *job, size_t index, const char *folder)
 {
     struct work *work = job->work;
-    const char *name = json_string_value(json_array_get(job->files, index));
-    const char *disk = first_disk(&job->guest.conf);
     char base[WORK_PATH_SIZE], path[WORK_PATH_SIZE];
-    int error = 0;
-    snprintf(path, sizeof path, "%s/%s", folder, name);
+    snprintf(path, sizeof path, "%s/%s", folder,
+             json_string_value(json_array_get(job->files, index)));
     base_path(job->linked ? job->to : job->from, index, base);
     if (!job->linked)
-        error = copy_thin(work, base, path);
-    else if (shares_base(job))
-        error = clone_file(work, work->destination, base, BASE_SNAPSHOT, path);
-    else if (rename(base, path))
-        error = work_fail_at(work, -errno, path);
-    if (!error && job->disk_bytes && disk && !strcmp(name, disk) &&
-        truncate(path, (off_t)job->disk_bytes))
-        error = work_fail_at(work, -errno, path);
-    return error;
+        return copy_thin(work, base, path);
+    if (!shares_base(job))
+        return rename(base, path) ? work_fail_at(work, -errno, path) : 0;
+    json_t *args = clone_args(work->destination, base, BASE_SNAPSHOT, path);
+    return json_array_append_new(job->clones, args) ? work_fail_at(work, -ENOMEM, path) : 0;
 }
 
 static int
@@ -326,15 +326,24 @@ build_guest(struct deployment *job, unsigned index)
         json_object_set_new(json_array_get(job->guests, index), "uuid",
                             json_string(guest->conf.uuid));
     plan_guest_clear(guest);
-    work->done_guests += !error;
+    work->done_steps++;
     return error ? error : work_check_cancel(work);
+}
+
+static int
+grow_disk(struct deployment *job, unsigned index)
+{
+    char path[WORK_PATH_SIZE];
+    snprintf(path, sizeof path, "%s/%s/%s", guest_stage_path(job->to),
+             json_text(json_array_get(job->guests, index), "name"), job->disk);
+    return truncate(path, (off_t)job->disk_bytes) ? work_fail_at(job->work, -errno, path) : 0;
 }
 
 static int
 build(struct deployment *job)
 {
     struct work *work = job->work;
-    work->total_guests = job->plan.count;
+    work->total_steps = job->plan.count * (1 + shares_base(job) * json_array_size(job->files));
     int error = guest_stage_open(work->volume->mount_point, &job->from, work->why,
                                  sizeof work->why);
     if (!error && job->moves)
@@ -346,6 +355,12 @@ build(struct deployment *job)
         error = make_base(job);
     for (unsigned i = 0; !error && i < job->plan.count; i++)
         error = build_guest(job, i);
+    if (!error)
+        error = work_call_each(work, work->destination, "snapshot.clone", job->clones);
+    for (unsigned i = 0; !error && job->disk_bytes && i < job->plan.count; i++)
+        error = grow_disk(job, i);
+    if (!error)
+        error = work_call(work, work->destination, "volume.sync", NULL, NULL);
     if (error && error != -ECANCELED)
         work_fail(work, error, "no guest was created: %s", work->why);
     return error;
@@ -356,17 +371,21 @@ static int
 publish(struct deployment *job)
 {
     struct work *work = job->work;
-    for (size_t i = 0; i < json_array_size(job->guests); i++) {
-        const char *name = json_text(json_array_get(job->guests, i), "name");
-        int error = guest_stage_publish(job->to, name, NULL, work->why, sizeof work->why);
-        if (!error)
-            continue;
-        while (json_array_size(job->guests) > i)
-            json_array_remove(job->guests, json_array_size(job->guests) - 1);
-        return work_fail(work, error, "%zu of %u guests were created: %s", i, job->plan.count,
+    size_t count = 0;
+    int error = 0;
+    for (; !error && count < job->plan.count; count += !error)
+        error = guest_stage_move(job->to, json_text(json_array_get(job->guests, count), "name"),
+                                 work->why, sizeof work->why);
+    while (json_array_size(job->guests) > count)
+        json_array_remove(job->guests, json_array_size(job->guests) - 1);
+    if (work_call(work, work->destination, "volume.sync", NULL, NULL))
+        return work_fail(work, BOT_EUNKNOWN,
+                         "%zu guests were created, but may not survive a crash: %s", count,
                          work->why);
-    }
-    return 0;
+    if (error)
+        work_fail(work, error, "%zu of %u guests were created: %s", count, job->plan.count,
+                  work->why);
+    return error;
 }
 
 static int
@@ -411,6 +430,7 @@ deploy_run(struct work *work)
     job->moves = work->destination != work->volume;
     job->files = json_array();
     job->guests = json_array();
+    job->clones = json_array();
     int error = deploy(job);
     if (job->to != job->from)
         guest_stage_close(job->to);
@@ -418,6 +438,7 @@ deploy_run(struct work *work)
     plan_clear(&job->plan);
     json_decref(job->files);
     json_decref(job->guests);
+    json_decref(job->clones);
     free(job->text);
     return error;
 }

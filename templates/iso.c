@@ -49,11 +49,11 @@ describe(struct work *work, const struct work_volume *volume, const char *name, 
     if (!S_ISREG(st.st_mode))
         return 0;
     bool known = lgetxattr(path, CHECKSUM_ATTRIBUTE, checksum, sizeof checksum - 1) > 0;
-    json_array_append_new(images, json_pack("{s:o, s:s, s:o, s:I, s:o}", "name",
-                                            rpc_json_text(name), "volume", volume->label, "path",
-                                            rpc_json_text(path), "size_bytes",
-                                            (json_int_t)st.st_size, "sha256",
-                                            known ? rpc_json_text(checksum) : json_null()));
+    json_array_append_new(images,
+                          json_pack("{s:o, s:s, s:o, s:I, s:o}", "name", rpc_json_text(name),
+                                    "volume", volume->label, "path", rpc_json_text(path),
+                                    "size_bytes", (json_int_t)st.st_size, "sha256",
+                                    known ? rpc_json_text(checksum) : json_null()));
     return 0;
 }
 

@@ -12,8 +12,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Another host may mount the volume elsewhere, so any path that ends in 'tail' ("/iso/NAME") counts,
- * unless it is on another volume. */
+/* Another host may mount the volume elsewhere, so any path that ends in 'tail' ("/iso/NAME")
+ * counts, unless it is on another volume. */
 static bool
 leads_to(const struct work *work, const char *file, const json_t *image, const char *tail)
 {

@@ -10,7 +10,8 @@
 /*
  * Applies 'settings' (KEY: text; an empty text removes the key) to 'text', and keeps its comments
  * and order.  Only the result must be valid, so keys that depend on each other can change together.
- * Returns it as '*ret_text' (to be freed) and parsed as '*ret_conf'; or a negative error with 'why'.
+ * Returns it as '*ret_text' (to be freed) and parsed as '*ret_conf'; or a negative error with
+ * 'why'.
  */
 int rewrite_conf(const char *text, json_t *settings, char **ret_text, struct guest_conf *ret_conf,
                  char *why, size_t why_size) BOT_CHECK_RESULT;

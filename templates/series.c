@@ -173,9 +173,9 @@ describe(const struct ips *own, const struct ips *gateways, const struct ips *dn
         const struct ip *ip = &own->at[i];
         const struct ip *gateway = ip == first_of(own, ip->family) ? first_of(gateways, ip->family)
                                                                    : NULL;
-        json_array_append_new(subnets, json_pack("{s:s, s:s*}", "address", format_ip(ip, address),
-                                                 "gateway",
-                                                 gateway ? format_ip(gateway, via) : NULL));
+        json_array_append_new(subnets,
+                              json_pack("{s:s, s:s*}", "address", format_ip(ip, address), "gateway",
+                                        gateway ? format_ip(gateway, via) : NULL));
     }
     for (unsigned i = 0; i < dns->count; i++)
         json_array_append_new(servers, json_string(format_ip(&dns->at[i], address)));

@@ -8,12 +8,14 @@
 #include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
 #define CALL_MS ((uint64_t)10 * 60 * 1000)
+#define LANES 8
 
 int
 work_fail(struct work *work, int error, const char *format, ...)
@@ -81,6 +83,47 @@ work_call(struct work *work, const struct work_volume *volume, const char *call,
         json_decref(result);
     rpc_client_close(client);
     return error;
+}
+
+struct batch {
+    struct work *work;
+    const struct work_volume *volume;
+    const char *call;
+    const json_t *list;
+    atomic_size_t next;
+    atomic_int error; /* the first; the lane that sets it writes work->why */
+};
+
+static void *
+run_lane(void *data)
+{
+    struct batch *batch = data;
+    struct work own = { 0 };
+    json_t *args;
+    while (!batch->error && !batch->work->cancelled &&
+           (args = json_array_get(batch->list, batch->next++))) {
+        int none = 0, error = work_call(&own, batch->volume, batch->call, json_incref(args), NULL);
+        if (error && atomic_compare_exchange_strong(&batch->error, &none, error))
+            text_copy(batch->work->why, own.why);
+        batch->work->done_steps++;
+    }
+    return NULL;
+}
+
+int
+work_call_each(struct work *work, const struct work_volume *volume, const char *call,
+               const json_t *list)
+{
+    struct batch batch = { .work = work, .volume = volume, .call = call, .list = list };
+    pthread_t threads[LANES - 1];
+    size_t count = 0;
+    while (count < LANES - 1 && count + 1 < json_array_size(list) &&
+           !pthread_create(&threads[count], NULL, run_lane, &batch))
+        count++;
+    run_lane(&batch);
+    while (count)
+        pthread_join(threads[--count], NULL);
+    return batch.error ? batch.error : work_check_cancel(work);
 }
 
 int

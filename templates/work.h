@@ -16,7 +16,7 @@
 #define WORK_PATH_SIZE 2048
 
 struct work_volume {
-    char label[64], uuid[37], mount_point[512], socket[512];
+    char label[64], uuid[37], zone[64], mount_point[512], socket[512];
 };
 
 struct work {
@@ -30,7 +30,7 @@ struct work {
 
     atomic_bool cancelled;
     atomic_uint_fast64_t done_bytes, total_bytes;
-    atomic_uint done_guests, total_guests;
+    atomic_uint done_steps, total_steps; /* progress, if no bytes are copied */
 
     json_t *result;
     char news[256]; /* text of the event about what was changed; "": nothing was */
@@ -56,6 +56,10 @@ bool work_has(const struct work *work, const char *key);
 /* Calls the daemon of 'volume'.  'args' is taken over; 'ret_result' may be NULL. */
 int work_call(struct work *work, const struct work_volume *volume, const char *call, json_t *args,
               json_t **ret_result) BOT_CHECK_RESULT;
+/* Makes 'call' with each of the 'list' of arguments, several at a time, so that they share their
+ * flushes.  Each counts as a step.  Ends at the first error, or when cancelled. */
+int work_call_each(struct work *work, const struct work_volume *volume, const char *call,
+                   const json_t *list) BOT_CHECK_RESULT;
 /* Asks the run record of guest 'name' on work->volume.  BOT_ERUNNING unless it is stopped. */
 int work_check_stopped(struct work *work, const char *name) BOT_CHECK_RESULT;
 /* Reads the guest.conf of 'name' on work->volume; '*ret_text' is to be freed. */

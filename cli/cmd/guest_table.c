@@ -53,9 +53,10 @@ add_row(struct table *table, const json_t *guest)
         snprintf(count, sizeof count, "%lld", cpus);
     if (bytes > 0)
         text_format_size((uint64_t)bytes, memory, sizeof memory);
-    snprintf(notes, sizeof notes, "%s%s%s%s", json_is_true(json_object_get(guest, "template")) ? ", template" : "",
-             is_down(guest) ? ", desired state: running" : "",
-             first_error(guest) ? ", errors" : "", is_stale(guest) ? ", stale" : "");
+    snprintf(notes, sizeof notes, "%s%s%s%s",
+             json_is_true(json_object_get(guest, "template")) ? ", template" : "",
+             is_down(guest) ? ", desired state: running" : "", first_error(guest) ? ", errors" : "",
+             is_stale(guest) ? ", stale" : "");
     table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(guest, "name"), json_text(guest, "state"),
               json_text(guest, "host"), count, memory, json_text(guest, "volume_label"),
               notes[0] ? notes + 2 : "");

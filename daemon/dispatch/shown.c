@@ -27,8 +27,8 @@ copy_keys(json_t *to, const json_t *from, const char *const *keys, size_t count)
 void
 shown_complete(struct agent *agent, struct call *call)
 {
-    static const char *const always[] = { "host", "volume_label", "volume_uuid", "stale",
-                                          "stale_why", "template" };
+    static const char *const always[] = { "host",  "volume_label", "volume_uuid",
+                                          "stale", "stale_why",    "template" };
     static const char *const running[] = { "state", "wanted", "paused_by" };
     static const char *const relative[] = { "held", "volume" };
     json_t *view = cached(agent, &call->route), *result = call->result;

@@ -26,8 +26,8 @@ plan_last_guest(json_t *args)
     error = plan_init(&plan, args, gold, &source, why, sizeof why);
     if (!error) {
         error = plan_guest(&plan, plan.count - 1, &guest, why, sizeof why);
-        assert(error || (!strcmp(guest.conf.name, guest.name) &&
-                         strcmp(guest.conf.uuid, source.uuid) != 0));
+        assert(error ||
+               (!strcmp(guest.conf.name, guest.name) && strcmp(guest.conf.uuid, source.uuid) != 0));
         assert(error || !guest.conf.cloud_init ||
                (json_object_get(guest.cloud_init, "meta-data") &&
                 json_object_get(guest.cloud_init, "user-data")));

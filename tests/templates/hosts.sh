@@ -21,19 +21,20 @@ start_first_host() {
     start_daemon a
 }
 
-# new_volume LABEL SIZE
+# new_volume LABEL SIZE [OPTION...]
 new_volume() {
     truncate -s "$2" "$dir/$1.lun"
-    "$builddir/mkfs.botella" -q -L "$1" --slots 4 "$dir/$1.lun"
+    "$builddir/mkfs.botella" -q -L "$1" --slots 4 "${@:3}" "$dir/$1.lun"
 }
 
-# mount_volume HOST LABEL: on $dir/HOST-LABEL.
+# mount_volume HOST LABEL [ZONE]: on $dir/HOST-LABEL.
 mount_volume() {
     local id
     id=$(sed -n 's/^uuid = //p' "$dir/$1/etc/botella/botella.conf")
     mkdir "$dir/$1-$2"
     "$builddir/mount.botella" "$dir/$2.lun" "$dir/$1-$2" -F \
-        -o "host=$1,hostid=$id,run-dir=$dir/$1/run/botella" 2>"$dir/mount-$1-$2.log" &
+        -o "host=$1,hostid=$id,run-dir=$dir/$1/run/botella${3:+,zone=$3}" \
+        2>"$dir/mount-$1-$2.log" &
     running["mount-$1-$2"]=$!
     wait_until mountpoint -q "$dir/$1-$2"
     wait_until has_volume "$1" "$1" "$2"

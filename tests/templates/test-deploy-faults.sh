@@ -27,7 +27,13 @@ only_the_template() {
     is "$(a list --json | jq -r '.[].name')" gold "guests"
 }
 
-echo "# cancel"
+echo "# another zone"
+new_volume dmz 1G --zone dmz
+mount_volume a dmz dmz
+expect 3 "is not in the zone of one" a create web --from gold --volume dmz
+unmount_volume a dmz
+
+echo "# cancel while disks are copied"
 deploy_many --full
 expect 0 "" a task cancel "$task"
 expect 1 "cancelled" a task wait "$task"
@@ -51,7 +57,7 @@ deploy_many
 kill_hard a
 start_daemon a
 wait_until has_volume a a one
-expect 1 "" a task wait "$task"
+expect 4 "was restarted" a task wait "$task"
 only_the_template
 compgen -G "$volume/.staging/*/new-2" >/dev/null || fail "the crash has left nothing to sweep"
 expect 0 "web: created" a create web --from gold
@@ -59,7 +65,7 @@ no_stage
 is "$(a snapshot ls gold --json | jq length)" 0 "snapshots of the template"
 
 echo "# botellad is stopped"
-deploy_many
+deploy_many --full
 kill "${running[a]}"
 wait "${running[a]}"
 is "$(cd "$volume/vms" && echo *)" "gold web" "folders"

@@ -17,7 +17,7 @@
 #include <string.h>
 
 #define UUID "11111111-2222-4333-8444-555555555555"
-#define GOLD \
+#define GOLD                                                                            \
     "# kept\nversion = 1\nname = gold\nuuid = " UUID "\nmemory = 64M\ntemplate = yes\n" \
     "nic.0.network = lan\nnic.0.mac = 52:54:00:00:00:01\n"
 
@@ -172,9 +172,10 @@ the_seed_has_name_network_and_users(void **state)
 {
     char mac[18], expected[1024];
     (void)state;
-    plans("{'name':'a_b','count':2,'address':'10.0.0.5/24, fd00::ff/64','gateway':'fd00::1',"
-          "'dns':'10.0.0.2','user':'ops','ssh_keys':['# note\\r\\n\\nssh-rsa AAAAB ','x: y\\r\\n']}",
-          1);
+    plans(
+        "{'name':'a_b','count':2,'address':'10.0.0.5/24, fd00::ff/64','gateway':'fd00::1',"
+        "'dns':'10.0.0.2','user':'ops','ssh_keys':['# note\\r\\n\\nssh-rsa AAAAB ','x: y\\r\\n']}",
+        1);
     assert_true(guest.conf.cloud_init);
     snprintf(expected, sizeof expected, "{'instance-id':'%s','local-hostname':'a-b-2'}",
              guest.conf.uuid);

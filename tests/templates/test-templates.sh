@@ -11,6 +11,8 @@ at_end() { a stop runner >/dev/null 2>&1; }
 
 start_first_host
 b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
+mkdir -p "$dir/b/run/botella"
+[[ ! -e $dir/a/run/botella/accel ]] || cp "$dir"/{a,b}/run/botella/accel # saves a probe of KVM
 start_daemon b
 new_volume one 1G
 new_volume two 1G
