@@ -240,7 +240,7 @@ volume_may_come(void *context)
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
-    .elsewhere = guests_not_running, .is_unique = guests_identity_check,
+    .elsewhere = guests_not_running, .is_unique = guests_identity_check, .zone = guests_zone,
 };
 
 static struct rpc_conn *
@@ -276,6 +276,7 @@ static void
 volume_added(void *context, struct volume *volume)
 {
     struct guests *guests = context;
+    guests_disks_came(volume);
     int error = guest_host_add_volume(guests->host, volume->mount_point);
     if (error)
         log_err("volume %s: its guests cannot be used: %s", volume->label, bot_strerror(error));
@@ -315,6 +316,7 @@ volume_gone(void *context, struct volume *volume, bool lost, const char *why)
                volume->label, lost ? "this host has lost it" : "unmounted, or its daemon has died", what, why);
     /* Without its daemon a guest's disk answers nothing: its QEMU cannot go on either way. */
     guest_host_remove_volume(guests->host, volume->mount_point, true);
+    guests_disks_gone(guests, volume);
     net_lease_volume_gone(guests->net_lease, volume);
     rejoin_volume_gone(guests->rejoin, volume, lost);
     inventory_changed(guests->agent->inventory);
@@ -455,10 +457,11 @@ open_hypervisor(struct guests *guests)
         .loop = agent->loop, .run_directory = agent->host.run_dir,
         .log_directory = host_path(agent->host.state_dir, "log", log_dir, sizeof log_dir), .cgroup = cgroup,
         .qemu = QEMU_PROGRAM, .accel = accel.accel, .unprivileged = geteuid() == 0,
-        .name = guests->agent->host.name,
+        .name = guests->agent->host.name, .host_id = agent->host.uuid, .conf_directory = agent->host.conf_dir,
         .record = &run_record_rpc_ops, .record_context = &guests->record, .ops = &guest_ops, .context = guests,
         .netgate = net_lease_gate(guests->net_lease),
     };
+    guests_probe(guests, accel.accel);
     int error = guest_host_open(&config, &guests->host, why, sizeof why);
     if (error)
         log_err("guests cannot be run here: %s", why[0] ? why : bot_strerror(error));
