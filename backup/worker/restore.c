@@ -139,8 +139,9 @@ drop_keys(char *text, const char *key)
     }
 }
 
+/* A second guest must not write to the disks of the original. */
 static void
-drop_foreign_disks(struct restore *restore)
+handle_foreign_disks(struct restore *restore)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &restore->conf.disks[n];
@@ -148,10 +149,13 @@ drop_foreign_disks(struct restore *restore)
         if (!disk->present || !(disk->lun[0] || disk->volume[0]))
             continue;
         snprintf(key, sizeof key, "disk.%u.", n);
-        drop_keys(restore->text, key);
-        json_array_append_new(json_object_get(restore->report, "warnings"),
-                              json_sprintf("disk.%u (%s) is not in the backup and was detached", n,
-                                           disk->lun[0] ? "a raw LUN" : "on another volume"));
+        if (!restore->keep_identity)
+            drop_keys(restore->text, key);
+        json_array_append_new(
+            json_object_get(restore->report, "warnings"),
+            json_sprintf("disk.%u (%s) is not in the backup and %s", n,
+                         disk->lun[0] ? "a raw LUN" : "on another volume",
+                         restore->keep_identity ? "must exist for a start" : "was detached"));
     }
 }
 
@@ -195,8 +199,8 @@ adapt_definition(struct restore *restore)
                                  &restore->text, why);
     if (!error)
         error = parse_definition(restore);
-    if (!error && !restore->keep_identity)
-        drop_foreign_disks(restore);
+    if (!error)
+        handle_foreign_disks(restore);
     if (!error && how->isolated)
         error = isolate(restore);
     if (error)
