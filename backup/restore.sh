@@ -57,7 +57,7 @@ hmac() {
 }
 
 unlock() {
-    local passphrase='' master
+    local passphrase='' master manifest_key
     need openssl
     if [[ -n $key_file ]]; then
         [[ -r $key_file ]] || die "cannot read $key_file"
@@ -70,7 +70,8 @@ unlock() {
     master=$(printf '%s\n' "${passphrase%$'\r'}" |
         openssl enc -aes-256-ctr -pbkdf2 -md sha256 -iter "$(get .encryption.iterations)" \
             -S "$(get .encryption.salt)" -pass stdin -P | sed -n 's/^key=//p')
-    [[ $(tail -n +2 "$manifest" | hmac "$(printf manifest | hmac "$master")") == "$(get .hmac)" ]] ||
+    manifest_key=$(printf manifest | hmac "$master")
+    [[ $(tail -n +2 "$manifest" | hmac "$manifest_key") == "$(get .hmac)" ]] ||
         die "wrong key, or the manifest was altered"
     data_key=$(printf data | hmac "$master")
 }
@@ -153,7 +154,8 @@ describe() {
         "Restore point:  \(.point), session \(.session), \(.consistency)",
         "Encrypted:      \(if .encryption then "yes" else "no" end)",
         (.files[] | "File:           \(.name | @json), \(.size) bytes"),
-        (.left_out[]? | "Left out:       \(.disk): \(.why)")' "$manifest" | tr -d '\000-\011\013-\037'
+        (.left_out[]? | "Left out:       \(.disk): \(.why)")' "$manifest" |
+        tr -d '\000-\011\013-\037'
 }
 
 guide() {

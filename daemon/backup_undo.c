@@ -44,7 +44,7 @@ conclude(struct backup_undo *undo, const struct rpc_answer *answer)
     if (answer->error && tries < (answer->error == -ENOENT ? TRIES_IF_ABSENT : TRIES_MAX)) {
         json_object_set_new(undo->attempts, undo->name,
                             json_pack("{s:I, s:I}", "tries", tries, "due_ms",
-                                      (json_int_t)(clock_now_ms() + RETRY_MS)));
+                                      (json_int_t)clock_now_ms() + RETRY_MS));
     } else {
         if (answer->error && answer->error != -ENOENT)
             log_warn("cannot clean up after an interrupted backup: %s", answer->message);

@@ -10,9 +10,8 @@
 #include <string.h>
 
 static const char *const calls[] = {
-    "backup.run",   "backup.guest", "backup.list",    "backup.verify",
-    "backup.prune", "backup.copy",  "backup.restore", "zone.restore",
-    "job.work",
+    "backup.run",  "backup.guest",   "backup.list",  "backup.verify", "backup.prune",
+    "backup.copy", "backup.restore", "zone.restore", "job.work",
 };
 
 static void

@@ -14,10 +14,14 @@ static const struct {
     const char *call;
     backup_handler *handler;
 } handlers[] = {
-    { "backup.run", backup_run },         { "backup.guest", backup_run_relayed },
-    { "backup.list", backup_list },       { "backup.verify", backup_verify_all },
-    { "backup.prune", backup_prune_all }, { "backup.copy", backup_copy_all },
-    { "backup.restore", backup_restore }, { "zone.restore", backup_restore_zone },
+    { "backup.run", backup_run },
+    { "backup.guest", backup_run_relayed },
+    { "backup.list", backup_list },
+    { "backup.verify", backup_verify_all },
+    { "backup.prune", backup_prune_all },
+    { "backup.copy", backup_copy_all },
+    { "backup.restore", backup_restore },
+    { "zone.restore", backup_restore_zone },
     { "job.work", job_work },
 };
 

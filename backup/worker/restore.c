@@ -151,11 +151,11 @@ handle_foreign_disks(struct restore *restore)
         snprintf(key, sizeof key, "disk.%u.", n);
         if (!restore->keep_identity)
             drop_keys(restore->text, key);
-        json_array_append_new(
-            json_object_get(restore->report, "warnings"),
-            json_sprintf("disk.%u (%s) is not in the backup and %s", n,
-                         disk->lun[0] ? "a raw LUN" : "on another volume",
-                         restore->keep_identity ? "must exist for a start" : "was detached"));
+        json_array_append_new(json_object_get(restore->report, "warnings"),
+                              json_sprintf("disk.%u (%s) is not in the backup and %s", n,
+                                           disk->lun[0] ? "a raw LUN" : "on another volume",
+                                           restore->keep_identity ? "must exist for a start"
+                                                                  : "was detached"));
     }
 }
 

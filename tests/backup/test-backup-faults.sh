@@ -94,7 +94,7 @@ start_daemon a
 mount_volume a fast dmz
 is_unharmed
 good_backup incremental
-[[ $(find nas -name 'lock-*' | wc -l) == 0 && $(find nas/default/*/data/* -type d | wc -l) == 2 ]] ||
+[[ -z $(find nas -name 'lock-*') && $(find nas/default/*/data/* -type d | wc -l) == 2 ]] ||
     fail "the killed runs have left files"
 
 echo "# the guest is rolled back, its disk grown, shrunk or exchanged"

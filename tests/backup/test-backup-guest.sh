@@ -18,8 +18,8 @@ check() {
         test_fail "expected an $2 backup: $3"
     until_true 120 "the deletion of the other snapshots" has_snapshots "$1" 1
     on "$1" 120 botella restore "$GUEST" --from "$nas" --as check || test_fail "restore"
-    on "$1" 120 cmp "$VOLUME/vms/check/disk0.img" "$folder/.snapshots/$(snapshots "$1")/disk0.img" ||
-        test_fail "the restored disk differs"
+    on "$1" 120 cmp "$VOLUME/vms/check/disk0.img" \
+        "$folder/.snapshots/$(snapshots "$1")/disk0.img" || test_fail "the restored disk differs"
     on "$1" 60 botella delete check --all --yes >/dev/null || test_fail "delete"
 }
 backup() { check "$1" "$2" "$(on "$1" 120 botella backup run "$GUEST" --to "$nas" --json)"; }

@@ -184,6 +184,7 @@ write_point(struct backup_plan *plan)
     world.read_bytes = (uint64_t)json_number(plan->manifest, "read_bytes");
     json_decref(plan->manifest);
     json_decref(source.entry);
+    plan->sources = NULL;
     return error;
 }
 
