@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/host/disk_format.h"
 #include "hypervisor/qemu/qemu_config.h"
 
@@ -57,6 +58,14 @@ lacks_own(const char *folder, const char *file)
     return *file != '/' && guest_folder_lacks(folder, file);
 }
 
+bool
+guest_folder_lacks_disk(const char *folder, const struct guest_conf *conf, unsigned n)
+{
+    char path[GUEST_DISK_PATH_SIZE];
+    return conf->disks[n].present && !guest_disk_path(folder, conf, n, path, sizeof path) &&
+           guest_folder_lacks(folder, path);
+}
+
 struct guest_conf *
 guest_folder_for_restart(const char *folder, const char *name, const struct guest_conf *edited)
 {
@@ -64,7 +73,7 @@ guest_folder_for_restart(const char *folder, const char *name, const struct gues
     bool usable = conf && !strcmp(conf->name, name) && !lacks_own(folder, conf->boot_kernel) &&
                   !lacks_own(folder, conf->boot_initrd);
     for (unsigned n = 0; usable && n < GUEST_DISKS_MAX; n++)
-        usable = !lacks_own(folder, conf->disks[n].file);
+        usable = !guest_folder_lacks_disk(folder, conf, n);
     if (!usable) {
         free(conf);
         return NULL;
@@ -98,10 +107,10 @@ guest_folder_check_disk(const char *folder, const struct guest_conf *conf, unsig
 {
     char path[GUEST_FOLDER_PATH_SIZE], remedy[256] = "unpack it first";
     const struct guest_disk *disk = &conf->disks[n];
-    if (!disk->present || disk->format == GUEST_FORMAT_RAW)
+    if (!disk->present || disk->format == GUEST_FORMAT_RAW ||
+        guest_disk_path(folder, conf, n, path, sizeof path))
         return 0;
-    const struct disk_format *format =
-        disk_format_detect(guest_folder_path(folder, disk->file, path));
+    const struct disk_format *format = disk_format_detect(path);
     if (!format || was_used_unmarked(folder, disk->file))
         return 0;
     if (format->qemu)
@@ -120,9 +129,9 @@ guest_folder_mark_disks(const char *folder, const struct guest_conf *conf)
     char path[GUEST_FOLDER_PATH_SIZE];
     bool all = true;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        if (!conf->disks[n].present)
+        if (!conf->disks[n].present || guest_disk_path(folder, conf, n, path, sizeof path))
             continue;
-        int error = disk_format_mark(guest_folder_path(folder, conf->disks[n].file, path));
+        int error = disk_format_mark(path);
         if (error)
             log_info("%s cannot be marked as a raw disk: %s", path, bot_strerror(error));
         all = all && !error;

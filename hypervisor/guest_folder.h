@@ -24,6 +24,8 @@ struct guest_conf *guest_folder_for_restart(const char *folder, const char *name
                                             const struct guest_conf *edited);
 /* Whether 'file' is set and does not exist. */
 bool guest_folder_lacks(const char *folder, const char *file);
+/* Whether disk 'n' is a file on a mounted volume, and does not exist. */
+bool guest_folder_lacks_disk(const char *folder, const struct guest_conf *conf, unsigned n);
 
 /* Returns 0, or BOT_ECONFIG with format and remedy in 'why' if disk 'n' is not a raw image. */
 int guest_folder_check_disk(const char *folder, const struct guest_conf *conf, unsigned n,

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_pending.h"
 #include "hypervisor/guest_priv.h"
 
 #include <stdio.h>
@@ -15,7 +16,7 @@ paused_by(unsigned reasons)
 {
     static const struct { unsigned bit; const char *name; } names[] = {
         { GUEST_PAUSED_ADMIN, "admin" }, { GUEST_PAUSED_SPACE, "no-space" }, { GUEST_PAUSED_ERROR, "io-error" },
-        { GUEST_PAUSED_OTHER, "other" },
+        { GUEST_PAUSED_OTHER, "other" }, { GUEST_PAUSED_STORAGE, "storage" },
     };
     json_t *list = json_array();
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
@@ -27,7 +28,8 @@ paused_by(unsigned reasons)
 static json_t *
 disks_to_json(const struct guest *guest, const struct guest_conf *conf)
 {
-    static const char *const buses[] = { "virtio-blk", "scsi", "sata", "ide" };
+    static const char *const buses[] = { "virtio-blk", "scsi", "sata", "ide", "pvscsi", "lsi-sas" };
+    _Static_assert(ARRAY_SIZE(buses) == GUEST_BUS_LSI_SAS + 1, "a name for each bus");
     json_t *list = json_array();
     const struct guest_look *seen = guest_files_see(guest->host, guest->volume, guest->name);
     if (seen && (seen->error || seen->conf_error))
@@ -37,8 +39,12 @@ disks_to_json(const struct guest *guest, const struct guest_conf *conf)
             continue;
         json_t *disk = json_pack("{s:i, s:s, s:s, s:b}", "number", (int)n, "file", conf->disks[n].file, "bus",
                                  buses[conf->disks[n].bus], "readonly", conf->disks[n].readonly);
-        if (!seen) {
-            ;                           /* its volume does not answer */
+        if (conf->disks[n].volume[0])
+            (void)json_object_set_new(disk, "volume", json_string(conf->disks[n].volume));
+        if (conf->disks[n].lun[0])
+            (void)json_object_set_new(disk, "lun", rpc_json_text(conf->disks[n].lun));
+        if (!seen || conf->disks[n].lun[0] || strcmp(seen->conf.disks[n].file, conf->disks[n].file)) {
+            ;                           /* its volume does not answer, or guest.conf has no such file */
         } else if (seen->disks[n].there) {
             (void)json_object_set_new(disk, "size_bytes", json_integer((json_int_t)seen->disks[n].size_bytes));
             (void)json_object_set_new(disk, "used_bytes", json_integer((json_int_t)seen->disks[n].used_bytes));
@@ -80,6 +86,14 @@ process_to_json(const struct guest *guest)
                      guest->qmp && qmp_is_ready(guest->qmp), "crashes", (int)guest->machine.crashes);
 }
 
+static json_t *
+pending_to_json(const struct guest *guest)
+{
+    const struct qemu_config *running = guest_resolved(guest);
+    const struct guest_look *seen = running ? guest_files_see(guest->host, guest->volume, guest->name) : NULL;
+    return seen && !seen->error && !seen->conf_error ? guest_pending(&running->conf, &seen->conf) : json_array();
+}
+
 json_t *
 guest_to_json(const struct guest *guest, bool full)
 {
@@ -105,6 +119,7 @@ guest_to_json(const struct guest *guest, bool full)
     (void)json_object_set_new(json, "directory", rpc_json_text(guest->directory));
     (void)json_object_set_new(json, "disks", disks_to_json(guest, conf));
     (void)json_object_set_new(json, "nics", nics_to_json(guest, conf));
+    (void)json_object_set_new(json, "pending", pending_to_json(guest));
     (void)json_object_set_new(json, "failover", json_pack("{s:b, s:I, s:I, s:s}", "restart",
                                                           conf->failover == GUEST_FAILOVER_RESTART,
                                                           "priority", (json_int_t)conf->failover_priority, "limit",

@@ -6,6 +6,7 @@
 #include "hypervisor/guest_rpc.h"
 
 #include "base/scope.h"
+#include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_rpc_priv.h"
@@ -207,7 +208,7 @@ guest_rpc_show(struct rpc_request *request, struct guest *guest)
     if (!entry) {
         rpc_request_error(request, -ENOMEM, "out of memory");
     } else if (!asked) {
-        rpc_request_result(request, entry);
+        guest_agent_show(guest, request, entry);
     } else {
         *asked = (struct asked){ request, entry };
         guest_ask_record(guest, on_record, asked);

@@ -150,7 +150,7 @@ guest_rpc_check(struct rpc_request *request, json_t *args, void *data)
         (void)json_array_append_new(errors, rpc_json_text(look->not_raw));
     if (!error && !strcmp(look->conf.name, guest_name(guest)) && guest_check_unique(guest, &look->conf, why, sizeof why))
         (void)json_array_append_new(errors, rpc_json_text(why));
-    if (!error && guest_may_start(guest, &look->conf, why, sizeof why))
+    if (!error && !look->conf.is_template && guest_may_start(guest, &look->conf, why, sizeof why))
         (void)json_array_append_new(errors, rpc_json_text(why));
     rpc_request_result(request, json_pack("{s:b, s:o}", "good", !error && json_array_size(errors) == 0, "errors", errors));
 }

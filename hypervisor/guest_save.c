@@ -6,7 +6,7 @@
  *   {"version": 1, "boot": "...", "volume": "/vmfs/fast", "state": "running", "wanted": "running", "held": true,
  *    "ran": true, "paused_by": 0, "crashes": 0, "force": false, "reboot": false, "cold": false, "pid": 4711,
  *    "start_ticks": 123456, "taps": ["guest0"], "volume_uuid": "...", "by": "root", "rescuing": false,
- *    "asleep": false}
+ *    "asleep": false, "change": "", "switching": false}
  */
 #include "hypervisor/guest_priv.h"
 
@@ -27,8 +27,7 @@ taps_to_json(const struct guest *guest)
 {
     json_t *taps = json_array();
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
-        if (guest->taps[n][0])
-            (void)json_array_append_new(taps, json_string(guest->taps[n]));
+        (void)json_array_append_new(taps, json_string(guest->taps[n]));
     return taps;
 }
 
@@ -50,8 +49,11 @@ guest_save(const struct guest *guest)
             "taps",
         taps_to_json(guest), "volume_uuid", guest->volume_uuid, "by", rpc_json_text(guest->by), "rescuing", guest->rescuing, "asleep",
         machine->asleep);
-    if (!json)
+    if (!json || json_object_set_new(json, "change", json_string(guest->change)) ||
+        json_object_set_new(json, "switching", json_boolean(guest->switching))) {
+        json_decref(json);
         return -ENOMEM;
+    }
     /* Atomic against our own death; durability does not matter, for it dies with the boot. */
     int error = json_dump_file(json, temporary, JSON_INDENT(2) | JSON_PRESERVE_ORDER) || rename(temporary,
             path) ? -EIO : 0;
@@ -100,14 +102,27 @@ read_saved(json_t *json, struct saved *ret_saved)
     return true;
 }
 
+/* There is an entry for each number, but an older botellad has left out those without a NIC. */
 static void
 read_taps(struct guest *guest, json_t *json)
 {
-    size_t n;
-    json_t *tap;
-    json_array_foreach (json_object_get(json, "taps"), n, tap)
-        if (n < GUEST_NICS_MAX && json_is_string(tap))
-            snprintf(guest->taps[n], sizeof guest->taps[n], "%s", json_string_value(tap));
+    const json_t *taps = json_object_get(json, "taps");
+    bool packed = guest->resolved && json_array_size(taps) < GUEST_NICS_MAX;
+    for (size_t n = 0, i = 0; n < GUEST_NICS_MAX; n++) {
+        if (packed && !guest->resolved->conf.nics[n].present)
+            continue;
+        const char *tap = json_string_value(json_array_get(taps, i++));
+        snprintf(guest->taps[n], sizeof guest->taps[n], "%s", tap ? tap : "");
+    }
+}
+
+static void
+read_change(struct guest *guest, json_t *json)
+{
+    const char *change = rpc_args_text(json, "change");
+    snprintf(guest->change, sizeof guest->change, "%s", change ? change : "");
+    guest->switching = json_is_true(json_object_get(json, "switching"));
+    guest->devices_changed = true;      /* events were missed */
 }
 
 /* Loads what it runs with: the copy on this host. */
@@ -144,12 +159,13 @@ guest_adopt(struct guest_host *host, const char *name)
     } else if ((guest = guest_new(host, name, saved.volume)) != NULL) {
         guest->prepared = true;
         guest->grouped = cgroup_find(CGROUP_MOUNTS, host->cgroup, name, &guest->group) == 0;
-        read_taps(guest, json);
+        read_change(guest, json);
         const char *by = json_string_value(json_object_get(json, "by"));
         guest_set_by(guest, by ? by : "");
         guest->rescuing = json_is_true(json_object_get(json, "rescuing"));
         saved.machine.asleep = json_is_true(json_object_get(json, "asleep"));
         read_resolved(guest);
+        read_taps(guest, json);
         guest_gate_adopt(guest, json_string_value(json_object_get(json, "volume_uuid")));
         saved.machine.shutdown_ms = (uint32_t)guest->conf.shutdown_timeout_ms;
         int error = process_find(saved.pid, saved.start_ticks, &guest->process);

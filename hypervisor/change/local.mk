@@ -1,1 +1,25 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
+hypervisor_libhypervisor_a_SOURCES += \
+	hypervisor/guest_pending.c hypervisor/guest_pending.h \
+	hypervisor/change/change.c hypervisor/change/change.h \
+	hypervisor/change/change_cdrom.c \
+	hypervisor/change/change_conf.c \
+	hypervisor/change/change_disk.c \
+	hypervisor/change/change_files.c \
+	hypervisor/change/change_guest.c \
+	hypervisor/change/change_nic.c \
+	hypervisor/change/change_priv.h \
+	hypervisor/change/change_qmp.c \
+	hypervisor/change/change_record.c \
+	hypervisor/change/change_resize.c \
+	hypervisor/change/change_sync.c \
+	hypervisor/change/change_watch.c \
+	hypervisor/change/move.c hypervisor/change/move.h \
+	hypervisor/change/move_clean.c \
+	hypervisor/change/move_copy.c \
+	hypervisor/change/move_files.c \
+	hypervisor/change/move_journal.c hypervisor/change/move_journal.h \
+	hypervisor/change/move_mirror.c \
+	hypervisor/change/move_plan.c \
+	hypervisor/change/move_settle.c
+dist_doc_DATA += docs/guide/devices.md

@@ -19,6 +19,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -53,6 +54,7 @@ struct qmp {
     const struct qmp_ops *ops;
     void *arg;
     int fd;                     /* -1 while not connected */
+    int passing;                /* a descriptor that goes with the next bytes; -1: none */
     bool greeted, ready, ended, closing;
     bool at_once;               /* QEMU takes commands out of band */
     int busy;
@@ -126,6 +128,7 @@ leave(struct qmp *qmp)
     assert(qmp->busy > 0);
     if (--qmp->busy || !qmp->closing)
         return;
+    scope_close(&qmp->passing);
     free(qmp->in.data);
     free(qmp->out.data);
     qmp->magic = 0;
@@ -197,12 +200,37 @@ buffer_take(struct buffer *buffer, size_t size)
     buffer->used -= size;
 }
 
+static ssize_t
+send_out(struct qmp *qmp)
+{
+    union {
+        struct cmsghdr header;
+        char bytes[CMSG_SPACE(sizeof(int))];
+    } control = { .bytes = { 0 } };
+    struct iovec data = { qmp->out.data, qmp->out.used };
+    struct msghdr message = { .msg_iov = &data, .msg_iovlen = 1 };
+    if (qmp->passing >= 0) {
+        control.header.cmsg_len = CMSG_LEN(sizeof(int));
+        control.header.cmsg_level = SOL_SOCKET;
+        control.header.cmsg_type = SCM_RIGHTS;
+        memcpy(CMSG_DATA(&control.header), &qmp->passing, sizeof(int));
+        message.msg_control = control.bytes;
+        message.msg_controllen = sizeof control.bytes;
+    }
+    ssize_t put = sendmsg(qmp->fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (put > 0) {
+        scope_close(&qmp->passing);
+        qmp->passing = -1;
+    }
+    return put;
+}
+
 /* Writes what the socket takes. */
 static void
 flush_out(struct qmp *qmp)
 {
     while (qmp->out.used && qmp->fd >= 0) {
-        ssize_t put = send(qmp->fd, qmp->out.data, qmp->out.used, MSG_NOSIGNAL | MSG_DONTWAIT);
+        ssize_t put = send_out(qmp);
         if (put < 0 && errno == EINTR)
             continue;
         if (put < 0 && errno != EAGAIN) {
@@ -306,6 +334,20 @@ qmp_send_at_once(struct qmp *qmp, const char *command, json_t *arguments, uint32
         return add_command(qmp, "exec-oob", command, arguments, timeout_ms, done, arg);
     json_decref(arguments);
     return -EOPNOTSUPP;
+}
+
+int
+qmp_send_fd(struct qmp *qmp, const char *name, int fd, qmp_done done, void *arg)
+{
+    if (!qmp->ready || qmp->passing >= 0)
+        return qmp->ready ? -EBUSY : -ENOTCONN;
+    int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    int error = copy < 0 ? -errno : qmp_send(qmp, "getfd", json_pack("{s:s}", "fdname", name), 0, done, arg);
+    if (error)
+        scope_close(&copy);
+    else
+        qmp->passing = copy;
+    return error;
 }
 
 /* --- receiving ---------------------------------------------------------------------------------------------------- */
@@ -548,7 +590,7 @@ qmp_open(qb_loop_t *loop, const char *path, uint32_t timeout_ms, const struct qm
     struct qmp *qmp = calloc(1, sizeof *qmp);
     if (!qmp)
         return -ENOMEM;
-    *qmp = (struct qmp){ .magic = QMP_MAGIC, .loop = loop, .ops = ops, .arg = arg, .fd = -1,
+    *qmp = (struct qmp){ .magic = QMP_MAGIC, .loop = loop, .ops = ops, .arg = arg, .fd = -1, .passing = -1,
                          .deadline_ms = clock_now_ms() + timeout_ms, .address.sun_family = AF_UNIX };
     text_copy(qmp->address.sun_path, path);
     /* From the loop, so that closed() is never called from within this function. */

@@ -75,6 +75,10 @@ int qmp_send(struct qmp *qmp, const char *command, json_t *arguments, uint32_t t
 int qmp_send_at_once(struct qmp *qmp, const char *command, json_t *arguments, uint32_t timeout_ms, qmp_done done,
                      void *arg) BOT_CHECK_RESULT;
 
+/* Gives QEMU a copy of 'fd', which later commands call 'name'; otherwise as qmp_send().  QEMU keeps only the last
+ * descriptor that it has received, so wait for done() before sending another. */
+int qmp_send_fd(struct qmp *qmp, const char *name, int fd, qmp_done done, void *arg) BOT_CHECK_RESULT;
+
 bool qmp_is_ready(const struct qmp *qmp);
 
 /* Version as greeted, major * 10000 + minor * 100 + micro; 0 before ready(). */

@@ -1,1 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
+devices_tests = tests/devices/test-change tests/devices/fuzz-move-journal
+check_PROGRAMS += $(devices_tests)
+TESTS += $(devices_tests)
+tests_devices_test_change_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_devices_fuzz_move_journal_SOURCES = tests/devices/fuzz-move-journal.c $(FUZZ_DRIVER)
+tests_devices_fuzz_move_journal_LDADD = $(HYPERVISOR_LIBS)
+
+devices_scripts = tests/devices/test-devices.sh tests/devices/test-hotplug.sh \
+	tests/devices/test-move.sh
+SYSTEM_TESTS += $(devices_scripts)
+QUICK_SYSTEM_TESTS += tests/devices/test-devices.sh
+dist_check_SCRIPTS += $(devices_scripts)
+EXTRA_DIST += tests/devices/common.sh tests/devices/corpus

@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The thread of a change, and its way to the loop. */
+#include "hypervisor/change/change_priv.h"
+
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/change/move.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static const struct change_kind kinds[] = {
+    { .call = "disk.add", .run = change_disk_add },
+    { .call = "disk.grow", .run = change_disk_grow },
+    { .call = "disk.remove", .run = change_disk_remove },
+    { .call = "disk.move", .run = move_disk, .is_move = true },
+    { .call = "guest.move", .run = move_guest, .is_move = true },
+    { .call = "cdrom.insert", .run = change_cdrom_insert },
+    { .call = "cdrom.eject", .run = change_cdrom_eject },
+    { .call = "nic.add", .run = change_nic_add },
+    { .call = "nic.remove", .run = change_nic_remove },
+    { .call = "nic.set", .run = change_nic_set },
+    { .call = "guest.resize", .run = change_resize },
+};
+
+/* --- between thread and loop ------------------------------------------------------------------ */
+
+void
+change_reply(struct change *change, int result)
+{
+    SCOPED_LOCK(&change->mutex);
+    change->reply = result;
+    change->waiting = false;
+    pthread_cond_signal(&change->replied);
+}
+
+static void
+run_step(void *arg)
+{
+    struct change *change = arg;
+    int result = change->abandoned ? -ESHUTDOWN : change->step(change, change->step_arg);
+    if (result != CHANGE_LATER)
+        change_reply(change, result);
+}
+
+int
+change_call(struct change *change, change_step *step, void *arg)
+{
+    SCOPED_LOCK(&change->mutex);
+    change->step = step;
+    change->step_arg = arg;
+    change->waiting = true;
+    int error = change->abandoned ? -ESHUTDOWN
+                                  : loop_inbox_post(change->changes->inbox, run_step, change);
+    while (!error && change->waiting)
+        pthread_cond_wait(&change->replied, &change->mutex);
+    return error ? error : change->reply;
+}
+
+/* --- outcome ---------------------------------------------------------------------------------- */
+
+int
+change_fail(struct change *change, int error, const char *format, ...)
+{
+    va_list list;
+    va_start(list, format);
+    if (!change->why[0])
+        vsnprintf(change->why, sizeof change->why, format, list);
+    va_end(list);
+    return error;
+}
+
+int
+change_fail_errno(struct change *change, const char *path)
+{
+    int error = errno ? -errno : -EIO;
+    return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+}
+
+void
+change_say(struct change *change, const char *key, const char *format, ...)
+{
+    char text[CHANGE_PATH_SIZE + GUEST_WHY_SIZE];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(text, sizeof text, format, list);
+    va_end(list);
+    json_object_set_new(change->result, key, rpc_json_text(text));
+}
+
+void
+change_applied(struct change *change, const char *reason)
+{
+    change_say(change, "applied", "%s", !change->live ? "saved" : reason ? "pending" : "live");
+    if (change->live && reason)
+        change_say(change, "reason", "%s", reason);
+}
+
+static int
+send_progress(struct change *change, void *progress)
+{
+    if (change->request)
+        rpc_request_progress(change->request, json_deep_copy(progress));
+    return 0;
+}
+
+void
+change_progress(struct change *change, json_t *progress)
+{
+    (void)change_call(change, send_progress, progress);
+    json_decref(progress);
+}
+
+/* --- arguments -------------------------------------------------------------------------------- */
+
+bool
+change_is_dry_run(const struct change *change)
+{
+    return json_is_true(json_object_get(change->args, "dry_run"));
+}
+
+int
+change_number(struct change *change, const char *key, const char *group, unsigned limit,
+              unsigned *ret_number)
+{
+    const char *given = json_text(change->args, key), *text = given;
+    uint64_t number;
+    if (strncmp(text, group, strlen(group)) == 0)
+        text += strlen(group) + (text[strlen(group)] == '.');
+    if (text_u64(text, &number) || number >= limit)
+        return change_fail(change, -EINVAL, "\"%.40s\" is not a number from 0 to %u, such as %s.0",
+                           given, limit - 1, group);
+    *ret_number = (unsigned)number;
+    return 0;
+}
+
+const json_t *
+change_volume(const struct change *change, const char *name)
+{
+    const json_t *volume = change_find(change->volumes, "label", name);
+    if (!volume)
+        volume = change_find(change->volumes, "uuid", name);
+    return volume ? volume : change_find(change->volumes, "mount_point", name);
+}
+
+static void
+warn_of_hosts(struct change *change, const json_t *home, const json_t *volume)
+{
+    const json_t *host, *other;
+    size_t i, j;
+    json_array_foreach(json_object_get(home, "hosts"), i, host) {
+        bool has = false;
+        json_array_foreach(json_object_get(volume, "hosts"), j, other)
+            has = has || json_equal(host, other);
+        if (!has)
+            change_say(change, "warning",
+                       "volume %s is not mounted on host %s: the guest cannot migrate or fail "
+                       "over to it",
+                       json_text(volume, "label"), json_string_value(host));
+    }
+}
+
+int
+change_target_volume(struct change *change, const char *name, const json_t **ret_volume)
+{
+    const json_t *volume = change_volume(change, name);
+    const json_t *home = change_volume(change, change->volume);
+    if (!volume || !home)
+        return change_fail(change, -ENODEV,
+                           "volume %.100s is not mounted for writing on the guest's host",
+                           volume ? change->volume : name);
+    if (!json_equal(json_object_get(volume, "zone"), json_object_get(home, "zone")))
+        return change_fail(change, BOT_EZONE, "volume %s is not in the zone of its volume %s",
+                           json_text(volume, "label"), json_text(home, "label"));
+    warn_of_hosts(change, home, volume);
+    *ret_volume = volume;
+    return 0;
+}
+
+/* --- beginning and end ------------------------------------------------------------------------ */
+
+static void
+change_free(struct change *change)
+{
+    json_decref(change->args);
+    json_decref(change->result);
+    json_decref(change->volumes);
+    pthread_mutex_destroy(&change->mutex);
+    pthread_cond_destroy(&change->replied);
+    free(change);
+}
+
+static int
+answer(struct change *change, void *arg)
+{
+    struct changes *changes = change->changes;
+    struct change **link = &changes->first;
+    const char *why = change->why[0] ? change->why : bot_strerror(change->outcome);
+    (void)arg;
+    while (*link != change)
+        link = &(*link)->next;
+    *link = change->next;
+    if (!change->outcome && json_object_get(change->result, "applied"))
+        changes->ops->tell(changes->context,
+                           json_object_get(change->result, "to") ? "guest.moved" : "guest.changed",
+                           change->result);
+    if (change->request && change->outcome)
+        rpc_request_error(change->request, change->outcome, "guest %s: %s", change->name, why);
+    else if (change->request)
+        rpc_request_result(change->request, json_deep_copy(change->result));
+    else if (change->outcome)
+        log_info("guest %s: an interrupted change is not settled yet: %s", change->name, why);
+    return 0;
+}
+
+static void *
+run_thread(void *arg)
+{
+    struct change *change = arg;
+    change->outcome = change->kind->run(change);
+    change_release(change);
+    while (change_call(change, answer, NULL) == -ENOMEM)
+        sleep(1);
+    change_free(change);
+    return NULL;
+}
+
+static void
+cancel(void *arg)
+{
+    struct change *change = arg;
+    change->cancelled = true;
+}
+
+int
+change_begin(struct changes *changes, const struct change_kind *kind, struct rpc_request *request,
+             const json_t *args)
+{
+    struct change *change = calloc(1, sizeof *change);
+    pthread_t thread;
+    if (!change)
+        return -ENOMEM;
+    change->changes = changes;
+    change->kind = kind;
+    change->request = request;
+    snprintf(change->name, sizeof change->name, "%s", json_text(args, "guest"));
+    change->args = json_deep_copy(args);
+    change->result = json_pack("{s:s}", "guest", change->name);
+    change->volumes = changes->ops->volumes(changes->context);
+    pthread_mutex_init(&change->mutex, NULL);
+    pthread_cond_init(&change->replied, NULL);
+    int error = change->args && change->result && change->volumes
+                    ? -pthread_create(&thread, NULL, run_thread, change)
+                    : -ENOMEM;
+    if (error) {
+        change_free(change);
+        return error;
+    }
+    pthread_detach(thread);
+    change->next = changes->first;
+    changes->first = change;
+    if (request && kind->is_move)
+        rpc_request_on_gone(request, cancel, change);
+    return 0;
+}
+
+static void
+on_call(struct rpc_request *request, json_t *args, void *changes)
+{
+    const struct change_kind *kind = kinds;
+    const char *name = rpc_args_text(args, "guest");
+    while (strcmp(kind->call, rpc_request_verb(request)) != 0)
+        kind++;
+    if (!name || text_check_name(name)) {
+        rpc_request_error(request, -EINVAL, "\"%.64s\" cannot be a guest's name", name ? name : "");
+        return;
+    }
+    int error = change_begin(changes, kind, request, args);
+    if (error)
+        rpc_request_error(request, error, "guest %s: %s", name, bot_strerror(error));
+}
+
+int
+changes_open(struct guest_host *host, struct rpc_verbs *verbs, const struct changes_ops *ops,
+             void *context, struct changes **ret_changes)
+{
+    struct changes *changes = calloc(1, sizeof *changes);
+    if (!changes)
+        return -ENOMEM;
+    *changes = (struct changes){ .host = host, .ops = ops, .context = context };
+    int error = loop_inbox_open(host->loop, &changes->inbox);
+    if (!error)
+        error = change_watch_open(changes);
+    for (size_t i = 0; !error && i < ARRAY_SIZE(kinds); i++)
+        error = rpc_verbs_add(verbs, kinds[i].call, on_call, changes);
+    if (error)
+        changes_close(changes);
+    else
+        *ret_changes = changes;
+    return error;
+}
+
+void
+changes_close(struct changes *changes)
+{
+    if (!changes)
+        return;
+    change_watch_close(changes);
+    for (struct change *change = changes->first, *next; change; change = next) {
+        next = change->next;
+        if (change->request)
+            rpc_request_error(change->request, BOT_EUNKNOWN,
+                              "botellad is stopping; the change of guest %s is completed or undone "
+                              "after its restart",
+                              change->name);
+        change->cancelled = true;
+        SCOPED_LOCK(&change->mutex);
+        change->abandoned = true;
+    }
+    loop_inbox_close(changes->inbox);
+    free(changes);
+}

@@ -1,0 +1,40 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Changes to a guest's devices, and moves of its files between volumes, whether it runs or not.
+ *
+ * A change writes guest.conf.  For a running guest it also changes QEMU and the resolved
+ * configuration, from which migration and failover rebuild the machine.  What QEMU cannot do while
+ * the guest runs stays pending in guest.conf.
+ *
+ * These functions, and the callbacks, run on the loop's thread.
+ */
+#ifndef BOTELLA_HYPERVISOR_CHANGE_CHANGE_H
+#define BOTELLA_HYPERVISOR_CHANGE_CHANGE_H
+
+#include "base/rpc.h"
+#include "hypervisor/guest.h"
+
+struct changes;
+
+struct changes_ops {
+    /* Returns the writable volumes of this host: [{label, uuid, mount_point, zone, hosts}]. */
+    json_t *(*volumes)(void *context);
+    /* Calls the mount.botella of 'volume', as rpc_conn_call(). */
+    int (*call)(void *context, const char *volume, const char *verb, json_t *args,
+                const struct rpc_callback *callback);
+    /* Calls 'done' once the other hosts know what 'volume' says about 'guest'. */
+    void (*publish)(void *context, const char *volume, const char *guest, void (*done)(void *arg),
+                    void *arg);
+    /* Reports a change; 'result' is borrowed. */
+    void (*tell)(void *context, const char *event, const json_t *result);
+};
+
+/* Adds the handlers of the calls in api/verbs_devices.c to 'verbs', and starts to look for changes
+ * that were interrupted. */
+int changes_open(struct guest_host *host, struct rpc_verbs *verbs, const struct changes_ops *ops,
+                 void *context, struct changes **ret_changes) BOT_CHECK_RESULT;
+/* Abandons the changes in progress, which the next botellad completes or undoes.  Call it before
+ * guest_host_close().  Accepts NULL. */
+void changes_close(struct changes *changes);
+
+#endif

@@ -1,0 +1,432 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella disk add, grow and remove. */
+#include "hypervisor/change/change_priv.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
+#include "hypervisor/guest_folder.h"
+#include "hypervisor/host/disk_format.h"
+#include "hypervisor/qemu/qemu_device.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#define SIZE_UNIT 4096
+#define NAME_TRIES 1000
+
+static bool
+is_same_file(const struct guest_disk *a, const struct guest_disk *b)
+{
+    return a->present && b->present && strcmp(a->file, b->file) == 0 &&
+           strcmp(a->volume, b->volume) == 0 && strcmp(a->lun, b->lun) == 0;
+}
+
+/* Returns the number of the disk of 'conf' that has the file of 'disk', or -1. */
+static int
+find_file(const struct guest_conf *conf, const struct guest_disk *disk)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (is_same_file(&conf->disks[n], disk))
+            return (int)n;
+    return -1;
+}
+
+static bool
+runs_with(const struct change *change, unsigned n)
+{
+    return change->live && change->running.conf.disks[n].present;
+}
+
+int
+change_disk_check(struct change *change, unsigned n)
+{
+    const struct guest_disk *disk = &change->conf.disks[n];
+    int used_as = change->live ? find_file(&change->running.conf, disk) : -1;
+    if (runs_with(change, n) ? used_as != (int)n : used_as >= 0)
+        return change_fail(change, BOT_EREFUSED,
+                           "disk.%u in guest.conf is not the one that it runs with: shut it down "
+                           "and start it first",
+                           n);
+    return disk->present ? 0 : change_fail(change, -ENOENT, "it has no disk.%u", n);
+}
+
+static int
+read_size(struct change *change, const char *text, uint64_t *ret_bytes)
+{
+    if (text_size(text, ret_bytes) || !*ret_bytes || *ret_bytes % SIZE_UNIT ||
+        *ret_bytes > INT64_MAX / 2)
+        return change_fail(change, -EINVAL,
+                           "\"%.40s\" is not a size: give a multiple of 4096 bytes, such as 10G",
+                           text);
+    return 0;
+}
+
+static void
+mark_used(const char *path)
+{
+    int error = disk_format_mark(path);
+    if (error)
+        log_info("%s cannot be marked as a raw disk: %s", path, bot_strerror(error));
+}
+
+/* --- adding ----------------------------------------------------------------------------------- */
+
+static int
+choose_number(struct change *change, unsigned *ret_number)
+{
+    const json_t *given = json_object_get(change->args, "number");
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        if ((given && json_integer_value(given) != n) || change->conf.disks[n].present ||
+            runs_with(change, n))
+            continue;
+        *ret_number = n;
+        return 0;
+    }
+    if (given)
+        return change_fail(change, -EEXIST, "disk.%lld is in use", json_integer_value(given));
+    return change_fail(change, BOT_EREFUSED, "it has %d disks, the limit", GUEST_DISKS_MAX);
+}
+
+/* A name that no disk of the guest has on any volume, so that they can be moved together. */
+static void
+choose_file(struct change *change, unsigned n, const char *volume, char to[CHANGE_ID_SIZE])
+{
+    struct guest_disk *disk = &change->conf.disks[n];
+    char path[CHANGE_PATH_SIZE];
+    snprintf(disk->volume, sizeof disk->volume, "%s", volume ? volume : "");
+    snprintf(to, CHANGE_ID_SIZE, "disk%u.img", n);
+    for (unsigned turn = 2; turn < NAME_TRIES; turn++) {
+        bool used = false;
+        for (unsigned i = 0; i < GUEST_DISKS_MAX; i++)
+            used = used || (i != n && strcmp(change->conf.disks[i].file, to) == 0);
+        text_copy(disk->file, to);
+        if (!used && (guest_disk_path(change->folder, &change->conf, n, path, sizeof path) ||
+                      access(path, F_OK)))
+            return;
+        snprintf(to, CHANGE_ID_SIZE, "disk%u-%u.img", n, turn);
+    }
+}
+
+/* The guest has a driver for the bus of its first disk. */
+static const char *
+default_bus(const struct guest_conf *conf, char to[GUEST_TEXT_SIZE])
+{
+    struct guest_key_ref ref;
+    if (guest_key_find("disk.0.bus", &ref, to, GUEST_TEXT_SIZE))
+        return NULL;
+    while (ref.number < GUEST_DISKS_MAX && !conf->disks[ref.number].present)
+        ref.number++;
+    if (ref.number == GUEST_DISKS_MAX)
+        return NULL;
+    guest_key_value(conf, &ref, to);
+    return to;
+}
+
+static int
+describe_new(struct change *change, unsigned n, json_t *settings)
+{
+    const char *file = rpc_args_text(change->args, "file"), *on = rpc_args_text(change->args, "on");
+    const char *bus = rpc_args_text(change->args, "bus");
+    const json_t *volume = NULL;
+    char name[CHANGE_ID_SIZE], first_bus[GUEST_TEXT_SIZE];
+    int error = on ? change_target_volume(change, on, &volume) : 0;
+    if (error)
+        return error;
+    on = on && volume != change_volume(change, change->volume) ? json_text(volume, "label") : NULL;
+    if (!file)
+        choose_file(change, n, on, name);
+    change_setting(settings, "disk", n, "file", file ? file : name);
+    change_setting(settings, "disk", n, "volume", on);
+    change_setting(settings, "disk", n, "bus", bus ? bus : default_bus(&change->conf, first_bus));
+    change_setting(settings, "disk", n, "serial", rpc_args_text(change->args, "serial"));
+    change_setting(settings, "disk", n, "hotplug", "yes");
+    if (json_is_true(json_object_get(change->args, "readonly")))
+        change_setting(settings, "disk", n, "readonly", "yes");
+    return change_plan(change, settings, NULL);
+}
+
+static int
+create_file(struct change *change, const char *path, uint64_t bytes)
+{
+    int error = change_make_folders(change, path, 0711);
+    if (error)
+        return error;
+    CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+    if (fd < 0 && errno == EEXIST)
+        return change_fail(change, -EEXIST, "%s exists; to attach it, give no size", path);
+    if (fd < 0)
+        return change_fail_errno(change, path);
+    if (ftruncate(fd, (off_t)bytes) || fsync(fd) || file_sync_folder_of(path)) {
+        error = change_fail_errno(change, path);
+        (void)unlink(path);
+    }
+    return error;
+}
+
+static int
+check_existing(struct change *change, unsigned n, const char *path, uint64_t *ret_bytes)
+{
+    char why[GUEST_WHY_SIZE];
+    struct stat st;
+    if (lstat(path, &st))
+        return change_fail_errno(change, path);
+    if (!S_ISREG(st.st_mode))
+        return change_fail(change, -EINVAL, "%s is not a regular file", path);
+    if (guest_folder_check_disk(change->folder, &change->conf, n, why, sizeof why))
+        return change_fail(change, -EINVAL, "%s", why);
+    *ret_bytes = (uint64_t)st.st_size;
+    return 0;
+}
+
+static int
+plug(struct change *change, unsigned n, const char *path)
+{
+    struct qemu_config *config = &change->running;
+    int bit = qemu_disk_controller(config, n);
+    bool needs_controller = bit >= 0 && !(config->controllers >> bit & 1);
+    if (needs_controller)
+        config->controllers |= 1U << bit;
+    int error = change_let_qemu(change, path, !config->conf.disks[n].readonly);
+    if (!error) {
+        mark_used(path);
+        error = change_record_tie(change, &config->conf);
+    }
+    if (!error)
+        error = change_keep(change);
+    if (!error && needs_controller)
+        error = change_qmp(change, "device_add", qemu_controller_device(config, (unsigned)bit),
+                           NULL);
+    return error ? error : change_qmp_all(change, qemu_disk_commands(config, n, path, change->aio));
+}
+
+/* Plugs in the disk of guest.conf, or says that it is pending. */
+static int
+attach(struct change *change, unsigned n, const char *path)
+{
+    char why[GUEST_WHY_SIZE];
+    struct qemu_config *config = &change->running;
+    const char *reason = NULL;
+    if (change->live) {
+        config->conf.disks[n] = change->conf.disks[n];
+        reason = change_conflict(&config->conf, why, sizeof why);
+    }
+    if (change->live && !reason && !qemu_disk_is_pluggable(config, n))
+        reason = config->bridges ? "its bus has no hot-plug; virtio-blk, scsi and pvscsi have"
+                                 : "the guest was started without hot-plug slots";
+    change_applied(change, reason);
+    return change->live && !reason ? plug(change, n, path) : 0;
+}
+
+static void
+undo_add(struct change *change, unsigned n, const char *created)
+{
+    CLEANUP_JSON json_t *settings = json_object();
+    if (change_sync(change) || runs_with(change, n))
+        return;
+    change_setting(settings, "disk", n, "", NULL);
+    if (!change_write(change, settings) && created && change_remove_file(change, created))
+        log_warn("guest %s: %s is left over", change->name, created);
+}
+
+int
+change_disk_add(struct change *change)
+{
+    const char *size = rpc_args_text(change->args, "size");
+    char path[CHANGE_PATH_SIZE], text[32];
+    CLEANUP_JSON json_t *settings = json_object();
+    uint64_t bytes = 0;
+    unsigned n = 0;
+    if (!size && !rpc_args_text(change->args, "file"))
+        return change_fail(change, -EINVAL, "give a SIZE for a new disk, or an existing --file");
+    int error = size ? read_size(change, size, &bytes) : 0;
+    if (!error)
+        error = change_open(change);
+    if (!error)
+        error = choose_number(change, &n);
+    if (!error)
+        error = describe_new(change, n, settings);
+    if (!error)
+        error = change_disk_path(change, &change->conf, n, path);
+    if (!error)
+        error = size ? create_file(change, path, bytes) : check_existing(change, n, path, &bytes);
+    if (error)
+        return error;
+    error = change_write(change, settings);
+    if (!error)
+        error = attach(change, n, path);
+    if (error) {
+        undo_add(change, n, size ? path : NULL);
+        return error;
+    }
+    change_say(change, "device", "disk.%u", n);
+    change_say(change, "path", "%s", path);
+    change_say(change, "summary", "added disk.%u, %s", n,
+               text_format_size(bytes, text, sizeof text));
+    json_object_set_new(change->result, "size_bytes", json_integer((json_int_t)bytes));
+    return 0;
+}
+
+/* --- growing ---------------------------------------------------------------------------------- */
+
+static int
+grow_running(struct change *change, unsigned n, uint64_t bytes)
+{
+    const struct guest_disk *disk = &change->running.conf.disks[n];
+    char node[CHANGE_ID_SIZE];
+    if (disk->readonly || disk->backend != GUEST_BACKEND_FILE)
+        return change_fail(change, BOT_EREFUSED,
+                           "disk.%u can grow only while the guest is stopped, as it %s", n,
+                           disk->readonly ? "is read-only" : "does not have backend = file");
+    if (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE)
+        change_say(change, "warning", "the guest sees the new size after a rescan or reboot");
+    int error = change_root_node(change, n, node);
+    return error ? error
+                 : change_qmp(change, "block_resize",
+                              json_pack("{s:s, s:I}", "node-name", node, "size", (json_int_t)bytes),
+                              NULL);
+}
+
+static int
+grow(struct change *change, unsigned n, const char *path, bool relative, uint64_t *bytes)
+{
+    char text[32];
+    struct stat st;
+    CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0 || fstat(fd, &st))
+        return change_fail_errno(change, path);
+    if (relative)
+        *bytes += (uint64_t)st.st_size;
+    if (*bytes < (uint64_t)st.st_size)
+        return change_fail(change, BOT_EREFUSED, "disk.%u has %s and cannot shrink", n,
+                           text_format_size((uint64_t)st.st_size, text, sizeof text));
+    /* The mark vouches for a size, so it must follow. */
+    bool is_raw = runs_with(change, n) || !disk_format_detect(path);
+    int error = runs_with(change, n)           ? grow_running(change, n, *bytes)
+                : ftruncate(fd, (off_t)*bytes) ? change_fail_errno(change, path)
+                                               : 0;
+    if (!error && fsync(fd))
+        error = change_fail_errno(change, path);
+    if (!error && is_raw)
+        mark_used(path);
+    return error;
+}
+
+int
+change_disk_grow(struct change *change)
+{
+    const char *size = json_text(change->args, "size");
+    char path[CHANGE_PATH_SIZE], text[32];
+    uint64_t bytes = 0;
+    unsigned n = 0;
+    int error = change_number(change, "disk", "disk", GUEST_DISKS_MAX, &n);
+    if (!error)
+        error = read_size(change, size + (*size == '+'), &bytes);
+    if (!error)
+        error = change_open(change);
+    if (!error)
+        error = change_disk_check(change, n);
+    if (!error)
+        error = change_disk_path(change, &change->conf, n, path);
+    if (!error)
+        error = grow(change, n, path, *size == '+', &bytes);
+    if (error)
+        return error;
+    change_applied(change, runs_with(change, n) ? NULL : "the disk is not attached yet");
+    change_say(change, "device", "disk.%u", n);
+    change_say(change, "summary", "disk.%u has grown to %s", n,
+               text_format_size(bytes, text, sizeof text));
+    json_object_set_new(change->result, "size_bytes", json_integer((json_int_t)bytes));
+    return 0;
+}
+
+/* --- removing --------------------------------------------------------------------------------- */
+
+static int
+detach(struct change *change, unsigned n, const char **ret_reason)
+{
+    const struct guest_disk *disk = &change->running.conf.disks[n];
+    char id[CHANGE_ID_SIZE];
+    if (!runs_with(change, n))
+        return 0;
+    if (disk->backend != GUEST_BACKEND_FILE || disk->lun[0])
+        *ret_reason = "only a file with backend = file can be unplugged";
+    else if (!qemu_disk_is_pluggable(&change->running, n))
+        *ret_reason = "the disk is not in a hot-plug slot";
+    if (*ret_reason)
+        return 0;
+    snprintf(id, sizeof id, QEMU_ID_DISK, n);
+    int error = change_unplug(change, id);
+    if (error == -ETIMEDOUT)
+        *ret_reason = "the guest has not released the disk yet";
+    return error == -ETIMEDOUT ? 0 : error;
+}
+
+/* 'path' is left empty for a LUN, and for a disk whose volume is gone. */
+static int
+plan_remove(struct change *change, unsigned n, bool deletes, char path[CHANGE_PATH_SIZE])
+{
+    /* An earlier call may have left it in the running guest only. */
+    bool is_left = !change->conf.disks[n].present && runs_with(change, n) &&
+                   find_file(&change->conf, &change->running.conf.disks[n]) < 0;
+    const struct guest_conf *conf = is_left ? &change->running.conf : &change->conf;
+    int error = is_left ? 0 : change_disk_check(change, n);
+    if (error)
+        return error;
+    if (!deletes) {
+        if (guest_disk_path(change->folder, conf, n, path, CHANGE_PATH_SIZE))
+            *path = '\0';
+        return 0;
+    }
+    error = change_disk_path(change, conf, n, path);
+    const json_t *volume = change_volume(change, conf->disks[n].volume[0] ? conf->disks[n].volume
+                                                                          : change->volume);
+    if (!error && volume && access(path, F_OK) == 0)
+        error = change_refuse_snapshots(change, json_text(volume, "mount_point"), path);
+    return error;
+}
+
+int
+change_disk_remove(struct change *change)
+{
+    bool deletes = json_is_true(json_object_get(change->args, "delete"));
+    char path[CHANGE_PATH_SIZE] = "";
+    CLEANUP_JSON json_t *settings = json_object();
+    const char *reason = NULL;
+    unsigned n = 0;
+    int error = change_number(change, "disk", "disk", GUEST_DISKS_MAX, &n);
+    if (!error)
+        error = change_open(change);
+    if (!error)
+        error = plan_remove(change, n, deletes, path);
+    if (error)
+        return error;
+    change_say(change, "device", "disk.%u", n);
+    change_say(change, "path", "%s", path);
+    if (change_is_dry_run(change)) {
+        change_say(change, "summary", "would remove disk.%u%s%s", n, deletes ? " and delete " : "",
+                   deletes ? path : "");
+        return 0;
+    }
+    change_setting(settings, "disk", n, "", NULL);
+    error = change_write(change, settings);
+    if (!error)
+        error = detach(change, n, &reason);
+    deletes = deletes && !reason;
+    if (!error && deletes)
+        error = change_remove_file(change, path);
+    change_applied(change, reason);
+    change_say(change, "summary", "removed disk.%u%s%s", n,
+               deletes ? " and deleted "
+               : *path ? " and kept "
+                       : "",
+               path);
+    json_object_set_new(change->result, "deleted", json_boolean(deletes));
+    return error;
+}

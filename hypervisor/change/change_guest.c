@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Exclusive use of a guest by one change, and the configuration that it runs with. */
+#include "hypervisor/change/change_priv.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PATIENCE_MS 30000 /* for a short change, a start or a stop to end */
+
+struct guest *
+change_guest(struct change *change)
+{
+    struct guest *guest = change->abandoned || !change->live
+                              ? NULL
+                              : guest_find(change->changes->host, change->name);
+    return guest && guest_resolved(guest) && guest_pid(guest) == change->pid ? guest : NULL;
+}
+
+static void
+note_place(struct change *change, const struct guest *guest)
+{
+    text_copy(change->volume, guest->volume);
+    text_copy(change->folder, guest->directory);
+    change->user = (struct file_user){ guest->host->user.uid, guest->host->user.gid };
+    change->aio = guest->aio;
+}
+
+static int
+acquire_running(struct change *change, struct guest *guest)
+{
+    enum guest_state state = guest->machine.state;
+    if (state == GUEST_MIGRATING || state == GUEST_INCOMING)
+        return change_fail(change, -EBUSY, "it is being migrated; try again afterwards");
+    if ((state != GUEST_RUNNING && state != GUEST_PAUSED) || !guest_qmp(guest))
+        return change_fail(change, -EAGAIN, "it is %s; try again", guest_state_name(state));
+    if (!guest->resolved)
+        return change_fail(change, BOT_EREFUSED, "its configuration is unknown: stop and start it");
+    if (change->request && guest->machine.asleep)
+        return change_fail(change, BOT_EREFUSED,
+                           "it has been paused since it was migrated here: resume it first");
+    if (change->request && guest->change[0] && !change->pid)
+        return change_fail(change, -EAGAIN, "an interrupted %s is being settled", guest->change);
+    note_place(change, guest);
+    change->live = true;
+    change->pid = guest_pid(guest);
+    change->running = *guest->resolved;
+    guest->devices_changed = false;
+    if (change->kind->is_check || guest->change[0])
+        return 0;
+    text_copy(guest->change, change->kind->call ? change->kind->call : "recovery");
+    return guest_save(guest) ? change_fail(change, -EIO, "its state cannot be saved") : 0;
+}
+
+static void
+on_taken(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    struct change *change = arg;
+    change->taken = !error;
+    change->has_record = !error && state->ours;
+    if (error == BOT_ELOCKED && state->owner[0])
+        change_fail(change, error, "it is held by host %s", state->owner);
+    else if (error)
+        change_fail(change, error, "its run record cannot be taken: %s", why);
+    change_reply(change, error);
+}
+
+/* guest_get() begins its reasons as our caller does. */
+static int
+refuse(struct change *change, int error, const char *why)
+{
+    const char *rest = strstr(why, ": ");
+    bool named = strncmp(why, "guest ", 6) == 0 && rest == why + 6 + strlen(change->name);
+    return change_fail(change, error, "%s", named ? rest + 2 : *why ? why : bot_strerror(error));
+}
+
+static int
+acquire_looked(struct change *change)
+{
+    char why[GUEST_WHY_SIZE] = "";
+    struct guest *guest;
+    int error = guest_get(change->changes->host, change->name,
+                          change->volume[0] ? change->volume : NULL, &guest, why, sizeof why);
+    if (error)
+        return refuse(change, error, why);
+    if (!guest_is_down(guest))
+        return acquire_running(change, guest);
+    error = guest_check_idle(guest, why, sizeof why);
+    if (error)
+        return refuse(change, error, why);
+    note_place(change, guest);
+    guest->change[0] = '\0';
+    guest->switching = false;
+    guest_take_record(guest, on_taken, change);
+    return CHANGE_LATER;
+}
+
+static void
+on_looked(void *arg)
+{
+    struct change *change = arg;
+    int result = change->abandoned ? -ESHUTDOWN : acquire_looked(change);
+    if (result != CHANGE_LATER)
+        change_reply(change, result);
+}
+
+static int
+acquire_step(struct change *change, void *arg)
+{
+    struct guest_host *host = change->changes->host;
+    const char *const names[] = { change->name };
+    (void)arg;
+    for (const struct change *other = change->changes->first; other; other = other->next)
+        if (other != change && other->exclusive && strcmp(other->name, change->name) == 0)
+            return other->kind->is_move
+                       ? change_fail(change, -EBUSY, "a move is in progress; see botella tasks")
+                       : change_fail(change, -EAGAIN, "another change is in progress");
+    change->exclusive = true;
+    change->live = false;
+    struct guest *guest = guest_find(host, change->name);
+    /* A recovery meets the guest on either volume of its move. */
+    bool is_meant = guest && (!change->request || !change->volume[0] ||
+                              strcmp(guest->volume, change->volume) == 0);
+    if (is_meant && !guest_is_down(guest))
+        return acquire_running(change, guest);
+    if (!change->request && !change->volume[0])
+        return BOT_ENOTRUNNING;
+    int error = guest_host_look(host, change->volume[0] ? change->volume : NULL, names, 1,
+                                on_looked, change);
+    return error ? error : CHANGE_LATER;
+}
+
+static int
+step_aside(struct change *change, void *arg)
+{
+    (void)arg;
+    change->exclusive = change->pid != 0;
+    return 0;
+}
+
+int
+change_acquire(struct change *change)
+{
+    const char *name = rpc_args_text(change->args, "volume");
+    const json_t *volume = name ? change_volume(change, name) : NULL;
+    if (change->taken)
+        return 0;
+    if (name && !volume)
+        return change_fail(change, -ENODEV, "volume %.100s is not mounted for writing here", name);
+    if (volume && !change->volume[0])
+        snprintf(change->volume, sizeof change->volume, "%s", json_text(volume, "mount_point"));
+    uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+    for (;;) {
+        int error = change_call(change, acquire_step, NULL);
+        if (error != -EAGAIN || clock_now_ms() > until_ms)
+            return error == -EAGAIN ? -EBUSY : error;
+        change->why[0] = '\0';
+        (void)change_call(change, step_aside, NULL);
+        clock_sleep_ms(CHANGE_POLL_MS);
+    }
+}
+
+static void
+on_given(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    struct change *change = arg;
+    (void)state;
+    if (error && change->has_record)
+        log_warn("guest %s: its run record was not released: %s", change->name, why);
+    change_reply(change, 0);
+}
+
+static int
+release_step(struct change *change, void *arg)
+{
+    struct guest *guest = guest_find(change->changes->host, change->name);
+    (void)arg;
+    if (guest && change->taken) {
+        guest_give_record(guest, on_given, change);
+        return CHANGE_LATER;
+    }
+    if (!guest || !change->pid || change->kind->is_check || change->unfinished)
+        return 0;
+    guest->change[0] = '\0';
+    guest->switching = false;
+    if (change_guest(change) && guest_save(guest))
+        log_warn("guest %s: its state cannot be saved for a restart of botellad", guest->name);
+    return 0;
+}
+
+void
+change_release(struct change *change)
+{
+    (void)change_call(change, release_step, NULL);
+    change->taken = change->live = false;
+    change->pid = 0;
+}
+
+static void
+on_kept(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    (void)state;
+    if (error)
+        change_fail(arg, error, "its resolved configuration cannot be written: %s", why);
+    change_reply(arg, error);
+}
+
+static int
+keep_step(struct change *change, void *text)
+{
+    char path[GUEST_PATH_SIZE];
+    struct guest *guest = change_guest(change);
+    if (!guest)
+        return change_fail(change, BOT_ENOTRUNNING, "it has stopped meanwhile");
+    guest_run_path(guest, "resolved.json", path, sizeof path);
+    int error = file_replace(path, text, strlen(text), 0600);
+    if (error)
+        return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+    *guest->resolved = change->running;
+    guest->conf = change->running.conf;
+    const struct guest_host_config *config = &guest->host->config;
+    config->record->write_config(config->record_context, guest->volume, guest->name, text, on_kept,
+                                 change);
+    return CHANGE_LATER;
+}
+
+int
+change_keep(struct change *change)
+{
+    CLEANUP_FREE char *text = qemu_config_format(&change->running);
+    return text ? change_call(change, keep_step, text) : -ENOMEM;
+}

@@ -1,0 +1,377 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella nic add, remove and set. */
+#include "hypervisor/change/change_priv.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/qemu/qemu_device.h"
+
+#include <errno.h>
+#include <linux/sockios.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
+#define GATE_MS 30000
+
+struct wiring {
+    unsigned n;
+    char id[CHANGE_ID_SIZE], vhost[CHANGE_ID_SIZE]; /* QEMU's names of the descriptors */
+    const char *network;
+    atomic_bool gated;
+};
+
+static bool
+runs_with(const struct change *change, unsigned n)
+{
+    return change->live && change->running.conf.nics[n].present;
+}
+
+/* --- on the loop ------------------------------------------------------------------------------ */
+
+static int
+find_bridge(struct change *change, const char *network, char to[IFNAMSIZ])
+{
+    const struct guest_host_config *config = &change->changes->host->config;
+    char why[GUEST_WHY_SIZE] = "";
+    snprintf(to, IFNAMSIZ, "%.15s", network);
+    int error = config->ops && config->ops->bridge
+                    ? config->ops->bridge(config->context, change->volume,
+                                          change->running.conf.zone, network, to, why, sizeof why)
+                    : 0;
+    return error ? change_fail(change, error, "network %s: %s", network, why) : 0;
+}
+
+static void
+on_gated(void *arg, int error)
+{
+    struct wiring *wiring = arg;
+    if (error)
+        log_warn("the frames of a new NIC are not bound to the network lease");
+    wiring->gated = true;
+}
+
+static void
+on_passed(void *arg, int error, json_t *result, const char *why)
+{
+    (void)result;
+    change_reply(arg, error ? change_fail(arg, error, "QEMU: getfd: %s", why) : 0);
+}
+
+/* Clears wiring->vhost if the NIC does without. */
+static int
+open_vhost_step(struct change *change, void *arg)
+{
+    struct wiring *wiring = arg;
+    const struct guest *guest = change_guest(change);
+    if (!guest || !guest_qmp(guest))
+        return BOT_ENOTRUNNING;
+    CLEANUP_CLOSE int fd = guest_open_vhost_net(guest, change->running.conf.nics[wiring->n].model);
+    if (fd < 0) {
+        wiring->vhost[0] = '\0';
+        return 0;
+    }
+    int error = qmp_send_fd(guest_qmp(guest), wiring->vhost, fd, on_passed, change);
+    return error ? error : CHANGE_LATER;
+}
+
+/* Creates the tap and hands it to QEMU under the NIC's id. */
+static int
+open_tap_step(struct change *change, void *arg)
+{
+    struct wiring *wiring = arg;
+    struct guest *guest = change_guest(change);
+    char bridge[IFNAMSIZ], why[GUEST_WHY_SIZE] = "";
+    struct tap tap;
+    if (!guest || !guest_qmp(guest))
+        return BOT_ENOTRUNNING;
+    int error = find_bridge(change, wiring->network, bridge);
+    if (!error)
+        error = tap_open(bridge, &tap, why, sizeof why);
+    if (error)
+        return change_fail(change, error, "network %s: %s", wiring->network, why);
+    text_copy(guest->taps[wiring->n], tap.name);
+    error = guest_save(guest);
+    const char *const uuids[] = { guest->volume_uuid };
+    struct netgate *netgate = guest->volume_uuid[0] ? guest->host->config.netgate : NULL;
+    wiring->gated = !netgate;
+    if (!error && netgate)
+        error = netgate_add(netgate, guest->taps[wiring->n], uuids, 1, on_gated, wiring);
+    if (!error)
+        error = qmp_send_fd(guest_qmp(guest), wiring->id, tap.fd, on_passed, change);
+    tap_close(&tap);
+    return error ? error : CHANGE_LATER;
+}
+
+static int
+forget_tap_step(struct change *change, void *arg)
+{
+    struct guest *guest = change_guest(change);
+    char *tap = guest ? guest->taps[*(const unsigned *)arg] : NULL;
+    if (!tap || !*tap)
+        return 0;
+    if (guest->host->config.netgate)
+        netgate_remove(guest->host->config.netgate, tap);
+    *tap = '\0';
+    return guest_save(guest);
+}
+
+static int
+bridge_port(int control, unsigned long what, const char *bridge, const char *tap)
+{
+    struct ifreq request = { 0 };
+    text_copy(request.ifr_name, bridge);
+    if (what == SIOCBRADDIF && ioctl(control, SIOCGIFMTU, &request))
+        return -errno;
+    text_copy(request.ifr_name, tap);
+    if (what == SIOCBRADDIF && ioctl(control, SIOCSIFMTU, &request))
+        return -errno;
+    text_copy(request.ifr_name, bridge);
+    request.ifr_ifindex = (int)if_nametoindex(tap);
+    return ioctl(control, what, &request) ? -errno : 0;
+}
+
+static int
+rewire_step(struct change *change, void *arg)
+{
+    const struct wiring *wiring = arg;
+    const struct guest *guest = change_guest(change);
+    char from[IFNAMSIZ], to[IFNAMSIZ];
+    if (!guest)
+        return BOT_ENOTRUNNING;
+    const char *tap = guest->taps[wiring->n];
+    int error = find_bridge(change, change->running.conf.nics[wiring->n].network, from);
+    if (!error)
+        error = find_bridge(change, wiring->network, to);
+    if (!error && !if_nametoindex(to))
+        error = change_fail(change, -ENODEV, "network %s: there is no bridge %s", wiring->network,
+                            to);
+    if (error)
+        return error;
+    CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    (void)bridge_port(control, SIOCBRDELIF, from, tap);
+    error = bridge_port(control, SIOCBRADDIF, to, tap);
+    if (!error)
+        return 0;
+    (void)bridge_port(control, SIOCBRADDIF, from, tap);
+    return change_fail(change, error, "cannot join the bridge %s: %s", to, bot_strerror(error));
+}
+
+/* What a start checks: the network lease, and that no other guest has the MAC address. */
+static int
+allowed_step(struct change *change, void *arg)
+{
+    const struct guest *guest = change_guest(change);
+    char why[GUEST_WHY_SIZE] = "";
+    (void)arg;
+    int error = guest ? guest_may_start(guest, &change->conf, why, sizeof why) : 0;
+    if (!error && guest)
+        error = guest_check_unique(guest, &change->conf, why, sizeof why);
+    return error ? change_fail(change, error, "%s", why) : 0;
+}
+
+/* --- on the thread ---------------------------------------------------------------------------- */
+
+void
+change_nic_forget(struct change *change, unsigned n)
+{
+    char id[CHANGE_ID_SIZE];
+    snprintf(id, sizeof id, QEMU_ID_NIC, n);
+    (void)change_qmp_try(change, "netdev_del", json_pack("{s:s}", "id", id));
+    (void)change_qmp_try(change, "closefd", json_pack("{s:s}", "fdname", id));
+    (void)change_call(change, forget_tap_step, &n);
+}
+
+static int
+plug(struct change *change, unsigned n)
+{
+    struct wiring wiring = { .n = n, .network = change->running.conf.nics[n].network };
+    snprintf(wiring.id, sizeof wiring.id, QEMU_ID_NIC, n);
+    snprintf(wiring.vhost, sizeof wiring.vhost, "vhost%u", n);
+    int error = change_keep(change);
+    if (!error)
+        error = change_call(change, open_tap_step, &wiring);
+    /* No frame may leave before the network lease gates it. */
+    for (uint64_t until_ms = clock_now_ms() + GATE_MS; !error && !wiring.gated;) {
+        clock_sleep_ms(CHANGE_POLL_MS / 10);
+        if (clock_now_ms() > until_ms)
+            error = change_fail(change, -ETIMEDOUT, "the network lease does not respond");
+    }
+    if (error) {
+        (void)change_call(change, forget_tap_step, &n); /* so on_gated() is not called later */
+        return error;
+    }
+    error = change_call(change, open_vhost_step, &wiring);
+    if (!error)
+        error = change_qmp(change, "netdev_add",
+                           json_pack("{s:s, s:s, s:s, s:b, s:s*}", "type", "tap", "id", wiring.id,
+                                     "fd", wiring.id, "vhost", wiring.vhost[0] != '\0', "vhostfd",
+                                     wiring.vhost[0] ? wiring.vhost : NULL),
+                           NULL);
+    return error ? error
+                 : change_qmp(change, "device_add", qemu_nic_device(&change->running, n), NULL);
+}
+
+static int
+choose_number(struct change *change, unsigned *ret_number)
+{
+    const json_t *given = json_object_get(change->args, "number");
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        if ((given && json_integer_value(given) != n) || change->conf.nics[n].present ||
+            runs_with(change, n))
+            continue;
+        *ret_number = n;
+        return 0;
+    }
+    if (given)
+        return change_fail(change, -EEXIST, "nic.%lld is in use", json_integer_value(given));
+    return change_fail(change, BOT_EREFUSED, "it has %d NICs, the limit", GUEST_NICS_MAX);
+}
+
+static int
+attach(struct change *change, unsigned n)
+{
+    char why[GUEST_WHY_SIZE];
+    struct guest_nic *nic = &change->running.conf.nics[n];
+    *nic = change->conf.nics[n];
+    if (!nic->mac[0])
+        qemu_derive_mac(change->conf.uuid, n, nic->mac);
+    change_say(change, "device", "nic.%u", n);
+    change_say(change, "mac", "%s", nic->mac);
+    change_say(change, "summary", "added nic.%u on %s, %s", n, nic->network, nic->mac);
+    const char *reason = change->live ? change_conflict(&change->running.conf, why, sizeof why)
+                                      : NULL;
+    if (change->live && !reason && !qemu_nic_is_pluggable(&change->running, n))
+        reason = "the guest was started without hot-plug slots";
+    change_applied(change, reason);
+    return change->live && !reason ? plug(change, n) : 0;
+}
+
+int
+change_nic_add(struct change *change)
+{
+    CLEANUP_JSON json_t *settings = json_object();
+    unsigned n = 0;
+    int error = change_open(change);
+    if (!error)
+        error = choose_number(change, &n);
+    if (error)
+        return error;
+    change_setting(settings, "nic", n, "network", json_text(change->args, "network"));
+    change_setting(settings, "nic", n, "model", rpc_args_text(change->args, "model"));
+    change_setting(settings, "nic", n, "mac", rpc_args_text(change->args, "mac"));
+    change_setting(settings, "nic", n, "hotplug", "yes");
+    error = change_plan(change, settings, NULL);
+    if (!error)
+        error = change_call(change, allowed_step, NULL);
+    if (!error)
+        error = change_write(change, settings);
+    if (error)
+        return error;
+    error = attach(change, n);
+    if (error && !change_sync(change) && !runs_with(change, n)) {
+        json_object_clear(settings);
+        change_setting(settings, "nic", n, "", NULL);
+        if (change_write(change, settings))
+            log_warn("guest %s: nic.%u stays in its guest.conf", change->name, n);
+    }
+    return error;
+}
+
+static int
+open_nic(struct change *change, unsigned *ret_number)
+{
+    int error = change_number(change, "nic", "nic", GUEST_NICS_MAX, ret_number);
+    if (!error)
+        error = change_open(change);
+    if (!error && !change->conf.nics[*ret_number].present && !runs_with(change, *ret_number))
+        error = change_fail(change, -ENOENT, "it has no nic.%u", *ret_number);
+    change_say(change, "device", "nic.%u", *ret_number);
+    return error;
+}
+
+int
+change_nic_remove(struct change *change)
+{
+    CLEANUP_JSON json_t *settings = json_object();
+    const char *reason = NULL;
+    char id[CHANGE_ID_SIZE];
+    unsigned n = 0;
+    int error = open_nic(change, &n);
+    change_setting(settings, "nic", n, "", NULL);
+    if (!error)
+        error = change_write(change, settings);
+    snprintf(id, sizeof id, QEMU_ID_NIC, n);
+    if (!error && runs_with(change, n) && !qemu_nic_is_pluggable(&change->running, n))
+        reason = "the NIC is not in a hot-plug slot";
+    else if (!error && runs_with(change, n))
+        error = change_unplug(change, id);
+    if (error == -ETIMEDOUT && !change->why[0]) {
+        reason = "the guest has not released the NIC yet";
+        error = 0;
+    }
+    change_applied(change, reason);
+    change_say(change, "summary", "removed nic.%u", n);
+    return error;
+}
+
+static int
+set_link(struct change *change, const char *id, bool up)
+{
+    return change_qmp(change, "set_link", json_pack("{s:s, s:b}", "name", id, "up", up), NULL);
+}
+
+/* The link goes down while the network changes, so that the guest asks for a new address. */
+static int
+set_running(struct change *change, unsigned n, bool has_network, bool has_link)
+{
+    struct guest_nic *nic = &change->running.conf.nics[n];
+    const struct guest_nic *next = &change->conf.nics[n];
+    struct wiring wiring = { .n = n, .network = next->network };
+    int error = 0;
+    snprintf(wiring.id, sizeof wiring.id, QEMU_ID_NIC, n);
+    if (has_network && strcmp(nic->network, next->network) != 0) {
+        error = change_call(change, rewire_step, &wiring);
+        if (error)
+            return error;
+        text_copy(nic->network, next->network);
+        error = set_link(change, wiring.id, false);
+        clock_sleep_ms(CHANGE_POLL_MS);
+    }
+    if (has_link)
+        nic->link = next->link;
+    if (!error)
+        error = set_link(change, wiring.id, nic->link == GUEST_LINK_UP);
+    return error ? error : change_keep(change);
+}
+
+int
+change_nic_set(struct change *change)
+{
+    const char *network = rpc_args_text(change->args, "network");
+    const char *link = rpc_args_text(change->args, "link");
+    CLEANUP_JSON json_t *settings = json_object();
+    unsigned n = 0;
+    if (!network && !link)
+        return change_fail(change, -EINVAL, "give --link, --network or both");
+    int error = open_nic(change, &n);
+    if (network)
+        change_setting(settings, "nic", n, "network", network);
+    if (link)
+        change_setting(settings, "nic", n, "link", link);
+    if (!error)
+        error = change_plan(change, settings, NULL);
+    if (!error && runs_with(change, n))
+        error = set_running(change, n, network != NULL, link != NULL);
+    if (!error)
+        error = change_write(change, settings);
+    const struct guest_nic *nic = &change->conf.nics[n];
+    change_applied(change, runs_with(change, n) ? NULL : "the NIC is not attached yet");
+    change_say(change, "summary", "nic.%u is on %s, link %s", n, nic->network,
+               nic->link == GUEST_LINK_UP ? "up" : "down");
+    return error;
+}

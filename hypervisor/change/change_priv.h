@@ -1,0 +1,222 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What the files of hypervisor/change/ share.
+ *
+ * Each change has a thread, because it waits for volumes, for QEMU and for the guest in turn.  The
+ * thread does its own file I/O.  Whatever belongs to the loop (guests, QMP, run records) it reaches
+ * through change_call(), and sleeps meanwhile: the two never use a struct change at the same time.
+ */
+#ifndef BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
+#define BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
+
+#include "base/loop.h"
+#include "hypervisor/change/change.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_priv.h"
+#include "hypervisor/host/file_rights.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define CHANGE_PATH_SIZE GUEST_DISK_PATH_SIZE
+#define CHANGE_ID_SIZE 32  /* of a device, node or key */
+#define CHANGE_LATER 1     /* a step's result: it calls change_reply() later */
+#define CHANGE_POLL_MS 100 /* between two questions to QEMU */
+
+static inline void
+change_json_free(json_t **json)
+{
+    json_decref(*json);
+}
+#define CLEANUP_JSON __attribute__((cleanup(change_json_free)))
+
+struct change;
+typedef int change_step(struct change *change, void *arg);
+
+struct change_kind {
+    const char *call; /* NULL: botellad begins it by itself */
+    int (*run)(struct change *change);
+    bool is_move;  /* it takes long and can be cancelled; other changes do not wait for it */
+    bool is_check; /* it only follows QEMU, and does not bar migration */
+};
+
+struct changes {
+    struct guest_host *host;
+    const struct changes_ops *ops;
+    void *context;
+    struct loop_inbox *inbox;
+    struct change *first;
+    struct change_watch *watch;
+};
+
+struct change {
+    struct change *next;
+    struct changes *changes;
+    const struct change_kind *kind;
+    struct rpc_request *request; /* NULL: nobody has asked */
+    json_t *args, *result;
+    json_t *volumes; /* changes_ops.volumes() at its beginning */
+    char name[GUEST_NAME_SIZE];
+    char why[2 * GUEST_WHY_SIZE];
+    int outcome;
+    atomic_bool cancelled;
+
+    /* Set by change_acquire(). */
+    bool exclusive;               /* no other change of this guest runs */
+    bool live;                    /* the guest runs here, in process 'pid' */
+    bool taken, has_record;       /* it is stopped, and cannot be started */
+    bool unfinished;              /* QEMU may be left half changed: migration stays barred */
+    char volume[GUEST_PATH_SIZE]; /* mount point */
+    char folder[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
+    pid_t pid;
+    struct file_user user; /* QEMU's; uid 0: ours */
+    enum qemu_aio aio;
+    struct qemu_config running; /* if 'live' */
+    struct guest_conf conf;     /* guest.conf, after change_read() or change_plan() */
+
+    pthread_mutex_t mutex;
+    pthread_cond_t replied;
+    change_step *step;
+    void *step_arg;
+    int reply;
+    bool waiting, abandoned;
+};
+
+/* --- change.c --------------------------------------------------------------------------------- */
+
+/* From the loop: begins a change of the guest in 'args', which are copied.  Returns 0 or a negative
+ * errno. */
+int change_begin(struct changes *changes, const struct change_kind *kind,
+                 struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
+/* Runs 'step' on the loop and returns its result; -ESHUTDOWN once botellad is stopping. */
+int change_call(struct change *change, change_step *step, void *arg);
+void change_reply(struct change *change, int result);
+/* Keeps the first reason, and returns 'error'. */
+int change_fail(struct change *change, int error, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Fails with errno, about 'path'. */
+int change_fail_errno(struct change *change, const char *path);
+/* Reports progress; 'progress' is taken over. */
+void change_progress(struct change *change, json_t *progress);
+/* Sets a text in the result. */
+void change_say(struct change *change, const char *key, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Sets "applied" in the result.  'reason' is why a running guest gets the change only at its next
+ * start, or NULL. */
+void change_applied(struct change *change, const char *reason);
+bool change_is_dry_run(const struct change *change);
+/* Reads the argument 'key' ("1", "disk.1") as the number of one of 'limit' devices of 'group'. */
+int change_number(struct change *change, const char *key, const char *group, unsigned limit,
+                  unsigned *ret_number) BOT_CHECK_RESULT;
+/* Returns the entry in change->volumes with this label, UUID or mount point, or NULL. */
+const json_t *change_volume(const struct change *change, const char *name);
+/* The same for a volume that shall hold files of the guest; checks its zone. */
+int change_target_volume(struct change *change, const char *name,
+                         const json_t **ret_volume) BOT_CHECK_RESULT;
+
+/* --- change_guest.c --------------------------------------------------------------------------- */
+
+/* Gets the guest for this change alone: one that runs here cannot migrate, one that is stopped
+ * cannot start.  May be called again, to follow a guest that has stopped or restarted. */
+int change_acquire(struct change *change) BOT_CHECK_RESULT;
+void change_release(struct change *change);
+/* From the loop: the guest, if it still has the QEMU that it was acquired with; else NULL. */
+struct guest *change_guest(struct change *change);
+/* Makes change->running the resolved configuration: in memory, on this host and on the volume. */
+int change_keep(struct change *change) BOT_CHECK_RESULT;
+
+/* --- change_record.c: the guest's run record on the volume mounted at 'volume' ---------------- */
+
+enum change_record_op {
+    CHANGE_RECORD_CREATE, /* unties all disks */
+    CHANGE_RECORD_TAKE,
+    CHANGE_RECORD_RELEASE,
+    CHANGE_RECORD_WANT,
+    CHANGE_RECORD_UNWANT,
+    CHANGE_RECORD_CLEAR, /* a restart then uses guest.conf */
+};
+int change_record(struct change *change, const char *volume, enum change_record_op op);
+int change_record_read(struct change *change, const char *volume,
+                       struct run_record_state *ret_state) BOT_CHECK_RESULT;
+/* Ties the local disks of 'conf' to the run record, and unties all others. */
+int change_record_tie(struct change *change, const struct guest_conf *conf) BOT_CHECK_RESULT;
+
+/* --- change_conf.c ---------------------------------------------------------------------------- */
+
+/* Applies 'settings' (key: string, or null to remove it) to 'text' at once, and keeps all other
+ * lines.  A key that ends with a dot removes all keys that begin with it.  The result is not
+ * validated.  Returns 0, BOT_ECONFIG ('text' has no valid syntax) or -ENOMEM.  No I/O. */
+int change_conf_edit(const char *text, const json_t *settings, char **ret_text) BOT_CHECK_RESULT;
+/* Adds "GROUP.N.KEY" to 'settings'; 'value' NULL removes it. */
+void change_setting(json_t *settings, const char *group, unsigned n, const char *key,
+                    const char *value);
+/* Reads guest.conf into change->conf. */
+int change_read(struct change *change) BOT_CHECK_RESULT;
+/* The same with 'settings' applied; nothing is written.  'ret_text' may be NULL. */
+int change_plan(struct change *change, const json_t *settings, char **ret_text) BOT_CHECK_RESULT;
+/* The same, and replaces guest.conf. */
+int change_write(struct change *change, const json_t *settings) BOT_CHECK_RESULT;
+/* Returns NULL if 'conf' is consistent, else 'why' with the reason. */
+const char *change_conflict(const struct guest_conf *conf, char *why, size_t why_size);
+
+/* --- change_qmp.c: 'arguments' and 'commands' are taken over ---------------------------------- */
+
+int change_qmp(struct change *change, const char *command, json_t *arguments, json_t **ret_result);
+/* The same, but a failure is not the reason of the change's. */
+int change_qmp_try(struct change *change, const char *command, json_t *arguments);
+/* Runs [{"execute", "arguments"}] up to the first failure. */
+int change_qmp_all(struct change *change, json_t *commands) BOT_CHECK_RESULT;
+/* Returns the member of the array 'list' whose 'key' is 'value', or NULL. */
+json_t *change_find(const json_t *list, const char *key, const char *value);
+/* Names the block node that replaces 'node', as both exist for a while. */
+const char *change_next_node(const char *node, char to[CHANGE_ID_SIZE]);
+/* The node that the device of disk 'n' is attached to. */
+int change_root_node(struct change *change, unsigned n, char to[CHANGE_ID_SIZE]) BOT_CHECK_RESULT;
+
+/* --- change_sync.c ---------------------------------------------------------------------------- */
+
+/* Removes the devices that QEMU lacks from the resolved configuration, with their backends. */
+int change_sync(struct change *change) BOT_CHECK_RESULT;
+/* Acquires and reads the guest; refuses one with an unfinished move. */
+int change_open(struct change *change) BOT_CHECK_RESULT;
+/* Asks the guest to release device 'id'.  Returns 0, or -ETIMEDOUT: it may still do so later. */
+int change_unplug(struct change *change, const char *id) BOT_CHECK_RESULT;
+
+/* --- change_files.c --------------------------------------------------------------------------- */
+
+/* Creates, durably, the folder that 'path' is in and the one above it. */
+int change_make_folders(struct change *change, const char *path, mode_t mode) BOT_CHECK_RESULT;
+/* Lets QEMU read the file 'path', or with 'writes' own it. */
+int change_let_qemu(struct change *change, const char *path, bool writes) BOT_CHECK_RESULT;
+/* Removes a file that may have been closed only a moment ago; a missing one is no error. */
+int change_remove_file(struct change *change, const char *path) BOT_CHECK_RESULT;
+/* Refuses with advice if the file 'path' on the volume mounted at 'volume' has snapshots. */
+int change_refuse_snapshots(struct change *change, const char *volume,
+                            const char *path) BOT_CHECK_RESULT;
+/* As guest_disk_path(), with a reason. */
+int change_disk_path(struct change *change, const struct guest_conf *conf, unsigned n,
+                     char to[CHANGE_PATH_SIZE]) BOT_CHECK_RESULT;
+
+/* --- the changes ------------------------------------------------------------------------------ */
+
+int change_disk_add(struct change *change);
+int change_disk_grow(struct change *change);
+int change_disk_remove(struct change *change);
+/* Refuses disk 'n' unless guest.conf has it, and the running guest has the same file there or does
+ * not use that file. */
+int change_disk_check(struct change *change, unsigned n) BOT_CHECK_RESULT;
+int change_cdrom_insert(struct change *change);
+int change_cdrom_eject(struct change *change);
+int change_nic_add(struct change *change);
+int change_nic_remove(struct change *change);
+int change_nic_set(struct change *change);
+/* Removes the backend of NIC 'n', whose device is gone. */
+void change_nic_forget(struct change *change, unsigned n);
+int change_resize(struct change *change);
+
+/* --- change_watch.c --------------------------------------------------------------------------- */
+
+int change_watch_open(struct changes *changes) BOT_CHECK_RESULT;
+void change_watch_close(struct changes *changes);
+
+#endif

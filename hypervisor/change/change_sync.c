@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Keeps the resolved configuration equal to QEMU's machine.
+ *
+ * A device enters the configuration before QEMU gets it, and leaves it after QEMU has lost it.  So
+ * whatever interrupts a change, and however late the guest releases a device, the two differ only
+ * by devices that QEMU lacks.
+ */
+#include "hypervisor/change/change_priv.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "hypervisor/change/move.h"
+#include "hypervisor/qemu/qemu_device.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#define UNPLUG_SECONDS 30
+#define NODE_TRIES 50 /* QEMU lets go of a node shortly after its device has gone */
+
+static int
+list_devices(struct change *change, json_t **ret_devices)
+{
+    return change_qmp(change, "qom-list", json_pack("{s:s}", "path", "/machine/peripheral"),
+                      ret_devices);
+}
+
+static bool
+lacks(const json_t *devices, const char *prefix, unsigned n)
+{
+    char id[CHANGE_ID_SIZE];
+    snprintf(id, sizeof id, "%s%u", prefix, n);
+    return !change_find(devices, "name", id);
+}
+
+/* Returns whether all nodes of disk 'n' were gone already. */
+static bool
+delete_nodes(struct change *change, unsigned n)
+{
+    static const char *const forms[][2] = {
+        { "limited", "" }, { "disk", "" }, { "disk", "-a" }, { "disk", "-b" }
+    };
+    CLEANUP_JSON json_t *nodes = NULL;
+    bool gone = true;
+    if (change_qmp(change, "query-named-block-nodes", json_pack("{s:b}", "flat", true), &nodes))
+        return true;
+    for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
+        char node[CHANGE_ID_SIZE];
+        snprintf(node, sizeof node, "%s%u%s", forms[i][0], n, forms[i][1]);
+        if (change_find(nodes, "node-name", node) &&
+            change_qmp_try(change, "blockdev-del", json_pack("{s:s}", "node-name", node)))
+            gone = false;
+    }
+    return gone;
+}
+
+static bool
+sync_disks(struct change *change, const json_t *devices)
+{
+    bool changed = false;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        struct guest_disk *disk = &change->running.conf.disks[n];
+        char group[CHANGE_ID_SIZE];
+        if (!disk->present || !lacks(devices, "disk", n))
+            continue;
+        for (unsigned turn = 0; turn < NODE_TRIES && !delete_nodes(change, n); turn++)
+            clock_sleep_ms(CHANGE_POLL_MS);
+        snprintf(group, sizeof group, "limit%u", n);
+        (void)change_qmp_try(change, "object-del", json_pack("{s:s}", "id", group));
+        memset(disk, 0, sizeof *disk);
+        changed = true;
+    }
+    return changed;
+}
+
+static bool
+sync_others(struct change *change, const json_t *devices, size_t cpus)
+{
+    struct qemu_config *config = &change->running;
+    bool changed = cpus < config->conf.cpu_count;
+    if (changed)
+        config->conf.cpu_count = cpus;
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        if (!config->conf.nics[n].present || !lacks(devices, "nic", n))
+            continue;
+        change_nic_forget(change, n);
+        memset(&config->conf.nics[n], 0, sizeof config->conf.nics[n]);
+        changed = true;
+    }
+    for (unsigned bit = 0; bit < sizeof config->controllers * CHAR_BIT; bit++) {
+        if (!(config->controllers >> bit & 1))
+            continue;
+        CLEANUP_JSON json_t *device = qemu_controller_device(config, bit);
+        if (!device || change_find(devices, "name", json_text(device, "id")))
+            continue;
+        config->controllers &= ~(1U << bit);
+        changed = true;
+    }
+    while (config->dimm_count && lacks(devices, "dimm", config->dimm_count - 1)) {
+        char backend[CHANGE_ID_SIZE];
+        snprintf(backend, sizeof backend, "mem%u", --config->dimm_count);
+        (void)change_qmp_try(change, "object-del", json_pack("{s:s}", "id", backend));
+        config->conf.memory_bytes -= config->dimm_bytes[config->dimm_count];
+        changed = true;
+    }
+    return changed;
+}
+
+int
+change_sync(struct change *change)
+{
+    CLEANUP_JSON json_t *devices = NULL;
+    CLEANUP_JSON json_t *cpus = NULL;
+    if (!change->live)
+        return 0;
+    int error = list_devices(change, &devices);
+    if (!error)
+        error = change_qmp(change, "query-cpus-fast", NULL, &cpus);
+    if (!error) {
+        bool disks = sync_disks(change, devices);
+        if (sync_others(change, devices, json_array_size(cpus)) || disks)
+            error = change_keep(change);
+        if (!error && disks)
+            error = change_record_tie(change, &change->running.conf);
+    }
+    change->unfinished = error != 0;
+    return error;
+}
+
+int
+change_open(struct change *change)
+{
+    int error = change_acquire(change);
+    if (!error)
+        error = move_refuse_unfinished(change, change->volume);
+    if (!error)
+        error = change_sync(change);
+    return error ? error : change_read(change);
+}
+
+int
+change_unplug(struct change *change, const char *id)
+{
+    const json_t *timeout = json_object_get(change->args, "timeout");
+    uint64_t seconds = timeout ? (uint64_t)json_integer_value(timeout) : UNPLUG_SECONDS;
+    uint64_t until_ms = clock_now_ms() + seconds * 1000;
+    int error = change_qmp(change, "device_del", json_pack("{s:s}", "id", id), NULL);
+    if (error == BOT_EQEMU && strstr(change->why, "already in the process of unplug")) {
+        change->why[0] = '\0';
+        error = 0;
+    }
+    while (!error) {
+        CLEANUP_JSON json_t *devices = NULL;
+        error = list_devices(change, &devices);
+        if (!error && !change_find(devices, "name", id))
+            return change_sync(change);
+        if (!error && clock_now_ms() >= until_ms)
+            return -ETIMEDOUT;
+        clock_sleep_ms(CHANGE_POLL_MS);
+    }
+    return error;
+}

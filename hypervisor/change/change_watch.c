@@ -1,0 +1,283 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Finds what needs settling though nobody asks: a guest that has released a device, a change that
+ * an earlier botellad has left, and the journals of moves whose host has died.
+ */
+#include "hypervisor/change/move.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TICK_MS 250
+#define RETRY_TICKS 4 /* between two tries for a guest */
+#define SCAN_TICKS 20 /* between two looks for journals */
+
+struct change_watch {
+    qb_loop_timer_handle timer;
+    unsigned ticks;
+    struct scan *scans;
+};
+
+/* A look at one volume.  It outlives the watch if its volume does not respond. */
+struct scan {
+    struct scan *next;
+    struct changes *changes; /* NULL: closed */
+    char volume[GUEST_PATH_SIZE];
+    json_t *names; /* of the guests that have a journal */
+};
+
+/* --- on the thread of a change ---------------------------------------------------------------- */
+
+static int
+check(struct change *change)
+{
+    int error = change_acquire(change);
+    return error ? error : change_sync(change);
+}
+
+/* Whether the running guest is the one of the journal, and not another of its name. */
+static bool
+is_of(struct change *change, const struct move *move)
+{
+    const char *label = json_text(change_volume(change, change->volume), "label");
+    return strcasecmp(change->running.conf.uuid, move->uuid) == 0 &&
+           (strcmp(label, move->home) == 0 || (move->whole && strcmp(label, move->to) == 0));
+}
+
+static int
+settle(struct change *change, struct move *move)
+{
+    uint64_t resumed_ms;
+    int error = move_settle(change, move, &resumed_ms);
+    if (!error)
+        log_note("guest %s: its interrupted move to volume %s was %s", change->name, move->to,
+                 move->phase == MOVE_DONE ? "completed" : "undone");
+    return error;
+}
+
+/* For a guest that runs here. */
+static int
+recover_running(struct change *change)
+{
+    CLEANUP_FREE struct move *move = malloc(sizeof *move);
+    const json_t *volume;
+    size_t i;
+    int error = move ? change_acquire(change) : -ENOMEM;
+    if (error)
+        return error;
+    change->unfinished = true;
+    json_array_foreach(change->volumes, i, volume) {
+        error = move_journal_read(change, json_text(volume, "mount_point"), move);
+        if (!error && is_of(change, move))
+            return settle(change, move);
+        if (error && error != -ENOENT)
+            return error;
+    }
+    /* A volume that has not appeared yet may have the journal. */
+    CLEANUP_JSON json_t *jobs = NULL;
+    error = change_qmp(change, "query-block-jobs", NULL, &jobs);
+    if (!error && json_array_size(jobs))
+        return change_fail(change, -ENODEV, "the journal of its move is on no mounted volume");
+    return error ? error : change_sync(change);
+}
+
+/* For a guest that does not run here; args has the volume of the journal. */
+static int
+recover_stopped(struct change *change)
+{
+    const char *home = json_text(change->args, "volume");
+    CLEANUP_FREE struct move *move = malloc(sizeof *move);
+    struct run_record_state state;
+    int error = move ? change_record_read(change, home, &state) : -ENOMEM;
+    if (error || state.phase != RUN_RECORD_FREE || state.wanted)
+        return error; /* the host that runs it, or is going to, settles it */
+    error = change_acquire(change);
+    if (error == -ENOENT) /* its folder is gone */
+        return move_journal_remove(change, home);
+    if (!error && !change->live)
+        error = move_journal_read(change, home, move);
+    if (error || change->live)
+        return error == -ENOENT ? 0 : error;
+    /* The folder may hold another guest by now. */
+    if (!change_read(change) && strcasecmp(change->conf.uuid, move->uuid) != 0)
+        return move_journal_remove(change, home);
+    change->why[0] = '\0';
+    return settle(change, move);
+}
+
+static const struct change_kind checking = { .run = check, .is_check = true };
+static const struct change_kind recovering_running = { .run = recover_running };
+static const struct change_kind recovering_stopped = { .run = recover_stopped };
+
+/* --- on the loop ------------------------------------------------------------------------------ */
+
+static void
+begin(struct changes *changes, const struct change_kind *kind, const char *name, const char *volume)
+{
+    for (const struct change *other = changes->first; other; other = other->next)
+        if (strcmp(other->name, name) == 0 && (other->exclusive || !other->request))
+            return;
+    CLEANUP_JSON json_t *args = json_pack("{s:s, s:s*}", "guest", name, "volume", volume);
+    int error = change_begin(changes, kind, NULL, args);
+    if (error)
+        log_warn("guest %s: its changes cannot be settled: %s", name, bot_strerror(error));
+}
+
+static bool
+is_ready(const struct guest *guest)
+{
+    enum guest_state state = guest->machine.state;
+    return (state == GUEST_RUNNING || state == GUEST_PAUSED) && guest_qmp(guest) && guest->resolved;
+}
+
+static void
+watch_guest(void *arg, struct guest *guest)
+{
+    struct changes *changes = arg;
+    if (!is_ready(guest))
+        return;
+    if (guest->change[0] && changes->watch->ticks % RETRY_TICKS == 0)
+        begin(changes, &recovering_running, guest->name, NULL);
+    else if (!guest->change[0] && guest->devices_changed)
+        begin(changes, &checking, guest->name, NULL);
+}
+
+static void
+scan_unlink(struct scan *scan)
+{
+    struct scan **link = scan->changes ? &scan->changes->watch->scans : NULL;
+    while (link && *link != scan)
+        link = &(*link)->next;
+    if (link)
+        *link = scan->next;
+}
+
+static void
+scan_free(void *arg)
+{
+    struct scan *scan = arg;
+    json_decref(scan->names);
+    free(scan);
+}
+
+static void
+list_journals(void *arg)
+{
+    struct scan *scan = arg;
+    char path[CHANGE_PATH_SIZE];
+    snprintf(path, sizeof path, "%s/" MOVE_FOLDER, scan->volume);
+    DIR *folder = opendir(path);
+    for (struct dirent *entry; folder && (entry = readdir(folder));) {
+        const char *dot = strrchr(entry->d_name, '.');
+        if (dot && strcmp(dot, ".json") == 0)
+            json_array_append_new(scan->names,
+                                  json_stringn(entry->d_name, (size_t)(dot - entry->d_name)));
+    }
+    if (folder)
+        closedir(folder);
+}
+
+static void
+on_listed(void *arg, int error)
+{
+    struct scan *scan = arg;
+    const json_t *entry;
+    size_t i;
+    scan_unlink(scan);
+    if (error || !scan->changes)
+        return;
+    json_array_foreach(scan->names, i, entry) {
+        const char *name = json_string_value(entry);
+        const struct guest *guest = guest_find(scan->changes->host, name);
+        if (text_check_name(name))
+            continue;
+        if (guest && is_ready(guest))
+            begin(scan->changes, &recovering_running, name, NULL);
+        else if (!guest || guest_is_down(guest))
+            begin(scan->changes, &recovering_stopped, name, scan->volume);
+    }
+}
+
+static void
+on_probed(void *arg, const struct rpc_answer *answer)
+{
+    struct scan *scan = arg;
+    if (!answer->error && scan->changes &&
+        !guest_host_work(scan->changes->host, scan->volume, list_journals, on_listed, scan_free,
+                         scan))
+        return;
+    scan_unlink(scan);
+    scan_free(scan);
+}
+
+/* Asks mount.botella whether the folder exists: a look through the mount could make a umount fail.
+ */
+static void
+scan_volume(struct changes *changes, const char *volume)
+{
+    for (const struct scan *other = changes->watch->scans; other; other = other->next)
+        if (strcmp(other->volume, volume) == 0)
+            return;
+    struct scan *scan = calloc(1, sizeof *scan);
+    if (!scan)
+        return;
+    *scan = (struct scan){ changes->watch->scans, changes, .names = json_array() };
+    snprintf(scan->volume, sizeof scan->volume, "%s", volume);
+    const struct rpc_callback callback = { .done = on_probed, .data = scan };
+    if (changes->ops->call(changes->context, volume, "lock.show",
+                           json_pack("{s:s}", "path", MOVE_FOLDER), &callback))
+        scan_free(scan);
+    else
+        changes->watch->scans = scan;
+}
+
+static int arm(struct changes *changes);
+
+static void
+tick(void *arg)
+{
+    struct changes *changes = arg;
+    const json_t *volume;
+    size_t i;
+    guest_host_each(changes->host, watch_guest, changes);
+    if (++changes->watch->ticks % SCAN_TICKS == 0) {
+        CLEANUP_JSON json_t *volumes = changes->ops->volumes(changes->context);
+        json_array_foreach(volumes, i, volume)
+            scan_volume(changes, json_text(volume, "mount_point"));
+    }
+    if (arm(changes))
+        log_err("interrupted changes are no longer settled: no timer");
+}
+
+static int
+arm(struct changes *changes)
+{
+    return qb_loop_timer_add(changes->host->loop, QB_LOOP_LOW, TICK_MS * NS_PER_MS, changes, tick,
+                             &changes->watch->timer);
+}
+
+int
+change_watch_open(struct changes *changes)
+{
+    changes->watch = calloc(1, sizeof *changes->watch);
+    return changes->watch ? arm(changes) : -ENOMEM;
+}
+
+void
+change_watch_close(struct changes *changes)
+{
+    if (!changes->watch)
+        return;
+    (void)qb_loop_timer_del(changes->host->loop, changes->watch->timer);
+    for (struct scan *scan = changes->watch->scans; scan; scan = scan->next)
+        scan->changes = NULL;
+    free(changes->watch);
+}

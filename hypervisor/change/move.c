@@ -1,0 +1,240 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella disk move and botella move; move.h has the protocol. */
+#include "hypervisor/change/move.h"
+
+#include "base/clock.h"
+#include "base/debug_stop.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/guest_folder.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define TELL_MS 250
+#define BANDWIDTH_MIN (64U << 10)
+
+static int
+reached_step(struct change *change, void *place)
+{
+    debug_stop_here(change->changes->host->run_directory, place);
+    return 0;
+}
+
+void
+move_reached(struct change *change, const char *place)
+{
+    (void)change_call(change, reached_step, (void *)place);
+}
+
+int
+move_tell(struct change *change, const struct move *move, struct move_meter *meter, uint64_t more)
+{
+    if (change->cancelled)
+        return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
+    if (clock_now_ms() - meter->told_ms < TELL_MS)
+        return 0;
+    meter->told_ms = clock_now_ms();
+    uint64_t done = MIN_OF(meter->done + more, meter->total);
+    change_progress(change,
+                    json_pack("{s:o, s:f, s:I, s:I}", "text",
+                              json_sprintf("copying to volume %s", move->to), "percent",
+                              meter->total ? 100.0 * (double)done / (double)meter->total : 0.0,
+                              "done_bytes", (json_int_t)done, "total_bytes",
+                              (json_int_t)meter->total));
+    return 0;
+}
+
+/* A guest that was never started has no run record, so another host could start it meanwhile. */
+static int
+need_record(struct change *change)
+{
+    if (change->live || change->has_record)
+        return 0;
+    int error = change_record(change, change->volume, CHANGE_RECORD_CREATE);
+    if (!error)
+        error = change_record(change, change->volume, CHANGE_RECORD_TAKE);
+    change->has_record = !error;
+    return error;
+}
+
+/* run.json vouches for the disks of an old guest, and does not survive the move. */
+static void
+mark_disks(struct change *change)
+{
+    CLEANUP_FREE struct guest_conf *last = guest_folder_last_started(change->folder);
+    for (unsigned n = 0; last && n < GUEST_DISKS_MAX; n++)
+        if (guest_folder_check_disk(change->folder, last, n, NULL, 0))
+            return;
+    if (last)
+        guest_folder_mark_disks(change->folder, last);
+}
+
+static int
+make_folder(struct change *change, const struct move *move)
+{
+    char path[CHANGE_PATH_SIZE];
+    struct stat st;
+    if (!move_folder_path(change, move->to, GUEST_CONF_NAME, path))
+        return -ENODEV;
+    if (stat(change->folder, &st))
+        return change_fail_errno(change, change->folder);
+    int error = change_make_folders(change, path, st.st_mode & 0777);
+    if (!error && chown(move_folder_path(change, move->to, "", path), st.st_uid, st.st_gid))
+        error = change_fail_errno(change, path);
+    return error;
+}
+
+static int
+copy_all(struct change *change, const struct move *move, struct move_meter *meter)
+{
+    int error = move->whole ? make_folder(change, move) : 0;
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        error = move_create(change, move, i);
+        if (!error && !move->items[i].node[0])
+            error = move_copy(change, move, i, meter);
+        if (!error && !move->items[i].node[0])
+            error = move_flush(change, move, i);
+    }
+    if (!error && change->live)
+        error = move_mirror_start(change, move, meter->bandwidth);
+    move_reached(change, "move.copy");
+    if (!error && change->live)
+        error = move_mirror_wait(change, move, meter, false);
+    /* Most of the flush happens here, while the guest still runs. */
+    for (unsigned i = 0; !error && i < move->count; i++)
+        if (move->items[i].node[0])
+            error = move_flush(change, move, i);
+    return error;
+}
+
+/* A snapshot may have been taken during the copy. */
+static int
+check_snapshots(struct change *change, const struct move *move)
+{
+    char path[CHANGE_PATH_SIZE];
+    int error = 0;
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        const char *label = move->items[i].volume[0] ? move->items[i].volume : move->home;
+        error = move_item_path(change, move, i, false, path)
+                    ? change_refuse_snapshots(change, move_mount(change, label), path)
+                    : -ENODEV;
+    }
+    return error;
+}
+
+static int
+note_pause_step(struct change *change, void *arg)
+{
+    struct move *move = arg;
+    const struct guest *guest = change_guest(change);
+    move->restart = guest != NULL;
+    move->resume = guest && !guest_is_held_paused(guest);
+    return 0;
+}
+
+static int
+switch_over(struct change *change, struct move *move, struct move_meter *meter,
+            uint64_t *ret_paused_ms)
+{
+    int error = check_snapshots(change, move);
+    if (!error)
+        error = move_tell(change, move, meter, meter->total);
+    if (!error)
+        error = change_call(change, note_pause_step, move);
+    if (error)
+        return error;
+    move->phase = MOVE_SWITCHING;
+    error = move_journal_write(change, move);
+    *ret_paused_ms = clock_now_ms();
+    if (!error && change->live)
+        error = move_pause(change);
+    if (!error && change->live)
+        error = move_mirror_wait(change, move, meter, true);
+    for (unsigned i = 0; !error && i < move->count; i++)
+        if (move->items[i].node[0])
+            error = move_flush(change, move, i);
+    move_reached(change, "move.paused");
+    return error ? error : move_commit(change, move);
+}
+
+static int
+carry_out(struct change *change, struct move *move, struct move_meter *meter)
+{
+    char why[sizeof change->why];
+    uint64_t paused_ms = 0, resumed_ms = 0;
+    int error = need_record(change);
+    if (!error)
+        error = move_journal_write(change, move);
+    if (error)
+        return error;
+    change_progress(change, json_pack("{s:{s:s}}", "begun", "guest", change->name));
+    mark_disks(change);
+    error = copy_all(change, move, meter);
+    if (!error)
+        error = switch_over(change, move, meter, &paused_ms);
+    text_copy(why, change->why);
+    change->why[0] = '\0';
+    int unsettled = move_settle(change, move, &resumed_ms);
+    if (unsettled)
+        log_warn("guest %s: its move is not settled yet: %s", change->name, change->why);
+    if (move->phase == MOVE_DONE && unsettled)
+        change_say(change, "warning", "the originals are not deleted yet: %s", change->why);
+    if (move->phase == MOVE_DONE && move->resume && change->live)
+        json_object_set_new(change->result, "downtime_ms",
+                            json_integer((json_int_t)(resumed_ms - paused_ms)));
+    if (move->phase == MOVE_DONE)
+        return 0;
+    if (error)
+        text_copy(change->why, why);
+    if (move->phase == MOVE_SWITCHING)
+        return BOT_EUNKNOWN;
+    return error && error != BOT_EUNKNOWN ? error : change_fail(change, BOT_EQEMU, "it restarted");
+}
+
+static int
+run_move(struct change *change, int disk)
+{
+    const char *bandwidth = rpc_args_text(change->args, "bandwidth");
+    char what[CHANGE_ID_SIZE] = "the guest", size[32];
+    struct move_meter meter = { 0 };
+    if (bandwidth && (text_size(bandwidth, &meter.bandwidth) || meter.bandwidth < BANDWIDTH_MIN ||
+                      meter.bandwidth > INT64_MAX))
+        return change_fail(change, -EINVAL, "--bandwidth is in bytes per second, at least 64K");
+    CLEANUP_FREE struct move *move = calloc(1, sizeof *move);
+    int error = move ? change_open(change) : -ENOMEM;
+    if (!error)
+        error = move_plan(change, disk, move, &meter.total);
+    if (error)
+        return error;
+    bool dry_run = change_is_dry_run(change);
+    if (disk >= 0) {
+        snprintf(what, sizeof what, "disk.%d", disk);
+        change_say(change, "device", "%s", what);
+    }
+    change_say(change, "to", "%s", move->to);
+    change_say(change, "summary", "%s %s to volume %s, %s", dry_run ? "would move" : "moved", what,
+               move->to, text_format_size(meter.total, size, sizeof size));
+    json_object_set_new(change->result, "bytes", json_integer((json_int_t)meter.total));
+    if (dry_run)
+        return 0;
+    change_applied(change, NULL);
+    return carry_out(change, move, &meter);
+}
+
+int
+move_disk(struct change *change)
+{
+    unsigned n = 0;
+    int error = change_number(change, "disk", "disk", GUEST_DISKS_MAX, &n);
+    return error ? error : run_move(change, (int)n);
+}
+
+int
+move_guest(struct change *change)
+{
+    return run_move(change, -1);
+}

@@ -1,0 +1,96 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Moving a disk, or all files of a guest, to another volume.
+ *
+ *   plan -> journal -> copy -> pause -> flush -> commit -> settle: pivot, resume, delete originals
+ *                       `------------------------------> settle: cancel, resume, delete copies
+ *
+ * QEMU mirrors the files that it has open, and writes to both sides from then on.  It flushes only
+ * the original, so the guest is paused from the flush of the copies until it uses them: during the
+ * commit both sets are equal and durable, and a crash may leave either one in force.
+ *
+ * The commit of a disk empties run.json, so that failover reads guest.conf too, and then replaces
+ * guest.conf.  The commit of a whole guest holds both run records, marks the old one as not wanted
+ * and hides the old guest.conf; only then does the new one appear.  So the guest is never defined
+ * or wanted on two volumes.
+ *
+ * Success, failure, cancel and recovery after a crash all end in move_settle().
+ */
+#ifndef BOTELLA_HYPERVISOR_CHANGE_MOVE_H
+#define BOTELLA_HYPERVISOR_CHANGE_MOVE_H
+
+#include "hypervisor/change/change_priv.h"
+#include "hypervisor/change/move_journal.h"
+
+#include <sys/stat.h>
+
+#define MOVE_CONF_NEW "." GUEST_CONF_NAME ".arriving"
+#define MOVE_CONF_OLD "." GUEST_CONF_NAME ".moved"
+#define MOVE_RUN_NAME "run.json"
+
+/* How far the copy is. */
+struct move_meter {
+    uint64_t total, done; /* bytes */
+    uint64_t bandwidth;   /* per second; 0: no limit */
+    uint64_t told_ms;
+};
+
+/* move.c */
+int move_disk(struct change *change);
+int move_guest(struct change *change);
+/* Reports progress now and then.  Returns 0, or -ECANCELED if the move was cancelled. */
+int move_tell(struct change *change, const struct move *move, struct move_meter *meter,
+              uint64_t more) BOT_CHECK_RESULT;
+/* Stops botellad at 'place' if a test has asked for it (base/debug_stop.h). */
+void move_reached(struct change *change, const char *place);
+
+/* move_plan.c: lists what moves, and refuses what cannot.  'disk' -1: the whole guest. */
+int move_plan(struct change *change, int disk, struct move *move,
+              uint64_t *ret_bytes) BOT_CHECK_RESULT;
+
+/* move_files.c.  The functions that return a mount point or a path set a reason and return NULL if
+ * a volume is not mounted. */
+const char *move_mount(struct change *change, const char *label);
+const char *move_folder_path(struct change *change, const char *label, const char *file,
+                             char to[CHANGE_PATH_SIZE]);
+const char *move_item_path(struct change *change, const struct move *move, unsigned i, bool copy,
+                           char to[CHANGE_PATH_SIZE]);
+/* Reads the guest's journal on the volume mounted at 'volume'; -ENOENT, without a reason: none. */
+int move_journal_read(struct change *change, const char *volume,
+                      struct move *ret_move) BOT_CHECK_RESULT;
+int move_journal_write(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+int move_journal_remove(struct change *change, const char *volume) BOT_CHECK_RESULT;
+int move_refuse_unfinished(struct change *change, const char *volume) BOT_CHECK_RESULT;
+
+/* move_copy.c */
+/* Creates the copy of item 'i', without data. */
+int move_create(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
+/* Fills it, and keeps holes. */
+int move_copy(struct change *change, const struct move *move, unsigned i,
+              struct move_meter *meter) BOT_CHECK_RESULT;
+/* Gives it the owner and mode of the original, and flushes it. */
+int move_flush(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
+
+/* move_mirror.c: the items that QEMU has open */
+int move_mirror_start(struct change *change, const struct move *move,
+                      uint64_t bandwidth) BOT_CHECK_RESULT;
+/* Waits until the mirrors are in step; with 'exactly', until no write is left either. */
+int move_mirror_wait(struct change *change, const struct move *move, struct move_meter *meter,
+                     bool exactly) BOT_CHECK_RESULT;
+/* Ends the mirrors that exist: switches QEMU to the copies, or leaves it on the originals. */
+int move_mirror_end(struct change *change, const struct move *move, bool pivot) BOT_CHECK_RESULT;
+
+/* move_settle.c */
+/* Pauses the guest, and keeps it so until move_settle(). */
+int move_pause(struct change *change) BOT_CHECK_RESULT;
+/* Puts the copies in force. */
+int move_commit(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* Completes or undoes the move; move->phase tells which.  '*ret_resumed_ms' is set to the time at
+ * which it let the guest go on. */
+int move_settle(struct change *change, struct move *move,
+                uint64_t *ret_resumed_ms) BOT_CHECK_RESULT;
+
+/* move_clean.c: deletes the set of files that is not in force, then the journal. */
+int move_clean(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+
+#endif

@@ -1,0 +1,141 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The copies of a move, as far as botellad writes them. */
+#include "hypervisor/change/move.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/xattr.h>
+
+#define CHUNK_BYTES (1U << 20)
+#define SECTOR_BYTES 512
+#define XATTR_BYTES 4096
+
+struct pair {
+    char from[CHANGE_PATH_SIZE], to[CHANGE_PATH_SIZE];
+    int in, out;
+    struct stat st; /* of the original */
+};
+
+static void
+pair_close(struct pair *pair)
+{
+    scope_close(&pair->in);
+    scope_close(&pair->out);
+}
+#define PAIR(name) __attribute__((cleanup(pair_close))) struct pair name = { .in = -1, .out = -1 }
+
+static int
+pair_open(struct change *change, const struct move *move, unsigned i, bool create,
+          struct pair *pair)
+{
+    if (!move_item_path(change, move, i, false, pair->from) ||
+        !move_item_path(change, move, i, true, pair->to))
+        return -ENODEV;
+    pair->in = open(pair->from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (pair->in < 0 || fstat(pair->in, &pair->st))
+        return change_fail_errno(change, pair->from);
+    int error = create ? change_make_folders(change, pair->to, 0711) : 0;
+    if (error)
+        return error;
+    pair->out = open(pair->to, O_WRONLY | O_NOFOLLOW | O_CLOEXEC | (create ? O_CREAT | O_EXCL : 0),
+                     0600);
+    return pair->out < 0 ? change_fail_errno(change, pair->to) : 0;
+}
+
+static int
+copy_xattrs(const struct pair *pair)
+{
+    char names[XATTR_BYTES], value[XATTR_BYTES];
+    ssize_t length = flistxattr(pair->in, names, sizeof names);
+    for (ssize_t at = 0; at < length; at += (ssize_t)strlen(names + at) + 1) {
+        ssize_t size = fgetxattr(pair->in, names + at, value, sizeof value);
+        if (size < 0 || fsetxattr(pair->out, names + at, value, (size_t)size, 0))
+            return -1;
+    }
+    return length < 0 ? -1 : 0;
+}
+
+int
+move_create(struct change *change, const struct move *move, unsigned i)
+{
+    PAIR(pair);
+    int error = pair_open(change, move, i, true, &pair);
+    if (error)
+        return error;
+    bool mirrored = move->items[i].node[0];
+    off_t size = mirrored ? ROUND_UP(pair.st.st_size, SECTOR_BYTES) : pair.st.st_size;
+    if (ftruncate(pair.out, size) || copy_xattrs(&pair) || fsync(pair.out) ||
+        file_sync_folder_of(pair.to))
+        return change_fail_errno(change, pair.to);
+    return mirrored ? change_let_qemu(change, pair.to, true) : 0;
+}
+
+static int
+copy_chunk(struct change *change, const struct pair *pair, char *buffer, off_t at, size_t size)
+{
+    errno = 0;
+    if (pread(pair->in, buffer, size, at) != (ssize_t)size)
+        return change_fail_errno(change, pair->from);
+    if (!buffer[0] && memcmp(buffer, buffer + 1, size - 1) == 0)
+        return 0;
+    for (size_t done = 0; done < size;) {
+        ssize_t put = pwrite(pair->out, buffer + done, size - done, at + (off_t)done);
+        if (put <= 0)
+            return change_fail_errno(change, pair->to);
+        done += (size_t)put;
+    }
+    return 0;
+}
+
+static int
+pace(struct change *change, const struct move *move, struct move_meter *meter, uint64_t until_ms)
+{
+    int error = move_tell(change, move, meter, 0);
+    for (uint64_t now_ms; !error && (now_ms = clock_now_ms()) < until_ms;) {
+        clock_sleep_ms(MIN_OF(until_ms - now_ms, (uint64_t)CHANGE_POLL_MS));
+        error = move_tell(change, move, meter, 0);
+    }
+    return error;
+}
+
+int
+move_copy(struct change *change, const struct move *move, unsigned i, struct move_meter *meter)
+{
+    PAIR(pair);
+    CLEANUP_FREE char *buffer = aligned_alloc(4096, CHUNK_BYTES);
+    uint64_t began_ms = clock_now_ms(), copied = 0;
+    int error = buffer ? pair_open(change, move, i, false, &pair) : -ENOMEM;
+    for (off_t at = 0, end = 0; !error && at < pair.st.st_size;) {
+        if (at == end) {
+            at = lseek(pair.in, at, SEEK_DATA);
+            end = at < 0 ? at : lseek(pair.in, at, SEEK_HOLE);
+        }
+        if (end < 0)
+            return errno == ENXIO ? 0 : change_fail_errno(change, pair.from);
+        size_t size = (size_t)MIN_OF(end - at, (off_t)CHUNK_BYTES);
+        error = size ? copy_chunk(change, &pair, buffer, at, size) : -EIO;
+        at += (off_t)size;
+        copied += size;
+        meter->done += size;
+        if (!error)
+            error = pace(change, move, meter,
+                         meter->bandwidth ? began_ms + copied * 1000 / meter->bandwidth : 0);
+    }
+    return error;
+}
+
+int
+move_flush(struct change *change, const struct move *move, unsigned i)
+{
+    PAIR(pair);
+    int error = pair_open(change, move, i, false, &pair);
+    if (!error && (fchown(pair.out, pair.st.st_uid, pair.st.st_gid) ||
+                   fchmod(pair.out, pair.st.st_mode & 0777) || fsync(pair.out)))
+        error = change_fail_errno(change, pair.to);
+    return error;
+}

@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Where the files of a move are on this host, and its journal. */
+#include "hypervisor/change/move.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+#include "base/table.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define JOURNAL_TRIES 3 /* the end of another move removes the folder if it is empty */
+
+const char *
+move_mount(struct change *change, const char *label)
+{
+    const json_t *volume = change_find(change->volumes, "label", label);
+    if (!volume)
+        change_fail(change, -ENODEV, "volume %s is not mounted for writing on its host", label);
+    return rpc_args_text(volume, "mount_point");
+}
+
+const char *
+move_folder_path(struct change *change, const char *label, const char *file,
+                 char to[CHANGE_PATH_SIZE])
+{
+    const char *mount = move_mount(change, label);
+    if (!mount)
+        return NULL;
+    snprintf(to, CHANGE_PATH_SIZE, "%s/vms/%s%s%s", mount, change->name, *file ? "/" : "", file);
+    return to;
+}
+
+const char *
+move_item_path(struct change *change, const struct move *move, unsigned i, bool copy,
+               char to[CHANGE_PATH_SIZE])
+{
+    const struct move_item *item = &move->items[i];
+    const char *volume = copy ? move_copy_volume(move) : item->volume;
+    if (!*volume)
+        return move_folder_path(change, copy ? move->to : move->home, item->file, to);
+    const char *mount = move_mount(change, volume);
+    if (!mount)
+        return NULL;
+    snprintf(to, CHANGE_PATH_SIZE, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount, move->uuid,
+             item->file);
+    return to;
+}
+
+static const char *
+journal_path(const struct change *change, const char *volume, char to[CHANGE_PATH_SIZE])
+{
+    snprintf(to, CHANGE_PATH_SIZE, "%s/" MOVE_FOLDER "/%s.json", volume, change->name);
+    return to;
+}
+
+int
+move_journal_read(struct change *change, const char *volume, struct move *ret_move)
+{
+    char path[CHANGE_PATH_SIZE];
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    int error = file_read(journal_path(change, volume, path), MOVE_JOURNAL_BYTES_MAX, &text, &size);
+    if (!error)
+        error = move_journal_parse(text, size, ret_move);
+    if (error && error != -ENOENT)
+        return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+    return error;
+}
+
+int
+move_journal_write(struct change *change, const struct move *move)
+{
+    char path[CHANGE_PATH_SIZE];
+    CLEANUP_FREE char *text = move_journal_format(move);
+    const char *volume = move_mount(change, move->home);
+    if (!text || !volume)
+        return text ? -ENODEV : -ENOMEM;
+    int error = -ENOENT;
+    for (unsigned turn = 0; error == -ENOENT && turn < JOURNAL_TRIES; turn++) {
+        snprintf(path, sizeof path, "%s/" MOVE_FOLDER, volume);
+        error = mkdir(path, 0700) == 0 ? file_sync_folder_of(path) : errno == EEXIST ? 0 : -errno;
+        if (!error)
+            error = file_replace(journal_path(change, volume, path), text, strlen(text), 0600);
+    }
+    return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
+}
+
+int
+move_journal_remove(struct change *change, const char *volume)
+{
+    char path[CHANGE_PATH_SIZE];
+    int error = change_remove_file(change, journal_path(change, volume, path));
+    snprintf(path, sizeof path, "%s/" MOVE_FOLDER, volume);
+    (void)rmdir(path);
+    return error;
+}
+
+int
+move_refuse_unfinished(struct change *change, const char *volume)
+{
+    char path[CHANGE_PATH_SIZE];
+    if (access(journal_path(change, volume, path), F_OK))
+        return 0;
+    return change_fail(change, -EBUSY,
+                       "an interrupted move is not cleaned up yet (%s); try again when both of "
+                       "its volumes are mounted",
+                       path);
+}

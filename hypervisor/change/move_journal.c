@@ -1,0 +1,122 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/change/move_journal.h"
+
+#include "base/scope.h"
+#include "base/text.h"
+
+#include <jansson.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#define JOURNAL_VERSION 1
+
+static const char *const phases[] = { "copying", "switching", "done", "undone" };
+
+char *
+move_journal_format(const struct move *move)
+{
+    json_t *items = json_array();
+    bool good = true;
+    for (unsigned i = 0; good && i < move->count; i++) {
+        const struct move_item *item = &move->items[i];
+        good = !json_array_append_new(items, json_pack("{s:s, s:s, s:s, s:i}", "file", item->file,
+                                                       "volume", item->volume, "node", item->node,
+                                                       "disk", item->disk));
+    }
+    json_t *json = json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o}", "version",
+                             JOURNAL_VERSION, "uuid", move->uuid, "home", move->home, "to",
+                             move->to, "whole", move->whole, "phase", phases[move->phase], "resume",
+                             move->resume, "restart", move->restart, "items", items);
+    char *text = json && good ? json_dumps(json, JSON_INDENT(2)) : NULL;
+    json_decref(json);
+    return text;
+}
+
+static bool
+parse_item(json_t *json, struct move_item *item)
+{
+    const char *file, *volume, *node;
+    if (json_unpack(json, "{s:s, s:s, s:s, s:i}", "file", &file, "volume", &volume, "node", &node,
+                    "disk", &item->disk))
+        return false;
+    if (!*file || strchr(file, '/') || strcmp(file, ".") == 0 || strcmp(file, "..") == 0 ||
+        strlen(file) >= sizeof item->file || strlen(node) >= sizeof item->node ||
+        (*volume && text_check_name(volume)) || item->disk < -1 || item->disk >= GUEST_DISKS_MAX)
+        return false;
+    text_copy(item->file, file);
+    text_copy(item->volume, volume);
+    text_copy(item->node, node);
+    return true;
+}
+
+static int
+parse_move(json_t *json, struct move *move)
+{
+    const char *uuid, *home, *to, *phase;
+    int whole, resume, restart;
+    json_t *items;
+    uuid_t binary;
+    if (json_integer_value(json_object_get(json, "version")) > JOURNAL_VERSION)
+        return BOT_EVERSION;
+    if (json_unpack(json, "{s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o}", "uuid", &uuid, "home", &home,
+                    "to", &to, "whole", &whole, "phase", &phase, "resume", &resume, "restart",
+                    &restart, "items", &items) ||
+        uuid_parse(uuid, binary) || text_check_name(home) || text_check_name(to) ||
+        !json_is_array(items) || json_array_size(items) > MOVE_ITEMS_MAX)
+        return BOT_ECORRUPT;
+    memset(move, 0, sizeof *move);
+    uuid_unparse_lower(binary, move->uuid);
+    text_copy(move->home, home);
+    text_copy(move->to, to);
+    move->whole = whole;
+    move->resume = resume;
+    move->restart = restart;
+    while (move->phase < ARRAY_SIZE(phases) && strcmp(phases[move->phase], phase) != 0)
+        move->phase++;
+    for (; move->count < json_array_size(items); move->count++)
+        if (!parse_item(json_array_get(items, move->count), &move->items[move->count]))
+            return BOT_ECORRUPT;
+    /* An original that is its own copy would be deleted either way. */
+    bool good = whole ? strcmp(home, to) != 0
+                      : move->count == 1 && move->items[0].disk >= 0 &&
+                            strcmp(move->items[0].volume, move_copy_volume(move)) != 0;
+    return good && move->phase < ARRAY_SIZE(phases) ? 0 : BOT_ECORRUPT;
+}
+
+int
+move_journal_parse(const char *text, size_t size, struct move *ret_move)
+{
+    json_t *json = json_loadb(text, size, 0, NULL);
+    int error = json ? parse_move(json, ret_move) : BOT_ECORRUPT;
+    json_decref(json);
+    return error;
+}
+
+const char *
+move_copy_volume(const struct move *move)
+{
+    return move->whole || strcmp(move->to, move->home) == 0 ? "" : move->to;
+}
+
+enum move_side
+move_side_of(const struct move *move, const struct guest_conf *conf)
+{
+    const struct move_item *item = &move->items[0];
+    const struct guest_disk *disk = &conf->disks[item->disk];
+    if (!disk->present || strcmp(disk->file, item->file) != 0)
+        return MOVE_ELSEWHERE;
+    if (strcmp(disk->volume, item->volume) == 0)
+        return MOVE_AT_ORIGINAL;
+    return strcmp(disk->volume, move_copy_volume(move)) == 0 ? MOVE_AT_COPY : MOVE_ELSEWHERE;
+}
+
+enum move_verdict
+move_decide(enum move_phase phase, bool runs, enum move_side running, enum move_side defined)
+{
+    if (phase != MOVE_SWITCHING)
+        return phase == MOVE_DONE ? MOVE_COMPLETE : MOVE_UNDO;
+    enum move_side side = runs && running != MOVE_ELSEWHERE ? running : defined;
+    return side == MOVE_AT_COPY       ? MOVE_COMPLETE
+           : side == MOVE_AT_ORIGINAL ? MOVE_UNDO
+                                      : MOVE_KEEP_BOTH;
+}

@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The journal of a move: what it takes to complete or undo it.  It is VOLUME/.moves/GUEST.json on
+ * the guest's original volume, and names no paths, since hosts mount volumes in different places.
+ * No I/O.
+ */
+#ifndef BOTELLA_HYPERVISOR_CHANGE_MOVE_JOURNAL_H
+#define BOTELLA_HYPERVISOR_CHANGE_MOVE_JOURNAL_H
+
+#include "hypervisor/conf/guest_conf.h"
+
+#define MOVE_FOLDER ".moves"
+#define MOVE_ITEMS_MAX 256
+#define MOVE_NODE_SIZE 32
+#define MOVE_JOURNAL_BYTES_MAX (1U << 20)
+
+enum move_phase {
+    MOVE_COPYING,   /* the originals are valid */
+    MOVE_SWITCHING, /* both sets were equal once; move_decide() tells which one is valid */
+    MOVE_DONE,      /* the originals are to be deleted */
+    MOVE_UNDONE,    /* the copies are to be deleted */
+};
+
+struct move_item {
+    char file[GUEST_PATH_SIZE];
+    char volume[GUEST_NAME_SIZE]; /* of the original; "": it is in the guest's folder */
+    char node[MOVE_NODE_SIZE];    /* QEMU's block node on the original; "": it is not open */
+    int disk;                     /* its number; -1: another file of the guest's folder */
+};
+
+struct move {
+    char uuid[37];
+    char home[GUEST_NAME_SIZE], to[GUEST_NAME_SIZE]; /* labels */
+    bool whole;                                      /* the guest's folder moves too */
+    enum move_phase phase;
+    bool resume;  /* the move pauses the guest */
+    bool restart; /* the guest ran when the switch began */
+    unsigned count;
+    struct move_item items[MOVE_ITEMS_MAX];
+};
+
+/* Returns the text, to be freed; NULL without memory. */
+char *move_journal_format(const struct move *move) BOT_CHECK_RESULT;
+/* Returns 0, BOT_EVERSION or BOT_ECORRUPT.  No name in the result leads out of its folder. */
+int move_journal_parse(const char *text, size_t size, struct move *ret_move) BOT_CHECK_RESULT;
+
+/* Where a definition has the files of a move. */
+enum move_side { MOVE_AT_ORIGINAL, MOVE_AT_COPY, MOVE_ELSEWHERE };
+enum move_verdict { MOVE_COMPLETE, MOVE_UNDO, MOVE_KEEP_BOTH };
+
+/* The value of disk.N.volume for the copies. */
+const char *move_copy_volume(const struct move *move);
+/* For the move of one disk. */
+enum move_side move_side_of(const struct move *move, const struct guest_conf *conf);
+/* Decides how a move ends.  A running guest writes to the files of its resolved configuration,
+ * 'running'; a stopped one has last used, or is equal to, those of its definition, 'defined'. */
+enum move_verdict move_decide(enum move_phase phase, bool runs, enum move_side running,
+                              enum move_side defined);
+
+#endif

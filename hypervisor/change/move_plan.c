@@ -1,0 +1,211 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a move consists of, and what stands in its way.  Nothing is changed here. */
+#include "hypervisor/change/move.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
+
+static int
+add_item(struct change *change, struct move *move, const char *file, const char *volume, int disk)
+{
+    for (unsigned i = 0; i < move->count; i++) {
+        if (strcmp(move->items[i].file, file) != 0)
+            continue;
+        if (disk < 0 && !move->items[i].volume[0])
+            return 0; /* a disk, listed already */
+        return change_fail(change, -EEXIST, "two of its files on different volumes are named %s",
+                           file);
+    }
+    CLEANUP_JSON json_t *as_text = json_string(file);
+    if (!as_text)
+        return change_fail(change, -EINVAL, "the name of a file in its folder is not UTF-8");
+    if (move->count == MOVE_ITEMS_MAX)
+        return change_fail(change, -E2BIG, "it has more than %d files", MOVE_ITEMS_MAX);
+    struct move_item *item = &move->items[move->count++];
+    *item = (struct move_item){ .disk = disk };
+    text_copy(item->file, file);
+    text_copy(item->volume, volume);
+    return 0;
+}
+
+static int
+add_disk(struct change *change, struct move *move, unsigned n)
+{
+    const struct guest_disk *disk = &change->conf.disks[n];
+    const struct guest_disk *running = &change->running.conf.disks[n];
+    char path[CHANGE_PATH_SIZE];
+    int error = change_disk_check(change, n);
+    if (error || (move->whole && disk->lun[0]))
+        return error;
+    error = change_disk_path(change, &change->conf, n, path);
+    if (!error && change->live && running->present && running->backend != GUEST_BACKEND_FILE)
+        error = change_fail(change, BOT_EREFUSED,
+                            "disk.%u does not have backend = file, so it can move only while "
+                            "the guest is stopped",
+                            n);
+    return error ? error : add_item(change, move, disk->file, disk->volume, (int)n);
+}
+
+static int
+add_folder(struct change *change, struct move *move)
+{
+    static const char *const skipped[] = { ".", "..", GUEST_CONF_NAME, MOVE_RUN_NAME };
+    DIR *folder = opendir(change->folder);
+    int error = folder ? 0 : change_fail_errno(change, change->folder);
+    for (const struct dirent *entry; folder && !error && (entry = readdir(folder));) {
+        bool skip = false;
+        for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
+            skip = skip || strcmp(entry->d_name, skipped[i]) == 0;
+        if (!skip)
+            error = add_item(change, move, entry->d_name, "", -1);
+    }
+    if (folder)
+        closedir(folder);
+    return error;
+}
+
+static int
+check_absolute(struct change *change, const struct guest_conf *conf)
+{
+    const char *paths[GUEST_CDROMS_MAX + 2] = { conf->boot_kernel, conf->boot_initrd };
+    size_t length = strlen(change->folder);
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
+        paths[n + 2] = conf->cdroms[n].file;
+    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
+        if (strncmp(paths[i], change->folder, length) == 0 && paths[i][length] == '/')
+            return change_fail(change, BOT_EREFUSED,
+                               "%s would no longer exist: name it in guest.conf as %s", paths[i],
+                               paths[i] + length + 1);
+    return 0;
+}
+
+static int
+list_whole(struct change *change, struct move *move)
+{
+    char path[CHANGE_PATH_SIZE];
+    if (strcmp(move->home, move->to) == 0)
+        return change_fail(change, BOT_EREFUSED, "it is on volume %s already", move->to);
+    if (change->live && change->running.conf.tpm)
+        return change_fail(change, BOT_EREFUSED,
+                           "the state of its TPM can move only while it is stopped; botella "
+                           "disk move works while it runs");
+    if (!move_folder_path(change, move->to, "", path))
+        return -ENODEV;
+    if (access(path, F_OK) == 0)
+        return change_fail(change, -EEXIST, "%s exists: remove or rename it", path);
+    int error = check_absolute(change, &change->conf);
+    if (!error && change->live)
+        error = check_absolute(change, &change->running.conf);
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
+        if (change->conf.disks[n].present ||
+            (change->live && change->running.conf.disks[n].present))
+            error = add_disk(change, move, n);
+    return error ? error : add_folder(change, move);
+}
+
+static int
+find_node(struct change *change, const json_t *nodes, const char *path, struct move_item *item)
+{
+    const json_t *node;
+    size_t i, users = 0;
+    json_array_foreach(nodes, i, node) {
+        if (strcmp(json_text(node, "file"), path) != 0)
+            continue;
+        users += strcmp(json_text(node, "drv"), "file") == 0;
+        if (strcmp(json_text(node, "drv"), "raw") == 0)
+            snprintf(item->node, sizeof item->node, "%s", json_text(node, "node-name"));
+    }
+    bool must_be_open = item->disk >= 0 && change->running.conf.disks[item->disk].present;
+    if (users > 1 || ((users || must_be_open) && !item->node[0]))
+        return change_fail(change, BOT_EREFUSED,
+                           "QEMU cannot mirror %s, so it can move only while the guest is "
+                           "stopped",
+                           path);
+    return 0;
+}
+
+static int
+check_item(struct change *change, struct move *move, unsigned i, const json_t *nodes,
+           uint64_t *bytes)
+{
+    struct move_item *item = &move->items[i];
+    char path[CHANGE_PATH_SIZE], copy[CHANGE_PATH_SIZE];
+    struct stat st;
+    if (!move_item_path(change, move, i, false, path) ||
+        !move_item_path(change, move, i, true, copy))
+        return -ENODEV;
+    if (lstat(path, &st))
+        return change_fail_errno(change, path);
+    if (!S_ISREG(st.st_mode))
+        return change_fail(change, BOT_EREFUSED, "%s is not a regular file: move it away", path);
+    *bytes += (uint64_t)st.st_blocks * 512;
+    if (lstat(copy, &st) == 0)
+        return change_fail(change, -EEXIST, "%s exists: remove or rename it", copy);
+    int error = nodes ? find_node(change, nodes, path, item) : 0;
+    const char *volume = move_mount(change, item->volume[0] ? item->volume : move->home);
+    return error ? error : change_refuse_snapshots(change, volume, path);
+}
+
+static int
+check_space(struct change *change, const struct move *move, uint64_t bytes)
+{
+    char needed[32], left[32];
+    struct statvfs st;
+    const char *mount = move_mount(change, move->to);
+    if (!mount || statvfs(mount, &st))
+        return change_fail_errno(change, move->to);
+    uint64_t free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    if (bytes <= free_bytes)
+        return 0;
+    return change_fail(change, BOT_EREFUSED, "volume %s has %s free, but %s are needed", move->to,
+                       text_format_size(free_bytes, left, sizeof left),
+                       text_format_size(bytes, needed, sizeof needed));
+}
+
+/* The cleanup of an earlier move must not meet the files of this one. */
+static int
+check_journals(struct change *change)
+{
+    const json_t *volume;
+    size_t i;
+    int error = 0;
+    json_array_foreach(change->volumes, i, volume)
+        if (!error)
+            error = move_refuse_unfinished(change, json_text(volume, "mount_point"));
+    return error;
+}
+
+int
+move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_bytes)
+{
+    CLEANUP_JSON json_t *nodes = NULL;
+    const json_t *target;
+    int error = change_target_volume(change, json_text(change->args, "to"), &target);
+    if (error)
+        return error;
+    text_copy(move->uuid, change->conf.uuid);
+    text_lower(move->uuid);
+    text_copy(move->home, json_text(change_volume(change, change->volume), "label"));
+    text_copy(move->to, json_text(target, "label"));
+    move->whole = disk < 0;
+    error = check_journals(change);
+    if (!error)
+        error = move->whole ? list_whole(change, move) : add_disk(change, move, (unsigned)disk);
+    if (!error && !move->whole && strcmp(move->items[0].volume, move_copy_volume(move)) == 0)
+        error = change_fail(change, BOT_EREFUSED, "disk.%d is on volume %s already", disk,
+                            move->to);
+    if (!error && change->live)
+        error = change_qmp(change, "query-named-block-nodes", json_pack("{s:b}", "flat", true),
+                           &nodes);
+    *ret_bytes = 0;
+    for (unsigned i = 0; !error && i < move->count; i++)
+        error = check_item(change, move, i, nodes, ret_bytes);
+    return error ? error : check_space(change, move, *ret_bytes);
+}

@@ -1,0 +1,115 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Moves of a guest that writes and flushes all the time, with botellad or the host killed at each
+# step.  No record that the guest has reported is lost, and no file is left over.
+# shellcheck disable=SC2154,SC2034 # common.sh sets dir and reads asked
+# shellcheck source=/dev/null
+source "$(dirname "$0")/common.sh"
+use_lab_guest
+begin_cluster move a b
+host=a other=b asked=a
+read -ra places <<<"${PLACES:-copy paused cleared committed pivot resume clean}"
+
+records() { console | awk '$1 == "record" && NF == 4 && $4 + 0 == $2 + 0 { print $2 }'; }
+last_record() { records | sort -n | tail -n 1; }
+passed() { (($(last_record) + 0 >= $1)); }
+goes_on() { wait_until passed $(($(last_record) + 10)); }
+files_named() { find "$dir/$host"-{one,two}/ -name "$1"; }
+is_settled() { [[ -z $(files_named .moves) ]] && has_field .state running; }
+volume_of() { [[ $(files_named "$1") == "$dir/$host-one/"* ]] && echo one || echo two; }
+beside() { [[ $(volume_of "$1") == one ]] && echo two || echo one; }
+is_stopped() { grep -q '^State:.T' "/proc/${running[$1]}/status"; }
+
+verify() {
+    local count
+    wait_until is_settled
+    goes_on
+    count=$(last_record)
+    is 1 "$(files_named disk0.img | wc -l)"
+    is 1 "$(files_named '*guest.conf*' | wc -l)"
+    is 1 "$(files_named run.json | wc -l)"
+    is "[]" "$(field .pending)"
+    is "" "$(records | sort -n | uniq -d)"
+    is "$count" "$(od -An -v -w4096 -tu8 -N $((count * 4096)) "$(files_named disk0.img)" |
+        awk '$1 != 0 && $2 == NR - 1 { n++ } END { print n }')"
+}
+
+# move_until PLACE disk|guest
+move_until() {
+    local words=(move web "$(beside guest.conf)")
+    [[ $2 == guest ]] || words=(disk move web 0 "$(beside disk0.img)")
+    echo "move.$1" >"$dir/$host/run/botella/debug-stop"
+    on "$host" "${words[@]}" >"$dir/move.log" 2>&1 &
+    running[move]=$!
+    wait_until is_stopped "$host"
+}
+
+expect 0 "" a create web --volume one memory=128M boot.kernel=vmlinuz boot.initrd=initrd.gz \
+    "boot.append=console=ttyS0 quiet panic=-1 guest.pause_ms=20" failover.limit=0 \
+    nic.0.network=br0 disk.0.iops=100000 --disk 256M
+guest_image_make "$dir/a-one/vms/web"
+expect 0 "" a start web
+verify
+
+echo "# moves and migrations in turn"
+applies live b disk move web 0 two
+verify
+expect 0 "" a migrate web b
+host=b other=a
+verify
+applies live a move web two
+verify
+expect 0 "" b migrate web a
+host=a other=b
+verify
+
+for what in ${WHAT:-disk guest}; do
+    for place in "${places[@]}"; do
+        echo "# botellad is killed at $place of a $what"
+        pid=$(field .process.pid)
+        move_until "$place" "$what"
+        kill_hard "$host"
+        kill_hard move
+        start_daemon "$host"
+        verify
+        is "$pid" "$(field .process.pid)"
+    done
+done
+
+for what in ${WHAT:-disk guest}; do
+    for place in "${places[@]}"; do
+        echo "# the host dies at $place of a $what"
+        wait_until knows_both "$other"
+        move_until "$place" "$what"
+        kill_host "$host"
+        kill_hard move
+        read -r host other <<<"$other $host"
+        asked=$host
+        verify
+        start_host "$other"
+        on "$host" host release "$other" &>/dev/null || : # it may be quarantined
+    done
+done
+
+echo "# a destination that fills up"
+to=$dir/$host-$(beside disk0.img)
+task=$(on "$host" disk move web 0 "$to" --bandwidth 64K --no-wait --json | jq -r .task)
+dd if=/dev/zero of="$to/filler" bs=1M status=none 2>/dev/null || :
+expect 1 "No space left" on "$host" task wait "$task"
+expect 3 "are needed" on "$host" disk move web 0 "$to"
+rm "$to/filler"
+verify
+
+echo "# firmware variables and a read-only disk follow a paused guest, which stays paused"
+expect 0 "" on "$host" stop web
+truncate -s 1M "$(files_named guest.conf | xargs dirname)/fixed.img"
+applies saved on "$host" disk add web --file fixed.img --readonly
+expect 0 "" on "$host" set web firmware=uefi
+expect 0 "" on "$host" start web
+expect 0 "" on "$host" pause web
+applies live on "$host" move web "$(beside guest.conf)"
+is paused "$(field .state)"
+is "" "$(find "/proc/$(field .process.pid)/fd" -lname "$dir/$host-$(beside guest.conf)/*")"
+expect 0 "" on "$host" resume web
+wait_until knows_both "$host"
+expect 0 "" on "$host" migrate web "$other"
