@@ -7,4 +7,9 @@ tests_monitor_test_freezer_SOURCES = tests/monitor/test-freezer.c tests/hypervis
 tests_monitor_test_freezer_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_monitor_fuzz_qga_SOURCES = tests/monitor/fuzz-qga.c $(FUZZ_DRIVER)
 tests_monitor_fuzz_qga_LDADD = $(HYPERVISOR_LIBS)
-EXTRA_DIST += tests/monitor/corpus
+
+monitor_scripts = tests/monitor/test-verbs.sh
+dist_check_SCRIPTS += $(monitor_scripts)
+SYSTEM_TESTS += $(monitor_scripts)
+QUICK_SYSTEM_TESTS += tests/monitor/test-verbs.sh
+EXTRA_DIST += tests/monitor/corpus tests/monitor/host.sh
