@@ -6,26 +6,26 @@ QUICK_SYSTEM_TESTS += tests/lab/test-demo-quick.sh
 # Exhaustive searches, stress tests, and runs against slow iSCSI targets or many QEMU processes.
 LONG_TESTS += \
 	tests/lun/conform-istgt.sh tests/lun/conform-lio.sh tests/lun/paths-tgt.sh \
-	tests/lock/hammer-file.sh \
+	tests/lock/hammer-file.sh tests/lock/test-heir tests/lock/test-keys \
 	tests/vmfs/test-journal-crash tests/vmfs/test-tree-crash tests/vmfs/test-space-crash \
 	tests/vmfs/test-snapshot-crash tests/vmfs/test-io-errors tests/vmfs/test-clone \
 	tests/vmfs/test-grow tests/vmfs/test-resign tests/vmfs/fuzz-journal.sh \
 	tests/vmfs/test-snap-small tests/vmfs/test-repair-space \
-	tests/hypervisor/test-guest \
+	tests/vmfs/test-repair tests/cluster/test-membership-corosync.sh \
+	tests/hypervisor/test-guest tests/cli/test-bad-input.sh tests/cli/test-restart.sh \
 	tests/sim/test-mutations.sh tests/models/test-models.sh
 
 # Quick tests that run under this sanitizer only without --quick: they mostly wait for timeouts,
 # become slow with it, or run no compiled code.
 SLOW_UNDER_ASAN = $(tree_tests) tests/lab/test-chaos.sh \
 	$(addprefix tests/lun/test-,block iscsi probe) \
-	$(addprefix tests/lock/test-,caw-watch heir hiccups keys lockspace power registrations) \
-	$(addprefix tests/vmfs/test-,dir dir-small flock group many orphan places repair scrub vhost) \
+	$(addprefix tests/lock/test-,caw-watch hiccups lockspace outage power registrations) \
+	$(addprefix tests/vmfs/test-,dir dir-small flock group many orphan places scrub vhost) \
 	tests/vmfs/fuzz-tree tests/sim/test-seeds.sh \
-	tests/cluster/test-membership-corosync.sh tests/cluster/test-ring-corosync.sh \
-	tests/migrate/test-migration tests/cli/test-bad-input.sh tests/cli/test-restart.sh
-SLOW_UNDER_TSAN = tests/lun/test-probe \
-	$(addprefix tests/lock/test-,heir keys lockspace) \
-	$(addprefix tests/vmfs/test-,many orphan places scrub)
+	tests/cluster/fuzz-roster tests/cluster/test-ring-corosync.sh \
+	tests/migrate/test-migration tests/cli/test-botella.sh
+SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe tests/lock/test-lockspace \
+	$(addprefix tests/vmfs/test-,many orphan places replay scrub snapshot vhost)
 
 UNIT_TESTS = $(filter-out $(SYSTEM_TESTS),$(TESTS))
 QUICK_UNIT_TESTS = $(filter-out $(LONG_TESTS),$(UNIT_TESTS))

@@ -16,7 +16,6 @@ tests_daemon_fuzz_inventory_LDADD = $(HYPERVISOR_LIBS)
 
 daemon_lab_tests = tests/daemon/test-random-verbs.sh tests/daemon/test-cluster-view.sh
 SYSTEM_TESTS += $(daemon_lab_tests)
-QUICK_SYSTEM_TESTS += $(daemon_lab_tests)
 dist_check_SCRIPTS += $(daemon_lab_tests) tests/daemon/test-dispatch.sh
 EXTRA_DIST += tests/daemon/lab.sh tests/daemon/corpus
 
