@@ -111,20 +111,5 @@ debug(struct command *command, struct lun *lun, struct lun_queue *queue)
 int
 cmd_volume_debug(struct command *command)
 {
-    const struct lun_options options = { .read_only = true, .initiator = command_option(command, "initiator"),
-                                         .secret_file = command_option(command, "secret-file") };
-    struct lun *lun = NULL;
-    struct lun_queue *queue = NULL;
-    char why[WHY_SIZE] = "";
-    int code = volume_source(command, false);
-    if (code)
-        return code;
-    int error = lun_open(command->args[0], &options, &lun, why, sizeof why);
-    if (!error)
-        error = lun_queue_open(lun, &(struct lun_queue_options){ .role = "tool" }, &queue);
-    code = error ? command_fail(command, error, "%s: %s", command->args[0], *why ? why : bot_strerror(error))
-                 : debug(command, lun, queue);
-    lun_queue_close(queue);
-    lun_close(lun);
-    return code;
+    return volume_with_lun(command, true, debug);
 }

@@ -89,32 +89,11 @@ grow(struct command *command, struct lun *lun, struct lun_queue *queue)
 }
 
 static int
-grow_unmounted(struct command *command)
-{
-    const struct lun_options options = { .initiator = command_option(command, "initiator"),
-                                         .secret_file = command_option(command, "secret-file") };
-    struct lun *lun = NULL;
-    struct lun_queue *queue = NULL;
-    char why[WHY_SIZE] = "";
-    int code = volume_source(command, false);
-    if (code)
-        return code;
-    int error = lun_open(command->args[0], &options, &lun, why, sizeof why);
-    if (!error)
-        error = lun_queue_open(lun, &(struct lun_queue_options){ .role = "tool" }, &queue);
-    code = error ? command_fail(command, error, "%s: %s", command->args[0], *why ? why : bot_strerror(error))
-                 : grow(command, lun, queue);
-    lun_queue_close(queue);
-    lun_close(lun);
-    return code;
-}
-
-static int
 grow_either(struct storage_session *session, json_t *args)
 {
     json_t *result;
     if (!storage_session_is_mounted(session, args))
-        return grow_unmounted(session->command);
+        return volume_with_lun(session->command, false, grow);
     int code = storage_session_call(session, "volume.grow", args, &result);
     return code ? code : storage_session_report(session, result, NULL, show_grown);
 }

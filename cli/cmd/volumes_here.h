@@ -17,6 +17,10 @@ int volumes_get(struct command *command, json_t **ret_volumes);
 /* Puts the source in the place of a first argument that says LABEL=NAME or UUID=UUID: that of a copy made by the array, or of a volume that is
  * none.  Returns 0 or an exit code, after words. */
 int volume_source(struct command *command, bool copy);
+/* Opens the LUN of the first argument and returns the exit code of 'run'. */
+struct lun;
+struct lun_queue;
+int volume_with_lun(struct command *command, bool read_only, int (*run)(struct command *command, struct lun *lun, struct lun_queue *queue));
 
 /* Shows what a volume's daemon says of registrations. */
 void reservations_show(const json_t *answer);
