@@ -52,6 +52,7 @@ struct verb {
     int (*run)(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result);
     bool in_order;                  /* of no use after a later one: runs on the loop's thread, and must not wait */
     int (*run_long)(struct vmfs_ctl_job *job, json_t **ret_result);    /* instead of 'run': ends when nobody waits for it */
+    bool no_io;                     /* is answered while the volume is suspended */
 };
 
 struct vmfs_ctl_job {
@@ -329,13 +330,13 @@ CALL(run_give_back, vmfs_ctl_give_back, DISKS)
 static int run_scrub(struct vmfs_ctl_job *job, json_t **ret_result);
 
 static const struct verb verbs[] = {
-    { "volume.status", run_status },
+    { "volume.status", run_status, .no_io = true },
     { "volume.sync", run_sync },
     { "volume.restart", run_restart },
     { "volume.scrub", .run_long = run_scrub },
     { "volume.usage", run_usage },
     { "volume.grow", run_grow },
-    { "volume.fenced", run_fenced },
+    { "volume.fenced", run_fenced, .no_io = true },
     { "bypass.expect", run_bypass },
     { "bypass.list", run_bypass_list },
     { "guest.prepare", run_prepare },
@@ -355,7 +356,7 @@ static const struct verb verbs[] = {
     { "guest.read_config", run_read_config },
     { "host.recover", run_recover },
     { "host.force", run_force },
-    { "host.absent", run_absent },
+    { "host.absent", run_absent, .no_io = true },
     { "lock.list", run_lock_list },
     { "lock.show", run_lock_show },
     { "volume.registrations", run_registrations },
@@ -367,7 +368,7 @@ static const struct verb verbs[] = {
     { "snapshot.clone", run_snapshot_clone },
     { "snapshot.rollback", run_snapshot_rollback },
     { "disk.serve", run_disk_serve },
-    { "disk.list", run_disk_list },
+    { "disk.list", run_disk_list, .no_io = true },
     { "network", run_network, .in_order = true },
     { "hint", run_hint },
 };
@@ -439,6 +440,12 @@ job_start(struct rpc_request *request, json_t *args, void *data)
     if (job->verb->in_order) {
         job_do(job);
         job_done(job);
+        return;
+    }
+    const struct lockspace *ls = vmfs_lockspace(ctl->options.vol);
+    if (ls && lockspace_is_suspended(ls) && !job->verb->no_io) {       /* each would keep a thread for as long as that lasts */
+        rpc_request_error(request, -ENOLINK, "volume %s is suspended: all paths to its LUN are down", vmfs_super(ctl->options.vol)->label);
+        free(job);
         return;
     }
     rpc_request_on_gone(request, job_gone, job);
