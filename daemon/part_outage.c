@@ -25,12 +25,19 @@ is_suspended(const struct volume *volume)
     return volume->known && !volume->lost && volume->suspended_ns != 0;
 }
 
+static bool
+names_suspended(void *volumes, const char *name)
+{
+    const struct volume *volume = volumes_find(volumes, name);
+    return volume && is_suspended(volume);
+}
+
 static void
 on_change(void *self, struct volume *volume, uint64_t lasted_ms)
 {
     struct guests *guests = self;
     char lasted[32];
-    guest_host_suspend_volume(guests->host, volume->mount_point, is_suspended(volume));
+    guest_host_suspend(guests->host, names_suspended, guests->agent->volumes);
     if (is_suspended(volume))
         agent_tell(guests->agent, "volume.suspended", json_pack("{s:s}", "volume", volume->label),
                    "volume %s is suspended: all paths to its LUN are down; its guests are paused",
@@ -54,8 +61,11 @@ hint_new(const char *what, const struct volume *volume, json_int_t slot, json_in
 static void
 on_inventory(void *self, const struct inventory_table *table)
 {
-    struct agent *agent = ((struct guests *)self)->agent;
+    struct guests *guests = self;
+    struct agent *agent = guests->agent;
     (void)table;
+    /* A suspended volume may have been lost, or a guest may be new. */
+    guest_host_suspend(guests->host, names_suspended, agent->volumes);
     for (const struct volume *v = volumes_first(agent->volumes); v; v = v->next)
         if (is_suspended(v))
             agent_hint(agent, hint_new("suspended", v, v->self_slot, v->self_generation));

@@ -262,9 +262,18 @@ guest_host_remove_volume(struct guest_host *host, const char *mountpoint, bool l
 }
 
 void
-guest_host_suspend_volume(struct guest_host *host, const char *mountpoint, bool suspended)
+guest_host_suspend(struct guest_host *host, bool (*is_suspended)(void *arg, const char *volume), void *arg)
 {
-    feed_all(host, mountpoint, suspended ? GUEST_EV_VOLUME_SUSPENDED : GUEST_EV_VOLUME_RESUMED);
+    for (struct guest *guest = host->guests, *next; guest; guest = next) {
+        next = guest->next;
+        bool suspended = is_suspended(arg, guest->volume);
+        for (unsigned n = 0; guest->resolved && n < GUEST_DISKS_MAX && !suspended; n++) {
+            const struct guest_disk *disk = &guest->resolved->conf.disks[n];
+            suspended = disk->present && disk->volume[0] && is_suspended(arg, disk->volume);
+        }
+        if (suspended != guest->machine.suspended)
+            guest_feed(guest, suspended ? GUEST_EV_VOLUME_SUSPENDED : GUEST_EV_VOLUME_RESUMED);
+    }
 }
 
 void

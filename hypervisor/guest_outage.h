@@ -5,7 +5,9 @@
 
 #include "hypervisor/guest.h"
 
-/* Pauses the guests that use the volume at 'mountpoint', or lets them continue. */
-void guest_host_suspend_volume(struct guest_host *host, const char *mountpoint, bool suspended);
+/* Pauses the guests that use a suspended volume, and lets the others continue.  'is_suspended' gets
+ * a mount point or a label. */
+void guest_host_suspend(struct guest_host *host,
+                        bool (*is_suspended)(void *arg, const char *volume), void *arg);
 
 #endif
