@@ -273,8 +273,8 @@ static void
 close_part(void *self)
 {
     struct transfers *part = self;
-    while (part->first) {
-        struct transfer *transfer = part->first;
+    for (struct transfer *transfer = part->first, *next; transfer; transfer = next) {
+        next = transfer->next;
         detach(transfer);
         transfer->error = WHY(&transfer->why, -ECANCELED, "botellad is stopping");
         answer(transfer);

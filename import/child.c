@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "import/fd.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -61,7 +62,7 @@ child_main(const struct jail *jail, const struct work *work, bool isolated, int 
         dprintf(STDERR_FILENO, "cannot set up the sandbox: %s: %m", failed);
         return EXIT_NO_JAIL;
     }
-    if (work->function)
+    if (!work->program)
         return run_function(work);
     execve(work->program, (char *const *)work->argv, (char *const *)environment);
     dprintf(STDERR_FILENO, "%s: %m", work->program);
@@ -83,8 +84,7 @@ start(struct job *job, const struct jail *jail, const struct work *work, struct 
         return WHY_ERRNO(&job->why, "cannot start a process");
     if (!pid)
         _exit(child_main(jail, work, isolated, to_parent, errors));
-    *ret_child = (struct child){ pid, from_child, errors };
-    from_child = errors = -1;
+    *ret_child = (struct child){ pid, fd_keep(&from_child), fd_keep(&errors) };
     return 0;
 }
 

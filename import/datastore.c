@@ -2,6 +2,7 @@
 #include "import/datastore.h"
 
 #include "base/scope.h"
+#include "import/fd.h"
 #include "import/loop.h"
 
 #include <errno.h>
@@ -47,9 +48,7 @@ mount_privately(struct datastore *datastore, struct why *why)
     snprintf(options, sizeof options, "fd=%d,rootmode=40000,user_id=0,group_id=0,allow_other", fd);
     if (fd < 0 || mount("vmfs", path, "fuse", MS_RDONLY | MS_NOSUID | MS_NODEV, options))
         return WHY_ERRNO(why, "cannot mount with /dev/fuse");
-    int mounted = fd;
-    fd = -1;
-    return mounted;
+    return fd_keep(&fd);
 }
 
 /* Closes 'fuse_fd', so that calls on the mount fail if the server exits. */

@@ -290,7 +290,6 @@ check_extents(struct layer *layer)
 
 static int open_layer(struct layer *layer, const json_t *child);
 
-/* NOLINTBEGIN(misc-no-recursion): at most IMAGE_CHAIN_MAX deep */
 static int
 open_parent(const struct layer *layer)
 {
@@ -354,21 +353,16 @@ open_layer(struct layer *layer, const json_t *child)
     json_decref(layer->info);
     return error;
 }
-/* NOLINTEND(misc-no-recursion) */
 
 int
 image_open(struct job *job, const json_t *roots, const struct image_place *place,
            struct image *image)
 {
-    size_t i;
-    json_t *root;
-    struct stat st;
-    *image =
-        (struct image){ .layers = json_array(), .files = json_object(), .visible = json_array() };
-    /* A device is shown only through its read-only loop device. */
-    json_array_foreach(roots, i, root)
-        if (!stat(json_string_value(root), &st) && !S_ISBLK(st.st_mode))
-            json_array_append(image->visible, root);
+    *image = (struct image){
+        .layers = json_array(),
+        .files = json_object(),
+        .visible = json_deep_copy(roots),
+    };
     return open_layer(&(struct layer){ job, roots, image, *place }, NULL);
 }
 

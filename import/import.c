@@ -34,6 +34,7 @@ struct import {
     struct guest_stage *stage; /* NULL in a dry run */
     json_t *chosen;            /* machines */
     json_t *places;            /* of package_prepare(); NULL until it is needed */
+    bool is_unreadable;        /* package_prepare() has failed: no guest can be imported */
     json_t *imported, *failed;
 };
 
@@ -154,6 +155,7 @@ prepare_package(struct import *import)
     const struct jail jail = { source->roots, source->path, *scratch ? scratch : NULL };
     job_step(import->job, 0, "verifying and unpacking %s", paths_name(source->path));
     int error = child_call(import->job, &jail, package_prepare, args, &import->places);
+    import->is_unreadable = error != 0;
     if (!error && *scratch)
         json_array_append_new(source->roots, json_string(scratch));
     return error;
@@ -359,7 +361,7 @@ import_chosen(struct import *import, json_t *result)
     int last = 0;
     json_array_foreach(import->chosen, i, machine) {
         int error = import_guest(import, machine);
-        if (error && count == 1)
+        if (error && (count == 1 || import->is_unreadable))
             return error;
         if (error) {
             last = error;

@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -49,6 +50,17 @@ create_mount_point(char *path, bool is_folder)
     return good && !mknod(path, S_IFREG | 0644, 0);
 }
 
+/* A read-only mount does not protect a device. */
+static bool
+is_writable_device(const char *path, const struct stat *st)
+{
+    int read_only = 0;
+    if (!S_ISBLK(st->st_mode))
+        return false;
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    return fd < 0 || ioctl(fd, BLKROGET, &read_only) || !read_only;
+}
+
 static bool
 expose(const char *from, const char *as, bool writable)
 {
@@ -59,7 +71,7 @@ expose(const char *from, const char *as, bool writable)
         return false;
     struct mount_attr limits = {
         .attr_set = MOUNT_ATTR_NOSUID | (writable ? 0 : MOUNT_ATTR_RDONLY) |
-                    (S_ISDIR(st.st_mode) ? MOUNT_ATTR_NODEV : 0),
+                    (S_ISDIR(st.st_mode) || is_writable_device(from, &st) ? MOUNT_ATTR_NODEV : 0),
     };
     return create_mount_point(path, S_ISDIR(st.st_mode)) &&
            !mount(from, path, NULL, MS_BIND | MS_REC, NULL) &&

@@ -19,6 +19,7 @@ import_libimport_a_SOURCES = \
 	import/child.c import/child.h \
 	import/datastore.c import/datastore.h \
 	import/export.c \
+	import/fd.h \
 	import/image.c import/image.h \
 	import/import.c \
 	import/jail.c import/jail.h \
@@ -45,3 +46,4 @@ IMPORT_LIBS = import/libimport.a api/libapi.a $(IMPORT_CLIENT_LIBS) \
 pkglibexec_PROGRAMS += import/botella-convert
 import_botella_convert_SOURCES = import/main.c
 import_botella_convert_LDADD = $(IMPORT_LIBS)
+EXTRA_DIST += bench/import.sh

@@ -2,6 +2,7 @@
 #include "import/loop.h"
 
 #include "base/scope.h"
+#include "import/fd.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -29,11 +30,8 @@ loop_attach(const char *path, uint64_t offset, char ret_device[LOOP_PATH_SIZE], 
         int number = ioctl(control, LOOP_CTL_GET_FREE);
         snprintf(ret_device, LOOP_PATH_SIZE, "/dev/loop%d", number);
         CLEANUP_CLOSE int device = number < 0 ? -1 : open(ret_device, O_RDONLY | O_CLOEXEC);
-        if (device >= 0 && !ioctl(device, LOOP_CONFIGURE, &config)) {
-            int attached = device;
-            device = -1;
-            return attached;
-        }
+        if (device >= 0 && !ioctl(device, LOOP_CONFIGURE, &config))
+            return fd_keep(&device);
         if (errno != EBUSY)
             return WHY_ERRNO(why, "cannot attach a loop device");
     }

@@ -20,16 +20,18 @@
 #define SCSI_INITIATOR 7
 #define FIRST_NIC_UNIT 7
 
+enum { RESOURCE_IDE = 5, RESOURCE_SCSI = 6, RESOURCE_SATA = 20 };
+
 static const struct controller {
     const char *bus, *subtype;
     unsigned type, units;
 } controllers[] = {
-    [GUEST_BUS_VIRTIO_BLK] = { "virtio-blk", "lsilogicsas", 6, 15 },
-    [GUEST_BUS_SCSI] = { "scsi", "lsilogicsas", 6, 15 },
-    [GUEST_BUS_LSI_SAS] = { "lsi-sas", "lsilogicsas", 6, 15 },
-    [GUEST_BUS_PVSCSI] = { "pvscsi", "VirtualSCSI", 6, 15 },
-    [GUEST_BUS_SATA] = { "sata", "vmware.sata.ahci", 20, 30 },
-    [GUEST_BUS_IDE] = { "ide", "PIIX4", 5, 2 },
+    [GUEST_BUS_VIRTIO_BLK] = { "virtio-blk", "lsilogicsas", RESOURCE_SCSI, 15 },
+    [GUEST_BUS_SCSI] = { "scsi", "lsilogicsas", RESOURCE_SCSI, 15 },
+    [GUEST_BUS_LSI_SAS] = { "lsi-sas", "lsilogicsas", RESOURCE_SCSI, 15 },
+    [GUEST_BUS_PVSCSI] = { "pvscsi", "VirtualSCSI", RESOURCE_SCSI, 15 },
+    [GUEST_BUS_SATA] = { "sata", "vmware.sata.ahci", RESOURCE_SATA, 30 },
+    [GUEST_BUS_IDE] = { "ide", "PIIX4", RESOURCE_IDE, 2 },
 };
 
 static const char *const nic_models[][2] = {
@@ -129,25 +131,25 @@ static void
 write_disks(xmlNode *hardware, const struct guest_conf *conf, const struct ovf_disk *disks,
             size_t count)
 {
-    /* By resource type: the controller that is being filled. */
-    struct {
-        const char *subtype;
+    /* The controller that is being filled, by the first bus of its subtype. */
+    struct filling {
         unsigned long id;
-        unsigned count, used;
-    } states[21] = { 0 };
+        unsigned used;
+    } states[ARRAY_SIZE(controllers)] = { 0 };
+    unsigned addresses[RESOURCE_SATA + 1] = { 0 };
     for (size_t i = 0; i < count; i++) {
         const struct controller *controller = &controllers[conf->disks[disks[i].number].bus];
-        __typeof__(&states[0]) state = &states[controller->type];
-        if (!state->count || state->used == controller->units ||
-            strcmp(state->subtype, controller->subtype)) {
-            state->id = write_controller(hardware, controller, state->count++);
-            state->subtype = controller->subtype;
-            state->used = 0;
-        }
+        struct filling *state = states;
+        while (strcmp(controllers[state - states].subtype, controller->subtype))
+            state++;
+        if (!state->id || state->used == controller->units)
+            *state = (struct filling){
+                write_controller(hardware, controller, addresses[controller->type]++),
+            };
         unsigned unit = state->used++;
         xmlNode *item = group(hardware, "Item", NULL);
         element(item, "rasd:AddressOnParent", "%u",
-                unit + (controller->type == 6 && unit >= SCSI_INITIATOR));
+                unit + (controller->type == RESOURCE_SCSI && unit >= SCSI_INITIATOR));
         element(item, "rasd:ElementName", "Hard disk %zu", i + 1);
         element(item, "rasd:HostResource", "ovf:/disk/disk%zu", i);
         identify(item);

@@ -81,7 +81,8 @@ describe_image(struct job *job, struct source *source, const char *format)
     struct image image;
     int error = image_open(job, source->roots, &place, &image);
     if (!error) {
-        bool from_kvm = !strcmp(image.format, "raw") || *image.format == 'q';
+        bool from_kvm = *image.format == 'q' ||
+                        (!strcmp(image.format, "raw") && !has_suffix(name, ".vmdk"));
         snprintf(base, sizeof base, "%.*s", dot ? (int)(dot - name) : NAME_MAX, name);
         json_t *machine = machine_new(base);
         json_t *disk = machine_add_disk(machine, source->path, from_kvm ? "virtio-blk" : "sata");

@@ -24,6 +24,7 @@ enum resource {
     RESOURCE_CD = 15,
     RESOURCE_DVD = 16,
     RESOURCE_DISK = 17,
+    RESOURCE_EXTENT = 19, /* XenServer's disks */
     RESOURCE_SERIAL = 21,
     RESOURCE_PARALLEL = 22,
     RESOURCE_LOGICAL_DISK = 31,
@@ -236,6 +237,15 @@ last_part(const char *reference)
     return slash ? slash + 1 : reference;
 }
 
+/* The item's entry in DiskSection.  XenServer links them by InstanceID. */
+static xmlNode *
+declared_disk(const struct ovf *ovf, const json_t *item)
+{
+    const char *id = last_part(member_text(item, "hostresource"));
+    return xml_child_with(xml_child(ovf->envelope, "DiskSection"), "Disk", "diskId",
+                          *id ? id : member_text(item, "instanceid"));
+}
+
 /* Copies what References says about the file 'id' into 'entry'. */
 static void
 read_file(const struct ovf *ovf, const char *id, json_t *entry)
@@ -272,8 +282,7 @@ static void
 read_disk(const struct ovf *ovf, const json_t *item)
 {
     const char *resource = member_text(item, "hostresource"), *id = last_part(resource);
-    xmlNode *declared = xml_child_with(xml_child(ovf->envelope, "DiskSection"), "Disk", "diskId",
-                                       id);
+    xmlNode *declared = declared_disk(ovf, item);
     const char *unit = xml_attribute(declared, "capacityAllocationUnits");
     json_t *disk = machine_add_disk(ovf->machine, "", bus_of(controller_of(ovf, item)));
     uint64_t bytes = 0;
@@ -297,24 +306,24 @@ read_disk(const struct ovf *ovf, const json_t *item)
                         id);
 }
 
-/* Controllers of one type stay together, in the order in which their first disks appear. */
-static uint64_t
-disk_rank(const struct ovf *ovf, const json_t *item, json_t *types)
+/* Disks keep the order of the descriptor, except that those of one controller go by address. */
+static size_t
+place_of_disk(const json_t *sorted, const json_t *item)
 {
-    const json_t *controller = controller_of(ovf, item);
-    const char *type = member_text(controller, "resourcetype");
-    if (!json_object_get(types, type))
-        member_set_number(types, type, json_object_size(types));
-    uint64_t address = *member_text(controller, "address") ? number_of(controller, "address")
-                                                           : number_of(controller, "instanceid");
-    return member_number(types, type) << 40 | (address & 0xfffff) << 20 |
-           (number_of(item, "addressonparent") & 0xfffff);
+    size_t i;
+    const json_t *other;
+    json_array_foreach(sorted, i, other)
+        if (*member_text(item, "addressonparent") &&
+            member_is(other, "parent", member_text(item, "parent")) &&
+            number_of(other, "addressonparent") > number_of(item, "addressonparent"))
+            break;
+    return i;
 }
 
 static void
 read_disks(const struct ovf *ovf)
 {
-    json_auto_t *sorted = json_array(), *types = json_object();
+    json_auto_t *sorted = json_array();
     const char *boot =
         xml_attribute(xml_child_with(ovf->system, "BootOrderSection", "type", "disk"),
                       "instanceId");
@@ -322,14 +331,9 @@ read_disks(const struct ovf *ovf)
     json_t *item;
     json_array_foreach(ovf->items, i, item) {
         uint64_t type = number_of(item, "resourcetype");
-        if (type != RESOURCE_DISK && type != RESOURCE_LOGICAL_DISK)
-            continue;
-        uint64_t rank = disk_rank(ovf, item, types);
-        size_t at = json_array_size(sorted);
-        member_set_number(item, "rank", rank);
-        while (at && member_number(json_array_get(sorted, at - 1), "rank") > rank)
-            at--;
-        json_array_insert(sorted, at, item);
+        if (type == RESOURCE_DISK || type == RESOURCE_LOGICAL_DISK ||
+            (type == RESOURCE_EXTENT && declared_disk(ovf, item)))
+            json_array_insert(sorted, place_of_disk(sorted, item), item);
     }
     json_array_foreach(sorted, i, item) {
         read_disk(ovf, item);
@@ -342,8 +346,7 @@ static void
 read_cdrom(const struct ovf *ovf, const json_t *item)
 {
     const char *resource = member_text(item, "hostresource"), *id = last_part(resource);
-    xmlNode *declared = xml_child_with(xml_child(ovf->envelope, "DiskSection"), "Disk", "diskId",
-                                       id);
+    xmlNode *declared = *resource ? declared_disk(ovf, item) : NULL;
     if (!strstr(resource, "/file/") && !*xml_attribute(declared, "fileRef"))
         return;
     json_t *cdrom = json_object();

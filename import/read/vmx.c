@@ -242,6 +242,8 @@ vmx_read(const char *data, size_t size, const char *name, json_t **ret_machine, 
         return WHY(why, -EFBIG, "a .vmx file may have at most %d KiB", VMX_BYTES_MAX >> 10);
     json_auto_t *machine = machine_new(name);
     json_auto_t *settings = vmx_parse_settings(data, size, machine);
+    if (!settings)
+        return WHY(why, BOT_EMAGIC, "not a .vmx file, or damaged: it has bytes that are not text");
     const struct vmx vmx = { settings, machine };
     int error = check_kind(&vmx, why);
     if (!error)

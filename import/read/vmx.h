@@ -14,7 +14,7 @@ int vmx_read(const char *data, size_t size, const char *name, json_t **ret_machi
              struct why *why) BOT_CHECK_RESULT;
 
 /* Returns the settings as an object with lower-case keys, whatever the encoding and the line ends.
- * Notes and problems go to 'machine'. */
+ * Notes and problems go to 'machine'.  Returns NULL if the data is not text. */
 json_t *vmx_parse_settings(const char *data, size_t size, json_t *machine);
 
 #endif

@@ -148,7 +148,7 @@ json_t *
 vmx_parse_settings(const char *data, size_t size, json_t *machine)
 {
     CLEANUP_FREE char *text = decode(data, size);
-    json_t *settings = json_object();
+    json_t *settings = text ? json_object() : NULL;
     unsigned number = 1;
     for (char *line = text; line && *line; number++) {
         char *end = line + strcspn(line, "\r\n"), *next = end + strspn(end, "\r");

@@ -45,7 +45,7 @@ expect 0 "exported to $PWD/web.ova" botella export $web web.ova
 expect 1 "exists already" botella export $web web.ova
 expect 0 "copy: imported" botella import web.ova --name copy --new-identity
 has_keys copy "${kept[@]}"
-! grep -q 'nic.0.mac\|564d0001' "$vms/copy/guest.conf" || fail "--new-identity has kept the identity"
+! grep -q 'nic.0.mac\|564d0001' "$vms/copy/guest.conf" || fail "the identity was kept"
 same_data one.raw copy/disk0.img
 same_data two.raw copy/disk1.img
 expect 0 "web-disk1.qcow2" botella export $web web.qcow2

@@ -36,7 +36,8 @@ ovf() {
 
 # descriptor EXTENT-LINES: prints a VMDK descriptor.
 descriptor() {
-    printf '# Disk DescriptorFile\nversion=1\nCID=1\nparentCID=ffffffff\ncreateType="vmfs"\n%s\n' "$1"
+    printf '# Disk DescriptorFile\nversion=1\nCID=1\nparentCID=ffffffff\ncreateType="vmfs"\n'
+    echo "$1"
 }
 
 echo "# disk images"
@@ -56,6 +57,23 @@ for type in monolithicSparse twoGbMaxExtentFlat streamOptimized; do
 done
 qemu-img create -q -f qcow2 -b data.qcow2 -F qcow2 top.qcow2
 imports top.qcow2
+
+echo "# a size that is no multiple of 4 KiB is kept, and the guest starts"
+head -c $((2049 * 512)) /dev/urandom >odd.raw
+vmdk odd.raw odd.vmdk monolithicSparse
+vmx odd odd.vmdk >odd.vmx
+expect 0 "odd: imported" botella import odd.vmx
+same_data odd.raw odd/disk0.img
+if command -v qemu-system-x86_64 >/dev/null; then
+    chmod 755 "$dir" "$dir/host" # QEMU is not root
+    expect 0 "running" botella start odd
+    running[qemu]=$(jq .pid "$dir/host/run/botella/guests/odd/state.json")
+    expect 3 "shut it down, or export a clone" botella export odd odd.ova
+    expect 0 "" botella stop odd
+    unset 'running[qemu]'
+    expect 0 "exported" botella export odd odd.ova
+    refused 1 "another guest has the UUID" odd.ova
+fi
 
 echo "# a blank line before an extent does not double it"
 split -d -b 1M data.raw part

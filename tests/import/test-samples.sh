@@ -1,0 +1,48 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Public definitions, disks and datastores that VMware's own programs have written.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+set -euo pipefail
+# shellcheck source=tests/import/common.sh
+source "$(dirname "$0")/common.sh"
+# shellcheck source=tests/import/samples.sh
+source "$(dirname "$0")/samples.sh"
+host_up 2G
+
+echo "# definitions"
+while IFS=$'\t' read -r file vcpus memory firmware disks nics macs _; do
+    botella import "$samples/$file" --inspect --json >inspected.json
+    got=$(jq -r '"\(.vcpus) \(.memory_mib) \(.firmware) \(.disks | length) \(.nics | length)"' \
+        inspected.json)
+    [[ $got == "$vcpus $memory $firmware $disks $nics" ]] || fail "$file: $got"
+    got=$(jq -r '[.nics[].mac] | join(",")' inspected.json)
+    [[ $macs == - || $got == "$macs" ]] || fail "$file: $got"
+done < <(tail -n +2 "$samples/expected.tsv")
+
+echo "# disks"
+cp "$samples"/disks/* .
+gunzip ./*.gz
+while read -r name digest; do
+    expect 0 "imported" botella import "$name.vmdk"
+    [[ $(sha1sum <"$vms/$name/disk0.img") == "$digest  -" ]] || fail "the content of $name"
+done <<DIGESTS
+monolithicSparse dd2fade471d68658b2ebbff7474f5d0a99da8989
+streamOptimized dd2fade471d68658b2ebbff7474f5d0a99da8989
+twoGbMaxExtentSparse dd2fade471d68658b2ebbff7474f5d0a99da8989
+streamOptimizedWithMarkers b6fd01dd1b93b3589e6d76f7507af55c589ef69d
+vmfs_thick 17eaf058191c5f2639d8f983ca7633e4f47087d1
+DIGESTS
+head -c 16M /dev/zero | tr '\0' a >a.raw
+truncate -s 512M a.raw
+expect 0 "imported" botella import sesparse-descriptor.vmdk
+same_data a.raw sesparse-descriptor/disk0.img
+expect 0 "disk0.img: 8.0 GiB" botella import "$samples/ovf/ubuntu.2.0.ovf"
+refused 1 "vmfs_thick-000001-delta.vmdk is missing" vmfs_thick-000001.vmdk
+refused 1 "damaged" sesparse.vmdk
+refused 1 "damaged" ttylinux.ova
+
+echo "# 21 disks"
+cp "$samples/vmx/v2v-vmx-1.vmx" .
+mapfile -t files < <(botella import v2v-vmx-1.vmx --inspect --json | jq -r '.disks[].file')
+for n in "${!files[@]}"; do qemu-img create -q -f vmdk "${files[n]}" $((n + 1))M; done
+expect 0 "disk20.img: 21.0 MiB" botella import v2v-vmx-1.vmx
