@@ -14,7 +14,8 @@
 
 #define V2 "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt"
 #define V2_AES V2 ",+aes,+pclmulqdq"
-#define V3 V2_AES ",+xsave,+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe"
+/* Without xsaveopt, QEMU 7.2's emulation refuses to enable XSAVE, and Linux does not boot. */
+#define V3 V2_AES ",+xsave,+xsaveopt,+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe"
 
 /* The best first.  A vendor's models come before the generic one of their level, which serves
  * zones with both Intel and AMD.  Names are exchanged between hosts: never change what one means. */
