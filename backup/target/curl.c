@@ -29,6 +29,7 @@ struct remote {
     CURL *curl;
     bool sftp;
     char root[2 * TARGET_URL_MAX];
+    uint64_t last_size; /* that size() has returned */
     /* The request in progress: */
     struct curl_slist *commands;
     char message[CURL_ERROR_SIZE];
@@ -85,7 +86,8 @@ close_socket(void *arg, curl_socket_t fd)
     uint64_t until_ms = remote->active_ms + remote->config->timeout_s * 1000ULL, now_ms;
     struct pollfd watch = { fd, POLLIN };
     char unread[4096];
-    if (remote->uploading && remote->config->url.kind == TARGET_FTPS && !shutdown(fd, SHUT_WR))
+    bool accepted = remote->uploading && remote->reply[0] == '1'; /* "150 Ok to send data" */
+    if (accepted && remote->config->url.kind == TARGET_FTPS && !shutdown(fd, SHUT_WR))
         while ((now_ms = clock_now_ms()) < until_ms &&
                TEMP_FAILURE_RETRY(poll(&watch, 1, (int)(until_ms - now_ms))) > 0 &&
                recv(fd, unread, sizeof unread, MSG_DONTWAIT) > 0)
@@ -273,7 +275,7 @@ remote_size(void *self, const char *path, uint64_t *ret_size)
     curl_easy_getinfo(remote->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
     if (size < 0 && !remote->sftp) /* with SFTP, an empty file has no size */
         return target_fail(&remote->config->detail, -ENOTSUP, "the server has no SIZE command");
-    *ret_size = size < 0 ? 0 : (uint64_t)size;
+    *ret_size = remote->last_size = size < 0 ? 0 : (uint64_t)size;
     return 0;
 }
 
@@ -458,7 +460,9 @@ remote_read(void *self, const char *path, uint64_t offset, void *data, size_t si
     char range[48];
     snprintf(range, sizeof range, "%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
     begin(remote, path, "");
-    curl_easy_setopt(remote->curl, CURLOPT_RANGE, range);
+    /* A range ends an FTP session.  If this is not the whole file after all, to_buffer() stops it. */
+    if (offset || size != remote->last_size)
+        curl_easy_setopt(remote->curl, CURLOPT_RANGE, range);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEFUNCTION, to_buffer);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, &buffer);
     int error = perform(remote);
