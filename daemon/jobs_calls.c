@@ -153,7 +153,8 @@ on_log(struct rpc_request *request, json_t *args, void *data)
     json_t *runs = jobs_history(data, json_text(args, "job"));
     while (json_array_size(runs) > limit)
         json_array_remove(runs, 0);
-    rpc_request_result(request, json_pack("{s:s, s:o}", "job", json_text(args, "job"), "runs", runs));
+    rpc_request_result(request,
+                       json_pack("{s:s, s:o}", "job", json_text(args, "job"), "runs", runs));
 }
 
 int
@@ -163,8 +164,8 @@ jobs_add_verbs(struct jobs *jobs)
         const char *call;
         rpc_handler *handler;
     } handlers[] = {
-        { "job.create", on_create }, { "job.set", on_set },       { "job.delete", on_delete },
-        { "job.show", on_show },     { "job.list", on_list },     { "job.log", on_log },
+        { "job.create", on_create }, { "job.set", on_set },        { "job.delete", on_delete },
+        { "job.show", on_show },     { "job.list", on_list },      { "job.log", on_log },
         { "job.run", jobs_on_run },  { "job.test", jobs_on_test },
     };
     int error = 0;

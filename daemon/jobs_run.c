@@ -136,7 +136,8 @@ begin(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *run = (struct job_run){ jobs->runs, jobs, "", json_number(job, "created_ms"), record, request };
+    *run =
+        (struct job_run){ jobs->runs, jobs, "", json_number(job, "created_ms"), record, request };
     text_copy(run->name, name);
     jobs->runs = run;
     if (record)
@@ -171,7 +172,8 @@ jobs_on_run(struct rpc_request *request, json_t *args, void *data)
                                jobs->starting.attempt, "state", "running", "started_ms",
                                (json_int_t)jobs_now_ms());
     if (busy)
-        rpc_request_error(request, BOT_EREFUSED, "job %s is already running on host %s", name, busy);
+        rpc_request_error(request, BOT_EREFUSED, "job %s is already running on host %s", name,
+                          busy);
     else if (!record)
         rpc_request_error(request, -ENOMEM, "out of memory");
     else
@@ -229,7 +231,8 @@ jobs_mark_interrupted(struct jobs *jobs)
                 continue;
             json_t *ended = json_copy(run);
             json_object_set_new(ended, "state", json_string("interrupted"));
-            json_object_set_new(ended, "message", json_string("botellad was stopped or has crashed"));
+            json_object_set_new(ended, "message",
+                                json_string("botellad was stopped or has crashed"));
             ledger_record(&jobs->ledger, json_string_value(name), ended, NULL, jobs_now_ms());
             json_decref(ended);
         }

@@ -122,7 +122,8 @@ last_run(const struct jobs *jobs, const char *name, bool ended)
     json_t *runs = jobs_history(jobs, name), *run, *last = NULL;
     size_t i;
     json_array_foreach(runs, i, run)
-        if (!run_is(run, "skipped") && !(ended && (run_is(run, "running") || run_is(run, "cancelled"))))
+        if (!run_is(run, "skipped") &&
+            !(ended && (run_is(run, "running") || run_is(run, "cancelled"))))
             last = run;
     json_incref(last);
     json_decref(runs);
@@ -137,11 +138,11 @@ jobs_describe(const struct jobs *jobs, const char *name, bool with_guests)
     struct schedule schedule = job_schedule(settings);
     bool enabled = job_flag(settings, "enabled");
     json_int_t next_ms = enabled ? schedule_next(&schedule, jobs_now_ms() / 1000) * 1000 : 0;
-    json_t *result = json_pack(
-        "{s:s, s:O?, s:b, s:s?, s:o?, s:I, s:o?}", "job", name, "settings", settings, "enabled",
-        enabled, "host", jobs_runner(jobs, job, absent), "next_ms",
-        next_ms ? json_integer(next_ms) : NULL, "max_age_ms", (json_int_t)job_max_age_ms(settings),
-        "last_run", last_run(jobs, name, false));
+    json_t *result = json_pack("{s:s, s:O?, s:b, s:s?, s:o?, s:I, s:o?}", "job", name, "settings",
+                               settings, "enabled", enabled, "host", jobs_runner(jobs, job, absent),
+                               "next_ms", next_ms ? json_integer(next_ms) : NULL, "max_age_ms",
+                               (json_int_t)job_max_age_ms(settings), "last_run",
+                               last_run(jobs, name, false));
     json_decref(absent);
     if (with_guests) {
         json_t *guests = guests_of(jobs, name);
@@ -180,14 +181,14 @@ void
 jobs_add_alarms(const struct jobs *jobs, const char *name, json_t *alarms)
 {
     json_t *run = last_run(jobs, name, true);
-    const char *what = run_is(run, "failed")                              ? "failed"
-                       : run_is(run, "interrupted")                       ? "was interrupted"
+    const char *what = run_is(run, "failed")                               ? "failed"
+                       : run_is(run, "interrupted")                        ? "was interrupted"
                        : json_array_size(json_object_get(run, "warnings")) ? "had warnings"
-                                                                          : NULL;
+                                                                           : NULL;
     if (what)
         json_array_append_new(
-            alarms,
-            json_sprintf("backup job %s: the last run %s; see: botella job log %s", name, what, name));
+            alarms, json_sprintf("backup job %s: the last run %s; see: botella job log %s", name,
+                                 what, name));
     json_decref(run);
     add_age_alarm(jobs, name, alarms);
 }

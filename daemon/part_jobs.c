@@ -168,8 +168,7 @@ on_tick(void *self, const struct inventory_table *table)
     const json_t *name;
     size_t i;
     (void)table;
-    if (!jobs->agent->host.self || !jobs->settled_ms ||
-        clock_now_ms() < jobs->settled_ms)
+    if (!jobs->agent->host.self || !jobs->settled_ms || clock_now_ms() < jobs->settled_ms)
         return;
     json_t *names = ledger_names(&jobs->ledger), *absent = jobs_absent(jobs);
     if (jobs->store_error)
@@ -190,7 +189,8 @@ add_status(void *self, json_t *status)
         agent_alarm(status, "cannot store the backup jobs in %.200s: %s", jobs->path,
                     bot_strerror(jobs->store_error));
     if (jobs->set_aside && !json_object_size(jobs->ledger.entries))
-        agent_alarm(status, "the backup jobs could not be read and do not run: see %.200s.unreadable",
+        agent_alarm(status,
+                    "the backup jobs could not be read and do not run: see %.200s.unreadable",
                     jobs->path);
 }
 
@@ -211,9 +211,7 @@ open_part(struct agent *agent, void **ret_self)
     struct jobs *jobs = calloc(1, sizeof *jobs);
     if (!jobs)
         return -ENOMEM;
-    *jobs = (struct jobs){
-        .agent = agent, .seen = json_object(), .alarms = json_array()
-    };
+    *jobs = (struct jobs){ .agent = agent, .seen = json_object(), .alarms = json_array() };
     ledger_init(&jobs->ledger, agent->host.name);
     host_path(agent->host.state_dir, "jobs.json", jobs->path, sizeof jobs->path);
     int error = jobs_add_verbs(jobs);

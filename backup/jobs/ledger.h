@@ -31,7 +31,8 @@ struct ledger {
 void ledger_init(struct ledger *ledger, const char *self);
 void ledger_clear(struct ledger *ledger);
 
-/* Returns the next entries that changed after 'after', or NULL; '*ret_until' is how far that goes. */
+/* Returns the next entries that changed after 'after', or NULL; '*ret_until' is how far that goes.
+ */
 json_t *ledger_collect(const struct ledger *ledger, uint64_t after, uint64_t *ret_until);
 /* Merges an array of entries, skipping malformed ones.  Returns whether anything has changed. */
 bool ledger_merge(struct ledger *ledger, const json_t *entries);
@@ -47,8 +48,8 @@ void ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_
 json_t *ledger_runs(const struct ledger *ledger, const char *name);
 /* Returns { GUEST UUID: when the last good backup began }. */
 json_t *ledger_good(const struct ledger *ledger, const char *name);
-/* Adds a run of this host, or replaces the one with the same "started_ms".  'guests' is the array of
- * backup.run's result, or NULL.  Both are borrowed. */
+/* Adds a run of this host, or replaces the one with the same "started_ms".  'guests' is the array
+ * of backup.run's result, or NULL.  Both are borrowed. */
 void ledger_record(struct ledger *ledger, const char *name, const json_t *run, const json_t *guests,
                    int64_t now_ms);
 

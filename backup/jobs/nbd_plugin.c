@@ -228,7 +228,8 @@ export_read(void *data, void *buffer, uint32_t count, uint64_t offset, uint32_t 
         return backup_reader_read(handle->reader, buffer, count, offset, &why) ? fail(&why) : 0;
     for (uint32_t done = 0; done < count;) {
         errno = ENODATA;
-        ssize_t got = pread(handle->fd, (char *)buffer + done, count - done, (off_t)(offset + done));
+        ssize_t got = pread(handle->fd, (char *)buffer + done, count - done,
+                            (off_t)(offset + done));
         if (got <= 0)
             return fail_errno();
         done += (uint32_t)got;

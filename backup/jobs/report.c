@@ -9,7 +9,8 @@
 #include <string.h>
 #include <time.h>
 
-/* Text from a guest, a server or a hook must not pass for lines of the report, or drive a terminal. */
+/* Text from a guest, a server or a hook must not pass for lines of the report, or drive a terminal.
+ */
 static void
 write_line(FILE *out, const char *label, const char *text)
 {

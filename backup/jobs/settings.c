@@ -79,7 +79,8 @@ is_flag(const char *text)
 static bool
 is_rate(const char *text)
 {
-    return text_size(text, &(uint64_t){ 0 }) == 0;
+    uint64_t bytes;
+    return text_size(text, &bytes) == 0 && (!bytes || bytes >= 64 << 10);
 }
 
 static bool
@@ -130,7 +131,7 @@ static const struct key {
     { "session", is_names, "one or more names, separated by commas" },
     { "keep", is_keep, "a count, or like \"daily=7,weekly=4,monthly=12\"" },
     { "full", is_flag, FLAG },
-    { "bwlimit", is_rate, "bytes per second, such as 50M" },
+    { "bwlimit", is_rate, "bytes per second, at least 64K, such as 50M" },
     { "max-age", is_age, "a duration with its unit, such as 36h, or off" },
     { "hosts", is_names, "names of hosts, separated by commas" },
     { "takeover-delay", is_duration, "a duration with its unit, such as 2min", "2min" },

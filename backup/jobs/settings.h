@@ -26,7 +26,8 @@ int64_t job_max_age_ms(const json_t *settings);
 /* Whether the job covers a guest; 'tags' and 'zone' may be NULL. */
 bool job_selects(const json_t *settings, const char *name, const char *uuid, const char *tags,
                  const char *zone);
-/* Returns the session that follows 'previous' (may be NULL) as a new string; NULL if none is set. */
+/* Returns the session that follows 'previous' (may be NULL) as a new string; NULL if none is set.
+ */
 json_t *job_next_session(const json_t *settings, const char *previous);
 /* Returns the arguments of the call backup.run. */
 json_t *job_backup_args(const json_t *settings, const char *session);

@@ -93,10 +93,10 @@ run_hook(struct backup_job *job, const char *key)
     if (!hook.program)
         return 0;
     backup_job_activity(job, "running the %s", key);
-    json_t *environment = json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", json_text(outcome, "job"),
-                                    "BOTELLA_TARGET", json_text(outcome, "target"),
-                                    "BOTELLA_SESSION", json_text(outcome, "session"),
-                                    "BOTELLA_STATE", json_text(outcome, "state"));
+    json_t *environment =
+        json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", json_text(outcome, "job"),
+                  "BOTELLA_TARGET", json_text(outcome, "target"), "BOTELLA_SESSION",
+                  json_text(outcome, "session"), "BOTELLA_STATE", json_text(outcome, "state"));
     hook.environment = environment;
     int error = hook_run(&hook, &job->why);
     json_decref(environment);

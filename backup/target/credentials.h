@@ -9,7 +9,8 @@
  *      uid, gid                    NFS
  *
  * A value is the rest of its line, without the blanks around it.  Unlike base/conf.h, nothing in it
- * is a comment or a quotation mark, since a password may contain those, and no message shows a line.
+ * is a comment or a quotation mark, since a password may contain those, and no message shows a
+ * line.
  */
 #ifndef BOTELLA_BACKUP_TARGET_CREDENTIALS_H
 #define BOTELLA_BACKUP_TARGET_CREDENTIALS_H

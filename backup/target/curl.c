@@ -20,6 +20,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#define POLL_MS 10
 #define IMPLICIT_TLS_PORT 990
 #define LISTING_BYTES_MAX ((size_t)128 << 20)
 #define SYSTEM_KNOWN_HOSTS "/etc/ssh/ssh_known_hosts"
@@ -27,6 +28,7 @@
 struct remote {
     struct driver_config *config;
     CURL *curl;
+    CURLM *multi; /* holds the connection */
     bool sftp;
     char root[2 * TARGET_URL_MAX];
     uint64_t last_size; /* that size() has returned */
@@ -78,7 +80,8 @@ watch_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_
 }
 
 /* A TLS 1.3 server sends session tickets that libcurl does not read during an upload.  Closing the
- * socket then resets the connection and loses the end of the file, so wait for the server to close. */
+ * socket then resets the connection and loses the end of the file, so wait for the server to close.
+ */
 static int
 close_socket(void *arg, curl_socket_t fd)
 {
@@ -172,7 +175,8 @@ add_command(struct remote *remote, const char *command, const char *first, const
         root[length++] = *at;
     }
     root[length] = 0;
-    length = (size_t)snprintf(line, sizeof line, "%s %s%s/%s%s", command, quote, root, first, quote);
+    length = (size_t)snprintf(line, sizeof line, "%s %s%s/%s%s", command, quote, root, first,
+                              quote);
     if (second)
         snprintf(line + length, sizeof line - length, " \"%s/%s\"", root, second);
     struct curl_slist *longer = curl_slist_append(remote->commands, line);
@@ -223,6 +227,21 @@ translate(const struct remote *remote, CURLcode code)
     }
 }
 
+/* Not curl_easy_perform(): while an FTP data connection is set up, libcurl at times watches no
+ * socket, and that function then sleeps for a second. */
+static CURLcode
+transfer(const struct remote *remote)
+{
+    int running = 0;
+    CURLMcode code = curl_multi_add_handle(remote->multi, remote->curl);
+    while (!code && !(code = curl_multi_perform(remote->multi, &running)) && running)
+        code = curl_multi_poll(remote->multi, NULL, 0, POLL_MS, NULL);
+    const CURLMsg *message = code ? NULL : curl_multi_info_read(remote->multi, &running);
+    CURLcode result = message ? message->data.result : CURLE_OUT_OF_MEMORY;
+    curl_multi_remove_handle(remote->multi, remote->curl);
+    return result;
+}
+
 static int
 perform(struct remote *remote)
 {
@@ -230,7 +249,7 @@ perform(struct remote *remote)
     remote->moved = 0;
     remote->active_ms = clock_now_ms();
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, remote->commands);
-    CURLcode code = curl_easy_perform(remote->curl);
+    CURLcode code = transfer(remote);
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, NULL);
     curl_slist_free_all(remote->commands);
     remote->commands = NULL;
@@ -239,7 +258,7 @@ perform(struct remote *remote)
     int error = translate(remote, code);
     const char *text = remote->reply[0] >= '4' && remote->reply[0] <= '5' ? remote->reply
                        : remote->message[0]                               ? remote->message
-                                                                          : curl_easy_strerror(code);
+                                            : curl_easy_strerror(code);
     if (remote->sftp && code == CURLE_PEER_FAILED_VERIFICATION)
         text = "the server's host key is unknown or has changed: check the known-hosts file";
     else if (code == CURLE_LOGIN_DENIED)
@@ -351,7 +370,7 @@ remote_open(struct driver_config *config, void **ret_self)
     if (remote->sftp && !*config->credentials.user)
         return target_fail(&config->detail, BOT_ECONFIG,
                            "SFTP needs a credentials file with a user");
-    if (!(remote->curl = curl_easy_init()))
+    if (!(remote->curl = curl_easy_init()) || !(remote->multi = curl_multi_init()))
         return -ENOMEM;
     if (remote->sftp)
         snprintf(remote->root, sizeof remote->root, "%s", config->url.path);
@@ -364,6 +383,7 @@ remote_close(void *self)
 {
     struct remote *remote = self;
     curl_easy_cleanup(remote->curl);
+    curl_multi_cleanup(remote->multi);
     free(remote);
 }
 
@@ -460,7 +480,8 @@ remote_read(void *self, const char *path, uint64_t offset, void *data, size_t si
     char range[48];
     snprintf(range, sizeof range, "%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
     begin(remote, path, "");
-    /* A range ends an FTP session.  If this is not the whole file after all, to_buffer() stops it. */
+    /* A range ends an FTP session.  If this is not the whole file after all, to_buffer() stops it.
+     */
     if (offset || size != remote->last_size)
         curl_easy_setopt(remote->curl, CURLOPT_RANGE, range);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEFUNCTION, to_buffer);

@@ -91,8 +91,8 @@ directory_read(void *self, const char *path, uint64_t offset, void *data, size_t
     if (fd < 0)
         return failure(root);
     for (size_t done = 0; done < size;) {
-        ssize_t count = TEMP_FAILURE_RETRY(
-            pread(fd, (char *)data + done, size - done, (off_t)(offset + done)));
+        ssize_t count =
+            TEMP_FAILURE_RETRY(pread(fd, (char *)data + done, size - done, (off_t)(offset + done)));
         if (count <= 0)
             return count ? -errno : -ENODATA;
         done += (size_t)count;

@@ -26,8 +26,8 @@ listing_add(struct target_listing *listing, const char *name, bool is_directory,
     char *copy = strdup(name);
     if (!copy)
         return -ENOMEM;
-    listing->entries[listing->count++] =
-        (struct target_entry){ copy, is_directory, is_directory ? 0 : size };
+    listing->entries[listing->count++] = (struct target_entry){ copy, is_directory,
+                                                                is_directory ? 0 : size };
     return 0;
 }
 
@@ -68,7 +68,8 @@ word_of(const char *at, const char *allowed)
     return length && at[length] == ' ';
 }
 
-/* -rw------- 1 owner group 1234 Jan  2 03:04 name.  Owner and group may be missing or have blanks. */
+/* -rw------- 1 owner group 1234 Jan  2 03:04 name.  Owner and group may be missing or have blanks.
+ */
 static int
 parse_unix(struct target_listing *listing, const char *line)
 {

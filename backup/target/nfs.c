@@ -65,7 +65,8 @@ drop_context(struct nfs *nfs)
     nfs->context = NULL;
 }
 
-/* A failed read or write is -EFAULT like a lost connection; only the text has the server's status. */
+/* A failed read or write is -EFAULT like a lost connection; only the text has the server's status.
+ */
 static int
 translate(const struct nfs *nfs)
 {
@@ -196,10 +197,9 @@ nfs_write_file(void *self, const char *path, const void *data, size_t size)
         return error;
     struct nfsfh *file = nfs->handle;
     for (size_t done = 0; !error && done < size;) {
-        int count = finish(nfs,
-                           nfs_pwrite_async(nfs->context, file, done,
-                                            MIN_OF(size - done, SLICE_BYTES),
-                                            (const char *)data + done, on_done, nfs));
+        int count = finish(nfs, nfs_pwrite_async(nfs->context, file, done,
+                                                 MIN_OF(size - done, SLICE_BYTES),
+                                                 (const char *)data + done, on_done, nfs));
         if (count <= 0)
             error = count ? count : -EIO;
         else
@@ -215,16 +215,16 @@ nfs_read_file(void *self, const char *path, uint64_t offset, void *data, size_t 
 {
     struct nfs *nfs = self;
     char full[DRIVER_PATH_SIZE];
-    int error = finish(
-        nfs, nfs_open_async(nfs->context, path_of(nfs, path, full), O_RDONLY, on_done, nfs));
+    int error =
+        finish(nfs, nfs_open_async(nfs->context, path_of(nfs, path, full), O_RDONLY, on_done, nfs));
     if (error)
         return error;
     struct nfsfh *file = nfs->handle;
     for (size_t done = 0; !error && done < size;) {
         nfs->out = (char *)data + done;
         nfs->out_size = MIN_OF(size - done, SLICE_BYTES);
-        int count = finish(
-            nfs, nfs_pread_async(nfs->context, file, offset + done, nfs->out_size, on_read, nfs));
+        int count = finish(nfs, nfs_pread_async(nfs->context, file, offset + done, nfs->out_size,
+                                                on_read, nfs));
         if (count <= 0)
             error = count ? count : -ENODATA;
         else
@@ -257,7 +257,8 @@ nfs_list(void *self, const char *path, struct target_listing *listing)
     struct nfs *nfs = self;
     const struct nfsdirent *entry;
     char full[DRIVER_PATH_SIZE];
-    int error = finish(nfs, nfs_opendir_async(nfs->context, path_of(nfs, path, full), on_done, nfs));
+    int error = finish(nfs,
+                       nfs_opendir_async(nfs->context, path_of(nfs, path, full), on_done, nfs));
     if (error)
         return error;
     while (!error && (entry = nfs_readdir(nfs->context, nfs->handle)))

@@ -90,8 +90,9 @@ add_snapshot(struct command *command, const json_t *args, json_t *words)
                             json_text(guest, "volume_label"));
     if (!code)
         json_array_append_new(words,
-                              json_sprintf("snapshot=%s/vms/%s/.snapshots/%s", json_text(guest, "volume"),
-                                           json_text(guest, "name"), json_text(args, "snapshot")));
+                              json_sprintf("snapshot=%s/vms/%s/.snapshots/%s",
+                                           json_text(guest, "volume"), json_text(guest, "name"),
+                                           json_text(args, "snapshot")));
     json_decref(guest);
     json_decref(status);
     return code;
@@ -160,8 +161,8 @@ nbd_export(struct command *command)
         code = add_snapshot(command, args, words);
     for (size_t i = 0; i < ARRAY_SIZE(point_keys); i++)
         if (rpc_args_text(args, point_keys[i]))
-            json_array_append_new(
-                words, json_sprintf("%s=%s", point_keys[i], json_text(args, point_keys[i])));
+            json_array_append_new(words, json_sprintf("%s=%s", point_keys[i],
+                                                      json_text(args, point_keys[i])));
     json_array_append_new(words, json_sprintf("guest=%s", json_text(args, "guest")));
     if (!code)
         code = run_nbdkit(command, words, socket);

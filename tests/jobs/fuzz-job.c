@@ -17,7 +17,8 @@ use_job(struct ledger *ledger, const char *name)
     struct schedule schedule = job_schedule(settings);
     struct target_error why;
     int64_t previous = schedule_previous(&schedule, NOW), next = schedule_next(&schedule, NOW);
-    assert(previous <= NOW && (!next || (next > NOW && schedule_next(&schedule, previous) == next)));
+    assert(previous <= NOW &&
+           (!next || (next > NOW && schedule_next(&schedule, previous) == next)));
     if (job_settings_check(settings, &why) == 0)
         assert(job_max_age_ms(settings) >= 0);
     json_t *runs = ledger_runs(ledger, name);

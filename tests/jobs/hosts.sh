@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # variables of tests/cli/common.sh
+# shellcheck shell=bash disable=SC2154,SC2034 # variables of tests/cli/common.sh
 # Hosts a, b, ... with a botellad each and one volume on a file, in a network namespace.
 
 # shellcheck source=/dev/null
@@ -17,7 +17,9 @@ start_daemon() {
     wait_until on "$1" status
 }
 
-has_volume() { on "$1" status --json | jq -e '.host as $h | .cluster_volumes[0].hosts | index($h)'; }
+has_volume() {
+    on "$1" status --json | jq -e '.host as $h | .cluster_volumes[0].hosts | index($h)'
+}
 
 mount_volume() {
     local root=$dir/$1 id

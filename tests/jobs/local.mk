@@ -28,3 +28,4 @@ jobs_system_tests = tests/jobs/test-job-run.sh tests/jobs/test-job-cluster.sh \
 SYSTEM_TESTS += $(jobs_system_tests)
 dist_check_SCRIPTS += $(jobs_system_tests)
 EXTRA_DIST += tests/jobs/hosts.sh tests/jobs/corpus
+QUICK_SYSTEM_TESTS += tests/jobs/test-target-directory.sh tests/jobs/test-job-run.sh

@@ -4,6 +4,7 @@
 #
 # Each start_PROTOCOL serves $data, and sets $base to its URL and $credentials to a file for it.
 
+# shellcheck disable=SC2016 # characters that a parser might take for syntax
 password='p#ss "w=rd\ $x'
 
 # isolate ARGUMENT...: runs the test again in new namespaces.  All its processes end with it.

@@ -18,7 +18,9 @@ a create web memory=64M --disk 64M >/dev/null
 disk=$dir/a/volume/vms/web/disk0.img
 
 # scribble MIB_OFFSET MIB
-scribble() { dd if=/dev/urandom of="$disk" bs=1M seek="$1" count="$2" conv=notrunc,fsync status=none; }
+scribble() {
+    dd if=/dev/urandom of="$disk" bs=1M seek="$1" count="$2" conv=notrunc,fsync status=none
+}
 
 for protocol in smb nfs ftp ftps sftp; do
     echo "# $protocol, after $SECONDS s"

@@ -75,4 +75,5 @@ for pack in target/*/*/data/*/*.pack; do
     printf XXXX | dd of="$pack" bs=1 seek=$(($(stat -c %s "$pack") / 2)) conv=notrunc status=none
 done
 expect 1 "Input/output error" a backup export web --from "$dir/target" \
-    --run 'for disk in 0 1; do nbdcopy "nbd+unix:///disk$disk.img?socket=$unixsocket" null: || exit; done'
+    --run 'for disk in 0 1; do
+        nbdcopy "nbd+unix:///disk$disk.img?socket=$unixsocket" null: || exit; done'

@@ -52,7 +52,8 @@ rm "$dir/hold"
 wait_until log_has b once 'any(.state == "ok")'
 start_daemon a
 wait_until log_has a once 'length == 2'
-is '["a 1 interrupted","b 2 ok"]' "$(log_has a once 'map("\(.host) \(.attempt) \(.state)")' | jq -c .)"
+is '["a 1 interrupted","b 2 ok"]' \
+    "$(log_has a once 'map("\(.host) \(.attempt) \(.state)")' | jq -c .)"
 
 echo "# hosts that cannot reach each other"
 nft -f - <<'RULES'

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A backup job on one host: settings, sessions, hooks, log, alarms, and mail through aiosmtpd.
-# shellcheck disable=SC2154 # variables of hosts.sh
+# shellcheck disable=SC2154,SC2034 # variables of hosts.sh
 set -euo pipefail
 # shellcheck source=/dev/null
 . "$(dirname "$0")/hosts.sh"

@@ -100,6 +100,7 @@ test_bad_settings_are_refused(void **state)
         { "to", "smb://me:secret@nas/b" },
         { "all", "yes" },
         { "keep", "many" },
+        { "bwlimit", "5" },
         { "max-age", "36" },
         { "session", "a/b" },
         { "pre-hook", "freeze.sh" },
@@ -127,7 +128,10 @@ test_default_max_age(void **state)
         const char *schedule;
         int64_t hours;
     } cases[] = {
-        { "every 4h", 8 }, { "02:00", 48 }, { "mon-fri 02:00", 96 }, { "manual", 0 },
+        { "every 4h", 8 },
+        { "02:00", 48 },
+        { "mon-fri 02:00", 96 },
+        { "manual", 0 },
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -175,7 +179,8 @@ test_plan(void **state)
     ledger_set_job(&ledger, "job", new_job(HOUR_MS + 1), 1);
     assert_int_equal(plan_at(&ledger, 2 * HOUR_MS - 1, 0).slot_ms, 0);
 
-    struct job_plan plan = plan_at(&ledger, 5 * HOUR_MS + 9, 0); /* one run for all that it missed */
+    struct job_plan plan = plan_at(&ledger, 5 * HOUR_MS + 9,
+                                   0); /* one run for all that it missed */
     assert_int_equal(plan.slot_ms, 5 * HOUR_MS);
     record(&ledger, plan, "running", 10);
     assert_int_equal(plan_at(&ledger, 6 * HOUR_MS, 0).slot_ms, 0);

@@ -146,7 +146,7 @@ test_directories(void **state)
 static void
 test_paths_stay_below_the_root(void **state)
 {
-    static const char *const paths[] = { "",   "..", "../x", "a/../x", "/x",  "a//b",    "a/",
+    static const char *const paths[] = { "",   "..", "../x", "a/../x", "/x",   "a//b",    "a/",
                                          ".x", "-x", "a b",  "a\"b",   "a\\b", "a\r\nPWD" };
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++) {
