@@ -14,7 +14,7 @@
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    CLEANUP_FREE char *text = strndup((const char *)data, size);
+    CLEANUP_FREE char *text = strndup(size ? (const char *)data : "", size);
     CLEANUP_FREE char *copy = strdup(text);
     struct target_listing listing = { 0 };
     struct credentials credentials;
