@@ -46,6 +46,10 @@ expect 0 "" a snapshot create web before
 expect 3 "has snapshots, such as before" a disk move web 0 two
 expect 3 "has snapshots" a disk remove web 0 --delete
 expect 0 "" a snapshot delete web before
+fallocate -l 600M "$web/big"
+fallocate -l 600M "$two/big"
+expect 3 "are needed" a move web two
+rm "$web/big" "$two/big"
 cmp "$web/guest.conf" "$dir/before" || fail "guest.conf has changed"
 
 echo "# a stopped guest"

@@ -93,10 +93,13 @@ done
 
 echo "# a destination that fills up"
 to=$dir/$host-$(beside disk0.img)
-task=$(on "$host" disk move web 0 "$to" --bandwidth 64K --no-wait --json | jq -r .task)
+move_until copy disk
 dd if=/dev/zero of="$to/filler" bs=1M status=none 2>/dev/null || :
-expect 1 "No space left" on "$host" task wait "$task"
-expect 3 "are needed" on "$host" disk move web 0 "$to"
+wait_until passed $(($(last_record) + 600)) # beyond what the copy has reserved
+kill -CONT "${running[$host]}"
+! wait "${running[move]}" || fail "the move has succeeded"
+unset "running[move]"
+grep -q "No space left" "$dir/move.log" || fail "no reason was given"
 rm "$to/filler"
 verify
 
