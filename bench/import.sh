@@ -4,6 +4,8 @@
 # `botella import` beside `qemu-img convert` to a plain file on the filesystem that holds the LUN.
 # An import is durable when it returns, so qemu-img is timed both with and without a final sync.
 
+import_mib=$((quick ? 128 : 4096))
+
 import_botella() { "$BENCH_BUILD/cli/botella" "$@" --root "$work/import-host"; }
 import_ready() { import_botella "$@" >/dev/null 2>&1; }
 
@@ -27,8 +29,8 @@ import_host() {
 import_sources() {
     local type raw=$work/sources/disk.raw
     mkdir "$work/sources"
-    head -c $((size_mib * 3 / 2))M /dev/urandom | base64 -w 0 >"$raw"
-    truncate -s $((size_mib * 4))M "$raw"
+    head -c $((import_mib * 3 / 8))M /dev/urandom | base64 -w 0 >"$raw"
+    truncate -s "${import_mib}M" "$raw"
     for type; do
         qemu-img convert -f raw -O vmdk -o "subformat=$type" "$raw" "$work/sources/$type.vmdk"
         printf '%s\n' 'memSize = "64"' 'scsi0:0.present = "TRUE"' \
@@ -51,6 +53,7 @@ import_convert_synced() { import_convert "$1" && sync "$work/plain.raw"; }
 bench_import() {
     local round type source types=(monolithicFlat monolithicSparse streamOptimized)
     import_host
+    say "import: writing the source disks"
     import_sources "${types[@]}"
     for ((round = 1; round <= rounds; round++)); do
         say "import: round $round of $rounds"
@@ -69,7 +72,7 @@ bench_import() {
 }
 
 show_import() {
-    echo "A disk of $((size_mib * 4)) MiB, half full; ratios to qemu-img + sync"
+    echo "A disk of $import_mib MiB, half full; ratios to qemu-img + sync"
     jq -r '.[] | [.what, .target, .ms, .ratio] | @tsv' "$work/import.json" |
         awk -F '\t' '{ printf "  %-18s %-16s %7d ms %6.2f\n", $1, $2, $3, $4 }'
 }

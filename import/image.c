@@ -257,6 +257,22 @@ skip_repeated_extents(const struct layer *layer)
     return repeats;
 }
 
+/* An uncompressed sparse extent consists of whole grains.  qemu-img check misses a cut in the last.
+ */
+static bool
+ends_within_grain(const struct layer *layer, const json_t *extent)
+{
+    const char *type = member_text(extent, "format");
+    const char *path = *type ? member_text(extent, "filename") : layer->place.path;
+    uint64_t grain = member_number(extent, "cluster-size"), size = *type ? 0 : layer->place.size;
+    struct stat st;
+    if (!grain || member_flag(extent, "compressed") || (*type && strcmp(type, "SPARSE")))
+        return false;
+    if (!size && !stat(path, &st))
+        size = (uint64_t)st.st_size;
+    return size % grain;
+}
+
 static int
 check_extents(struct layer *layer)
 {
@@ -268,6 +284,10 @@ check_extents(struct layer *layer)
     size_t skipped = skip_repeated_extents(layer);
     json_array_foreach(json_object_get(layer->details, "extents"), i, extent) {
         const char *name = member_text(extent, "filename"), *type = member_text(extent, "format");
+        if (ends_within_grain(layer, extent))
+            return WHY(why, BOT_ECORRUPT,
+                       "%s is truncated or damaged: a sparse extent ends within a grain",
+                       layer->place.name);
         if (!*type || i < skipped) /* without a type, it is the image itself */
             continue;
         if (!paths_is_inside(layer->roots, name) || !realpath(name, path))

@@ -93,6 +93,8 @@ for file in monolithicSparse.vmdk streamOptimized.vmdk data.qcow2 data.vdi dynam
     head -c $(($(stat -c %s $file) * 2 / 3 / 512 * 512)) $file >"cut-$file"
     refused 1 "damaged" "cut-$file"
 done
+head -c -1024 monolithicSparse.vmdk >cut.vmdk
+refused 1 "truncated" cut.vmdk
 head -c 4096 /dev/urandom >noise.vmdk
 refused 1 "damaged" noise.vmdk
 cp dynamic.vhd child.vhd
@@ -123,6 +125,7 @@ for disk in ../other/vm/far.vmdk "$dir/other/vm/far.vmdk" link.vmdk; do
     refused 3 "leads outside" far.vmx
 done
 imports far.vmx --allow ../other
+imports far.vmx --allow /
 qemu-img create -q -f qcow2 -b "$dir/other/vm/data.raw" -F raw out.qcow2
 refused 3 "leads outside" out.qcow2
 qemu-img create -q -f qcow2 -o "data_file=$dir/other/external" external.qcow2 4M
