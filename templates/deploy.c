@@ -32,8 +32,8 @@ struct deployment {
     struct plan_guest guest;       /* the one in hand */
     json_t *files;                 /* names of the template's files that each guest gets */
     json_t *guests;                /* for the result */
-    json_t *clones; /* the arguments of each snapshot.clone */
-    char disk[GUEST_PATH_SIZE]; /* file of the first disk */
+    json_t *clones;                /* the arguments of each snapshot.clone */
+    char disk[GUEST_PATH_SIZE];    /* file of the first disk */
     uint64_t disk_bytes;           /* new size of the first disk; 0: unchanged */
     bool linked, moves;            /* 'moves': to another volume */
     struct guest_stage *from, *to; /* on the template's volume and the destination; may be one */
@@ -208,8 +208,9 @@ check(struct deployment *job)
     struct work *work = job->work;
     const struct work_volume *from = work->volume, *to = work->destination;
     if (strcmp(from->zone, to->zone))
-        return work_fail(work, BOT_EZONE, "volume %s is not in the zone of %s, which has template %s",
-                         to->label, from->label, job->template);
+        return work_fail(work, BOT_EZONE,
+                         "volume %s is not in the zone of %s, which has template %s", to->label,
+                         from->label, job->template);
     int error = read_template(job);
     if (!error)
         error = plan_init(&job->plan, work->args, job->text, &job->source, work->why,
