@@ -42,6 +42,7 @@ knows_volume() {
 
 # new_cluster HOST ADDRESS ZONE
 new_cluster() {
+    mkdir -m 755 "$dir/$1"
     on "$1" init bottle --name "$1" --address "$2" --listen "$2" --port "$port" --profile fast \
         --zone "$3" >/dev/null
     start_daemon "$1"

@@ -7,7 +7,9 @@
 set -euo pipefail
 # shellcheck source=tests/backup/common.sh
 source "$(dirname "$0")/common.sh"
+need qemu-system-x86_64 pgrep
 begin backup-faults
+chmod 755 "$dir" # QEMU runs as another user
 new_cluster a 127.0.85.1 dmz
 new_volume fast dmz
 mount_volume a fast dmz
@@ -181,6 +183,25 @@ good_backup full --full
 ! cat /dev/zero >nas/filler 2>/dev/null || fail "the target does not fill"
 expect 0 "deleted" a backup prune --from nas --keep 1
 rm nas/filler
+
+echo "# verify --boot"
+expect 0 "" a create tiny memory=64M nic.0.network=no-such-bridge --disk 1M
+expect 0 "" a backup run tiny --to site2
+expect 1 "did not boot" a backup verify tiny --from site2 --boot --timeout 2s
+{
+    printf '\xba\xf8\x03'                               # mov dx, the serial port
+    printf '\xb0%s\xee' l o g i n :                     # mov al, a letter; out dx, al
+    printf '\xf4\xeb\xfd%486s\x55\xaa' ''               # hlt, forever; the boot signature
+} | dd of=a/fast/vms/tiny/disk0.img conv=notrunc,fsync status=none
+expect 0 "" a backup run tiny --to site2
+expect 0 "ok, booted" a backup verify tiny --from site2 --boot
+task=$(a backup verify tiny --from site2 --boot --expect never --no-wait --json | jq -r .task)
+has_guests() { [[ $(a list --json | jq -c "map($1) | sort") == "$2" ]]; }
+wait_until has_guests .state '["running","stopped","stopped"]'
+pkill -9 -P "${running[a]}" botella-backup
+wait_until has_guests .name '["tiny","web"]'
+[[ $(ls a/fast/vms) == $'tiny\nweb' ]] || fail "a temporary guest has left files"
+expect 0 "" a delete tiny --all --yes
 
 echo "# a host without the volume passes the guest on"
 b join "$(a join --token --zone dmz 2>/dev/null)" --name b --address 127.0.85.2 \

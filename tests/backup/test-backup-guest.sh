@@ -24,7 +24,8 @@ check() {
 }
 backup() { check "$1" "$2" "$(on "$1" 120 botella backup run "$GUEST" --to "$nas" --json)"; }
 
-# hold_backup HOST: starts a full backup, and stops its worker once the snapshot exists.
+# hold_backup HOST: starts a full backup, and stops its worker once the snapshot exists.  The
+# kernel and the initrd in the guest's folder keep it busy for some seconds.
 hold_backup() {
     task=$(on "$1" 60 botella backup run "$GUEST" --to "$nas" --full --bwlimit 1M --no-wait --json |
         jq -r .task)
@@ -39,13 +40,11 @@ finish_backup() {
 
 test_say "three hosts, a guest on the first"
 lab down
-lab up --hosts 3 --array lio --size 2G
+lab up --hosts 3 --array tgt --size 2G
 mkdir "$nas"
 make_volume h1 h2 h3
 make_guest h1
 boot=$(boot_id h1)
-# More than the worker buffers, so that it still has to read after it was stopped.
-on h1 60 sh -c "yes | head -c 64M >$folder/filler"
 backup h1 full
 backup h3 incremental
 

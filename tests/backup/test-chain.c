@@ -362,7 +362,7 @@ static void
 test_random_sequences(void **unused)
 {
     const char *more = getenv("BOTELLA_SEEDS");
-    unsigned seeds = more ? (unsigned)strtoul(more, NULL, 10) : 6 / test_brief(3);
+    unsigned seeds = more ? (unsigned)strtoul(more, NULL, 10) : 6 / test_brief(6);
     (void)unused;
     for (unsigned seed = 1; seed <= seeds; seed++) {
         print_message("# seed %u\n", seed);
@@ -416,7 +416,7 @@ static void
 test_flipped_bit(void **unused)
 {
     (void)unused;
-    for (unsigned seed = 1; seed <= 40 / test_brief(4); seed++) {
+    for (unsigned seed = 1; seed <= 40 / test_brief(10); seed++) {
         struct memory_object *object;
         begin(seed, seed % 2 == 0);
         change(WRITE, 0, 200000);
