@@ -82,6 +82,15 @@ expect 0 "web" a list
 expect 0 "cancelled" a task cancel "$task"
 is_unharmed
 
+echo "# botellad is restarted"
+slow_backup
+kill -TERM "${running[a]}"
+wait "${running[a]}" || fail "botellad has not exited cleanly"
+start_daemon a
+wait_until knows_volume a fast
+expect 4 "restart" a task wait "$task"
+is_unharmed
+
 echo "# the worker is killed, then the whole host"
 slow_backup
 kill -9 "$worker"
@@ -201,6 +210,22 @@ wait_until has_guests .state '["running","stopped","stopped"]'
 pkill -9 -P "${running[a]}" botella-backup
 wait_until has_guests .name '["tiny","web"]'
 [[ $(ls a/fast/vms) == $'tiny\nweb' ]] || fail "a temporary guest has left files"
+
+echo "# an agent that is not running, a raw LUN, a disk on another volume"
+sed -i 's/^nic.*/agent = yes/' a/fast/vms/tiny/guest.conf
+expect 0 "" a start tiny
+expect 0 "warning: not quiesced" a backup run tiny --to site2
+grep -q crash-consistent last.out || fail "the report claims more than crash consistency"
+expect 0 "" a stop tiny
+echo "disk.1.lun = /dev/disk/by-id/none" >>a/fast/vms/tiny/guest.conf
+expect 0 "left out: disk.1 (raw LUN)" a backup run tiny --to site2
+expect 0 "was detached" a restore tiny --from site2 --as check
+! grep -q lun a/fast/vms/check/guest.conf || fail "the copy would share the LUN"
+expect 0 "" a delete check --all --yes
+sed -i 's|^disk.1.lun.*|disk.1.file = data.img\ndisk.1.volume = other|' a/fast/vms/tiny/guest.conf
+expect 3 "disk.1.backup = no" a backup run tiny --to site2
+has_snapshots tiny 1 || fail "the refused run has left a snapshot"
+sed -i /^disk.1/d a/fast/vms/tiny/guest.conf
 expect 0 "" a delete tiny --all --yes
 
 echo "# a host without the volume passes the guest on"
@@ -212,6 +237,15 @@ expect 0 "" a create db memory=64M --disk 8M
 scribble a/fast/vms/db/disk0.img 64 64
 expect 0 "" b backup run --zone dmz --to nas --json
 is '.guests | map([.guest, .host, .ok])' '[["db","a",true],["web","a",true]]'
+scribble "$disk" 0 6144
+touch mark
+task=$(b backup run web --to nas --bwlimit 64K --no-wait --json | jq -r .task)
+wait_until has_new_pack
+expect 0 "cancelled" b task cancel "$task"
+is_idle() { ! pgrep -P "${running[a]}" botella-backup; }
+wait_until is_idle
+wait_until has_snapshots web 2 # the bases of two sessions
+good_backup incremental
 
 echo "# zone restore, on a new cluster with a new LUN"
 new_cluster c 127.0.85.3 dmz
