@@ -15,6 +15,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/file.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -27,18 +28,24 @@
 #define REPORTS_BYTES_MAX (RPC_LINE_MAX - (64U << 10))
 
 static atomic_bool cancelled;
+static int cancel_fd = -1; /* readable once it is set: ends a wait for botellad */
 
 static void
 on_signal(int number)
 {
+    const uint64_t one = 1;
+    int saved = errno;
     (void)number;
     atomic_store(&cancelled, true);
+    (void)!write(cancel_fd, &one, sizeof one);
+    errno = saved;
 }
 
 void
 backup_job_begin(void)
 {
     const struct sigaction action = { .sa_handler = on_signal, .sa_flags = SA_RESTART };
+    cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     sigaction(SIGTERM, &action, NULL);
     signal(SIGPIPE, SIG_IGN);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -320,6 +327,7 @@ backup_job_release(struct backup_claim *claim)
 
 struct follower {
     struct backup_job *job;
+    bool cleans_up; /* the call was made after the job was cancelled */
     char task[96];
 };
 
@@ -332,16 +340,15 @@ connect_daemon(const struct backup_job *job, struct rpc_client **ret_client)
 }
 
 static void
-on_call_progress(void *data, json_t *progress)
+pass_on_cancel(void *data)
 {
     struct follower *follower = data;
     struct rpc_client *client;
     json_t *result;
-    if (rpc_args_text(progress, "task"))
-        snprintf(follower->task, sizeof follower->task, "%s", rpc_args_text(progress, "task"));
-    else if (rpc_args_text(progress, "text"))
-        backup_job_progress(follower->job, json_incref(progress));
-    if (!backup_job_cancelled() || !follower->task[0] || connect_daemon(follower->job, &client))
+    uint64_t count;
+    (void)!read(cancel_fd, &count, sizeof count);
+    if (!backup_job_cancelled() || follower->cleans_up || !follower->task[0] ||
+        connect_daemon(follower->job, &client))
         return;
     if (!rpc_client_call(client, "task.cancel",
                          json_pack("{s:s, s:b}", "task", follower->task, "no_wait", true), 0, NULL,
@@ -351,11 +358,25 @@ on_call_progress(void *data, json_t *progress)
     follower->task[0] = '\0';
 }
 
+static void
+on_call_progress(void *data, json_t *progress)
+{
+    struct follower *follower = data;
+    if (rpc_args_text(progress, "task")) {
+        snprintf(follower->task, sizeof follower->task, "%s", rpc_args_text(progress, "task"));
+        pass_on_cancel(follower);
+    } else if (rpc_args_text(progress, "text")) {
+        backup_job_progress(follower->job, json_incref(progress));
+    }
+}
+
 int
 backup_job_call(struct backup_job *job, const char *call, json_t *args, json_t **ret_result)
 {
-    struct follower follower = { job };
-    const struct rpc_client_hooks hooks = { .progress = on_call_progress, .data = &follower };
+    struct follower follower = { job, backup_job_cancelled() };
+    const struct rpc_client_hooks hooks = {
+        .progress = on_call_progress, .ready = pass_on_cancel, .fd = cancel_fd, .data = &follower
+    };
     json_t *result;
     int error = job->client ? 0 : connect_daemon(job, &job->client);
     if (error) {

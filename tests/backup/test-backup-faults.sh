@@ -244,6 +244,7 @@ wait_until has_new_pack
 expect 0 "cancelled" b task cancel "$task"
 is_idle() { ! pgrep -P "${running[a]}" botella-backup; }
 wait_until is_idle
+[[ -z $(find nas -name manifest.json -newer mark) ]] || fail "the other host was not cancelled"
 wait_until has_snapshots web 2 # the bases of two sessions
 good_backup incremental
 
