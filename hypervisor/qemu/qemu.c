@@ -148,6 +148,13 @@ add_cpus(struct builder *builder)
     add(builder, "-smp");
     add(builder, "cpus=%" PRIu64 ",sockets=%" PRIu64 ",cores=%u,threads=%" PRIu64 "%s", conf->cpu_count,
         alone ? 2 : conf->cpu_sockets, qemu_cpu_cores(conf), conf->cpu_threads, most);
+    if (!conf->cpu_max)
+        return;
+    /* QEMU's default is a queue for each vCPU at its start, which differs between the two sides of a migration after a hot-add. */
+    add(builder, "-global");
+    add(builder, "virtio-blk-device.num-queues=%" PRIu64, MIN_OF(conf->cpu_max, (uint64_t)16));
+    add(builder, "-global");
+    add(builder, "virtio-scsi-device.num_queues=%" PRIu64, MIN_OF(conf->cpu_max, (uint64_t)16));
 }
 
 static void
