@@ -34,7 +34,8 @@ check_volume(struct volumes *volumes, const struct volume *home, const char *lab
         }
     if (count != 1) {
         snprintf(why, why_size, "it has a disk on volume %s, %s", label,
-                 count ? "and several volumes have this label" : "which is not mounted on this host");
+                 count ? "and several volumes have this label"
+                       : "which is not mounted on this host");
         return -ENODEV;
     }
     if (strcmp(found->zone, home->zone) == 0)

@@ -57,7 +57,7 @@ compare(struct watched *guest, const struct guest_conf *conf)
     if (strcmp(conf->name, guest->name) || strcasecmp(conf->uuid, guest->uuid))
         snprintf(guest->fault, FAULT_SIZE, "name must be %s and uuid %s", guest->name, guest->uuid);
     for (unsigned n = 0; n < GUEST_DISKS_MAX && !guest->fault[0]; n++)
-        if (!conf->disks[n].volume[0] && guest_folder_lacks(guest->folder, conf->disks[n].file))
+        if (guest_folder_lacks_disk(guest->folder, conf, n))
             snprintf(guest->fault, FAULT_SIZE, "disk.%u.file does not exist", n);
         else if (guest_folder_check_disk(guest->folder, conf, n, NULL, 0))
             snprintf(guest->fault, FAULT_SIZE, "disk.%u.file is not a raw image", n);

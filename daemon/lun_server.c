@@ -28,6 +28,7 @@
 #define IO_TIMEOUT_MS 30000
 #define LOCK_WAIT_MS 15000
 #define RETRY_MS 100
+#define PATH_RETRY_MS 1000
 #define WHY_SIZE 600
 
 struct server {
@@ -58,16 +59,16 @@ on_event(void *arg, enum lun_event event, unsigned path)
 static void
 admit_path(struct server *server, unsigned path)
 {
-    int error = server->claimed ? lun_fence_renew(server->queue, &server->fence, path) : 0;
-    if (error == BOT_ERESERVED)
+    int error = server->claimed ? lun_fence_renew(server->queue, &server->fence, path)
+                                : lun_path_allow(server->queue, path, true);
+    if (error == BOT_ERESERVED) {
         log_err("%s: this host's reservation key is gone; writes fail until the guest is restarted",
                 server->argv[GUEST_LUN_SOURCE]);
-    if (error && error != BOT_ERESERVED) {
-        clock_sleep_ms(RETRY_MS);
+        (void)!lun_path_allow(server->queue, path, false);
+    } else if (error) {
+        clock_sleep_ms(PATH_RETRY_MS);
         server->returned |= 1U << path;
         sem_post(&server->wake);
-    } else if (lun_path_allow(server->queue, path, !error)) {
-        log_info("%s: path %u is gone again", server->argv[GUEST_LUN_SOURCE], path);
     }
 }
 
@@ -204,7 +205,7 @@ lun_server_main(int argc, char **argv)
     server.base = lun_fence_base(argv[GUEST_LUN_GUEST], server.shared);
     snprintf(server.role, sizeof server.role, "g%08" PRIx32, (uint32_t)(server.base >> 16));
     (void)prctl(PR_SET_NAME, "botella-lun");
-    log_open("botella-lun", false, false);
+    log_open("botella-lun", true, false); /* into the log of its QEMU */
     sem_init(&server.wake, 0, 0);
     int error = prepare(&server);
     if (!error)

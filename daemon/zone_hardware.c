@@ -18,7 +18,8 @@ collect(struct agent *agent, const struct inventory_table *table)
     char path[HOST_PATH_SIZE * 2];
     if (!agent->offers)
         agent->offers =
-            json_load_file(host_path(agent->host.state_dir, OFFERS_NAME, path, sizeof path), 0, NULL);
+            json_load_file(host_path(agent->host.state_dir, OFFERS_NAME, path, sizeof path), 0,
+                           NULL);
     json_t *offers = json_object();
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;

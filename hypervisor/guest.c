@@ -223,6 +223,8 @@ static const char *
 refusal(const struct guest *guest, enum guest_event event, int error, char *text, size_t size)
 {
     enum guest_state state = guest->machine.state;
+    if (guest->machine.suspended && state == GUEST_PAUSED && (error == BOT_EREFUSED || error == -EBUSY))
+        return "its volume is suspended: all paths to the LUN are down";
     if (error == BOT_EREFUSED && (event == GUEST_EV_SHUTDOWN || event == GUEST_EV_REBOOT))
         return "it is paused and cannot power off: resume it, or stop it";
     if ((error == BOT_ERUNNING || error == -EBUSY) && state == GUEST_INCOMING)

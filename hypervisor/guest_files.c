@@ -13,11 +13,14 @@
 #include <assert.h>
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 
 #define WRONG_BYTES 4096
+#define FOREIGN_LOOK_MS 700
 
 _Static_assert(GUEST_NAME_SIZE == 64, "new_look() cuts names there");
 
@@ -61,18 +64,30 @@ new_look(struct guest_look **list, const char *volume, const char *name)
     return look;
 }
 
+/* The disk of a guest counts as locked on every host but the one that runs it. */
+static bool
+is_used_elsewhere(const char *path)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    return fd >= 0 && flock(fd, LOCK_SH | LOCK_NB) && errno == EWOULDBLOCK;
+}
+
+/* Every look at a disk that another host uses is slow.  With dozens of them the volume would seem
+ * not to respond, and such a guest is not about to be started here: so the rest is left out. */
 static void
 look_at_disks(struct guest_look *look, const char *directory)
 {
     char path[GUEST_PATH_SIZE * 3];
     struct stat st;
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+    uint64_t begin_ms = clock_now_ms();
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && !look->cut_short; n++) {
         if (!look->conf.disks[n].present)
             continue;
         if (guest_disk_path(directory, &look->conf, n, path, sizeof path) || stat(path, &st))
             continue;
         look->disks[n] = (struct guest_look_disk){ .there = true, .size_bytes = (uint64_t)st.st_size,
                                                    .used_bytes = (uint64_t)st.st_blocks * 512 };
+        look->cut_short = clock_now_ms() - begin_ms > FOREIGN_LOOK_MS && is_used_elsewhere(path);
     }
 }
 
@@ -100,7 +115,7 @@ look_closely(struct guest_look *look)
 {
     char directory[GUEST_PATH_SIZE * 2], why[GUEST_WHY_SIZE];
     look_at(look);
-    if (look->error)
+    if (look->error || look->cut_short)
         return;
     snprintf(directory, sizeof directory, "%s/vms/%s", look->volume, look->name);
     for (unsigned n = 0; n < GUEST_DISKS_MAX && !look->conf_error && !look->not_raw; n++)

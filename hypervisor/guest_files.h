@@ -28,6 +28,7 @@ struct guest_look {
     struct guest_conf conf;         /* if conf_error is 0 */
     char *not_raw;                  /* why a disk cannot be used; only if it was looked at by name */
     struct guest_conf *restart;     /* likewise: guest_folder_for_restart(); NULL: 'conf' must do */
+    bool cut_short;                 /* it runs on another host: some 'disks', and the two above, were left out */
     struct guest_look_disk {
         bool there;
         uint64_t size_bytes, used_bytes;

@@ -65,8 +65,7 @@ HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_L
 EXTRA_DIST += hypervisor/packages
 
 # A UEFI driver for guests, which pvscsi_rom.c includes.  The host's CFLAGS do not apply to it.
-EFI_CFLAGS = -isystem /usr/include/efi -isystem /usr/include/efi/x86_64 -DGNU_EFI_USE_MS_ABI \
-	-Os -Wall -Wextra -ffreestanding -fpic -fshort-wchar -fno-stack-protector -mno-red-zone \
+EFI_CFLAGS = -Os -Wall -Wextra -ffreestanding -fpic -fshort-wchar -fno-stack-protector -mno-red-zone \
 	-mgeneral-regs-only
 hypervisor/qemu/pvscsi.efi: hypervisor/qemu/pvscsi_uefi.c
 	$(AM_V_GEN)$(MKDIR_P) $(@D) && \

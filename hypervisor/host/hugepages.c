@@ -19,7 +19,8 @@ hugepages_check(const char *pools, uint64_t page_bytes, uint64_t bytes, char *wh
     char pool[256];
     snprintf(pool, sizeof pool, "%s/hugepages-%" PRIu64 "kB", pools, page_bytes >> 10);
     uint64_t needed = bytes / page_bytes;
-    uint64_t have = less(sysfs_number(pool, "free_hugepages"), sysfs_number(pool, "resv_hugepages"));
+    uint64_t have = less(sysfs_number(pool, "free_hugepages"),
+                         sysfs_number(pool, "resv_hugepages"));
     have += less(sysfs_number(pool, "nr_overcommit_hugepages"),
                  sysfs_number(pool, "surplus_hugepages"));
     if (have >= needed)

@@ -139,7 +139,8 @@ fence_earlier(struct lun_queue *queue, uint64_t key, struct registered *register
         error = preempt(queue, key, victim); /* fails too if the key has just gone by itself */
         failure = error ? error : failure;
     }
-    snprintf(why, why_size, "the guest's previous host cannot be fenced: %s", bot_strerror(failure));
+    snprintf(why, why_size, "the guest's previous host cannot be fenced: %s",
+             bot_strerror(failure));
     return failure;
 }
 
@@ -190,9 +191,9 @@ lun_fence_renew(struct lun_queue *queue, struct lun_fence *fence, unsigned path)
                      (now.generation == fence->generation || (!now.generation && !now.count));
     if (!forgotten && !is_current(fence->key, &now))
         return BOT_ERESERVED;
-    struct lun_pr pr = {
-        .new_key = fence->key, .aptpl = fence->aptpl, .only_path = (uint8_t)(path + 1)
-    };
+    struct lun_pr pr = { .new_key = fence->key,
+                         .aptpl = fence->aptpl,
+                         .only_path = (uint8_t)(path + 1) };
     error = run(queue, LUN_PR_REGISTER, &pr);
     if (!error)
         error = read_keys(queue, &now);
@@ -203,6 +204,9 @@ lun_fence_renew(struct lun_queue *queue, struct lun_fence *fence, unsigned path)
         return BOT_ERESERVED;
     }
     fence->generation = now.generation;
+    error = lun_path_allow(queue, path, true);
+    if (error || !forgotten)
+        return error;
     return run(queue, LUN_PR_RESERVE, &(struct lun_pr){ .key = fence->key, .type = TYPE });
 }
 

@@ -29,8 +29,8 @@ uint64_t lun_fence_next(uint64_t base, bool incoming, const uint64_t *keys, size
 /* Registers, reserves and fences earlier epochs.  Returns 0, or a negative error with 'why'. */
 int lun_fence_claim(struct lun_queue *queue, uint64_t base, bool incoming,
                     struct lun_fence *ret_fence, char *why, size_t why_size) BOT_CHECK_RESULT;
-/* Registers on 'path', which has come back.  Returns 0, BOT_ERESERVED if the guest was fenced here,
- * or another negative error. */
+/* Registers on 'path', which has come back, and lets writes use it.  Returns 0, BOT_ERESERVED if
+ * the guest was fenced here, or another negative error. */
 int lun_fence_renew(struct lun_queue *queue, struct lun_fence *fence,
                     unsigned path) BOT_CHECK_RESULT;
 /* Unregisters; the reservation ends with the last key. */

@@ -166,7 +166,8 @@ execute(struct lun_queue *queue, const struct request *request, void *buffer)
     case COMMAND_READ:
         return lun_read(queue, request->offset, buffer, request->length);
     case COMMAND_WRITE:
-        return lun_write(queue, request->offset, buffer, request->length, request->flags & FLAG_FUA);
+        return lun_write(queue, request->offset, buffer, request->length,
+                         request->flags & FLAG_FUA);
     case COMMAND_FLUSH:
         return queue->lun->read_only ? 0 : lun_flush(queue);
     case COMMAND_TRIM:

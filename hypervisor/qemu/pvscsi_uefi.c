@@ -7,7 +7,8 @@
  * One command at a time is put on the request ring, and the completion ring is polled.  Our guests
  * have no IOMMU, so an address is its own DMA address.
  */
-#include <efi.h>
+#define GNU_EFI_USE_MS_ABI
+#include <efi/efi.h>
 
 #define PCI_ID 0x07c015adU /* device and vendor */
 #define TARGETS 16
@@ -223,8 +224,8 @@ add_adapter(EFI_HANDLE controller, EFI_PCI_IO_PROTOCOL *pci)
         EFI_PHYSICAL_ADDRESS address;
         UINT8 *bytes;
     } pages;
-    EFI_STATUS status =
-        boot->AllocatePages(AllocateAnyPages, EfiBootServicesData, PAGES, &pages.address);
+    EFI_STATUS status = boot->AllocatePages(AllocateAnyPages, EfiBootServicesData, PAGES,
+                                            &pages.address);
     if (EFI_ERROR(status))
         return status;
     boot->SetMem(pages.bytes, (UINTN)PAGES * EFI_PAGE_SIZE, 0);

@@ -65,8 +65,8 @@ qemu_pci_device(const struct qemu_config *config, const char *driver, const char
     bool express = !address.bridge && config->conf.machine == GUEST_MACHINE_Q35;
     snprintf(bus, sizeof bus, "%s.%u", express ? "pcie" : "pci", address.bridge);
     snprintf(slot, sizeof slot, "0x%x", address.slot);
-    json_t *device =
-        json_pack("{s:s, s:s, s:s, s:s}", "driver", driver, "id", id, "bus", bus, "addr", slot);
+    json_t *device = json_pack("{s:s, s:s, s:s, s:s}", "driver", driver, "id", id, "bus", bus,
+                               "addr", slot);
     return more ? merged(device, more) : device;
 }
 
@@ -233,8 +233,8 @@ qemu_served_disk_device(const struct qemu_config *config, unsigned n, const char
     char id[ID_SIZE];
     snprintf(id, sizeof id, QEMU_ID_DISK, n);
     uint64_t cpus = conf->cpu_max ? conf->cpu_max : conf->cpu_count;
-    json_t *device =
-        qemu_pci_device(config, "vhost-user-blk-pci", id, qemu_disk_address(config, n), NULL);
+    json_t *device = qemu_pci_device(config, "vhost-user-blk-pci", id, qemu_disk_address(config, n),
+                                     NULL);
     device = merged(device, json_pack("{s:s, s:i}", "chardev", chardev, "num-queues",
                                       (int)MIN_OF(cpus, (uint64_t)SERVED_QUEUES_MAX)));
     return bootable(conf, device, "disk", n);
@@ -282,8 +282,8 @@ qemu_nic_device(const struct qemu_config *config, unsigned n)
     const struct guest_nic *nic = &config->conf.nics[n];
     char id[ID_SIZE];
     snprintf(id, sizeof id, QEMU_ID_NIC, n);
-    json_t *device =
-        qemu_pci_device(config, drivers[nic->model], id, qemu_nic_address(config, n), NULL);
+    json_t *device = qemu_pci_device(config, drivers[nic->model], id, qemu_nic_address(config, n),
+                                     NULL);
     /* A boot ROM only where it is asked for: it is part of what a migration compares. */
     const char *rom = boot_rank(&config->conf, "network") < 0 ? "" : NULL;
     device = merged(device,
@@ -313,10 +313,10 @@ json_t *
 qemu_memory_object(const struct guest_conf *conf, const char *id, uint64_t bytes)
 {
     bool special = qemu_memory_is_special(conf);
-    json_t *object =
-        json_pack("{s:s, s:s, s:b, s:b, s:b, s:I}", "qom-type",
-                  special ? "memory-backend-memfd" : "memory-backend-ram", "id", id, "share",
-                  special, "merge", conf->memory_share, "dump", false, "size", (json_int_t)bytes);
+    json_t *object = json_pack("{s:s, s:s, s:b, s:b, s:b, s:I}", "qom-type",
+                               special ? "memory-backend-memfd" : "memory-backend-ram", "id", id,
+                               "share", special, "merge", conf->memory_share, "dump", false, "size",
+                               (json_int_t)bytes);
     if (!conf->memory_hugepages)
         return object;
     int page = conf->memory_hugepages == GUEST_HUGEPAGES_1G ? 1 << 30 : 2 << 20;

@@ -18,7 +18,8 @@
 #define V3 V2_AES ",+xsave,+xsaveopt,+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe"
 
 /* The best first.  A vendor's models come before the generic one of their level, which serves
- * zones with both Intel and AMD.  Names are exchanged between hosts: never change what one means. */
+ * zones with both Intel and AMD.  Names are exchanged between hosts: never change what one means.
+ */
 static const struct cpu {
     const char *name;
     unsigned level;
@@ -131,9 +132,10 @@ converse(FILE *qmp, enum accel accel)
     json_t *machines = ask(qmp, "{\"execute\":\"query-machines\"}");
     json_t *expansion = ask(qmp, "{\"execute\":\"query-cpu-model-expansion\",\"arguments\":"
                                  "{\"type\":\"full\",\"model\":{\"name\":\"max\"}}}");
-    json_t *definitions =
-        accel == ACCEL_KVM ? ask(qmp, "{\"execute\":\"query-cpu-definitions\"}") : NULL;
-    json_t *offer = machines && expansion ? qemu_offer_make(machines, expansion, definitions) : NULL;
+    json_t *definitions = accel == ACCEL_KVM ? ask(qmp, "{\"execute\":\"query-cpu-definitions\"}")
+                                             : NULL;
+    json_t *offer = machines && expansion ? qemu_offer_make(machines, expansion, definitions)
+                                          : NULL;
     json_decref(machines);
     json_decref(expansion);
     json_decref(definitions);
@@ -143,11 +145,19 @@ converse(FILE *qmp, enum accel accel)
 json_t *
 qemu_offer_probe(const char *program, enum accel accel)
 {
-    const char *argv[] = { program,    "-nodefaults", "-no-user-config",
-                           "-display", "none",        "-machine",
-                           "none",     "-accel",      accel_name(accel),
-                           "-chardev", "socket,id=qmp,fd=3",
-                           "-mon",     "chardev=qmp,mode=control",
+    const char *argv[] = { program,
+                           "-nodefaults",
+                           "-no-user-config",
+                           "-display",
+                           "none",
+                           "-machine",
+                           "none",
+                           "-accel",
+                           accel_name(accel),
+                           "-chardev",
+                           "socket,id=qmp,fd=3",
+                           "-mon",
+                           "chardev=qmp,mode=control",
                            NULL };
     const struct timeval limit = { .tv_sec = PROBE_S };
     struct process process = PROCESS_NONE;

@@ -49,3 +49,13 @@ tests_hypervisor_test_spellings_LDADD = $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(TES
 tests_hypervisor_test_disk_format_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 dist_check_SCRIPTS += tests/hypervisor/test-mistakes.sh
 SYSTEM_TESTS += tests/hypervisor/test-mistakes.sh
+hardware_tests = tests/hypervisor/test-firmware.sh tests/hypervisor/test-hardware.sh \
+	tests/hypervisor/test-raw-lun.sh
+dist_check_SCRIPTS += $(hardware_tests)
+SYSTEM_TESTS += $(hardware_tests)
+EXTRA_DIST += tests/hypervisor/two-hosts.sh
+check_PROGRAMS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
+TESTS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
+tests_hypervisor_test_devices_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_hypervisor_test_lun_fence_LDADD = $(HYPERVISOR_LIBS) $(LUN_LIBS) $(TEST_LIBS)
+dist_doc_DATA += docs/guide/hardware.md
