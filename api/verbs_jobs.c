@@ -107,7 +107,7 @@ const struct api_verb api_jobs_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES | API_TASK,
-        .params = { JOB_ARG, JOB_HOST_OPTION },
+        .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
     },
     {
         .noun = "job",
