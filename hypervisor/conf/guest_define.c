@@ -263,7 +263,7 @@ static bool
 goes_with_disks(const char *name)
 {
     static const char *const state[] = { GUEST_UEFI_VARS_NAME, GUEST_UEFI_SECURE_VARS_NAME, GUEST_TPM_STATE_NAME,
-                                         GUEST_CLOUD_INIT_NAME };
+                                         GUEST_CLOUD_INIT_NAME, "unattend.iso" };
     for (size_t i = 0; i < ARRAY_SIZE(state); i++)
         if (!strcmp(name, state[i]))
             return true;

@@ -216,7 +216,7 @@ add_machine(struct builder *builder)
     /* With KVM a feature that this host lacks is an error, not silently left out: else a migration would find out. */
     add(builder, "%s%s%s%s", config->cpu_model, config->accel == ACCEL_KVM ? ",enforce=on" : "",
         guest_os_is_windows(conf->os) ? ",hv-relaxed=on,hv-vapic=on,hv-spinlocks=0x1fff,hv-time=on" : "",
-        guest_profile(conf->os)->hv_timers ? ",hv-vpindex=on,hv-synic=on,hv-stimer=on" : "");
+        config->accel == ACCEL_KVM && guest_profile(conf->os)->hv_timers ? ",hv-vpindex=on,hv-synic=on,hv-stimer=on" : "");
     add_cpus(builder);
     add_memory(builder);
     add(builder, "-rtc");

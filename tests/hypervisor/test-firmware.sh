@@ -9,18 +9,18 @@ need mformat swtpm
 two_hosts firmware
 make_guest
 
-variable=/sys/firmware/efi/efivars/Test-6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162
+variable() { echo "/sys/firmware/efi/efivars/$1-6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162"; }
 password="00000009 40000009 0000 00 0000"
 index="40000001 01500000 $password" # an NV index of four bytes, and its owner
 
 # store HOST GUEST WORD: four letters, into a UEFI variable and into the TPM.
 store() {
-    says ok "$1" "$2" "chattr -i $variable; printf '\7\0\0\0$3' >$variable && echo ok"
+    says ok "$1" "$2" "printf '\7\0\0\0$3' >$(variable "$3") && echo ok"
     inside "$1" "$2" "tpm 8002 00000027 00000137 $index 0004 \$(printf $3 | xxd -p) 0000" >/dev/null
     has "$@"
 }
 has() {
-    says "$3" "$1" "$2" "tail -c 4 $variable"
+    says "$3" "$1" "$2" "tail -c 4 $(variable "$3")"
     says "$3" "$1" "$2" "tpm 8002 00000023 0000014e $index 0004 0000; tr -dc a-z </tmp/r"
 }
 
@@ -35,7 +35,7 @@ cp "$dir/fat" "$disk"
 
 # The UEFI shell must not see our keys, which would cancel its script.
 boots() {
-    wait_until grep -aq "EFI stub" "$(console "$1" "$2")"
+    wait_until grep -aq "initrd=initrd" "$(console "$1" "$2")"
     booted "$1" "$2"
     : >"$(console "$1" "$2")"
 }

@@ -45,7 +45,7 @@ grep -q "volume cold is not mounted" "$dir/last.out" || fail "no reason is given
 mount_volume b cold
 wait_until a migrate big beta
 says ok b big "for d in /dev/[sv]d*; do echo moved >\$d || exit; done; sync; echo ok"
-for disk in "$cold" "$dir"/a/here/vms/big/disk*.img; do
+for disk in "$dir"/b/cold/disks/*/disk0.img "$dir"/b/here/vms/big/disk*.img; do
     [[ $(head -c 5 "$disk") == moved ]] || fail "$disk was not written"
 done
 
