@@ -8,7 +8,8 @@ tests_monitor_test_freezer_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_monitor_fuzz_qga_SOURCES = tests/monitor/fuzz-qga.c $(FUZZ_DRIVER)
 tests_monitor_fuzz_qga_LDADD = $(HYPERVISOR_LIBS)
 
-monitor_scripts = tests/monitor/test-verbs.sh
+monitor_scripts = tests/monitor/test-verbs.sh tests/monitor/test-debian-agent.sh \
+	tests/monitor/test-lab-vmware.sh
 dist_check_SCRIPTS += $(monitor_scripts)
 SYSTEM_TESTS += $(monitor_scripts)
 QUICK_SYSTEM_TESTS += tests/monitor/test-verbs.sh

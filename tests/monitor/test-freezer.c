@@ -257,7 +257,9 @@ a_failed_thaw_is_repeated(void **state)
     assert_true(freeze_end(&w.freeze));
     wait_told();
     assert_string_equal(w.freeze.why, "the guest agent reports \"busy\"");
+    assert_true(freezer_is_overdue(w.freezer));
     wait_thawed();
+    assert_false(freezer_is_overdue(w.freezer));
 }
 
 static void
