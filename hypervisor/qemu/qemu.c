@@ -168,11 +168,11 @@ add_memory(struct builder *builder)
      * bitmap coherency with TCG memory access"; not in Debian's 7.2.  A memory that is no multiple of 64 pages is looked at page by page.
      */
     if (builder->config->accel == ACCEL_TCG && !conf->memory_hugepages)
-        kib -= 8;
+        kib = conf->secure_boot ? kib + 8 : kib - 8; /* with less, OVMF's SMM code crashes */
     add(builder, "-m");
     if (conf->memory_max_bytes > base)
         add(builder, "size=%" PRIu64 "K,slots=%d,maxmem=%" PRIu64 "K", kib, QEMU_DIMMS_MAX,
-            conf->memory_max_bytes >> 10);
+            (conf->memory_max_bytes >> 10) + (kib > base >> 10 ? 8 : 0));
     else
         add(builder, "size=%" PRIu64 "K", kib);
     if (conf->memory_hugepages) {

@@ -112,6 +112,7 @@ a_profile_changes_defaults_only(void **state)
     again.accel = ACCEL_TCG; /* which does not start with Hyper-V's timers */
     CLEANUP_FREE char *kvm = command_line(&config), *tcg = command_line(&again);
     assert_true(strstr(kvm, "hv-vpindex") && !strstr(tcg, "hv-vpindex"));
+    assert_has(tcg, "size=262152K"); /* Secure Boot's firmware crashes with a little less */
 
     assert_int_equal(resolve(HEAD "os = windows-2003\ndisk.0.file = a\n"), 0);
     assert_int_equal(config.conf.disks[0].bus, GUEST_BUS_IDE);

@@ -15,7 +15,8 @@ at_end() {
     local process
     for process in /proc/[0-9]*; do
         [[ $process/ns/net -ef /proc/$$/ns/net ]] &&
-            grep -qsF -f <(echo "$dir/") "$process/cmdline" && kill -9 "${process#/proc/}" 2>/dev/null
+            grep -qsF -f <(echo "$dir/") "$process/cmdline" &&
+            kill -9 "${process#/proc/}" 2>/dev/null
     done
     tail -n 5 "$dir"/?/var/lib/botella/log/*.{qemu,console}.log >"$dir/guests.log" 2>/dev/null
 }
