@@ -90,7 +90,7 @@ oracle_completed(unsigned host, const struct lun_io *io, int result)
     lease->renewal = NULL;
     oracle_check_held(host, result >= 0, lease->renewal_ns - lease->start_ns);
     uint64_t end_ns = lease->start_ns + g->lease_ms * SIM_MS;
-    if (result >= 0 && lease->start_ns && sim_local_ns(&sim.hosts[host]) >= end_ns)
+    if (result >= 0 && lease->joined && sim_local_ns(&sim.hosts[host]) >= end_ns)
         lease->lapsed_ns = end_ns;
     if (result >= 0)
         lease->start_ns = lease->renewal_ns;
