@@ -2,6 +2,7 @@
 /* iSCSI logins that the target redirects. */
 #include "tests/test.h"
 
+#include "base/clock.h"
 #include "tests/lun/rig.h"
 
 #include <errno.h>
@@ -76,10 +77,18 @@ test_redirect_to_another_portal_group(void **unused)
     rig.tag_after_write = 1;
     assert_int_equal(write_within(GUARD_MS), 0);
     assert_int_equal(rig.commands[1][WRITE], 2);
+    assert_false(lun_has_doubts(rig.queue));
     rig.tag_after_write = 2;
     assert_int_equal(write_within(1000), BOT_EUNKNOWN);
     assert_int_equal(rig.commands[1][WRITE], 3);
     assert_int_equal(write_within(GUARD_MS), 0);
+    assert_true(lun_has_doubts(rig.queue));
+    rig.tag = 1;
+    fake_target_shut(rig.target, 1, true);
+    fake_target_shut(rig.target, 1, false);
+    for (unsigned ms = 0; ms < GUARD_MS && lun_has_doubts(rig.queue); ms += 10)
+        clock_sleep_ms(10);
+    assert_false(lun_has_doubts(rig.queue));
 }
 
 static void
