@@ -68,6 +68,13 @@ lockspace_is_suspended(const struct lockspace *ls)
     return ls->outage.suspends && ls_rights(ls) == -EAGAIN;
 }
 
+bool
+lockspace_is_unresumed(const struct lockspace *ls)
+{
+    uint64_t end_ns = ls->lease_end_ns; /* in the order of ls_rights() */
+    return ls->outage.suspended || (ls->outage.suspends && clock_now_ns() >= end_ns);
+}
+
 void
 lockspace_wait_resumed(struct lockspace *ls)
 {

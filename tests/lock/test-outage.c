@@ -101,6 +101,7 @@ test_requests_wait_and_nobody_is_fenced(void **unused)
     mend(a);
     assert_int_equal(result_of(&read), 0);
     assert_int_equal(read.data[0], 1);
+    assert_false(lockspace_is_unresumed(a->ls));
     assert_true(host_state(a, a->ls->self.slot).token != token);
 
     host_silent(b, true);
@@ -112,6 +113,56 @@ test_requests_wait_and_nobody_is_fenced(void **unused)
     assert_int_equal(result_of(&lost_write), 0);
     assert_int_equal(result_of(&late_write), 0);
     assert_int_equal(a->lost + b->lost + a->fenced + b->fenced, 0);
+    hosts_close(&hosts);
+}
+
+static _Atomic uint64_t usual_key;
+static _Atomic unsigned other_keys; /* stray.c shuts a write out by changing the key */
+
+static bool
+has_doubts(struct lun_queue *queue)
+{
+    (void)queue;
+    return true;
+}
+
+static void
+count_keys(struct filter *filter, struct filter_io *io)
+{
+    (void)filter;
+    other_keys += io->lower.op == LUN_PR_REGISTER && io->lower.pr->new_key != usual_key;
+    filter_pass(io);
+}
+
+/* A LUN whose old session stays open at the array. */
+static struct lun *
+open_with_doubts(struct lun *lower)
+{
+    static const struct filter_ops filter_ops = { .name = "doubts", .submit = count_keys };
+    static struct lun_ops ops;
+    struct lun *lun = hosts_filter(&filter_ops, lower);
+    ops = *lun->ops;
+    ops.has_doubts = has_doubts;
+    lun->ops = &ops;
+    return lun;
+}
+
+static void
+test_write_in_doubt_is_shut_out_before_it_is_resent(void **unused)
+{
+    static struct request write;
+    (void)unused;
+    hosts_open(&hosts, LOCK_BY_CAW, 1);
+    hosts.wrap = open_with_doubts;
+    struct host *a = join(0, LOCKSPACE_FOREVER);
+    usual_key = a->ls->key;
+    other_keys = 0;
+    cut(a, BOT_EUNKNOWN);
+    submit(a, &write, LUN_WRITE, 1);
+    wait_suspended(a);
+    mend(a);
+    assert_int_equal(result_of(&write), 0);
+    assert_true(other_keys > 0);
     hosts_close(&hosts);
 }
 
@@ -129,6 +180,7 @@ test_host_that_is_away_alone_is_fenced(void **unused)
     mend(b);
     assert_int_equal(result_of(&write), BOT_EFENCED);
     wait_for(&b->lost, 1);
+    assert_true(lockspace_is_unresumed(b->ls));
     submit(a, &read, LUN_READ, 9);
     assert_int_equal(result_of(&read), 0);
     assert_int_equal(read.data[0], 0);
@@ -174,6 +226,7 @@ test_waiting_ends(void **unused)
     wait_suspended(b);
     lockspace_ride_through(b->ls, 0);
     assert_int_equal(result_of(&unmounted), BOT_ELEASE);
+    assert_true(lockspace_is_unresumed(a->ls) && lockspace_is_unresumed(b->ls));
     hosts_close(&hosts);
 }
 
@@ -218,6 +271,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests_wait_and_nobody_is_fenced),
+        cmocka_unit_test(test_write_in_doubt_is_shut_out_before_it_is_resent),
         cmocka_unit_test(test_host_that_is_away_alone_is_fenced),
         cmocka_unit_test(test_power_loss_ends_who_had_not_flushed),
         cmocka_unit_test(test_waiting_ends),

@@ -161,7 +161,8 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
     json_object_set_new(json, "beat_interval_ms", json_integer(super->beat_interval_ms));
     json_object_set_new(json, "lease_ms", json_integer(super->lease_ms));
     json_object_set_new(json, "suspect_ms", json_integer(super->suspect_ms));
-    bool suspended = ls && lockspace_is_suspended(ls);
+    /* 'lost' lags behind the lockspace; neither suspended nor lost would resume the guests of a fenced host. */
+    bool suspended = ls && !lost->error && lockspace_is_unresumed(ls);
     json_object_set_new(json, "suspended", json_boolean(suspended));
     json_object_set_new(json, "space", lost->error || suspended ? json_null() : json_space(vol));
     json_object_set_new(json, "lost", json_lost(lost));
