@@ -29,8 +29,8 @@ static void
 add_hardware(struct agent *agent, json_t *host)
 {
     const char *name = json_text(host, "name");
-    const struct inventory_host *known =
-        inventory_table_host(inventory_table(agent->inventory), name);
+    const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
+                                                              name);
     const json_t *report = known ? known->report : NULL, *offer = json_object_get(report, "offer");
     json_object_set(host, "cpu_model", json_array_get(json_object_get(offer, "cpus"), 0));
     json_object_set(host, "ksm_saved_bytes", json_object_get(report, "ksm_saved_bytes"));
