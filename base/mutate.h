@@ -14,7 +14,6 @@
     X(LEASE_COMES_BACK, "lease-comes-back", "a renewal that ends after the lease gives it back")                        \
     X(WRITES_SUSPENDED, "writes-suspended", "a suspended host writes as soon as a heartbeat is good again")             \
     X(RESUME_UNPROVEN, "resume-unproven", "a suspended host resumes without a compare-and-write on its slot")           \
-    X(DOUBTS_UNSETTLED, "doubts-unsettled", "in-doubt writes are resent before a login has ended their session")        \
     X(NO_GRACE, "no-grace", "the first host that is back after an outage fences the others as usual")                   \
     X(REPLAY_UNFENCED, "replay-unfenced", "elected and replayed without fencing")                                       \
     X(BEAT_IN_STATE, "beat-in-state", "the heartbeat is written into STATE")                                            \

@@ -9,7 +9,6 @@
 #include "lock/guard_private.h"
 
 #include "base/clock.h"
-#include "base/mutate.h"
 #include "base/scope.h"
 
 #include <assert.h>
@@ -100,7 +99,7 @@ guard_settle_strays(struct guard *guard)
     uint64_t now_ns = clock_now_ns(); /* first: a write that fails later is not covered */
     if (!guard->ls->outage.retries || !guard_has_strays(guard, 0))
         return;
-    if (lun_has_doubts(guard->lower) && !MUTATE(DOUBTS_UNSETTLED))
+    if (lun_has_doubts(guard->lower))
         return;
     SCOPED_LOCK(&guard->mutex);
     for (struct guard_io *io = guard->strays; io; io = io->next)
