@@ -33,7 +33,8 @@ node_link h1 lan0 btl-lan
 # stopped, so it is not reaped, and process 1 of the host cannot finish exiting.
 # LeakSanitizer cannot work there: /proc belongs to another PID namespace.
 # shellcheck disable=SC2016
-ASAN_OPTIONS=detect_leaks=0 nsenter -t "$(lab_pid h1)" -p bash -c 'echo 0 >"$1"; while "$2" --now; do :; done' bash \
+ASAN_OPTIONS=detect_leaks=0 nsenter -t "$(lab_pid h1)" -p \
+    bash -c 'echo 0 >"$1"; while "$2" --now; do :; done' bash \
     "$(lab_cgroup_root)/h1/cgroup.procs" "$LAB_BUILD/lab/demo-check" >"$LAB_DIR/ticks" &
 parent=$!
 until_true 20 "the process on h1" test -s "$LAB_DIR/ticks"
