@@ -39,6 +39,11 @@ refused "$dir/lun" "1 to 64" -s 65 "$dir/lun"
 refused "$dir/lun" "cannot be a name" -L a/b "$dir/lun"
 refused "$dir/lun" "not caw or reserve6" --lockop scsi "$dir/lun"
 refused "$dir/lun" "exclude" --lockop reserve6 --fence pr "$dir/lun"
+for lease in 46s 500ms soon; do
+    refused "$dir/lun" "between 1s and 45s" --lease "$lease" "$dir/lun"
+done
+"$mkfs" -n --json --fence time --lease 45s "$dir/lun" | grep -q '"lease_ms": 45000' || fail "--lease"
+"$mkfs" -n --fence time "$dir/lun" | grep -q -e '--lease 45s tolerates more' || fail "no advice on the lease"
 before=$(image_sum "$dir/lun")
 "$mkfs" -n -L try "$dir/lun" | grep -q 'would be created' || fail "--dry-run"
 [[ $before == "$(image_sum "$dir/lun")" ]] || fail "--dry-run changed the file"
