@@ -62,6 +62,10 @@ include import/local.mk
 include backup/target/local.mk
 include backup/local.mk
 include backup/jobs/local.mk
+include access/local.mk
+include history/local.mk
+include web/local.mk
+include web/console/local.mk
 include sim/local.mk
 include lab/local.mk
 include lab/debian/local.mk

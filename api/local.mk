@@ -8,5 +8,12 @@ api_libapi_a_SOURCES = \
 	api/verb.c api/verb.h api/verbs.h \
 	api/verbs_backup.c api/verbs_devices.c api/verbs_import.c api/verbs_jobs.c \
 	api/verbs_monitor.c api/verbs_templates.c \
+	api/verbs_plan.c \
+	api/verbs_migration.c \
+	api/verbs_zones.c \
+	api/verbs_alarms.c \
+	api/verbs_access.c \
+	api/verbs_history.c \
+	api/verbs_operations.c \
 	api/verbs_cluster.c api/verbs_guests.c api/verbs_moving.c api/verbs_storage.c
 API_LIBS = api/libapi.a

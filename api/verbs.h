@@ -14,6 +14,13 @@ extern const struct api_verb api_import_verbs[];
 extern const struct api_verb api_backup_verbs[];
 extern const struct api_verb api_jobs_verbs[];
 extern const struct api_verb api_moving_verbs[];
+extern const struct api_verb api_plan_verbs[];
+extern const struct api_verb api_migration_verbs[];
+extern const struct api_verb api_zones_verbs[];
+extern const struct api_verb api_alarms_verbs[];
+extern const struct api_verb api_access_verbs[];
+extern const struct api_verb api_history_verbs[];
+extern const struct api_verb api_operations_verbs[];
 extern const struct api_verb api_cluster_verbs[];
 extern const struct api_verb api_storage_verbs[];
 

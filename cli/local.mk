@@ -17,6 +17,13 @@ cli_botella_SOURCES = \
 	cli/cmd/cmd_devices.c \
 	cli/cmd/cmd_import.c \
 	cli/cmd/cmd_jobs.c \
+	cli/cmd/cmd_operations.c \
+	cli/cmd/cmd_history_db.c \
+	cli/cmd/cmd_access.c \
+	cli/cmd/cmd_alarms.c \
+	cli/cmd/cmd_zones.c \
+	cli/cmd/cmd_migration.c \
+	cli/cmd/cmd_plan.c \
 	cli/cmd/cmd_monitor.c \
 	cli/cmd/cmd_templates.c \
 	cli/cmd/cmd_check.c \

@@ -39,6 +39,13 @@ extern const struct verb_code templates_codes[];
 extern const struct verb_code import_codes[];
 extern const struct verb_code backup_codes[];
 extern const struct verb_code jobs_codes[];
+extern const struct verb_code operations_codes[];
+extern const struct verb_code history_codes[];
+extern const struct verb_code access_codes[];
+extern const struct verb_code alarms_codes[];
+extern const struct verb_code zones_codes[];
+extern const struct verb_code migration_codes[];
+extern const struct verb_code plan_codes[];
 
 /* Returns the entry of 'verb', or an empty one. */
 const struct verb_code *verb_code(const struct api_verb *verb);

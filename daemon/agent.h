@@ -30,7 +30,7 @@
 #include "cluster/ring.h"
 #include "migrate/volumes.h"
 
-#define AGENT_PARTS_MAX 24
+#define AGENT_PARTS_MAX 32
 
 struct agent;
 struct agent_events;

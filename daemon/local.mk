@@ -25,6 +25,13 @@ daemon_botellad_SOURCES = \
 	daemon/part_devices.c \
 	daemon/part_import.c \
 	daemon/part_jobs.c \
+	daemon/part_operations.c \
+	daemon/part_history.c \
+	daemon/part_access.c \
+	daemon/part_alarms.c \
+	daemon/part_zones.c \
+	daemon/part_migration.c \
+	daemon/part_plan.c \
 	daemon/part_monitor.c \
 	daemon/part_templates.c \
 	daemon/part_guests.c \

@@ -16,5 +16,12 @@ const struct agent_part *const agent_parts[] = {
     &part_import,
     &part_backup,
     &part_jobs,
+    &part_plan,
+    &part_migration,
+    &part_zones,
+    &part_alarms,
+    &part_access,
+    &part_history,
+    &part_operations,
     NULL,
 };

@@ -19,5 +19,12 @@ extern const struct agent_part part_templates;
 extern const struct agent_part part_import;
 extern const struct agent_part part_backup;
 extern const struct agent_part part_jobs;
+extern const struct agent_part part_operations;
+extern const struct agent_part part_history;
+extern const struct agent_part part_access;
+extern const struct agent_part part_alarms;
+extern const struct agent_part part_zones;
+extern const struct agent_part part_migration;
+extern const struct agent_part part_plan;
 
 #endif

@@ -22,3 +22,4 @@ migrate_libmigrate_a_SOURCES = \
 	migrate/volumes.c migrate/volumes.h \
 	migrate/words.c
 MIGRATE_LIBS = migrate/libmigrate.a
+EXTRA_DIST += migrate/packages

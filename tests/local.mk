@@ -26,6 +26,14 @@ include tests/templates/local.mk
 include tests/import/local.mk
 include tests/backup/local.mk
 include tests/jobs/local.mk
+include tests/plan/local.mk
+include tests/migration/local.mk
+include tests/alarms/local.mk
+include tests/access/local.mk
+include tests/history/local.mk
+include tests/operations/local.mk
+include tests/web/local.mk
+include tests/console/local.mk
 include tests/sim/local.mk
 include tests/lab/local.mk
 include tests/models/local.mk
