@@ -256,6 +256,15 @@ on_recovered(struct peer *peer, struct volume *volume, unsigned slot, bool by_us
 }
 
 static bool
+is_member_elsewhere(const struct peer *peer, const struct volume *except)
+{
+    for (const struct volume *volume = volumes_first(peer->failover->config.volumes); volume; volume = volume->next)
+        if (volume != except && volume->known && !volume->lost && volume_slot_of(volume, peer->uuid) >= 0)
+            return true;
+    return false;
+}
+
+static bool
 is_of_lun(const char *what)
 {
     return !strncmp(what, "lun_", 4) || !strncmp(what, "caw_", 4) || !strncmp(what, "pool_", 5);
@@ -287,7 +296,8 @@ failover_volume_event(struct failover *failover, struct volume *volume, const ch
     } else if (strcmp(what, "joined") == 0) {
         feed(peer, JUDGE_EV_JOINED, now_ns);
     } else if (strcmp(what, "left") == 0) {
-        feed(peer, JUDGE_EV_LEFT, now_ns);
+        if (!is_member_elsewhere(peer, volume))
+            feed(peer, JUDGE_EV_LEFT, now_ns);
     } else if (strcmp(what, "recovered") == 0 || strcmp(what, "recovered_elsewhere") == 0) {
         on_recovered(peer, volume, (unsigned)slot, strcmp(what, "recovered") == 0, now_ns);
     } else if (!news) {
@@ -303,8 +313,11 @@ failover_volume_added(struct failover *failover, struct volume *volume)
         if (volume->slots[i].active)
             (void)get_peer(failover, volume->slots[i].host, volume->slots[i].host_uuid);
     /* The daemon does not know yet what the network said before it came. */
-    for (struct peer *peer = failover->peers; peer; peer = peer->next)
+    for (struct peer *peer = failover->peers; peer; peer = peer->next) {
         failover_words_added(peer, volume, clock_now_ns());
+        if (peer->judge.state == JUDGE_GONE && volume_slot_of(volume, peer->uuid) >= 0)
+            feed(peer, JUDGE_EV_JOINED, clock_now_ns());
+    }
 }
 
 void

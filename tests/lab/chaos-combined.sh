@@ -90,6 +90,8 @@ second_down() {
         until_true 30 "the second volume to be unmounted on $host" on $host 60 umount /vmfs/slow      # botellad may just look at its guests
         until_true 30 "its mount.botella on $host to end" second_is_gone $host
     done
+    # A host that has left one volume is still a member of the other.
+    until_true 30 "h2 to call h1 alive" state_is h2 h1 alive
 }
 second_is_gone() { [[ -z $(mount_of "$1" /vmfs/slow) ]]; }
 
