@@ -51,8 +51,10 @@ while (($#)); do
     -h | --help) usage; exit 0 ;;
     --profile) profile=${2:-}; shift; [[ $profile == fast || $profile == safe ]] || { echo "bench: --profile takes fast or safe" >&2; exit 2; } ;;
     --kills) kills=${2:-}; shift; [[ $kills =~ ^[1-9][0-9]*$ ]] || { echo "bench: --kills takes a number" >&2; exit 2; } ;;
-    data | guest | locks | thin | snapshots | files | scale | format | failover | control | templates | import | backup) names+=("$1") ;;
-    *) echo "bench: what is $1? See ./setup bench --help" >&2; exit 2 ;;
+    *)
+        grep -qs "^bench_$1()" "$top/bench/$1.sh" || { echo "bench: what is $1? See ./setup bench --help" >&2; exit 2; }
+        names+=("$1")
+        ;;
     esac
     shift || { echo "bench: the last option wants a value" >&2; exit 2; }
 done

@@ -34,7 +34,7 @@ cluster_zone() { cat "$LAB_DIR/$1/zone" 2>/dev/null || echo intranet; }
 cluster_address() { echo "$LAN_PREFIX.$((10 + ${1#h}))"; }
 
 # The first host makes the cluster, the others join with a token each; the last one of several is the standby
-# if its zone is the first one's.
+# if it is in the first one's zone.
 cluster_start_all() {
     local hosts host token last standby
     mapfile -t hosts < <(lab_hosts)
@@ -46,7 +46,7 @@ cluster_start_all() {
         lab_die "botella init failed: $(cat "$LAB_DIR/${hosts[0]}/log/init.log")"
     cluster_start "${hosts[0]}"
     for host in "${hosts[@]:1}"; do
-        [[ $host != "$last" || $(cluster_zone "$host") != "$(cluster_zone "${hosts[0]}")" ]] || standby=(--standby)
+        [[ $host != "$last" || ,$(cluster_zone "$host"), != *,"$(cluster_zone "${hosts[0]}")",* ]] || standby=(--standby)
         token=$(lab_on "${hosts[0]}" botella join --token --zone "$(cluster_zone "$host")" "${standby[@]}")
         lab_on "$host" botella join - --name "$host" --address "$(cluster_address "$host")" <<<"$token" \
             >"$LAB_DIR/$host/log/join.log" 2>&1 || lab_die "botella join failed on $host: $(cat "$LAB_DIR/$host/log/join.log")"

@@ -17,7 +17,7 @@ usage() {
 Usage: ./setup lab VERB [ARGUMENT...]
 
   up [--hosts N] [--array lio|lio-aptpl|tgt] [--luns N] [--size SIZE] [--profile fast|safe]
-     [--zone HOST=ZONE]... [--no-cluster]
+     [--zone HOST=ZONE[,ZONE]...]... [--no-cluster]
                       make N hosts (3), a bridge, an iSCSI array; start corosync and botellad on each
   down                take everything away again
   status              what runs
@@ -32,7 +32,8 @@ Usage: ./setup lab VERB [ARGUMENT...]
   array off|on        switch the array off and on
   source [N]          the address of the first LUN, or of number N (from 0), for mkfs.botella and mount
 
-Hosts are h1, h2, ...; the last one is the standby.  State is in /run/botella-lab, the array's disk in /var/tmp/botella-lab.
+Hosts are h1, h2, ...; the last one is the standby if it is in the zone of h1.
+State is in /run/botella-lab, the array's disk in /var/tmp/botella-lab.
 HELP
 }
 
@@ -73,7 +74,7 @@ lab_up() {
         esac
         shift
     done
-    [[ $hosts =~ ^[1-9]$ ]] || lab_die "up: --hosts takes 1 to 9"
+    [[ $hosts =~ ^([1-9]|1[0-6])$ ]] || lab_die "up: --hosts takes 1 to 16"
     [[ $luns =~ ^[1-8]$ ]] || lab_die "up: --luns takes 1 to 8"
     [[ $kind =~ ^(lio|lio-aptpl|tgt)$ ]] || lab_die "up: --array takes lio, lio-aptpl or tgt"
     lab_claim
@@ -86,7 +87,7 @@ lab_up() {
     array_start "$kind" "$size" "$luns"
     echo "$profile" >"$LAB_DIR/profile"
     for zone in "${zones[@]}"; do
-        [[ $zone =~ ^h[1-9]=[a-z0-9-]+$ ]] || lab_die "up: --zone takes HOST=ZONE, not $zone"
+        [[ $zone =~ ^h[1-9][0-9]?=[a-z0-9,-]+$ ]] || lab_die "up: --zone takes HOST=ZONE[,ZONE]..., not $zone"
         mkdir -p "$LAB_DIR/${zone%%=*}"
         echo "${zone#*=}" >"$LAB_DIR/${zone%%=*}/zone"
     done

@@ -151,7 +151,7 @@ lab_wait() {
 
 lab_hosts() {
     local dir
-    for dir in "$LAB_DIR"/h[0-9]*; do
+    for dir in "$LAB_DIR"/h[0-9] "$LAB_DIR"/h[0-9][0-9]; do
         [[ -d $dir ]] && basename "$dir"
     done
     return 0
