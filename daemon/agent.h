@@ -84,6 +84,7 @@ struct agent {
     struct gossip *gossip;
     struct inventory *inventory;
     struct dispatcher *dispatcher;
+    struct settings *settings;          /* daemon/settings/settings.h; set by the first part */
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
     json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
     uint64_t started_ms;

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SOURCES_MAX 4
+#define SOURCES_MAX 8
 #define PUSH_MS 10000
 #define RETRY_MS 1000
 #define BARRIER_POLL_MS 50
@@ -179,8 +179,10 @@ push(struct peer *peer)
         peer->sent[i] = peer->acked[i];
         if (source->changes(gossip->selves[i]) == peer->acked[i])
             continue;
-        json_t *changes = source->collect(gossip->selves[i], peer->acked[i], peer->all,
-                                          &peer->sent[i]);
+        void *self = gossip->selves[i];
+        json_t *changes = source->collect_for
+                              ? source->collect_for(self, peer->name, peer->acked[i], &peer->sent[i])
+                              : source->collect(self, peer->acked[i], peer->all, &peer->sent[i]);
         any |= changes != NULL;
         json_object_set_new(message, source->name, changes);
     }

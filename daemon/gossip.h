@@ -25,6 +25,8 @@ struct gossip_source {
     json_t *(*collect)(void *self, uint64_t after, bool all, uint64_t *ret_until);
     void (*apply)(void *self, const char *from, json_t *changes, bool all);
     bool in_greeting; /* a peer that connects gets it at once, in the first answer */
+    /* Instead of collect(), for a source that gives each peer its own view; not in_greeting. */
+    json_t *(*collect_for)(void *self, const char *to, uint64_t after, uint64_t *ret_until);
 };
 
 int gossip_open(struct agent *agent, struct gossip **ret_gossip) BOT_CHECK_RESULT;
