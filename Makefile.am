@@ -63,6 +63,7 @@ include backup/target/local.mk
 include backup/local.mk
 include backup/jobs/local.mk
 include access/local.mk
+include daemon/settings/local.mk
 include history/local.mk
 include web/local.mk
 include web/console/local.mk

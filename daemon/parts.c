@@ -2,6 +2,7 @@
 #include "daemon/parts.h"
 
 const struct agent_part *const agent_parts[] = {
+    &part_settings,
     &part_roster,
     &part_hosts,
     &part_guests,

@@ -5,6 +5,7 @@
 
 #include "daemon/agent.h"
 
+extern const struct agent_part part_settings;
 extern const struct agent_part part_roster;
 extern const struct agent_part part_hosts;
 extern const struct agent_part part_guests;

@@ -1,0 +1,43 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A map of JSON values of which every host has a copy.  No I/O, no clock.
+ *
+ * An entry is { key, version, origin, value, change }; a deleted key keeps its entry, with the
+ * value null.  Of two entries of a key the higher (version, origin) wins, so copies converge in any
+ * order.  'change' numbers the changes of this copy, for the cursors of its peers.
+ */
+#ifndef BOTELLA_BASE_REPLICA_H
+#define BOTELLA_BASE_REPLICA_H
+
+#include <jansson.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct replica {
+    json_t *entries; /* KEY: entry, in the order of 'change' */
+    uint64_t changes;
+    char self[64];
+};
+
+void replica_init(struct replica *replica, const char *self);
+void replica_clear(struct replica *replica);
+
+/* Returns the value (borrowed), or NULL. */
+json_t *replica_get(const struct replica *replica, const char *key);
+/* 'value' is taken over; NULL deletes the key.  The write supersedes all that this copy has seen,
+ * even if 'now_ms' is behind. */
+void replica_write(struct replica *replica, const char *key, json_t *value, int64_t now_ms);
+/* Stores an entry of another copy if it is well-formed and wins.  Returns whether it did. */
+bool replica_merge(struct replica *replica, const json_t *entry);
+/* Counts every entry as changed. */
+void replica_touch(struct replica *replica);
+
+/* Returns the next entries that changed after 'after' and that 'wanted' (may be NULL) accepts, or
+ * NULL; '*ret_until' is how far that goes. */
+json_t *replica_collect(const struct replica *replica, uint64_t after,
+                        bool (*wanted)(const void *data, const char *key), const void *data,
+                        uint64_t *ret_until);
+/* Returns all entries as an array. */
+json_t *replica_entries(const struct replica *replica);
+
+#endif

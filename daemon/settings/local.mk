@@ -1,0 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+base_libbase_a_SOURCES += base/replica.c base/replica.h
+daemon_botellad_SOURCES += daemon/part_settings.c \
+	daemon/settings/settings.c daemon/settings/settings.h

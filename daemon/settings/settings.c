@@ -1,0 +1,398 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/settings/settings.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/replica.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#define FILE_VERSION 1
+#define SECTION_SIZE 64
+#define FULL_KEY_SIZE (SECTION_SIZE + SETTINGS_KEY_MAX + 1)
+
+struct watch {
+    struct watch *next;
+    char section[SECTION_SIZE]; /* empty: any */
+    settings_watch_fn *fn;
+    void *data;
+};
+
+struct settings {
+    struct settings_config config;
+    struct settings_policy policy;
+    struct replica map;
+    struct watch *watches;
+    char path[PATH_MAX - 16];
+    int store_error; /* the map is newer than the file */
+    bool set_aside;
+    char alarm[300];
+};
+
+struct receiver {
+    const struct settings *settings;
+    const char *host;
+};
+
+static bool
+is_key(const char *key)
+{
+    for (const char *at = key; *at; at++)
+        if ((unsigned char)*at < ' ' || *at == 0x7f)
+            return false;
+    return key[0] && strlen(key) <= SETTINGS_KEY_MAX;
+}
+
+static bool
+join_key(const char *section, const char *key, char full[FULL_KEY_SIZE])
+{
+    if (text_check_name(section) || !is_key(key))
+        return false;
+    snprintf(full, FULL_KEY_SIZE, "%s/%s", section, key);
+    return true;
+}
+
+/* Returns the key within 'full', or NULL if 'full' is malformed. */
+static const char *
+split_key(const char *full, char section[SECTION_SIZE])
+{
+    const char *slash = strchr(full, '/');
+    if (!slash || slash - full >= SECTION_SIZE)
+        return NULL;
+    snprintf(section, SECTION_SIZE, "%.*s", (int)(slash - full), full);
+    return !text_check_name(section) && is_key(slash + 1) ? slash + 1 : NULL;
+}
+
+static const char *
+key_in(const char *full, const char *section)
+{
+    size_t length = strlen(section);
+    return strncmp(full, section, length) == 0 && full[length] == '/' ? full + length + 1 : NULL;
+}
+
+static size_t
+value_bytes(const json_t *value)
+{
+    return value ? json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY) : 0;
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+json_t *
+settings_get(const struct settings *settings, const char *section, const char *key)
+{
+    char full[FULL_KEY_SIZE];
+    return join_key(section, key, full) ? replica_get(&settings->map, full) : NULL;
+}
+
+static int
+compare_keys(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+json_t *
+settings_list(const struct settings *settings, const char *section)
+{
+    CLEANUP_FREE void *memory = calloc(json_object_size(settings->map.entries) + 1, sizeof(char *));
+    const char **keys = memory, *full;
+    json_t *list = json_object(), *entry;
+    size_t count = 0;
+    if (!keys)
+        return list;
+    json_object_foreach(settings->map.entries, full, entry)
+        if (key_in(full, section) && replica_get(&settings->map, full))
+            keys[count++] = full;
+    qsort(memory, count, sizeof *keys, compare_keys);
+    for (size_t i = 0; i < count; i++)
+        json_object_set(list, key_in(keys[i], section), replica_get(&settings->map, keys[i]));
+    return list;
+}
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+static int
+save(struct settings *settings)
+{
+    if (!settings->path[0])
+        return 0;
+    json_t *file = json_pack("{s:i, s:o}", "version", FILE_VERSION, "entries",
+                             replica_entries(&settings->map));
+    CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
+    json_decref(file);
+    return text ? file_replace(settings->path, text, strlen(text), 0600) : -ENOMEM;
+}
+
+static void
+load(struct settings *settings)
+{
+    char aside[PATH_MAX], section[SECTION_SIZE];
+    json_error_t error;
+    const json_t *entry;
+    size_t i;
+    if (!settings->path[0] || (access(settings->path, F_OK) && errno == ENOENT))
+        return;
+    json_t *file = json_load_file(settings->path, 0, &error);
+    if (json_number(file, "version") == FILE_VERSION) {
+        json_array_foreach(json_object_get(file, "entries"), i, entry)
+            if (split_key(json_text(entry, "key"), section))
+                replica_merge(&settings->map, entry);
+    } else {
+        /* The parser's message is left out: it quotes the file, which holds secrets. */
+        log_warn("cannot read %s: %s", settings->path, file ? "unknown version" : "invalid JSON");
+        snprintf(aside, sizeof aside, "%s.unreadable", settings->path);
+        settings->set_aside = true;
+        (void)rename(settings->path, aside);
+    }
+    json_decref(file);
+}
+
+void
+settings_retry(struct settings *settings)
+{
+    if (settings->store_error)
+        settings->store_error = save(settings);
+}
+
+const char *
+settings_alarm(struct settings *settings)
+{
+    if (settings->store_error)
+        snprintf(settings->alarm, sizeof settings->alarm,
+                 "the cluster settings cannot be written to %.150s: %s", settings->path,
+                 bot_strerror(settings->store_error));
+    else if (settings->set_aside && !json_object_size(settings->map.entries))
+        snprintf(settings->alarm, sizeof settings->alarm,
+                 "the cluster settings could not be read and no other host has sent them: see "
+                 "%.150s.unreadable",
+                 settings->path);
+    else
+        return NULL;
+    return settings->alarm;
+}
+
+/* --- changing --------------------------------------------------------------------------------- */
+
+static void
+announce(const struct settings *settings)
+{
+    if (settings->config.changed)
+        settings->config.changed(settings->config.data);
+}
+
+static void
+notify(const struct settings *settings, const char *full)
+{
+    char section[SECTION_SIZE];
+    const char *key = split_key(full, section);
+    for (const struct watch *watch = settings->watches; watch; watch = watch->next) {
+        if (watch->section[0] && strcmp(watch->section, section) != 0)
+            continue;
+        json_t *value = json_incref(replica_get(&settings->map, full));
+        watch->fn(watch->data, section, key, value);
+        json_decref(value);
+    }
+}
+
+static bool
+may_write(const struct settings *settings, const char *host, const char *section, const char *key)
+{
+    const struct settings_policy *policy = &settings->policy;
+    return !policy->may_write || policy->may_write(policy->data, host, section, key);
+}
+
+bool
+settings_may_receive(const struct settings *settings, const char *host, const char *section,
+                     const char *key)
+{
+    const struct settings_policy *policy = &settings->policy;
+    return !policy->may_receive || policy->may_receive(policy->data, host, section, key);
+}
+
+/* Concurrent writes on several hosts can pass a limit; a write that adds nothing is then allowed.
+ */
+static int
+check_room(const struct settings *settings, const char *section, const char *full,
+           const json_t *value)
+{
+    const json_t *old = replica_get(&settings->map, full);
+    size_t bytes = value_bytes(value), count = 0;
+    const char *key;
+    json_t *entry;
+    if (bytes > SETTINGS_VALUE_MAX)
+        return -E2BIG;
+    if (bytes <= value_bytes(old))
+        return 0;
+    json_object_foreach(settings->map.entries, key, entry) {
+        const json_t *other = strcmp(key, full) != 0 ? replica_get(&settings->map, key) : NULL;
+        bytes += value_bytes(other);
+        count += other && key_in(key, section);
+    }
+    return bytes > SETTINGS_BYTES_MAX || (!old && count >= SETTINGS_KEYS_MAX) ? -EDQUOT : 0;
+}
+
+static int
+write_and_save(struct settings *settings, const char *full, const json_t *value)
+{
+    json_t *before = json_copy(settings->map.entries);
+    if (!before)
+        return -ENOMEM;
+    replica_write(&settings->map, full, json_deep_copy(value),
+                  settings->config.now_ms(settings->config.data));
+    int error = json_object_get(settings->map.entries, full) ? save(settings) : -EINVAL;
+    if (error) {
+        json_decref(settings->map.entries);
+        settings->map.entries = before;
+        return error;
+    }
+    json_decref(before);
+    settings->store_error = 0;
+    announce(settings);
+    notify(settings, full);
+    return 0;
+}
+
+int
+settings_set(struct settings *settings, const char *section, const char *key, json_t *value)
+{
+    char full[FULL_KEY_SIZE];
+    const json_t *wanted = json_is_null(value) ? NULL : value;
+    int error = join_key(section, key, full) ? 0 : -EINVAL;
+    if (!error && !may_write(settings, settings->map.self, section, key))
+        error = -EACCES;
+    if (!error)
+        error = check_room(settings, section, full, wanted);
+    if (!error)
+        error = write_and_save(settings, full, wanted);
+    json_decref(value);
+    return error;
+}
+
+const char *
+settings_strerror(int error)
+{
+    switch (error) {
+    case -EINVAL:
+        return "a key must have 1 to 255 bytes of UTF-8 without control characters";
+    case -E2BIG:
+        return "the value is larger than 32 KiB";
+    case -EDQUOT:
+        return "the cluster settings are full (4096 entries of a kind, 4 MiB in all)";
+    case -EACCES:
+        return "this host may not change that setting; run the command on a management host";
+    default:
+        return bot_strerror(error);
+    }
+}
+
+int
+settings_watch(struct settings *settings, const char *section, settings_watch_fn *fn, void *data)
+{
+    struct watch *watch = malloc(sizeof *watch);
+    if (!watch)
+        return -ENOMEM;
+    *watch = (struct watch){ .next = settings->watches, .fn = fn, .data = data };
+    text_copy(watch->section, section ? section : "");
+    settings->watches = watch;
+    return 0;
+}
+
+void
+settings_unwatch(struct settings *settings, void *data)
+{
+    for (struct watch **link = &settings->watches, *watch; (watch = *link);) {
+        if (watch->data != data) {
+            link = &watch->next;
+            continue;
+        }
+        *link = watch->next;
+        free(watch);
+    }
+}
+
+void
+settings_set_policy(struct settings *settings, const struct settings_policy *policy)
+{
+    settings->policy = policy ? *policy : (struct settings_policy){ 0 };
+    replica_touch(&settings->map);
+    announce(settings);
+}
+
+/* --- replication ------------------------------------------------------------------------------ */
+
+uint64_t
+settings_changes(const struct settings *settings)
+{
+    return settings->map.changes;
+}
+
+static bool
+is_for(const void *data, const char *full)
+{
+    const struct receiver *receiver = data;
+    char section[SECTION_SIZE];
+    const char *key = split_key(full, section);
+    return key && settings_may_receive(receiver->settings, receiver->host, section, key);
+}
+
+json_t *
+settings_collect(const struct settings *settings, const char *to, uint64_t after,
+                 uint64_t *ret_until)
+{
+    const struct receiver receiver = { settings, to };
+    return replica_collect(&settings->map, after, is_for, &receiver, ret_until);
+}
+
+void
+settings_merge(struct settings *settings, const char *from, const json_t *entries)
+{
+    char section[SECTION_SIZE];
+    json_t *changed = json_array(), *entry;
+    size_t i;
+    json_array_foreach(entries, i, entry) {
+        const char *key = split_key(json_text(entry, "key"), section);
+        if (key && value_bytes(json_object_get(entry, "value")) <= SETTINGS_VALUE_MAX &&
+            may_write(settings, from, section, key) && replica_merge(&settings->map, entry))
+            json_array_append(changed, entry);
+    }
+    if (json_array_size(changed)) {
+        settings->store_error = save(settings);
+        announce(settings);
+    }
+    json_array_foreach(changed, i, entry)
+        notify(settings, json_text(entry, "key"));
+    json_decref(changed);
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+int
+settings_open(const struct settings_config *config, struct settings **ret_settings)
+{
+    struct settings *settings = calloc(1, sizeof *settings);
+    if (!settings)
+        return -ENOMEM;
+    settings->config = *config;
+    text_copy(settings->path, config->path ? config->path : "");
+    replica_init(&settings->map, config->host);
+    load(settings);
+    *ret_settings = settings;
+    return 0;
+}
+
+void
+settings_close(struct settings *settings)
+{
+    if (!settings)
+        return;
+    while (settings->watches)
+        settings_unwatch(settings, settings->watches->data);
+    replica_clear(&settings->map);
+    free(settings);
+}
