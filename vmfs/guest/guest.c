@@ -231,6 +231,18 @@ prepare_run(struct vmfs_inode *run, const uint8_t uuid[16])
     return err;
 }
 
+/* Until a live restore is complete, a disk has another name (hypervisor/guest_restore.h) and is not tied. */
+static bool
+is_being_restored(struct vmfs_inode *dir, const char *disk)
+{
+    char name[VMFS_NAME_MAX + 1];
+    struct vmfs_inode *data;
+    if (snprintf(name, sizeof name, ".restore-data.%s", disk) >= (int)sizeof name || vmfs_lookup(dir, name, &data))
+        return false;
+    vmfs_inode_put(data);
+    return true;
+}
+
 int
 vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
                    unsigned disk_count)
@@ -249,6 +261,8 @@ vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid
         err = args.err;
     for (unsigned i = 0; !err && i < disk_count; i++) {
         struct vmfs_inode *disk;
+        if (is_being_restored(dir, disks[i]))
+            continue;
         err = vmfs_lookup(dir, disks[i], &disk);
         if (err)
             break;
