@@ -426,6 +426,20 @@ add_lun(struct builder *builder, unsigned n)
     add_commands(builder, qemu_disk_commands_on(builder->config, n, nbd));
 }
 
+/* During a live restore (guest_restore.h), an NBD server stands in for the file. */
+static void
+add_restoring_disk(struct builder *builder, unsigned n)
+{
+    const struct guest_disk *disk = &builder->config->conf.disks[n];
+    char node[32], fd[16];
+    snprintf(node, sizeof node, QEMU_ID_DISK, n);
+    snprintf(fd, sizeof fd, "%d", add_fd(builder, builder->place->lun_fds[n]));
+    json_t *raw = qemu_raw_node("file", node, "", builder->place->aio, disk->readonly, disk->discard);
+    json_object_set_new(raw, "file", json_pack("{s:s, s:s+, s:{s:s, s:s}}", "driver", "nbd", "node-name", node,
+                                               "-restore", "server", "type", "fd", "str", fd));
+    add_commands(builder, qemu_disk_commands_on(builder->config, n, raw));
+}
+
 static void
 add_disk(struct builder *builder, unsigned n)
 {
@@ -435,6 +449,8 @@ add_disk(struct builder *builder, unsigned n)
     int error = guest_disk_path(place->guest_directory, &builder->config->conf, n, path, sizeof path);
     if (disk->lun[0])
         add_lun(builder, n);
+    else if (place->lun_fds[n] > 0)
+        add_restoring_disk(builder, n);
     else if (error == -ENODEV)
         refuse(builder, "disk.%u: volume %s is not mounted on this host", n, disk->volume);
     else if (error)
