@@ -329,6 +329,8 @@ make(const struct words *w, const char *host, struct lun *lower, struct lun **re
 {
     if (w->count == 2 && strcmp(w->word[0], "record") == 0)
         return filter_record_open(lower, w->word[1], host, ret_lun);
+    if (w->count == 2 && strcmp(w->word[0], "trace") == 0)
+        return filter_trace_open(lower, w->word[1], host, ret_lun);
     if (strcmp(w->word[0], "delay") == 0)
         return make_delay(w, lower, ret_lun);
     if (strcmp(w->word[0], "fail") == 0)

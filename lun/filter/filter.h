@@ -7,6 +7,7 @@
  *      lose    the n-th operation happens, but its reply is lost: BOT_EUNKNOWN
  *      tear    of the n-th write only the first blocks are written; then everything fails (the host or its path died)
  *      record  what was written, when: in a list, or in a file
+ *      trace   the same for every operation, also reads and flushes
  *      freeze  nothing goes down until thawed
  *      drop    a certain write is acknowledged, but does not happen: a cache that lies
  *      repeat  a certain write is done again and again, long after its time: a host that does not know that it has lost
@@ -28,7 +29,7 @@
 /*
  * Stacks the filters of 'spec' on 'lower', the first one named lowest:  NAME[:ARGUMENT...][,NAME...]
  *      record:FILE          delay:MS[:OP]          fail:OP:N[+]          lose:OP:N          tear:N:BLOCKS
- *      drop:PREFIX:N        repeat:PREFIX:N
+ *      drop:PREFIX:N        repeat:PREFIX:N        trace:FILE
  * OP is the name of an operation (lun_op_name()) or "any"; N counts from 1, "+" means: and all later ones.  PREFIX is text that
  * the data of a write begins with.
  * 'host' names this host in records.  On success '*ret_lun' owns 'lower'; on failure the caller still does.
@@ -85,6 +86,8 @@ struct filter_record {
 /* Records what changes data: in memory if 'path' is NULL, else as lines at the end of a file that several hosts may
  * share:  START_NS END_NS HOST OP OFFSET LENGTH CRC32C RESULT.  Times are of CLOCK_BOOTTIME, one for the whole machine. */
 int filter_record_open(struct lun *lower, const char *path, const char *host, struct lun **ret_lun) BOT_CHECK_RESULT;
+/* The same for every operation. */
+int filter_trace_open(struct lun *lower, const char *path, const char *host, struct lun **ret_lun) BOT_CHECK_RESULT;
 /* Returns how many were recorded and copies the first 'room' of them to 'ret_records'. */
 size_t filter_record_get(struct lun *record, struct filter_record *ret_records, size_t room);
 

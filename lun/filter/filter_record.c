@@ -22,6 +22,7 @@ struct record {
     struct filter filter;
     int fd;                         /* -1: in memory only */
     char host[64];
+    bool all;                       /* also what changes nothing */
     struct filter_record *list;
     size_t count, room;
 };
@@ -65,7 +66,7 @@ record_done(struct filter *filter, struct filter_io *io, int result)
 {
     struct record *record = (struct record *)filter;
     const struct lun_io *lower = &io->lower;
-    if (!lun_op_writes(lower->op))
+    if (!record->all && !lun_op_writes(lower->op))
         return result;
     struct filter_record entry = { .start_ns = io->time_ns, .end_ns = clock_now_ns(), .offset = lower->offset,
                                    .length = lower->length, .op = lower->op, .result = result };
@@ -108,6 +109,15 @@ filter_record_open(struct lun *lower, const char *path, const char *host, struct
     filter_init(&record->filter, &record_ops, lower);
     *ret_lun = &record->filter.lun;
     return 0;
+}
+
+int
+filter_trace_open(struct lun *lower, const char *path, const char *host, struct lun **ret_lun)
+{
+    int error = filter_record_open(lower, path, host, ret_lun);
+    if (!error)
+        ((struct record *)*ret_lun)->all = true;
+    return error;
 }
 
 size_t
