@@ -255,6 +255,8 @@ guest_tell_wanted(struct guest *guest)
     const struct guest_machine *machine = &guest->machine;
     if (!machine->held || guest->wanted_call || (guest->told && guest->told_wanted == machine->wanted))
         return;
+    if (machine->state == GUEST_INCOMING)
+        return;             /* the source has said so already; writing it again would lengthen the downtime */
     if (guest->rescuing && machine->wanted == GUEST_WANT_STOPPED)
         return;             /* this host could not start it: others may, so it stays wanted */
     struct guest_record_call *call = malloc(sizeof *call);

@@ -2,22 +2,39 @@
 #include "hypervisor/guest_transfer.h"
 
 #include "base/log.h"
+#include "base/scope.h"
 #include "hypervisor/guest_qmp.h"
 #include "hypervisor/qemu/qmp_migration.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define OBJECT_NAME_SIZE 16
+#define SOCKET_NAME "migration"
+#define SAMPLE_PAGES 65536 /* in all; QEMU takes 128 to 4096 per GiB */
 
-/* Who waits for the reply to a command.  One of the two callbacks is set. */
+/* Who waits for the reply to a command.  One of the callbacks is set. */
 struct caller {
     guest_done *done;
     guest_transfer_queried *queried;
+    guest_transfer_sampled *sampled;
     void *arg;
 };
+
+static int
+decode_rate(const json_t *reply, int64_t *ret_bytes_per_s)
+{
+    const char *status = json_string_value(json_object_get(reply, "status"));
+    json_int_t mebibytes = json_integer_value(json_object_get(reply, "dirty-rate"));
+    if (!status || strcmp(status, "measured") != 0)
+        return -EAGAIN;
+    *ret_bytes_per_s = mebibytes * (1 << 20);
+    return mebibytes < 0 ? -ENODATA : 0;
+}
 
 static void
 on_reply(void *arg, int error, json_t *result, const char *why)
@@ -27,6 +44,10 @@ on_reply(void *arg, int error, json_t *result, const char *why)
     if (caller.queried) {
         const struct transfer_status status = qmp_migration_status(error ? NULL : result);
         caller.queried(caller.arg, error, &status, why);
+    } else if (caller.sampled) {
+        int64_t bytes_per_s = 0;
+        error = error ? error : decode_rate(result, &bytes_per_s);
+        caller.sampled(caller.arg, error, bytes_per_s);
     } else {
         caller.done(caller.arg, error, why);
     }
@@ -68,11 +89,10 @@ guest_transfer_prepare(struct guest *guest, bool source, guest_done *done, void 
 }
 
 int
-guest_transfer_set_limits(struct guest *guest, guest_done *done, void *arg)
+guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done *done, void *arg)
 {
-    const struct guest_conf *conf = guest ? guest_conf(guest) : NULL;
-    json_t *limits = conf ? qmp_migration_limits(conf->migrate_bandwidth, conf->migrate_downtime_ms)
-                          : qmp_migration_limits(0, 0);
+    json_t *limits = qmp_migration_limits(guest ? guest_conf(guest)->migrate_bandwidth : 0,
+                                          downtime_ms);
     return run(guest, "migrate-set-parameters", limits, done, arg);
 }
 
@@ -126,15 +146,31 @@ guest_transfer_forget_key(struct guest *guest, const char *id)
 }
 
 int
-guest_transfer_listen(struct guest *guest, const char *uri, guest_done *done, void *arg)
+guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port, guest_done *done,
+                      void *arg)
 {
-    return run(guest, "migrate-incoming", json_pack("{s:s}", "uri", uri), done, arg);
+    json_t *arguments = json_pack("{s:o}", "uri", json_sprintf("%s,to=%u", uri, last_port));
+    return run(guest, "migrate-incoming", arguments, done, arg);
 }
 
 int
-guest_transfer_send(struct guest *guest, const char *uri, guest_done *done, void *arg)
+guest_transfer_attach(struct guest *guest, int fd, guest_done *done, void *arg)
 {
-    return run(guest, "migrate", json_pack("{s:s}", "uri", uri), done, arg);
+    struct qmp *qmp = monitor_of(guest);
+    struct caller *kept = qmp ? malloc(sizeof *kept) : NULL;
+    if (!kept)
+        return qmp ? -ENOMEM : -ENOTCONN;
+    *kept = (struct caller){ .done = done, .arg = arg };
+    int error = qmp_send_fd(qmp, SOCKET_NAME, fd, on_reply, kept);
+    if (error)
+        free(kept);
+    return error;
+}
+
+int
+guest_transfer_send(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, "migrate", json_pack("{s:s}", "uri", "fd:" SOCKET_NAME), done, arg);
 }
 
 int
@@ -163,4 +199,37 @@ guest_transfer_disconnect(struct guest *guest)
         return -ENOTCONN;
     json_t *arguments = json_pack("{s:[{s:s}]}", "instances", "type", "migration");
     return qmp_send_at_once(qmp, "yank", arguments, 0, NULL, NULL);
+}
+
+/* If QEMU refuses because it is sampling already, that result serves as well. */
+int
+guest_transfer_sample(struct guest *guest)
+{
+    struct qmp *qmp = monitor_of(guest);
+    if (!qmp)
+        return -ENOTCONN;
+    uint64_t pages = SAMPLE_PAGES / ((guest_conf(guest)->memory_bytes >> 30) + 1);
+    pages = pages < 128 ? 128 : pages > 4096 ? 4096 : pages;
+    json_t *arguments = json_pack("{s:i, s:i}", "calc-time", 1, "sample-pages", (int)pages);
+    return qmp_send(qmp, "calc-dirty-rate", arguments, 0, NULL, NULL);
+}
+
+int
+guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done, void *arg)
+{
+    return submit(guest, "query-dirty-rate", NULL, (struct caller){ .sampled = done, .arg = arg });
+}
+
+uint64_t
+guest_transfer_resident_bytes(const struct guest *guest)
+{
+    const struct guest_conf *conf = guest_conf(guest);
+    char path[40], text[128] = "";
+    snprintf(path, sizeof path, "/proc/%d/statm", (int)guest_pid(guest));
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const char *resident = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strchr(text, ' ') : NULL;
+    if (!resident || conf->memory_hugepages) /* those do not count as resident */
+        return conf->memory_bytes;
+    uint64_t bytes = strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
+    return MIN_OF(bytes, conf->memory_bytes);
 }

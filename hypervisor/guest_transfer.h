@@ -3,7 +3,8 @@
  * The memory transfer of a live migration.
  *
  *      destination:  use_key, prepare, listen, query (for the port)
- *      source:       prepare, set_limits, use_key, send; at TRANSFER_SWITCHOVER: continue
+ *      source:       attach, prepare, set_limits, use_key, send;
+ *                    at TRANSFER_SWITCHOVER: continue
  *
  * Calls on one guest are carried out in order, so a caller need not wait between them.  A call
  * that takes 'done' returns 0, and then calls it exactly once, later; or it returns a negative
@@ -25,8 +26,9 @@ typedef void guest_transfer_queried(void *arg, int error, const struct transfer_
 /* Enables the features that the source, or the destination, needs. */
 int guest_transfer_prepare(struct guest *guest, bool source, guest_done *done,
                            void *arg) BOT_CHECK_RESULT;
-/* Applies the bandwidth and downtime limits of the guest's definition. */
-int guest_transfer_set_limits(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+/* Applies the bandwidth limit of the guest's definition, and a downtime limit; also midway. */
+int guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done *done,
+                              void *arg) BOT_CHECK_RESULT;
 
 /*
  * Secures migration 'id' with TLS and the pre-shared 'key'.  This takes several steps: 'done' is
@@ -40,12 +42,15 @@ int guest_transfer_use_key(struct guest *guest, const char *id, const char *key,
 /* Removes the key of migration 'id'.  'guest' may be NULL. */
 void guest_transfer_forget_key(struct guest *guest, const char *id);
 
-/* Listens at 'uri', "tcp:ADDRESS:PORT".  With port 0, guest_transfer_query() reports the port. */
-int guest_transfer_listen(struct guest *guest, const char *uri, guest_done *done,
+/* Listens at 'uri', "tcp:ADDRESS:PORT", or on the next free port up to 'last_port';
+ * guest_transfer_query() reports which. */
+int guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port,
+                          guest_done *done, void *arg) BOT_CHECK_RESULT;
+/* Gives QEMU a copy of 'fd', a socket that is connected to the destination. */
+int guest_transfer_attach(struct guest *guest, int fd, guest_done *done,
                           void *arg) BOT_CHECK_RESULT;
-/* Starts to send memory to 'uri'. */
-int guest_transfer_send(struct guest *guest, const char *uri, guest_done *done,
-                        void *arg) BOT_CHECK_RESULT;
+/* Starts to send memory over that socket. */
+int guest_transfer_send(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
 int guest_transfer_query(struct guest *guest, guest_transfer_queried *done,
                          void *arg) BOT_CHECK_RESULT;
 /* Sends the remaining state after TRANSFER_SWITCHOVER. */
@@ -53,5 +58,14 @@ int guest_transfer_continue(struct guest *guest, guest_done *done, void *arg) BO
 int guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
 /* Closes the transfer's connection ahead of all queued calls, even if QEMU is blocked on it. */
 int guest_transfer_disconnect(struct guest *guest) BOT_CHECK_RESULT;
+
+/* Starts to sample how fast the guest writes to its memory, for one second. */
+int guest_transfer_sample(struct guest *guest) BOT_CHECK_RESULT;
+/* 'error' is -EAGAIN while it samples, and -ENODATA for a guest of 128 MiB or less. */
+typedef void guest_transfer_sampled(void *arg, int error, int64_t bytes_per_s);
+int guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done,
+                              void *arg) BOT_CHECK_RESULT;
+/* An upper bound of the guest's memory that is in use; the rest is zero and costs no bandwidth. */
+uint64_t guest_transfer_resident_bytes(const struct guest *guest);
 
 #endif

@@ -42,7 +42,9 @@ tell_source(struct incoming *in, const char *verb, void (*done)(void *, const st
 {
     const struct migrations_config *config = &in->migrations->config;
     const struct rpc_callback callback = { .done = done, .data = in };
-    json_t *args = json_pack("{s:s, s:s, s:s}", "id", in->id, "guest", in->guest, "why", in->why);
+    const struct volume *volume = volumes_find(config->volumes, in->volume);
+    json_t *args = json_pack("{s:s, s:s, s:s, s:o}", "id", in->id, "guest", in->guest, "volume", volume ? volume->uuid : "", "why",
+                             rpc_json_text(in->why));
     if (!config->net->call(config->net_context, in->from, verb, args, MIGRATION_CALL_MS, &callback))
         in->calls++;
 }
@@ -60,18 +62,15 @@ static void
 listening(void *arg, int error, const struct transfer_status *status, const char *why)
 {
     struct incoming *in = arg;
-    const char *port = status->port;
-    const struct migrations_config *config = &in->migrations->config;
-    const char *address = config->net->address(config->net_context, in->migrations->self);
     in->calls--;
-    if (error || !port || !address) {
+    if (error || !status->port) {
         open_failed(in, error ? why : "QEMU did not report its listening address");
         return;
     }
-    char uri[128];
-    snprintf(uri, sizeof uri, strchr(address, ':') ? "tcp:[%s]:%s" : "tcp:%s:%s", address, port);
+    char uri[DIAL_URI_SIZE];
+    dial_format_uri(in->address, (unsigned)strtoul(status->port, NULL, 10), uri);
     if (in->prepare)
-        rpc_request_result(in->prepare, json_pack("{s:s, s:s}", "uri", uri, "secret", in->secret));
+        rpc_request_result(in->prepare, json_pack("{s:s, s:s, s:b}", "uri", uri, "secret", in->secret, "devices", true));
     in->prepare = NULL;
     explicit_bzero(in->secret, sizeof in->secret);
     feed(in, DEST_EV_OPENED);
@@ -84,6 +83,16 @@ step_failed(void *arg, int error, const char *why)
     in->calls--;
     if (error && in->step.state == DEST_OPENING)
         open_failed(in, why);
+}
+
+static void
+listen_done(void *arg, int error, const char *why)
+{
+    const struct incoming *in = arg;
+    char text[GUEST_WHY_SIZE];
+    snprintf(text, sizeof text, "cannot listen on %s, ports %d-%d: %s", in->address, MIGRATION_PORT_FIRST, MIGRATION_PORT_LAST,
+             error ? why : "");
+    step_failed(arg, error, text);
 }
 
 /* Counts a call to QEMU that returned 'error'.  Returns whether it was sent; then its callback comes. */
@@ -99,15 +108,15 @@ opened(void *arg, int error, const char *why)
 {
     struct incoming *in = arg;
     struct guest *guest = guest_of(in);
-    const struct migrations_config *config = &in->migrations->config;
-    const char *address = config->net->address(config->net_context, in->migrations->self);
-    char uri[128];
+    const char *address = migration_listen_address(in->migrations, volumes_find(in->migrations->config.volumes, in->volume));
+    char uri[DIAL_URI_SIZE];
     in->calls--;
     if (error || !guest || !address) {
-        open_failed(in, error ? why : "this host has no address in the cluster");
+        open_failed(in, error ? why : "this host has no address on the migration network");
         return;
     }
-    snprintf(uri, sizeof uri, strchr(address, ':') ? "tcp:[%s]:0" : "tcp:%s:0", address);
+    snprintf(in->address, sizeof in->address, "%s", address);
+    dial_format_uri(address, MIGRATION_PORT_FIRST, uri);
     unsigned commands = 0;
     error = migration_secret_new(in->secret);
     if (!error)
@@ -118,7 +127,7 @@ opened(void *arg, int error, const char *why)
         return;
     }
     if (!sent(in, guest_transfer_prepare(guest, false, step_failed, in)) ||
-        !sent(in, guest_transfer_listen(guest, uri, step_failed, in)) ||
+        !sent(in, guest_transfer_listen(guest, uri, MIGRATION_PORT_LAST, listen_done, in)) ||
         !sent(in, guest_transfer_query(guest, listening, in)))
         open_failed(in, "no connection to QEMU");
 }
@@ -213,6 +222,7 @@ static void
 start(struct incoming *in)
 {
     struct guest *guest = guest_of(in);
+    in->held_ns = in->held_ns ? in->held_ns : clock_now_ns();
     if (guest && !guest_migration(guest, GUEST_EV_INCOMING_WON, started, in))
         in->calls++;
     else
@@ -226,8 +236,10 @@ tell_runs(struct incoming *in)
     bool paused = guest && guest_is_held_paused(guest);
     json_t *result = in->accept ? json_pack("{s:b, s:b}", "runs", true, "paused", paused) : NULL;
     /* Started anew, it does not go on: nothing can be said of how long it stood still. */
-    if (in->step.state == DEST_RUNNING && in->resume_ns && in->accept_ns && !paused)
+    if (in->step.state == DEST_RUNNING && in->resume_ns && in->accept_ns && !paused) {
         json_object_set_new(result, "took_ns", json_integer((json_int_t)(in->resume_ns - in->accept_ns)));
+        json_object_set_new(result, "accept_ns", json_integer((json_int_t)(in->held_ns - in->accept_ns)));
+    }
     if (in->accept)
         rpc_request_result(in->accept, result);
     else
@@ -413,8 +425,10 @@ void
 incoming_guest_changed(struct migrations *migrations, struct guest *guest)
 {
     struct incoming *in = find(migrations, guest_name(guest));
-    if (in && in->step.state != DEST_OPENING && !guest_machine(guest)->qemu)
-        feed(in, DEST_EV_QEMU_GONE);
+    if (!in || in->step.state == DEST_OPENING || guest_machine(guest)->qemu)
+        return;
+    say(in, guest_why(guest));
+    feed(in, DEST_EV_QEMU_GONE);
 }
 
 /* --- calls from S ------------------------------------------------------------------------------------------------------------------------------- */
@@ -432,6 +446,7 @@ incoming_new(struct migrations *migrations, const char *id, const char *guest, c
     snprintf(in->from, sizeof in->from, "%s", from);
     in->next = migrations->incoming;
     migrations->incoming = in;
+    migration_wake(migrations);
     return in;
 }
 

@@ -14,11 +14,23 @@ static void
 on_timer(void *data)
 {
     struct migrations *migrations = data;
+    migrations->idle = false;           /* there is no timer to replace */
     outgoing_tick(migrations);
     incoming_tick(migrations);
-    bool idle = !migrations->outgoing && !migrations->incoming;
+    survey_tick(migrations);
+    bool idle = migrations->idle = !migrations->outgoing && !migrations->incoming && !migrations->surveys;
     qb_loop_timer_add(migrations->config.loop, QB_LOOP_MED, (idle ? 10 * TICK_MS : TICK_MS) * NS_PER_MS, migrations, on_timer,
                       &migrations->timer);
+}
+
+void
+migration_wake(struct migrations *migrations)
+{
+    if (!migrations->idle || migrations->stopped)
+        return;
+    migrations->idle = false;
+    qb_loop_timer_del(migrations->config.loop, migrations->timer);
+    qb_loop_timer_add(migrations->config.loop, QB_LOOP_MED, TICK_MS * NS_PER_MS, migrations, on_timer, &migrations->timer);
 }
 
 int
@@ -28,6 +40,7 @@ migrations_open(const struct migrations_config *config, struct migrations **ret_
     if (!migrations)
         return -ENOMEM;
     migrations->config = *config;
+    migrations->bandwidths = json_object();
     snprintf(migrations->self, sizeof migrations->self, "%s", config->self);
     on_timer(migrations);
     *ret_migrations = migrations;
@@ -43,6 +56,7 @@ migrations_stop(struct migrations *migrations)
     qb_loop_timer_del(migrations->config.loop, migrations->timer);
     outgoing_stop(migrations);
     incoming_stop(migrations);
+    survey_stop(migrations);
 }
 
 void
@@ -53,6 +67,8 @@ migrations_close(struct migrations *migrations)
     migrations_stop(migrations);
     outgoing_close(migrations);
     incoming_close(migrations);
+    survey_close(migrations);
+    json_decref(migrations->bandwidths);
     free(migrations);
 }
 
@@ -60,6 +76,8 @@ int
 migrations_add_peer_verbs(struct migrations *migrations, struct rpc_verbs *verbs)
 {
     int error = outgoing_add_verbs(migrations, verbs);
+    if (!error)
+        error = survey_add_verbs(migrations, verbs);
     return error ? error : incoming_add_verbs(migrations, verbs);
 }
 
@@ -135,4 +153,23 @@ migration_reached(const struct migrations *migrations, const char *side, const c
     snprintf(place, sizeof place, "%s.%s", side, state);
     if (migrations->config.reached)
         migrations->config.reached(migrations->config.tell_context, place);
+}
+
+const char *
+migration_listen_address(const struct migrations *migrations, const struct volume *volume)
+{
+    const struct migrations_config *config = &migrations->config;
+    if (volume && config->net->listen_address)
+        return config->net->listen_address(config->net_context, volume->zone);
+    return config->net->address(config->net_context, migrations->self);
+}
+
+/* That version refuses unknown keys of guest.conf, but ignores "devices": its QEMU would fail to load the state, after the pause. */
+bool
+migration_needs_upgrade(const struct guest *guest, const char *host, char *why, size_t why_size)
+{
+    if (!guest || !guest_resolved(guest) || !guest_resolved(guest)->bridges)
+        return false;
+    snprintf(why, why_size, "host %s runs an older botellad, which cannot provide the guest's PCI bridges; upgrade that host", host);
+    return true;
 }

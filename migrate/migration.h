@@ -4,10 +4,10 @@
  * the run record, the volume's daemon and the channel to the other host.
  *
  *      S                                                   D
- *      migrate.prepare {id, ..., config, paused} -------->  QEMU -incoming, answers {uri, secret}
- *      (QEMU's own connection, TLS: memory; secret.h) --->
+ *      migrate.prepare {id, ..., config, paused} -------->  QEMU -incoming, answers {uri, secret, devices}
+ *      (memory, over TLS: dial.h, secret.h) ------------->
  *      migrate.status {id} ------------------------------>  {ready}          <------ migrate.ready {id} comes unasked
- *      migrate.accept {id, guest, volume} --------------->  accepts the record, cont, answers {took_ns, paused}
+ *      migrate.accept {id, guest, volume} --------------->  accepts the record, cont, answers {took_ns, accept_ns, paused}
  *      migrate.abort {id, guest, volume} ---------------->
  *                                         <------ migrate.ask {id}: does it still exist?   migrate.refused, migrate.runs
  *
@@ -30,6 +30,8 @@ struct migrations_net {
     /* The address of 'host' for memory, and its UUID; NULL if there is no such host. */
     const char *(*address)(void *context, const char *host);
     const char *(*uuid)(void *context, const char *host);
+    /* This host's address on the migration network of 'zone'.  May be NULL: address() serves. */
+    const char *(*listen_address)(void *context, const char *zone);
 };
 
 struct migrations_config {
@@ -66,6 +68,11 @@ int migrations_add_peer_verbs(struct migrations *migrations, struct rpc_verbs *v
 
 /* Whether 'guest' can be moved to host 'to', as far as can be told here.  Returns 0, or a negative error with 'why'. */
 int migrations_check(struct migrations *migrations, struct guest *guest, const char *to, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Tests the connection to 'to' and forecasts the migration, which takes about a second.  After 0, 'done' is called once, later;
+ * 'forecast' is borrowed, and NULL with an error. */
+typedef void migrations_surveyed(void *arg, int error, const char *why, json_t *forecast);
+int migrations_survey(struct migrations *migrations, struct guest *guest, const char *to, migrations_surveyed *done,
+                      void *arg) BOT_CHECK_RESULT;
 /*
  * Moves 'guest' to host 'to'.  'request' is answered when it is over: {"guest", "from", "to", "total_ms", "downtime_ms",
  * "memory_bytes", ...} or an error; progress on the way.  Returns 0, or a negative error with 'why': then it is not answered.

@@ -3,6 +3,7 @@
 #ifndef BOTELLA_MIGRATE_MIGRATION_PRIVATE_H
 #define BOTELLA_MIGRATE_MIGRATION_PRIVATE_H
 
+#include "migrate/dial.h"
 #include "migrate/migration.h"
 #include "migrate/secret.h"
 
@@ -17,7 +18,14 @@ struct outgoing {
     struct migrations *migrations;
     struct source step;
     char id[MIGRATION_ID_SIZE], guest[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE], to[64];
-    char uri[128], secret[MIGRATION_SECRET_SIZE];
+    char uri[DIAL_URI_SIZE], secret[MIGRATION_SECRET_SIZE];
+    struct dial *dial;                  /* while it connects to 'uri' */
+    int socket;                         /* connected, until QEMU has it; else -1 */
+    uint64_t aim_ms;                    /* QEMU's downtime limit (forecast.h) */
+    int64_t passes;                     /* over the memory, as last seen */
+    bool checkpointing;                 /* in the background */
+    uint64_t entered_ns[SOURCE_FAILED + 1];     /* each state, the first time; 0: never */
+    int64_t accept_ns;                  /* the part of 'took_ns' until D held the record; 0: not told */
     struct rpc_request *request;        /* who waits; NULL: nobody */
     struct rpc_request *canceller;      /* who has asked to end it, and waits; NULL: nobody */
     uint64_t began_ns, stop_ns, told_ns, progress_ns;
@@ -46,7 +54,8 @@ struct incoming {
     char secret[MIGRATION_SECRET_SIZE];
     struct qemu_config *config;
     struct rpc_request *prepare, *accept;
-    uint64_t accept_ns, resume_ns;
+    uint64_t accept_ns, held_ns, resume_ns;
+    char address[64];                   /* where QEMU listens */
     bool paused;                        /* a person has paused it at S */
     bool adopting;                      /* as there */
     bool reading, asking;
@@ -63,6 +72,10 @@ struct migrations {
     char self[64];
     struct outgoing *outgoing;
     struct incoming *incoming;
+    struct survey *surveys;
+    struct probe *probes;
+    json_t *bandwidths;                 /* host -> bytes a second of the last migration to it */
+    bool idle;                          /* the timer is slow */
     qb_loop_timer_handle timer;
     bool stopped;                       /* answers that still come change nothing any more */
 };
@@ -71,6 +84,29 @@ void migration_tell(struct migrations *migrations, const char *event, json_t *bo
 void migration_why(char *to, const char *text);
 /* 'side' ("source", "dest") of a migration has entered 'state'; call it before its actions. */
 void migration_reached(const struct migrations *migrations, const char *side, const char *state);
+
+/* Has the next tick come soon. */
+void migration_wake(struct migrations *migrations);
+/* Where this host receives the guests of 'volume'; NULL: nowhere. */
+const char *migration_listen_address(const struct migrations *migrations, const struct volume *volume);
+/* Whether 'guest' has devices that version 0.1.0 would leave out on 'host'; then 'why' says so. */
+bool migration_needs_upgrade(const struct guest *guest, const char *host, char *why, size_t why_size);
+
+/* survey.c */
+int survey_add_verbs(struct migrations *migrations, struct rpc_verbs *verbs) BOT_CHECK_RESULT;
+void survey_tick(struct migrations *migrations);
+void survey_stop(struct migrations *migrations);
+void survey_close(struct migrations *migrations);
+
+/* outgoing_copy.c */
+/* Connects to out->uri; PREPARED or D_REFUSED follows. */
+void outgoing_connect(struct outgoing *out);
+/* Closes what QEMU has not been given. */
+void outgoing_hang_up(struct outgoing *out);
+/* SOURCE_DO_CHECKPOINT. */
+void outgoing_checkpoint(struct outgoing *out);
+/* Keeps the coming pause short, by what QEMU says while it copies. */
+void outgoing_steer(struct outgoing *out, const struct transfer_status *status);
 
 /* outgoing_calls.c */
 int outgoing_add_verbs(struct migrations *migrations, struct rpc_verbs *verbs) BOT_CHECK_RESULT;
@@ -93,6 +129,8 @@ void outgoing_close(struct migrations *migrations);
 /* outgoing_report.c */
 /* Takes what QEMU says of its migration, and tells it who waits. */
 void outgoing_progress(struct outgoing *out, const struct transfer_status *status);
+/* 'event' has taken the step out of state 'before'. */
+void outgoing_note_step(struct outgoing *out, enum source_event event, enum source_state before);
 /* It is over. */
 void outgoing_report(struct outgoing *out);
 

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "migrate/forecast.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -77,12 +78,26 @@ prepared(void *data, const struct rpc_answer *answer)
     struct outgoing *out = data;
     const char *uri = answer->error ? NULL : rpc_args_text(answer->result, "uri");
     const char *secret = answer->error ? NULL : rpc_args_text(answer->result, "secret");
+    char why[GUEST_WHY_SIZE];
     out->calls--;
+    if (out->migrations->stopped || out->step.state != SOURCE_PREPARING)
+        return;
+    bool is_old = answer->error ? answer->error == BOT_ECONFIG : !json_is_true(json_object_get(answer->result, "devices"));
+    if (is_old && !answer->error && migration_needs_upgrade(guest_of(out), out->to, why, sizeof why)) {
+        outgoing_say(out, why);
+        out->refusal = BOT_EREFUSED;
+        outgoing_feed(out, SOURCE_EV_D_REFUSED);
+        return;
+    }
     if (uri && secret && strlen(secret) == MIGRATION_SECRET_SIZE - 1) {
         snprintf(out->uri, sizeof out->uri, "%s", uri);
         text_copy(out->secret, secret);
-        outgoing_feed(out, SOURCE_EV_PREPARED);
+        outgoing_connect(out);
         return;
+    }
+    if (is_old && answer->error) {
+        snprintf(why, sizeof why, "host %s cannot read its configuration; upgrade that host: %.800s", out->to, answer->message);
+        outgoing_say(out, why);
     }
     outgoing_say(out, answer->error ? answer->message : "the other host sent no address, or no key");
     out->refusal = answer->error == BOT_EREFUSED || answer->error == BOT_EZONE ? answer->error : 0;
@@ -144,6 +159,7 @@ accepted(void *data, const struct rpc_answer *answer)
     const json_t *took = json_object_get(answer->result, "took_ns");
     out->timed = json_is_integer(took);
     out->took_ns = json_integer_value(took);
+    out->accept_ns = json_integer_value(json_object_get(answer->result, "accept_ns"));
     out->paused = json_is_true(json_object_get(answer->result, "paused"));
     outgoing_feed(out, SOURCE_EV_D_RUNS);
 }
@@ -215,10 +231,16 @@ static void
 start_migration(struct outgoing *out)
 {
     struct guest *guest = guest_of(out);
+    out->aim_ms = guest ? forecast_first_aim_ms(guest_conf(guest)->migrate_downtime_ms) : 0;
+    int error = guest_transfer_attach(guest, out->socket, command_done, out);
+    outgoing_hang_up(out);
+    sent(out, error);
+    if (error)
+        return;
     sent(out, guest_transfer_prepare(guest, true, command_done, out));
-    sent(out, guest_transfer_set_limits(guest, command_done, out));
+    sent(out, guest_transfer_set_limits(guest, out->aim_ms, command_done, out));
     unsigned commands = 0;
-    int error = guest_transfer_use_key(guest, out->id, out->secret, false, command_done, out, &commands);
+    error = guest_transfer_use_key(guest, out->id, out->secret, false, command_done, out, &commands);
     explicit_bzero(out->secret, sizeof out->secret);
     out->calls += commands;
     if (error) {
@@ -226,33 +248,12 @@ start_migration(struct outgoing *out)
         outgoing_feed(out, SOURCE_EV_QEMU_FAILED);
         return;
     }
-    sent(out, guest_transfer_send(guest, out->uri, command_done, out));
+    sent(out, guest_transfer_send(guest, command_done, out));
     migration_tell(out->migrations, "migrate.copying", json_pack("{s:s, s:s, s:I}", "guest", out->guest, "to", out->to, "now_ns",
                                                                  (json_int_t)clock_now_ns()));
 }
 
-/* --- the volume and the record ---------------------------------------------------------------------------------------- */
-
-static void
-checkpointed(void *data, const struct rpc_answer *answer)
-{
-    struct outgoing *out = data;
-    out->calls--;
-    if (answer->error)
-        outgoing_say(out, answer->message);
-    outgoing_feed(out, answer->error ? SOURCE_EV_CHECKPOINT_FAILED : SOURCE_EV_CHECKPOINTED);
-}
-
-static void
-checkpoint(struct outgoing *out)
-{
-    struct volume *volume = volumes_find(out->migrations->config.volumes, out->volume);
-    const struct rpc_callback callback = { .done = checkpointed, .data = out };
-    if (volume && !volume_call(volume, "guest.checkpoint", json_pack("{s:s}", "name", out->guest), MIGRATION_CALL_MS, &callback))
-        out->calls++;
-    else
-        outgoing_feed(out, SOURCE_EV_CHECKPOINT_FAILED);
-}
+/* --- the record ------------------------------------------------------------------------------------------------------- */
 
 static void
 granted(void *arg, int error, const struct run_record_state *state, const char *why)
@@ -361,7 +362,7 @@ carry_out(struct outgoing *out, unsigned actions)
     if (actions & SOURCE_DO_PREPARE_D)
         prepare_dest(out);
     if (actions & SOURCE_DO_CHECKPOINT)
-        checkpoint(out);
+        outgoing_checkpoint(out);
     if (actions & SOURCE_DO_MIGRATE)
         start_migration(out);
     if (actions & SOURCE_DO_CONTINUE)
@@ -409,6 +410,7 @@ outgoing_feed(struct outgoing *out, enum source_event event)
         enum source_state before = out->step.state;
         unsigned actions = source_step(&out->step, next, clock_now_ns());
         if (out->step.state != before) {
+            outgoing_note_step(out, next, before);
             log_debug("guest %s to %s: %s: %s -> %s", out->guest, out->to, source_event_name(next), source_state_name(before),
                       source_state_name(out->step.state));
             migration_reached(out->migrations, "source", source_state_name(out->step.state));
@@ -438,8 +440,11 @@ queried(void *arg, int error, const struct transfer_status *status, const char *
     (void)error, (void)why;
     out->calls--;
     out->querying = false;
+    if (status->failure && out->step.state != SOURCE_CANCELLING)
+        outgoing_say(out, status->failure);
     if (status->phase_name)
         outgoing_progress(out, status);
+    outgoing_steer(out, status);
     /* Events may have been missed (a restart of ours): what it says counts as well. */
     feed_phase(out, status->phase);
 }
@@ -506,7 +511,11 @@ outgoing_vm_event(struct migrations *migrations, struct guest *guest, const stru
         out->off = true;
         outgoing_feed(out, SOURCE_EV_CANCEL);
     }
-    feed_phase(out, event->phase);
+    /* The event does not say why it has failed. */
+    if (event->phase == TRANSFER_FAILED && !guest_transfer_query(guest, queried, out))
+        out->calls++;
+    else
+        feed_phase(out, event->phase);
 }
 
 void
@@ -540,6 +549,7 @@ outgoing_new(struct migrations *migrations, struct guest *guest, const char *to)
     uuid_generate(id);
     uuid_unparse_lower(id, out->id);
     out->migrations = migrations;
+    out->socket = -1;
     out->began_ns = clock_now_ns();
     snprintf(out->guest, sizeof out->guest, "%s", guest_name(guest));
     snprintf(out->volume, sizeof out->volume, "%s", guest_volume(guest));
@@ -547,6 +557,7 @@ outgoing_new(struct migrations *migrations, struct guest *guest, const char *to)
     source_init(&out->step, &source_deadlines_default);
     out->next = migrations->outgoing;
     migrations->outgoing = out;
+    migration_wake(migrations);
     return out;
 }
 
@@ -674,6 +685,7 @@ outgoing_stop(struct migrations *migrations)
             rpc_request_error(out->canceller, -ECANCELED, "botellad is shutting down; the migration of %s is completed or "
                               "rolled back after the restart", out->guest);
         out->request = out->canceller = NULL;
+        outgoing_hang_up(out);
     }
 }
 

@@ -4,9 +4,25 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "migrate/forecast.h"
 
 #include <errno.h>
 #include <stdio.h>
+
+#define MEASURED_BYTES (16 << 20)       /* less says nothing about the bandwidth */
+
+/* Milliseconds until the transfer ends; null if that cannot be told. */
+static json_t *
+eta_of(const struct outgoing *out, const struct transfer_status *status)
+{
+    const struct guest *guest = guest_find(out->migrations->config.guests, out->guest);
+    if (!guest || status->bytes_per_s <= 0 || status->dirty_bytes_per_s >= status->bytes_per_s)
+        return json_null();
+    const struct forecast forecast = forecast_run(&(struct forecast_input){
+        (uint64_t)status->remaining_bytes, (uint64_t)status->dirty_bytes_per_s, (uint64_t)status->bytes_per_s,
+        guest_conf(guest)->migrate_downtime_ms });
+    return forecast.finishes ? json_integer((json_int_t)forecast.total_ms) : json_null();
+}
 
 void
 outgoing_progress(struct outgoing *out, const struct transfer_status *status)
@@ -24,10 +40,49 @@ outgoing_progress(struct outgoing *out, const struct transfer_status *status)
     if (slowed_percent)             /* it writes faster than its memory can be sent: auto-converge */
         snprintf(slowed, sizeof slowed, ", throttled by %d %%", slowed_percent);
     snprintf(text, sizeof text, "%s: transferring memory to %s%s", out->guest, out->to, slowed);
-    rpc_request_progress(out->request, json_pack("{s:s, s:s, s:I, s:I, s:I, s:i, s:I, s:I}", "text", text, "state", state ? state : "",
+    rpc_request_progress(out->request, json_pack("{s:s, s:s, s:I, s:I, s:I, s:i, s:I, s:I, s:o}", "text", text, "state", state ? state : "",
                                                  "transferred", (json_int_t)out->memory_bytes, "remaining", remaining, "total", total,
                                                  "slowed_percent", slowed_percent, "done_bytes", total - remaining, "total_bytes",
-                                                 total));
+                                                 total, "eta_ms", eta_of(out, status)));
+}
+
+void
+outgoing_note_step(struct outgoing *out, enum source_event event, enum source_state before)
+{
+    static const char *const waits[SOURCE_FAILED + 1] = {
+        [SOURCE_PREPARING] = "timed out waiting for the other host to start QEMU",
+        [SOURCE_CHECKPOINT] = "timed out writing the guest's metadata to its volume",
+        [SOURCE_FINISHING] = "timed out sending the guest's last state",
+        [SOURCE_WAITING] = "timed out waiting for the other host to load the guest's state",
+    };
+    if (!out->entered_ns[out->step.state])
+        out->entered_ns[out->step.state] = out->step.entered_ns;
+    if (event == SOURCE_EV_TICK && waits[before])
+        outgoing_say(out, waits[before]);
+}
+
+/* The parts of the downtime; NULL if the hand-over did not go straight through. */
+static json_t *
+pause_of(const struct outgoing *out)
+{
+    uint64_t flushed_ns = out->entered_ns[SOURCE_SWITCHOVER], sent_ns = out->entered_ns[SOURCE_GRANTING];
+    if (out->accept_ns <= 0 || flushed_ns < out->stop_ns || out->entered_ns[SOURCE_DOUBT])
+        return NULL;
+    return json_pack("{s:f, s:f, s:f, s:f, s:f}", "flush_ms", (double)(flushed_ns - out->stop_ns) / 1e6, "transfer_ms",
+                     (double)(sent_ns - flushed_ns) / 1e6, "grant_ms", (double)(out->told_ns - sent_ns) / 1e6, "accept_ms",
+                     (double)out->accept_ns / 1e6, "resume_ms", (double)(out->took_ns - out->accept_ns) / 1e6);
+}
+
+/* For later forecasts. */
+static void
+keep_bandwidth(const struct outgoing *out)
+{
+    const struct guest *guest = guest_find(out->migrations->config.guests, out->guest);
+    uint64_t began_ns = out->entered_ns[SOURCE_COPYING];
+    if (!guest || guest_conf(guest)->migrate_bandwidth || out->memory_bytes < MEASURED_BYTES || !began_ns || out->sent_ns <= began_ns)
+        return;
+    json_object_set_new(out->migrations->bandwidths, out->to,
+                        json_integer((json_int_t)((double)out->memory_bytes * 1e9 / (double)(out->sent_ns - began_ns))));
 }
 
 static void
@@ -44,7 +99,11 @@ report_success(struct outgoing *out)
     else if (source_downtime(out->stop_ns, out->told_ns, out->timed ? &out->took_ns : NULL, &downtime_ns)) {
         json_object_set_new(body, "downtime_ms", json_real((double)downtime_ns / 1e6));
         snprintf(stood, sizeof stood, "downtime %.1f ms", (double)downtime_ns / 1e6);
+        json_t *pause = pause_of(out);
+        if (pause)
+            json_object_set_new(body, "pause", pause);
     }
+    keep_bandwidth(out);
     log_note("guest %s: migrated to %s in %.0f ms; %s", out->guest, out->to, total_ms, stood);
     migration_tell(out->migrations, "migrate.done", json_incref(body));
     if (out->request)
@@ -97,6 +156,9 @@ outgoing_report(struct outgoing *out)
     if (out->over)
         return;
     out->over = true;
+    outgoing_hang_up(out);
+    if (out->step.outcome == SOURCE_KEPT && !out->died)
+        outgoing_say(out, "the memory transfer broke off; see the guest's QEMU log on both hosts");
     if (out->off)
         out->why[0] = '\0';                     /* nothing failed */
     if (out->step.outcome == SOURCE_MOVED) {    /* its QEMU here ends, and takes the secret along */

@@ -97,6 +97,11 @@ qmp_migration_status(const json_t *reply)
         .remaining_bytes = integer_member(ram, "remaining"),
         .transferred_bytes = integer_member(ram, "transferred"),
         .throttle_percent = (int)integer_member(reply, "cpu-throttle-percentage"),
+        .passes = integer_member(ram, "dirty-sync-count"),
+        .bytes_per_s = (int64_t)(json_number_value(json_object_get(ram, "mbps")) * 125000),
+        .dirty_bytes_per_s = integer_member(ram, "dirty-pages-rate") *
+                             integer_member(ram, "page-size"),
+        .failure = string_member(reply, "error-desc"),
     };
 }
 

@@ -1,0 +1,225 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/dial.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <ifaddrs.h>
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#define CONNECT_MS 5000
+
+struct dial {
+    qb_loop_t *loop;
+    int fd;
+    qb_loop_timer_handle timer;
+    dial_done *done;
+    void *arg;
+};
+
+struct endpoint {
+    char address[DIAL_URI_SIZE];
+    unsigned port;
+};
+
+static bool
+parse_uri(const char *uri, struct endpoint *ret_endpoint)
+{
+    const char *colon = strrchr(uri, ':');
+    char *end;
+    if (strncmp(uri, "tcp:", 4) != 0 || colon < uri + 5 || strlen(uri) >= DIAL_URI_SIZE)
+        return false;
+    int brackets = uri[4] == '[' && colon[-1] == ']';
+    unsigned long port = strtoul(colon + 1, &end, 10);
+    snprintf(ret_endpoint->address, sizeof ret_endpoint->address, "%.*s",
+             (int)(colon - uri) - 4 - 2 * brackets, uri + 4 + brackets);
+    ret_endpoint->port = (unsigned)port;
+    return !*end && port > 0 && port <= UINT16_MAX;
+}
+
+void
+dial_format_uri(const char *address, unsigned port, char to[DIAL_URI_SIZE])
+{
+    snprintf(to, DIAL_URI_SIZE, strchr(address, ':') ? "tcp:[%s]:%u" : "tcp:%s:%u", address, port);
+}
+
+/* Returns a non-blocking socket that listens at, or is connecting to, 'address'; or an error. */
+static int
+open_socket(const char *address, unsigned port, bool listens)
+{
+    const struct addrinfo hints = { .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
+                                    .ai_socktype = SOCK_STREAM };
+    const int on = 1;
+    struct addrinfo *info;
+    char service[12];
+    snprintf(service, sizeof service, "%u", port);
+    if (getaddrinfo(address, service, &hints, &info))
+        return -EINVAL;
+    int fd = socket(info->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    bool failed = fd < 0;
+    if (!failed && listens)
+        failed = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) ||
+                 bind(fd, info->ai_addr, info->ai_addrlen) || listen(fd, SOMAXCONN);
+    else if (!failed) /* Nagle's algorithm would hold the last segment back during the pause */
+        failed = setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) ||
+                 (connect(fd, info->ai_addr, info->ai_addrlen) && errno != EINPROGRESS);
+    int error = -errno;
+    freeaddrinfo(info);
+    if (failed)
+        scope_close(&fd);
+    return failed ? error : fd;
+}
+
+int
+dial_listen(const char *address, char ret_uri[DIAL_URI_SIZE])
+{
+    int fd = -EADDRINUSE;
+    for (unsigned port = MIGRATION_PORT_FIRST; fd == -EADDRINUSE && port <= MIGRATION_PORT_LAST;
+         port++) {
+        fd = open_socket(address, port, true);
+        dial_format_uri(address, port, ret_uri);
+    }
+    return fd;
+}
+
+/* Frees 'dial' and returns its socket. */
+static int
+release(struct dial *dial)
+{
+    int fd = dial->fd;
+    (void)qb_loop_poll_del(dial->loop, fd);
+    if (dial->timer)
+        (void)qb_loop_timer_del(dial->loop, dial->timer);
+    free(dial);
+    return fd;
+}
+
+static void
+finish(struct dial *dial, int error)
+{
+    dial_done *done = dial->done;
+    void *arg = dial->arg;
+    int fd = release(dial);
+    if (error)
+        scope_close(&fd);
+    done(arg, error ? error : fd);
+}
+
+static int32_t
+on_writable(int32_t fd, int32_t events, void *data)
+{
+    int error = 0;
+    socklen_t size = sizeof error;
+    (void)events;
+    finish(data, getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) ? -errno : -error);
+    return 0;
+}
+
+/* A loop that was held up may get here before it has polled. */
+static void
+on_timeout(void *data)
+{
+    struct dial *dial = data;
+    struct pollfd ready = { .fd = dial->fd, .events = POLLOUT };
+    dial->timer = 0;
+    if (poll(&ready, 1, 0) == 1)
+        (void)on_writable(dial->fd, POLLOUT, dial);
+    else
+        finish(dial, -ETIMEDOUT);
+}
+
+int
+dial_start(qb_loop_t *loop, const char *uri, dial_done *done, void *arg, struct dial **ret_dial)
+{
+    struct endpoint endpoint;
+    int fd = parse_uri(uri, &endpoint) ? open_socket(endpoint.address, endpoint.port, false)
+                                       : -EINVAL;
+    if (fd < 0)
+        return fd;
+    struct dial *dial = malloc(sizeof *dial);
+    if (!dial) {
+        scope_close(&fd);
+        return -ENOMEM;
+    }
+    *dial = (struct dial){ .loop = loop, .fd = fd, .done = done, .arg = arg };
+    int error = qb_loop_poll_add(loop, QB_LOOP_MED, fd, POLLOUT, dial, on_writable);
+    if (!error)
+        error = qb_loop_timer_add(loop, QB_LOOP_MED, CONNECT_MS * NS_PER_MS, dial, on_timeout,
+                                  &dial->timer);
+    if (error)
+        dial_cancel(dial);
+    else
+        *ret_dial = dial;
+    return error;
+}
+
+void
+dial_cancel(struct dial *dial)
+{
+    int fd = dial ? release(dial) : -1;
+    scope_close(&fd);
+}
+
+void
+dial_explain(const char *host, const char *uri, int error, char *why, size_t why_size)
+{
+    struct endpoint at;
+    char advice[200];
+    if (!parse_uri(uri, &at) || error == -EINVAL) {
+        snprintf(why, why_size, "host %s has sent an invalid address for the migration", host);
+        return;
+    }
+    if (error == -ENETUNREACH)
+        snprintf(advice, sizeof advice, "this host has no route to the migration network");
+    else if (at.port < MIGRATION_PORT_FIRST || at.port > MIGRATION_PORT_LAST)
+        snprintf(advice, sizeof advice,
+                 "its older botellad uses a random port: upgrade it, or open all its TCP ports "
+                 "to this host in the firewall");
+    else
+        snprintf(advice, sizeof advice,
+                 "check the network, and that no firewall blocks TCP ports %d-%d between the hosts",
+                 MIGRATION_PORT_FIRST, MIGRATION_PORT_LAST);
+    snprintf(why, why_size, "cannot connect to host %s at %s port %u: %s; %s", host, at.address,
+             at.port, bot_strerror(error), advice);
+}
+
+static bool
+is_same_address(const struct sockaddr *a, const struct sockaddr_storage *b)
+{
+    if (!a || a->sa_family != b->ss_family)
+        return false;
+    if (a->sa_family == AF_INET)
+        return ((const struct sockaddr_in *)a)->sin_addr.s_addr ==
+               ((const struct sockaddr_in *)b)->sin_addr.s_addr;
+    return IN6_ARE_ADDR_EQUAL(&((const struct sockaddr_in6 *)a)->sin6_addr,
+                              &((const struct sockaddr_in6 *)b)->sin6_addr);
+}
+
+uint64_t
+dial_link_speed(int fd)
+{
+    struct sockaddr_storage local = { 0 };
+    socklen_t size = sizeof local;
+    struct ifaddrs *all;
+    char path[64] = "", text[24] = "";
+    if (getsockname(fd, (struct sockaddr *)&local, &size) || getifaddrs(&all))
+        return 0;
+    for (const struct ifaddrs *one = all; one; one = one->ifa_next)
+        if (is_same_address(one->ifa_addr, &local))
+            snprintf(path, sizeof path, "/sys/class/net/%s/speed", one->ifa_name);
+    freeifaddrs(all);
+    CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
+    long megabits = file >= 0 && read(file, text, sizeof text - 1) > 0 ? strtol(text, NULL, 10) : 0;
+    return megabits > 0 ? (uint64_t)megabits * 125000 : 0;
+}

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The arithmetic of pre-copy migration.  No I/O and no clock.
+ *
+ * Each pass sends what the guest has written during the one before.  QEMU stops the CPUs once the
+ * rest can be sent within its downtime limit, so that limit is time spent in the pause.  A
+ * migration therefore starts with a small limit, the aim, and relaxes it towards
+ * migrate.max-downtime only if it does not converge.
+ */
+#ifndef BOTELLA_MIGRATE_FORECAST_H
+#define BOTELLA_MIGRATE_FORECAST_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct forecast_input {
+    uint64_t memory_bytes;          /* to be sent in the first pass */
+    uint64_t dirty_bytes_per_s;
+    uint64_t bandwidth_bytes_per_s; /* 0 counts as 1 */
+    uint64_t max_downtime_ms;
+};
+
+struct forecast {
+    double total_ms;    /* of the transfer */
+    double downtime_ms; /* of its last pass; the hand-over comes on top */
+    double transferred_bytes;
+    unsigned passes;
+    unsigned throttle_percent; /* by which the CPUs must be slowed */
+    bool finishes;             /* false: not even when throttled; the rest is then a lower bound */
+};
+
+/* The downtime limit to start with. */
+uint64_t forecast_first_aim_ms(uint64_t max_downtime_ms);
+/* The limit that follows 'aim_ms' when pass number 'pass' (from 1) has begun. */
+uint64_t forecast_next_aim_ms(uint64_t aim_ms, uint64_t max_downtime_ms, uint64_t pass,
+                              bool throttled);
+
+/* Assumes that the guest writes distinct pages at a constant rate, which is the worst case. */
+struct forecast forecast_run(const struct forecast_input *input);
+
+#endif

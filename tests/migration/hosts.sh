@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash
+# Hosts h1, h2, ... on one file-backed volume, in a network namespace of their own; source it first.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+# shellcheck source=tests/cli/mounts.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../cli/mounts.sh"
+need jq ip nft qemu-system-x86_64
+own_network
+
+declare -A build_of # the build tree of a host that does not run this one
+
+address() { echo "127.0.86.${1#h}"; }
+# on HOST ARGUMENT...: botella on that host.
+on() { "${build_of[$1]:-$builddir}/cli/botella" "${@:2}" --root "$dir/$1"; }
+
+# QEMUs and hooks outlive botellad; each has this test's folder on its command line.
+at_end() {
+    local process
+    for process in /proc/[0-9]*; do
+        [[ $process/ns/net -ef /proc/$$/ns/net ]] &&
+            grep -qsF -f <(echo "$dir/") "$process/cmdline" &&
+            kill -9 "${process#/proc/}" 2>/dev/null
+    done
+    tail -n 5 "$dir"/h?/var/lib/botella/log/*.qemu.log >"$dir/guests.log" 2>/dev/null
+    sleep 0.2
+    find /sys/fs/cgroup -depth -type d -path "*/botella-migration-$$*" -delete 2>/dev/null
+}
+
+start_daemon() {
+    local build=${build_of[$1]:-$builddir} program
+    program=$build/daemon/botellad
+    [[ -x $program ]] || program=$build/cli/botellad
+    BOTELLA_CGROUP=botella-migration-$$/$1 "$program" --root "$dir/$1" --stderr \
+        >>"$dir/$1.log" 2>&1 &
+    running[$1]=$!
+    wait_until on "$1" status
+    chmod 755 "$dir/$1"
+}
+
+mount_volume() {
+    local root=$dir/$1 uuid
+    uuid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
+    mkdir -p "$root/here"
+    "${build_of[$1]:-$builddir}/mount.botella" "$dir/lun" "$root/here" -F \
+        -o "host=$1,hostid=$uuid,zone=here,run-dir=$root/run/botella" 2>>"$dir/$1-mount.log" &
+    running[$1-mount]=$!
+    wait_until mountpoint -q "$root/here"
+}
+
+# is_ready HOST COUNT: it has the volume, and channels to the other hosts.
+is_ready() {
+    on "$1" volume ls --json | jq -e 'length == 1' &&
+        on "$1" status --json |
+        jq -e --argjson n "$2" '[.hosts[] | select(.self or .channel == "up")] | length == $n'
+}
+
+# make_hosts NAME COUNT
+make_hosts() {
+    local n
+    begin "$1"
+    chmod 755 "$dir" # QEMU is not root
+    truncate -s 2G "$dir/lun"
+    "${build_of[h1]:-$builddir}/mkfs.botella" -q -L here --zone here "$dir/lun"
+    on h1 init bottle --name h1 --address "$(address h1)" --listen "$(address h1)" \
+        --zone here >/dev/null
+    start_daemon h1
+    for ((n = 2; n <= $2; n++)); do
+        on "h$n" join "$(on h1 join --token --zone here 2>/dev/null)" --name "h$n" \
+            --address "$(address "h$n")" --listen "$(address "h$n")" >/dev/null
+        mkdir -p "$dir/h$n/run/botella" # the same machine: it need not try KVM again
+        cp "$dir/h1/run/botella/accel" "$dir/h$n/run/botella" 2>/dev/null || :
+        start_daemon "h$n"
+    done
+    for ((n = 1; n <= $2; n++)); do mount_volume "h$n"; done
+    for ((n = 1; n <= $2; n++)); do wait_until is_ready "h$n" "$2"; done
+}
+
+# make_guest HOST NAME [KEY=VALUE...]: a running guest without an operating system.
+make_guest() {
+    expect 0 "" on "$1" create "$2" memory=32M display=none "${@:3}" --disk 4M
+    expect 0 "" on "$1" start "$2"
+}
+
+# runs_on HOST GUEST: by that host's own record of its QEMU.
+runs_on() { jq -e '.state == "running"' "$dir/$1/run/botella/guests/$2/state.json" &>/dev/null; }
+must_run_on() { runs_on "$@" || fail "guest $2 does not run on $1"; }
+
+# result FILTER: holds for the JSON that the last `expect` has printed.
+result() { jq -e "$1" "$dir/last.out" >/dev/null || fail "not true of the result: $1"; }
