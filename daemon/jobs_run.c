@@ -218,7 +218,7 @@ void
 jobs_mark_interrupted(struct jobs *jobs)
 {
     json_t *names = ledger_names(&jobs->ledger), *name, *run;
-    uint64_t before = jobs->ledger.changes;
+    uint64_t before = jobs->ledger.map.changes;
     size_t i, k;
     json_array_foreach(names, i, name) {
         json_t *runs = ledger_runs(&jobs->ledger, json_string_value(name));
@@ -227,7 +227,7 @@ jobs_mark_interrupted(struct jobs *jobs)
             for (const struct job_run *own = jobs->runs; own; own = own->next)
                 live |= json_number(own->record, "started_ms") == json_number(run, "started_ms");
             if (live || !run_is(run, "running") ||
-                strcmp(json_text(run, "host"), jobs->ledger.self) != 0)
+                strcmp(json_text(run, "host"), jobs->ledger.map.self) != 0)
                 continue;
             json_t *ended = json_copy(run);
             json_object_set_new(ended, "state", json_string("interrupted"));
@@ -239,7 +239,7 @@ jobs_mark_interrupted(struct jobs *jobs)
         json_decref(runs);
     }
     json_decref(names);
-    if (jobs->ledger.changes != before)
+    if (jobs->ledger.map.changes != before)
         jobs_changed(jobs);
 }
 

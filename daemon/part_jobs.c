@@ -30,11 +30,8 @@ jobs_now_ms(void)
 int
 jobs_changed(struct jobs *jobs)
 {
-    json_t *entries = json_array(), *entry;
-    const char *key;
-    json_object_foreach(jobs->ledger.entries, key, entry)
-        json_array_append(entries, entry);
-    json_t *file = json_pack("{s:i, s:o}", "version", FILE_VERSION, "entries", entries);
+    json_t *file = json_pack("{s:i, s:o}", "version", FILE_VERSION, "entries",
+                             replica_entries(&jobs->ledger.map));
     CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
     json_decref(file);
     jobs->store_error = text ? file_replace(jobs->path, text, strlen(text), 0600) : -ENOMEM;
@@ -64,7 +61,7 @@ load(struct jobs *jobs)
 static uint64_t
 source_changes(void *self)
 {
-    return ((const struct jobs *)self)->ledger.changes;
+    return ((const struct jobs *)self)->ledger.map.changes;
 }
 
 static json_t *
@@ -150,12 +147,12 @@ update_alarms(struct jobs *jobs, const json_t *names, bool speaks)
 {
     const json_t *name;
     size_t i;
-    if (speaks && jobs->checked_changes == jobs->ledger.changes &&
+    if (speaks && jobs->checked_changes == jobs->ledger.map.changes &&
         clock_now_ms() < jobs->checked_ms + ALARM_PERIOD_MS)
         return;
     json_array_clear(jobs->alarms);
     jobs->checked_ms = clock_now_ms();
-    jobs->checked_changes = jobs->ledger.changes;
+    jobs->checked_changes = jobs->ledger.map.changes;
     json_array_foreach(speaks ? names : NULL, i, name)
         jobs_add_alarms(jobs, json_string_value(name), jobs->alarms);
 }
@@ -188,7 +185,7 @@ add_status(void *self, json_t *status)
     if (jobs->store_error)
         agent_alarm(status, "cannot store the backup jobs in %.200s: %s", jobs->path,
                     bot_strerror(jobs->store_error));
-    if (jobs->set_aside && !json_object_size(jobs->ledger.entries))
+    if (jobs->set_aside && !json_object_size(jobs->ledger.map.entries))
         agent_alarm(status,
                     "the backup jobs could not be read and do not run: see %.200s.unreadable",
                     jobs->path);

@@ -9,21 +9,17 @@
 #include <string.h>
 
 #define KEY_SIZE 130
-#define BATCH_BYTES ((size_t)128 << 10)
-#define TIME_MAX (1LL << 53)
 
 void
 ledger_init(struct ledger *ledger, const char *self)
 {
-    *ledger = (struct ledger){ .entries = json_object() };
-    text_copy(ledger->self, self);
+    replica_init(&ledger->map, self);
 }
 
 void
 ledger_clear(struct ledger *ledger)
 {
-    json_decref(ledger->entries);
-    ledger->entries = NULL;
+    replica_clear(&ledger->map);
 }
 
 bool
@@ -35,48 +31,14 @@ run_is(const json_t *run, const char *state)
 static json_t *
 value_of(const struct ledger *ledger, const char *key)
 {
-    json_t *value = json_object_get(json_object_get(ledger->entries, key), "value");
+    json_t *value = replica_get(&ledger->map, key);
     return json_is_object(value) ? value : NULL;
-}
-
-/* The entry moves to the end, which keeps the object in the order of its changes. */
-static void
-store(struct ledger *ledger, const char *key, json_int_t version, const char *origin, json_t *value)
-{
-    json_t *entry = json_pack("{s:s, s:I, s:s, s:o?, s:I}", "key", key, "version", version,
-                              "origin", origin, "value", value, "change",
-                              (json_int_t)++ledger->changes);
-    json_object_del(ledger->entries, json_text(entry, "key"));
-    json_object_set_new(ledger->entries, json_text(entry, "key"), entry);
-}
-
-static void
-write_value(struct ledger *ledger, const char *key, json_t *value, int64_t now_ms)
-{
-    json_int_t version = json_number(json_object_get(ledger->entries, key), "version");
-    store(ledger, key, MAX_OF(version + 1, now_ms), ledger->self, value);
 }
 
 json_t *
 ledger_collect(const struct ledger *ledger, uint64_t after, uint64_t *ret_until)
 {
-    json_t *batch = NULL, *entry;
-    const char *key;
-    size_t bytes = 0;
-    *ret_until = ledger->changes;
-    json_object_foreach(ledger->entries, key, entry) {
-        uint64_t change = (uint64_t)json_number(entry, "change");
-        if (change <= after)
-            continue;
-        bytes += json_dumpb(entry, NULL, 0, JSON_COMPACT);
-        if (batch && bytes > BATCH_BYTES) {
-            *ret_until = change - 1;
-            break;
-        }
-        batch = batch ? batch : json_array();
-        json_array_append(batch, entry);
-    }
-    return batch;
+    return replica_collect(&ledger->map, after, NULL, NULL, ret_until);
 }
 
 static bool
@@ -91,19 +53,13 @@ is_key(const char *key)
 bool
 ledger_merge(struct ledger *ledger, const json_t *entries)
 {
-    uint64_t before = ledger->changes;
+    uint64_t before = ledger->map.changes;
     const json_t *entry;
     size_t i;
-    json_array_foreach(entries, i, entry) {
-        const char *key = json_text(entry, "key"), *origin = json_text(entry, "origin");
-        const json_t *ours = json_object_get(ledger->entries, key);
-        json_int_t version = json_number(entry, "version"), known = json_number(ours, "version");
-        if (!is_key(key) || text_check_name(origin) || version <= 0 || version > TIME_MAX)
-            continue;
-        if (version > known || (version == known && strcmp(origin, json_text(ours, "origin")) > 0))
-            store(ledger, key, version, origin, json_incref(json_object_get(entry, "value")));
-    }
-    return ledger->changes != before;
+    json_array_foreach(entries, i, entry)
+        if (is_key(json_text(entry, "key")))
+            replica_merge(&ledger->map, entry);
+    return ledger->map.changes != before;
 }
 
 json_t *
@@ -133,7 +89,7 @@ ledger_names(const struct ledger *ledger)
 {
     json_t *names = json_array(), *entry;
     const char *key;
-    json_object_foreach(ledger->entries, key, entry)
+    json_object_foreach(ledger->map.entries, key, entry)
         if (ledger_job(ledger, key))
             insert_sorted(names, json_object_get(entry, "key"), name_less);
     return names;
@@ -152,10 +108,10 @@ ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_t now
     const char *key;
     json_t *entry;
     void *next;
-    json_object_foreach_safe(ledger->entries, next, key, entry)
+    json_object_foreach_safe(ledger->map.entries, next, key, entry)
         if (!job && is_history_of(key, name) && value_of(ledger, key))
-            write_value(ledger, key, NULL, now_ms);
-    write_value(ledger, name, job, now_ms);
+            replica_write(&ledger->map, key, NULL, now_ms);
+    replica_write(&ledger->map, name, job, now_ms);
 }
 
 /* Returns the value of 'key' if it is a host's history of the present job 'name'. */
@@ -182,7 +138,7 @@ ledger_runs(const struct ledger *ledger, const char *name)
     json_t *runs = json_array(), *entry, *run;
     const char *key;
     size_t i;
-    json_object_foreach(ledger->entries, key, entry) {
+    json_object_foreach(ledger->map.entries, key, entry) {
         const json_t *own = json_object_get(history_at(ledger, key, name), "runs");
         json_array_foreach(own, i, run)
             if (json_is_object(run))
@@ -196,7 +152,7 @@ ledger_good(const struct ledger *ledger, const char *name)
 {
     json_t *good = json_object(), *entry, *time;
     const char *key, *uuid;
-    json_object_foreach(ledger->entries, key, entry) {
+    json_object_foreach(ledger->map.entries, key, entry) {
         json_t *own = json_object_get(history_at(ledger, key, name), "good");
         json_object_foreach(own, uuid, time)
             if (json_integer_value(time) > json_number(good, uuid))
@@ -240,7 +196,7 @@ ledger_record(struct ledger *ledger, const char *name, const json_t *run, const 
     size_t i;
     if (!job)
         return;
-    snprintf(key, sizeof key, "%s/%s", name, ledger->self);
+    snprintf(key, sizeof key, "%s/%s", name, ledger->map.self);
     const json_t *history = history_at(ledger, key, name);
     json_t *runs = json_array();
     json_array_foreach(json_object_get(history, "runs"), i, other)
@@ -248,9 +204,9 @@ ledger_record(struct ledger *ledger, const char *name, const json_t *run, const 
             json_array_append(runs, other);
     json_array_append_new(runs, json_deep_copy(run));
     trim_runs(runs);
-    write_value(ledger, key,
-                json_pack("{s:I, s:o, s:o}", "created_ms", json_number(job, "created_ms"), "runs",
-                          runs, "good",
-                          updated_good(json_object_get(history, "good"), run, guests)),
-                now_ms);
+    replica_write(&ledger->map, key,
+                  json_pack("{s:I, s:o, s:o}", "created_ms", json_number(job, "created_ms"), "runs",
+                            runs, "good",
+                            updated_good(json_object_get(history, "good"), run, guests)),
+                  now_ms);
 }

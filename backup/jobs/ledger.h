@@ -7,7 +7,7 @@
  *      RUN         { host, session, slot_ms, attempt, state, started_ms, ended_ms, ok, failed,
  *                    written_bytes, message, failures: [TEXT], warnings: [TEXT] }
  *
- * Of two values of a key the higher (version, origin) wins, so copies converge in any order.
+ * base/replica.h has the rule by which copies converge.
  * 'created_ms' tells a job from an earlier one of that name.  The schedule counts from 'since_ms'.
  * 'slot_ms' is the scheduled time, or 0 for a run started by hand.  'state' is running, ok, failed,
  * cancelled, interrupted (botellad has ended) or skipped (another host has claimed the slot).
@@ -15,17 +15,13 @@
 #ifndef BOTELLA_BACKUP_JOBS_LEDGER_H
 #define BOTELLA_BACKUP_JOBS_LEDGER_H
 
-#include <jansson.h>
-#include <stdbool.h>
-#include <stdint.h>
+#include "base/replica.h"
 
 #define LEDGER_JOBS_MAX 100
 #define LEDGER_RUNS_KEPT 50 /* per job and host */
 
 struct ledger {
-    json_t *entries; /* KEY: { key, version, origin, value, change } */
-    uint64_t changes;
-    char self[64];
+    struct replica map;
 };
 
 void ledger_init(struct ledger *ledger, const char *self);

@@ -156,21 +156,26 @@ find_key(const char *name)
 }
 
 int
+job_setting_check(const char *name, const char *text, struct target_error *why)
+{
+    const struct key *key = find_key(name);
+    if (!key)
+        return target_fail(why, BOT_ECONFIG,
+                           "%.64s is not a setting of a job; see botella job create --help", name);
+    if (!text || (key->is_good && !key->is_good(text)))
+        return target_fail(why, BOT_ECONFIG, "%s must be %s", name,
+                           key->expected ? key->expected : "a text");
+    return 0;
+}
+
+int
 job_settings_check(const json_t *settings, struct target_error *why)
 {
     const char *name;
     json_t *value;
-    json_object_foreach((json_t *)settings, name, value) {
-        const struct key *key = find_key(name);
-        const char *text = json_string_value(value);
-        if (!key)
-            return target_fail(why, BOT_ECONFIG,
-                               "%.64s is not a setting of a job; see botella job create --help",
-                               name);
-        if (!text || (key->is_good && !key->is_good(text)))
-            return target_fail(why, BOT_ECONFIG, "%s must be %s", name,
-                               key->expected ? key->expected : "a text");
-    }
+    json_object_foreach((json_t *)settings, name, value)
+        if (job_setting_check(name, json_string_value(value), why))
+            return BOT_ECONFIG;
     int selectors = !!job_text(settings, "guests") + !!job_text(settings, "tag") +
                     !!job_text(settings, "zone") + job_flag(settings, "all");
     if (selectors != 1)

@@ -10,6 +10,9 @@
 
 /* Returns 0, or BOT_ECONFIG with '*why'. */
 int job_settings_check(const json_t *settings, struct target_error *why) BOT_CHECK_RESULT;
+/* The same for the value of one key. */
+int job_setting_check(const char *name, const char *text,
+                      struct target_error *why) BOT_CHECK_RESULT;
 
 /* These return the default if the key is not set; NULL, false or 0 if it has none. */
 const char *job_text(const json_t *settings, const char *key);

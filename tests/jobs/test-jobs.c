@@ -151,7 +151,7 @@ new_job(int64_t created_ms)
 static void
 record(struct ledger *ledger, struct job_plan plan, const char *state, int64_t now_ms)
 {
-    json_t *run = json_pack("{s:s, s:s, s:I, s:i, s:I}", "host", ledger->self, "state", state,
+    json_t *run = json_pack("{s:s, s:s, s:I, s:i, s:I}", "host", ledger->map.self, "state", state,
                             "slot_ms", (json_int_t)plan.slot_ms, "attempt", plan.attempt,
                             "started_ms", (json_int_t)now_ms);
     ledger_record(ledger, "job", run, NULL, now_ms);
