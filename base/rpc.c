@@ -63,6 +63,7 @@ struct rpc_conn {
     bool eof;                   /* the peer sends nothing any more, but may still read */
     bool closing;               /* end when 'out' is empty */
     bool wants_events;
+    json_t *event_context;
 };
 
 static void conn_kick(struct rpc_conn *conn);
@@ -103,6 +104,7 @@ conn_unref(struct rpc_conn *conn)
     assert(conn->ended && !conn->pending && !conn->requests);
     rpc_buffer_free(&conn->in);
     rpc_buffer_free(&conn->out);
+    json_decref(conn->event_context);
     conn->magic = 0;
     free(conn);
 }
@@ -297,7 +299,8 @@ void
 rpc_request_result(struct rpc_request *request, json_t *result)
 {
     if (request->conn)
-        conn_send_answer(request->conn, RPC_RESULT, request->message.id, json_incref(result));
+        conn_send_answer(request->conn, RPC_RESULT, request->message.id,
+                         request->filter ? request->filter(request, result, request->filter_data) : json_incref(result));
     else if (request->local.done)
         request->local.done(request->local.data, &(struct rpc_answer){ 0, "", result ? result : json_null() });
     json_decref(result);
@@ -388,10 +391,10 @@ conn_serve(struct rpc_conn *conn, struct rpc_message *message)
     conn->requests = request;
     conn->references++;
     conn->inflight++;
-    if (rpc_verbs_find(conn->config.verbs, message->name, &handler, &data))
-        handler(request, args, data);
-    else
+    if (!rpc_verbs_find(conn->config.verbs, message->name, &handler, &data))
         rpc_request_error(request, -ENOSYS, "there is no verb %.100s here", message->name);
+    else if (rpc_verbs_admit(conn->config.verbs, request))
+        handler(request, args, data);
 }
 
 /* Ends or continues the call of ours that 'message' answers.  An answer nobody waits for (any more) is dropped. */
@@ -665,7 +668,33 @@ rpc_conn_wants_events(const struct rpc_conn *conn)
 }
 
 void
-rpc_conn_set_events(struct rpc_conn *conn, bool on)
+rpc_conn_subscribe(struct rpc_conn *conn, bool on, json_t *context)
 {
+    json_decref(conn->event_context);
+    conn->event_context = context;
     conn->wants_events = on;
+}
+
+const json_t *
+rpc_conn_event_context(const struct rpc_conn *conn)
+{
+    return conn->event_context;
+}
+
+int
+rpc_conn_groups(const struct rpc_conn *conn, gid_t **ret_groups)
+{
+    socklen_t size = 0;
+    if (getsockopt(conn->fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &size) && errno != ERANGE)
+        return -errno;
+    gid_t *groups = malloc(size + sizeof *groups);
+    if (!groups)
+        return -ENOMEM;
+    if (getsockopt(conn->fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size)) {
+        int error = -errno;
+        free(groups);
+        return error;
+    }
+    *ret_groups = groups;
+    return (int)(size / sizeof *groups);
 }

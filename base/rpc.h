@@ -45,6 +45,8 @@
 #define RPC_OUT_PAUSE    (256u << 10)
 #define RPC_OUT_MAX      (4u << 20)
 #define RPC_CONNS_MAX    64u
+#define RPC_PUBLIC_CONNS_MAX 256u
+#define RPC_PUBLIC_CONNS_PER_UID 192u
 
 struct rpc_conn;
 struct rpc_request;
@@ -67,7 +69,8 @@ struct rpc_peer {
     gid_t gid;
     char host[64];              /* HOST: name and UUID in its certificate */
     char host_uuid[37];
-    char user[33];              /* rpc_verbs_call() only: on whose behalf; 'host' and 'uid' are then those of that user */
+    char user[128];             /* rpc_verbs_call() only: on whose behalf; 'host' and 'uid' are then those of that user */
+    uint64_t call_id;           /* the same: the dispatcher's call, which has that user's rights */
 };
 
 /* ---- verbs: what can be called ---- */
@@ -77,9 +80,14 @@ struct rpc_peer {
 typedef void rpc_handler(struct rpc_request *request, json_t *args, void *data);
 
 /* Returns an empty table of verbs (it has "rpc.verbs", "rpc.ping" and "rpc.events" {"on":true|false}), or NULL. */
+/* Has 'gate' asked before each call that arrives over a connection.  If it returns false, it has answered the request. */
+typedef bool rpc_gate(struct rpc_request *request, json_t *args, void *data);
+void rpc_verbs_set_gate(struct rpc_verbs *verbs, rpc_gate *gate, void *data);
 struct rpc_verbs *rpc_verbs_new(void);
 /* Adds verb 'name' (a literal: not copied).  Returns 0, -EEXIST or -ENOMEM. */
 int rpc_verbs_add(struct rpc_verbs *verbs, const char *name, rpc_handler *handler, void *data);
+/* Gives the existing verb 'name' another handler.  Returns 0 or -ENOENT. */
+int rpc_verbs_replace(struct rpc_verbs *verbs, const char *name, rpc_handler *handler, void *data);
 /* Frees the table; its connections must be closed before.  Accepts NULL. */
 void rpc_verbs_free(struct rpc_verbs *verbs);
 
@@ -101,6 +109,9 @@ struct rpc_conn *rpc_request_conn(struct rpc_request *request);
 /* Has 'gone'(data) called when the peer goes before the answer (so that long work can be given up).  The request must
  * be answered all the same; the answer is then dropped. */
 void rpc_request_on_gone(struct rpc_request *request, void (*gone)(void *data), void *data);
+/* Has the result go through 'filter', which returns a new reference to what is sent instead. */
+typedef json_t *rpc_filter(const struct rpc_request *request, json_t *result, void *data);
+void rpc_request_set_filter(struct rpc_request *request, rpc_filter *filter, void *data);
 
 /* ---- connections ---- */
 
@@ -139,6 +150,10 @@ void rpc_conn_close(struct rpc_conn *conn);
 
 const struct rpc_peer *rpc_conn_peer(const struct rpc_conn *conn);
 void *rpc_conn_data(const struct rpc_conn *conn);
+/* Returns the number of supplementary groups of a local peer, or a negative error.  The caller frees '*ret_groups'. */
+int rpc_conn_groups(const struct rpc_conn *conn, gid_t **ret_groups) BOT_CHECK_RESULT;
+/* Starts or ends the peer's subscription to events.  'context' (taken over, may be NULL) is for the server's filter. */
+void rpc_conn_subscribe(struct rpc_conn *conn, bool on, json_t *context);
 
 /* How a call made by us ends.  Exactly once, always.  'error' 0: 'result' is the answer (borrowed; json_incref to
  * keep); else negative, 'message' says why: the peer's error; after a time-out or a lost connection it is
@@ -180,9 +195,17 @@ void rpc_conn_event(struct rpc_conn *conn, const char *name, json_t *body);
  * -ENAMETOOLONG or another error. */
 int rpc_server_open(qb_loop_t *loop, const char *path, struct rpc_verbs *verbs, struct rpc_server **ret_server)
     BOT_CHECK_RESULT;
+/* Also listens on 'path' with mode 0666, so the handlers must check who calls.  These connections have limits of their own.
+ * Returns 0 or a negative error. */
+int rpc_server_open_public(struct rpc_server *server, const char *path) BOT_CHECK_RESULT;
+/* Decides whether a subscriber that has a context (rpc_conn_subscribe()) gets an event.  'body' is NULL for a hint. */
+typedef bool rpc_event_filter(void *data, struct rpc_conn *conn, const json_t *context, const char *name, const json_t *body);
+void rpc_server_set_filter(struct rpc_server *server, rpc_event_filter *filter, void *data);
 /* Sends an event to all who asked with "rpc.events"; 'body' is taken over. */
 void rpc_server_event(struct rpc_server *server, const char *name, json_t *body);
-/* Returns the number of connections. */
+/* Sends an event without data to the subscribers that have a context.  Returns how many the filter has let through. */
+unsigned rpc_server_hint(struct rpc_server *server, const char *name);
+/* Returns the number of connections, without the public ones. */
 unsigned rpc_server_conns(const struct rpc_server *server);
 /* Closes all connections and removes the socket.  Accepts NULL. */
 void rpc_server_close(struct rpc_server *server);
@@ -209,6 +232,8 @@ int rpc_client_call(struct rpc_client *client, const char *verb, json_t *args, u
  * BOT_EUNKNOWN when the connection is gone. */
 int rpc_client_wait(struct rpc_client *client, uint64_t timeout_ms, const struct rpc_client_hooks *hooks)
     BOT_CHECK_RESULT;
+/* Adds "auth": 'token' (copied) to the arguments of all further calls.  Returns 0 or -ENOMEM. */
+int rpc_client_set_auth(struct rpc_client *client, const char *token) BOT_CHECK_RESULT;
 /* From a hook: makes the call in progress fail, as if the connection were lost. */
 void rpc_client_abort(struct rpc_client *client);
 /* Returns the text of the last error, never NULL, valid until the next call. */

@@ -21,6 +21,7 @@ struct rpc_client {
     size_t scanned;             /* bytes of 'in' known to hold no newline */
     json_int_t next_id;
     bool lost;                  /* the connection is of no use any more */
+    json_t *auth;               /* NULL: none is sent */
     char message[1024];
 };
 
@@ -73,6 +74,14 @@ rpc_client_open(const char *path, struct rpc_client **ret_client)
     client->next_id = 1;
     *ret_client = client;
     return 0;
+}
+
+int
+rpc_client_set_auth(struct rpc_client *client, const char *token)
+{
+    json_decref(client->auth);
+    client->auth = rpc_json_text(token);
+    return client->auth ? 0 : -ENOMEM;
 }
 
 /* Notes 'text' as the last message and returns 'error'. */
@@ -210,6 +219,15 @@ rpc_client_call(struct rpc_client *client, const char *verb, json_t *args, uint6
         json_decref(args);
         return say(client, -ENOTCONN, "the connection was lost before");
     }
+    if (client->auth) {
+        json_t *given = args;
+        args = given ? json_copy(given) : json_object();
+        json_decref(given);
+        if (json_object_set(args, "auth", client->auth)) {
+            json_decref(args);
+            return say(client, -ENOMEM, "out of memory");
+        }
+    }
     json_int_t id = client->next_id++;
     int error = rpc_message_line(RPC_CALL, id, verb, args, &line, &size);
     if (error)
@@ -270,5 +288,6 @@ rpc_client_close(struct rpc_client *client)
         return;
     close(client->fd);
     rpc_buffer_free(&client->in);
+    json_decref(client->auth);
     free(client);
 }

@@ -14,6 +14,8 @@ struct rpc_request {
     json_t *args;               /* own reference */
     void (*gone)(void *data);
     void *gone_data;
+    rpc_filter *filter;
+    void *filter_data;
     struct rpc_callback local;  /* of rpc_verbs_call(): gets the answer in place of a connection */
     struct rpc_peer peer;       /* the same: its caller */
 };
@@ -22,12 +24,15 @@ struct sockaddr_un;
 
 /* Finds verb 'name'.  Returns false if there is none. */
 bool rpc_verbs_find(const struct rpc_verbs *verbs, const char *name, rpc_handler **ret_handler, void **ret_data);
+/* Asks the gate, if there is one. */
+bool rpc_verbs_admit(const struct rpc_verbs *verbs, struct rpc_request *request);
 /* Returns an array of all names, or NULL. */
 json_t *rpc_verbs_names(const struct rpc_verbs *verbs);
 
 /* Did this peer ask for events? */
 bool rpc_conn_wants_events(const struct rpc_conn *conn);
-void rpc_conn_set_events(struct rpc_conn *conn, bool on);
+/* Returns the context of its subscription, or NULL. */
+const json_t *rpc_conn_event_context(const struct rpc_conn *conn);
 
 /* Fills 'address' with 'path'.  Returns 0 or -ENAMETOOLONG. */
 int rpc_unix_address(const char *path, struct sockaddr_un *ret_address);

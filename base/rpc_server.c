@@ -26,6 +26,7 @@ struct client {
     struct client *next;
     struct rpc_server *server;
     struct rpc_conn *conn;
+    bool is_public;
 };
 
 struct rpc_server {
@@ -35,7 +36,11 @@ struct rpc_server {
     int fd;
     int lock_fd;
     struct client *clients;
-    unsigned count;
+    unsigned count;             /* of the clients that are not public */
+    char *public_path;          /* NULL: there is no public socket */
+    int public_fd;
+    rpc_event_filter *filter;
+    void *filter_data;
 };
 
 int
@@ -56,7 +61,7 @@ client_free(struct client *client)
     while (*at != client)
         at = &(*at)->next;
     *at = client->next;
-    client->server->count--;
+    client->server->count -= !client->is_public;
     free(client);
 }
 
@@ -68,13 +73,32 @@ client_closed(void *data, int error)
     client_free(data);
 }
 
+static bool
+has_public_room(const struct rpc_server *server, uid_t uid)
+{
+    unsigned all = 0, same = 0;
+    for (const struct client *client = server->clients; client; client = client->next) {
+        all += client->is_public;
+        same += client->is_public && rpc_conn_peer(client->conn)->uid == uid;
+    }
+    return all < RPC_PUBLIC_CONNS_MAX && same < RPC_PUBLIC_CONNS_PER_UID;
+}
+
 /* Serves the connected socket 'fd', which it takes over. */
 static int
-client_open(struct rpc_server *server, int fd)
+client_open(struct rpc_server *server, int fd, bool is_public)
 {
     struct ucred cred;
     socklen_t size = sizeof cred;
     int error = getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &size) ? -errno : 0;
+    if (!error && is_public && !has_public_room(server, cred.uid)) {
+        _Static_assert(RPC_PUBLIC_CONNS_MAX == 256 && RPC_PUBLIC_CONNS_PER_UID == 192, "the message names the limits");
+        static const char full[] = "{\"id\":null,\"error\":{\"code\":\"EAGAIN\",\"number\":-11,"
+                                   "\"message\":\"too many clients: the limit is 256 connections, 192 per user\"}}\n";
+        (void)!send(fd, full, sizeof full - 1, MSG_NOSIGNAL | MSG_DONTWAIT);
+        close(fd);
+        return 0;
+    }
     struct client *client = error ? NULL : calloc(1, sizeof *client);
     if (!client) {
         close(fd);
@@ -93,7 +117,8 @@ client_open(struct rpc_server *server, int fd)
     client->server = server;
     client->next = server->clients;
     server->clients = client;
-    server->count++;
+    client->is_public = is_public;
+    server->count += !is_public;
     return 0;
 }
 
@@ -108,7 +133,8 @@ on_connect(int32_t listen_fd, int32_t events, void *data)
             log_warn("cannot accept a client on %s: %m", server->path);
         return 0;
     }
-    if (server->count >= RPC_CONNS_MAX) {
+    bool is_public = listen_fd != server->fd;
+    if (!is_public && server->count >= RPC_CONNS_MAX) {
         _Static_assert(RPC_CONNS_MAX == 64, "the message names the limit");
         static const char full[] = "{\"id\":null,\"error\":{\"code\":\"EAGAIN\",\"number\":-11,"
                                    "\"message\":\"too many clients: the limit is 64 connections\"}}\n";
@@ -116,7 +142,7 @@ on_connect(int32_t listen_fd, int32_t events, void *data)
         close(fd);
         return 0;
     }
-    int error = client_open(server, fd);
+    int error = client_open(server, fd, is_public);
     if (error)
         log_warn("cannot serve a client on %s: %s", server->path, bot_strerror(error));
     return 0;
@@ -139,9 +165,9 @@ lock_path(const char *path)
     return fd;
 }
 
-/* Makes the listening socket, mode 0600.  It gets its name once it listens: who watches the folder may connect when it sees it. */
+/* Makes the listening socket.  It gets its name once it listens: who watches the folder may connect when it sees it. */
 static int
-listen_on(const char *path)
+listen_on(const char *path, mode_t mode)
 {
     char name[sizeof((struct sockaddr_un *)0)->sun_path + 2];
     struct sockaddr_un address;
@@ -157,7 +183,8 @@ listen_on(const char *path)
         return -errno;
     (void)unlink(name);         /* of one that died here; we hold the lock file */
     /* On Linux the mode of an unbound socket becomes the mode of its file. */
-    if (fchmod(fd, 0600) || bind(fd, (struct sockaddr *)&address, sizeof address) || listen(fd, 64) || rename(name, path)) {
+    if (fchmod(fd, 0600) || bind(fd, (struct sockaddr *)&address, sizeof address) || listen(fd, 64) ||
+        (mode != 0600 && chmod(name, mode)) || rename(name, path)) {
         error = -errno;
         (void)unlink(name);
         close(fd);
@@ -183,7 +210,7 @@ rpc_server_open(qb_loop_t *loop, const char *path, struct rpc_verbs *verbs, stru
     error = server->lock_fd = lock_path(path);
     if (error < 0)
         goto free_server;
-    error = server->fd = listen_on(path);
+    error = server->fd = listen_on(path, 0600);
     if (error < 0)
         goto unlock;
     error = qb_loop_poll_add(loop, QB_LOOP_MED, server->fd, POLLIN, server, on_connect);
@@ -203,13 +230,61 @@ free_server:
     return error;
 }
 
+int
+rpc_server_open_public(struct rpc_server *server, const char *path)
+{
+    int fd = listen_on(path, 0666);
+    if (fd < 0)
+        return fd;
+    char *copy = strdup(path);
+    int error = copy ? qb_loop_poll_add(server->loop, QB_LOOP_MED, fd, POLLIN, server, on_connect) : -ENOMEM;
+    if (error) {
+        unlink(path);
+        close(fd);
+        free(copy);
+        return error;
+    }
+    server->public_path = copy;
+    server->public_fd = fd;
+    return 0;
+}
+
+void
+rpc_server_set_filter(struct rpc_server *server, rpc_event_filter *filter, void *data)
+{
+    server->filter = filter;
+    server->filter_data = data;
+}
+
+static bool
+gets_event(const struct client *client, const char *name, const json_t *body)
+{
+    const struct rpc_server *server = client->server;
+    const json_t *context = rpc_conn_event_context(client->conn);
+    if (!rpc_conn_wants_events(client->conn))
+        return false;
+    return !context || (server->filter && server->filter(server->filter_data, client->conn, context, name, body));
+}
+
 void
 rpc_server_event(struct rpc_server *server, const char *name, json_t *body)
 {
     for (struct client *client = server->clients; client; client = client->next)
-        if (rpc_conn_wants_events(client->conn))
+        if (gets_event(client, name, body))
             rpc_conn_event(client->conn, name, json_incref(body));
     json_decref(body);
+}
+
+unsigned
+rpc_server_hint(struct rpc_server *server, const char *name)
+{
+    unsigned count = 0;
+    for (struct client *client = server->clients; client; client = client->next)
+        if (rpc_conn_event_context(client->conn) && gets_event(client, name, NULL)) {
+            rpc_conn_event(client->conn, name, json_object());
+            count++;
+        }
+    return count;
 }
 
 unsigned
@@ -228,6 +303,12 @@ rpc_server_close(struct rpc_server *server)
         struct client *client = server->clients;
         rpc_conn_close(client->conn);
         client_free(client);
+    }
+    if (server->public_path) {
+        (void)qb_loop_poll_del(server->loop, server->public_fd);
+        unlink(server->public_path);
+        close(server->public_fd);
+        free(server->public_path);
     }
     unlink(server->path);
     close(server->fd);

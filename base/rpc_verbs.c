@@ -13,7 +13,29 @@ struct rpc_verbs {
         void *data;
     } *list;
     size_t count;
+    rpc_gate *gate;
+    void *gate_data;
 };
+
+void
+rpc_verbs_set_gate(struct rpc_verbs *verbs, rpc_gate *gate, void *data)
+{
+    verbs->gate = gate;
+    verbs->gate_data = data;
+}
+
+bool
+rpc_verbs_admit(const struct rpc_verbs *verbs, struct rpc_request *request)
+{
+    return !verbs->gate || verbs->gate(request, request->args, verbs->gate_data);
+}
+
+void
+rpc_request_set_filter(struct rpc_request *request, rpc_filter *filter, void *data)
+{
+    request->filter = filter;
+    request->filter_data = data;
+}
 
 bool
 rpc_verbs_find(const struct rpc_verbs *verbs, const char *name, rpc_handler **ret_handler, void **ret_data)
@@ -54,6 +76,17 @@ rpc_verbs_add(struct rpc_verbs *verbs, const char *name, rpc_handler *handler, v
     return 0;
 }
 
+int
+rpc_verbs_replace(struct rpc_verbs *verbs, const char *name, rpc_handler *handler, void *data)
+{
+    for (size_t i = 0; i < verbs->count; i++)
+        if (!strcmp(verbs->list[i].name, name)) {
+            verbs->list[i] = (struct verb){ name, handler, data };
+            return 0;
+        }
+    return -ENOENT;
+}
+
 static void
 handle_verbs(struct rpc_request *request, json_t *args, void *data)
 {
@@ -79,7 +112,7 @@ handle_events(struct rpc_request *request, json_t *args, void *data)
     }
     struct rpc_conn *conn = rpc_request_conn(request);
     if (conn)
-        rpc_conn_set_events(conn, json_is_true(on));
+        rpc_conn_subscribe(conn, json_is_true(on), NULL);
     rpc_request_result(request, NULL);
 }
 

@@ -24,7 +24,7 @@ say_peer(const struct rpc_peer *peer, char to[36])
     if (peer->user[0] && peer->kind == RPC_PEER_HOST)
         snprintf(to, 36, "%.17s@%.17s", peer->user, peer->host);
     else if (peer->user[0])
-        snprintf(to, 36, "%s", peer->user);
+        snprintf(to, 36, "%.35s", peer->user);
     else if (peer->kind == RPC_PEER_HOST)
         snprintf(to, 36, "host %.30s", peer->host);
     else if (user)

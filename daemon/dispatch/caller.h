@@ -6,7 +6,7 @@
 #include "api/verb.h"
 #include "base/rpc.h"
 
-#define CALLER_TEXT_SIZE 100
+#define CALLER_TEXT_SIZE 200
 
 /* The caller of a request that came from 'peer' to the host 'self'.  Only another host is believed
  * when "caller" in 'args' names somebody else. */

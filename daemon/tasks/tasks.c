@@ -157,7 +157,8 @@ tasks_resume(struct tasks *tasks,
         json_t *args = json_object_get(task->restart, "args");
         struct rpc_peer caller = caller_from_json(json_object_get(task->restart, "caller"),
                                                   tasks->agent->host.name);
-        bool resumes = verb && verb->flags & API_RESUMES && !tasks->rebooted &&
+        bool resumes = verb && verb->flags & API_RESUMES &&
+                       (!tasks->rebooted || verb->flags & API_OUTLIVES_BOOT) &&
                        json_is_object(args) && !api_validate(verb, args, why, sizeof why);
         if (resumes && resume(arg, task, verb, args, &caller)) {
             if (task->request && json_object_get(task->restart, "cancelled"))
