@@ -52,6 +52,7 @@ include migrate/local.mk
 include api/local.mk
 include storage/local.mk
 include daemon/local.mk
+include daemon/plan/local.mk
 include cli/local.mk
 include docs/local.mk
 # These also add to the lists of the programs above.

@@ -2,6 +2,31 @@
 /* The verbs for the failover plan. */
 #include "api/verbs.h"
 
+/* clang-format off */
 const struct api_verb api_plan_verbs[] = {
+    {
+        .noun = "failover",
+        .name = "plan",
+        .call = "failover.plan",
+        .summary = "show where each host's guests would be restarted if it failed",
+        .help = "Exits with 1 if a guest could not be restarted.",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_ALL,
+        .params = { OPTIONAL_ARG("host", "HOST", "only the failure of this host") },
+    },
+    {
+        .noun = "host",
+        .name = "capacity",
+        .call = "host.capacity",
+        .summary = "show or set how much memory a host has for guests",
+        .help = "By default that is its RAM less 512 MiB.  A larger size overcommits memory.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { HOST_ARG, OPTIONAL_ARG("size", "SIZE", "such as 256G, or auto") },
+    },
     { 0 },
 };
+/* clang-format on */

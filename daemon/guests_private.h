@@ -19,6 +19,8 @@ struct guests {
     struct failover *failover;
     struct rejoin *rejoin;
     struct net_lease *net_lease;
+    struct fit *fit;                    /* plan/fit.h */
+    struct plan *plan;                  /* plan/plan.h */
     struct guests_watch *watch;
     struct maintenance maintenance;
     struct run_record_rpc record;
@@ -28,6 +30,9 @@ struct guests {
 
 /* Starts the guests of 'volume', which is mounted, that start by themselves; later if the host is in maintenance. */
 void guests_autostart(struct guests *guests, struct volume *volume);
+
+/* guest_host_ops.may_start. */
+int guests_may_start(struct guests *guests, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
 
 /* guests_down.c, for guest_host_ops: a wish for a guest that does not run here. */
 void guests_not_running(void *guests, struct rpc_request *request, json_t *args);

@@ -5,6 +5,7 @@
 #include "daemon/guests_identity.h"
 #include "daemon/guests_watch.h"
 #include "daemon/net_lease.h"
+#include "daemon/plan/plan.h"
 #include "api/news.h"
 #include "base/table.h"
 
@@ -105,6 +106,7 @@ guests_add_status(void *self, json_t *status)
                                                       failover_status(guests->failover), "orphans", orphans, "unseen", unseen));
     alarm_orphans(status, orphans);
     alarm_unseen(status, unseen);
+    plan_add_alarms(guests->plan, status);
     net_lease_status(guests->net_lease, status);
     if (!failover_is_armed(guests->failover))
         agent_alarm(status, "failover is disarmed on this host");

@@ -15,6 +15,7 @@
 #include "daemon/guests_watch.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
+#include "daemon/plan/plan.h"
 #include "api/news.h"
 #include "daemon/rejoin.h"
 
@@ -95,6 +96,27 @@ zones_of(void *context, const char *name, const char *ret_zones[PLACE_ZONES_MAX 
     ret_zones[count] = NULL;
 }
 
+static json_t *
+residents(void *context)
+{
+    const struct guests *guests = context;
+    return plan_residents(guests->plan);
+}
+
+static json_t *
+planned(void *context, const char *host, const char *volume)
+{
+    const struct guests *guests = context;
+    return plan_of_host(guests->plan, host, volume);
+}
+
+static bool
+is_busy_elsewhere(void *context, const char *volume)
+{
+    const struct guests *guests = context;
+    return plan_is_busy_elsewhere(guests->plan, volume);
+}
+
 /* "host" of an event is who tells it; the host that it is about is "which". */
 static void
 tell(void *context, const char *event, const json_t *body)
@@ -157,6 +179,12 @@ may_start(void *context, const char *volume_path, const struct guest_conf *conf,
     if (!error)
         error = zone_allows_start(&host, &guest, ZONE_FOR_START, NULL, why, why_size);
     return error ? error : net_lease_allows(guests->net_lease, volume, conf, why, why_size);
+}
+
+int
+guests_may_start(struct guests *guests, const char *volume, const struct guest_conf *conf, char *why, size_t why_size)
+{
+    return may_start(guests, volume, conf, why, why_size);
 }
 
 static bool
@@ -240,7 +268,7 @@ volume_may_come(void *context)
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
-    .elsewhere = guests_not_running, .is_unique = guests_identity_check, .zone = guests_zone,
+    .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
 };
 
 static struct rpc_conn *
@@ -420,6 +448,7 @@ close_part(void *self)
 {
     struct guests *guests = self;
     /* First those who would act stop; then what they have asked for ends, which calls them back; then they go. */
+    fit_stop(guests->fit);
     migrations_stop(guests->migrations);
     failover_stop(guests->failover);
     if (guests->host)
@@ -432,6 +461,8 @@ close_part(void *self)
     guests_close_evacuation(guests);
     migrations_close(guests->migrations);
     failover_close(guests->failover);
+    plan_close(guests->plan);
+    fit_close(guests->fit);
     rejoin_close(guests->rejoin);
     net_lease_close(guests->net_lease);
     free(guests);
@@ -482,6 +513,7 @@ open_migrate(struct guests *guests)
         .standby = agent->host.self && agent->host.self->standby, .guests = guests->host, .volumes = agent->volumes,
         .net = &net, .net_context = guests, .is_standby = is_standby,
         .in_maintenance = in_maintenance, .is_quiet = is_quiet, .zones = zones_of, .tell = tell, .context = guests,
+        .residents = residents, .planned = planned, .is_busy_elsewhere = is_busy_elsewhere,
     };
     int error = migrations_open(&migrations, &guests->migrations);
     return error ? error : failover_open(&failover, &guests->failover);
@@ -520,6 +552,10 @@ open_part(struct agent *agent, void **ret_self)
     if (!error)
         error = open_migrate(guests);
     if (!error)
+        error = fit_open(guests, &guests->fit);
+    if (!error)
+        error = plan_open(guests, &guests->plan);
+    if (!error)
         error = guests_add_verbs(guests);
     if (error) {
         close_part(guests);
@@ -552,6 +588,7 @@ on_report(void *self, json_t *report)
 {
     guests_add_report(self, report);
     guests_identity_report(self, report);
+    plan_report(((struct guests *)self)->plan, report);
 }
 
 static void
@@ -559,6 +596,7 @@ on_inventory(void *self, const struct inventory_table *table)
 {
     struct guests *guests = self;
     guests_tidy(guests, table);
+    plan_tick(guests->plan, table);
     size_t running = 0;
     for (size_t i = 0; i < table->host_count; i++)
         running += json_object_size(json_object_get(table->hosts[i].report, "guests"));

@@ -51,6 +51,8 @@ struct guest_host_ops {
     bool (*closed)(void *context, char *why, size_t why_size);
     /* May the guest start (or come) here: zones, capacity.  Returns 0, or BOT_EZONE or BOT_EREFUSED with 'why'. */
     int (*may_start)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    /* Is there room for it now: memory, placement rules.  'placed': its host was chosen by them.  0, or BOT_EREFUSED with 'why'. */
+    int (*has_room)(void *context, const char *volume, const struct guest_conf *conf, bool placed, char *why, size_t why_size);
     /* At a cold start: what all hosts that may run the guest have.  Returns 0, or a negative error
      * with 'why' if its disks are on volumes that it cannot use. */
     int (*zone)(void *context, const char *volume, const struct guest_conf *conf,
@@ -214,6 +216,8 @@ int guest_free_record(struct guest *guest, char *why, size_t why_size) BOT_CHECK
 /* Would a guest with 'conf' be allowed to start here?  As guest_host_ops.may_start. */
 int guest_may_start(const struct guest *guest, const struct guest_conf *conf, char *why,
                     size_t why_size) BOT_CHECK_RESULT;
+/* As guest_host_ops.has_room. */
+int guest_has_room(const struct guest *guest, const struct guest_conf *conf, bool placed, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* As guest_host_ops.is_unique. */
 int guest_check_unique(const struct guest *guest, const struct guest_conf *conf, char *why,
                        size_t why_size) BOT_CHECK_RESULT;

@@ -14,7 +14,9 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_autostart.h"
 #include "hypervisor/guest_files.h"
+#include "hypervisor/start_pace.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -108,6 +110,7 @@ autostart_failed(struct guest *guest, int error, const char *why)
     } else if (error != BOT_ERUNNING) {
         log_err("guest %s cannot be started automatically: %s", guest->name, why);
     }
+    guest_autostart_due(guest->host);
 }
 
 static void
@@ -123,6 +126,10 @@ on_autostarted(void *arg, int error, const char *why)
 static int
 start_now(struct guest *guest, char *why, size_t why_size)
 {
+    const struct guest_look *look = guest_files_see(guest->host, guest->volume, guest->name);
+    bool fresh = !guest->autostart_again && look && !look->error && !look->conf_error;
+    if (guest_is_down(guest) && guest_has_room(guest, fresh ? &look->conf : &guest->conf, !fresh, why, why_size))
+        return BOT_EREFUSED;
     if (!guest->autostart_again)
         return guest_wish_by(guest, GUEST_EV_START, "start = auto", on_autostarted, guest, why, why_size);
     int error = guest_host_is_open(guest->host, why, why_size);
@@ -213,6 +220,48 @@ guest_autostart_at(struct guest *guest, uint64_t at_ms, bool again)
     guest->autostart_ms = at_ms;
     guest->autostart_tries = 0;
     guest->autostart_again = again;
+}
+
+/* --- pacing ---------------------------------------------------------------------------------------------------------- */
+
+/* Returns false if 'guest' has no part in it. */
+static bool
+describe(struct guest *guest, uint64_t now_ms, struct pace_item *ret_item)
+{
+    const struct guest_machine *machine = &guest->machine;
+    *ret_item = (struct pace_item){ .name = guest->name, .host = "", .order = (unsigned)guest->conf.start_order, .cold = true,
+                                    .priority = (unsigned)guest->conf.failover_priority, .since_ms = machine->entered_ms };
+    if (guest->autostart_ms)
+        return now_ms >= guest->autostart_ms && guest_host_has_volume(guest->host, guest->volume);
+    ret_item->state = guest->autostarting ? PACE_STARTING : PACE_STARTED;
+    if (guest->autostarting && guest_is_down(guest))
+        ret_item->since_ms = now_ms;
+    return guest->autostarting || (machine->state == GUEST_RUNNING && now_ms - machine->entered_ms < PACE_COLD_MS);
+}
+
+static struct guest *
+next_due(struct guest_host *host)
+{
+    uint64_t now_ms = clock_now_ms();
+    size_t count = 0;
+    struct pace_item item;
+    for (struct guest *guest = host->guests; guest; guest = guest->next)
+        count += describe(guest, now_ms, &item);
+    CLEANUP_FREE struct pace_item *items = count ? calloc(count + 1, sizeof *items) : NULL;
+    if (!items)
+        return NULL;
+    count = 0;
+    for (struct guest *guest = host->guests; guest; guest = guest->next)
+        count += describe(guest, now_ms, &items[count]);
+    int next = pace_next(items, count, now_ms);
+    return next < 0 ? NULL : guest_find(host, items[next].name);
+}
+
+void
+guest_autostart_due(struct guest_host *host)
+{
+    for (struct guest *guest; !host->closing && (guest = next_due(host));)
+        guest_autostart(guest);
 }
 
 /* --- all of a volume ------------------------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
  * The guests of a host: volumes, finding definitions, a tick a second, adoption after a restart of botellad.
  */
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/guest_autostart.h"
 #include "hypervisor/guest_outage.h"
 
 #include "base/clock.h"
@@ -139,8 +140,6 @@ tick_guest(struct guest *guest, bool trim)
         guest_free(guest);
         return;
     }
-    if (guest->autostart_ms && clock_now_ms() >= guest->autostart_ms && guest_host_has_volume(guest->host, guest->volume))
-        guest_autostart(guest);
     if (trim && guest->machine.qemu) {
         int error = console_log_trim(guest_console_log_path(guest, path, sizeof path), CONSOLE_LOG_BYTES);
         if (error && error != -ENOENT)
@@ -185,6 +184,7 @@ tick(void *arg)
         next = guest->next;
         tick_guest(guest, trim);
     }
+    guest_autostart_due(host);
     guest_autostart_note(host);
     if (qb_loop_timer_add(host->loop, QB_LOOP_LOW, TICK_MS * NS_PER_MS, host, tick, &host->timer))
         log_err("guest monitoring has stopped: no timer");
@@ -336,6 +336,15 @@ guest_host_is_open(const struct guest_host *host, char *why, size_t why_size)
 {
     const struct guest_host_ops *ops = host->config.ops;
     return ops && ops->closed && ops->closed(host->config.context, why, why_size) ? BOT_EREFUSED : 0;
+}
+
+int
+guest_has_room(const struct guest *guest, const struct guest_conf *conf, bool placed, char *why, size_t why_size)
+{
+    const struct guest_host_config *config = &guest->host->config;
+    if (!config->ops || !config->ops->has_room)
+        return 0;
+    return config->ops->has_room(config->context, guest->volume, conf, placed, why, why_size);
 }
 
 int

@@ -38,7 +38,9 @@ device_of(const struct guest_conf *conf, const struct guest_key_ref *ref)
 static bool
 needs_no_restart(const char *name)
 {
-    static const char *const prefixes[] = { "failover", "start", "tags", "backup", "format" };
+    static const char *const prefixes[] = {
+        "failover", "start", "tags", "backup", "format", "together", "apart",
+    };
     for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
             return true;

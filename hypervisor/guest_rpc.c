@@ -306,8 +306,8 @@ find_volume(const struct guest_host *host, json_t *args)
 }
 
 /* Every call comes through here. */
-static void
-on_call(struct rpc_request *request, json_t *args, void *host)
+void
+guest_rpc_handle(struct rpc_request *request, json_t *args, void *host)
 {
     find_volume(host, args);
     const struct call *call = calls;
@@ -326,8 +326,8 @@ int
 guest_rpc_register(struct rpc_verbs *verbs, struct guest_host *host)
 {
     for (size_t i = 0; i < ARRAY_SIZE(calls); i++) {
-        int error = rpc_verbs_add(verbs, calls[i].name, on_call, host);
-        if (error)
+        int error = rpc_verbs_add(verbs, calls[i].name, guest_rpc_handle, host);
+        if (error && error != -EEXIST)
             return error;
     }
     return 0;

@@ -23,8 +23,10 @@
 #include "base/rpc.h"
 #include "hypervisor/guest.h"
 
-/* Adds the verbs to 'verbs'; 'host' must outlive them.  Returns 0 or a negative error. */
+/* Adds the verbs to 'verbs'; 'host' must outlive them.  A verb that 'verbs' has already keeps its handler, which may pass the call
+ * on to guest_rpc_handle().  Returns 0 or a negative error. */
 int guest_rpc_register(struct rpc_verbs *verbs, struct guest_host *host) BOT_CHECK_RESULT;
+void guest_rpc_handle(struct rpc_request *request, json_t *args, void *host);
 
 /* Returns what is known of 'guest' on this host, without asking anybody; 'full': with devices, consoles and
  * process.  For events and tools of botellad.  A new reference; NULL without memory. */

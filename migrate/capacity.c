@@ -15,9 +15,11 @@
 #define ASK_MS           5000               /* between two questions */
 
 static uint64_t
-memory_for_guests(void)
+memory_for_guests(const struct failover *failover)
 {
     struct sysinfo info;
+    if (failover->memory_bytes)
+        return failover->memory_bytes;
     if (sysinfo(&info))
         return 0;
     uint64_t bytes = (uint64_t)info.totalram * info.mem_unit;
@@ -27,9 +29,9 @@ memory_for_guests(void)
 static void
 add_used(void *arg, struct guest *guest)
 {
-    const struct guest_machine *machine = guest_machine(guest);
-    if (machine->qemu && guest_conf(guest))
-        *(uint64_t *)arg += guest_conf(guest)->memory_bytes;
+    const struct qemu_config *running = guest_resolved(guest);
+    if (!guest_is_down(guest))
+        *(uint64_t *)arg += running ? running->conf.memory_bytes : guest_conf(guest)->memory_bytes;
 }
 
 static uint64_t
@@ -41,20 +43,19 @@ memory_used(struct failover *failover)
 }
 
 size_t
-failover_hosts(void *context, const struct volume *volume, struct place_host *hosts, size_t max)
+failover_hosts(struct failover *failover, struct place_host *hosts, size_t max)
 {
-    struct failover *failover = context;
     const struct failover_config *config = &failover->config;
     size_t count = 0;
     struct place_host *self = &hosts[count++];
     *self = (struct place_host){ .alive = true, .standby = config->standby, .maintenance = config->in_maintenance(config->context),
-                                 .memory_bytes = memory_for_guests(), .used_bytes = memory_used(failover) };
+                                 .memory_bytes = memory_for_guests(failover), .used_bytes = memory_used(failover) };
     config->zones(config->context, failover->self, self->zones);
     snprintf(self->name, sizeof self->name, "%s", failover->self);
     for (const struct peer *peer = failover->peers; peer && count < max; peer = peer->next) {
         struct place_host *host = &hosts[count++];
         *host = (struct place_host){
-            .alive = peer->judge.state == JUDGE_ALIVE && peer->memory_bytes && volume_slot_of(volume, peer->uuid) >= 0,
+            .alive = peer->judge.state == JUDGE_ALIVE && peer->memory_bytes,
             .standby = config->is_standby(config->context, peer->name),
             .quarantined = peer->judge.quarantined,
             .maintenance = peer->maintenance,
@@ -74,21 +75,28 @@ struct asking {
     char host[64];
 };
 
+void
+failover_capacity_told(struct failover *failover, const char *host, const json_t *capacity)
+{
+    struct peer *peer = failover_peer(failover, host);
+    json_int_t memory = json_integer_value(json_object_get(capacity, "memory_bytes"));
+    json_int_t used = json_integer_value(json_object_get(capacity, "used_bytes"));
+    if (!peer || memory <= 0 || used < 0)
+        return;                 /* the last known figures stay; a host that is gone is not alive */
+    peer->maintenance = json_is_true(json_object_get(capacity, "maintenance"));
+    peer->memory_bytes = (uint64_t)memory;
+    peer->used_bytes = (uint64_t)used;
+}
+
 static void
 capacity_told(void *data, const struct rpc_answer *answer)
 {
     CLEANUP_FREE struct asking *asking = data;
     struct peer *peer = failover_peer(asking->failover, asking->host);
-    if (!peer)
-        return;
-    peer->asking = false;
-    json_int_t memory = json_integer_value(json_object_get(answer->result, "memory_bytes"));
-    json_int_t used = json_integer_value(json_object_get(answer->result, "used_bytes"));
-    if (answer->error || memory <= 0 || used < 0)
-        return;                 /* the last known figures stay; a host that is gone is not alive */
-    peer->maintenance = json_is_true(json_object_get(answer->result, "maintenance"));
-    peer->memory_bytes = (uint64_t)memory;
-    peer->used_bytes = (uint64_t)used;
+    if (peer)
+        peer->asking = false;
+    if (!answer->error)
+        failover_capacity_told(asking->failover, asking->host, answer->result);
 }
 
 static void
@@ -123,14 +131,24 @@ failover_reached(struct failover *failover)
     failover->capacities_ns = 0;
 }
 
+json_t *
+failover_capacity(struct failover *failover)
+{
+    return json_pack("{s:I, s:I, s:b}", "memory_bytes", (json_int_t)memory_for_guests(failover), "used_bytes",
+                     (json_int_t)memory_used(failover), "maintenance", failover->config.in_maintenance(failover->config.context));
+}
+
+void
+failover_set_memory(struct failover *failover, uint64_t bytes)
+{
+    failover->memory_bytes = bytes;
+}
+
 static void
 on_capacity(struct rpc_request *request, json_t *args, void *data)
 {
-    struct failover *failover = data;
     (void)args;
-    rpc_request_result(request, json_pack("{s:I, s:I, s:b}", "memory_bytes", (json_int_t)memory_for_guests(), "used_bytes",
-                                          (json_int_t)memory_used(failover), "maintenance",
-                                          failover->config.in_maintenance(failover->config.context)));
+    rpc_request_result(request, failover_capacity(data));
 }
 
 int

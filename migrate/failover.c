@@ -127,6 +127,26 @@ is_quiet(void *context, const char *volume)
     return failover->config.is_quiet && failover->config.is_quiet(failover->config.context, volume);
 }
 
+static int
+place(void *context, json_t *specs, json_t *queued)
+{
+    return failover_place_with(context, specs, FAILOVER_PLACE_ORPHANS, queued);
+}
+
+static json_t *
+planned(void *context, const char *host, const char *volume)
+{
+    const struct failover *failover = context;
+    return failover->config.planned(failover->config.context, host, volume);
+}
+
+static bool
+is_busy_elsewhere(void *context, const char *volume)
+{
+    const struct failover *failover = context;
+    return failover->config.is_busy_elsewhere(failover->config.context, volume);
+}
+
 /* Sees to the guests that 'peer' had on every volume on which its slot was. */
 static void
 take_guests(struct peer *peer)
@@ -135,7 +155,7 @@ take_guests(struct peer *peer)
     for (struct volume *volume = volumes_first(failover->config.volumes); volume; volume = volume->next)
         for (unsigned slot = 0; volume->known && !volume->lost && slot < VOLUME_SLOTS_MAX; slot++)
             if (!volume->slots[slot].active && strcmp(volume->slots[slot].host, peer->name) == 0)
-                rescue_host(failover->rescue, peer->name, volume, slot);
+                rescue_host(failover->rescue, peer->name, volume, slot, false);
 }
 
 /* --- recovering ------------------------------------------------------------------------------------------------------- */
@@ -248,7 +268,9 @@ on_recovered(struct peer *peer, struct volume *volume, unsigned slot, bool by_us
     /* The event comes from the recovery, not from a look at the slots: what the volume says of this one may be older, so that
      * take_guests() would take it for alive. */
     if (by_us)
-        rescue_host(peer->failover->rescue, peer->name, volume, slot);
+        rescue_host(peer->failover->rescue, peer->name, volume, slot, true);
+    else
+        rescue_host_failing(peer->failover->rescue, peer->name, volume);
     if (!peer->entry)
         peer->entry = timeline_begin(peer->failover->timeline, peer->name, "");
     stamp(peer, by_us ? "recovered" : "recovered_elsewhere", now_ns);
@@ -291,6 +313,7 @@ failover_volume_event(struct failover *failover, struct volume *volume, const ch
     if (news)
         known->late = strcmp(what, "late") == 0;
     if (strcmp(what, "late") == 0) {
+        rescue_host_failing(failover->rescue, peer->name, volume);
         peer->late_ns = now_ns;
         peer->last_beat_ns = now_ns - age_ms * NS_PER_MS;
     } else if (strcmp(what, "joined") == 0) {
@@ -380,8 +403,8 @@ failover_open(const struct failover_config *config, struct failover **ret_failov
     snprintf(path, sizeof path, "%s/failovers.json", config->state_dir);
     const struct rescue_config rescue = {
         .self = failover->self, .guests = config->guests, .volumes = config->volumes, .net = config->net,
-        .net_context = config->net_context, .who = self_now, .hosts = failover_hosts, .times = guest_times, .tell = tell,
-        .is_quiet = is_quiet, .context = failover,
+        .net_context = config->net_context, .who = self_now, .place = place, .times = guest_times, .tell = tell,
+        .is_quiet = is_quiet, .planned = planned, .is_busy_elsewhere = is_busy_elsewhere, .context = failover,
     };
     int error = timeline_open(path, FAILOVER_HISTORY_MAX, &failover->timeline);
     snprintf(path, sizeof path, "%s/quarantine.json", config->state_dir);
@@ -472,6 +495,12 @@ json_t *
 failover_orphans(struct failover *failover)
 {
     return rescue_status(failover->rescue, clock_now_ns());
+}
+
+json_t *
+failover_busy_volumes(const struct failover *failover)
+{
+    return rescue_busy_volumes(failover->rescue);
 }
 
 json_t *

@@ -43,6 +43,11 @@ struct failover_config {
     bool (*is_quiet)(void *context, const char *volume);
     /* Fills in the zones that 'host' serves, NULL-terminated (the texts stay until the roster changes). */
     void (*zones)(void *context, const char *host, const char *ret_zones[PLACE_ZONES_MAX + 1]);
+    /* Returns the guests that run on the hosts that respond, as an array of residents (placing.h). */
+    json_t *(*residents)(void *context);
+    /* As in rescue.h. */
+    json_t *(*planned)(void *context, const char *host, const char *volume);
+    bool (*is_busy_elsewhere)(void *context, const char *volume);
     /* News for the log and for people; 'body' is borrowed. */
     void (*tell)(void *context, const char *event, const json_t *body);
     void *context;
@@ -71,6 +76,25 @@ void failover_guest_changed(struct failover *failover, struct guest *guest);
  * failover = off are moved, too.
  */
 json_t *failover_plan(struct failover *failover, const char *name);
+/* The same, with what hosts have said against guests: { GUEST: { HOST: [reason] } }.  Each item gets its part as "unfit". */
+json_t *failover_plan_fit(struct failover *failover, const char *name, const json_t *unfit);
+
+enum failover_place {
+    FAILOVER_PLACE_ORPHANS,     /* they have no host */
+    FAILOVER_PLACE_IF_DEAD,     /* as if this host had died */
+    FAILOVER_PLACE_MOVES,       /* they are migrated away from this host */
+};
+/* Places 'specs' on the hosts as they are now: see placing_run(). */
+int failover_place(struct failover *failover, json_t *specs, enum failover_place how) BOT_CHECK_RESULT;
+/* Returns the volumes whose guests this host is restarting: { UUID: true }. */
+json_t *failover_busy_volumes(const struct failover *failover);
+
+/* Returns what this host has for guests: { memory_bytes, used_bytes, maintenance }. */
+json_t *failover_capacity(struct failover *failover);
+/* 'host' has said the same of itself. */
+void failover_capacity_told(struct failover *failover, const char *host, const json_t *capacity);
+/* Sets this host's memory for guests; 0: its RAM, less a reserve. */
+void failover_set_memory(struct failover *failover, uint64_t bytes);
 
 /* Switches failover on or off for this host as the one that acts. */
 void failover_arm(struct failover *failover, bool armed);

@@ -42,6 +42,7 @@ struct failover {
     struct timeline *timeline;
     struct quarantine *quarantine;
     struct rescue *rescue;
+    uint64_t memory_bytes;          /* for guests; 0: by its RAM */
     uint64_t capacities_ns;         /* when the others are asked for their memory next */
     uint64_t words_ns;              /* when the volumes' slots are looked at next */
     qb_loop_timer_handle timer;
@@ -62,9 +63,10 @@ void failover_words_added(struct peer *peer, struct volume *volume, uint64_t now
 
 /* The host of that name; NULL: not heard of yet. */
 struct peer *failover_peer(struct failover *failover, const char *name);
-/* capacity.c: fills in the hosts that could take guests of 'volume': we, and those that are alive on it and have told their
- * memory; 'context' is the failover.  Returns how many. */
-size_t failover_hosts(void *context, const struct volume *volume, struct place_host *hosts, size_t max);
+/* plan.c: failover_place() with 'more' residents (may be NULL). */
+int failover_place_with(struct failover *failover, json_t *specs, enum failover_place how, json_t *more) BOT_CHECK_RESULT;
+/* capacity.c: fills in the hosts that could take guests: we, then the peers in their order.  Returns how many. */
+size_t failover_hosts(struct failover *failover, struct place_host *hosts, size_t max);
 /* Asks the others for their memory, when it is time. */
 void failover_ask_capacities(struct failover *failover, uint64_t now_ns);
 int failover_add_capacity_verb(struct failover *failover, struct rpc_verbs *verbs) BOT_CHECK_RESULT;

@@ -13,9 +13,10 @@ migrate_libmigrate_a_SOURCES = \
 	migrate/migration.c migrate/migration.h migrate/migration_private.h \
 	migrate/outgoing.c migrate/outgoing_calls.c migrate/outgoing_copy.c migrate/outgoing_report.c \
 	migrate/place.c migrate/place.h migrate/place_conf.c migrate/place_conf.h \
+	migrate/placing.c migrate/placing.h \
 	migrate/plan.c \
 	migrate/quarantine.c migrate/quarantine.h \
-	migrate/rescue.c migrate/rescue.h \
+	migrate/rescue.c migrate/rescue.h migrate/rescue_private.h migrate/rescue_queue.c \
 	migrate/rescue_step.c migrate/rescue_step.h \
 	migrate/secret.c migrate/secret.h \
 	migrate/source_step.c migrate/source_step.h \

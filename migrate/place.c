@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,36 +25,61 @@ listed(const char *const *list, const char *name)
     return false;
 }
 
-/* Why 'guest' cannot go to 'host' at all, or NULL; in the order of what helps most to know. */
-static const char *
-obstacle(const struct place_guest *guest, const struct place_host *host)
+bool
+place_names_have(const char *names, const char *name)
 {
-    if (!host->alive)
-        return "no host is alive";
-    if (guest->zone[0] && !listed(host->zones, guest->zone))
-        return "no live host serves its zone";
-    if (guest->hosts && !listed(guest->hosts, host->name))
-        return "no host of its failover.hosts is available";
-    if (host->maintenance)
-        return "the hosts that could take it are in maintenance";
-    if (host->quarantined)
-        return "the hosts that could take it are quarantined";
-    if (host->memory_bytes - host->used_bytes < guest->memory_bytes || host->used_bytes > host->memory_bytes)
-        return "no host has enough memory left";
-    return NULL;
+    size_t length = strlen(name);
+    for (const char *at = names; at && length && *at; at += strspn(at, ", ")) {
+        size_t word = strcspn(at, ", ");
+        if (word == length && memcmp(at, name, length) == 0)
+            return true;
+        at += word;
+    }
+    return false;
 }
 
-/* How far an obstacle is from success, to report the nearest miss. */
-static int
-rank_of(const char *reason)
+static bool
+are_related(const struct place_guest *a, const char *a_names, const struct place_guest *b, const char *b_names)
 {
-    static const char *const order[] = { "no host is alive", "no live host serves its zone",
-        "no host of its failover.hosts is available", "the hosts that could take it are in maintenance",
-        "the hosts that could take it are quarantined", "no host has enough memory left" };
-    for (int i = 0; i < (int)ARRAY_SIZE(order); i++)
-        if (strcmp(reason, order[i]) == 0)
-            return i;
-    return -1;
+    return (place_names_have(a_names, b->name) || place_names_have(b_names, a->name)) && a != b && strcmp(a->zone, b->zone) == 0;
+}
+
+/* The later, the nearer the miss: that one is reported. */
+enum obstacle { DEAD, ZONE, UNLISTED, MAINTENANCE, QUARANTINE, UNFIT, APART, MEMORY, NONE };
+
+static const char *const reasons[] = {
+    [DEAD] = "no host is alive",
+    [ZONE] = "no live host serves its zone",
+    [UNLISTED] = "no host of its failover.hosts is available",
+    [MAINTENANCE] = "the hosts that could take it are in maintenance",
+    [QUARANTINE] = "the hosts that could take it are quarantined",
+    [UNFIT] = "the other hosts cannot run it",
+    [APART] = "each host that could take it has a guest that it must be apart from",
+    [MEMORY] = "no host has enough memory left",
+};
+
+/* What keeps 'guest' from host 'i', if it needs 'bytes' there. */
+static enum obstacle
+obstacle(const struct place_guest *guest, const struct place_host *hosts, size_t i, uint64_t bytes)
+{
+    const struct place_host *host = &hosts[i];
+    if (!host->alive || guest->lacking & PLACE_BIT(i))
+        return DEAD;
+    if (guest->zone[0] && !listed(host->zones, guest->zone))
+        return ZONE;
+    if (guest->hosts && !listed(guest->hosts, host->name))
+        return UNLISTED;
+    if (host->maintenance)
+        return MAINTENANCE;
+    if (host->quarantined)
+        return QUARANTINE;
+    if (guest->unfit & PLACE_BIT(i))
+        return UNFIT;
+    if (guest->barred & PLACE_BIT(i))
+        return APART;
+    if (host->memory_bytes - host->used_bytes < bytes || host->used_bytes > host->memory_bytes)
+        return MEMORY;
+    return NONE;
 }
 
 static int
@@ -82,34 +108,117 @@ better(const struct place_guest *guest, const struct place_host *host, const str
     return strcmp(host->name, than->name) < 0;
 }
 
+/* Values of 'host' while guests are being placed. */
+enum { NOWHERE = -1, OPEN = -2, IN_GROUP = -3 };
+
+struct board {
+    struct place_guest *guests, *end;
+    struct place_host *hosts;
+    size_t host_count;
+};
+
 static void
-place_one(struct place_guest *guest, struct place_host *hosts, size_t host_count)
+assign(const struct board *board, struct place_guest *guest, int host)
 {
-    guest->host = -1;
-    if (!guest->failover && !guest->moves) {
-        guest->reason = "failover is off for it";
-        return;
-    }
-    guest->reason = "no host is alive";
-    for (size_t i = 0; i < host_count; i++) {
-        const char *why = obstacle(guest, &hosts[i]);
-        if (why) {
-            if (guest->host < 0 && rank_of(why) > rank_of(guest->reason))
-                guest->reason = why;
-        } else if (guest->host < 0 || better(guest, &hosts[i], &hosts[guest->host])) {
-            guest->host = (int)i;
-        }
-    }
-    if (guest->host < 0)
-        return;
+    guest->host = host;
     guest->reason = NULL;
-    hosts[guest->host].used_bytes += guest->memory_bytes;
+    guest->refused_by = -1;
+    board->hosts[host].used_bytes += guest->memory_bytes;
+    for (struct place_guest *other = board->guests; other < board->end; other++) {
+        if (are_related(guest, guest->apart, other, other->apart))
+            other->barred |= PLACE_BIT(host);
+        if (are_related(guest, guest->together, other, other->together))
+            other->near |= PLACE_BIT(host);
+    }
+}
+
+static void
+place_one(const struct board *board, struct place_guest *guest)
+{
+    enum obstacle nearest = DEAD;
+    int best = NOWHERE;
+    for (size_t i = 0; i < board->host_count; i++) {
+        enum obstacle why = obstacle(guest, board->hosts, i, guest->memory_bytes);
+        if (why != NONE && why > nearest) {
+            nearest = why;
+            guest->refused_by = why == UNFIT ? (int)i : -1;
+        }
+        if (why != NONE)
+            continue;
+        bool near = guest->near & PLACE_BIT(i), best_near = best >= 0 && guest->near & PLACE_BIT(best);
+        if (best < 0 || (near != best_near ? near : better(guest, &board->hosts[i], &board->hosts[best])))
+            best = (int)i;
+    }
+    guest->host = NOWHERE;
+    guest->reason = reasons[nearest];
+    if (best >= 0)
+        assign(board, guest, best);
+}
+
+/* Marks 'first' and the open guests that it is together with, directly or not.  Returns false if two of them must be apart. */
+static bool
+mark_group(const struct board *board, struct place_guest *first)
+{
+    bool possible = true;
+    first->host = IN_GROUP;
+    for (bool grown = true; grown;) {
+        grown = false;
+        for (const struct place_guest *member = first; member < board->end; member++)
+            for (struct place_guest *other = first; member->host == IN_GROUP && other < board->end; other++) {
+                if (other->host == OPEN && are_related(member, member->together, other, other->together)) {
+                    other->host = IN_GROUP;
+                    grown = true;
+                }
+                possible = possible && !(other->host == IN_GROUP && are_related(member, member->apart, other, other->apart));
+            }
+    }
+    return possible;
+}
+
+/* Returns the best host for the whole group of 'first', or NOWHERE. */
+static int
+host_for_group(const struct board *board, const struct place_guest *first)
+{
+    uint64_t bytes = 0, near = 0;
+    int best = NOWHERE;
+    for (const struct place_guest *member = first; member < board->end; member++)
+        if (member->host == IN_GROUP) {
+            bytes += member->memory_bytes;
+            near |= member->near;
+        }
+    for (size_t i = 0; i < board->host_count; i++) {
+        bool fits = !near || near & PLACE_BIT(i);
+        for (const struct place_guest *member = first; fits && member < board->end; member++)
+            fits = member->host != IN_GROUP || obstacle(member, board->hosts, i, bytes) == NONE;
+        if (fits && (best < 0 || better(first, &board->hosts[i], &board->hosts[best])))
+            best = (int)i;
+    }
+    return best;
 }
 
 void
 place_guests(struct place_guest *guests, size_t guest_count, struct place_host *hosts, size_t host_count)
 {
+    const struct board board = { guests, guests + guest_count, hosts, host_count };
+    assert(host_count <= 64);
     qsort(guests, guest_count, sizeof *guests, by_priority);
-    for (size_t i = 0; i < guest_count; i++)
-        place_one(&guests[i], hosts, host_count);
+    for (struct place_guest *guest = guests; guest < board.end; guest++) {
+        guest->host = guest->failover || guest->moves ? OPEN : NOWHERE;
+        guest->reason = "failover is off for it";
+        guest->refused_by = -1;
+    }
+    for (struct place_guest *guest = guests; guest < board.end; guest++) {
+        if (guest->host != OPEN)
+            continue;
+        int host = mark_group(&board, guest) ? host_for_group(&board, guest) : NOWHERE;
+        for (struct place_guest *member = guest; member < board.end; member++)
+            if (member->host == IN_GROUP && host >= 0)
+                assign(&board, member, host);
+            else if (member->host == IN_GROUP)
+                member->host = OPEN;
+        if (host < 0)
+            place_one(&board, guest);
+    }
+    for (struct place_guest *guest = guests; guest < board.end; guest++)
+        guest->split = guest->host >= 0 && guest->near & ~PLACE_BIT(guest->host);
 }

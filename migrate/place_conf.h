@@ -14,7 +14,7 @@ struct place_names {
     const char *list[PLACE_HOSTS_MAX + 1];      /* into 'text'; NULL-terminated */
 };
 
-/* Fills in '*ret_guest' but for 'host' and 'reason'; it points into 'names' and to 'zone', which must stay. */
-void place_describe(const struct guest_conf *conf, const char *zone, struct place_names *names, struct place_guest *ret_guest);
+/* Returns the list for place_guest.hosts, which points into 'names'; NULL if 'hosts' is empty. */
+const char *const *place_split(const char *hosts, struct place_names *names);
 
 #endif

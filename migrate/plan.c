@@ -3,23 +3,17 @@
 #include "migrate/failover_private.h"
 
 #include "base/scope.h"
-#include "migrate/place_conf.h"
+#include "migrate/placing.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define GUESTS_MAX 256          /* that can go, of one volume; whoever carries the plan out asks again when these are away */
-
 struct plan {
     struct failover *failover;
     const char *name;                   /* only this guest; NULL: all */
-    const struct volume *volume;        /* at which it is */
-    struct place_guest guests[GUESTS_MAX];
-    struct place_names names[GUESTS_MAX];
-    struct place_host hosts[VOLUME_SLOTS_MAX];
-    uint64_t used_bytes[VOLUME_SLOTS_MAX];      /* of the hosts, by what was planned for volumes before */
-    size_t guest_count;
+    const json_t *unfit;
+    json_t *residents, *specs;
     json_t *list;
 };
 
@@ -64,50 +58,83 @@ static void
 add_guest(void *arg, struct guest *guest)
 {
     struct plan *plan = arg;
+    const json_t *resident;
+    size_t i;
     bool soon;
-    if (!is_here(plan, guest) || strcmp(guest_volume(guest), plan->volume->mount_point) != 0 || hindrance(plan, guest, &soon) ||
-        plan->guest_count == GUESTS_MAX)
+    if (!is_here(plan, guest) || hindrance(plan, guest, &soon))
         return;
-    struct place_guest *to = &plan->guests[plan->guest_count];
-    place_describe(guest_conf(guest), plan->volume->zone, &plan->names[plan->guest_count++], to);
-    snprintf(to->name, sizeof to->name, "%s", guest_name(guest));
-    to->moves = true;
+    const struct volume *volume = volumes_find(plan->failover->config.volumes, guest_volume(guest));
+    json_t *spec = placing_spec(guest_conf(guest), volume->uuid, volume->zone);
+    json_array_foreach(plan->residents, i, resident)        /* it has the keys that were edited since the start */
+        if (placing_is_same(resident, spec)) {
+            json_decref(spec);
+            spec = json_deep_copy(resident);
+            break;
+        }
+    json_object_del(spec, "unfit");
+    json_object_set(spec, "unfit", json_object_get(plan->unfit, guest_name(guest)));
+    json_array_append_new(plan->specs, spec);
 }
 
-/* The hosts come in the same order each time: we, and those that are known. */
-static void
-plan_volume(struct plan *plan)
+/* The bits are in the order of failover_hosts(). */
+static uint64_t
+lacking(void *arg, const char *uuid)
 {
-    plan->guest_count = 0;
-    guest_host_each(plan->failover->config.guests, add_guest, plan);
-    size_t hosts = failover_hosts(plan->failover, plan->volume, plan->hosts, VOLUME_SLOTS_MAX);
-    plan->hosts[0].alive = false;       /* here they are */
-    for (size_t i = 0; i < hosts; i++)
-        plan->hosts[i].used_bytes += plan->used_bytes[i];
-    place_guests(plan->guests, plan->guest_count, plan->hosts, hosts);
-    for (size_t i = 0; i < plan->guest_count; i++) {
-        const struct place_guest *guest = &plan->guests[i];
-        if (guest->host >= 0)
-            plan->used_bytes[guest->host] += guest->memory_bytes;
-        tell(plan, guest->name, guest->host < 0 ? NULL : plan->hosts[guest->host].name, guest->reason, false);
+    const struct failover *failover = arg;
+    const struct volume *volume = volumes_find(failover->config.volumes, uuid);
+    uint64_t hosts = volume ? 0 : UINT64_MAX;
+    unsigned i = 1;
+    for (const struct peer *peer = failover->peers; volume && peer && i < VOLUME_SLOTS_MAX; peer = peer->next, i++)
+        if (volume_slot_of(volume, peer->uuid) < 0)
+            hosts |= PLACE_BIT(i);
+    return hosts;
+}
+
+int
+failover_place_with(struct failover *failover, json_t *specs, enum failover_place how, json_t *more)
+{
+    struct place_host hosts[VOLUME_SLOTS_MAX];
+    json_t *residents = failover->config.residents(failover->config.context);
+    json_array_extend(residents, more);
+    const struct placing_input input = {
+        .hosts = hosts, .host_count = failover_hosts(failover, hosts, ARRAY_SIZE(hosts)), .residents = residents,
+        .moves = how == FAILOVER_PLACE_MOVES, .lacking = lacking, .arg = failover,
+    };
+    hosts[0].alive = how == FAILOVER_PLACE_ORPHANS;
+    int error = placing_run(specs, &input);
+    json_decref(residents);
+    return error;
+}
+
+int
+failover_place(struct failover *failover, json_t *specs, enum failover_place how)
+{
+    return failover_place_with(failover, specs, how, NULL);
+}
+
+json_t *
+failover_plan_fit(struct failover *failover, const char *name, const json_t *unfit)
+{
+    struct plan plan = { failover, name, unfit, failover->config.residents(failover->config.context), json_array(), json_array() };
+    const json_t *spec;
+    size_t i;
+    guest_host_each(failover->config.guests, add_guest, &plan);
+    int error = failover_place(failover, plan.specs, FAILOVER_PLACE_MOVES);
+    json_array_foreach(plan.specs, i, spec) {
+        tell(&plan, placing_text(spec, "guest"), rpc_args_text(spec, "to"), rpc_args_text(spec, "why"), false);
+        json_object_set(json_array_get(plan.list, i), "unfit", json_object_get(spec, "unfit"));
     }
+    guest_host_each(failover->config.guests, tell_stuck, &plan);
+    json_decref(plan.residents);
+    json_decref(plan.specs);
+    if (!error)
+        return plan.list;
+    json_decref(plan.list);
+    return NULL;
 }
 
 json_t *
 failover_plan(struct failover *failover, const char *name)
 {
-    CLEANUP_FREE struct plan *plan = calloc(1, sizeof *plan);
-    json_t *list = json_array();
-    if (!plan || !list) {
-        json_decref(list);
-        return NULL;
-    }
-    *plan = (struct plan){ .failover = failover, .name = name, .list = list };
-    for (const struct volume *volume = volumes_first(failover->config.volumes); volume; volume = volume->next) {
-        plan->volume = volume;
-        if (volume->known && !volume->lost)
-            plan_volume(plan);
-    }
-    guest_host_each(failover->config.guests, tell_stuck, plan);
-    return list;
+    return failover_plan_fit(failover, name, NULL);
 }

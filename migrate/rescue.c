@@ -1,50 +1,21 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "migrate/rescue.h"
+#include "migrate/rescue_private.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "hypervisor/guest_files.h"
-#include "migrate/place_conf.h"
-#include "migrate/timeline.h"
 #include "migrate/unseen.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-#define CALL_MS      30000
-#define START_MS     120000     /* until a guest's CPUs run */
-#define RECOVERED_MAX 16
+#define CALL_MS      RESCUE_CALL_MS
+#define RECOVERED_MAX RESCUE_RECOVERED_MAX
 #define RECOVERED_MS 10000
 #define GUESTS_MAX   256        /* placed at a time; the rest follows with the next look */
-
-struct orphan {
-    struct orphan *next;
-    struct rescue_orphan step;
-    bool unwanted;                  /* it is not to be started: only its record is to be freed */
-    char host[RESCUE_NAME_MAX];     /* that it ran on, if that was recovered by us; empty: not known */
-};
-
-struct rescue {
-    struct rescue_config config;
-    bool stopped;
-    struct orphan *orphans;
-    struct looked {             /* when the guests of a volume were listed */
-        char volume[37];
-        uint64_t next_ns;
-        bool listing;
-        bool left_out;          /* the last list did not show all guests */
-        json_t *unseen;         /* what it left out, if the one before did so, too (unseen.h); NULL: nothing */
-    } looked[VOLUME_SLOTS_MAX];
-    /* Slots that we have recovered: their guests are urgent.  They are looked for more than once, as a record's owner counts as
-     * alive until the volume's daemon has read the slots again. */
-    struct recovered {
-        char volume[37], host[RESCUE_NAME_MAX];
-        unsigned slot;
-        uint64_t until_ns;      /* 0: this place is free */
-    } recovered[RECOVERED_MAX];
-};
 
 /* A listing under way. */
 struct listing {
@@ -52,17 +23,10 @@ struct listing {
     char volume[37];
 };
 
-/* A start under way, here or on another host. */
-struct start {
-    struct rescue *rescue;
-    char guest[RESCUE_NAME_MAX], volume[37], to[RESCUE_NAME_MAX];
-    char from[RESCUE_NAME_MAX];     /* the failed host; empty: not known */
-};
-
 /* --- the table --------------------------------------------------------------------------------------------------- */
 
-static struct orphan *
-find_orphan(struct rescue *rescue, const char *volume, const char *guest)
+struct orphan *
+rescue_find_orphan(struct rescue *rescue, const char *volume, const char *guest)
 {
     struct orphan *orphan = rescue->orphans;
     while (orphan && (strcmp(orphan->step.volume, volume) != 0 || strcmp(orphan->step.guest, guest) != 0))
@@ -73,7 +37,7 @@ find_orphan(struct rescue *rescue, const char *volume, const char *guest)
 static struct orphan *
 get_orphan(struct rescue *rescue, const char *volume, const char *guest, uint64_t now_ns)
 {
-    struct orphan *orphan = find_orphan(rescue, volume, guest);
+    struct orphan *orphan = rescue_find_orphan(rescue, volume, guest);
     if (orphan)
         return orphan;
     orphan = calloc(1, sizeof *orphan);
@@ -121,131 +85,39 @@ get_looked(struct rescue *rescue, const char *volume)
     return room;
 }
 
-/* --- starting ---------------------------------------------------------------------------------------------------- */
-
-/* A start has ended.  After a failure the guest is wanted as before (guest_rescue()), unless somebody has stopped it meanwhile: the
- * next look at the volume tells. */
-static void
-start_ended(struct start *start, int error, const char *why)
-{
-    struct rescue *rescue = start->rescue;
-    if (rescue->stopped) {          /* the next botellad, or another host, looks after it */
-        free(start);
-        return;
-    }
-    struct orphan *orphan = find_orphan(rescue, start->volume, start->guest);
-    bool taken = error == BOT_ELOCKED || error == BOT_ERUNNING || error == -EBUSY;
-    if (!error)
-        log_note("failover: guest %s runs on %s", start->guest, start->to);
-    else if (error == BOT_ESTALE)
-        log_note("failover: guest %s is not started on %s: %s", start->guest, start->to, why);
-    else if (error == -ENOENT)
-        log_note("failover: guest %s is not started on %s: it, or a file of it, no longer exists: %s", start->guest, start->to, why);
-    else
-        log_err("failover: guest %s does not start on %s: %s", start->guest, start->to, why);
-    if (!error)     /* also where another host has started it */
-        timeline_stamp(rescue->config.times(rescue->config.context, start->from, start->guest), "running", clock_now_ns());
-    if (orphan) {
-        if (error)
-            rescue_failed(&orphan->step, taken ? NULL : start->to, clock_now_ns());
-        orphan->step.starting = false;
-    }
-    rescue->config.tell(rescue->config.context, "failover.guest",
-                        json_pack("{s:s, s:s, s:b, s:o}", "guest", start->guest, "to", start->to, "started", error == 0, "why",
-                                  rpc_json_text(error ? why : "")));
-    free(start);
-}
-
-static void
-started_here(void *arg, int error, const char *why)
-{
-    start_ended(arg, error, why);
-}
-
-static void
-started_there(void *data, const struct rpc_answer *answer)
-{
-    start_ended(data, answer->error, answer->message);
-}
-
-/* Within a look at the guest. */
-static int
-start_here(struct rescue *rescue, const char *name, const char *mount_point, guest_done *done, void *arg, char *why,
-           size_t why_size)
-{
-    struct guest *guest;
-    int error = guest_get(rescue->config.guests, name, mount_point, &guest, why, why_size);
-    if (error)
-        return error;
-    return guest_rescue(guest, "failover", done, arg, why, why_size);
-}
-
-static void
-start_guest(struct rescue *rescue, struct orphan *orphan, const char *to, const struct volume *volume)
-{
-    char why[GUEST_WHY_SIZE] = "";
-    int error = -ENOMEM;
-    json_t *times = rescue->config.times(rescue->config.context, orphan->host, orphan->step.guest);
-    struct start *start = calloc(1, sizeof *start);
-    if (!start)
-        return;
-    start->rescue = rescue;
-    snprintf(start->guest, sizeof start->guest, "%s", orphan->step.guest);
-    snprintf(start->volume, sizeof start->volume, "%s", volume->uuid);
-    snprintf(start->to, sizeof start->to, "%s", to);
-    snprintf(start->from, sizeof start->from, "%s", orphan->host);
-    rescue_begin(&orphan->step);
-    if (times)
-        json_object_set_new(times, "to", json_string(to));
-    timeline_stamp(times, "start", clock_now_ns());
-    log_note("failover: guest %s of %s: to be started on %s", start->guest,
-             orphan->host[0] ? orphan->host : "a dead host", to);
-    if (strcmp(to, rescue->config.self) == 0) {
-        error = start_here(rescue, start->guest, volume->mount_point, started_here, start, why, sizeof why);
-    } else {
-        const struct rpc_callback callback = { .done = started_there, .data = start };
-        error = rescue->config.net->call(rescue->config.net_context, to, "failover.start",
-                                         json_pack("{s:s, s:s}", "guest", start->guest, "volume", volume->uuid), START_MS,
-                                         &callback);
-    }
-    if (error)
-        start_ended(start, error, why[0] ? why : bot_strerror(error));
-}
-
 /* --- placing ----------------------------------------------------------------------------------------------------- */
 
-struct placing {
-    struct place_guest guests[GUESTS_MAX];
-    struct place_names names[GUESTS_MAX];
-    struct place_host hosts[VOLUME_SLOTS_MAX];
-    size_t guest_count, host_count;
-};
-
-/* What one guest needs, from the definition that it will be started with, as looked at. */
-static bool
-describe_guest(const struct rescue *rescue, const struct volume *volume, const char *name, struct place_guest *ret_guest,
-               struct place_names *names, uint64_t *ret_limit)
+/* The spec of a guest (placing.h), from the definition that it will be started with, as looked at; NULL: there is none. */
+static json_t *
+describe_guest(const struct rescue *rescue, const struct volume *volume, const char *name)
 {
     const struct guest_look *look = guest_host_looked(rescue->config.guests, volume->mount_point, name);
     if (!look || look->error || (look->conf_error && !look->restart))
-        return false;
-    const struct guest_conf *conf = look->restart ? look->restart : &look->conf;
-    place_describe(conf, volume->zone, names, ret_guest);
-    snprintf(ret_guest->name, sizeof ret_guest->name, "%s", name);
-    *ret_limit = conf->failover_limit;
-    return true;
+        return NULL;
+    json_t *spec = placing_spec(look->restart ? look->restart : &look->conf, volume->uuid, volume->zone);
+    json_object_set_new(spec, "guest", json_string(name));
+    return spec;
+}
+
+/* While another host works through its queue, this one would only upset the order. */
+static bool
+is_due(const struct rescue *rescue, const struct orphan *orphan, const struct volume *volume)
+{
+    struct judge_self self = rescue->config.who(rescue->config.context);
+    return strcmp(orphan->step.volume, volume->uuid) == 0 && !orphan->settled && rescue_due(&orphan->step, &self, clock_now_ns()) &&
+           (orphan->step.ours || !rescue->config.is_busy_elsewhere(rescue->config.context, volume->uuid));
 }
 
 /* Says once why a guest stays down. */
 static void
 stays_down(struct rescue *rescue, struct orphan *orphan, const char *reason)
 {
-    if (!orphan->step.told || strcmp(orphan->step.told, reason) != 0) {
+    if (strncmp(orphan->reason, reason, sizeof orphan->reason - 1) != 0) {
         log_err("failover: guest %s stays down: %s", orphan->step.guest, reason);
         rescue->config.tell(rescue->config.context, "failover.guest",
                             json_pack("{s:s, s:b, s:s}", "guest", orphan->step.guest, "started", false, "why", reason));
     }
-    orphan->step.told = reason;
+    snprintf(orphan->reason, sizeof orphan->reason, "%s", reason);
     rescue_failed(&orphan->step, NULL, clock_now_ns());
 }
 
@@ -290,40 +162,60 @@ struct look {
     char volume[37];
 };
 
-static void
-gather(struct rescue *rescue, struct volume *volume, struct placing *placing)
+/* Returns the specs of the guests of 'volume' that are to be placed now. */
+static json_t *
+gather(struct rescue *rescue, struct volume *volume)
 {
-    uint64_t limit;
-    struct judge_self self = rescue->config.who(rescue->config.context);
+    json_t *specs = json_array();
     char why[GUEST_WHY_SIZE];
     bool closed = guest_host_is_open(rescue->config.guests, why, sizeof why);
-    uint64_t now_ns = clock_now_ns();
-    for (struct orphan *orphan = rescue->orphans; orphan && placing->guest_count < GUESTS_MAX; orphan = orphan->next) {
-        size_t n = placing->guest_count;
-        if (strcmp(orphan->step.volume, volume->uuid) != 0 || !rescue_due(&orphan->step, &self, now_ns))
+    for (struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next) {
+        /* One that has become due since the look began is left to the next. */
+        if (!is_due(rescue, orphan, volume) || (!guest_host_looked(rescue->config.guests, volume->mount_point, orphan->step.guest) &&
+                                                !guest_host_looked(rescue->config.guests, volume->mount_point, "")))
             continue;
         /* Nobody wants it; or it was tried here in vain, or this host gets no guests, and others may start it. */
         if (orphan->unwanted || (orphan->step.ours && (orphan->step.tries || closed))) {
             free_record(rescue, volume, orphan);
             continue;
         }
-        struct place_names *names = &placing->names[n];
-        if (!describe_guest(rescue, volume, orphan->step.guest, &placing->guests[n], names, &limit)) {
+        json_t *spec = describe_guest(rescue, volume, orphan->step.guest);
+        if (!spec) {
             stays_down(rescue, orphan, "its guest.conf cannot be read");
-            continue;
-        }
-        if (rescue_is_too_often(&orphan->step, limit)) {
+        } else if (rescue_is_too_often(&orphan->step, (uint64_t)json_integer_value(json_object_get(spec, "limit")))) {
             give_up(rescue, volume, orphan);
-            continue;
+        } else {
+            if (orphan->step.ours)
+                json_object_set_new(spec, "hosts", json_string(rescue->config.self));
+            if (orphan->step.avoid[0])
+                json_object_set_new(spec, "avoid", json_string(orphan->step.avoid));
+            json_array_append(specs, spec);
         }
-        if (orphan->step.ours) {
-            names->list[0] = rescue->config.self;
-            names->list[1] = NULL;
-            placing->guests[n].hosts = names->list;
-        }
-        placing->guests[n].avoid = orphan->step.avoid[0] ? orphan->step.avoid : NULL;
-        placing->guest_count++;
+        json_decref(spec);
     }
+    return specs;
+}
+
+/* Places the orphans of 'specs' (taken over) and queues their starts.  What a 'planned' one lacks is left to a listing. */
+static void
+place_and_queue(struct rescue *rescue, const struct volume *volume, json_t *specs, bool planned)
+{
+    json_t *queued = json_array(), *spec;
+    size_t i;
+    rescue_add_queued(rescue, queued);
+    if (json_array_size(specs) && !rescue->config.place(rescue->config.context, specs, queued)) {
+        log_note("failover: volume %s: %zu guests need a host%s", volume->label, json_array_size(specs), planned ? ", as planned" : "");
+        json_array_foreach(specs, i, spec) {
+            struct orphan *orphan = rescue_find_orphan(rescue, volume->uuid, placing_text(spec, "guest"));
+            if (orphan && !orphan->step.starting && rpc_args_text(spec, "to"))
+                rescue_enqueue(rescue, orphan, spec, planned);
+            else if (orphan && !planned)
+                stays_down(rescue, orphan, placing_text(spec, "why"));
+        }
+    }
+    json_decref(queued);
+    json_decref(specs);
+    rescue_pump(rescue);
 }
 
 static void
@@ -331,38 +223,19 @@ place_and_start(void *arg)
 {
     CLEANUP_FREE struct look *look = arg;
     struct rescue *rescue = look->rescue;
-    if (rescue->stopped)
-        return;
-    struct volume *volume = volumes_find(rescue->config.volumes, look->volume);
-    CLEANUP_FREE struct placing *placing = calloc(1, sizeof *placing);
-    if (!placing || !volume || volume->lost)
-        return;
-    gather(rescue, volume, placing);
-    if (!placing->guest_count)
-        return;
-    placing->host_count = rescue->config.hosts(rescue->config.context, volume, placing->hosts, VOLUME_SLOTS_MAX);
-    place_guests(placing->guests, placing->guest_count, placing->hosts, placing->host_count);
-    log_note("failover: volume %s: %zu guests need a host", volume->label, placing->guest_count);
-    for (size_t n = 0; n < placing->guest_count; n++) {
-        const struct place_guest *guest = &placing->guests[n];
-        struct orphan *orphan = find_orphan(rescue, volume->uuid, guest->name);
-        if (orphan && guest->host >= 0)
-            start_guest(rescue, orphan, placing->hosts[guest->host].name, volume);
-        else if (orphan)
-            stays_down(rescue, orphan, guest->reason);
-    }
+    struct volume *volume = rescue->stopped ? NULL : volumes_find(rescue->config.volumes, look->volume);
+    if (volume && !volume->lost)
+        place_and_queue(rescue, volume, gather(rescue, volume), false);
 }
 
 /* Looks at the definitions of what is due; the rest follows from there. */
 static void
 look_at_due(struct rescue *rescue, const struct volume *volume)
 {
-    struct judge_self self = rescue->config.who(rescue->config.context);
     const char *names[GUESTS_MAX];
     size_t count = 0;
-    uint64_t now_ns = clock_now_ns();
     for (const struct orphan *orphan = rescue->orphans; orphan && count < GUESTS_MAX; orphan = orphan->next)
-        if (strcmp(orphan->step.volume, volume->uuid) == 0 && rescue_due(&orphan->step, &self, now_ns))
+        if (is_due(rescue, orphan, volume))
             names[count++] = orphan->step.guest;
     struct look *look = count ? calloc(1, sizeof *look) : NULL;
     if (!look)
@@ -402,10 +275,12 @@ is_wanted(const json_t *guest)
     return wanted && strcmp(wanted, "running") == 0;
 }
 
-static bool
-is_nobodys(const json_t *guest)
+bool
+rescue_needs_host(const json_t *record, const char *dead)
 {
-    return !is_alive(json_object_get(guest, "owner")) && !is_alive(json_object_get(guest, "other"));
+    const json_t *owner = json_object_get(record, "owner"), *other = json_object_get(record, "other");
+    bool owned = is_alive(owner) && !(*dead && strcmp(placing_text(owner, "host"), dead) == 0);
+    return is_wanted(record) && !owned && !is_alive(other);
 }
 
 /* Is it one of those that we have recovered the host of? */
@@ -462,12 +337,13 @@ listed(void *data, const struct rpc_answer *answer)
         orphan->step.seen = false;
     json_array_foreach(answer->result, i, item) {
         bool ours = volume && is_left_behind(rescue, volume, item);
-        if (!rpc_args_text(item, "name") || !(ours || (is_wanted(item) && is_nobodys(item))))
+        if (!rpc_args_text(item, "name") || !(ours || rescue_needs_host(item, "")))
             continue;
         struct orphan *orphan = get_orphan(rescue, listing->volume, rpc_args_text(item, "name"), now_ns);
         if (!orphan)
             return;
         orphan->step.seen = true;
+        orphan->settled = false;
         orphan->step.ours = ours;
         orphan->unwanted = !is_wanted(item);
         orphan->step.deaths = (unsigned)json_integer_value(json_object_get(item, "deaths_next"));
@@ -514,6 +390,8 @@ rescue_stop(struct rescue *rescue)
 void
 rescue_close(struct rescue *rescue)
 {
+    if (rescue)
+        rescue_clear_queue(rescue);
     while (rescue && rescue->orphans) {
         struct orphan *orphan = rescue->orphans;
         rescue->orphans = orphan->next;
@@ -524,23 +402,81 @@ rescue_close(struct rescue *rescue)
     free(rescue);
 }
 
+/* Queues the guests that 'host' has told of.  Returns false if it has told no plan. */
+static bool
+follow_plan(struct rescue *rescue, const char *host, const struct volume *volume)
+{
+    json_t *planned = rescue->config.planned(rescue->config.context, host, volume->uuid), *spec;
+    size_t i;
+    if (!planned)
+        return false;
+    json_t *specs = json_array();
+    json_array_foreach(planned, i, spec) {
+        const char *name = placing_text(spec, "guest");
+        struct orphan *orphan = text_check_name(name) ? NULL : get_orphan(rescue, volume->uuid, name, clock_now_ns());
+        if (!orphan || orphan->step.starting)
+            continue;
+        orphan->step.urgent = true;
+        orphan->step.ours = orphan->unwanted = orphan->settled = false;
+        snprintf(orphan->host, sizeof orphan->host, "%s", host);
+        json_array_append(specs, spec);
+    }
+    json_decref(planned);
+    place_and_queue(rescue, volume, specs, true);
+    return true;
+}
+
 void
-rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsigned slot)
+rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsigned slot, bool by_us)
 {
     struct recovered *room = &rescue->recovered[0];
     struct looked *looked = get_looked(rescue, volume->uuid);
-    for (size_t i = 0; i < RECOVERED_MAX; i++)
-        if (rescue->recovered[i].until_ns < room->until_ns)
-            room = &rescue->recovered[i];
+    uint64_t now_ns = clock_now_ns();
+    for (size_t i = 0; i < RECOVERED_MAX; i++) {
+        struct recovered *known = &rescue->recovered[i];
+        if (!by_us && known->planned && known->until_ns > now_ns && known->slot == slot && strcmp(known->volume, volume->uuid) == 0)
+            return;
+        if (known->until_ns < room->until_ns)
+            room = known;
+    }
     snprintf(room->volume, sizeof room->volume, "%s", volume->uuid);
     snprintf(room->host, sizeof room->host, "%s", host);
     room->slot = slot;
-    room->until_ns = clock_now_ns() + RECOVERED_MS * NS_PER_MS;
+    room->until_ns = now_ns + RECOVERED_MS * NS_PER_MS;
+    room->planned = (!by_us && rescue->config.is_busy_elsewhere(rescue->config.context, volume->uuid)) ||
+                    follow_plan(rescue, host, volume);
     if (!looked)
         return;
     looked->next_ns = 0;
-    if (!looked->listing)
+    looked->death_ns = room->planned ? now_ns : 0;
+    if (!room->planned && !looked->listing)
         list(rescue, volume, looked);
+}
+
+void
+rescue_host_failing(struct rescue *rescue, const char *host, const struct volume *volume)
+{
+    struct looked *looked = get_looked(rescue, volume->uuid);
+    json_t *planned = rescue->config.planned(rescue->config.context, host, volume->uuid);
+    if (looked && planned)
+        looked->death_ns = clock_now_ns();
+    json_decref(planned);
+}
+
+/* A listing reads every run record, and takes the LUN and the guests' folders from the starts.  So it waits for them, unless a guest
+ * needs it. */
+static bool
+must_wait(const struct rescue *rescue, const struct looked *looked, uint64_t now_ns)
+{
+    uint64_t age_ms = now_ns > looked->death_ns ? (now_ns - looked->death_ns) / NS_PER_MS : 0;
+    if (!looked->death_ns || age_ms >= PACE_PATIENCE_MS)
+        return false;
+    if (rescue_is_starting(rescue, looked->volume))
+        return true;
+    for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
+        if (orphan->step.urgent && !orphan->settled && !orphan->step.starting && strcmp(orphan->step.volume, looked->volume) == 0)
+            return false;
+    return age_ms < RESCUE_HOLD_MS || rescue->config.is_busy_elsewhere(rescue->config.context, looked->volume);
 }
 
 /* How soon to look at a volume again. */
@@ -548,7 +484,7 @@ static uint64_t
 look_pause_ms(const struct rescue *rescue, const char *volume, uint64_t now_ns)
 {
     for (size_t i = 0; i < RECOVERED_MAX; i++)
-        if (rescue->recovered[i].until_ns > now_ns && strcmp(rescue->recovered[i].volume, volume) == 0)
+        if (rescue->recovered[i].until_ns > now_ns && !rescue->recovered[i].planned && strcmp(rescue->recovered[i].volume, volume) == 0)
             return RESCUE_LIST_URGENT_MS;
     for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
         if (strcmp(orphan->step.volume, volume) == 0)
@@ -560,9 +496,10 @@ void
 rescue_tick(struct rescue *rescue, uint64_t now_ns)
 {
     struct judge_self self = rescue->config.who(rescue->config.context);
+    rescue_pump(rescue);
     for (struct volume *volume = volumes_first(rescue->config.volumes); volume; volume = volume->next) {
         struct looked *looked = volume->known && !volume->lost && !volume->read_only ? get_looked(rescue, volume->uuid) : NULL;
-        if (!looked || looked->listing || now_ns < looked->next_ns || !self.armed)
+        if (!looked || looked->listing || now_ns < looked->next_ns || !self.armed || must_wait(rescue, looked, now_ns))
             continue;
         uint64_t pause_ms = look_pause_ms(rescue, volume->uuid, now_ns);
         looked->next_ns = now_ns + pause_ms * NS_PER_MS;
@@ -576,12 +513,12 @@ rescue_status(const struct rescue *rescue, uint64_t now_ns)
 {
     json_t *array = json_array();
     for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
-        if (!orphan->unwanted)
-            json_array_append_new(array, json_pack("{s:s, s:s, s:b, s:I, s:i, s:b, s:s}", "guest", orphan->step.guest, "volume",
+        if (!orphan->unwanted && !orphan->settled)
+            json_array_append_new(array, json_pack("{s:s, s:s, s:b, s:I, s:i, s:b, s:o}", "guest", orphan->step.guest, "volume",
                                                    orphan->step.volume, "urgent", orphan->step.urgent, "since_ms",
                                                    (json_int_t)((now_ns - orphan->step.since_ns) / NS_PER_MS), "tries",
                                                    (int)orphan->step.tries, "starting", orphan->step.starting, "reason",
-                                                   orphan->step.told ? orphan->step.told : ""));
+                                                   rpc_json_text(orphan->reason)));
     return array;
 }
 
@@ -593,70 +530,4 @@ rescue_unseen(const struct rescue *rescue)
         if (rescue->looked[i].unseen && volumes_find(rescue->config.volumes, rescue->looked[i].volume))
             json_array_append(array, rescue->looked[i].unseen);
     return array;
-}
-
-/* --- another host asks ------------------------------------------------------------------------------------------- */
-
-/* A start that another host has asked for. */
-struct asked {
-    struct rescue *rescue;
-    struct rpc_request *request;
-    char guest[RESCUE_NAME_MAX], mount_point[VOLUME_PATH_SIZE];
-};
-
-static void
-started_for(void *arg, int error, const char *why)
-{
-    struct rpc_request *request = arg;
-    if (error)
-        rpc_request_error(request, error, "%s", why);
-    else
-        rpc_request_result(request, NULL);
-}
-
-static void
-asked_looked(void *arg)
-{
-    CLEANUP_FREE struct asked *asked = arg;
-    char why[GUEST_WHY_SIZE] = "";
-    int error = start_here(asked->rescue, asked->guest, asked->mount_point, started_for, asked->request, why, sizeof why);
-    if (error)
-        rpc_request_error(asked->request, error, "%s: %s", asked->rescue->config.self, why[0] ? why : bot_strerror(error));
-}
-
-static void
-on_start(struct rpc_request *request, json_t *args, void *data)
-{
-    struct rescue *rescue = data;
-    const char *name = rpc_args_text(args, "guest"), *uuid = rpc_args_text(args, "volume");
-    struct volume *volume = uuid ? volumes_find(rescue->config.volumes, uuid) : NULL;
-    char why[GUEST_WHY_SIZE];
-    if (!name || !volume) {
-        rpc_request_error(request, BOT_EREFUSED, "%s: the guest's volume is not mounted here", rescue->config.self);
-        return;
-    }
-    if (guest_host_is_open(rescue->config.guests, why, sizeof why)) {
-        rpc_request_error(request, BOT_EREFUSED, "%s", why);
-        return;
-    }
-    struct asked *asked = calloc(1, sizeof *asked);
-    int error = asked ? 0 : -ENOMEM;
-    if (asked) {
-        asked->rescue = rescue;
-        asked->request = request;
-        snprintf(asked->guest, sizeof asked->guest, "%s", name);
-        snprintf(asked->mount_point, sizeof asked->mount_point, "%s", volume->mount_point);
-        error = guest_host_look(rescue->config.guests, asked->mount_point, (const char *const[]){ asked->guest }, 1, asked_looked,
-                                asked);
-    }
-    if (error) {
-        free(asked);
-        rpc_request_error(request, error, "%s: %s", rescue->config.self, bot_strerror(error));
-    }
-}
-
-int
-rescue_add_peer_verbs(struct rescue *rescue, struct rpc_verbs *verbs)
-{
-    return rpc_verbs_add(verbs, "failover.start", on_start, rescue);
 }

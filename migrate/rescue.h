@@ -2,8 +2,10 @@
 /*
  * Guests that are wanted and that nobody runs get a host: what carries out rescue_step.h with place.h.
  *
- *      rescue_host()  a host's slot was recovered by us      \
- *      rescue_tick()  every few seconds, volume by volume     >  guest.list -> orphans -> place -> start here, or failover.start there
+ *      rescue_host()  a host's slot was recovered by us: the guests of its plan  \
+ *      rescue_tick()  every few seconds, volume by volume: guest.list             >  place -> queue -> start here, or failover.start
+ *
+ * A plan only says where to look: each guest's run record is read before its start.  The listing finds what no plan has told.
  *
  * A guest counts as an orphan if it is wanted running and its run record is free, or names a life of a host that is over (a record that
  * is being handed over to a living host is that host's to accept).  Or if it names this life of this host, which does not run it: the
@@ -24,6 +26,7 @@
 #define RESCUE_LIST_MS      10000       /* between two looks at a volume */
 #define RESCUE_LIST_BUSY_MS 1000        /* the same while there are orphans */
 #define RESCUE_LIST_URGENT_MS 250       /* the same just after we have recovered a host of it */
+#define RESCUE_HOLD_MS      5000        /* without one, around the recovery of a host whose plan is known */
 
 struct rescue;
 
@@ -35,8 +38,12 @@ struct rescue_config {
     void *net_context;
     /* Who we are among the hosts that may act. */
     struct judge_self (*who)(void *context);
-    /* Fills in the hosts that could take guests of 'volume', at most 'max'; returns how many. */
-    size_t (*hosts)(void *context, const struct volume *volume, struct place_host *hosts, size_t max);
+    /* Places 'specs' as placing_run() does; 'queued' are further residents.  Returns 0 or -ENOMEM. */
+    int (*place)(void *context, json_t *specs, json_t *queued);
+    /* Returns the specs (new copies) of the guests that 'host' last ran on 'volume' and that no other has; NULL: not known. */
+    json_t *(*planned)(void *context, const char *host, const char *volume);
+    /* Whether another host that responds has starts of guests of 'volume' in its queue. */
+    bool (*is_busy_elsewhere)(void *context, const char *volume);
     /* Where the times of guest 'guest', which ran on 'host', belong; NULL: nowhere.  Borrowed. */
     json_t *(*times)(void *context, const char *host, const char *guest);
     /* Whether the periodic listing of the volume with this UUID would find nothing.  It reads every run record, so it is skipped then. */
@@ -53,8 +60,12 @@ void rescue_stop(struct rescue *rescue);
 /* NULL is fine. */
 void rescue_close(struct rescue *rescue);
 
-/* The guests that 'host' had in 'slot' of 'volume', which we have recovered, are ours to see to, now. */
-void rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsigned slot);
+/* The guests that 'host' had in 'slot' of 'volume' are ours to see to, now.  'by_us': we have just recovered that slot. */
+void rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsigned slot, bool by_us);
+/* Some host is about to restart the guests that 'host' has on 'volume'. */
+void rescue_host_failing(struct rescue *rescue, const char *host, const struct volume *volume);
+/* Returns the volumes with starts in the queue: { UUID: true }. */
+json_t *rescue_busy_volumes(const struct rescue *rescue);
 /* To be called every 50 to 250 ms. */
 void rescue_tick(struct rescue *rescue, uint64_t now_ns);
 

@@ -41,7 +41,6 @@ struct rescue_orphan {
     unsigned tries;
     unsigned deaths;                /* hosts in a row that died soon after its start, the last one with it */
     char avoid[RESCUE_NAME_MAX];    /* where its last start failed; empty: nowhere */
-    const char *told;               /* the last reason for which it stays down; static text */
 };
 
 /* Is it to be started now, by us? */

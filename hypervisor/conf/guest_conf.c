@@ -568,3 +568,16 @@ guest_conf_edit(const char *text, const char *key, const char *value, const char
     edited = NULL;
     return 0;
 }
+
+void
+guest_conf_take_placement(struct guest_conf *conf, const struct guest_conf *from)
+{
+    conf->failover = from->failover;
+    conf->failover_priority = from->failover_priority;
+    conf->failover_limit = from->failover_limit;
+    conf->start_order = from->start_order;
+    conf->start_delay_ms = from->start_delay_ms;
+    memcpy(conf->failover_hosts, from->failover_hosts, sizeof conf->failover_hosts);
+    memcpy(conf->together, from->together, sizeof conf->together);
+    memcpy(conf->apart, from->apart, sizeof conf->apart);
+}

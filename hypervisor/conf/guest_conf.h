@@ -152,6 +152,7 @@ struct guest_conf {
     uint64_t failover_priority;     /* 0 to 1000, the highest goes first */
     char failover_hosts[GUEST_TEXT_SIZE];   /* names separated by commas; empty: any */
     uint64_t failover_limit;        /* hosts in a row that may die soon after its start; 0: any number */
+    char together[GUEST_TEXT_SIZE], apart[GUEST_TEXT_SIZE];     /* names of guests, separated by commas */
     enum guest_start_mode start;
     uint64_t start_order;
     uint64_t start_delay_ms;
@@ -183,6 +184,9 @@ void guest_conf_collect(void *text, const char *message);
 /* Sets 'defaults' to what the keys of 'conf' would be if its file did not set them; that depends
  * on its OS profile. */
 void guest_conf_defaults_of(const struct guest_conf *conf, struct guest_conf *defaults);
+
+/* Copies the keys that decide where and when a guest starts; they take effect without a restart. */
+void guest_conf_take_placement(struct guest_conf *conf, const struct guest_conf *from);
 
 /* Whether 'os' is any version of Windows. */
 bool guest_os_is_windows(enum guest_os os);

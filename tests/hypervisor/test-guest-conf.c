@@ -110,7 +110,7 @@ each_error_has_its_line_and_what_is_allowed(void **state)
         { HEAD "machine = i386\n", BOT_ECONFIG, "it must be one of q35|pc" },
         { HEAD "serial = maybe\n", BOT_ECONFIG, "it must be yes or no" },
         { HEAD "firmware = coreboot\n", BOT_ECONFIG, "it must be one of bios|uefi" },
-        { HEAD "apart = db\n", BOT_ECONFIG, "apart = db cannot be honoured by this version: placement" },
+        { HEAD "apart = db/1\n", BOT_ECONFIG, "names of A-Z a-z 0-9" },
         { HEAD "owner = admins\n", BOT_ECONFIG, "remove the line" },
         { HEAD "shutdown.timeout = 5 moons\n", BOT_ECONFIG, "a time such as 90s" },
         { HEAD "disk.0.bus = scsi\n", BOT_ECONFIG, "guest.conf:5: disk.0 has no file" },

@@ -1,0 +1,8 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+daemon_botellad_SOURCES += \
+	daemon/plan/calls.c \
+	daemon/plan/fit.c daemon/plan/fit.h daemon/plan/fit_private.h \
+	daemon/plan/fit_here.c daemon/plan/fit_probe.c \
+	daemon/plan/plan.c daemon/plan/plan.h
+hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_autostart.h \
+	hypervisor/start_pace.c hypervisor/start_pace.h

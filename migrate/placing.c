@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "migrate/placing.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "migrate/place_conf.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static const char *
+unless_empty(const char *text)
+{
+    return *text ? text : NULL;
+}
+
+json_t *
+placing_spec(const struct guest_conf *conf, const char *volume, const char *zone)
+{
+    return json_pack("{s:s, s:s, s:s, s:I, s:b, s:I, s:I, s:I, s:I, s:s*, s:s*, s:s*}", "guest",
+                     conf->name, "volume", volume, "zone", zone, "memory_bytes",
+                     (json_int_t)conf->memory_bytes, "restart",
+                     conf->failover == GUEST_FAILOVER_RESTART, "priority",
+                     (json_int_t)conf->failover_priority, "order", (json_int_t)conf->start_order,
+                     "delay_ms", (json_int_t)conf->start_delay_ms, "limit",
+                     (json_int_t)conf->failover_limit, "hosts", unless_empty(conf->failover_hosts),
+                     "together", unless_empty(conf->together), "apart", unless_empty(conf->apart));
+}
+
+const char *
+placing_text(const json_t *spec, const char *key)
+{
+    const char *text = rpc_args_text(spec, key);
+    return text ? text : "";
+}
+
+static bool
+is_equal(const json_t *a, const json_t *b, const char *key)
+{
+    return strcmp(placing_text(a, key), placing_text(b, key)) == 0;
+}
+
+bool
+placing_is_same(const json_t *a, const json_t *b)
+{
+    return is_equal(a, b, "guest") && is_equal(a, b, "volume");
+}
+
+bool
+placing_are_related(const json_t *a, const json_t *b, const char *rule)
+{
+    return (place_names_have(placing_text(a, rule), placing_text(b, "guest")) ||
+            place_names_have(placing_text(b, rule), placing_text(a, "guest"))) &&
+           is_equal(a, b, "zone") && !is_equal(a, b, "guest");
+}
+
+struct pace_item
+placing_pace(const json_t *spec)
+{
+    return (struct pace_item){
+        .name = placing_text(spec, "guest"),
+        .host = placing_text(spec, "to"),
+        .order = (unsigned)json_number(spec, "order"),
+        .priority = (unsigned)json_number(spec, "priority"),
+        .delay_ms = (uint64_t)json_number(spec, "delay_ms"),
+    };
+}
+
+static int
+host_index(const struct placing_input *input, const char *name)
+{
+    for (size_t i = 0; i < input->host_count; i++)
+        if (strcmp(input->hosts[i].name, name) == 0)
+            return (int)i;
+    return -1;
+}
+
+static bool
+is_among(const json_t *specs, const json_t *resident)
+{
+    const json_t *spec;
+    size_t i;
+    json_array_foreach(specs, i, spec)
+        if (placing_is_same(spec, resident))
+            return true;
+    return false;
+}
+
+static void
+apply_rules(const json_t *specs, const json_t *spec, const struct placing_input *input,
+            struct place_guest *guest)
+{
+    const json_t *resident;
+    size_t i;
+    json_array_foreach(input->residents, i, resident) {
+        bool apart = placing_are_related(spec, resident, "apart");
+        if (!apart && !placing_are_related(spec, resident, "together"))
+            continue;
+        int host = host_index(input, placing_text(resident, "host"));
+        if (host >= 0 && input->hosts[host].alive && !is_among(specs, resident))
+            *(apart ? &guest->barred : &guest->near) |= PLACE_BIT(host);
+    }
+}
+
+static void
+describe(json_t *spec, const struct placing_input *input, struct place_names *names,
+         struct place_guest *ret_guest)
+{
+    *ret_guest = (struct place_guest){
+        .zone = placing_text(spec, "zone"),
+        .priority = (int)json_number(spec, "priority"),
+        .memory_bytes = (uint64_t)json_number(spec, "memory_bytes"),
+        .hosts = place_split(placing_text(spec, "hosts"), names),
+        .failover = json_is_true(json_object_get(spec, "restart")),
+        .moves = input->moves,
+        .avoid = rpc_args_text(spec, "avoid"),
+        .together = rpc_args_text(spec, "together"),
+        .apart = rpc_args_text(spec, "apart"),
+        .lacking = input->lacking ? input->lacking(input->arg, placing_text(spec, "volume")) : 0,
+        .data = spec,
+    };
+    snprintf(ret_guest->name, sizeof ret_guest->name, "%s", placing_text(spec, "guest"));
+    for (size_t i = 0; i < input->host_count; i++)
+        if (json_array_size(json_object_get(json_object_get(spec, "unfit"), input->hosts[i].name)))
+            ret_guest->unfit |= PLACE_BIT(i);
+}
+
+/* The words of a host that has refused say more than those of place.h. */
+static json_t *
+why_nowhere(const struct place_guest *guest, const struct placing_input *input)
+{
+    if (guest->refused_by < 0)
+        return json_string(guest->reason);
+    const char *host = input->hosts[guest->refused_by].name;
+    const json_t *reasons = json_object_get(json_object_get(guest->data, "unfit"), host);
+    return json_sprintf("host %s: %s", host, json_text(json_array_get(reasons, 0), "text"));
+}
+
+static int
+by_start(const void *a, const void *b)
+{
+    struct pace_item x = placing_pace(((const struct place_guest *)a)->data);
+    struct pace_item y = placing_pace(((const struct place_guest *)b)->data);
+    return pace_compare(&x, &y);
+}
+
+int
+placing_run(json_t *specs, const struct placing_input *input)
+{
+    size_t count = json_array_size(specs), i;
+    CLEANUP_FREE struct place_guest *guests = calloc(count + 1, sizeof *guests);
+    CLEANUP_FREE struct place_names *names = calloc(count + 1, sizeof *names);
+    json_t *spec;
+    if (!guests || !names)
+        return -ENOMEM;
+    json_array_foreach(input->residents, i, spec) {
+        int host = json_is_true(json_object_get(spec, "pending"))
+                       ? host_index(input, placing_text(spec, "host"))
+                       : -1;
+        if (host >= 0)
+            input->hosts[host].used_bytes += (uint64_t)json_number(spec, "memory_bytes");
+    }
+    json_array_foreach(specs, i, spec) {
+        describe(json_incref(spec), input, &names[i], &guests[i]);
+        apply_rules(specs, spec, input, &guests[i]);
+    }
+    place_guests(guests, count, input->hosts, input->host_count);
+    if (!input->moves)
+        qsort(guests, count, sizeof *guests, by_start);
+    for (i = 0; i < count; i++) {
+        const struct place_guest *guest = &guests[i];
+        bool placed = guest->host >= 0;
+        json_object_set_new(guest->data, "to",
+                            placed ? json_string(input->hosts[guest->host].name) : json_null());
+        json_object_set_new(guest->data, "why", placed ? json_null() : why_nowhere(guest, input));
+        json_object_set_new(guest->data, "split", json_boolean(guest->split));
+        json_array_set_new(specs, i, guest->data);
+    }
+    return 0;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What rescue.c (which guests need a host) and rescue_queue.c (starting them) share. */
+#ifndef BOTELLA_MIGRATE_RESCUE_PRIVATE_H
+#define BOTELLA_MIGRATE_RESCUE_PRIVATE_H
+
+#include "migrate/placing.h"
+#include "migrate/rescue.h"
+
+#define RESCUE_CALL_MS 30000
+#define RESCUE_RECOVERED_MAX 16
+#define RESCUE_REASON_SIZE 400
+
+struct orphan {
+    struct orphan *next;
+    struct rescue_orphan step;
+    bool unwanted;              /* it is not to be started: only its record is to be freed */
+    bool settled;               /* it has been started, or needs no start: no listing says so yet */
+    char host[RESCUE_NAME_MAX]; /* that it ran on, if that was recovered by us; empty: not known */
+    char reason[RESCUE_REASON_SIZE]; /* why it stays down; empty: not said yet */
+};
+
+struct rescue {
+    struct rescue_config config;
+    bool stopped;
+    struct orphan *orphans;
+    struct start *starts; /* the queue */
+    bool pumping;
+    struct looked { /* when the guests of a volume were listed */
+        char volume[37];
+        uint64_t next_ns;
+        uint64_t death_ns; /* a host whose plan is known was recovered then; 0: none */
+        bool listing;
+        bool left_out; /* the last list did not show all guests */
+        json_t *unseen; /* what it left out, if the one before did so, too (unseen.h), or NULL */
+    } looked[VOLUME_SLOTS_MAX];
+    /* Slots that we have recovered: their guests are urgent.  Without a plan they are looked for
+     * more than once, as a record's owner counts as alive until the volume's daemon has read the
+     * slots again. */
+    struct recovered {
+        char volume[37], host[RESCUE_NAME_MAX];
+        unsigned slot;
+        bool planned;
+        uint64_t until_ns; /* 0: this place is free */
+    } recovered[RESCUE_RECOVERED_MAX];
+};
+
+/* rescue.c */
+struct orphan *rescue_find_orphan(struct rescue *rescue, const char *volume, const char *guest);
+/* Whether 'record', an answer to guest.show, is of a guest that is wanted and has no live host.
+ * The host 'dead' does not count as one. */
+bool rescue_needs_host(const json_t *record, const char *dead);
+
+/* rescue_queue.c: queues the start of a guest that has been placed.  'unread': its run record has
+ * to be read first, as it was not found by a listing. */
+void rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool unread);
+/* Begins the starts that are due. */
+void rescue_pump(struct rescue *rescue);
+/* Whether a start of a guest of 'volume' is in progress. */
+bool rescue_is_starting(const struct rescue *rescue, const char *volume);
+/* Adds the guests in the queue to an array of residents (placing.h). */
+void rescue_add_queued(const struct rescue *rescue, json_t *residents);
+void rescue_clear_queue(struct rescue *rescue);
+
+#endif

@@ -1,0 +1,384 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The starts that failover has decided on, here and on other hosts, paced by start_pace.h. */
+#include "migrate/rescue_private.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/guest_files.h"
+#include "migrate/timeline.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define START_MS 120000 /* until a guest's CPUs run */
+
+/* It stays in the queue until all have ended: later ones are timed by it. */
+struct start {
+    struct start *next;
+    struct rescue *rescue;
+    json_t *spec;
+    struct pace_item pace; /* has the guest's name and the target */
+    const char *volume;
+    char from[RESCUE_NAME_MAX]; /* the failed host; empty: not known */
+    bool unread;
+};
+
+/* --- a start on this host --------------------------------------------------------------------- */
+
+struct local_start {
+    struct rescue *rescue;
+    char guest[RESCUE_NAME_MAX], mount_point[VOLUME_PATH_SIZE];
+    guest_done *done;
+    void *arg;
+};
+
+/* A plan does not know of a recent edit of guest.conf by hand.  A guest whose record names this
+ * host was not placed by failover.hosts. */
+static int
+check_keys(const struct local_start *local, const struct volume *volume, char *why, size_t why_size)
+{
+    struct rescue *rescue = local->rescue;
+    const struct guest_look *look =
+        guest_host_looked(rescue->config.guests, local->mount_point, local->guest);
+    if (!look || look->error || look->conf_error)
+        return 0;
+    const struct orphan *orphan = volume ? rescue_find_orphan(rescue, volume->uuid, local->guest)
+                                         : NULL;
+    const char *hosts = orphan && orphan->step.ours ? "" : look->conf.failover_hosts;
+    if (look->conf.failover != GUEST_FAILOVER_RESTART)
+        snprintf(why, why_size, "failover is off for it");
+    else if (*hosts && !place_names_have(hosts, rescue->config.self))
+        snprintf(why, why_size, "this host is not in its failover.hosts");
+    else
+        return 0;
+    return BOT_EREFUSED;
+}
+
+static int
+check_room(const struct rescue_config *config, const struct guest *guest, char *why,
+           size_t why_size)
+{
+    const struct guest_look *look =
+        guest_host_looked(config->guests, guest_volume(guest), guest_name(guest));
+    if (!look || look->error || (look->conf_error && !look->restart) || !guest_is_down(guest))
+        return 0;
+    return guest_has_room(guest, look->restart ? look->restart : &look->conf, true, why, why_size);
+}
+
+static void
+local_looked(void *arg)
+{
+    CLEANUP_FREE struct local_start *local = arg;
+    const struct rescue_config *config = &local->rescue->config;
+    char why[GUEST_WHY_SIZE] = "";
+    struct guest *guest = NULL;
+    int error = local->rescue->stopped ? -ECANCELED : 0;
+    if (!error)
+        error = guest_get(config->guests, local->guest, local->mount_point, &guest, why,
+                          sizeof why);
+    if (!error)
+        error = check_keys(local, volumes_find(config->volumes, local->mount_point), why,
+                           sizeof why);
+    if (!error)
+        error = check_room(config, guest, why, sizeof why);
+    if (!error)
+        error = guest_rescue(guest, "failover", local->done, local->arg, why, sizeof why);
+    if (error)
+        local->done(local->arg, error, why[0] ? why : bot_strerror(error));
+}
+
+/* 'done' is called exactly once, possibly before this returns. */
+static void
+start_here(struct rescue *rescue, const char *guest, const char *uuid, guest_done *done, void *arg)
+{
+    const struct volume *volume = volumes_find(rescue->config.volumes, uuid);
+    char why[GUEST_WHY_SIZE] = "the guest's volume is not mounted here";
+    if (!volume || guest_host_is_open(rescue->config.guests, why, sizeof why)) {
+        done(arg, BOT_EREFUSED, why);
+        return;
+    }
+    struct local_start *local = malloc(sizeof *local);
+    if (local) {
+        *local = (struct local_start){ .rescue = rescue, .done = done, .arg = arg };
+        snprintf(local->guest, sizeof local->guest, "%s", guest);
+        text_copy(local->mount_point, volume->mount_point);
+    }
+    if (!local || guest_host_look(rescue->config.guests, local->mount_point,
+                                  (const char *const[]){ local->guest }, 1, local_looked, local)) {
+        free(local);
+        done(arg, -ENOMEM, bot_strerror(-ENOMEM));
+    }
+}
+
+static void
+started_for(void *request, int error, const char *why)
+{
+    if (error)
+        rpc_request_error(request, error, "%s", why);
+    else
+        rpc_request_result(request, NULL);
+}
+
+static void
+on_start(struct rpc_request *request, json_t *args, void *rescue)
+{
+    if (!rpc_args_text(args, "guest") || !rpc_args_text(args, "volume"))
+        rpc_request_error(request, BOT_EREFUSED, "\"guest\" or \"volume\" is missing");
+    else
+        start_here(rescue, json_text(args, "guest"), json_text(args, "volume"), started_for,
+                   request);
+}
+
+int
+rescue_add_peer_verbs(struct rescue *rescue, struct rpc_verbs *verbs)
+{
+    return rpc_verbs_add(verbs, "failover.start", on_start, rescue);
+}
+
+/* --- one start -------------------------------------------------------------------------------- */
+
+static void
+set_state(struct start *start, enum pace_state state)
+{
+    start->pace.state = state;
+    start->pace.since_ms = clock_now_ms();
+}
+
+static struct orphan *
+orphan_of(const struct start *start)
+{
+    return rescue_find_orphan(start->rescue, start->volume, start->pace.name);
+}
+
+/* Ends it without an attempt.  Unless it is 'settled', the next listing sees to the guest. */
+static void
+withdraw(struct start *start, bool settled)
+{
+    struct orphan *orphan = orphan_of(start);
+    set_state(start, PACE_FAILED);
+    if (orphan) {
+        orphan->step.starting = false;
+        orphan->settled = settled;
+    }
+}
+
+static void
+log_end(const char *guest, const char *to, int error, const char *why)
+{
+    if (!error)
+        log_note("failover: guest %s runs on %s", guest, to);
+    else if (error == BOT_ESTALE)
+        log_note("failover: guest %s is not started on %s: %s", guest, to, why);
+    else if (error == -ENOENT)
+        log_note("failover: guest %s is not started on %s: it, or a file of it, no longer "
+                 "exists: %s",
+                 guest, to, why);
+    else
+        log_err("failover: guest %s does not start on %s: %s", guest, to, why);
+}
+
+/* After a failure the guest is wanted as before (guest_rescue()), unless somebody has stopped it
+ * meanwhile: the next listing tells. */
+static void
+start_ended(void *arg, int error, const char *why)
+{
+    struct start *start = arg;
+    struct rescue *rescue = start->rescue;
+    const struct rescue_config *config = &rescue->config;
+    const char *guest = start->pace.name, *to = start->pace.host;
+    set_state(start, error ? PACE_FAILED : PACE_STARTED);
+    if (rescue->stopped) /* the next botellad, or another host, looks after it */
+        return;
+    struct orphan *orphan = orphan_of(start);
+    bool taken = error == BOT_ELOCKED || error == BOT_ERUNNING || error == -EBUSY;
+    log_end(guest, to, error, why);
+    if (!error)
+        timeline_stamp(config->times(config->context, start->from, guest), "running",
+                       clock_now_ns());
+    if (orphan) {
+        if (error)
+            rescue_failed(&orphan->step, taken ? NULL : to, clock_now_ns());
+        orphan->step.starting = false;
+        orphan->settled = !error;
+    }
+    config->tell(config->context, "failover.guest",
+                 json_pack("{s:s, s:s, s:b, s:o}", "guest", guest, "to", to, "started", error == 0,
+                           "why", rpc_json_text(error ? why : "")));
+    rescue_pump(rescue);
+}
+
+static void
+started_there(void *data, const struct rpc_answer *answer)
+{
+    start_ended(data, answer->error, answer->message);
+}
+
+static void
+order(struct start *start)
+{
+    const struct rescue_config *config = &start->rescue->config;
+    const char *guest = start->pace.name, *to = start->pace.host;
+    json_t *times = config->times(config->context, start->from, guest);
+    if (times)
+        json_object_set_new(times, "to", json_string(to));
+    timeline_stamp(times, "start", clock_now_ns());
+    log_note("failover: guest %s of %s: to be started on %s", guest,
+             start->from[0] ? start->from : "a dead host", to);
+    if (strcmp(to, config->self) == 0) {
+        start_here(start->rescue, guest, start->volume, start_ended, start);
+        return;
+    }
+    const struct rpc_callback callback = { .done = started_there, .data = start };
+    int error = config->net->call(config->net_context, to, "failover.start",
+                                  json_pack("{s:s, s:s}", "guest", guest, "volume", start->volume),
+                                  START_MS, &callback);
+    if (error)
+        start_ended(start, error, bot_strerror(error));
+}
+
+static void
+on_record(void *data, const struct rpc_answer *answer)
+{
+    struct start *start = data;
+    struct rescue *rescue = start->rescue;
+    if (rescue->stopped)
+        return;
+    struct orphan *orphan = answer->error ? NULL : orphan_of(start);
+    bool needed = orphan && rescue_needs_host(answer->result, start->from);
+    if (needed)
+        orphan->step.deaths = (unsigned)json_number(answer->result, "deaths_next");
+    if (needed &&
+        !rescue_is_too_often(&orphan->step, (uint64_t)json_number(start->spec, "limit"))) {
+        order(start);
+        return;
+    }
+    withdraw(start, orphan && !needed);
+    rescue_pump(rescue);
+}
+
+static void
+begin(struct start *start)
+{
+    struct volume *volume = volumes_find(start->rescue->config.volumes, start->volume);
+    const struct rpc_callback callback = { .done = on_record, .data = start };
+    set_state(start, PACE_STARTING);
+    if (!start->unread)
+        order(start);
+    else if (!volume ||
+             volume_call(volume, "guest.show", json_pack("{s:s}", "name", start->pace.name),
+                         RESCUE_CALL_MS, &callback))
+        withdraw(start, false);
+}
+
+/* --- the queue -------------------------------------------------------------------------------- */
+
+void
+rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool unread)
+{
+    struct start *start = malloc(sizeof *start);
+    if (!start)
+        return; /* it stays due */
+    *start = (struct start){
+        .next = rescue->starts,
+        .rescue = rescue,
+        .spec = json_incref(spec),
+        .pace = placing_pace(spec),
+        .volume = placing_text(spec, "volume"),
+        .unread = unread,
+    };
+    start->pace.cold = !orphan->step.urgent;
+    text_copy(start->from, orphan->host);
+    rescue_begin(&orphan->step);
+    rescue->starts = start;
+}
+
+static bool
+is_open(const struct start *start)
+{
+    return start->pace.state == PACE_WAITING || start->pace.state == PACE_STARTING;
+}
+
+static struct start *
+next_start(const struct rescue *rescue)
+{
+    size_t count = 0;
+    struct start *start;
+    for (start = rescue->starts; start; start = start->next)
+        count++;
+    CLEANUP_FREE struct pace_item *items = calloc(count + 1, sizeof *items);
+    if (!items)
+        return NULL;
+    count = 0;
+    for (start = rescue->starts; start; start = start->next)
+        items[count++] = start->pace;
+    int next = pace_next(items, count, clock_now_ms());
+    for (start = next < 0 ? NULL : rescue->starts; start && next > 0; next--)
+        start = start->next;
+    return start;
+}
+
+void
+rescue_pump(struct rescue *rescue)
+{
+    if (rescue->pumping || !rescue->starts)
+        return;
+    bool armed = rescue->config.who(rescue->config.context).armed, open = false;
+    rescue->pumping = true;
+    for (struct start *start; armed && (start = next_start(rescue));)
+        begin(start);
+    rescue->pumping = false;
+    for (struct start *start = rescue->starts; start; start = start->next) {
+        if (!armed && start->pace.state == PACE_WAITING)
+            withdraw(start, false);
+        open = open || is_open(start);
+    }
+    if (!open)
+        rescue_clear_queue(rescue);
+}
+
+void
+rescue_clear_queue(struct rescue *rescue)
+{
+    while (rescue->starts) {
+        struct start *start = rescue->starts;
+        rescue->starts = start->next;
+        json_decref(start->spec);
+        free(start);
+    }
+}
+
+bool
+rescue_is_starting(const struct rescue *rescue, const char *volume)
+{
+    for (const struct start *start = rescue->starts; start; start = start->next)
+        if (start->pace.state == PACE_STARTING && strcmp(start->volume, volume) == 0)
+            return true;
+    return false;
+}
+
+void
+rescue_add_queued(const struct rescue *rescue, json_t *residents)
+{
+    for (const struct start *start = rescue->starts; start; start = start->next) {
+        json_t *resident = is_open(start) ? json_copy(start->spec) : NULL;
+        if (!resident)
+            continue;
+        json_object_set_new(resident, "host", json_string(start->pace.host));
+        json_object_set_new(resident, "pending", json_true());
+        json_array_append_new(residents, resident);
+    }
+}
+
+json_t *
+rescue_busy_volumes(const struct rescue *rescue)
+{
+    json_t *volumes = json_object();
+    for (const struct start *start = rescue->starts; start; start = start->next)
+        if (is_open(start))
+            json_object_set_new(volumes, start->volume, json_true());
+    return volumes;
+}
