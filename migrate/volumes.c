@@ -80,6 +80,7 @@ take_status(struct volume *volume, const json_t *status)
     copy_text(volume->mount_point, sizeof volume->mount_point, status, "mount_point");
     copy_text(volume->source, sizeof volume->source, status, "source");
     copy_text(volume->rejoin, sizeof volume->rejoin, status, "rejoin");
+    copy_text(volume->watchdog, sizeof volume->watchdog, status, "watchdog");
     volume->daemon = (pid_t)json_integer_value(json_object_get(status, "pid"));
     volume->supervisor = (pid_t)json_integer_value(json_object_get(status, "supervisor"));
     volume->read_only = json_is_true(json_object_get(status, "read_only"));

@@ -54,6 +54,7 @@ struct volume {
     uint32_t suspect_ms, lease_ms;
     uint64_t total_bytes, free_bytes;   /* 0: not known */
     bool pool_full;                 /* the array has no room left below it */
+    char watchdog[12];              /* of volume.status: "armed", "off", "missing"; "": it needs none */
     char net_lease[12], net_lease_why[128];     /* of volume.status; "": its daemon knows of none */
     struct volume_slot slots[VOLUME_SLOTS_MAX];
 };
