@@ -8,6 +8,7 @@
 #include "hypervisor/qemu/qemu.h"
 
 #include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -73,6 +74,18 @@ probe_cpu(const char *model, const char *accel, char *why, size_t why_size)
     return BOT_EQEMU;
 }
 
+/* Until a live restore is complete, a disk has another name. */
+static bool
+is_being_restored(const char *path)
+{
+    char hidden[PATH_MAX];
+    const char *slash = strrchr(path, '/');
+    if (!slash)
+        return false;
+    snprintf(hidden, sizeof hidden, "%.*s/.restore-data.%s", (int)(slash - path), path, slash + 1);
+    return access(hidden, F_OK) == 0;
+}
+
 int
 fit_probe(const json_t *probe, char *why, size_t why_size)
 {
@@ -83,6 +96,8 @@ fit_probe(const json_t *probe, char *why, size_t why_size)
         return 0;
     if (errno != ENOENT && errno != ENOTDIR)
         return -EAGAIN;
+    if (is_being_restored(path))
+        return 0;
     snprintf(why, why_size, "%s", bot_strerror(-ENOENT));
     return -ENOENT;
 }
