@@ -1,1 +1,3 @@
 dnl SPDX-License-Identifier: GPL-2.0-or-later
+PKG_CHECK_MODULES([LDAP], [ldap >= 2.5])
+PKG_CHECK_MODULES([PAM], [pam >= 1.4])

@@ -1,2 +1,37 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
+noinst_LIBRARIES += access/libaccess.a
+access_libaccess_a_SOURCES = \
+	access/account.c access/account.h \
+	access/audit.c access/audit.h \
+	access/decide.c access/decide.h \
+	access/keys.c access/keys.h \
+	access/rights.c access/rights.h \
+	access/secret.c access/secret.h \
+	access/throttle.c access/throttle.h
+ACCESS_LIBS = access/libaccess.a $(API_LIBS) $(BASE_LIBS) $(GNUTLS_LIBS)
+
+pkglibexec_PROGRAMS += access/botella-login
+access_botella_login_SOURCES = \
+	access/login/ldap.c access/login/login.h access/login/main.c access/login/pam.c
+access_botella_login_LDADD = $(BASE_LIBS) $(LDAP_LIBS) $(PAM_LIBS)
+AM_CFLAGS += $(LDAP_CFLAGS) $(PAM_CFLAGS)
+
+daemon_botellad_SOURCES += \
+	daemon/access/access.h \
+	daemon/access/audit_list.c \
+	daemon/access/checker.c daemon/access/checker.h \
+	daemon/access/directory.c \
+	daemon/access/grants.c \
+	daemon/access/login.c \
+	daemon/access/sessions.c \
+	daemon/access/tokens.c \
+	daemon/dispatch/authorize.c \
+	daemon/dispatch/filter.c \
+	daemon/dispatch/identity.c daemon/dispatch/identity.h \
+	daemon/dispatch/subscribers.c daemon/dispatch/subscribers.h \
+	daemon/dispatch/viewer.c daemon/dispatch/viewer.h
+daemon_botellad_LDADD += $(ACCESS_LIBS)
+EXTRA_daemon_botellad_DEPENDENCIES = access/botella-login
+cli_botella_SOURCES += cli/credentials.c cli/credentials.h
+
 EXTRA_DIST += access/packages

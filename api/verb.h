@@ -18,6 +18,7 @@
 #define API_PARAMS_MAX 24
 #define API_TEXT_MAX 4096 /* bytes of a text */
 #define API_ITEMS_MAX 512 /* members of a list or of settings */
+#define API_SESSION_SECONDS 28800
 #define API_DEPLOY_COUNT_MAX 1000
 #define API_DEPLOY_FIRST_MAX 999999
 

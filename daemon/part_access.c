@@ -1,5 +1,76 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The part of botellad for rights, logins and the audit log. */
+/* The part of botellad for logins, grants, API tokens and reading the audit log. */
 #include "daemon/parts.h"
 
-const struct agent_part part_access = { .name = "access" };
+#include "daemon/access/access.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+struct access_part {
+    struct agent *agent;
+    struct logins *logins;
+    struct audit_reader *audit;
+};
+
+static void
+on_change(void *data, const char *section, const char *key, json_t *value)
+{
+    const struct access_part *part = data;
+    (void)section, (void)key, (void)value;
+    if (part->agent->server)
+        rpc_server_hint(part->agent->server, "access.changed");
+}
+
+static void
+close_part(void *self)
+{
+    struct access_part *part = self;
+    settings_unwatch(part->agent->settings, part);
+    logins_close(part->logins);
+    audit_reader_close(part->audit);
+    free(part);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    if (!agent->settings)
+        return -ENODATA;
+    struct access_part *part = calloc(1, sizeof *part);
+    if (!part)
+        return -ENOMEM;
+    part->agent = agent;
+    int error = logins_open(agent, &part->logins);
+    if (!error)
+        error = audit_reader_open(agent, &part->audit);
+    if (!error)
+        error = sessions_add_verbs(agent);
+    if (!error)
+        error = grants_add_verbs(agent);
+    if (!error)
+        error = tokens_add_verbs(agent);
+    if (!error)
+        error = directory_add_verbs(agent);
+    if (!error)
+        error = settings_watch(agent->settings, SETTINGS_GRANTS, on_change, part);
+    if (error) {
+        close_part(part);
+        return error;
+    }
+    *ret_self = part;
+    return 0;
+}
+
+static void
+on_status(void *self, json_t *status)
+{
+    logins_add_alarms(((const struct access_part *)self)->logins, status);
+}
+
+const struct agent_part part_access = {
+    .name = "access",
+    .open = open_part,
+    .close = close_part,
+    .status = on_status,
+};

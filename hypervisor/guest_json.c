@@ -115,6 +115,8 @@ guest_to_json(const struct guest *guest, bool full)
         return json;
     (void)json_object_set_new(json, "description", rpc_json_text(conf->description));
     (void)json_object_set_new(json, "tags", rpc_json_text(conf->tags));
+    if (conf->owner[0])
+        (void)json_object_set_new(json, "owner", rpc_json_text(conf->owner));
     (void)json_object_set_new(json, "zone", json_string(conf->zone));
     (void)json_object_set_new(json, "directory", rpc_json_text(guest->directory));
     (void)json_object_set_new(json, "disks", disks_to_json(guest, conf));

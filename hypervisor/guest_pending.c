@@ -39,7 +39,7 @@ static bool
 needs_no_restart(const char *name)
 {
     static const char *const prefixes[] = {
-        "failover", "start", "tags", "backup", "format", "together", "apart",
+        "failover", "start", "tags", "owner", "backup", "format", "together", "apart",
     };
     for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
         if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)

@@ -63,8 +63,11 @@ cmd_status(struct command *command)
         return code;
     code = command_call(command, "status", NULL, &status);
     if (!code) {
-        json_object_set_new(status, "volumes", volumes_here(command, &host));
-        json_object_set_new(status, "volumes_silent", json_boolean(command->incomplete));
+        /* The sockets of the volumes, like botellad's own, are closed to other users. */
+        char path[HOST_PATH_SIZE + 32];
+        bool asks = !getenv("BOTELLA_TOKEN") && !access(host_path(host.run_dir, "botellad.sock", path, sizeof path), W_OK);
+        json_object_set_new(status, "volumes", asks ? volumes_here(command, &host) : json_array());
+        json_object_set_new(status, "volumes_silent", json_boolean(command->incomplete || !asks));
         api_join_host_states(status);
         code = command_show(command, status, show_status);
     }

@@ -5,33 +5,90 @@
 #include "api/args.h"
 #include "base/clock.h"
 #include "base/rpc_message.h"
+#include "base/scope.h"
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
+
+/* Anybody can cause refusals, and must not be able to push other records out of the log. */
+#define REFUSAL_MS 1000
+#define REFUSAL_BURST 2000
+#define ARGS_BYTES_MAX 8192
+#define REFUSED_ARGS_BYTES_MAX 512
+
+static bool
+is_refused(const struct call *call)
+{
+    return call->denied || (call->verb->flags & API_NO_LOGIN && call->error);
+}
+
+static bool
+admit_refusal(struct audit *audit)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (audit->paid_until_ms > now_ms + (uint64_t)REFUSAL_BURST * REFUSAL_MS) {
+        audit->omitted++;
+        return false;
+    }
+    audit->paid_until_ms = MAX_OF(audit->paid_until_ms, now_ms) + REFUSAL_MS;
+    return true;
+}
+
+/* Leaves out private arguments, and those that would make the record too long. */
+static json_t *
+args_of(const struct call *call)
+{
+    size_t room = is_refused(call) ? REFUSED_ARGS_BYTES_MAX : ARGS_BYTES_MAX;
+    json_t *args = api_known_args(call->verb, call->args, API_PRIVATE), *value;
+    const char *key;
+    json_object_foreach(args, key, value) {
+        size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY);
+        if (size > room)
+            json_object_set_new(args, key, json_string("(too long)"));
+        else
+            room -= size;
+    }
+    return args;
+}
 
 static const char *
 outcome_of(const struct call *call, int error)
 {
-    if (error == -EACCES && !call->args)
+    if (call->denied || (is_refused(call) && (error == BOT_EAUTH || error == -EAGAIN)))
         return "denied";
     if (error)
         return error == BOT_EUNKNOWN ? "unknown" : error == -ECANCELED ? "cancelled" : "failed";
     return call->no_wait && call->route.host[0] ? "started" : "done";
 }
 
-void
-audit_call(struct logfile *file, const struct call *call, const char *self)
+json_t *
+audit_call(struct audit *audit, const struct call *call, const char *self)
 {
+    bool is_audited = api_mutates(call->verb, call->args) || call->verb->flags & API_AUDITED;
+    /* Without arguments the call was not valid, so it may well be anybody's. */
+    bool is_limited = is_refused(call) || !call->args;
+    if ((!is_audited && !call->denied) || (is_limited && !admit_refusal(audit)))
+        return NULL;
     const char *message = call->message;
     int error = call->error ? call->error : api_incomplete(call->result, &message);
     json_t *record =
         json_pack("{s:I, s:s, s:I, s:s*, s:s, s:o, s:s, s:s*, s:s, s:I}", "time_ms",
                   (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "actor", call->actor, "uid",
                   (json_int_t)call->caller.uid, "via", call->via[0] ? call->via : NULL, "call",
-                  call->verb->call, "args", api_known_args(call->verb, call->args, API_PRIVATE),
+                  call->verb->call, "args", args_of(call),
                   "host", call->route.host[0] ? call->route.host : self, "task",
                   call->task_id[0] ? call->task_id : NULL, "outcome", outcome_of(call, error),
                   "duration_ms", (json_int_t)(clock_now_ms() - call->began_ms));
+    json_object_set_new(record, "id", json_string(call->id));
+    if (call->caller.uid == CALLER_NO_UID)
+        json_object_del(record, "uid");
+    if (call->verb->flags & API_NO_LOGIN && rpc_args_text(call->result, "user"))
+        json_object_set_new(record, "actor",
+                            json_sprintf("%s@%s", rpc_args_text(call->result, "user"), self));
+    if (audit->omitted)
+        json_object_set_new(record, "refusals_omitted", json_integer(audit->omitted));
+    audit->omitted = 0;
     bool quotes_secret = false;
     for (const struct api_param *param = call->verb->params; param->key; param++)
         quotes_secret |= param->flags & API_PRIVATE && json_object_get(call->args, param->key);
@@ -41,7 +98,7 @@ audit_call(struct logfile *file, const struct call *call, const char *self)
                             rpc_error_body(error, quotes_secret ? bot_strerror(error) : message));
     char *line = json_dumps(record, JSON_COMPACT);
     if (line)
-        logfile_append(file, line);
+        logfile_append(&audit->file, line);
     free(line);
-    json_decref(record);
+    return record;
 }

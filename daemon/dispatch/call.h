@@ -3,8 +3,11 @@
 #ifndef BOTELLA_DAEMON_DISPATCH_CALL_H
 #define BOTELLA_DAEMON_DISPATCH_CALL_H
 
+#include "access/keys.h"
 #include "daemon/dispatch/caller.h"
+#include "daemon/dispatch/identity.h"
 #include "daemon/dispatch/route.h"
+#include "daemon/dispatch/viewer.h"
 #include "daemon/logfile.h"
 
 struct call {
@@ -15,6 +18,8 @@ struct call {
     json_t *args;
     struct rpc_peer caller;
     char actor[CALLER_TEXT_SIZE];
+    struct viewer viewer;
+    char id[37];                /* in the audit log; the same on each host that it is passed to */
     char via[ROSTER_NAME_SIZE]; /* the host that has passed it on; "": none */
     unsigned hops;
     uint64_t began_ms;
@@ -24,14 +29,44 @@ struct call {
     struct rpc_request *query; /* the handler's request while it runs, if nothing is changed */
     struct task *task;
     char task_id[96];
+    struct {
+        size_t offset, limit;
+    } page; /* that the caller wants of a filtered list */
     /* The outcome. */
+    bool denied;
     int error;
     char message[1024];
     json_t *result;
 };
 
-/* audit.c: appends a record of 'call', which has ended on the host 'self', to 'file'. */
-void audit_call(struct logfile *file, const struct call *call, const char *self);
+/* authorize.c: sets the caller's identity and rights.  'parent' is the call whose handler makes
+ * this one, or NULL.  Returns 0, or BOT_EAUTH for an invalid token. */
+int authorize_identify(struct call *call, struct agent *agent, const struct sessions *sessions,
+                       const json_t *args, const struct call *parent) BOT_CHECK_RESULT;
+/* Whether the caller has any role, or needs none; if not, the call is not even routed. */
+bool authorize_is_possible(const struct call *call);
+/* Decides on a call that has been routed; see access_decide().  'task' is the summary of the task
+ * that it names, and 'definition' the guest.conf of its guest; both may be NULL. */
+int authorize_call(struct call *call, const json_t *task, const char *definition,
+                   char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
+
+/* filter.c: whether the result of 'verb' is filtered, here or by its handler. */
+bool filter_covers(const struct api_verb *verb);
+/* Makes the handler of a filtered call return all items instead of one page. */
+void filter_prepare(struct call *call);
+/* Removes what the caller may not see, and adds the caller's role to each guest. */
+void filter_result(struct call *call);
+
+/* audit.c */
+struct audit {
+    struct logfile file;
+    uint64_t paid_until_ms; /* for the rate limit on refusals */
+    unsigned omitted;       /* refusals since the last record */
+};
+
+/* Appends the record of 'call', which has ended on the host 'self', and returns it; NULL if the
+ * call is not audited. */
+json_t *audit_call(struct audit *audit, const struct call *call, const char *self);
 
 /* shown.c: adds what the inventory knows to a result that describes a guest (API_SHOWS). */
 void shown_complete(struct agent *agent, struct call *call);

@@ -9,8 +9,6 @@
 #include <string.h>
 #include <pwd.h>
 
-#define NO_UID ((uid_t)-1)
-
 /* The user who logged in, also under sudo; 'uid' if the kernel does not know. */
 static uid_t
 login_uid(pid_t pid, uid_t uid)
@@ -22,12 +20,12 @@ login_uid(pid_t pid, uid_t uid)
         return uid;
     uid_t login = (uid_t)strtoul(text, NULL, 10);
     free(text);
-    return login == NO_UID ? uid : login;
+    return login == CALLER_NO_UID ? uid : login;
 }
 
 /* Only /etc/passwd is read: a directory service that hangs must not stop the event loop. */
-static void
-name_user(struct rpc_peer *caller, uid_t uid)
+void
+caller_name_user(struct rpc_peer *caller, uid_t uid)
 {
     FILE *file = fopen("/etc/passwd", "re");
     struct passwd entry, *user;
@@ -44,6 +42,29 @@ name_user(struct rpc_peer *caller, uid_t uid)
         fclose(file);
 }
 
+bool
+caller_is_local_user(const char *name)
+{
+    FILE *file = fopen("/etc/passwd", "re");
+    struct passwd entry, *user;
+    char buffer[1024];
+    bool found = false;
+    while (file && !found && fgetpwent_r(file, &entry, buffer, sizeof buffer, &user) == 0)
+        found = strcmp(user->pw_name, name) == 0;
+    if (file)
+        fclose(file);
+    return found;
+}
+
+bool
+caller_is_user_name(const char *name)
+{
+    for (const char *at = name; *at; at++)
+        if ((unsigned char)*at < ' ')
+            return false;
+    return name[0] && strlen(name) < sizeof((struct rpc_peer *)NULL)->user;
+}
+
 struct rpc_peer
 caller_from_json(const json_t *json, const char *fallback_host)
 {
@@ -52,9 +73,10 @@ caller_from_json(const json_t *json, const char *fallback_host)
     json_int_t number = json_is_integer(uid) ? json_integer_value(uid) : -1;
     struct rpc_peer caller = { .kind = RPC_PEER_HOST, .pid = -1, .gid = (gid_t)-1 };
     /* An older botellad names no caller, and only root could use its socket. */
-    caller.uid = !json ? 0 : number >= 0 && number < NO_UID ? (uid_t)number : NO_UID;
+    bool has_uid = number >= 0 && number < CALLER_NO_UID;
+    caller.uid = !json ? 0 : has_uid ? (uid_t)number : CALLER_NO_UID;
     snprintf(caller.user, sizeof caller.user, "%s",
-             user && !text_check_name(user) ? user : "unknown");
+             user && caller_is_user_name(user) ? user : "unknown");
     snprintf(caller.host, sizeof caller.host, "%s",
              host && !text_check_name(host) ? host : fallback_host);
     return caller;
@@ -68,7 +90,7 @@ caller_of(const struct rpc_peer *peer, const json_t *args, const char *self)
         return caller;
     if (peer->kind == RPC_PEER_HOST)
         return caller_from_json(json_object_get(args, "caller"), peer->host);
-    name_user(&caller, login_uid(peer->pid, peer->uid));
+    caller_name_user(&caller, login_uid(peer->pid, peer->uid));
     snprintf(caller.host, sizeof caller.host, "%s", self);
     return caller;
 }

@@ -7,6 +7,7 @@
 #include "base/rpc.h"
 
 #define CALLER_TEXT_SIZE 200
+#define CALLER_NO_UID ((uid_t)-1)
 
 /* The caller of a request that came from 'peer' to the host 'self'.  Only another host is believed
  * when "caller" in 'args' names somebody else. */
@@ -17,8 +18,15 @@ struct rpc_peer caller_from_json(const json_t *json, const char *fallback_host);
 /* Writes "root@h1" into 'to'; returns 'to'. */
 const char *caller_text(const struct rpc_peer *caller, char to[CALLER_TEXT_SIZE]);
 
-/* Whether 'caller' may use 'verb' of a botellad that runs as 'daemon_uid'.  Root and that user are
- * administrators; nobody else has any right. */
+/* Sets the name of 'caller' to that of 'uid' in /etc/passwd, or to "uid-N". */
+void caller_name_user(struct rpc_peer *caller, uid_t uid);
+/* Whether /etc/passwd has the user 'name'. */
+bool caller_is_local_user(const char *name);
+/* Whether 'name' fits into a caller and has no control characters. */
+bool caller_is_user_name(const char *name);
+
+/* Whether 'caller' may use 'verb' without any grant: it is root, or the user 'daemon_uid' that runs
+ * botellad. */
 bool caller_may(const struct rpc_peer *caller, const struct api_verb *verb, uid_t daemon_uid);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/dispatch.h"
 
+#include "access/decide.h"
 #include "api/args.h"
 #include "base/clock.h"
 #include "base/scope.h"
@@ -8,15 +9,17 @@
 #include "base/text.h"
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/gather.h"
+#include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/tasks/tasks.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <uuid/uuid.h>
 
 #define AUDIT_BYTES_MAX (16 << 20)
-#define MERGES_MAX 16
+#define MERGES_MAX 48
 #define RELAY_MS (24ULL * 3600 * 1000)
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
 #define RELAY_SHOW_MS 15000
@@ -24,7 +27,13 @@
 struct dispatcher {
     struct agent *agent;
     struct tasks *tasks;
-    struct logfile audit;
+    struct audit audit;
+    struct sessions sessions;
+    struct subscribers subscribers;
+    int users_socket_error;
+    dispatch_observer *observer;
+    void *observer_arg;
+    uint64_t last_call_id;
     struct call *calls;
     const struct call *current; /* whose handler is on the stack */
     struct {
@@ -39,15 +48,38 @@ static struct call *
 new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struct rpc_peer *caller)
 {
     struct call *call = calloc(1, sizeof *call);
+    uuid_t id;
     if (!call)
         return NULL;
     call->dispatcher = dispatcher;
     call->verb = verb;
     call->caller = *caller;
+    call->caller.call_id = ++dispatcher->last_call_id;
+    uuid_generate_random(id);
+    uuid_unparse_lower(id, call->id);
     call->began_ms = clock_now_ms();
     caller_text(caller, call->actor);
     call->next = dispatcher->calls;
     dispatcher->calls = call;
+    return call;
+}
+
+static void
+free_call(struct call *call)
+{
+    viewer_clear(&call->viewer);
+    json_decref(call->result);
+    json_decref(call->args);
+    free(call);
+}
+
+/* Returns the call whose handler has a request from 'caller', or NULL. */
+static const struct call *
+call_of(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
+{
+    const struct call *call = caller->call_id ? dispatcher->calls : NULL;
+    while (call && call->caller.call_id != caller->call_id)
+        call = call->next;
     return call;
 }
 
@@ -67,15 +99,19 @@ answer(void *arg)
         shown_complete(dispatcher->agent, call);
     if (call->task)
         task_end(call->task, &(struct rpc_answer){ call->error, call->message, call->result });
-    if (api_mutates(call->verb, call->args) || (call->error == -EACCES && !call->args))
-        audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
+    json_t *record = audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
+    if (record)
+        dispatch_notify(dispatcher, "audit", record);
+    json_decref(record);
+    if (!call->error && api_mutates(call->verb, call->args))
+        dispatcher->subscribers.changed = true;
+    if (call->request && !call->error)
+        filter_result(call);
     if (call->request && call->error)
         rpc_request_error(call->request, call->error, "%s", call->message);
     else if (call->request)
         rpc_request_result(call->request, json_incref(call->result));
-    json_decref(call->result);
-    json_decref(call->args);
-    free(call);
+    free_call(call);
 }
 
 static void
@@ -98,6 +134,17 @@ fail(struct call *call, int error, const char *why)
 }
 
 static void
+deny(struct call *call, const char *reason)
+{
+    char why[sizeof call->message];
+    snprintf(why, sizeof why, "permission denied: %s may not call %s: %s", call->actor,
+             call->verb->call, reason);
+    call->denied = true;
+    call->route.host[0] = '\0';
+    fail(call, -EACCES, why);
+}
+
+static void
 on_outcome(void *data, const struct rpc_answer *outcome)
 {
     keep_outcome(data, outcome);
@@ -110,8 +157,11 @@ on_outcome(void *data, const struct rpc_answer *outcome)
 static json_t *
 relayed_args(const struct call *call)
 {
-    json_t *args = json_copy(call->args);
-    json_object_set_new(args, "caller", caller_to_json(&call->caller));
+    json_t *args = json_copy(call->args), *caller = caller_to_json(&call->caller);
+    if (call->caller.uid != 0)
+        json_object_set(caller, "groups", json_object_get(call->viewer.identity, "groups"));
+    json_object_set_new(caller, "id", json_string(call->id));
+    json_object_set_new(args, "caller", caller);
     json_object_set_new(args, "hops", json_integer(call->hops + 1));
     return args;
 }
@@ -310,19 +360,87 @@ run(struct call *call)
     run_handler(call, false);
 }
 
+/* --- rights ----------------------------------------------------------------------------------- */
+
+/* Returns whether the call may go on; if not, it is answered. */
+static bool
+authorize(struct call *call, const char *definition)
+{
+    char why[ACCESS_WHY_SIZE] = "out of memory";
+    if (call->dispatcher->stopped) {
+        fail(call, -ECANCELED, "botellad is stopping");
+        return false;
+    }
+    const json_t *task = call->verb->route == API_ROUTE_TASK
+                             ? tasks_find(call->dispatcher->tasks, json_text(call->args, "task"))
+                             : NULL;
+    int error = authorize_call(call, task, definition, why);
+    if (error == -EACCES)
+        deny(call, why);
+    else if (error)
+        fail(call, error, why);
+    return !error;
+}
+
+/* An edit applies only to the text that it was checked against. */
+static void
+on_definition(void *data, const struct rpc_answer *outcome)
+{
+    struct call *call = data;
+    const char *text = rpc_args_text(outcome->result, "text");
+    json_t *checksum = json_object_get(outcome->result, "checksum");
+    const json_t *expected = json_object_get(call->args, "checksum");
+    if (outcome->error || !text) {
+        fail(call, outcome->error ? outcome->error : BOT_EPROTO, outcome->message);
+    } else if (json_is_string(expected) && !json_equal(expected, checksum)) {
+        fail(call, BOT_ESTALE, "its guest.conf was changed in the meantime");
+    } else if (authorize(call, text)) {
+        if (api_verb_param(call->verb, "checksum"))
+            json_object_set(call->args, "checksum", checksum);
+        run(call);
+    }
+}
+
+static void
+read_definition(struct call *call)
+{
+    const struct rpc_callback callback = { .done = on_definition, .data = call };
+    json_t *args = json_pack("{s:s, s:s*, s:b}", "guest", json_text(call->args, "guest"), "volume",
+                             rpc_args_text(call->args, "volume"), "dry_run", true);
+    rpc_verbs_call(call->dispatcher->agent->verbs, "guest.edit", args, &call->caller, &callback,
+                   NULL);
+}
+
+/* A caller without the right does not learn why routing has failed. */
 static void
 on_routed(void *arg, int error, const char *why, const struct route *route)
 {
     struct call *call = arg;
     call->route = *route;
-    if (call->dispatcher->stopped)
-        fail(call, -ECANCELED, "botellad is stopping");
-    else if (error)
+    if (!authorize(call, NULL))
+        return;
+    filter_prepare(call);
+    if (error)
         fail(call, error, why);
     else if (route->host[0])
         relay(call);
+    else if (call->viewer.rights.cluster < API_RIGHT_ADMIN &&
+             access_needs_definition(call->verb, call->args))
+        read_definition(call);
     else
         run(call);
+}
+
+static void
+note_relay(struct call *call, const struct rpc_peer *peer, const json_t *args)
+{
+    const char *id = rpc_args_text(json_object_get(args, "caller"), "id");
+    long long hops = json_number(args, "hops");
+    uuid_t parsed;
+    call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
+    text_copy(call->via, peer->host);
+    if (id && uuid_parse(id, parsed) == 0)
+        text_copy(call->id, id);
 }
 
 static void
@@ -339,19 +457,17 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     call->request = request;
-    if (peer->kind == RPC_PEER_HOST && !peer->user[0]) {
-        long long hops = json_number(args, "hops");
-        call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
-        text_copy(call->via, peer->host);
-    }
-    if (api_validate(call->verb, args, why, sizeof why)) {
+    if (peer->kind == RPC_PEER_HOST && !peer->user[0])
+        note_relay(call, peer, args);
+    if (authorize_identify(call, agent, &dispatcher->sessions, args, call_of(dispatcher, peer))) {
+        call->denied = api_mutates(call->verb, NULL);
+        fail(call, BOT_EAUTH, IDENTITY_INVALID);
+    } else if (api_validate(call->verb, args, why, sizeof why)) {
         fail(call, -EINVAL, why);
-    } else if (!caller_may(&caller, call->verb, geteuid())) {
-        snprintf(why, sizeof why, "permission denied: %s may not call %s; run it as root",
-                 call->actor, call->verb->call);
-        fail(call, -EACCES, why);
     } else if (!(call->args = api_known_args(call->verb, args, 0))) {
         fail(call, -ENOMEM, "out of memory");
+    } else if (!authorize_is_possible(call)) {
+        deny(call, "no role has been granted; ask an administrator, or see botella login");
     } else {
         call->no_wait = api_is_task(call->verb, call->args) &&
                         json_is_true(json_object_get(args, "no_wait"));
@@ -368,6 +484,7 @@ resume(void *arg, struct task *task, const struct api_verb *verb, json_t *args,
     struct call *call = new_call(arg, verb, caller);
     if (!call)
         return false;
+    viewer_init(&call->viewer, call->dispatcher->agent, NULL, caller_may(caller, verb, geteuid()));
     call->args = json_incref(args);
     call->task = task;
     snprintf(call->task_id, sizeof call->task_id, "%s", task_id(task));
@@ -406,12 +523,71 @@ dispatch_actor(const struct dispatcher *dispatcher, const char *guest)
     return dispatcher->current ? dispatcher->current->actor : NULL;
 }
 
+const struct viewer *
+dispatch_viewer(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
+{
+    static const struct viewer nobody, root = { .rights = { API_RIGHT_ADMIN, API_RIGHT_ADMIN } };
+    const struct call *call = call_of(dispatcher, caller);
+    if (call)
+        return &call->viewer;
+    return caller->user[0] && (caller->uid == 0 || caller->uid == geteuid()) ? &root : &nobody;
+}
+
+bool
+dispatch_sees_all(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
+{
+    return dispatch_viewer(dispatcher, caller)->rights.cluster >= API_RIGHT_VIEW;
+}
+
+bool
+dispatch_sees_guest(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
+                    const char *volume, const char *guest)
+{
+    return dispatch_sees_all(dispatcher, caller) ||
+           viewer_role(dispatch_viewer(dispatcher, caller),
+                       inventory_table(dispatcher->agent->inventory), volume, guest);
+}
+
+bool
+dispatch_sees_event(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
+                    const json_t *event)
+{
+    return dispatch_sees_all(dispatcher, caller) ||
+           viewer_sees_event(dispatch_viewer(dispatcher, caller),
+                             inventory_table(dispatcher->agent->inventory), event);
+}
+
+struct sessions *
+dispatch_sessions(struct dispatcher *dispatcher)
+{
+    return &dispatcher->sessions;
+}
+
+void
+dispatch_observe(struct dispatcher *dispatcher, dispatch_observer *observer, void *arg)
+{
+    dispatcher->observer = observer;
+    dispatcher->observer_arg = arg;
+}
+
+void
+dispatch_notify(struct dispatcher *dispatcher, const char *kind, json_t *record)
+{
+    if (strcmp(kind, "task") == 0)
+        dispatcher->subscribers.changed = true;
+    if (dispatcher->observer)
+        dispatcher->observer(dispatcher->observer_arg, kind, record);
+}
+
 void
 dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status)
 {
-    if (dispatcher->audit.failed)
+    if (dispatcher->audit.file.failed)
         agent_alarm(status, "this host cannot write its audit log %.200s: is the disk full?",
-                    dispatcher->audit.path);
+                    dispatcher->audit.file.path);
+    if (dispatcher->users_socket_error)
+        agent_alarm(status, "only root can use this host: %.100s/users.sock cannot be opened: %s",
+                    dispatcher->agent->host.run_dir, bot_strerror(dispatcher->users_socket_error));
 }
 
 int
@@ -423,10 +599,13 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
     if (!dispatcher)
         return -ENOMEM;
     dispatcher->agent = agent;
-    logfile_open(&dispatcher->audit,
+    logfile_open(&dispatcher->audit.file,
                  host_path(agent->host.state_dir, "audit.jsonl", path, sizeof path),
                  AUDIT_BYTES_MAX);
+    sessions_open(&dispatcher->sessions, &agent->host);
     int error = tasks_open(agent, dispatcher, &dispatcher->tasks);
+    if (!error)
+        error = subscribers_open(&dispatcher->subscribers, agent, &dispatcher->sessions);
     for (size_t i = 0; !error && (verb = api_verb_at(i)); i++) {
         if (!verb->call)
             continue;
@@ -438,6 +617,8 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
         dispatch_close(dispatcher);
         return error;
     }
+    host_path(agent->host.run_dir, "users.sock", path, sizeof path);
+    dispatcher->users_socket_error = rpc_server_open_public(agent->server, path);
     *ret_dispatcher = dispatcher;
     return 0;
 }
@@ -448,6 +629,7 @@ dispatch_stop(struct dispatcher *dispatcher)
     if (!dispatcher)
         return;
     dispatcher->stopped = true;
+    subscribers_stop(&dispatcher->subscribers);
     tasks_stop(dispatcher->tasks);
 }
 
@@ -460,11 +642,10 @@ dispatch_close(struct dispatcher *dispatcher)
     while (dispatcher->calls) {
         struct call *call = dispatcher->calls;
         dispatcher->calls = call->next;
-        json_decref(call->result);
-        json_decref(call->args);
-        free(call);
+        free_call(call);
     }
     tasks_close(dispatcher->tasks);
-    logfile_close(&dispatcher->audit);
+    logfile_close(&dispatcher->audit.file);
+    sessions_close(&dispatcher->sessions);
     free(dispatcher);
 }

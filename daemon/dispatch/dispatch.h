@@ -2,8 +2,8 @@
 /*
  * The dispatcher: the one way from a caller to a handler.
  *
- *      socket, other hosts -> validate -> authorize -> route -> run -> publish -> audit -> answer
- *                             api/args.h  caller.h     route.h   |     inventory   audit.h
+ *      socket, other hosts -> validate -> route -> authorize -> run -> publish -> audit -> answer
+ *                             api/args.h  route.h  access/       |     inventory   audit.c
  *                                                                +- agent->verbs, as a task if long
  *                                                                +- the dispatcher of another host
  *                                                                `- all hosts (gather.h)
@@ -19,9 +19,11 @@
 #define BOTELLA_DAEMON_DISPATCH_DISPATCH_H
 
 #include "base/rpc.h"
+#include "daemon/dispatch/viewer.h"
 
 struct agent;
 struct dispatcher;
+struct sessions;
 
 /* Merges the answers to a call with API_ROUTE_ALL.  'parts' maps the name of each host that has
  * answered to its result; 'unreachable' lists the others.  All are borrowed. */
@@ -42,6 +44,26 @@ int dispatch_add_merged(struct dispatcher *dispatcher, const char *call, rpc_han
 /* Returns the user ("root@h1") whose call is changing 'guest' on this host (may be
  * NULL), or whose handler is running just now; NULL if there is none. */
 const char *dispatch_actor(const struct dispatcher *dispatcher, const char *guest);
+
+/* For the handler of a verb with API_FILTERS.  'caller' is the peer of its unanswered request.
+ * 'volume' may be NULL; 'guest' is a name or UUID. */
+bool dispatch_sees_all(const struct dispatcher *dispatcher, const struct rpc_peer *caller);
+bool dispatch_sees_guest(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
+                         const char *volume, const char *guest);
+bool dispatch_sees_event(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
+                         const json_t *event);
+/* Returns the rights behind these answers; never NULL. */
+const struct viewer *dispatch_viewer(const struct dispatcher *dispatcher,
+                                     const struct rpc_peer *caller);
+struct sessions *dispatch_sessions(struct dispatcher *dispatcher);
+
+/* Gets each audit record of this host ('kind' is "audit"), and the summary of each task when it
+ * begins and ends ("task").  'record' is borrowed.  There is one observer; NULL removes it. */
+typedef void dispatch_observer(void *arg, const char *kind, json_t *record);
+void dispatch_observe(struct dispatcher *dispatcher, dispatch_observer *observer, void *arg);
+/* For daemon/tasks/: passes a record to the observer. */
+void dispatch_notify(struct dispatcher *dispatcher, const char *kind, json_t *record);
+
 /* Adds what is wrong with the audit log to the alarms of a status. */
 void dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status);
 

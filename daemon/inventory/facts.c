@@ -57,6 +57,8 @@ add_definition(json_t *facts, const char *name, const char *hex, const char *rea
         json_object_set_new(facts, "memory_bytes", json_integer((json_int_t)conf->memory_bytes));
         json_object_set_new(facts, "cpus", json_integer((json_int_t)conf->cpu_count));
         json_object_set_new(facts, "tags", rpc_json_text(conf->tags));
+        if (conf->owner[0])
+            json_object_set_new(facts, "owner", rpc_json_text(conf->owner));
         if (conf->is_template)
             json_object_set_new(facts, "template", json_true());
         if (strcmp(conf->name, name) != 0)

@@ -12,7 +12,7 @@
  * The *facts* of an entry are what a volume stores about a guest.  Any host that has the volume
  * mounted may read and publish them.
  *
- *      { defined, uuid, memory_bytes, cpus, tags, errors,
+ *      { defined, uuid, memory_bytes, cpus, tags, owner, errors,
  *        record: { phase, owner, alive, wanted } or { error } }
  *
  * Facts carry a version that grows with each published change; the highest (version, origin) wins.

@@ -225,6 +225,7 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     copy(view, "cpus", running, facts, json_integer(0));
     copy(view, "paused_by", running, NULL, json_array());
     copy(view, "tags", facts, NULL, json_string(""));
+    copy(view, "owner", facts, NULL, NULL);
     copy(view, "template", facts, NULL, NULL);
     copy(view, "why", place.told, NULL, NULL);
     copy(view, "errors", facts, NULL, NULL);

@@ -8,7 +8,9 @@
 #include "base/log.h"
 #include "base/rpc_message.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "daemon/dispatch/caller.h"
+#include "daemon/dispatch/dispatch.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -63,6 +65,27 @@ target_of(const struct api_verb *verb, const json_t *args)
     return text ? json_stringn(text, strlen(text) <= 128 ? strlen(text) : 0) : json_string("");
 }
 
+/* Who may see a task depends on its guest and volume. */
+static void
+add_object(json_t *summary, const struct api_verb *verb, const json_t *args)
+{
+    const char *guest = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
+    bool of_guest = verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST;
+    if (of_guest && guest && !text_check_name(guest))
+        json_object_set_new(summary, "guest", json_string(guest));
+    if ((of_guest || verb->route == API_ROUTE_VOLUME) && volume && !text_check_name(volume))
+        json_object_set_new(summary, "volume", json_string(volume));
+}
+
+const json_t *
+tasks_find(const struct tasks *tasks, const char *id)
+{
+    for (const struct task *task = tasks->newest; task; task = task->next)
+        if (strcmp(task_id(task), id) == 0)
+            return task->summary;
+    return NULL;
+}
+
 int
 task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
            const struct rpc_peer *caller, struct task **ret_task, char *why, size_t why_size)
@@ -99,7 +122,9 @@ task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
     }
     task->next = tasks->newest;
     tasks->newest = task;
+    add_object(task->summary, verb, args);
     store(task, NULL);
+    dispatch_notify(tasks->agent->dispatcher, "task", task->summary);
     *ret_task = task;
     return 0;
 }
@@ -140,6 +165,7 @@ task_end(struct task *task, const struct rpc_answer *outcome)
     json_decref(task->restart);
     task->restart = NULL;
     store(task, outcome->result);
+    dispatch_notify(task->tasks->agent->dispatcher, "task", task->summary);
     task_answer_waiters(task);
 }
 

@@ -33,6 +33,9 @@ void tasks_resume(struct tasks *tasks,
                                  json_t *args, const struct rpc_peer *caller),
                   void *arg);
 
+/* Returns the summary of the task 'id', borrowed, or NULL. */
+const json_t *tasks_find(const struct tasks *tasks, const char *id);
+
 /* Returns 0, or a negative error with 'why'. */
 int task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
                const struct rpc_peer *caller, struct task **ret_task, char *why,

@@ -113,6 +113,7 @@ struct guest_conf {
     char name[GUEST_NAME_SIZE];
     char description[GUEST_TEXT_SIZE];
     char tags[GUEST_TEXT_SIZE];
+    char owner[161];                /* a group, as in access/rights.h; empty: none */
     char zone[GUEST_NAME_SIZE];     /* empty: the volume's */
     bool is_template;
 

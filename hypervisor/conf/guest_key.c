@@ -27,7 +27,7 @@ static const struct guest_key general_keys[] = {
     { "name", GUEST_KEY_NAME, FIELD(guest_conf, name) },
     { "description", GUEST_KEY_TEXT, FIELD(guest_conf, description) },
     { "tags", GUEST_KEY_NAMES, FIELD(guest_conf, tags) },
-    { "owner", GUEST_KEY_UNSUPPORTED, .reason = "group permissions are not enforced yet" },
+    { "owner", GUEST_KEY_TEXT, FIELD(guest_conf, owner), .later = true },
     { "zone", GUEST_KEY_NAME, FIELD(guest_conf, zone) },
     { "template", GUEST_KEY_YESNO, FIELD(guest_conf, is_template), .words = YESNO, .later = true },
     { "cpu.count", GUEST_KEY_NUMBER, FIELD(guest_conf, cpu_count), 1, GUEST_CPUS_MAX },

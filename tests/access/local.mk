@@ -1,1 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
+access_tests = tests/access/test-decide tests/access/test-throttle tests/access/fuzz-access
+check_PROGRAMS += $(access_tests) tests/access/dump-calls
+TESTS += $(access_tests)
+tests_access_test_decide_SOURCES = tests/access/test-decide.c tests/access/sample.h
+tests_access_test_decide_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
+tests_access_test_throttle_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
+tests_access_fuzz_access_SOURCES = tests/access/fuzz-access.c $(FUZZ_DRIVER)
+tests_access_fuzz_access_LDADD = $(ACCESS_LIBS) $(HYPERVISOR_LIBS)
+tests_access_dump_calls_LDADD = $(API_LIBS) $(BASE_LIBS)
+
+access_quick_scripts = tests/access/test-every-call.sh tests/access/test-login.sh \
+	tests/access/test-rights.sh
+SYSTEM_TESTS += $(access_quick_scripts) tests/access/test-directory.sh
+QUICK_SYSTEM_TESTS += $(access_quick_scripts)
+dist_check_SCRIPTS += $(access_quick_scripts) tests/access/test-directory.sh
+EXTRA_DIST += tests/access/accounts.sh tests/access/common.sh tests/access/corpus lab/directory.sh

@@ -111,7 +111,7 @@ each_error_has_its_line_and_what_is_allowed(void **state)
         { HEAD "serial = maybe\n", BOT_ECONFIG, "it must be yes or no" },
         { HEAD "firmware = coreboot\n", BOT_ECONFIG, "it must be one of bios|uefi" },
         { HEAD "apart = db/1\n", BOT_ECONFIG, "names of A-Z a-z 0-9" },
-        { HEAD "owner = admins\n", BOT_ECONFIG, "remove the line" },
+        { HEAD "owner = \"\"\n", BOT_ECONFIG, "a string of 1 to 160 bytes" },
         { HEAD "shutdown.timeout = 5 moons\n", BOT_ECONFIG, "a time such as 90s" },
         { HEAD "disk.0.bus = scsi\n", BOT_ECONFIG, "guest.conf:5: disk.0 has no file" },
         { HEAD "disk.0.file = ../x\n", BOT_ECONFIG, "a file in the guest's directory" },

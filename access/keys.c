@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "access/keys.h"
+
+#include "base/conf.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+/* clang-format off */
+static const char *const owner_keys[] = {
+    "version", "name", "description", "zone", "template", "os",
+    "cpu.count", "cpu.max", "cpu.sockets", "cpu.threads", "cpu.model",
+    "memory", "memory.max", "balloon",
+    "machine", "firmware", "secure-boot", "tpm", "hotplug", "rtc", "boot.order", "boot.append",
+    "cloud-init", "display", "serial", "agent", "watchdog", "rng", "usb",
+    "failover", "failover.hosts", "start", "start.order", "start.delay", "shutdown.timeout",
+    "migrate", "migrate.max-downtime",
+    "disk.#.volume", "disk.#.bus", "disk.#.serial", "disk.#.discard", "disk.#.readonly",
+    "disk.#.backup", "disk.#.hotplug", "disk.#.on-error", "disk.#.format",
+    "cdrom.#.media",
+    "nic.#.network", "nic.#.mac", "nic.#.model", "nic.#.link", "nic.#.hotplug",
+};
+/* clang-format on */
+static const char *const file_keys[] = { "disk.#.file", "boot.kernel", "boot.initrd" };
+static const char *const device_keys[] = { "qemu.args", "passthrough", "disk.#.lun" };
+/* A guest that had one of these as a disk could rewrite its own definition or state. */
+static const char *const reserved_prefixes[] = { ".", "guest.conf", "run.json", "tpm.state",
+                                                 "uefi-vars" };
+
+__attribute__((format(printf, 2, 3))) static int
+deny(const struct access_change *change, const char *format, ...)
+{
+    va_list list;
+    va_start(list, format);
+    vsnprintf(change->why, ACCESS_WHY_SIZE, format, list);
+    va_end(list);
+    return -EACCES;
+}
+
+static bool
+is_listed(const char *key, const char *const *patterns, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (conf_match(patterns[i], key))
+            return true;
+    return false;
+}
+
+/* Only what the parser of guest.conf reads literally: it strips blanks, also non-ASCII ones. */
+static bool
+is_plain_name(const char *name)
+{
+    if (!name[0] || name[0] == ' ' || strpbrk(name, "/\"\\"))
+        return false;
+    for (const char *at = name; *at; at++)
+        if ((unsigned char)*at < ' ' || (unsigned char)*at > '~')
+            return false;
+    for (size_t i = 0; i < ARRAY_SIZE(reserved_prefixes); i++)
+        if (strncmp(name, reserved_prefixes[i], strlen(reserved_prefixes[i])) == 0)
+            return false;
+    return true;
+}
+
+static bool
+is_in_library(const struct access_change *change, const char *path)
+{
+    const json_t *mount_point;
+    size_t i;
+    json_array_foreach(change->mount_points, i, mount_point) {
+        size_t length = json_string_length(mount_point);
+        if (length && strncmp(path, json_string_value(mount_point), length) == 0 &&
+            strncmp(path + length, "/iso/", 5) == 0 && is_plain_name(path + length + 5))
+            return true;
+    }
+    return false;
+}
+
+int
+access_check_file(const struct access_change *change, const char *name, bool is_image)
+{
+    if (is_plain_name(name) || (is_image && is_in_library(change, name)))
+        return 0;
+    return deny(change, "only an administrator may use the file \"%.200s\"; name a file in the "
+                "guest's directory%s", name, is_image ? " or an image of the ISO library" : "");
+}
+
+/* The owner of a whole zone assigns its guests to teams. */
+static bool
+owns_zone(const struct access_change *change)
+{
+    return access_on_zone(change->rights, change->guest->zone) >= API_RIGHT_OWN;
+}
+
+/* Checks the tags that 'tags' has and 'others' lacks. */
+static int
+check_tags_of(const struct access_change *change, json_t *tags, const json_t *others)
+{
+    const char *tag;
+    json_t *value;
+    json_object_foreach(tags, tag, value) {
+        enum api_right right = access_on_tag(change->rights, tag);
+        if (json_object_get(others, tag) || !json_object_get(change->rights->granted_tags, tag))
+            continue;
+        if (right > change->role)
+            return deny(change, "the tag %.64s would raise your role on the guest to %s", tag,
+                        access_role_name(right));
+        if (right < API_RIGHT_OWN && !owns_zone(change))
+            return deny(change, "the tag %.64s grants rights, so only its owners may add or "
+                        "remove it", tag);
+    }
+    return 0;
+}
+
+static int
+check_tags(const struct access_change *change, const char *value)
+{
+    if (value && strpbrk(value, "\"#\r\n"))
+        return deny(change, "tags must be names separated by commas");
+    json_t *before = access_split_tags(change->guest->tags), *after = access_split_tags(value);
+    int error = before && after ? check_tags_of(change, after, before) : -ENOMEM;
+    if (!error)
+        error = check_tags_of(change, before, after);
+    json_decref(before);
+    json_decref(after);
+    return error;
+}
+
+static int
+check_owner(const struct access_change *change, const char *value)
+{
+    const char *present = change->guest->owner;
+    if (owns_zone(change) || strcmp(value ? value : "", present ? present : "") == 0)
+        return 0;
+    return deny(change, "only an owner of the zone or an administrator may change the key owner");
+}
+
+int
+access_check_key(const struct access_change *change, const char *key, const char *value)
+{
+    bool is_image = conf_match("cdrom.#.file", key);
+    if (strcmp(key, "tags") == 0)
+        return check_tags(change, value);
+    if (strcmp(key, "owner") == 0)
+        return check_owner(change, value);
+    if (is_image || is_listed(key, file_keys, ARRAY_SIZE(file_keys)))
+        return value && value[0] ? access_check_file(change, value, is_image) : 0;
+    if (is_listed(key, owner_keys, ARRAY_SIZE(owner_keys)))
+        return 0;
+    return deny(change, "the key %.64s is for administrators, or unknown; see guest.conf(5)", key);
+}
+
+static bool
+is_same(const struct conf_entry *one, const struct conf_entry *other)
+{
+    return other && strcmp(one->value, other->value) == 0 &&
+           strcmp(one->literal ? one->literal : "", other->literal ? other->literal : "") == 0;
+}
+
+int
+access_check_edit(const struct access_change *change, const char *before, const char *after)
+{
+    struct conf *old = NULL, *new = NULL;
+    struct conf_error why;
+    if (conf_parse("guest.conf", after, strlen(after), &new, &why)) {
+        snprintf(change->why, ACCESS_WHY_SIZE, "%.390s", why.text);
+        return -EINVAL;
+    }
+    int error = conf_parse("guest.conf", before, strlen(before), &old, &why);
+    if (error)
+        error = deny(change, "only an administrator may repair this file: %.300s", why.text);
+    for (size_t i = 0; !error && i < new->count; i++) {
+        const struct conf_entry *entry = &new->entries[i];
+        if (!is_same(entry, conf_find(old, entry->key)))
+            error = access_check_key(change, entry->key, entry->value);
+    }
+    for (size_t i = 0; !error && i < old->count; i++)
+        if (!conf_find(new, old->entries[i].key))
+            error = access_check_key(change, old->entries[i].key, NULL);
+    conf_free(old);
+    conf_free(new);
+    return error;
+}
+
+int
+access_check_copy(const struct access_change *change, const char *definition)
+{
+    struct conf *conf = NULL;
+    struct conf_error why;
+    int error = conf_parse("guest.conf", definition, strlen(definition), &conf, &why);
+    if (error)
+        return deny(change, "only an administrator may copy this guest: %.300s", why.text);
+    for (size_t i = 0; !error && i < conf->count; i++) {
+        const struct conf_entry *entry = &conf->entries[i];
+        bool is_unset = !entry->value[0] || (strcmp(entry->key, "passthrough") == 0 &&
+                                             strcasecmp(entry->value, "none") == 0);
+        if (!is_unset && is_listed(entry->key, device_keys, ARRAY_SIZE(device_keys)))
+            error = deny(change, "only an administrator may copy a guest that has %s", entry->key);
+    }
+    conf_free(conf);
+    return error;
+}

@@ -1,0 +1,37 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Which changes of guest.conf the owner of a guest may make.  No I/O.
+ *
+ * A key that is not listed in keys.c is for administrators.  Each check returns 0, or -EACCES with
+ * the reason in 'why'.
+ */
+#ifndef BOTELLA_ACCESS_KEYS_H
+#define BOTELLA_ACCESS_KEYS_H
+
+#include "access/rights.h"
+#include "base/err.h"
+
+#define ACCESS_WHY_SIZE 400
+
+struct access_change {
+    const struct access_rights *rights;
+    const struct access_guest *guest; /* before the change */
+    enum api_right role;              /* the caller's on the guest; no change may raise it */
+    const json_t *mount_points;       /* of the volumes whose ISO library it may use */
+    char *why;                        /* ACCESS_WHY_SIZE bytes */
+};
+
+/* 'name' must be a file directly in the guest's folder that Botella does not itself interpret; or,
+ * with 'is_image', an image of an ISO library. */
+int access_check_file(const struct access_change *change, const char *name,
+                      bool is_image) BOT_CHECK_RESULT;
+/* A 'value' of NULL removes the key. */
+int access_check_key(const struct access_change *change, const char *key,
+                     const char *value) BOT_CHECK_RESULT;
+/* Checks each key that differs between two texts.  -EINVAL: 'after' cannot be parsed. */
+int access_check_edit(const struct access_change *change, const char *before,
+                      const char *after) BOT_CHECK_RESULT;
+/* Whether a guest with this definition may be copied: it must not use devices of the host. */
+int access_check_copy(const struct access_change *change, const char *definition) BOT_CHECK_RESULT;
+
+#endif

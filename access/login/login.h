@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * botella-login: checks one password for botellad, and exits.  PAM modules, NSS and libldap can
+ * block or crash, so they stay out of botellad.
+ *
+ * It answers one call (base/rpc.h) on descriptor 3:
+ *
+ *      pam   {user, password, folder?}
+ *      ldap  {user, password, server, domain, ca?}
+ *
+ * The result is {user, groups, root?}.  BOT_EAUTH: the name or password is wrong, or the account is
+ * disabled.  -EHOSTUNREACH: the server cannot be used.
+ */
+#ifndef BOTELLA_ACCESS_LOGIN_LOGIN_H
+#define BOTELLA_ACCESS_LOGIN_LOGIN_H
+
+#include "base/err.h"
+
+#include <jansson.h>
+
+#define LOGIN_WHY_SIZE 400
+#define LOGIN_GROUPS_MAX 2048
+
+/* Both fill the object 'result', or return a negative error with 'why'. */
+int login_pam(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int login_ldap(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE]) BOT_CHECK_RESULT;
+
+#endif

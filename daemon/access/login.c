@@ -1,0 +1,347 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* session.login: throttles, has the password checked, and starts a session. */
+#include "daemon/access/access.h"
+
+#include "access/account.h"
+#include "access/throttle.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/access/checker.h"
+#include "daemon/dispatch/caller.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define LOGINS_MAX 16
+#define PAM_MS 30000
+#define SERVER_MS 10000
+#define FREE_ATTEMPTS_PER_USER 5
+#define FREE_ATTEMPTS_PER_SOURCE 20
+#define WRONG "wrong user name or password"
+
+struct logins {
+    struct agent *agent;
+    struct login *running;
+    unsigned count;
+    size_t first_server;             /* the one that has answered last */
+    char directory_error[500];       /* of the last login, if no server could be used */
+    struct throttle *users, *sources; /* allocated at the first login */
+};
+
+struct login {
+    struct login *next;
+    struct logins *logins;
+    struct rpc_request *request;
+    const json_t *args;
+    struct account account;
+    json_t *directory; /* NULL: by PAM */
+    size_t first_server, tried;
+    char user_key[THROTTLE_KEY_SIZE], source_key[THROTTLE_KEY_SIZE];
+    struct checker checker;
+};
+
+static void
+login_free(struct login *login)
+{
+    struct login **link = &login->logins->running;
+    while (*link != login)
+        link = &(*link)->next;
+    *link = login->next;
+    login->logins->count--;
+    checker_abort(&login->checker);
+    json_decref(login->directory);
+    free(login);
+}
+
+/* The password could not be checked. */
+static void
+give_up(struct login *login, int error, const char *why)
+{
+    throttle_refund(login->logins->users, login->user_key);
+    throttle_refund(login->logins->sources, login->source_key);
+    rpc_request_error(login->request, error, "%s", why);
+    login_free(login);
+}
+
+/* Returns the identity for a result of botella-login, or NULL. */
+static json_t *
+identity_of(const struct login *login, const json_t *result)
+{
+    const char *name = rpc_args_text(result, "user");
+    char user[ACCESS_GROUP_SIZE];
+    json_t *group;
+    size_t i;
+    if (!access_group_normalize(name, user) || !caller_is_user_name(user) || strchr(user, ':'))
+        return NULL;
+    json_t *groups = json_pack("[o]", json_sprintf("user:%s", user));
+    json_array_foreach(json_object_get(result, "groups"), i, group)
+        if (json_is_string(group) && !strchr(json_string_value(group), ':'))
+            json_array_append(groups, group);
+    json_int_t now_ms = identity_now_ms(), seconds = json_number(login->args, "seconds");
+    return json_pack("{s:s, s:s, s:o, s:b, s:s, s:I, s:I}", "user", user, "kind",
+                     login->directory ? "directory" : "local", "groups", groups, "root",
+                     json_is_true(json_object_get(result, "root")), "source", login->source_key,
+                     "started_ms", now_ms, "expires_ms",
+                     now_ms + 1000 * (seconds ? seconds : API_SESSION_SECONDS));
+}
+
+static void
+succeed(struct login *login, const json_t *result)
+{
+    struct agent *agent = login->logins->agent;
+    json_t *identity = identity_of(login, result);
+    char token[SECRET_SIZE];
+    struct viewer viewer;
+    int error = identity ? sessions_add(dispatch_sessions(agent->dispatcher), identity, token)
+                         : BOT_EPROTO;
+    if (error) {
+        json_decref(identity);
+        give_up(login, error,
+                error == -EBUSY ? "this host has reached its limit of 1024 sessions"
+                                : "no session can be started for this account");
+        return;
+    }
+    throttle_reset(login->logins->users, login->user_key);
+    throttle_refund(login->logins->sources, login->source_key);
+    viewer_init(&viewer, agent, identity, false);
+    json_t *session = session_describe(&viewer);
+    viewer_clear(&viewer);
+    json_object_set_new(session, "token", json_string(token));
+    rpc_request_result(login->request, session);
+    login_free(login);
+}
+
+static size_t
+server_count(const struct login *login)
+{
+    return MIN_OF(json_array_size(json_object_get(login->directory, "servers")),
+                  (size_t)DIRECTORY_SERVERS_MAX);
+}
+
+/* The server that is asked now. */
+static size_t
+server_index(const struct login *login)
+{
+    return server_count(login) ? (login->first_server + login->tried) % server_count(login) : 0;
+}
+
+static json_t *
+server_of(const struct login *login)
+{
+    return json_array_get(json_object_get(login->directory, "servers"), server_index(login));
+}
+
+static json_t *
+ldap_args(const struct login *login)
+{
+    const char *typed = json_text(login->args, "user");
+    const char *domain = json_text(login->directory, "domain");
+    json_t *user = login->account.has_domain ? json_string(typed)
+                                             : json_sprintf("%s@%s", typed, domain);
+    return json_pack("{s:o, s:O*, s:s, s:O*}", "user", user, "server", server_of(login), "domain",
+                     domain, "ca", json_object_get(login->directory, "ca"));
+}
+
+static json_t *
+pam_args(const struct login *login)
+{
+    const char *conf_dir = login->logins->agent->host.conf_dir;
+    char path[HOST_PATH_SIZE + 32];
+    bool has_own = access(host_path(conf_dir, "pam.d/botella", path, sizeof path), F_OK) == 0;
+    return json_pack("{s:s, s:s*}", "user", json_text(login->args, "user"), "folder",
+                     has_own ? host_path(conf_dir, "pam.d", path, sizeof path) : NULL);
+}
+
+static void
+check(struct login *login)
+{
+    json_t *args = login->directory ? ldap_args(login) : pam_args(login);
+    char why[200];
+    json_object_set(args, "password", json_object_get(login->args, "password"));
+    int error = checker_start(&login->checker, login->directory ? "ldap" : "pam", args,
+                              login->directory ? SERVER_MS : PAM_MS);
+    if (!error)
+        return;
+    snprintf(why, sizeof why, "cannot run botella-login: %s", bot_strerror(error));
+    give_up(login, -EIO, why);
+}
+
+static void
+on_server_failed(struct login *login, const struct rpc_answer *answer)
+{
+    struct logins *logins = login->logins;
+    const char *server = json_string_value(server_of(login));
+    char why[sizeof logins->directory_error];
+    if (answer->error == BOT_EUNKNOWN)
+        snprintf(why, sizeof why, "%.270s: no answer", server ? server : "");
+    else
+        snprintf(why, sizeof why, "%s", answer->message);
+    log_warn("login: %s", why);
+    if (++login->tried < server_count(login)) {
+        check(login);
+        return;
+    }
+    text_copy(logins->directory_error, why);
+    give_up(login, -EHOSTUNREACH,
+            "no domain controller can be used; local accounts still work, and botella status "
+            "shows an administrator the reason");
+}
+
+static void
+on_checked(void *arg, const struct rpc_answer *answer)
+{
+    struct login *login = arg;
+    if (login->directory && answer->error && answer->error != BOT_EAUTH) {
+        on_server_failed(login, answer);
+        return;
+    }
+    if (login->directory) {
+        login->logins->first_server = server_index(login);
+        login->logins->directory_error[0] = '\0';
+    }
+    if (!answer->error) {
+        succeed(login, answer->result);
+        return;
+    }
+    log_note("login of %s from %s failed: %s", login->account.name, login->source_key,
+             answer->message);
+    if (answer->error == BOT_EAUTH)
+        rpc_request_error(login->request, BOT_EAUTH, WRONG);
+    else
+        rpc_request_error(login->request, -EIO, "PAM has failed; see the log of botellad");
+    login_free(login);
+}
+
+/* Decides between PAM and the directory.  Returns NULL, or what is wrong. */
+static const char *
+choose_realm(struct login *login)
+{
+    const char *realm = rpc_args_text(login->args, "realm");
+    json_t *directory = settings_get(login->logins->agent->settings, SETTINGS_DIRECTORY,
+                                     DIRECTORY_KEY);
+    if (realm && strcmp(realm, "local") != 0 && strcmp(realm, "directory") != 0)
+        return "the realm must be local or directory";
+    if (realm && !directory && strcmp(realm, "directory") == 0)
+        return "no directory is configured; see botella directory set";
+    bool is_local = realm ? strcmp(realm, "local") == 0
+                          : !login->account.has_domain && caller_is_local_user(login->account.name);
+    login->directory = is_local ? NULL : json_incref(directory);
+    return NULL;
+}
+
+/* Counts the attempt, or returns how long the caller must wait. */
+static uint64_t
+admit(struct login *login)
+{
+    struct logins *logins = login->logins;
+    const char *source = rpc_args_text(login->args, "source");
+    uint64_t now_ms = clock_now_ms();
+    snprintf(login->user_key, sizeof login->user_key, "%c:%s", login->directory ? 'd' : 'l',
+             login->account.name);
+    text_lower(login->user_key);
+    bool is_address = source && source[0] && !source[strspn(source, "0123456789abcdefABCDEF.:")];
+    snprintf(login->source_key, sizeof login->source_key, "%.64s", is_address ? source : "local");
+    uint64_t wait_ms = MAX_OF(throttle_wait_ms(logins->users, login->user_key, now_ms),
+                              throttle_wait_ms(logins->sources, login->source_key, now_ms));
+    if (wait_ms)
+        return wait_ms;
+    throttle_begin(logins->users, login->user_key, now_ms);
+    throttle_begin(logins->sources, login->source_key, now_ms);
+    return 0;
+}
+
+static void
+begin(struct login *login)
+{
+    const char *wrong = NULL;
+    uint64_t wait_ms = 0;
+    if (!account_parse(rpc_args_text(login->args, "user"), &login->account) ||
+        !json_string_length(json_object_get(login->args, "password"))) {
+        rpc_request_error(login->request, BOT_EAUTH, WRONG);
+    } else if ((wrong = choose_realm(login))) {
+        rpc_request_error(login->request, -EINVAL, "%s", wrong);
+    } else if ((wait_ms = admit(login))) {
+        rpc_request_error(login->request, -EAGAIN, "too many failed logins; try again in %u s",
+                          (unsigned)((wait_ms + 999) / 1000));
+    } else {
+        check(login);
+        return;
+    }
+    login_free(login);
+}
+
+static bool
+has_throttle(struct throttle **throttle, unsigned free_attempts)
+{
+    if (!*throttle && (*throttle = calloc(1, sizeof **throttle)))
+        (*throttle)->free_attempts = free_attempts;
+    return *throttle;
+}
+
+static void
+on_login(struct rpc_request *request, json_t *args, void *data)
+{
+    struct logins *logins = data;
+    if (logins->count >= LOGINS_MAX) {
+        rpc_request_error(request, -EBUSY, "the limit of %d logins at a time is reached; try again",
+                          LOGINS_MAX);
+        return;
+    }
+    bool ready = has_throttle(&logins->users, FREE_ATTEMPTS_PER_USER) &&
+                 has_throttle(&logins->sources, FREE_ATTEMPTS_PER_SOURCE);
+    struct login *login = ready ? malloc(sizeof *login) : NULL;
+    if (!login) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *login = (struct login){
+        .next = logins->running,
+        .logins = logins,
+        .request = request,
+        .args = args,
+        .first_server = logins->first_server,
+        .checker = { logins->agent, on_checked, login },
+    };
+    logins->running = login;
+    logins->count++;
+    begin(login);
+}
+
+void
+logins_add_alarms(const struct logins *logins, json_t *status)
+{
+    if (logins->directory_error[0] &&
+        settings_get(logins->agent->settings, SETTINGS_DIRECTORY, DIRECTORY_KEY))
+        agent_alarm(status, "the last directory login on this host failed: %.240s",
+                    logins->directory_error);
+}
+
+int
+logins_open(struct agent *agent, struct logins **ret_logins)
+{
+    struct logins *logins = calloc(1, sizeof *logins);
+    int error = logins ? rpc_verbs_add(agent->verbs, "session.login", on_login, logins) : -ENOMEM;
+    if (error) {
+        free(logins);
+        return error;
+    }
+    logins->agent = agent;
+    *ret_logins = logins;
+    return 0;
+}
+
+void
+logins_close(struct logins *logins)
+{
+    if (!logins)
+        return;
+    while (logins->running)
+        give_up(logins->running, -ECANCELED, "botellad is stopping");
+    free(logins->users);
+    free(logins->sources);
+    free(logins);
+}

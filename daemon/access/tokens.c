@@ -1,0 +1,157 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* API tokens.  Each is stored under its name as {sha256, groups, created_ms, created_by,
+ * expires_ms}. */
+#include "daemon/access/access.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/dispatch/caller.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define DAY_MS (24ULL * 3600 * 1000)
+#define LIFETIME_MAX_MS (3650 * DAY_MS)
+
+int
+access_parse_time(const char *text, uint64_t *ret_ms)
+{
+    size_t digits = strspn(text, "0123456789");
+    const char *unit = text + digits + strspn(text + digits, " ");
+    if (!digits || digits > 5 || !unit[0] || strncasecmp(unit, "days", strlen(unit)) != 0)
+        return text_time(text, ret_ms);
+    *ret_ms = strtoull(text, NULL, 10) * DAY_MS;
+    return 0;
+}
+
+static const char *
+group_of(const char *name, char to[ACCESS_GROUP_SIZE])
+{
+    snprintf(to, ACCESS_GROUP_SIZE, "token:%.63s", name);
+    return to;
+}
+
+static json_t *
+describe(const struct agent *agent, const char *name, json_t *record)
+{
+    char group[ACCESS_GROUP_SIZE];
+    enum api_right role = grants_role_on_cluster(agent, group_of(name, group));
+    json_t *token = json_pack("{s:s, s:s}", "name", name, "role", access_role_name(role));
+    json_object_update(token, record);
+    json_object_del(token, "sha256");
+    return token;
+}
+
+/* Returns the groups in 'list' ("a, b"), or NULL if one is invalid. */
+static json_t *
+split_groups(const char *list)
+{
+    json_t *names = access_split_tags(list), *groups = json_array(), *value;
+    char group[ACCESS_GROUP_SIZE];
+    const char *name;
+    json_object_foreach(names, name, value) {
+        if (!access_group_normalize(name, group) || strchr(group, ':')) {
+            json_decref(groups);
+            groups = NULL;
+            break;
+        }
+        json_array_append_new(groups, json_string(group));
+    }
+    json_decref(names);
+    return groups;
+}
+
+/* Returns the record without its digest, or answers and returns NULL. */
+static json_t *
+read_record(const struct agent *agent, struct rpc_request *request, const json_t *args)
+{
+    const char *name = rpc_args_text(args, "name"), *expires = rpc_args_text(args, "expires");
+    const char *role = rpc_args_text(args, "role");
+    json_t *groups = split_groups(rpc_args_text(args, "groups"));
+    json_int_t now_ms = identity_now_ms();
+    char actor[CALLER_TEXT_SIZE];
+    uint64_t ms = 0;
+    if (text_check_name(name))
+        rpc_request_error(request, -EINVAL, "a token's name is 1 to 63 of A-Z a-z 0-9 . _ -");
+    else if (!groups)
+        rpc_request_error(request, -EINVAL, "--groups takes NAME or NAME@DOMAIN, with commas");
+    else if (role && !access_role_parse(role))
+        rpc_request_error(request, -EINVAL,
+                          "the role must be viewer, operator, owner or administrator");
+    else if (expires && (access_parse_time(expires, &ms) || !ms || ms > LIFETIME_MAX_MS))
+        rpc_request_error(request, -EINVAL, "--expires takes a time such as 12h or 90d, at most "
+                          "3650d");
+    else if (settings_get(agent->settings, SETTINGS_TOKENS, name))
+        rpc_request_error(request, -EEXIST, "token %s exists; revoke it first", name);
+    else
+        return json_pack("{s:o, s:I, s:s, s:o*}", "groups", groups, "created_ms", now_ms,
+                         "created_by", caller_text(rpc_request_peer(request), actor), "expires_ms",
+                         ms ? json_integer(now_ms + (json_int_t)ms) : NULL);
+    json_decref(groups);
+    return NULL;
+}
+
+static void
+on_create(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    const char *name = rpc_args_text(args, "name");
+    enum api_right role = access_role_parse(rpc_args_text(args, "role"));
+    char secret[SECRET_SIZE] = "", digest[SECRET_DIGEST_SIZE] = "", group[ACCESS_GROUP_SIZE];
+    json_t *record = read_record(agent, request, args);
+    if (!record)
+        return;
+    int error = secret_new(name, secret) || secret_digest(secret, digest) ? -EIO : 0;
+    json_object_set_new(record, "sha256", json_string(digest));
+    /* It must not inherit what a failed revocation or creation has left. */
+    if (!error)
+        error = grants_remove_group(agent, group_of(name, group));
+    if (!error && role)
+        error = grants_set_on_cluster(agent, group, role);
+    if (!error)
+        error = settings_set(agent->settings, SETTINGS_TOKENS, name, json_incref(record));
+    json_t *result = describe(agent, name, record);
+    json_object_set_new(result, "token", json_string(secret));
+    json_decref(record);
+    access_answer(request, error, result);
+}
+
+static void
+on_revoke(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    const char *name = rpc_args_text(args, "name");
+    char group[ACCESS_GROUP_SIZE];
+    if (!settings_get(agent->settings, SETTINGS_TOKENS, name)) {
+        rpc_request_error(request, -ENOENT, "there is no token %.64s; see botella token ls", name);
+        return;
+    }
+    int error = settings_set(agent->settings, SETTINGS_TOKENS, name, NULL);
+    if (!error)
+        error = grants_remove_group(agent, group_of(name, group));
+    access_answer(request, error, json_pack("{s:s}", "name", name));
+}
+
+static void
+on_list(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct agent *agent = data;
+    json_t *stored = settings_list(agent->settings, SETTINGS_TOKENS), *list = json_array(), *record;
+    const char *name;
+    (void)args;
+    json_object_foreach(stored, name, record)
+        json_array_append_new(list, describe(agent, name, record));
+    json_decref(stored);
+    rpc_request_result(request, json_pack("{s:o}", "tokens", list));
+}
+
+int
+tokens_add_verbs(struct agent *agent)
+{
+    int error = rpc_verbs_add(agent->verbs, "token.create", on_create, agent);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "token.revoke", on_revoke, agent);
+    return error ? error : rpc_verbs_add(agent->verbs, "token.list", on_list, agent);
+}

@@ -1,0 +1,318 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Cuts lists down to what a caller without a role on the cluster may see.  This happens on the host
+ * that was asked, after the answers of other hosts are merged.  A page is cut out after filtering.
+ */
+#include "daemon/dispatch/call.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/inventory/inventory.h"
+
+#include <string.h>
+
+#define STATUS_GUESTS_MAX 500
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+struct filter {
+    const struct call *call;
+    const struct viewer *viewer;
+    const struct inventory_table *table;
+    json_t *zones; /* that the caller sees */
+};
+
+typedef bool filter_test(const struct filter *filter, json_t *item);
+
+static void
+keep_if(const struct filter *filter, json_t *list, filter_test *test)
+{
+    for (size_t i = json_array_size(list); i-- > 0;)
+        if (!test(filter, json_array_get(list, i)))
+            json_array_remove(list, i);
+}
+
+static void
+keep_first(json_t *list, size_t count)
+{
+    while (json_array_size(list) > count)
+        json_array_remove(list, json_array_size(list) - 1);
+}
+
+static size_t
+limit_of(const struct filter *filter, size_t otherwise)
+{
+    return filter->call->page.limit ? filter->call->page.limit : otherwise;
+}
+
+/* --- items ------------------------------------------------------------------------------------ */
+
+static enum api_right
+role_on_listed(const struct filter *filter, const json_t *guest)
+{
+    return viewer_role(filter->viewer, filter->table, rpc_args_text(guest, "volume_uuid"),
+                       rpc_args_text(guest, "name"));
+}
+
+static bool
+sees_guest(const struct filter *filter, json_t *guest)
+{
+    return role_on_listed(filter, guest);
+}
+
+/* 'item' is the name of a guest, or has it as "guest". */
+static bool
+sees_named_guest(const struct filter *filter, json_t *item)
+{
+    const char *name = json_is_string(item) ? json_string_value(item)
+                                            : rpc_args_text(item, "guest");
+    return viewer_role(filter->viewer, filter->table, NULL, name);
+}
+
+static bool
+sees_zone(const struct filter *filter, json_t *zone)
+{
+    return json_object_get(filter->zones, json_text(zone, "name"));
+}
+
+static bool
+sees_volume(const struct filter *filter, json_t *volume)
+{
+    const char *zone = rpc_args_text(volume, "zone");
+    return json_object_get(filter->zones, zone ? zone : "");
+}
+
+/* 'item' has the host's name as "name" or "host". */
+static bool
+sees_host(const struct filter *filter, json_t *item)
+{
+    const char *name = json_text(item, rpc_args_text(item, "name") ? "name" : "host");
+    const struct roster_host *host = roster_find(filter->viewer->agent->host.roster, name);
+    for (unsigned i = 0; host && i < host->zones.count; i++)
+        if (json_object_get(filter->zones, host->zones.names[i]))
+            return true;
+    return host && json_object_get(filter->zones, "");
+}
+
+static bool
+sees_image(const struct filter *filter, json_t *image)
+{
+    char uuid[37], why[200];
+    if (inventory_find_volume(filter->table, json_text(image, "volume"), uuid, why, sizeof why))
+        return false;
+    keep_if(filter, json_object_get(image, "used_by"), sees_named_guest);
+    return json_object_get(filter->zones, viewer_zone_of(filter->table, uuid));
+}
+
+static bool
+sees_event(const struct filter *filter, json_t *event)
+{
+    return viewer_sees_event(filter->viewer, filter->table, event);
+}
+
+static bool
+sees_task(const struct filter *filter, json_t *task)
+{
+    return viewer_task_role(filter->viewer, filter->table, task);
+}
+
+static bool
+has_word(const char *text, const char *word)
+{
+    size_t length = strlen(word);
+    for (const char *at = text; (at = strstr(at, word)); at++)
+        if ((at == text || !strchr(NAME_CHARACTERS, at[-1])) &&
+            !strspn(at + length, NAME_CHARACTERS))
+            return true;
+    return false;
+}
+
+/* An alarm is a sentence.  It must name a guest, and only guests that the caller sees. */
+static bool
+sees_alarm(const struct filter *filter, json_t *alarm)
+{
+    const char *text = json_string_value(alarm);
+    bool is_about_one = false;
+    for (size_t i = 0; text && i < filter->table->count; i++) {
+        const struct inventory_entry *entry = filter->table->entries[i];
+        if (!entry->facts || !has_word(text, entry->name))
+            continue;
+        if (!viewer_role(filter->viewer, filter->table, entry->volume, entry->name))
+            return false;
+        is_about_one = true;
+    }
+    return is_about_one && strstr(text, "guest");
+}
+
+/* --- results ---------------------------------------------------------------------------------- */
+
+static void
+filter_guests(const struct filter *filter, json_t *guests)
+{
+    keep_if(filter, guests, sees_guest);
+    for (size_t i = 0; i < filter->call->page.offset && json_array_size(guests); i++)
+        json_array_remove(guests, 0);
+    keep_first(guests, limit_of(filter, SIZE_MAX));
+}
+
+static void
+keep_keys(json_t *object, const char *const *keys, size_t count)
+{
+    const char *key;
+    json_t *value;
+    void *next;
+    json_object_foreach_safe(object, next, key, value) {
+        size_t i = 0;
+        while (i < count && strcmp(keys[i], key) != 0)
+            i++;
+        if (i == count)
+            json_object_del(object, key);
+    }
+}
+
+static void
+filter_status(const struct filter *filter, json_t *status)
+{
+    static const char *const keys[] = {
+        "host",  "cluster", "cluster_uuid", "profile",    "up_ms",           "version",
+        "hosts", "alarms",  "failover",     "migrations", "cluster_volumes",
+    };
+    static const char *const failover_keys[] = { "armed", "hosts" };
+    json_t *guests = inventory_list(filter->table, NULL, 0, SIZE_MAX, NULL);
+    json_t *failover = json_object_get(status, "failover");
+    keep_keys(status, keys, ARRAY_SIZE(keys));
+    keep_keys(failover, failover_keys, ARRAY_SIZE(failover_keys));
+    keep_if(filter, json_object_get(failover, "hosts"), sees_host);
+    keep_if(filter, json_object_get(status, "hosts"), sees_host);
+    keep_if(filter, json_object_get(status, "alarms"), sees_alarm);
+    keep_if(filter, json_object_get(status, "migrations"), sees_named_guest);
+    keep_if(filter, json_object_get(status, "cluster_volumes"), sees_volume);
+    keep_if(filter, guests, sees_guest);
+    json_object_set_new(status, "guests_total", json_integer((json_int_t)json_array_size(guests)));
+    keep_first(guests, STATUS_GUESTS_MAX);
+    json_object_set_new(status, "guests", guests);
+}
+
+static void
+filter_top(const struct filter *filter, json_t *result)
+{
+    json_t *rows = json_object_get(result, "guests");
+    keep_if(filter, rows, sees_named_guest);
+    json_object_set_new(result, "total", json_integer((json_int_t)json_array_size(rows)));
+    keep_first(rows, limit_of(filter, SIZE_MAX));
+}
+
+static void
+filter_events(const struct filter *filter, json_t *result)
+{
+    json_t *events = json_object_get(result, "events");
+    keep_if(filter, events, sees_event);
+    while (json_array_size(events) > limit_of(filter, 50))
+        json_array_remove(events, 0);
+}
+
+static void
+filter_tasks(const struct filter *filter, json_t *result)
+{
+    json_t *tasks = json_object_get(result, "tasks");
+    size_t ended = 0;
+    keep_if(filter, tasks, sees_task);
+    for (size_t i = json_array_size(tasks); i-- > 0;)
+        if (strcmp(json_text(json_array_get(tasks, i), "state"), "running") != 0 &&
+            ended++ >= limit_of(filter, 20))
+            json_array_remove(tasks, i);
+}
+
+static const struct rule {
+    const char *call;
+    void (*apply)(const struct filter *filter, json_t *result);
+    filter_test *test; /* else: for each item of the result, or of its member 'key' */
+    const char *key;
+} rules[] = {
+    { "guest.list", filter_guests },
+    { "status", filter_status },
+    { "guest.top", filter_top },
+    { "events.list", filter_events },
+    { "task.list", filter_tasks },
+    { "host.list", .test = sees_host },
+    { "zone.list", .test = sees_zone },
+    { "network.list", .test = sees_volume },
+    { "iso.list", .test = sees_image },
+    { "migrate.list", .test = sees_named_guest },
+    { "volume.list", .test = sees_volume, .key = "volumes" },
+};
+
+static const struct rule *
+rule_of(const struct api_verb *verb)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(rules); i++)
+        if (strcmp(rules[i].call, verb->call) == 0)
+            return &rules[i];
+    return NULL;
+}
+
+/* --- interface -------------------------------------------------------------------------------- */
+
+bool
+filter_covers(const struct api_verb *verb)
+{
+    return verb->flags & API_FILTERS || rule_of(verb);
+}
+
+static bool
+is_filtered(const struct call *call)
+{
+    return !call->hops && !call->viewer.rights.cluster && rule_of(call->verb);
+}
+
+void
+filter_prepare(struct call *call)
+{
+    const struct api_param *limit = api_verb_param(call->verb, "limit");
+    if (!limit || !is_filtered(call))
+        return;
+    call->page.offset = (size_t)json_number(call->args, "offset");
+    call->page.limit = (size_t)json_number(call->args, "limit");
+    json_object_del(call->args, "offset");
+    json_object_set_new(call->args, "limit", json_integer(limit->max));
+}
+
+static void
+add_role(const struct filter *filter, json_t *guest)
+{
+    json_object_set_new(guest, "role", json_string(access_role_name(role_on_listed(filter, guest))));
+}
+
+static void
+add_roles(const struct filter *filter, json_t *result)
+{
+    const struct api_verb *verb = filter->call->verb;
+    json_t *guests = strcmp(verb->call, "guest.list") == 0 ? result
+                     : strcmp(verb->call, "status") == 0   ? json_object_get(result, "guests")
+                                                           : NULL;
+    for (size_t i = 0; i < json_array_size(guests); i++)
+        add_role(filter, json_array_get(guests, i));
+    if (verb->flags & API_SHOWS)
+        add_role(filter, result);
+}
+
+void
+filter_result(struct call *call)
+{
+    if (call->hops || !call->viewer.identity)
+        return;
+    struct filter filter = { call, &call->viewer, inventory_table(call->viewer.agent->inventory) };
+    const struct rule *rule = is_filtered(call) ? rule_of(call->verb) : NULL;
+    if (rule) {
+        /* A handler's result may share members with the daemon's own state. */
+        json_t *result = json_deep_copy(call->result);
+        json_decref(call->result);
+        call->result = result;
+        filter.zones = viewer_zones(filter.viewer, filter.table);
+        if (rule->apply)
+            rule->apply(&filter, result);
+        else
+            keep_if(&filter, rule->key ? json_object_get(result, rule->key) : result, rule->test);
+        json_decref(filter.zones);
+    }
+    add_roles(&filter, call->result);
+}

@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/dispatch/viewer.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/dispatch/identity.h"
+#include "daemon/settings/settings.h"
+
+#include <string.h>
+
+void
+viewer_init(struct viewer *viewer, struct agent *agent, json_t *identity, bool is_root)
+{
+    *viewer = (struct viewer){ .agent = agent, .identity = identity };
+    if (identity) {
+        json_t *grants = agent->settings ? settings_list(agent->settings, SETTINGS_GRANTS) : NULL;
+        access_rights_init(&viewer->rights, grants, json_object_get(identity, "groups"));
+        json_decref(grants);
+    }
+    if (is_root || json_is_true(json_object_get(identity, "root")))
+        viewer->rights.cluster = viewer->rights.best = API_RIGHT_ADMIN;
+}
+
+void
+viewer_clear(struct viewer *viewer)
+{
+    access_rights_clear(&viewer->rights);
+    json_decref(viewer->identity);
+    viewer->identity = NULL;
+}
+
+const char *
+viewer_zone_of(const struct inventory_table *table, const char *volume)
+{
+    const json_t *told = inventory_host_volume(inventory_table_host(table, table->self), volume);
+    for (size_t i = 0; !told && i < table->host_count; i++)
+        told = inventory_host_volume(&table->hosts[i], volume);
+    const char *zone = rpc_args_text(told, "zone");
+    return !told ? NULL : zone ? zone : "";
+}
+
+struct access_guest
+viewer_guest_of(const struct inventory_table *table, const struct inventory_entry *entry)
+{
+    return (struct access_guest){
+        .uuid = rpc_args_text(entry->facts, "uuid"),
+        .tags = rpc_args_text(entry->facts, "tags"),
+        .owner = rpc_args_text(entry->facts, "owner"),
+        .zone = viewer_zone_of(table, entry->volume),
+    };
+}
+
+static enum api_right
+role_on(const struct viewer *viewer, const struct inventory_table *table,
+        const struct inventory_entry *entry)
+{
+    const struct access_guest guest = viewer_guest_of(table, entry);
+    return access_on_guest(&viewer->rights, &guest);
+}
+
+enum api_right
+viewer_role(const struct viewer *viewer, const struct inventory_table *table, const char *volume,
+            const char *name)
+{
+    char uuid[37], why[200];
+    if (volume && inventory_find_volume(table, volume, uuid, why, sizeof why))
+        return viewer->rights.cluster;
+    const struct inventory_entry *entry = volume && name ? inventory_table_find(table, uuid, name)
+                                                         : NULL;
+    if (entry)
+        return role_on(viewer, table, entry);
+    enum api_right lowest = API_RIGHT_ADMIN;
+    bool found = false;
+    for (size_t i = 0; name && i < table->count; i++) {
+        entry = table->entries[i];
+        if (!entry->facts || (volume && strcmp(entry->volume, uuid) != 0) ||
+            (strcmp(entry->name, name) != 0 && strcmp(json_text(entry->facts, "uuid"), name) != 0))
+            continue;
+        enum api_right role = role_on(viewer, table, entry);
+        lowest = MIN_OF(lowest, role);
+        found = true;
+    }
+    return found ? lowest
+                 : access_on_zone(&viewer->rights, volume ? viewer_zone_of(table, uuid) : NULL);
+}
+
+enum api_right
+viewer_best_role(const struct viewer *viewer, const struct inventory_table *table)
+{
+    enum api_right best = viewer->rights.best;
+    for (size_t i = 0; best < API_RIGHT_OWN && i < table->count; i++)
+        if (json_object_get(table->entries[i]->facts, "owner") &&
+            role_on(viewer, table, table->entries[i]) >= API_RIGHT_OWN)
+            best = API_RIGHT_OWN;
+    return best;
+}
+
+json_t *
+viewer_zones(const struct viewer *viewer, const struct inventory_table *table)
+{
+    json_t *zones = json_object(), *role;
+    const char *zone;
+    json_object_foreach(viewer->rights.zones, zone, role)
+        json_object_set_new(zones, zone, json_true());
+    for (size_t i = 0; i < table->count; i++) {
+        zone = viewer_zone_of(table, table->entries[i]->volume);
+        if (zone && !json_object_get(zones, zone) && role_on(viewer, table, table->entries[i]))
+            json_object_set_new(zones, zone, json_true());
+    }
+    return zones;
+}
+
+bool
+viewer_is(const struct viewer *viewer, const char *actor)
+{
+    const char *user = rpc_args_text(viewer->identity, "user");
+    const char *end = actor ? strrchr(actor, '@') : NULL;
+    return user && end && strlen(user) == (size_t)(end - actor) &&
+           strncmp(user, actor, strlen(user)) == 0;
+}
+
+/* A deployment names guests that the viewers of its template need not see. */
+static bool
+is_deployment(const json_t *object, const char *key)
+{
+    return strncmp(json_text(object, key), "template.deploy", strlen("template.deploy")) == 0;
+}
+
+bool
+viewer_sees_event(const struct viewer *viewer, const struct inventory_table *table,
+                  const json_t *event)
+{
+    const char *guest = rpc_args_text(event, "guest");
+    if (access_on_zone(&viewer->rights, rpc_args_text(event, "zone")) ||
+        viewer_is(viewer, rpc_args_text(event, "actor")))
+        return true;
+    if (!guest || is_deployment(event, "event"))
+        return false;
+    /* "volume" may be a mount point of another host, which means nothing here. */
+    const char *volume = rpc_args_text(event, "volume");
+    return viewer_role(viewer, table, volume && volume[0] != '/' ? volume : NULL, guest);
+}
+
+enum api_right
+viewer_task_role(const struct viewer *viewer, const struct inventory_table *table,
+                 const json_t *task)
+{
+    if (viewer_is(viewer, rpc_args_text(task, "owner")))
+        return API_RIGHT_ADMIN;
+    const char *guest = is_deployment(task, "call") ? NULL : rpc_args_text(task, "guest");
+    return viewer_role(viewer, table, rpc_args_text(task, "volume"), guest);
+}

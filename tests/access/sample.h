@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Valid arguments for any verb, derived from the table. */
+#ifndef BOTELLA_TESTS_ACCESS_SAMPLE_H
+#define BOTELLA_TESTS_ACCESS_SAMPLE_H
+
+#include "api/verb.h"
+
+#include <jansson.h>
+#include <string.h>
+
+/* Has the required parameters and those that name the verb's object.  Every text is 'text', so they
+ * name nothing that exists.  A verb that has a dry run only does that. */
+static inline json_t *
+sample_args(const struct api_verb *verb, const char *text)
+{
+    static const char *const objects[API_OBJECT_TASK + 1] = {
+        "", "guest", "host", "volume", "zone", "task",
+    };
+    json_t *args = json_object();
+    for (const struct api_param *param = verb->params; param->key; param++) {
+        bool wanted = param->flags & API_REQUIRED || !strcmp(param->key, objects[verb->object]) ||
+                      !strcmp(param->key, "dry_run");
+        if (!wanted || param->flags & API_CLIENT)
+            continue;
+        json_t *value = param->type == API_BOOL       ? json_true()
+                        : param->type == API_INT      ? json_integer(param->min)
+                        : param->type == API_LIST     ? json_array()
+                        : param->type == API_SETTINGS ? json_object()
+                        : !strcmp(param->key, "key")  ? json_string("description")
+                                                      : json_string(text);
+        json_object_set_new(args, param->key, value);
+    }
+    return args;
+}
+
+#endif

@@ -1,0 +1,287 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Every verb of the table with every role on every scope, and the rules for owners. */
+#include "access/decide.h"
+
+#include "base/scope.h"
+#include "tests/access/sample.h"
+#include "tests/test.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define CONF "version = 1\nname = g\nmemory = 1G\n"
+
+enum scope { CLUSTER, ZONE, TAG, GUEST, SCOPES };
+static const char *const scope_names[] = { "cluster", "zone", "tag", "guest" };
+
+/* The guest, its UUID, its tag, and the zone of its volume and host are all called "x". */
+static const struct access_guest guest = { .uuid = "x", .tags = "a, x", .zone = "x" };
+static const struct roster_zones zones = { { "x" }, 1 };
+static const struct access_target target = {
+    .guest = &guest,
+    .definition = CONF,
+    .zone = "x",
+    .host_zones = &zones,
+    .sees_zone = true,
+};
+
+static void
+add_grant(json_t *grants, const char *group, enum api_right role, enum scope scope,
+          const char *name)
+{
+    char key[16];
+    snprintf(key, sizeof key, "%zu", json_object_size(grants));
+    json_object_set_new(grants, key,
+                        json_pack("{s:s, s:s, s:s, s:s, s:s}", "group", group, "role",
+                                  access_role_name(role), "scope", scope_names[scope], "name", name,
+                                  "uuid", name));
+}
+
+/* For a member of "team"; 'args' are taken over. */
+static int
+decide(json_t *grants, const struct api_verb *verb, json_t *args, const struct access_target *about)
+{
+    json_t *groups = json_pack("[s]", "team");
+    struct access_rights rights;
+    char why[ACCESS_WHY_SIZE] = "";
+    assert_non_null(args);
+    access_rights_init(&rights, grants, groups);
+    access_complete_args(&rights, verb, args, about);
+    int error = access_decide(&rights, verb, args, about, why);
+    assert_true(!error || why[0]);
+    access_rights_clear(&rights);
+    json_decref(groups);
+    json_decref(args);
+    return error;
+}
+
+static bool
+allows(const struct api_verb *verb, const char *group, enum api_right role, enum scope scope,
+       const char *name)
+{
+    json_t *grants = json_object();
+    add_grant(grants, group, role, scope, name);
+    int error = decide(grants, verb, sample_args(verb, "x"), &target);
+    json_decref(grants);
+    assert_true(error == 0 || error == -EACCES);
+    return !error;
+}
+
+static bool
+needs_no_role(const struct api_verb *verb)
+{
+    return verb->flags & (API_NO_ROLE | API_NO_LOGIN);
+}
+
+/* The rule of docs/guide/access.md, written independently of access/decide.c. */
+static bool
+is_in_scope(const struct api_verb *verb, enum scope scope)
+{
+    bool runs_anywhere = verb->route == API_ROUTE_LOCAL || verb->route == API_ROUTE_ALL;
+    if (scope == CLUSTER)
+        return true;
+    if (verb->right == API_RIGHT_ADMIN && runs_anywhere)
+        return false;
+    if (verb->object == API_OBJECT_ZONE)
+        return scope == ZONE && api_verb_param(verb, "zone");
+    if (scope == ZONE)
+        return verb->object != API_OBJECT_CLUSTER && verb->object != API_OBJECT_TASK;
+    if (!strcmp(verb->call, "guest.create") || !strcmp(verb->call, "template.deploy") ||
+        !strcmp(verb->call, "snapshot.clone"))
+        return scope == TAG;
+    return verb->object == API_OBJECT_GUEST && verb->route != API_ROUTE_VOLUME;
+}
+
+static void
+check_verb(const struct api_verb *verb, enum api_right role, enum scope scope)
+{
+    bool expected = needs_no_role(verb) || (role >= verb->right && is_in_scope(verb, scope));
+    if (allows(verb, "team", role, scope, "x") != expected)
+        fail_msg("%s is %s for the role %s on the %s", verb->call, expected ? "denied" : "allowed",
+                 access_role_name(role), scope_names[scope]);
+    if (allows(verb, "others", role, scope, "x") != needs_no_role(verb))
+        fail_msg("%s is allowed by another group's grant", verb->call);
+    /* The owner of any tag may create a guest with that tag. */
+    bool creates = scope == TAG && !strcmp(verb->call, "guest.create");
+    if (scope != CLUSTER && !creates &&
+        allows(verb, "team", role, scope, "y") != needs_no_role(verb))
+        fail_msg("%s is allowed by a grant on another %s", verb->call, scope_names[scope]);
+}
+
+static void
+every_verb_with_every_role_on_every_scope(void **state)
+{
+    const struct api_verb *verb;
+    (void)state;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        for (int role = API_RIGHT_NONE; verb->call && role <= API_RIGHT_ADMIN; role++)
+            for (int scope = CLUSTER; scope < SCOPES; scope++)
+                check_verb(verb, (enum api_right)role, (enum scope)scope);
+}
+
+/* Catches a new verb whose right is too low for its parameters. */
+static void
+locations_on_the_host_are_for_administrators(void **state)
+{
+    static const char *const places[] = { "FILE", "PATH",   "PATHS",  "DIR",    "COMMAND",
+                                          "URL",  "SOURCE", "TARGET", "DEVICE", "LUN" };
+    const struct api_verb *verb;
+    (void)state;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
+        if (!verb->call || verb->right == API_RIGHT_ADMIN)
+            continue;
+        assert_true(!needs_no_role(verb) || !strncmp(verb->call, "session.", 8));
+        for (const struct api_param *param = verb->params; param->key; param++)
+            for (size_t n = 0; n < ARRAY_SIZE(places); n++)
+                if (param->value && !(param->flags & API_CLIENT) && !strcmp(param->value, places[n]))
+                    fail_msg("%s takes a %s, but is not for administrators", verb->call, places[n]);
+    }
+}
+
+/* The team owns the tags x and mine, views the tag seen, and administers the tag lab. */
+static int
+as_owner(const char *call, json_t *args, const struct access_target *about)
+{
+    json_t *grants = json_object();
+    add_grant(grants, "team", API_RIGHT_OWN, TAG, "x");
+    add_grant(grants, "team", API_RIGHT_OWN, TAG, "mine");
+    add_grant(grants, "team", API_RIGHT_VIEW, TAG, "seen");
+    add_grant(grants, "team", API_RIGHT_ADMIN, TAG, "lab");
+    add_grant(grants, "others", API_RIGHT_OWN, TAG, "theirs");
+    int error = decide(grants, api_verb_by_call(call), args, about);
+    json_decref(grants);
+    return error;
+}
+
+static int
+set(const char *key, const char *value)
+{
+    struct access_target about = target;
+    json_t *mount_points = json_pack("[s]", "/vol");
+    about.mount_points = mount_points;
+    int error = as_owner("guest.set", json_pack("{s:s, s:s?}", "key", key, "value", value), &about);
+    json_decref(mount_points);
+    return error;
+}
+
+static void
+an_owner_sets_only_what_stays_in_the_guest(void **state)
+{
+    static const char *const allowed[][2] = {
+        { "memory", "2G" },       { "disk.12.file", "data 2.img" },
+        { "disk.1.file", NULL },  { "cdrom.0.file", "/vol/iso/debian+fw.iso" },
+        { "tags", "x,blue" },     { "tags", "mine" },
+        { "nic.0.link", "down" }, { "owner", NULL },
+    };
+    static const char *const denied[][2] = {
+        { "qemu.args", "-S" },
+        { "cpu.limit", NULL },
+        { "a.later.key", "1" },
+        { "Tags", "lab" },
+        { "uuid", "y" },
+        { "disk.0.lun", "3600" },
+        { "disk.0.file", "guest.conf" },
+        { "disk.0.file", " guest.conf" },
+        { "disk.0.file", "\xc2\xa0guest.conf" },
+        { "disk.0.file", ".snapshot-a.json" },
+        { "disk.0.file", "/vol/iso/a.iso" },
+        { "boot.kernel", "../other/disk0.img" },
+        { "cdrom.0.file", "/vol/iso/../vms/db/disk0.img" },
+        { "cdrom.0.file", "/volume2/iso/a.iso" },
+        { "tags", "x,lab" },
+        { "tags", "x,\xc2\xa0lab " },
+        { "tags", "\"lab\"" },
+        { "tags", "x,theirs" },
+        { "tags", "x,seen" },
+        { "owner", "team" },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(allowed); i++)
+        if (set(allowed[i][0], allowed[i][1]))
+            fail_msg("%s = %s is denied", allowed[i][0], allowed[i][1]);
+    for (size_t i = 0; i < ARRAY_SIZE(denied); i++)
+        if (set(denied[i][0], denied[i][1]) != -EACCES)
+            fail_msg("%s = %s is allowed", denied[i][0], denied[i][1]);
+}
+
+static int
+edit(const char *first, const char *second)
+{
+    struct access_target about = target;
+    about.definition = CONF "qemu.args = -S\n";
+    return as_owner("guest.edit", json_pack("{s:[s, s]}", "text", first, second), &about);
+}
+
+static void
+an_edit_is_judged_by_what_it_changes(void **state)
+{
+    (void)state;
+    assert_int_equal(edit("qemu.args = \"-S\" # kept\n", CONF "cpu.count = 2\n"), 0);
+    assert_int_equal(edit(CONF, ""), -EACCES);
+    assert_int_equal(edit(CONF "qemu.args = -S", " -s\n"), -EACCES);
+    assert_int_equal(edit(CONF "qemu.args = -S\n", "qemu.args = -s\n"), -EACCES);
+    assert_int_equal(edit(CONF "qemu.args = -S\ntags = x,l", "ab\n"), -EACCES);
+    assert_int_equal(edit(CONF, "no key"), -EINVAL);
+}
+
+static int
+create(const char *call, const char *conf, const struct access_target *about)
+{
+    return as_owner(call, json_pack("{s:o}", "conf", json_loads(conf, 0, NULL)), about);
+}
+
+static void
+a_new_guest_needs_an_owned_tag_and_a_known_zone(void **state)
+{
+    const struct access_guest seen = { .uuid = "t", .tags = "seen", .zone = "x" };
+    struct access_target about = target;
+    (void)state;
+    assert_int_equal(create("guest.create", "{\"tags\": \"mine\"}", &about), 0);
+    assert_int_equal(create("guest.create", "{}", &about), -EACCES); /* which of the tags? */
+    assert_int_equal(create("guest.create", "{\"tags\": \"mine,theirs\"}", &about), -EACCES);
+    assert_int_equal(create("guest.create", "{\"tags\": \"x\", \"owner\": \"a\"}", &about), -EACCES);
+    assert_int_equal(create("guest.create", "{\"tags\": \"x\", \"cdrom.0.file\": 1}", &about),
+                     -EINVAL);
+    assert_int_equal(as_owner("guest.create",
+                              json_pack("{s:{s:s}, s:[{s:s}]}", "conf", "tags", "x", "disks", "file",
+                                        "run.json"),
+                              &about),
+                     -EACCES);
+    about.guest = &seen;
+    assert_int_equal(create("template.deploy", "{\"tags\": \"x\"}", &about), -EACCES);
+    about.is_template = true;
+    assert_int_equal(create("template.deploy", "{\"tags\": \"x\"}", &about), 0);
+    about.definition = CONF "passthrough = 0000:03:00.0\n";
+    assert_int_equal(create("template.deploy", "{\"tags\": \"x\"}", &about), -EACCES);
+    about.sees_zone = false;
+    assert_int_equal(create("guest.create", "{\"tags\": \"mine\"}", &about), -EACCES);
+}
+
+static void
+a_host_needs_the_role_on_all_its_zones(void **state)
+{
+    const struct roster_zones two = { { "x", "y" }, 2 };
+    const struct access_target about = { .host_zones = &two };
+    const struct api_verb *verb = api_verb_by_call("host.evacuate");
+    json_t *grants = json_object();
+    (void)state;
+    add_grant(grants, "team", API_RIGHT_ADMIN, ZONE, "x");
+    assert_int_equal(decide(grants, verb, sample_args(verb, "h"), &about), -EACCES);
+    add_grant(grants, "team", API_RIGHT_ADMIN, ZONE, "y");
+    assert_int_equal(decide(grants, verb, sample_args(verb, "h"), &about), 0);
+    json_decref(grants);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_verb_with_every_role_on_every_scope),
+        cmocka_unit_test(locations_on_the_host_are_for_administrators),
+        cmocka_unit_test(an_owner_sets_only_what_stays_in_the_guest),
+        cmocka_unit_test(an_edit_is_judged_by_what_it_changes),
+        cmocka_unit_test(a_new_guest_needs_an_owned_tag_and_a_known_zone),
+        cmocka_unit_test(a_host_needs_the_role_on_all_its_zones),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,77 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Logins against a Samba domain controller over LDAPS.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+set -euo pipefail
+# shellcheck source=tests/access/common.sh
+source "$(dirname "$0")/common.sh"
+# shellcheck source=lab/directory.sh
+source "$(dirname "$0")/../../lab/directory.sh"
+directory_is_installed || skip "needs samba and samba-ad-provision"
+begin directory
+at_end() { directory_stop; }
+password='Se(r)et* ñ\1'
+
+directory_start "$dir/ad" || fail "Samba does not start"
+directory_user alice "$password"
+directory_user "o(d)d" "$password"
+directory_user gone "$password"
+directory_tool user disable gone
+directory_group "Web Team" alice
+directory_group Operations "Web Team"
+directory_group everybody "Domain Users"
+directory_group strangers
+start_first_host
+pam_account "$dir/a/etc/botella" rescue local-secret
+
+echo "# only LDAPS, and only certificates"
+expect 2 "not supported" a directory set ad.test ldap://127.0.0.1
+expect 2 "PEM" a directory set ad.test "$DIRECTORY_URL" --ca "$dir/ad/tls/ca.key"
+expect 2 "no directory is configured" login alice "$password" --realm directory
+
+echo "# no password goes to a server whose certificate is not trusted, or is for another address"
+directory_certificate "$dir/other" 127.0.0.1 2>/dev/null
+expect 0 "" a directory set ad.test "$DIRECTORY_URL" --ca "$dir/other/ca.pem"
+expect 1 "no domain controller can be used" login alice "$password"
+expect 0 "certificate is not trusted" a status
+expect 0 "" a directory set ad.test "$DIRECTORY_URL"
+expect 1 "no domain controller can be used" login alice "$password"
+socat TCP-LISTEN:636,bind=127.0.0.2,fork,reuseaddr TCP:127.0.0.1:636 &
+running[alias]=$!
+wait_until socat /dev/null TCP:127.0.0.2:636
+expect 0 "" a directory set ad.test 127.0.0.2 --ca "$DIRECTORY_CA"
+expect 1 "no domain controller can be used" login alice "$password"
+
+echo "# the next server is asked; nested and primary groups count"
+expect 0 "" a directory set AD.test "ldaps://127.0.0.1:1,$DIRECTORY_URL" --ca "$DIRECTORY_CA"
+expect 0 "" a grant add OPERATIONS@ad.test operator --cluster
+expect 0 "" a grant add strangers@ad.test administrator --cluster
+expect 0 "" a grant add Operations administrator --cluster # a Unix group
+for name in alice ALICE@AD.TEST 'AD\alice'; do
+    expect 0 "" login "$name" "$password" --json
+    is "$(field '.user, .kind, .role')" "alice@ad.test directory operator" "$name"
+done
+is "$(field '["Web Team", "Operations", "Domain Users", "everybody"] - [.groups[][:-8]] | length')" \
+    0 "missing groups"
+alice=$(field .token)
+expect 0 "" as "$alice" a host ls
+denied as "$alice" a failover disarm
+expect 0 "" a status
+! grep -q "directory login" "$dir/last.out" || fail "the alarm stays"
+
+echo "# names stay text; wrong, empty and disabled"
+expect 0 "" login "o(d)d" "$password" --json
+is "$(field '.user, .role')" "o(d)d@ad.test none" "parentheses"
+for name in gone nobody-here "*" "ali*" "alice)(cn=*" "alice)(" CN=alice,CN=Users,DC=ad,DC=test; do
+    expect 3 "wrong user name or password" login "$name" "$password"
+done
+expect 3 "wrong user name or password" login alice ""
+expect 3 "wrong user name or password" login alice wrong
+
+echo "# without the directory, sessions and local accounts go on"
+directory_stop
+expect 1 "local accounts still work" login alice "$password"
+expect 0 "" as "$alice" a host ls
+expect 0 "" login rescue local-secret --realm local
+expect 3 "wrong user name or password" login rescue wrong --realm local
+expect 0 "alice@ad.test@a" a audit --user alice --outcome "done"
