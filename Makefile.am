@@ -21,7 +21,7 @@ noinst_LIBRARIES =
 noinst_PROGRAMS =
 check_PROGRAMS =
 dist_man_MANS =
-EXTRA_DIST = setup .ci/run README.md
+EXTRA_DIST = setup .ci/run README.md COPYING CONTRIBUTING.md SECURITY.md
 CLEANFILES =
 PODS =
 
