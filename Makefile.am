@@ -65,6 +65,7 @@ include backup/local.mk
 include backup/jobs/local.mk
 include access/local.mk
 include daemon/settings/local.mk
+include daemon/zones/local.mk
 include history/local.mk
 include web/local.mk
 include web/console/local.mk

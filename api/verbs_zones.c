@@ -2,6 +2,108 @@
 /* The verbs for zones and their networks. */
 #include "api/verbs.h"
 
+#define NETWORK_ARG ARG("name", "NETWORK", "name of the network")
+#define ZONE_OPTION OPTION("zone", "ZONE", "its zone (default: that of this host)")
+
+/* clang-format off */
 const struct api_verb api_zones_verbs[] = {
+    {
+        .noun = "zone",
+        .name = "report",
+        .call = "zone.report",
+        .summary = "show hosts, guests, space and functions per zone",
+        .help = "The functions of a zone are the tags of its guests.",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .params = { CLIENT_SWITCH("csv", "print comma-separated values; sizes are in bytes") },
+    },
+    {
+        .noun = "zone",
+        .name = "check",
+        .call = "zone.check",
+        .summary = "find hosts that see a LUN of another zone, and network faults",
+        .help = "Each host reads the superblocks of its block devices and of the LUNs at its\n"
+                "iSCSI portals.  It fails on an error, or if a host does not answer.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_ALL,
+    },
+    {
+        .noun = "zone",
+        .name = "release",
+        .call = "zone.release",
+        .summary = "let a standby serve any of its zones again",
+        .help = "A standby of several zones serves only the zone of its first guest until it\n"
+                "is released.  Migrate or stop its guests first.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { HOST_ARG },
+    },
+    {
+        .noun = "zone",
+        .name = "manager",
+        .call = "zone.manager",
+        .summary = "let a host list and command all zones, or only its own",
+        .help = "The host with the CA and hosts that are in every zone are always managers.\n"
+                "Root on a manager controls the whole cluster.  Run this on a manager.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("name", "HOST", "name or UUID of the host"),
+            { "mode", API_TEXT, API_ARG | API_REQUIRED | API_CLIENT, "on|off", "the new mode" },
+            { "on", API_BOOL, .help = "true: on; false or absent: off" },
+        },
+    },
+    {
+        .noun = "network",
+        .name = "ls",
+        .call = "network.list",
+        .summary = "list the named networks",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+    },
+    {
+        .noun = "network",
+        .name = "add",
+        .call = "network.add",
+        .summary = "name a bridge or VLAN, and give it to a zone",
+        .help = "Bridges, bonds and addresses come from each host's own network configuration;\n"
+                "`botella zone check` shows what is missing.  Run this on a manager.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            NETWORK_ARG,
+            ZONE_OPTION,
+            OPTION("role", "ROLE", "guests (default), management, migration or backup"),
+            OPTION("bridge", "BRIDGE", "its bridge on every host of the zone"),
+            { "vlan", API_INT, API_OPTION, "ID", "its VLAN on that bridge, which filters VLANs",
+              .min = 1, .max = 4094 },
+            OPTION("subnet", "SUBNET", "where hosts have their addresses, such as 10.0.5.0/24"),
+        },
+    },
+    {
+        .noun = "network",
+        .name = "remove",
+        .call = "network.remove",
+        .summary = "remove the name of a network",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            NETWORK_ARG,
+            ZONE_OPTION,
+            SWITCH("force", "even if running guests use it; they stay connected"),
+        },
+    },
     { 0 },
 };
+/* clang-format on */

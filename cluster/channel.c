@@ -283,6 +283,18 @@ channel_heard(struct channel *channel, const char *host)
         peer_feed(peer, REDIAL_EV_HEARD);
 }
 
+void
+channel_leave_link(struct channel *channel, const char *host, unsigned link)
+{
+    struct peer *peer = find_peer(channel, host);
+    if (!peer || !peer->conn || peer->link != link)
+        return;
+    struct rpc_conn *conn = peer->conn;
+    peer->conn = NULL;
+    rpc_conn_close(conn);
+    peer_closed(peer, -ENETUNREACH);
+}
+
 int
 channel_call(struct channel *channel, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
              const struct rpc_callback *callback)

@@ -58,6 +58,9 @@ void channel_roster_changed(struct channel *channel);
 /* Somebody saw 'host' alive: no need to wait before dialling it again. */
 void channel_heard(struct channel *channel, const char *host);
 
+/* That link to 'host' has failed: a connection over it is replaced now, without waiting for TCP to notice. */
+void channel_leave_link(struct channel *channel, const char *host, unsigned link);
+
 bool channel_listening(const struct channel *channel);
 
 struct channel_status {

@@ -10,6 +10,7 @@ cluster_libcluster_a_SOURCES = \
 	cluster/host.c cluster/host.h \
 	cluster/membership.c cluster/membership.h \
 	cluster/ping.c cluster/ping.h \
+	cluster/ping_links.c cluster/ping_links.h \
 	cluster/ping_step.c cluster/ping_step.h \
 	cluster/pki.c cluster/pki.h \
 	cluster/redial.c cluster/redial.h \

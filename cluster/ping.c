@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "cluster/ping_links.h"
 #include "cluster/tls.h"
 
 #include <errno.h>
@@ -21,6 +22,7 @@ struct peer {
     struct ping_host host;
     struct sockaddr_storage to[ROSTER_LINKS];
     socklen_t to_size[ROSTER_LINKS];
+    struct ping_links links;
 };
 
 struct ping {
@@ -79,7 +81,7 @@ tell(struct ping *ping, const struct peer *peer, enum ping_news news)
 }
 
 static void
-take_packet(struct ping *ping, const void *bytes, size_t size)
+take_packet(struct ping *ping, const void *bytes, size_t size, const struct sockaddr_storage *from)
 {
     struct ping_packet packet;
     if (ping_packet_read(bytes, size, ping->config.key, &packet)) {
@@ -90,6 +92,9 @@ take_packet(struct ping *ping, const void *bytes, size_t size)
         struct peer *peer = &ping->peers[i];
         if (peer->host.id != packet.sender)
             continue;
+        for (unsigned link = 0; link < ROSTER_LINKS; link++)
+            if (peer->to_size[link] && tcp_same_address(&peer->to[link], from))
+                ping_links_hear(&peer->links, link, clock_now_ms());
         tell(ping, peer, ping_hear(&ping->self, &peer->host, &ping->times, &packet, clock_now_ms()));
         return;                         /* 'changed' may have changed the roster */
     }
@@ -102,11 +107,13 @@ on_packet(int32_t fd, int32_t events, void *data)
     (void)events;
     for (int i = 0; i < PACKETS_A_TURN && ping->fd == fd; i++) {
         uint8_t bytes[PING_PACKET_SIZE + 1];
-        ssize_t size = recv(fd, bytes, sizeof bytes, 0);
+        struct sockaddr_storage from = { 0 };
+        socklen_t from_size = sizeof from;
+        ssize_t size = recvfrom(fd, bytes, sizeof bytes, 0, (struct sockaddr *)&from, &from_size);
         if (size < 0 && errno == EAGAIN)
             break;
         if (size >= 0)                  /* errors are those of packets we sent (nobody listens there): no matter */
-            take_packet(ping, bytes, (size_t)size);
+            take_packet(ping, bytes, (size_t)size, &from);
     }
     return 0;
 }
@@ -134,6 +141,15 @@ send_all(struct ping *ping, uint64_t now_ms)
 }
 
 static void
+judge_links(struct ping *ping, struct peer *peer, uint64_t now_ms)
+{
+    const struct roster_host *self = ping->config.host->self;
+    for (unsigned link = 0; self && self->address[1][0] && peer->to_size[1] && link < ROSTER_LINKS; link++)
+        if (ping_links_judge(&peer->links, link, ping->times.silent_ms, now_ms) && ping->config.link)
+            ping->config.link(ping->config.data, peer->name, link, peer->links.down[link]);
+}
+
+static void
 on_look(void *data)
 {
     struct ping *ping = data;
@@ -149,6 +165,8 @@ on_look(void *data)
     }
     for (unsigned i = 0; i < ping->count; i++)
         tell(ping, &ping->peers[i], ping_judge(&ping->peers[i].host, &ping->times, now_ms));
+    for (unsigned i = 0; i < ping->count; i++)
+        judge_links(ping, &ping->peers[i], now_ms);
     if (ping->looks++ % PING_LOOKS == 0)
         send_all(ping, now_ms);
 }
@@ -172,8 +190,10 @@ ping_roster_changed(struct ping *ping)
         *peer = (struct peer){ .host.id = other->id };
         text_copy(peer->name, other->name);
         for (unsigned j = 0; j < ping->count; j++)
-            if (old[j].host.id == other->id && !strcmp(old[j].name, other->name))
+            if (old[j].host.id == other->id && !strcmp(old[j].name, other->name)) {
                 peer->host = old[j].host;
+                peer->links = old[j].links;
+            }
         for (unsigned link = 0; link < ROSTER_LINKS; link++)
             peer->to_size[link] = other->address[link][0]
                                 ? tcp_address(other->address[link], host->roster->port, &peer->to[link]) : 0;
@@ -190,6 +210,8 @@ ping_status(const struct ping *ping, const char *host, struct ping_status *ret_s
         if (strcmp(peer->name, host))
             continue;
         *ret_status = (struct ping_status){ !peer->host.heard, peer->host.ever, peer->host.heard_ms };
+        for (unsigned link = 0; link < ROSTER_LINKS; link++)
+            ret_status->link_down[link] = peer->host.heard && peer->links.down[link];
         return true;
     }
     return false;

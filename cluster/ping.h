@@ -22,6 +22,8 @@ struct ping_config {
     uint8_t key[PING_KEY_SIZE];
     /* 'host' has fallen silent, or is heard (again); from the loop. */
     void (*changed)(void *data, const char *host, bool silent);
+    /* One of two links to 'host' has failed while the other works, or is back.  May be NULL. */
+    void (*link)(void *data, const char *host, unsigned link, bool down);
     void *data;
 };
 
@@ -35,6 +37,7 @@ struct ping_status {
     bool silent;
     bool ever;                          /* was heard since we started */
     uint64_t heard_ms;                  /* clock_now_ms() of the last sign of life, if 'ever' */
+    bool link_down[ROSTER_LINKS];       /* it is heard, but only over the other link */
 };
 /* Returns false if 'host' is not in the roster, or is this host. */
 bool ping_status(const struct ping *ping, const char *host, struct ping_status *ret_status);

@@ -34,6 +34,24 @@ tcp_address(const char *address, uint16_t port, struct sockaddr_storage *to)
     return 0;
 }
 
+/* IPv4 addresses are mapped, as a socket for both families reports them. */
+static struct in6_addr
+as_v6(const struct sockaddr_storage *address)
+{
+    struct in6_addr v6 = { .s6_addr = { [10] = 0xff, 0xff } };
+    if (address->ss_family == AF_INET6)
+        return ((const struct sockaddr_in6 *)address)->sin6_addr;
+    memcpy(v6.s6_addr + 12, &((const struct sockaddr_in *)address)->sin_addr, 4);
+    return v6;
+}
+
+bool
+tcp_same_address(const struct sockaddr_storage *a, const struct sockaddr_storage *b)
+{
+    struct in6_addr left = as_v6(a), right = as_v6(b);
+    return memcmp(&left, &right, sizeof left) == 0;
+}
+
 void
 tcp_tune(int fd)
 {

@@ -67,5 +67,7 @@ int tcp_listen(const char *address, uint16_t port, int *ret_fd) BOT_CHECK_RESULT
 void tcp_tune(int fd);
 /* Fills '*to' from a numeric 'address' ("" = all).  Returns its size, or 0 if it is none. */
 socklen_t tcp_address(const char *address, uint16_t port, struct sockaddr_storage *to);
+/* Whether both are the same IP address, whatever the ports. */
+bool tcp_same_address(const struct sockaddr_storage *a, const struct sockaddr_storage *b);
 
 #endif

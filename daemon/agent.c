@@ -11,6 +11,7 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/zones/zones.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -40,7 +41,9 @@ agent_tell(struct agent *agent, const char *event, json_t *body, const char *for
     json_object_set_new(full, "text", rpc_json_text(text));
     json_object_set_new(full, "host", rpc_json_text(agent->host.name));
     json_object_set_new(full, "time_ms", json_integer(clock_wall_ns() / (json_int_t)NS_PER_MS));
+    zones_mark_event(agent, full);
     agent_events_add(agent->events, full);
+    AGENT_FOR_PARTS(agent, event, full);
     if (agent->server)
         rpc_server_event(agent->server, event, json_incref(full));
     json_decref(full);
@@ -135,6 +138,17 @@ on_ping(void *data, const char *name, bool silent)
     agent_tell(agent, silent ? "host.silent" : "host.heard", json_pack("{s:s}", "which", name),
                "host %s is %s on the network", name, silent ? "silent" : "heard");
     AGENT_FOR_PARTS(agent, network, host, silent);
+}
+
+/* One of two links to a host that is still heard. */
+static void
+on_link(void *data, const char *name, unsigned link, bool down)
+{
+    struct agent *agent = data;
+    if (down && agent->channel)
+        channel_leave_link(agent->channel, name, link);
+    agent_tell(agent, down ? "link.down" : "link.up", json_pack("{s:s,s:i}", "which", name, "link", (int)link + 1),
+               "cluster link %u to host %s is %s", link + 1, name, down ? "down" : "up");
 }
 
 static void
@@ -306,7 +320,7 @@ static void
 start_ping(struct agent *agent)
 {
     char path[HOST_PATH_SIZE + 16];
-    struct ping_config config = { .loop = agent->loop, .host = &agent->host, .changed = on_ping, .data = agent };
+    struct ping_config config = { .loop = agent->loop, .host = &agent->host, .changed = on_ping, .link = on_link, .data = agent };
     int error = ping_key_read(host_path(agent->host.conf_dir, "cluster.key", path, sizeof path), config.key);
     if (!error)
         error = ping_open(&config, &agent->ping);

@@ -56,6 +56,8 @@ struct agent_part {
     void (*report)(void *self, json_t *report);
     /* Once a second: what the inventory knows. */
     void (*inventory)(void *self, const struct inventory_table *table);
+    /* This host has told an event (borrowed). */
+    void (*event)(void *self, json_t *event);
 };
 
 /* The list, ended by NULL (daemon/parts.c). */
@@ -85,6 +87,7 @@ struct agent {
     struct inventory *inventory;
     struct dispatcher *dispatcher;
     struct settings *settings;          /* daemon/settings/settings.h; set by the first part */
+    struct zones *zones;                /* daemon/zones/zones.h; set by the part "zones" */
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
     json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
     uint64_t started_ms;

@@ -7,6 +7,7 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 
@@ -33,6 +34,10 @@ add_reachability(struct agent *agent, const struct roster_host *host, json_t *js
                             ping.ever ? json_integer((json_int_t)(now_ms - ping.heard_ms)) : json_null());
         if (ping.silent)
             agent_alarm(status, "host %s is %s on the network", host->name, ping.ever ? "silent" : "not heard");
+        for (unsigned link = 0; link < ROSTER_LINKS; link++)
+            if (ping.link_down[link])
+                agent_alarm(status, "cluster link %u to host %s (%s) is down; the other one carries the traffic", link + 1,
+                            host->name, host->address[link]);
     }
     if (agent->channel && channel_status(agent->channel, host->name, &channel)) {
         json_object_set_new(json, "channel", json_string(redial_state_name(channel.state)));
@@ -53,6 +58,9 @@ json_hosts(struct agent *agent, json_t *status)
                                  (int)host->id, "address", host->address[0], "address2", host->address[1], "zones",
                                  json_zones(&host->zones), "standby", host->standby, "self", host == agent->host.self,
                                  "in_ring", membership_has(agent->membership, host->id));
+        json_object_set_new(json, "manager", json_boolean(zones_reaches_all(agent, host->name)));
+        const char *serving = zones_serving(agent, host->name);
+        json_object_set_new(json, "serving", serving ? json_string(serving) : json_null());
         if (json && host != agent->host.self)
             add_reachability(agent, host, json, status);
         json_array_append_new(list, json);

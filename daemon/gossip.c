@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/agent.h"
+#include "daemon/zones/zones.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -26,6 +26,7 @@ struct peer {
     bool all;     /* it has not caught up since then */
     bool busy;    /* a push is in flight */
     bool reset;   /* its answer must not move the cursors */
+    bool asks_all; /* we may have dropped what it sent: it shall start over too */
     json_int_t epoch;
     uint64_t retry_ms;
     uint64_t acked[SOURCES_MAX], sent[SOURCES_MAX];
@@ -102,15 +103,19 @@ apply(struct gossip *gossip, const char *from, const json_t *message)
 {
     struct peer *peer = find_peer(gossip, from);
     json_int_t epoch = json_number(message, "epoch");
-    if (peer && peer->epoch && peer->epoch != epoch && peer->greeted)
+    bool again = json_is_true(json_object_get(message, "again"));
+    if (peer && peer->greeted && (again || (peer->epoch && peer->epoch != epoch)))
         start_over(peer);
     if (peer)
         peer->epoch = epoch;
     for (unsigned i = 0; i < gossip->count; i++) {
-        json_t *changes = json_object_get(message, gossip->sources[i]->name);
+        const char *name = gossip->sources[i]->name;
+        json_t *changes = zones_filter_gossip(gossip->agent, from, name,
+                                              json_incref(json_object_get(message, name)), true);
         if (changes)
             gossip->sources[i]->apply(gossip->selves[i], from, changes,
                                       json_is_true(json_object_get(message, "all")));
+        json_decref(changes);
     }
 }
 
@@ -120,11 +125,16 @@ on_push(struct rpc_request *request, json_t *args, void *data)
     struct gossip *gossip = data;
     json_t *answer = json_pack("{s:I}", "epoch", gossip->epoch);
     uint64_t until;
-    apply(gossip, rpc_request_peer(request)->host, args);
-    for (unsigned i = 0; json_is_true(json_object_get(args, "hello")) && i < gossip->count; i++)
-        if (gossip->sources[i]->in_greeting)
-            json_object_set_new(answer, gossip->sources[i]->name,
-                                gossip->sources[i]->collect(gossip->selves[i], 0, true, &until));
+    const char *from = rpc_request_peer(request)->host;
+    apply(gossip, from, args);
+    for (unsigned i = 0; json_is_true(json_object_get(args, "hello")) && i < gossip->count; i++) {
+        const struct gossip_source *source = gossip->sources[i];
+        if (!source->in_greeting)
+            continue;
+        json_t *changes = source->collect(gossip->selves[i], 0, true, &until);
+        json_object_set_new(answer, source->name,
+                            zones_filter_gossip(gossip->agent, from, source->name, changes, false));
+    }
     rpc_request_result(request, answer);
 }
 
@@ -160,10 +170,30 @@ pushed(void *data, const struct rpc_answer *answer)
         peer->retry_ms = reset ? 0 : clock_now_ms() + RETRY_MS;
     } else if (!reset) {
         memcpy(peer->acked, peer->sent, sizeof peer->acked);
+        peer->asks_all = false;
         apply(gossip, peer->name, answer->result);
         peer->greeted = true;
     }
     gossip_changed(gossip);
+}
+
+/* Returns the next changes of a source that the peer may see, or NULL. */
+static json_t *
+collect(struct peer *peer, unsigned i)
+{
+    const struct gossip_source *source = peer->gossip->sources[i];
+    void *self = peer->gossip->selves[i];
+    for (;;) {
+        uint64_t after = peer->sent[i];
+        json_t *changes = source->collect_for
+                              ? source->collect_for(self, peer->name, after, &peer->sent[i])
+                              : source->collect(self, after, peer->all, &peer->sent[i]);
+        if (!changes)
+            return NULL;
+        changes = zones_filter_gossip(peer->gossip->agent, peer->name, source->name, changes, false);
+        if (changes || peer->sent[i] <= after)
+            return changes;
+    }
 }
 
 static void
@@ -173,16 +203,15 @@ push(struct peer *peer)
     const struct rpc_callback callback = { .done = pushed, .data = peer };
     json_t *message = json_pack("{s:I, s:b, s:b}", "epoch", gossip->epoch, "hello", !peer->greeted,
                                 "all", peer->all);
-    bool any = !peer->greeted;
+    bool any = !peer->greeted || peer->asks_all;
+    if (peer->asks_all)
+        json_object_set_new(message, "again", json_true());
     for (unsigned i = 0; message && i < gossip->count; i++) {
         const struct gossip_source *source = gossip->sources[i];
         peer->sent[i] = peer->acked[i];
         if (source->changes(gossip->selves[i]) == peer->acked[i])
             continue;
-        void *self = gossip->selves[i];
-        json_t *changes = source->collect_for
-                              ? source->collect_for(self, peer->name, peer->acked[i], &peer->sent[i])
-                              : source->collect(self, peer->acked[i], peer->all, &peer->sent[i]);
+        json_t *changes = collect(peer, i);
         any |= changes != NULL;
         json_object_set_new(message, source->name, changes);
     }
@@ -259,6 +288,15 @@ gossip_changed(struct gossip *gossip)
 {
     if (!gossip->stopped && !gossip->soon)
         agent_timer(gossip->agent, &gossip->soon, 0, on_soon, gossip);
+}
+
+void
+gossip_resend(struct gossip *gossip)
+{
+    for (struct peer *peer = gossip->peers; peer; peer = peer->next) {
+        peer->asks_all = true;
+        start_over(peer);
+    }
 }
 
 void

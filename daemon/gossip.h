@@ -37,6 +37,8 @@ void gossip_close(struct gossip *gossip);
 void gossip_add(struct gossip *gossip, const struct gossip_source *source, void *self);
 /* A source has changed. */
 void gossip_changed(struct gossip *gossip);
+/* What hosts may see has changed: everything is exchanged again. */
+void gossip_resend(struct gossip *gossip);
 /* The channel to 'host' is up or down. */
 void gossip_channel(struct gossip *gossip, const char *host, bool up);
 

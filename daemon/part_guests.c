@@ -18,6 +18,7 @@
 #include "daemon/plan/plan.h"
 #include "api/news.h"
 #include "daemon/rejoin.h"
+#include "daemon/zones/zones.h"
 
 #include "base/clock.h"
 #include "base/debug_stop.h"
@@ -28,7 +29,6 @@
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
-#include "zones/zone.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -53,6 +53,13 @@ net_address(void *context, const char *name)
 }
 
 static const char *
+listen_address(void *context, const char *zone)
+{
+    struct guests *guests = context;
+    return zones_address(guests->agent, guests->agent->host.name, zone, "migration");
+}
+
+static const char *
 net_uuid(void *context, const char *name)
 {
     struct guests *guests = context;
@@ -60,7 +67,7 @@ net_uuid(void *context, const char *name)
     return host ? host->uuid : NULL;
 }
 
-static const struct migrations_net net = { .call = call_host, .address = net_address, .uuid = net_uuid };
+static const struct migrations_net net = { .call = call_host, .address = net_address, .uuid = net_uuid, .listen_address = listen_address };
 
 static bool
 is_standby(void *context, const char *name)
@@ -89,11 +96,7 @@ zones_of(void *context, const char *name, const char *ret_zones[PLACE_ZONES_MAX 
 {
     _Static_assert(PLACE_ZONES_MAX >= ROSTER_ZONES_MAX, "all zones of a host must fit");
     struct guests *guests = context;
-    const struct roster_host *host = roster_find(guests->agent->host.roster, name);
-    unsigned count = host ? host->zones.count : 0;
-    for (unsigned i = 0; i < count; i++)
-        ret_zones[i] = host->zones.names[i];
-    ret_zones[count] = NULL;
+    zones_served(guests->agent, name, ret_zones);
 }
 
 static json_t *
@@ -146,9 +149,6 @@ may_start(void *context, const char *volume_path, const struct guest_conf *conf,
 {
     struct guests *guests = context;
     struct volume *volume = volumes_find(guests->agent->volumes, volume_path);
-    struct zone_host host = { 0 };
-    struct zone_volume on = { 0 };
-    struct zone_guest guest = { .volumes = &on, .volume_count = 1 };
     if (!volume) {
         snprintf(why, why_size, "its volume %s is not mounted here", volume_path);
         return -ENODEV;
@@ -157,27 +157,7 @@ may_start(void *context, const char *volume_path, const struct guest_conf *conf,
         snprintf(why, why_size, "%s is a template: deploy it with botella create --from, or use botella template --undo", conf->name);
         return BOT_EREFUSED;
     }
-    if (!volume->zone[0] && !conf->zone[0])
-        return net_lease_allows(guests->net_lease, volume, conf, why, why_size);
-    snprintf(host.name, sizeof host.name, "%s", guests->agent->host.name);
-    host.standby = guests->agent->host.self && guests->agent->host.self->standby;
-    const char *zones[PLACE_ZONES_MAX + 1];
-    zones_of(guests, host.name, zones);
-    for (const char *const *zone = zones; *zone; zone++) {
-        struct zone parsed;
-        if (!zone_parse(*zone, &parsed) && host.zone_count < ZONES_PER_HOST_MAX)
-            host.zones[host.zone_count++] = parsed;
-    }
-    snprintf(guest.name, sizeof guest.name, "%s", conf->name);
-    snprintf(on.name, sizeof on.name, "%s", volume->label);
-    int error = volume->zone[0] ? zone_parse(volume->zone, &on.zone) : 0;
-    if (!error && conf->zone[0])
-        error = zone_parse(conf->zone, &guest.zone);
-    /* Nobody latches yet: a standby of several zones serves them all. */
-    if (!error && host.standby && host.zone_count > 1)
-        host.serving = on.zone;
-    if (!error)
-        error = zone_allows_start(&host, &guest, ZONE_FOR_START, NULL, why, why_size);
+    int error = zones_may_run(guests->agent, volume, conf, why, why_size);
     return error ? error : net_lease_allows(guests->net_lease, volume, conf, why, why_size);
 }
 
@@ -201,6 +181,7 @@ changed(void *context, struct guest *guest, enum guest_state before)
 {
     struct guests *guests = context;
     const struct guest_machine *machine = guest_machine(guest);
+    zones_guests_changed(guests->agent);
     migrations_guest_changed(guests->migrations, guest);
     failover_guest_changed(guests->failover, guest);
     guests_report_change(guests, guest, before);
@@ -247,6 +228,17 @@ volume_uuid(void *context, const char *mount_point, char *to)
     return 0;
 }
 
+static int
+find_network(void *context, const char *mount_point, const char *network, struct tap_port *ret_port, char *why, size_t why_size)
+{
+    struct guests *guests = context;
+    const struct volume *volume = volumes_find(guests->agent->volumes, mount_point);
+    if (volume)
+        return zones_find_network(guests->agent, volume->zone, network, ret_port, why, why_size);
+    snprintf(why, why_size, "its volume %s is not mounted here", mount_point);
+    return -ENODEV;
+}
+
 static const char *
 mount_point_of(void *context, const char *name)
 {
@@ -269,6 +261,7 @@ static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
+    .network = find_network,
 };
 
 static struct rpc_conn *
@@ -294,6 +287,9 @@ guests_autostart(struct guests *guests, struct volume *volume)
 {
     char mount[80], lost[80];
     const char *before = volume->lost_slot < 0 ? NULL : life_name(volume, volume->lost_slot, volume->lost_generation, lost);
+    const char *serving = zones_serving(guests->agent, guests->agent->host.name);
+    if (volume->zone[0] && (zones_is_spare(guests->agent) || (serving && strcmp(serving, volume->zone) != 0)))
+        return;                         /* the order of mounts must not decide which zone a standby serves */
     volume->starts_wait = maintenance_is_on(&guests->maintenance);
     if (!volume->starts_wait && !guest_host_autostart(guests->host, volume->mount_point,
                                                       life_name(volume, volume->self_slot, volume->self_generation, mount), before))
@@ -456,6 +452,7 @@ close_part(void *self)
     volumes_close(guests->agent->volumes);
     guests->agent->volumes = NULL;
     guests_watch_close(guests->watch);
+    zones_attach(guests->agent, NULL);
     guest_host_close(guests->host);
     guests_close_moves(guests);
     guests_close_evacuation(guests);
@@ -524,6 +521,7 @@ open_migrate(struct guests *guests)
 static void
 adopt(struct guests *guests)
 {
+    zones_attach(guests->agent, guests->host);
     int found = guest_host_adopt(guests->host);
     if (found > 0)
         log_note("found %d guests of a previous botellad", found);

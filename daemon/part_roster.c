@@ -22,6 +22,7 @@
 #include "base/text.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/token.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -99,7 +100,8 @@ on_hello(void *data, const struct rpc_answer *answer)
 {
     struct hello *hello = data;
     const char *text = rpc_args_text(answer->result, "roster");
-    if (!answer->error && text && hello->agent->channel)
+    /* The roster says what each host may do, so it is taken from managers only. */
+    if (!answer->error && text && hello->agent->channel && zones_reaches_all(hello->agent, hello->host))
         consider(hello->agent, hello->host, text);
     free(hello);
 }

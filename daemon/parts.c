@@ -3,6 +3,7 @@
 
 const struct agent_part *const agent_parts[] = {
     &part_settings,
+    &part_zones,
     &part_roster,
     &part_hosts,
     &part_guests,
@@ -19,7 +20,6 @@ const struct agent_part *const agent_parts[] = {
     &part_jobs,
     &part_plan,
     &part_migration,
-    &part_zones,
     &part_alarms,
     &part_access,
     &part_history,

@@ -21,6 +21,7 @@
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/guest_state.h"
 #include "hypervisor/net/netgate.h"
+#include "hypervisor/net/tap.h"
 #include "hypervisor/qemu/qemu_offer.h"
 #include "hypervisor/qemu/report.h"
 #include "hypervisor/run_record.h"
@@ -40,6 +41,10 @@ struct guest_host_ops {
      * error with a sentence in 'why'.  NULL: networks are bridges of the same name. */
     int (*bridge)(void *context, const char *volume, const char *zone, const char *network, char *to, char *why,
                   size_t why_size);
+    /* Finds 'network' for a guest on the volume mounted at 'volume'.  Returns 0 or a negative error with a sentence in
+     * 'why'.  NULL: networks are bridges of the same name. */
+    int (*network)(void *context, const char *volume, const char *network, struct tap_port *ret_port, char *why,
+                   size_t why_size);
     /* Writes the UUID of the volume mounted at 'volume' into 'to' (37 bytes).  Returns 0, or -ENODEV.  NULL: nobody knows, and
      * guests are not gated (config.netgate). */
     int (*volume_uuid)(void *context, const char *volume, char *to);

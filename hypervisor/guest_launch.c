@@ -16,6 +16,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_profile.h"
+#include "hypervisor/guest_nic.h"
 #include "hypervisor/host/console.h"
 
 #include <assert.h>
@@ -252,21 +253,13 @@ open_sockets(struct guest *guest, struct start *start)
 static int
 open_taps(struct guest *guest, struct start *start)
 {
-    const struct guest_host_config *config = &guest->host->config;
     const struct guest_conf *conf = &guest->resolved->conf;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
-        char bridge[IFNAMSIZ] = "", why[GUEST_WHY_SIZE] = "";
-        int error = 0;
+        char why[GUEST_WHY_SIZE] = "";
         guest->taps[n][0] = '\0';
         if (!conf->nics[n].present)
             continue;
-        if (config->ops && config->ops->bridge)
-            error = config->ops->bridge(config->context, guest->volume, conf->zone, conf->nics[n].network, bridge, why,
-                                        sizeof why);
-        else
-            snprintf(bridge, sizeof bridge, "%.15s", conf->nics[n].network);
-        if (!error)
-            error = tap_open(bridge, &start->taps[n], why, sizeof why);
+        int error = guest_nic_open(guest, &conf->nics[n], &start->taps[n], why, sizeof why);
         if (error) {
             guest_say(guest, error, "nic.%u (network %s): %s", n, conf->nics[n].network, why);
             return error;

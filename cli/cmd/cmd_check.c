@@ -137,6 +137,10 @@ check_agent(struct command *command, struct findings *findings, const struct hos
     else if (net_lease)
         find(findings, WARN, "network lease", "%s", strcmp(json_text(net_lease, "mode"), "off") ? json_text(net_lease, "why")
              : "botella.conf has network-lease = off: a host that stalls and resumes may send frames with its guests' addresses");
+    json_array_foreach(json_object_get(status, "network_findings"), i, alarm)
+        if (strcmp(json_text(alarm, "what"), "link") != 0)      /* those are alarms */
+            find(findings, strcmp(json_text(alarm, "level"), "error") ? WARN : FAIL, json_text(alarm, "what"), "%s",
+                 json_text(alarm, "text"));
     json_array_foreach(json_object_get(status, "alarms"), i, alarm)
         find(findings, WARN, "alarm", "%s", json_string_value(alarm));
     json_decref(status);

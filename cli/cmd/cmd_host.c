@@ -18,10 +18,13 @@ show_host_list(const json_t *hosts)
     char zones[400];
     json_array_foreach(hosts, i, host) {
         bool self = json_is_true(json_object_get(host, "self"));
+        char standby[96] = "standby ";
+        if (json_is_string(json_object_get(host, "serving")))
+            snprintf(standby, sizeof standby, "standby (serves %s) ", json_text(host, "serving"));
         table_row(table, "%s|%s|%s|%s|%s|%s|%s|%s%s%s%s", json_text(host, "name"), json_text(host, "address"),
                   json_list(host, "zones", zones, sizeof zones), json_text(host, "state"), self ? "this host" : json_text(host, "network"),
                   json_yes(host, "in_ring"), self ? "-" : json_text(host, "channel"),
-                  json_is_true(json_object_get(host, "standby")) ? "standby " : "",
+                  json_is_true(json_object_get(host, "standby")) ? standby : "",
                   json_is_true(json_object_get(host, "quarantined")) ? "QUARANTINED " : "",
                   json_is_true(json_object_get(host, "maintenance")) ? "MAINTENANCE " : "",
                   !self && strcmp(json_text(host, "channel"), "up") ? json_text(host, "channel_why") : "");
@@ -62,6 +65,10 @@ show_host(const json_t *host)
         printf(", %s", json_text(host, "address2"));
     printf("\nZones:     %s\n", json_list(host, "zones", text, sizeof text));
     printf("Standby:   %s\n", json_yes(host, "standby"));
+    if (json_is_string(json_object_get(host, "serving")))
+        printf("Serving:   zone %s only, until: botella zone release %s\n", json_text(host, "serving"), json_text(host, "name"));
+    if (json_object_get(host, "manager"))
+        printf("Manages:   %s\n", json_is_true(json_object_get(host, "manager")) ? "all zones" : "its own zones only");
     if (json_is_true(json_object_get(host, "maintenance")))
         printf("Maintenance: it accepts no guests until: botella host maintenance %s off\n", json_text(host, "name"));
     if (json_is_string(json_object_get(host, "cpu_model")))

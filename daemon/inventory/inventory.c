@@ -103,6 +103,12 @@ inventory_table(struct inventory *inventory)
     return table;
 }
 
+const struct inventory_table *
+inventory_known(const struct inventory *inventory)
+{
+    return &inventory->table;
+}
+
 /* --- replication ------------------------------------------------------------------------------ */
 
 static uint64_t

@@ -31,6 +31,8 @@ void inventory_refresh(struct inventory *inventory, const char *volume, const ch
 
 /* Returns the table, with this host's report and the reachability of the others up to date. */
 const struct inventory_table *inventory_table(struct inventory *inventory);
+/* Returns the table as it is; for the hooks that inventory_table() calls. */
+const struct inventory_table *inventory_known(const struct inventory *inventory);
 /* Returns the volumes of the cluster, as inventory_list_volumes(). */
 json_t *inventory_volumes(struct inventory *inventory);
 /* Adds what is wrong with the inventory to the alarms of a status. */

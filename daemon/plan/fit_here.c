@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/plan/plan.h"
+#include "daemon/zones/zones.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/guest_folder.h"
@@ -175,10 +176,13 @@ check_networks(const struct subject *subject)
 {
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         const struct guest_nic *nic = &subject->conf.nics[n];
-        if (nic->present && !if_nametoindex(nic->network))
-            fit_add_reason(subject->reasons, "network", -ENODEV,
-                           "nic.%u (network %s): there is no bridge %s", n, nic->network,
-                           nic->network);
+        char why[GUEST_WHY_SIZE];
+        int error = nic->present ? zones_check_network(subject->guests->agent, subject->volume->zone,
+                                                       nic->network, why, sizeof why)
+                                 : 0;
+        if (error)
+            fit_add_reason(subject->reasons, "network", error, "nic.%u (network %s): %s", n,
+                           nic->network, why);
     }
 }
 

@@ -267,6 +267,10 @@ check_nic(struct reader *reader, const struct guest_conf *conf, unsigned n)
              n);
     if (nic->model == GUEST_NIC_E1000E && conf->machine != GUEST_MACHINE_Q35)
         tell(reader, line_of_number(reader, "nic", n, "model"), "nic.%u.model = e1000e needs machine = q35", n);
+    if (nic->filter == GUEST_FILTER_IP && !nic->addresses[0])
+        tell(reader, line_of_number(reader, "nic", n, "filter"), "nic.%u.filter = ip needs nic.%u.addresses", n, n);
+    if (nic->limit && nic->limit < 8192)
+        tell(reader, line_of_number(reader, "nic", n, "limit"), "nic.%u.limit is in bytes per second: give at least 8K", n);
     for (unsigned m = 0; m < n && nic->mac[0]; m++)
         if (conf->nics[m].present && !strcasecmp(conf->nics[m].mac, nic->mac))
             tell(reader, line_of_number(reader, "nic", n, "mac"), "nic.%u.mac is the same as nic.%u.mac", n, m);

@@ -98,12 +98,17 @@ struct guest_cdrom {
     enum guest_media media;
 };
 
+enum guest_filter { GUEST_FILTER_NONE, GUEST_FILTER_MAC, GUEST_FILTER_IP };
+
 struct guest_nic {
     bool present;
-    char network[GUEST_NAME_SIZE];  /* a bridge that every host has under this name */
+    char network[GUEST_NAME_SIZE];  /* a network of its zone, or a bridge */
     char mac[18];                   /* empty: derived from the UUID, the same on every host */
     enum guest_nic_model model;
     enum guest_link link;
+    enum guest_filter filter;
+    char addresses[400];            /* that the IP filter lets it use: subnet_parse_list() */
+    uint64_t limit;                 /* bytes per second in each direction; 0: none */
     bool hotplug;                   /* it is in its hot-pluggable slot */
 };
 

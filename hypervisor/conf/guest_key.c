@@ -7,6 +7,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/subnet.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -106,10 +107,11 @@ static const struct guest_key nic_keys[] = {
     { "network", GUEST_KEY_NAME, FIELD(guest_nic, network) },
     { "mac", GUEST_KEY_MAC, FIELD(guest_nic, mac) },
     { "model", GUEST_KEY_WORD, FIELD(guest_nic, model), .words = "virtio-net|e1000e|e1000|rtl8139|vmxnet3" },
-    { "limit", GUEST_KEY_UNSUPPORTED, .reason = "traffic is not limited yet" },
+    { "limit", GUEST_KEY_SIZE, FIELD(guest_nic, limit), 0, 800 * GBIT_PER_S, .later = true },
     { "link", GUEST_KEY_WORD, FIELD(guest_nic, link), .words = "up|down" },
     { "hotplug", GUEST_KEY_YESNO, FIELD(guest_nic, hotplug), .words = YESNO, .later = true },
-    { "filter", GUEST_KEY_UNSUPPORTED, .words = "none", .reason = "traffic is not filtered yet" },
+    { "filter", GUEST_KEY_WORD, FIELD(guest_nic, filter), .words = "none|mac|ip", .later = true },
+    { "addresses", GUEST_KEY_SUBNETS, FIELD(guest_nic, addresses), .later = true },
 };
 
 static const struct {
@@ -300,7 +302,8 @@ static bool
 means_bits(const struct guest_key *key, const char *value)
 {
     size_t length = strlen(value);
-    return strstr(key->name, "bandwidth") && length > 1 && value[length - 1] == 'b';
+    bool is_rate = strstr(key->name, "bandwidth") || strcmp(key->name, "limit") == 0;
+    return is_rate && length > 1 && value[length - 1] == 'b';
 }
 
 static bool
@@ -476,6 +479,7 @@ text_kind_ok(const struct guest_key *key, const char *value)
     case GUEST_KEY_CPUS: return cpus_ok(value);
     case GUEST_KEY_PCI: return pci_ok(value);
     case GUEST_KEY_LUN: return lun_ok(value);
+    case GUEST_KEY_SUBNETS: return subnet_parse_list(value, (struct subnet[SUBNETS_MAX]){ 0 }) > 0;
     default: return true;
     }
 }
@@ -506,6 +510,10 @@ say_allowed(const struct guest_key *key, char *to, size_t size)
     case GUEST_KEY_LUN:
         snprintf(to, size, "a WWID, an absolute path, or iscsi://PORTAL/TARGET/LUN without "
                  "credentials");
+        break;
+    case GUEST_KEY_SUBNETS:
+        snprintf(to, size, "up to %d addresses or subnets such as 10.0.0.5 or 2001:db8::/64, separated by commas",
+                 SUBNETS_MAX);
         break;
     case GUEST_KEY_CPU_LIMIT: snprintf(to, size, "a number of CPUs such as 1.5, or 150%%"); break;
     case GUEST_KEY_NUMBER:

@@ -20,6 +20,7 @@ enum guest_key_kind {
     GUEST_KEY_CPUS,         /* char[size]: "0-3,6" */
     GUEST_KEY_PCI,          /* char[size]: PCI addresses separated by commas; "none" is stored as "" */
     GUEST_KEY_LUN,          /* char[size]: a WWID, an absolute path or an iSCSI URL */
+    GUEST_KEY_SUBNETS,      /* char[size]: IP addresses or subnets separated by commas */
     GUEST_KEY_ORDER,        /* char[size]: some of disk, cdrom, network */
     GUEST_KEY_NUMBER,       /* uint64_t within minimum and maximum */
     GUEST_KEY_CPU_LIMIT,    /* uint64_t, percent: "1.5" CPUs or "150%" */

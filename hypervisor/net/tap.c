@@ -4,6 +4,8 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/net/rtnl.h"
+#include "hypervisor/net/vlan.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -34,8 +36,9 @@ disable_ipv6(const char *name)
 }
 
 static int
-join(int control, const char *bridge, const char *name, char *why, size_t why_size)
+join(int control, const struct tap_port *port, const char *name, char *why, size_t why_size)
 {
+    const char *bridge = port->bridge;
     struct ifreq request = { 0 };
     text_copy(request.ifr_name, bridge);
     if (ioctl(control, SIOCGIFMTU, &request))
@@ -48,6 +51,10 @@ join(int control, const char *bridge, const char *name, char *why, size_t why_si
     request.ifr_ifindex = (int)if_nametoindex(name);
     if (ioctl(control, SIOCBRADDIF, &request))
         return complain("cannot join the bridge", bridge, why, why_size);
+    /* While it is down, so that it never sees the default VLAN. */
+    int error = port->vlan ? vlan_assign(name, port, why, why_size) : 0;
+    if (error)
+        return error;
     disable_ipv6(name);
     memset(&request, 0, sizeof request);
     text_copy(request.ifr_name, name);
@@ -66,6 +73,28 @@ tap_open(const char *bridge, struct tap *ret_tap, char *why, size_t why_size)
         snprintf(why, why_size, "\"%.32s\" cannot be a bridge", bridge);
         return -ENODEV;
     }
+    struct tap_port port = { .vlan = 0 };
+    text_copy(port.bridge, bridge);
+    return tap_open_port(&port, ret_tap, why, why_size);
+}
+
+int
+tap_move(const char *name, const struct tap_port *port, char *why, size_t why_size)
+{
+    union rtnl_request request;
+    CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (control < 0)
+        return complain("cannot open", "a socket", why, why_size);
+    struct nlmsghdr *header = rtnl_begin_link(&request, RTM_SETLINK, 0, AF_UNSPEC, if_nametoindex(name));
+    ((struct ifinfomsg *)mnl_nlmsg_get_payload(header))->ifi_change = IFF_UP;
+    mnl_attr_put_u32(header, IFLA_MASTER, 0);
+    errno = -rtnl_talk(header, NULL, NULL);
+    return errno ? complain("cannot detach", name, why, why_size) : join(control, port, name, why, why_size);
+}
+
+int
+tap_open_port(const struct tap_port *port, struct tap *ret_tap, char *why, size_t why_size)
+{
     CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     CLEANUP_CLOSE int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC | O_NONBLOCK);
     if (control < 0 || fd < 0)
@@ -75,7 +104,7 @@ tap_open(const char *bridge, struct tap *ret_tap, char *why, size_t why_size)
     text_copy(request.ifr_name, "guest%d");
     if (ioctl(fd, TUNSETIFF, &request))
         return complain("cannot create", "a tap", why, why_size);
-    int error = join(control, bridge, request.ifr_name, why, why_size);
+    int error = join(control, port, request.ifr_name, why, why_size);
     if (error)
         return error;
     ret_tap->fd = fd;

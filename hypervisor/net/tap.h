@@ -17,9 +17,20 @@ struct tap {
     char name[IFNAMSIZ];
 };
 
+/* Where a tap is attached. */
+struct tap_port {
+    char bridge[IFNAMSIZ];
+    unsigned vlan;              /* 0: the bridge's default */
+};
+
 /* Makes a tap, joins it to 'bridge', brings it up with the bridge's MTU and without addresses of its own.  Returns
  * 0, or an error with a sentence in 'why': -ENODEV (no such bridge), -EPERM, -ENOENT (no /dev/net/tun), ... */
 int tap_open(const char *bridge, struct tap *ret_tap, char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* The same for a port, which may have a VLAN. */
+int tap_open_port(const struct tap_port *port, struct tap *ret_tap, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Attaches the tap 'name' to another port.  After an error it passes no frames. */
+int tap_move(const char *name, const struct tap_port *port, char *why, size_t why_size) BOT_CHECK_RESULT;
 
 /* Closes our descriptor; without another one the interface goes. */
 void tap_close(struct tap *tap);

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash disable=SC2154 # tests/lab/common.sh sets the lab's variables
 # A lab for tests of the control plane: h1, h2 and h3 share the volume "fast"; h4 is in another
-# zone and has no volume.  Guests have no operating system.
+# zone, has no volume, and is a manager.  Guests have no operating system.
 
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/../lab/common.sh"
@@ -19,6 +19,7 @@ has_volume() { [[ $(b "$1" status --json | jq "[.cluster_volumes[].hosts[]] | le
 begin_lab() {
     lab down
     lab up --hosts 4 --array lio --size 2G --luns 2 --zone h4=dmz
+    b h1 zone manager h4 on
     make_volume h1 h2 h3
     cgroups=$(lab_cgroup_root)
     until_true 20 "h4 to hear of the volume" has_volume h4 3

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+daemon_botellad_SOURCES += \
+	daemon/zones/check.c \
+	daemon/zones/crossing.c \
+	daemon/zones/latch.c \
+	daemon/zones/networks.c \
+	daemon/zones/peers.c \
+	daemon/zones/private.h \
+	daemon/zones/report.c \
+	daemon/zones/zones.h

@@ -1,0 +1,315 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Applies zones/reach.h to the calls and the gossip of other hosts, and to the cluster settings. */
+#include "daemon/zones/private.h"
+
+#include "api/args.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/settings/settings.h"
+#include "hypervisor/guest.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+/* --- names ------------------------------------------------------------------------------------ */
+
+static const char *
+join_zones(const char *found, const char *zone)
+{
+    return !found ? zone : !zone || strcmp(found, zone) == 0 ? found : REACH_SEVERAL;
+}
+
+/* What this host has mounted counts before what others report, and a UUID before a label. */
+static const char *
+zone_of_volume(void *data, const char *name)
+{
+    struct agent *agent = data;
+    const struct inventory_table *table = inventory_known(agent->inventory);
+    const char *own = NULL, *by_uuid = NULL, *by_name = NULL, *uuid;
+    json_t *told;
+    for (const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
+         volume; volume = volume->next) {
+        if (volume->known && strcmp(volume->uuid, name) == 0)
+            return volume->zone;
+        if (volume->known && (!strcmp(volume->label, name) || !strcmp(volume->mount_point, name)))
+            own = join_zones(own, volume->zone);
+    }
+    for (size_t i = 0; i < table->host_count; i++) {
+        json_object_foreach(json_object_get(table->hosts[i].report, "volumes"), uuid, told) {
+            if (strcmp(uuid, name) == 0)
+                by_uuid = join_zones(by_uuid, rpc_args_text(told, "zone"));
+            else if (strcmp(json_text(told, "label"), name) == 0)
+                by_name = join_zones(by_name, rpc_args_text(told, "zone"));
+        }
+    }
+    return by_uuid ? by_uuid : own ? own : by_name;
+}
+
+static const char *
+zone_of_guest(void *data, const char *name)
+{
+    struct agent *agent = data;
+    const struct inventory_table *table = inventory_known(agent->inventory);
+    bool may_be_uuid = strlen(name) == ROSTER_UUID_SIZE - 1;
+    const char *zone = NULL;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        if (strcmp(entry->name, name) == 0 ||
+            (may_be_uuid && strcasecmp(json_text(entry->facts, "uuid"), name) == 0))
+            zone = join_zones(zone, zone_of_volume(agent, entry->volume));
+    }
+    return zone;
+}
+
+static const char *
+zone_of_held(void *data, const char *name)
+{
+    struct agent *agent = data;
+    struct guest_host *guests = agent->zones ? agent->zones->guests : NULL;
+    const struct guest *guest = guests ? guest_find(guests, name) : NULL;
+    if (!guest || guest_is_down(guest))
+        return NULL;
+    const char *zone = zone_of_volume(agent, guest_volume(guest));
+    return zone ? zone : REACH_SEVERAL;
+}
+
+static bool
+is_appointed(void *data, const struct roster_host *host)
+{
+    const struct agent *agent = data;
+    return agent->settings &&
+           json_is_true(settings_get(agent->settings, ZONES_MANAGERS, host->uuid));
+}
+
+struct reach
+peers_reach(struct agent *agent, const char *peer)
+{
+    static const struct reach_lookup lookup = { zone_of_volume, zone_of_guest, zone_of_held,
+                                                is_appointed };
+    const struct roster *roster = agent->host.roster;
+    return (struct reach){ roster, agent->host.self, peer ? roster_find(roster, peer) : NULL,
+                           &lookup, agent };
+}
+
+bool
+zones_reaches(struct agent *agent, const char *host, const char *zone)
+{
+    const struct reach reach = peers_reach(agent, host);
+    return reach_has(&reach, reach.peer, zone);
+}
+
+bool
+zones_reaches_all(struct agent *agent, const char *host)
+{
+    return zones_reaches(agent, host, NULL);
+}
+
+int
+zones_check_manager(struct agent *agent, char *why, size_t why_size)
+{
+    if (zones_reaches_all(agent, agent->host.name))
+        return 0;
+    snprintf(why, why_size, "host %s manages only its own zone: run this on host %s or another "
+             "manager (see botella zone manager --help)", agent->host.name,
+             agent->host.roster->ca_host);
+    return BOT_EZONE;
+}
+
+/* --- calls ------------------------------------------------------------------------------------ */
+
+static json_t *
+filter_answer(const struct rpc_request *request, json_t *result, void *agent)
+{
+    const struct reach reach = peers_reach(agent, rpc_request_peer(request)->host);
+    return reach_answer(&reach, result);
+}
+
+static void
+keep_result(void *data, const struct rpc_answer *answer)
+{
+    *(json_t **)data = json_incref(answer->error ? NULL : answer->result);
+}
+
+/* The handler of task.show answers at once. */
+static enum reach_verdict
+judge_task(const struct reach *reach, const struct rpc_request *request, const json_t *args)
+{
+    struct agent *agent = reach->data;
+    json_t *task = NULL;
+    const struct rpc_callback callback = { .done = keep_result, .data = &task };
+    rpc_verbs_call(agent->verbs, "task.show", json_pack("{s:s}", "task", json_text(args, "task")),
+                   rpc_request_peer(request), &callback, NULL);
+    const char *zone = reach_zone_of(reach, task);
+    bool allowed = zone ? reach_has(reach, reach->peer, zone)
+                        : reach_covers(reach, reach->self) && reach_sees(reach, task);
+    json_decref(task);
+    return allowed ? REACH_FILTERED : REACH_REFUSED;
+}
+
+static enum reach_verdict
+judge(const struct reach *reach, const struct rpc_request *request, json_t *args)
+{
+    const char *call = rpc_request_verb(request);
+    const struct api_verb *verb = api_verb_by_call(call);
+    if (!verb || reach_is_equal(reach))
+        return reach_call(reach, call, REACH_INTERNAL, args);
+    if (verb->route == API_ROUTE_TASK)
+        return judge_task(reach, request, args);
+    enum reach_kind kind = REACH_OTHER;
+    if (verb->route == API_ROUTE_ALL && !(verb->flags & API_MUTATES))
+        kind = REACH_QUERY;
+    else if (verb->object == API_OBJECT_GUEST || verb->route == API_ROUTE_VOLUME)
+        kind = REACH_TARGETED;
+    json_t *known = api_known_args(verb, args, 0);
+    enum reach_verdict verdict = known ? reach_call(reach, call, kind, known) : REACH_REFUSED;
+    json_decref(known);
+    return verdict;
+}
+
+static bool
+admit(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    const struct rpc_peer *peer = rpc_request_peer(request);
+    struct reach reach = peers_reach(agent, peer->host);
+    if (reach.peer && strcmp(reach.peer->uuid, peer->host_uuid) != 0)
+        reach.peer = NULL;
+    enum reach_verdict verdict = judge(&reach, request, args);
+    if (verdict == REACH_FILTERED)
+        rpc_request_set_filter(request, filter_answer, agent);
+    if (verdict != REACH_REFUSED)
+        return true;
+    if (!reach.peer) {
+        rpc_request_error(request, -EAGAIN, "host %s is not in the roster of host %s yet",
+                          peer->host, agent->host.name);
+        return false;
+    }
+    agent_tell(agent, "zone.refused",
+               json_pack("{s:s, s:s}", "which", peer->host, "call", rpc_request_verb(request)),
+               "refused %s from host %s, which is not entitled to it by its zone",
+               rpc_request_verb(request), peer->host);
+    rpc_request_error(request, BOT_EZONE, "host %s does not accept %s from host %s, which manages "
+                      "only its own zone: run this on host %s or another manager",
+                      agent->host.name, rpc_request_verb(request), peer->host,
+                      agent->host.roster->ca_host);
+    return false;
+}
+
+/* --- replication ------------------------------------------------------------------------------ */
+
+json_t *
+zones_filter_gossip(struct agent *agent, const char *host, const char *source, json_t *changes,
+                    bool incoming)
+{
+    const struct reach reach = peers_reach(agent, host);
+    json_t *kept;
+    if (!changes || reach_is_manager(&reach, reach.peer))
+        return changes;
+    if (strcmp(source, "report") == 0)
+        kept = reach_report(&reach, changes, incoming);
+    else if (strcmp(source, "facts") == 0)
+        kept = reach_facts(&reach, changes);
+    else if (strcmp(source, "events") == 0)
+        kept = reach_events(&reach, changes, incoming);
+    else /* These two decide for each entry; nothing else is taken from such a host. */
+        kept = !incoming || !strcmp(source, "jobs") || !strcmp(source, "settings")
+                   ? json_incref(changes)
+                   : NULL;
+    json_decref(changes);
+    return kept;
+}
+
+bool
+zones_may_write_job(struct agent *agent, const char *host, const char *key, const char *zone)
+{
+    const struct reach reach = peers_reach(agent, host);
+    return reach_may_write_job(&reach, key, zone);
+}
+
+void
+zones_mark_event(struct agent *agent, json_t *event)
+{
+    const struct reach reach = peers_reach(agent, NULL);
+    const char *zone = agent->inventory ? reach_zone_of(&reach, event) : NULL;
+    if (zone && *zone && strcmp(zone, REACH_SEVERAL) != 0 && !json_object_get(event, "zone"))
+        json_object_set_new(event, "zone", json_string(zone));
+}
+
+static bool
+may_write(void *agent, const char *host, const char *section, const char *key)
+{
+    (void)section, (void)key;
+    return zones_reaches_all(agent, host);
+}
+
+static bool
+may_receive(void *agent, const char *host, const char *section, const char *key)
+{
+    (void)key;
+    return strcmp(section, "alarm-state") != 0 || zones_reaches_all(agent, host);
+}
+
+void
+peers_changed(struct zones *zones)
+{
+    const struct settings_policy policy = { may_write, may_receive, zones->agent };
+    settings_set_policy(zones->agent->settings, &policy);
+    gossip_resend(zones->agent->gossip);
+}
+
+/* --- managers --------------------------------------------------------------------------------- */
+
+static void
+on_managers(void *data, const char *section, const char *key, json_t *value)
+{
+    (void)section, (void)key, (void)value;
+    peers_changed(data);
+}
+
+static void
+on_manager(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    const struct roster_host *host = roster_find(agent->host.roster, json_text(args, "name"));
+    bool on = json_is_true(json_object_get(args, "on"));
+    char why[ZONES_WHY_SIZE];
+    int error = zones_check_manager(agent, why, sizeof why);
+    if (error) {
+        rpc_request_error(request, error, "%s", why);
+    } else if (!host) {
+        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster",
+                          json_text(args, "name"));
+    } else if (!on && host == agent->host.self && is_appointed(agent, host)) {
+        rpc_request_error(request, BOT_EREFUSED, "a manager cannot dismiss itself: run this on "
+                          "host %s", agent->host.roster->ca_host);
+    } else if ((error = settings_set(agent->settings, ZONES_MANAGERS, host->uuid,
+                                     on ? json_true() : NULL))) {
+        rpc_request_error(request, error, "%s", settings_strerror(error));
+    } else {
+        bool is = zones_reaches_all(agent, host->name);
+        agent_tell(agent, "zone.manager", json_pack("{s:s, s:b}", "which", host->name, "on", is),
+                   "host %s manages %s", host->name, is ? "all zones" : "only its own zone");
+        rpc_request_result(request, json_pack("{s:s, s:b, s:b}", "host", host->name, "manager", is,
+                                              "appointed", on));
+    }
+}
+
+int
+peers_open(struct zones *zones)
+{
+    struct agent *agent = zones->agent;
+    rpc_verbs_set_gate(agent->peer_verbs, admit, agent);
+    peers_changed(zones);
+    int error = settings_watch(agent->settings, ZONES_MANAGERS, on_managers, zones);
+    return error ? error : rpc_verbs_add(agent->verbs, "zone.manager", on_manager, agent);
+}
+
+void
+peers_close(struct zones *zones)
+{
+    settings_unwatch(zones->agent->settings, zones);
+}

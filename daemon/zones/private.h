@@ -1,0 +1,53 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What the files of the part "zones" share. */
+#ifndef BOTELLA_DAEMON_ZONES_PRIVATE_H
+#define BOTELLA_DAEMON_ZONES_PRIVATE_H
+
+#include "daemon/zones/zones.h"
+#include "zones/reach.h"
+
+#define ZONES_MANAGERS "managers" /* settings: { HOST UUID: true } */
+#define ZONES_NETWORKS "networks" /* settings: as in zones/network.h */
+#define ZONES_WHY_SIZE 600
+
+struct zones {
+    struct agent *agent;
+    /* latch.c */
+    struct guest_host *guests;
+    char latch_path[HOST_PATH_SIZE + 16];
+    char serving[ROSTER_NAME_SIZE]; /* "": not latched */
+    bool committed;                 /* a QEMU has run; until then the latch ends with its guest */
+    int store_error;
+    /* networks.c */
+    struct worker *watcher;
+    bool watching;
+    unsigned ticks;
+    json_t *links; /* as links_list(); NULL: not known yet */
+    /* check.c */
+    struct worker *scanner;
+    struct scan *scan;
+};
+
+void latch_open(struct zones *zones);
+void latch_add_alarms(struct zones *zones, json_t *status);
+void latch_on_release(struct rpc_request *request, json_t *args, void *agent);
+
+/* 'peer' may be NULL. */
+struct reach peers_reach(struct agent *agent, const char *peer);
+int peers_open(struct zones *zones) BOT_CHECK_RESULT;
+void peers_close(struct zones *zones);
+/* The roster or the managers have changed. */
+void peers_changed(struct zones *zones);
+
+int networks_open(struct zones *zones) BOT_CHECK_RESULT;
+void networks_tick(struct zones *zones);
+void networks_add_report(struct zones *zones, json_t *report);
+/* Returns what is wrong with this host's networks, as wiring_check(). */
+json_t *networks_findings(struct zones *zones, const json_t *links);
+
+int check_open(struct zones *zones) BOT_CHECK_RESULT;
+void check_close(struct zones *zones);
+
+void report_on_call(struct rpc_request *request, json_t *args, void *agent);
+
+#endif

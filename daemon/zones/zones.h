@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Zones in botellad: the standby's latch, named networks, and what other hosts may do here.
+ * The rules are in zones/.  For the loop only; docs/guide/zones.md describes the behaviour.
+ */
+#ifndef BOTELLA_DAEMON_ZONES_ZONES_H
+#define BOTELLA_DAEMON_ZONES_ZONES_H
+
+#include "daemon/agent.h"
+#include "hypervisor/net/tap.h"
+
+struct api_verb;
+struct guest_conf;
+struct guest_host;
+
+/* --- latch.c: a standby of several zones serves that of its first guest, until it is released - */
+
+/* This host's guests; NULL before they are closed. */
+void zones_attach(struct agent *agent, struct guest_host *guests);
+/* A guest has changed its state: this may latch the host. */
+void zones_guests_changed(struct agent *agent);
+/* Returns the zone to which 'host' is latched, or NULL. */
+const char *zones_serving(struct agent *agent, const char *host);
+/* Lists the zones whose guests 'host' may take now, ended by NULL.  Returns how many. */
+unsigned zones_served(struct agent *agent, const char *host,
+                      const char *ret_zones[ROSTER_ZONES_MAX + 1]);
+/* Whether this host is in several zones and not latched. */
+bool zones_is_spare(struct agent *agent);
+/* Returns 0, BOT_EREFUSED while guests run here, or an error of the disk; with 'why'. */
+int zones_release(struct agent *agent, char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* --- crossing.c: each returns 0, or BOT_EZONE or another error with 'why' --------------------- */
+
+/* Whether a guest on 'volume' may run here: its zone, the latch, its networks and its files. */
+int zones_may_run(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+                  char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Whether a call that is about to run here names volumes or files of one zone only. */
+int zones_check_call(struct agent *agent, const struct api_verb *verb, const json_t *args,
+                     char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* --- networks.c ------------------------------------------------------------------------------- */
+
+/* As network_resolve() for this host.  It does not check that the bridge exists. */
+int zones_find_network(struct agent *agent, const char *zone, const char *network,
+                       struct tap_port *ret_port, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* The same, and checks that this host has the bridge, with VLAN filtering if that is needed. */
+int zones_check_network(struct agent *agent, const char *zone, const char *network, char *why,
+                        size_t why_size) BOT_CHECK_RESULT;
+/* Returns the address of 'host' on the zone's network with 'role'; without one, its address in the
+ * roster on a link that works; NULL if there is no such host.  Copy it at once. */
+const char *zones_address(struct agent *agent, const char *host, const char *zone,
+                          const char *role);
+
+/* --- peers.c: see zones/reach.h --------------------------------------------------------------- */
+
+bool zones_reaches_all(struct agent *agent, const char *host);
+/* 'zone' "" is that of a volume without one; NULL is reached by managers only. */
+bool zones_reaches(struct agent *agent, const char *host, const char *zone);
+/* Returns 0 if this host reaches all zones, else BOT_EZONE with 'why'. */
+int zones_check_manager(struct agent *agent, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* As reach_may_write_job(). */
+bool zones_may_write_job(struct agent *agent, const char *host, const char *key, const char *zone);
+/* Returns what is left of the 'changes' (taken over) of a gossip source that go to 'host' or come
+ * from it; NULL: nothing. */
+json_t *zones_filter_gossip(struct agent *agent, const char *host, const char *source,
+                            json_t *changes, bool incoming);
+/* Adds "zone" to an event of this host that names a guest or a volume. */
+void zones_mark_event(struct agent *agent, json_t *event);
+
+#endif

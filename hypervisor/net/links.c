@@ -1,0 +1,193 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/net/links.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "hypervisor/net/rtnl.h"
+
+#include <net/if.h>
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <linux/if_bridge.h>
+#include <string.h>
+
+#define DUMP_TRIES 3 /* a dump is interrupted when links change meanwhile */
+
+struct number {
+    const char *kind;
+    bool of_port;
+    uint16_t type;
+    const char *key;
+    unsigned factor;
+};
+
+static const struct number numbers[] = {
+    { "bridge", false, IFLA_BR_STP_STATE, "stp", 1 },
+    { "bridge", false, IFLA_BR_FORWARD_DELAY, "forward_delay_ms", 10 },
+    { "bridge", false, IFLA_BR_VLAN_FILTERING, "vlan_filtering", 1 },
+    { "bridge", false, IFLA_BR_VLAN_DEFAULT_PVID, "default_vlan", 1 },
+    { "bond", false, IFLA_BOND_MIIMON, "miimon", 1 },
+    { "bond", false, IFLA_BOND_ARP_INTERVAL, "arp_interval", 1 },
+    { "bond", true, IFLA_BOND_SLAVE_MII_STATUS, "bond_state", 1 },
+};
+
+/* Returns the attribute 'type' in 'size' bytes at 'at', or NULL. */
+static const struct nlattr *
+find(const void *at, size_t size, uint16_t type)
+{
+    const char *end = (const char *)at + size;
+    for (const struct nlattr *one = at; mnl_attr_ok(one, (int)(end - (const char *)one));
+         one = mnl_attr_next(one))
+        if (mnl_attr_get_type(one) == type)
+            return one;
+    return NULL;
+}
+
+static const struct nlattr *
+find_in(const struct nlattr *nest, uint16_t type)
+{
+    return nest ? find(mnl_attr_get_payload(nest), mnl_attr_get_payload_len(nest), type) : NULL;
+}
+
+static const struct nlattr *
+find_after(const struct nlmsghdr *header, size_t offset, uint16_t type)
+{
+    return find(mnl_nlmsg_get_payload_offset(header, offset),
+                mnl_nlmsg_get_payload_len(header) - offset, type);
+}
+
+static json_int_t
+number_of(const struct nlattr *attribute)
+{
+    uint16_t size = mnl_attr_get_payload_len(attribute);
+    return size == 1   ? mnl_attr_get_u8(attribute)
+           : size == 2 ? mnl_attr_get_u16(attribute)
+                       : mnl_attr_get_u32(attribute);
+}
+
+static void
+add_details(json_t *link, const struct nlattr *info)
+{
+    const struct nlattr *kind = find_in(info, IFLA_INFO_KIND);
+    if (kind)
+        json_object_set_new(link, "kind", rpc_json_text(mnl_attr_get_str(kind)));
+    for (const struct number *number = numbers; number < numbers + ARRAY_SIZE(numbers); number++) {
+        kind = find_in(info, number->of_port ? IFLA_INFO_SLAVE_KIND : IFLA_INFO_KIND);
+        const struct nlattr *value = find_in(
+            find_in(info, number->of_port ? IFLA_INFO_SLAVE_DATA : IFLA_INFO_DATA), number->type);
+        if (kind && value && strcmp(mnl_attr_get_str(kind), number->kind) == 0)
+            json_object_set_new(link, number->key, json_integer(number_of(value) * number->factor));
+    }
+}
+
+static int
+on_link(const struct nlmsghdr *header, void *links)
+{
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(header);
+    const struct nlattr *name = find_after(header, sizeof *info, IFLA_IFNAME);
+    const struct nlattr *master = find_after(header, sizeof *info, IFLA_MASTER);
+    if (!name)
+        return MNL_CB_OK;
+    json_t *link = json_pack("{s:i, s:b, s:[]}", "index", info->ifi_index, "carrier",
+                             (info->ifi_flags & IFF_RUNNING) != 0, "addresses");
+    if (master)
+        json_object_set_new(link, "master", json_integer(number_of(master)));
+    add_details(link, find_after(header, sizeof *info, IFLA_LINKINFO));
+    json_object_set_new(links, mnl_attr_get_str(name), link);
+    return MNL_CB_OK;
+}
+
+static json_t *
+by_index(json_t *links, long long index)
+{
+    const char *name;
+    json_t *link;
+    json_object_foreach(links, name, link)
+        if (json_number(link, "index") == index)
+            return link;
+    return NULL;
+}
+
+static int
+on_address(const struct nlmsghdr *header, void *links)
+{
+    const struct ifaddrmsg *info = mnl_nlmsg_get_payload(header);
+    const struct nlattr *address = find_after(header, sizeof *info, IFA_LOCAL);
+    char text[INET6_ADDRSTRLEN];
+    address = address ? address : find_after(header, sizeof *info, IFA_ADDRESS);
+    if (address && inet_ntop(info->ifa_family, mnl_attr_get_payload(address), text, sizeof text))
+        json_array_append_new(json_object_get(by_index(links, info->ifa_index), "addresses"),
+                              json_string(text));
+    return MNL_CB_OK;
+}
+
+static int
+on_port(const struct nlmsghdr *header, void *links)
+{
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(header);
+    const struct nlattr *nest = find_after(header, sizeof *info, IFLA_AF_SPEC);
+    if (!nest)
+        return MNL_CB_OK;
+    const char *end = (const char *)mnl_attr_get_payload(nest) + mnl_attr_get_payload_len(nest);
+    json_t *vlans = json_array();
+    int first = 0;
+    for (const struct nlattr *one = mnl_attr_get_payload(nest);
+         mnl_attr_ok(one, (int)(end - (const char *)one)); one = mnl_attr_next(one)) {
+        const struct bridge_vlan_info *vlan = mnl_attr_get_payload(one);
+        if (mnl_attr_get_type(one) != IFLA_BRIDGE_VLAN_INFO)
+            continue;
+        if (!(vlan->flags & BRIDGE_VLAN_INFO_RANGE_END))
+            first = vlan->vid;
+        if (!(vlan->flags & BRIDGE_VLAN_INFO_RANGE_BEGIN))
+            json_array_append_new(vlans, json_pack("[i, i]", first, vlan->vid));
+    }
+    json_object_set_new(by_index(links, info->ifi_index), "vlans", vlans);
+    return MNL_CB_OK;
+}
+
+static int
+dump(json_t *links)
+{
+    union rtnl_request request;
+    struct nlmsghdr *header = rtnl_begin_link(&request, RTM_GETLINK, NLM_F_DUMP, AF_UNSPEC, 0);
+    mnl_attr_put_u32(header, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    int error = rtnl_talk(header, on_link, links);
+    if (!error)
+        error = rtnl_talk(rtnl_begin_link(&request, RTM_GETADDR, NLM_F_DUMP, AF_UNSPEC, 0),
+                          on_address, links);
+    if (error)
+        return error;
+    header = rtnl_begin_link(&request, RTM_GETLINK, NLM_F_DUMP, AF_BRIDGE, 0);
+    mnl_attr_put_u32(header, IFLA_EXT_MASK, RTEXT_FILTER_BRVLAN_COMPRESSED);
+    return rtnl_talk(header, on_port, links);
+}
+
+json_t *
+links_list(void)
+{
+    for (int tries = 0; tries < DUMP_TRIES; tries++) {
+        json_t *links = json_object();
+        if (links && !dump(links))
+            return links;
+        json_decref(links);
+    }
+    return NULL;
+}
+
+json_t *
+links_get(const char *name)
+{
+    union rtnl_request request;
+    if (strlen(name) >= IFNAMSIZ)
+        return NULL;
+    json_t *links = json_object();
+    struct nlmsghdr *header = rtnl_begin_link(&request, RTM_GETLINK, 0, AF_UNSPEC, 0);
+    mnl_attr_put_strz(header, IFLA_IFNAME, name);
+    json_t *link = rtnl_talk(header, on_link, links)
+                       ? NULL
+                       : json_incref(json_object_iter_value(json_object_iter(links)));
+    json_decref(links);
+    return link;
+}

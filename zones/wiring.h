@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Compares a host's links (hypervisor/net/links.h) with what its networks need.  Pure functions. */
+#ifndef BOTELLA_ZONES_WIRING_H
+#define BOTELLA_ZONES_WIRING_H
+
+#include "cluster/roster.h"
+
+#include <jansson.h>
+
+/* Returns the findings for 'host' (may be NULL): [{ level: "error" | "warning", what, text }].
+ * 'what' is "link" for a failure, else "stp", "bond" or "network". */
+json_t *wiring_check(const json_t *links, const json_t *networks, const struct roster_host *host);
+void wiring_add(json_t *findings, const char *level, const char *what, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+/* Returns the host's first address in 'subnet', or NULL. */
+const char *wiring_address(const json_t *links, const char *subnet);
+
+#endif
