@@ -15,6 +15,7 @@
 
 #define OBJECT_NAME_SIZE 16
 #define SOCKET_NAME "migration"
+#define UNSAMPLED_BYTES (128 << 20) /* QEMU skips smaller blocks, and reports a rate of 0 */
 #define SAMPLE_PAGES 65536 /* in all; QEMU takes 128 to 4096 per GiB */
 
 /* Who waits for the reply to a command.  One of the callbacks is set. */
@@ -208,6 +209,8 @@ guest_transfer_sample(struct guest *guest)
     struct qmp *qmp = monitor_of(guest);
     if (!qmp)
         return -ENOTCONN;
+    if (guest_conf(guest)->memory_bytes <= UNSAMPLED_BYTES)
+        return -ENODATA;
     uint64_t pages = SAMPLE_PAGES / ((guest_conf(guest)->memory_bytes >> 30) + 1);
     pages = pages < 128 ? 128 : pages > 4096 ? 4096 : pages;
     json_t *arguments = json_pack("{s:i, s:i}", "calc-time", 1, "sample-pages", (int)pages);

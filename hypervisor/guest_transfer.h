@@ -59,9 +59,10 @@ int guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg) BOT_
 /* Closes the transfer's connection ahead of all queued calls, even if QEMU is blocked on it. */
 int guest_transfer_disconnect(struct guest *guest) BOT_CHECK_RESULT;
 
-/* Starts to sample how fast the guest writes to its memory, for one second. */
+/* Starts to sample how fast the guest writes to its memory, for one second.  -ENODATA: it is too
+ * small for that. */
 int guest_transfer_sample(struct guest *guest) BOT_CHECK_RESULT;
-/* 'error' is -EAGAIN while it samples, and -ENODATA for a guest of 128 MiB or less. */
+/* 'error' is -EAGAIN while it samples. */
 typedef void guest_transfer_sampled(void *arg, int error, int64_t bytes_per_s);
 int guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done,
                               void *arg) BOT_CHECK_RESULT;

@@ -142,6 +142,8 @@ open_looked(void *arg)
     int error = in->step.state == DEST_OPENING ? 0 : -ECANCELED;
     if (!error)
         error = guest_get(in->migrations->config.guests, in->guest, in->volume, &guest, why, sizeof why);
+    if (!error && guest_is_down(guest))
+        error = guest_has_room(guest, &in->config->conf, true, why, sizeof why);
     if (!error)
         error = guest_open_incoming(guest, in->config, in->paused, opened, in, why, sizeof why);
     if (error)

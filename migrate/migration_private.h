@@ -24,6 +24,7 @@ struct outgoing {
     uint64_t aim_ms;                    /* QEMU's downtime limit (forecast.h) */
     int64_t passes;                     /* over the memory, as last seen */
     bool checkpointing;                 /* in the background */
+    uint64_t checkpoint_ns;             /* when the last of those began */
     uint64_t entered_ns[SOURCE_FAILED + 1];     /* each state, the first time; 0: never */
     int64_t accept_ns;                  /* the part of 'took_ns' until D held the record; 0: not told */
     struct rpc_request *request;        /* who waits; NULL: nobody */

@@ -2,6 +2,7 @@
 /* The source's work before the pause: the connection, and what keeps the pause short. */
 #include "migrate/migration_private.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "migrate/forecast.h"
@@ -70,19 +71,23 @@ on_checkpointed_ahead(void *data, const struct rpc_answer *answer)
     out->checkpointing = false;
 }
 
+/* Leaves the grant little to write back, but must not reach into the pause. */
 static void
-checkpoint_ahead(struct outgoing *out)
+checkpoint_ahead(struct outgoing *out, const struct transfer_status *status)
 {
-    if (!out->checkpointing)
-        out->checkpointing = start_checkpoint(out, on_checkpointed_ahead);
+    uint64_t now_ns = clock_now_ns();
+    if (out->checkpointing || status->remaining_bytes <= status->bytes_per_s / 2 ||
+        now_ns - MAX_OF(out->checkpoint_ns, out->step.entered_ns) < NS_PER_S)
+        return;
+    out->checkpoint_ns = now_ns;
+    out->checkpointing = start_checkpoint(out, on_checkpointed_ahead);
 }
 
-/* In the pause it runs beside the last transfer: the destination reads no disk before `cont`. */
+/* In the pause it is left to the grant: the destination reads no disk before `cont`. */
 void
 outgoing_checkpoint(struct outgoing *out)
 {
     if (out->step.state == SOURCE_SWITCHOVER) {
-        checkpoint_ahead(out);
         outgoing_feed(out, SOURCE_EV_CHECKPOINTED);
     } else if (!start_checkpoint(out, on_checkpointed)) {
         outgoing_say(out, "its volume does not respond");
@@ -106,10 +111,10 @@ outgoing_steer(struct outgoing *out, const struct transfer_status *status)
         status->phase != TRANSFER_ACTIVE)
         return;
     struct guest *guest = guest_find(out->migrations->config.guests, out->guest);
+    checkpoint_ahead(out, status);
     if (!guest || status->passes <= out->passes)
         return;
     out->passes = status->passes;
-    checkpoint_ahead(out);
     uint64_t aim_ms = forecast_next_aim_ms(out->aim_ms, guest_conf(guest)->migrate_downtime_ms,
                                            (uint64_t)status->passes, status->throttle_percent > 0);
     if (aim_ms != out->aim_ms && !guest_transfer_set_limits(guest, aim_ms, on_relaxed, out)) {

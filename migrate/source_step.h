@@ -35,7 +35,7 @@ enum source_state {
 #define SOURCE_EVENTS(X)                                                                                                \
     X(START)            /* begin */                                                                                     \
     X(PREPARED)         /* D runs a QEMU that waits for our memory */                                                   \
-    X(CHECKPOINTED)     /* what we asked to be written home is there; at SWITCHOVER: on its way, the grant waits */     \
+    X(CHECKPOINTED)     /* what we asked to be written home is there; at SWITCHOVER: left to the grant */               \
     X(PRE_SWITCHOVER)   /* QEMU here: stopped, disks still ours */                                                      \
     X(COMPLETED)        /* QEMU here: all state sent, D has confirmed it (return path) */                               \
     X(QEMU_FAILED)      /* QEMU here: migration failed or was cancelled: it can run, or be started again */             \
