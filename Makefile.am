@@ -63,6 +63,7 @@ include import/local.mk
 include backup/target/local.mk
 include backup/local.mk
 include backup/jobs/local.mk
+include daemon/migration/local.mk
 include access/local.mk
 include daemon/settings/local.mk
 include daemon/zones/local.mk

@@ -1,7 +1,69 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The verbs for migration of several guests and rolling maintenance. */
+#include "api/verbs_migration.h"
+
 #include "api/verbs.h"
 
+/* clang-format off */
+#define HOOK_ID { "id", API_TEXT, API_REQUIRED, .help = "of the rolling maintenance" }
+
 const struct api_verb api_migration_verbs[] = {
+    {
+        .name = "bulk-migrate",
+        .call = "migrate.many",
+        .summary = "live-migrate several guests at once",
+        .help = "A guest that cannot migrate does not stop the others.  Ctrl-C cancels.",
+        .right = API_RIGHT_OPERATE,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            { "guests", API_LIST, API_ARG | API_REQUIRED, "GUEST", "names or UUIDs of the guests" },
+            OPTION("to", "HOST", "the destination (default: the best one for each guest)"),
+            OPTION("volume", "VOLUME", "the guests' volume: label, UUID or mount point"),
+            PARALLEL_OPTION,
+            NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .noun = "host",
+        .name = "rolling",
+        .call = "host.rolling",
+        .summary = "put hosts into maintenance one after the other",
+        .help = "Each host is evacuated.  The next one follows when you have ended its\n"
+                "maintenance or, with --hook, when /etc/botella/maintenance-hook has\n"
+                "succeeded on it.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES | API_TASK | API_RESUMES | API_OUTLIVES_BOOT,
+        .params = {
+            { "hosts", API_LIST, API_ARG, "HOST", "the hosts, in this order (default: all)" },
+            OPTION("zone", "ZONE", "only the hosts of this zone"),
+            SWITCH("hook", "run the maintenance hook on each empty host"),
+            PARALLEL_OPTION,
+            SWITCH("resume", "continue the last one, which has failed or was cancelled"),
+            SWITCH("dry_run", "only show the hosts and their order"),
+            NO_WAIT_SWITCH,
+        },
+    },
+    {
+        .call = "host.hook_run",
+        .summary = "start the maintenance hook of a host that is in maintenance",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { HOST_ARG, HOOK_ID },
+    },
+    {
+        .call = "host.hook_status",
+        .summary = "show whether the maintenance hook of a host has finished",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .params = { HOST_ARG, HOOK_ID },
+    },
     { 0 },
 };
+/* clang-format on */

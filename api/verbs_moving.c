@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* The verb table: migration, failover and tasks. */
 #include "api/verbs.h"
+#include "api/verbs_migration.h"
 
 /* clang-format off */
 const struct api_verb api_moving_verbs[] = {
@@ -18,7 +19,7 @@ const struct api_verb api_moving_verbs[] = {
             GUEST_ARG,
             OPTIONAL_ARG("to", "HOST", "name or UUID of the destination"),
             VOLUME_OPTION,
-            SWITCH("dry_run", "only check"),
+            SWITCH("dry_run", "only check, and forecast duration and downtime"),
             SWITCH("cancel", "cancel the migration in progress: the guest stays where it is"),
             NO_WAIT_SWITCH,
             { "from", API_TEXT, .help = "only if the guest runs on this host" },
@@ -35,7 +36,7 @@ const struct api_verb api_moving_verbs[] = {
         .name = "evacuate",
         .call = "host.evacuate",
         .summary = "migrate all guests off a host and put it into maintenance",
-        .help = "The guests migrate live, one after the other.  Afterwards the host gets no\n"
+        .help = "The guests migrate live, a few at a time.  Afterwards the host gets no\n"
                 "guests, even after a reboot, until: botella host maintenance HOST off",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_HOST,
@@ -44,6 +45,7 @@ const struct api_verb api_moving_verbs[] = {
         .params = {
             HOST_ARG,
             SWITCH("dry_run", "only show which guest would go where"),
+            PARALLEL_OPTION,
             NO_WAIT_SWITCH,
         },
     },

@@ -1,15 +1,15 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The call host.evacuate, on the host to be emptied: maintenance mode, then one migration after the
- * other.  It plans again before each, as others move, start and stop guests meanwhile.
+ * The call host.evacuate, on the host to be emptied: maintenance mode, then a few migrations at a
+ * time.  It plans again after each, as others move, start and stop guests meanwhile.
  */
 #include "daemon/guests_private.h"
 
 #include "api/args.h"
+#include "api/verbs_migration.h"
 #include "base/clock.h"
 #include "base/table.h"
-#include "base/text.h"
-#include "migrate/failover.h"
+#include "daemon/plan/plan.h"
 #include "migrate/migration.h"
 
 #include <errno.h>
@@ -23,12 +23,21 @@
     3000 /* after a restart, so that it does not just take the first host to answer */
 #define RESUMED_MS 15000 /* after a restart, until volumes and other hosts are known */
 
+struct slot {
+    struct evacuation *evacuation;
+    char guest[GUEST_NAME_SIZE]; /* being migrated; "": none */
+    char to[ROSTER_NAME_SIZE];
+};
+
 struct evacuation {
     struct guests *guests;
     struct rpc_request *request;
-    json_t *moved;               /* results of guest.migrate */
-    json_t *tried;               /* guest -> why it is not tried again */
-    char guest[GUEST_NAME_SIZE]; /* being migrated; "": none */
+    json_t *moved; /* results of guest.migrate */
+    json_t *tried; /* guest -> why it is not tried again */
+    json_t *avoid; /* guest -> host -> why its migration there has failed */
+    struct slot slots[API_MIGRATE_PARALLEL_MAX];
+    unsigned parallel;
+    bool planning, outdated; /* a migration has ended since the plan was asked for */
     uint64_t waited_ms, patient_until_ms;
     qb_loop_timer_handle timer;
     bool cancelled, resumed;
@@ -43,6 +52,7 @@ release(struct evacuation *evacuation)
     agent_timer_stop(evacuation->guests->agent, &evacuation->timer);
     json_decref(evacuation->moved);
     json_decref(evacuation->tried);
+    json_decref(evacuation->avoid);
     free(evacuation);
 }
 
@@ -86,72 +96,142 @@ finish(struct evacuation *evacuation, json_t *plan)
     rpc_request_result(request, result);
 }
 
+/* A failure of the destination leaves the guest to the next host. */
+static void
+note_failure(struct evacuation *evacuation, const struct slot *slot, const struct rpc_answer *answer)
+{
+    int error = answer->error;
+    json_t *why = rpc_json_text(answer->message);
+    if (error == -ECANCELED || error == BOT_ENOTRUNNING || error == BOT_EUNKNOWN) {
+        json_object_set_new(evacuation->tried, slot->guest, why);
+        return;
+    }
+    if (!json_object_get(evacuation->avoid, slot->guest))
+        json_object_set_new(evacuation->avoid, slot->guest, json_object());
+    json_object_set_new(json_object_get(evacuation->avoid, slot->guest), slot->to, why);
+}
+
 static void
 on_migrated(void *data, const struct rpc_answer *answer)
 {
-    struct evacuation *evacuation = data;
-    json_object_set_new(evacuation->tried, evacuation->guest,
-                        rpc_json_text(answer->error ? answer->message : "it has come back"));
-    if (!answer->error) {
+    struct slot *slot = data;
+    struct evacuation *evacuation = slot->evacuation;
+    if (answer->error) {
+        note_failure(evacuation, slot, answer);
+    } else {
+        json_object_set_new(evacuation->tried, slot->guest, json_string("it has come back"));
         json_array_append(evacuation->moved, answer->result);
         rpc_request_progress(evacuation->request,
                              json_pack("{s:o, s:O}", "text",
-                                       json_sprintf("%s: migrated to %s", evacuation->guest,
+                                       json_sprintf("%s: migrated to %s", slot->guest,
                                                     json_text(answer->result, "to")),
                                        "moved", answer->result));
     }
-    evacuation->guest[0] = '\0';
+    slot->guest[0] = '\0';
+    evacuation->outdated = true;
     agent_timer(evacuation->guests->agent, &evacuation->timer, 0, step, evacuation);
 }
 
 static void
 on_progress(void *data, json_t *progress)
 {
-    const struct evacuation *evacuation = data;
+    const struct slot *slot = data;
     if (rpc_args_text(progress, "text"))
-        rpc_request_progress(evacuation->request, json_incref(progress));
+        rpc_request_progress(slot->evacuation->request, json_incref(progress));
+}
+
+/* Returns the slot in which 'guest' is migrated, a free one for "", or NULL. */
+static struct slot *
+slot_of(struct evacuation *evacuation, const char *guest)
+{
+    for (unsigned i = 0; i < evacuation->parallel; i++)
+        if (strcmp(evacuation->slots[i].guest, guest) == 0)
+            return &evacuation->slots[i];
+    return NULL;
+}
+
+static bool
+is_migrating(const struct evacuation *evacuation)
+{
+    for (unsigned i = 0; i < evacuation->parallel; i++)
+        if (evacuation->slots[i].guest[0])
+            return true;
+    return false;
 }
 
 /* Through the dispatcher, so that each migration is a task of its own, and audited. */
 static void
-migrate(struct evacuation *evacuation, const json_t *planned)
+migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
 {
     struct agent *agent = evacuation->guests->agent;
-    const struct rpc_callback callback = { on_migrated, on_progress, evacuation };
-    text_copy(evacuation->guest, json_text(planned, "guest"));
+    const struct rpc_callback callback = { on_migrated, on_progress, slot };
+    slot->evacuation = evacuation;
+    snprintf(slot->guest, sizeof slot->guest, "%s", json_text(planned, "guest"));
+    snprintf(slot->to, sizeof slot->to, "%s", json_text(planned, "to"));
     rpc_verbs_call(agent->client_verbs, "guest.migrate",
-                   json_pack("{s:s, s:s, s:s}", "guest", evacuation->guest, "to",
-                             json_text(planned, "to"), "from", agent->host.name),
+                   json_pack("{s:s, s:s, s:s}", "guest", slot->guest, "to", slot->to, "from",
+                             agent->host.name),
                    rpc_request_peer(evacuation->request), &callback, NULL);
+}
+
+/* Fills the free slots.  Returns whether some guest may be ready to go later. */
+static bool
+start_migrations(struct evacuation *evacuation, const json_t *plan)
+{
+    const json_t *planned;
+    bool busy = false;
+    size_t i;
+    json_array_foreach(plan, i, planned) {
+        const char *guest = json_text(planned, "guest");
+        bool tried = json_object_get(evacuation->tried, guest);
+        struct slot *slot = slot_of(evacuation, "");
+        if (slot && !tried && rpc_args_text(planned, "to") && !slot_of(evacuation, guest))
+            migrate(evacuation, slot, planned);
+        busy = busy || json_is_true(json_object_get(planned, "soon")) ||
+               (!tried && clock_now_ms() < evacuation->patient_until_ms);
+    }
+    return busy;
+}
+
+static void
+on_planned(void *data, json_t *plan)
+{
+    struct evacuation *evacuation = data;
+    struct agent *agent = evacuation->guests->agent;
+    evacuation->planning = false;
+    if (!plan) /* botellad is stopping */
+        return;
+    /* Turning maintenance off takes the evacuation back. */
+    if (!maintenance_is_on(&evacuation->guests->maintenance))
+        evacuation->cancelled = true;
+    bool busy = !evacuation->outdated && !evacuation->cancelled &&
+                start_migrations(evacuation, plan);
+    if (evacuation->outdated) {
+        agent_timer(agent, &evacuation->timer, 0, step, evacuation);
+    } else if (is_migrating(evacuation)) {
+        return; /* the end of each brings the next step */
+    } else if (busy && evacuation->waited_ms < BUSY_MS) {
+        evacuation->waited_ms += POLL_MS;
+        agent_timer(agent, &evacuation->timer, POLL_MS, step, evacuation);
+    } else {
+        json_t *left = json_deep_copy(plan);
+        finish(evacuation, left);
+        json_decref(left);
+    }
 }
 
 static void
 step(void *data)
 {
     struct evacuation *evacuation = data;
-    json_t *plan = failover_plan(evacuation->guests->failover, NULL), *planned, *next = NULL;
-    bool busy = false;
-    size_t i;
     evacuation->timer = 0;
-    json_array_foreach(plan, i, planned) {
-        bool tried = json_object_get(evacuation->tried, json_text(planned, "guest"));
-        if (!next && !tried && rpc_args_text(planned, "to"))
-            next = planned;
-        busy = busy || json_is_true(json_object_get(planned, "soon")) ||
-               (!tried && clock_now_ms() < evacuation->patient_until_ms);
-    }
-    /* Turning maintenance off takes the evacuation back. */
-    if (!maintenance_is_on(&evacuation->guests->maintenance))
-        evacuation->cancelled = true;
-    if (!evacuation->cancelled && next) {
-        migrate(evacuation, next);
-    } else if (!evacuation->cancelled && busy && evacuation->waited_ms < BUSY_MS) {
-        evacuation->waited_ms += POLL_MS;
+    if (evacuation->planning)
+        return;
+    evacuation->outdated = false;
+    evacuation->planning = !plan_moves(evacuation->guests->plan, NULL, evacuation->avoid,
+                                       on_planned, evacuation);
+    if (!evacuation->planning)
         agent_timer(evacuation->guests->agent, &evacuation->timer, POLL_MS, step, evacuation);
-    } else {
-        finish(evacuation, plan);
-    }
-    json_decref(plan);
 }
 
 static void
@@ -159,8 +239,19 @@ on_cancel(void *data)
 {
     struct evacuation *evacuation = data;
     evacuation->cancelled = true;
-    if (evacuation->guest[0]) /* if it is too late for this guest, it is the last one */
-        (void)!migrations_cancel(evacuation->guests->migrations, evacuation->guest, NULL);
+    for (unsigned i = 0; i < evacuation->parallel; i++) /* for some it may be too late */
+        if (evacuation->slots[i].guest[0])
+            (void)!migrations_cancel(evacuation->guests->migrations, evacuation->slots[i].guest,
+                                     NULL);
+}
+
+static void
+on_dry_run(void *data, json_t *plan)
+{
+    if (plan)
+        rpc_request_result(data, json_incref(plan));
+    else
+        rpc_request_error(data, -ECANCELED, "botellad is stopping");
 }
 
 void
@@ -169,8 +260,11 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
     struct guests *guests = data;
     const char *self = guests->agent->host.name;
     bool resumed = json_is_true(json_object_get(args, "resumed"));
+    long long parallel = json_number(args, "parallel");
     if (json_is_true(json_object_get(args, "dry_run"))) {
-        rpc_request_result(request, failover_plan(guests->failover, NULL));
+        int error = plan_moves(guests->plan, NULL, NULL, on_dry_run, request);
+        if (error)
+            rpc_request_error(request, error, "cannot plan: %s", bot_strerror(error));
         return;
     }
     if (guests->evacuation) {
@@ -190,6 +284,8 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
         .request = request,
         .moved = json_array(),
         .tried = json_object(),
+        .avoid = json_object(),
+        .parallel = parallel ? (unsigned)parallel : API_MIGRATE_PARALLEL,
         .patient_until_ms = resumed ? clock_now_ms() + RESUMED_MS : 0,
         .resumed = resumed,
     };

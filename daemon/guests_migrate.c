@@ -11,10 +11,12 @@
 #include "base/text.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/plan/plan.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
 
 #include <errno.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -28,7 +30,8 @@ struct move {
     struct guests *guests;
     struct rpc_request *request;
     char guest[GUEST_NAME_SIZE], volume[37];
-    char to[ROSTER_NAME_SIZE]; /* as the caller has asked; "": any host */
+    char to[ROSTER_NAME_SIZE]; /* "": any host; not chosen yet */
+    bool dry_run, started, cancelled;
     uint64_t until_ms;
     qb_loop_timer_handle timer;
     json_t *result;
@@ -177,25 +180,49 @@ static void
 on_cancel(void *data)
 {
     struct move *move = data;
+    move->cancelled = true;
     /* If there is none any more, the task's outcome says what became of it. */
-    (void)!migrations_cancel(move->guests->migrations, move->guest, NULL);
+    if (move->started)
+        (void)!migrations_cancel(move->guests->migrations, move->guest, NULL);
+}
+
+__attribute__((format(printf, 3, 4))) static void
+refuse(struct move *move, int error, const char *format, ...)
+{
+    char why[2 * GUEST_WHY_SIZE];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(why, sizeof why, format, list);
+    va_end(list);
+    finish(move, error, why);
+}
+
+/* After a wait.  Returns NULL if the move has ended. */
+static struct guest *
+still_here(struct move *move)
+{
+    struct guest *guest = guest_find(move->guests->host, move->guest);
+    if (move->cancelled)
+        refuse(move, -ECANCELED, "the migration of guest %s was cancelled", move->guest);
+    else if (!guest || guest_is_down(guest))
+        refuse(move, BOT_ENOTRUNNING, "guest %s is not running", move->guest);
+    else
+        return guest;
+    return NULL;
 }
 
 static void
-start(struct guests *guests, struct rpc_request *request, const json_t *args, struct guest *guest,
-      const char *to)
+start(struct move *move, struct guest *guest)
 {
+    struct guests *guests = move->guests;
     char why[GUEST_WHY_SIZE] = "";
-    struct move *move = new_move(guests, request, args);
-    if (!move)
-        return;
     const struct rpc_callback callback = { on_migrated, on_progress, move };
     struct rpc_request *inner = rpc_request_new("guest.migrate", json_object(),
-                                                rpc_request_peer(request), &callback);
+                                                rpc_request_peer(move->request), &callback);
     if (!inner)
         return;
-    rpc_request_on_gone(request, on_cancel, move);
-    int error = migrations_start(guests->migrations, guest, to, inner, why, sizeof why);
+    move->started = true;
+    int error = migrations_start(guests->migrations, guest, move->to, inner, why, sizeof why);
     if (error) {
         rpc_request_error(inner, error, "%s", why);
         return;
@@ -204,68 +231,128 @@ start(struct guests *guests, struct rpc_request *request, const json_t *args, st
     for (const struct move *other = guests->moves; other; other = other->next) {
         if (other != move)
             continue;
-        failover_sends(guests->failover, to, guest_conf(guest)->memory_bytes);
-        rpc_request_progress(request,
+        failover_sends(guests->failover, move->to, guest_conf(guest)->memory_bytes);
+        rpc_request_progress(move->request,
                              json_pack("{s:{s:s, s:s, s:s}}", "begun", "guest", move->guest, "from",
-                                       guests->agent->host.name, "to", to));
+                                       guests->agent->host.name, "to", move->to));
     }
 }
 
-/* Whether 'guest' may go to 'to', as far as the cluster is concerned; else it answers. */
+/* Whether 'guest' may go there, as far as the cluster is concerned; else the move has ended. */
 static bool
-may_go_to(struct guests *guests, struct rpc_request *request, struct guest *guest, const char *to)
+may_go(struct move *move, struct guest *guest)
 {
+    struct guests *guests = move->guests;
+    const char *to = move->to;
     const struct roster_host *host = roster_find(guests->agent->host.roster, to);
     const struct volume *volume = guests_volume_of(guests, guest);
     uint64_t since_ns = failover_quarantined_ns(guests->failover, to);
     char age[32];
     if (volume && volume->zone[0] && host && !roster_zones_have(&host->zones, volume->zone))
-        rpc_request_error(request, BOT_EZONE,
-                          "host %s is not in zone %s, to which guest %s belongs", to, volume->zone,
-                          guest_name(guest));
+        refuse(move, BOT_EZONE, "host %s is not in zone %s, to which guest %s belongs", to,
+               volume->zone, guest_name(guest));
     else if (since_ns)
-        rpc_request_error(request, BOT_EREFUSED,
-                          "host %s is in quarantine for %s, as it died three times in an hour; "
-                          "after fixing the cause: botella host release %s",
-                          to,
-                          text_duration((clock_now_ns() - since_ns) / NS_PER_MS, age, sizeof age),
-                          to);
+        refuse(move, BOT_EREFUSED,
+               "host %s is in quarantine for %s, as it died three times in an hour; "
+               "after fixing the cause: botella host release %s",
+               to, text_duration((clock_now_ns() - since_ns) / NS_PER_MS, age, sizeof age), to);
     else
         return true;
     return false;
 }
 
+/* --- a dry run: this host's objections, the destination's, the network, the forecast ---------- */
+
 static void
-check(struct guests *guests, struct rpc_request *request, struct guest *guest, const char *to)
+on_surveyed(void *data, int error, const char *why, json_t *forecast)
+{
+    struct move *move = data;
+    if (error) {
+        refuse(move, error, "guest %s cannot be migrated to %s: %s", move->guest, move->to, why);
+        return;
+    }
+    move->result = json_pack("{s:s, s:s, s:s, s:b, s:O*}", "guest", move->guest, "from",
+                             move->guests->agent->host.name, "to", move->to, "possible", true,
+                             "forecast", forecast);
+    finish(move, 0, "");
+}
+
+static void
+on_fit(void *data, json_t *reasons)
+{
+    struct move *move = data;
+    char why[GUEST_WHY_SIZE] = "";
+    int error = fit_refusal(reasons, move->guest, move->to, why, sizeof why);
+    if (error) {
+        finish(move, error, why);
+        return;
+    }
+    struct guest *guest = still_here(move);
+    error = guest ? migrations_survey(move->guests->migrations, guest, move->to, on_surveyed, move)
+                  : 0;
+    if (error)
+        on_surveyed(move, error, bot_strerror(error), NULL);
+}
+
+static void
+check(struct move *move, struct guest *guest)
 {
     char why[GUEST_WHY_SIZE] = "";
-    int error = migrations_check(guests->migrations, guest, to, why, sizeof why);
+    int error = migrations_check(move->guests->migrations, guest, move->to, why, sizeof why);
+    if (!error)
+        error = fit_ask_migration(move->guests->fit, guest, move->to, on_fit, move);
     if (error)
-        rpc_request_error(request, error, "%s", why);
+        finish(move, error, why[0] ? why : bot_strerror(error));
+}
+
+/* --- the call --------------------------------------------------------------------------------- */
+
+static void
+go(struct move *move, struct guest *guest)
+{
+    if (!may_go(move, guest))
+        return;
+    if (move->dry_run)
+        check(move, guest);
     else
-        rpc_request_result(request,
-                           json_pack("{s:s, s:s, s:s, s:b}", "guest", guest_name(guest), "from",
-                                     guests->agent->host.name, "to", to, "possible", true));
+        start(move, guest);
+}
+
+static void
+on_planned(void *data, json_t *plan)
+{
+    struct move *move = data;
+    const char *to = rpc_args_text(json_array_get(plan, 0), "to");
+    const char *reason = rpc_args_text(json_array_get(plan, 0), "why");
+    if (!plan) {
+        finish(move, -ECANCELED, "botellad is stopping");
+        return;
+    }
+    struct guest *guest = still_here(move);
+    if (guest && !to) {
+        refuse(move, BOT_EREFUSED, "no host can take guest %s: %s", move->guest,
+               reason ? reason : "its volume is unavailable");
+    } else if (guest) {
+        snprintf(move->to, sizeof move->to, "%s", to);
+        go(move, guest);
+    }
 }
 
 static void
 migrate(struct guests *guests, struct rpc_request *request, const json_t *args, struct guest *guest)
 {
-    const char *to = rpc_args_text(args, "to");
-    json_t *plan = to ? NULL : failover_plan(guests->failover, guest_name(guest));
-    const char *reason = rpc_args_text(json_array_get(plan, 0), "why");
-    if (!to)
-        to = rpc_args_text(json_array_get(plan, 0), "to");
-    if (!to)
-        rpc_request_error(request, BOT_EREFUSED, "no host can take guest %s: %s", guest_name(guest),
-                          reason ? reason : "its volume is unavailable");
-    else if (may_go_to(guests, request, guest, to)) {
-        if (json_is_true(json_object_get(args, "dry_run")))
-            check(guests, request, guest, to);
-        else
-            start(guests, request, args, guest, to);
+    struct move *move = new_move(guests, request, args);
+    if (!move)
+        return;
+    move->dry_run = json_is_true(json_object_get(args, "dry_run"));
+    rpc_request_on_gone(request, on_cancel, move);
+    if (move->to[0]) {
+        go(move, guest);
+        return;
     }
-    json_decref(plan);
+    int error = plan_moves(guests->plan, move->guest, NULL, on_planned, move);
+    if (error)
+        finish(move, error, bot_strerror(error));
 }
 
 static void
@@ -323,6 +410,7 @@ guests_on_migrate(struct rpc_request *request, json_t *args, void *data)
     if (json_is_true(json_object_get(args, "resumed"))) {
         if ((move = new_move(guests, request, args))) {
             move->until_ms = clock_now_ms() + RESUME_MS;
+            move->started = true;
             rpc_request_on_gone(request, on_cancel, move);
             await_outcome(move);
         }

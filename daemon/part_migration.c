@@ -2,4 +2,51 @@
 /* The part of botellad for migration of several guests and rolling maintenance. */
 #include "daemon/parts.h"
 
-const struct agent_part part_migration = { .name = "migration" };
+#include "base/scope.h"
+#include "daemon/migration/part.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+static void
+close_part(void *self)
+{
+    struct migration_part *part = self;
+    many_close(part);
+    rolling_close(part);
+    process_forget(&part->hook);
+    free(part);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    static const struct {
+        const char *call;
+        rpc_handler *handler;
+    } verbs[] = {
+        { "migrate.many", many_on_call },
+        { "host.rolling", rolling_on_call },
+        { "host.hook_run", hook_on_run },
+        { "host.hook_status", hook_on_status },
+    };
+    struct migration_part *part = malloc(sizeof *part);
+    int error = 0;
+    if (!part)
+        return -ENOMEM;
+    *part = (struct migration_part){ .agent = agent, .hook = PROCESS_NONE };
+    for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
+        error = rpc_verbs_add(agent->verbs, verbs[i].call, verbs[i].handler, part);
+    if (error) {
+        close_part(part);
+        return error;
+    }
+    *ret_self = part;
+    return 0;
+}
+
+const struct agent_part part_migration = {
+    .name = "migration",
+    .open = open_part,
+    .close = close_part,
+};

@@ -9,11 +9,36 @@
 #include <stdio.h>
 #include <string.h>
 
+static void
+show_forecast(const json_t *forecast)
+{
+    char memory[32], dirty[32], bandwidth[32];
+    text_format_size((uint64_t)json_number(forecast, "memory_bytes"), memory, sizeof memory);
+    text_format_size((uint64_t)json_number(forecast, "dirty_bytes_per_s"), dirty, sizeof dirty);
+    text_format_size((uint64_t)json_number(forecast, "bandwidth_bytes_per_s"), bandwidth, sizeof bandwidth);
+    printf("  memory in use  %s\n", memory);
+    if (json_is_integer(json_object_get(forecast, "dirty_bytes_per_s")))
+        printf("  dirty rate     %s/s\n", dirty);
+    else
+        printf("  dirty rate     not measurable; assumed to be 0\n");
+    printf("  bandwidth      %s/s (%s)\n", bandwidth, json_text(forecast, "bandwidth_source"));
+    if (!json_is_true(json_object_get(forecast, "finishes"))) {
+        printf("  forecast       would not finish: raise migrate.bandwidth or migrate.max-downtime\n");
+        return;
+    }
+    printf("  forecast       %.1f s, downtime %.0f ms plus the hand-over\n", json_number_value(json_object_get(forecast, "total_ms")) / 1000,
+           json_number_value(json_object_get(forecast, "downtime_ms")));
+    if (json_number(forecast, "throttle_percent"))
+        printf("  throttling     its CPUs would be slowed by up to %lld %%\n", json_number(forecast, "throttle_percent"));
+}
+
 void
 show_migrated(const json_t *result)
 {
     if (json_object_get(result, "possible")) {
         printf("%s would be migrated from %s to %s\n", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"));
+        if (json_object_get(result, "forecast"))
+            show_forecast(json_object_get(result, "forecast"));
         return;
     }
     const json_t *downtime = json_object_get(result, "downtime_ms");

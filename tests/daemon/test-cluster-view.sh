@@ -116,7 +116,7 @@ b h2 start web
 test_say "a cancelled evacuation tries no further guest"
 b h1 set db10 migrate.bandwidth=256K migrate.max-downtime=50ms
 b h1 start db10
-evacuation=$(b h3 evacuate h1 --no-wait --json | jq -r .task)
+evacuation=$(b h3 evacuate h1 --parallel 1 --no-wait --json | jq -r .task)
 until_true 20 "its migration" running_task guest.migrate
 equal "evacuation" "cancelled 0 2 1" "$(b h4 task cancel "$evacuation" --json | jq -r '[.state,
     (.result | .moved, .left, (.left | map(select(.why == "not tried any more"))) | length)] |

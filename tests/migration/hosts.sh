@@ -54,6 +54,14 @@ is_ready() {
         jq -e --argjson n "$2" '[.hosts[] | select(.self or .channel == "up")] | length == $n'
 }
 
+add_host() {
+    on "$1" join "$(on h1 join --token --zone here 2>/dev/null)" --name "$1" \
+        --address "$(address "$1")" --listen "$(address "$1")" >/dev/null
+    mkdir -p "$dir/$1/run/botella" # the same machine: it need not try KVM again
+    cp "$dir/h1/run/botella/accel" "$dir/$1/run/botella" 2>/dev/null || :
+    start_daemon "$1"
+}
+
 # make_hosts NAME COUNT
 make_hosts() {
     local n
@@ -64,20 +72,16 @@ make_hosts() {
     on h1 init bottle --name h1 --address "$(address h1)" --listen "$(address h1)" \
         --zone here >/dev/null
     start_daemon h1
-    for ((n = 2; n <= $2; n++)); do
-        on "h$n" join "$(on h1 join --token --zone here 2>/dev/null)" --name "h$n" \
-            --address "$(address "h$n")" --listen "$(address "h$n")" >/dev/null
-        mkdir -p "$dir/h$n/run/botella" # the same machine: it need not try KVM again
-        cp "$dir/h1/run/botella/accel" "$dir/h$n/run/botella" 2>/dev/null || :
-        start_daemon "h$n"
-    done
+    for ((n = 2; n <= $2; n++)); do add_host "h$n"; done
     for ((n = 1; n <= $2; n++)); do mount_volume "h$n"; done
     for ((n = 1; n <= $2; n++)); do wait_until is_ready "h$n" "$2"; done
 }
 
 # make_guest HOST NAME [KEY=VALUE...]: a running guest without an operating system.
 make_guest() {
-    expect 0 "" on "$1" create "$2" memory=32M display=none "${@:3}" --disk 4M
+    local memory=(memory=32M)
+    [[ $* != *memory=* ]] || memory=()
+    expect 0 "" on "$1" create "$2" "${memory[@]}" display=none "${@:3}" --disk 4M
     expect 0 "" on "$1" start "$2"
 }
 

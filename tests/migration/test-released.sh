@@ -37,19 +37,46 @@ moves() {
 }
 
 [[ -n ${BOTELLA_RELEASED_BUILD:-} ]] || build_release
-build_of[h1]=$BOTELLA_RELEASED_BUILD
-make_hosts released 2
+build_of[h2]=$BOTELLA_RELEASED_BUILD
+make_hosts released 1
+make_guest h1 early cpu.model=qemu64
+make_guest h1 newer-cpu
+add_host h2
+mount_volume h2
+wait_until is_ready h1 2
+wait_until is_ready h2 2
+
+echo "guests from before the release has joined need more than it has; they are never paused"
+expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2 --dry-run
+expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2
+expect 1 "upgrade that host" on h1 migrate newer-cpu h2
+! grep "CPUs stopped" "$dir/h1.log" || fail "a guest was paused in vain"
+expect 0 "" on h1 stop newer-cpu
+expect 0 "" on h1 stop early
 
 echo "a guest that the release has started"
-make_guest h1 old
-moves h1 h2 old
+make_guest h2 old
 moves h2 h1 old
+moves h1 h2 old
 
 echo "a guest that this build has started"
-make_guest h2 new
-moves h2 h1 new
-moves h1 h2 new
+expect 0 "" on h1 start early
+moves h1 h2 early
+moves h2 h1 early
+
+echo "the release listens on a random port, which the documented firewall blocks"
+nft -f - <<RULES
+table ip blocked {
+    chain input {
+        type filter hook input priority 0
+        ip daddr $(address h2) tcp flags syn tcp dport != 7421-7453 reject
+    }
+}
+RULES
+expect 1 "older botellad uses a random port" on h1 migrate early h2
+nft delete table ip blocked
+wait_until test ! -e "$dir/h2/run/botella/guests/early/state.json"
 
 echo "an evacuation to the release"
-expect 0 "new: migrated from h2 to h1" on h2 evacuate h2
-must_run_on h1 new
+expect 0 "early: migrated from h1 to h2" on h1 evacuate h1
+must_run_on h2 early

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* How many guests migrate at once. */
+#ifndef BOTELLA_API_VERBS_MIGRATION_H
+#define BOTELLA_API_VERBS_MIGRATION_H
+
+#define API_MIGRATE_PARALLEL 2
+#define API_MIGRATE_PARALLEL_MAX 8
+
+/* clang-format off */
+#define PARALLEL_OPTION \
+    { "parallel", API_INT, API_OPTION, "N", "migrate N guests at once (default: 2)", \
+      .min = 1, .max = API_MIGRATE_PARALLEL_MAX }
+/* clang-format on */
+
+#endif

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * This host's maintenance hook.  It may restart botellad or the host, so its state is in files:
+ *
+ *      STATE_DIR/maintenance-hook.id       the rolling maintenance that it was last started for
+ *      STATE_DIR/maintenance-hook.status   its exit status, written by the shell around it
+ *      RUN_DIR/maintenance-hook.pid        that shell; missing after a reboot
+ */
+#include "daemon/migration/part.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/inventory/inventory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define STATUS_REBOOT 100 /* the hook has begun a reboot */
+#define STATUS_SIGNALS 128
+#define PATH_SIZE (HOST_PATH_SIZE + 40)
+
+struct paths {
+    char program[PATH_SIZE], id[PATH_SIZE], status[PATH_SIZE], pid[PATH_SIZE], log[PATH_SIZE];
+};
+
+static void
+find_paths(const struct host *host, struct paths *paths)
+{
+    host_path(host->conf_dir, "maintenance-hook", paths->program, PATH_SIZE);
+    host_path(host->state_dir, "maintenance-hook.id", paths->id, PATH_SIZE);
+    host_path(host->state_dir, "maintenance-hook.status", paths->status, PATH_SIZE);
+    host_path(host->run_dir, "maintenance-hook.pid", paths->pid, PATH_SIZE);
+    host_path(host->state_dir, "maintenance-hook.log", paths->log, PATH_SIZE);
+}
+
+/* Returns its text, or NULL. */
+static char *
+read_small(const char *path)
+{
+    char *text;
+    size_t size;
+    return file_read(path, 8192, &text, &size) ? NULL : text;
+}
+
+static bool
+is_running(struct migration_part *part, const struct paths *paths)
+{
+    CLEANUP_FREE char *text = read_small(paths->pid);
+    struct process process = PROCESS_NONE;
+    char *rest;
+    if (part->hook.pidfd >= 0 && process_ended(&part->hook, NULL))
+        process_forget(&part->hook);
+    pid_t pid = text ? (pid_t)strtol(text, &rest, 10) : 0;
+    if (pid <= 0 || process_find(pid, strtoull(rest, NULL, 10), &process))
+        return false;
+    process_forget(&process);
+    return true;
+}
+
+static bool
+was_started_for(const struct paths *paths, const char *id)
+{
+    CLEANUP_FREE char *text = read_small(paths->id);
+    return text && strcmp(text, id) == 0;
+}
+
+static void
+answer(struct rpc_request *request, const char *state)
+{
+    rpc_request_result(request, json_pack("{s:s}", "state", state));
+}
+
+void
+hook_on_status(struct rpc_request *request, json_t *args, void *data)
+{
+    struct migration_part *part = data;
+    struct paths paths;
+    find_paths(&part->agent->host, &paths);
+    bool running = is_running(part, &paths), rebooted = access(paths.pid, F_OK) != 0;
+    CLEANUP_FREE char *text = read_small(paths.status);
+    long status = text && *text ? strtol(text, NULL, 10) : STATUS_SIGNALS;
+    if (running)
+        answer(request, "running");
+    else if (!was_started_for(&paths, json_text(args, "id")))
+        answer(request, "none");
+    else if (!status || (rebooted && (status == STATUS_REBOOT || status >= STATUS_SIGNALS)))
+        answer(request, "done");
+    else if (status == STATUS_REBOOT)
+        answer(request, "reboot");
+    else
+        rpc_request_error(request, BOT_EPEER, "its maintenance hook has failed (%s %ld); see %s",
+                          status >= STATUS_SIGNALS ? "killed, status" : "exit status", status,
+                          paths.log);
+}
+
+static int
+start(struct migration_part *part, struct paths *paths, const char *id)
+{
+    static char shell[] = "/bin/sh", option[] = "-c",
+                script[] = "\"$1\" \"$3\"; echo $? >\"$2\"; sync \"$2\"";
+    char *const argv[] = { shell,          option,        script,                 shell,
+                           paths->program, paths->status, part->agent->host.name, NULL };
+    char text[64];
+    CLEANUP_CLOSE int log = open(paths->log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int error = log < 0 ? -errno : file_replace(paths->status, "", 0, 0600);
+    if (!error)
+        error = file_replace(paths->pid, "", 0, 0600);
+    if (!error)
+        error = file_replace(paths->id, id, strlen(id), 0600);
+    if (!error)
+        error = process_start(&(struct process_options){ .argv = argv, .output = log },
+                              &part->hook);
+    if (error)
+        return error;
+    snprintf(text, sizeof text, "%d %" PRIu64 "\n", (int)part->hook.pid, part->hook.start_ticks);
+    return file_replace(paths->pid, text, strlen(text), 0600);
+}
+
+static bool
+is_empty_and_closed(struct agent *agent)
+{
+    const struct inventory_host *self = inventory_table_host(inventory_table(agent->inventory),
+                                                             agent->host.name);
+    const char *key;
+    json_t *guest;
+    if (!self || !json_is_true(json_object_get(self->report, "maintenance")))
+        return false;
+    json_object_foreach(json_object_get(self->report, "guests"), key, guest)
+        if (json_is_true(json_object_get(guest, "held")))
+            return false;
+    return true;
+}
+
+void
+hook_on_run(struct rpc_request *request, json_t *args, void *data)
+{
+    struct migration_part *part = data;
+    const char *id = json_text(args, "id");
+    struct paths paths;
+    struct stat st;
+    find_paths(&part->agent->host, &paths);
+    if (is_running(part, &paths) || was_started_for(&paths, id)) {
+        hook_on_status(request, args, part);
+    } else if (!is_empty_and_closed(part->agent)) {
+        rpc_request_error(request, BOT_EREFUSED, "host %s has guests, or is not in maintenance",
+                          part->agent->host.name);
+    } else if (stat(paths.program, &st) || access(paths.program, X_OK)) {
+        rpc_request_error(request, BOT_EREFUSED, "cannot run %s: %s", paths.program,
+                          bot_strerror(-errno));
+    } else if ((st.st_uid && st.st_uid != geteuid()) || st.st_mode & (S_IWGRP | S_IWOTH)) {
+        rpc_request_error(request, BOT_EREFUSED, "%s must be owned and writable only by root",
+                          paths.program);
+    } else {
+        int error = start(part, &paths, id);
+        if (error)
+            rpc_request_error(request, error, "cannot start %s: %s", paths.program,
+                              bot_strerror(error));
+        else
+            answer(request, "running");
+    }
+}

@@ -1,0 +1,188 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The record of a rolling maintenance: which hosts a new one takes, and who may continue one. */
+#include "daemon/migration/part.h"
+
+#include "base/table.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/settings/settings.h"
+
+#include <errno.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#define SECTION "maintenance"
+#define KEY "rolling"
+
+static json_t *
+stored(const struct agent *agent)
+{
+    return agent->settings ? settings_get(agent->settings, SECTION, KEY) : NULL;
+}
+
+int
+rolling_record_store(struct agent *agent, const json_t *record)
+{
+    return agent->settings ? settings_set(agent->settings, SECTION, KEY, json_deep_copy(record))
+                           : -ENODEV;
+}
+
+const char *
+rolling_record_rival(struct agent *agent)
+{
+    const char *by = rpc_args_text(stored(agent), "by");
+    return by && strcmp(by, agent->host.name) != 0 ? by : NULL;
+}
+
+void
+rolling_record_renew_id(json_t *record)
+{
+    char text[37];
+    uuid_t id;
+    uuid_generate(id);
+    uuid_unparse_lower(id, text);
+    json_object_set_new(record, "id", json_string(text));
+}
+
+static const struct roster_host *
+find_host(const struct roster *roster, const char *name)
+{
+    for (unsigned i = 0; name && i < roster->host_count; i++)
+        if (!strcmp(roster->hosts[i].name, name) || !strcasecmp(roster->hosts[i].uuid, name))
+            return &roster->hosts[i];
+    return NULL;
+}
+
+static bool
+has_name(const json_t *names, const char *name)
+{
+    const json_t *one;
+    size_t i;
+    json_array_foreach(names, i, one)
+        if (strcmp(json_string_value(one), name) == 0)
+            return true;
+    return false;
+}
+
+/* Standbys come last, so that they end up empty.  Who is in maintenance already is left alone. */
+static void
+add_all(struct agent *agent, const char *zone, json_t *hosts, json_t *skipped)
+{
+    const struct roster *roster = agent->host.roster;
+    const struct inventory_table *table = inventory_table(agent->inventory);
+    for (unsigned i = 0; i < 2 * roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i % roster->host_count];
+        const struct inventory_host *known = inventory_table_host(table, host->name);
+        if (host->standby != (i >= roster->host_count) ||
+            (zone && !roster_zones_have(&host->zones, zone)))
+            continue;
+        bool busy = known && json_is_true(json_object_get(known->report, "maintenance"));
+        json_array_append_new(busy ? skipped : hosts, json_string(host->name));
+    }
+}
+
+/* These two return false after answering 'request'. */
+static bool
+add_named(struct agent *agent, struct rpc_request *request, const json_t *named, json_t *hosts)
+{
+    const json_t *name;
+    size_t i;
+    json_array_foreach(named, i, name) {
+        const struct roster_host *host = find_host(agent->host.roster, json_string_value(name));
+        if (!host) {
+            rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster",
+                              json_is_string(name) ? json_string_value(name) : "without a name");
+            return false;
+        }
+        if (!has_name(hosts, host->name))
+            json_array_append_new(hosts, json_string(host->name));
+    }
+    return true;
+}
+
+static bool
+are_ready(struct agent *agent, struct rpc_request *request, const json_t *hosts)
+{
+    const struct inventory_table *table = inventory_table(agent->inventory);
+    const json_t *name;
+    size_t i;
+    json_array_foreach(hosts, i, name) {
+        const struct inventory_host *host = inventory_table_host(table, json_string_value(name));
+        if (host && host->reachable && host->report)
+            continue;
+        rpc_request_error(request, BOT_EREFUSED,
+                          "host %s does not respond, or runs an older botellad; fix that, or name "
+                          "the other hosts",
+                          json_string_value(name));
+        return false;
+    }
+    if (!json_array_size(hosts))
+        rpc_request_error(request, -ENOENT,
+                          "no host to work on: the zone has none, or all are in maintenance");
+    return json_array_size(hosts) > 0;
+}
+
+static json_t *
+make(struct agent *agent, struct rpc_request *request, const json_t *args)
+{
+    const json_t *named = json_object_get(args, "hosts");
+    const char *zone = rpc_args_text(args, "zone");
+    if (zone && json_array_size(named)) {
+        rpc_request_error(request, -EINVAL, "give either hosts or --zone");
+        return NULL;
+    }
+    json_t *record = json_pack("{s:[], s:[], s:i, s:s, s:b, s:I, s:i}", "hosts", "skipped", "next",
+                               0, "phase", "evacuate", "hook",
+                               json_is_true(json_object_get(args, "hook")), "parallel",
+                               (json_int_t)json_number(args, "parallel"), "migrations", 0);
+    json_t *hosts = json_object_get(record, "hosts");
+    if (!json_array_size(named))
+        add_all(agent, zone, hosts, json_object_get(record, "skipped"));
+    if (!add_named(agent, request, named, hosts) || !are_ready(agent, request, hosts)) {
+        json_decref(record);
+        return NULL;
+    }
+    rolling_record_renew_id(record);
+    return record;
+}
+
+/* It may come from another host or version. */
+static bool
+is_unfinished(const json_t *record)
+{
+    const json_t *hosts = json_object_get(record, "hosts"), *name;
+    long long next = json_number(record, "next");
+    size_t i;
+    json_array_foreach(hosts, i, name)
+        if (!json_is_string(name))
+            return false;
+    return next >= 0 && (size_t)next < json_array_size(hosts) && rpc_args_text(record, "id");
+}
+
+json_t *
+rolling_record_open(struct agent *agent, struct rpc_request *request, const json_t *args)
+{
+    const json_t *last = stored(agent);
+    const char *rival = rolling_record_rival(agent);
+    bool restarted = json_is_true(json_object_get(args, "resumed"));
+    bool resumes = json_is_true(json_object_get(args, "resume"));
+    bool runs = rival && strcmp(json_text(last, "state"), "running") == 0;
+    bool chooses = json_array_size(json_object_get(args, "hosts")) || rpc_args_text(args, "zone") ||
+                   json_is_true(json_object_get(args, "hook")) || json_number(args, "parallel");
+    if (restarted && rival)
+        rpc_request_error(request, -ECANCELED, "host %.64s has taken the work over", rival);
+    else if (runs && roster_find(agent->host.roster, rival) &&
+             (agent_is_connected(agent, rival) || !resumes))
+        rpc_request_error(request, -EBUSY,
+                          "host %s is running a rolling maintenance; see botella tasks, or take it "
+                          "over with --resume if that host is down",
+                          rival);
+    else if (resumes && chooses)
+        rpc_request_error(request, -EINVAL, "--resume keeps the hosts and options of the last run");
+    else if (!resumes && !restarted)
+        return make(agent, request, args);
+    else if (!is_unfinished(last))
+        rpc_request_error(request, -ENOENT, "there is no unfinished rolling maintenance");
+    else
+        return json_deep_copy(last);
+    return NULL;
+}

@@ -1,0 +1,64 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/migration/rolling_step.h"
+
+#include <string.h>
+
+static const char *const names[ROLLING_PHASES] = { "evacuate", "work", "return", "reopen" };
+
+static enum rolling_action
+enter(enum rolling_phase *phase, enum rolling_phase next)
+{
+    *phase = next;
+    return ROLLING_DO_STORE;
+}
+
+static enum rolling_action
+step_work(enum rolling_phase *phase, const struct rolling_view *view)
+{
+    if (!view->uses_hook)
+        return view->in_maintenance ? ROLLING_DO_WAIT : enter(phase, ROLLING_RETURN);
+    if (view->outcome == ROLLING_SUCCEEDED)
+        return enter(phase, ROLLING_RETURN);
+    if (view->outcome == ROLLING_HOOK_BUSY)
+        return ROLLING_DO_ASK_HOOK;
+    /* If somebody has ended the maintenance, the host may have guests again. */
+    return view->in_maintenance ? ROLLING_DO_RUN_HOOK : enter(phase, ROLLING_EVACUATE);
+}
+
+enum rolling_action
+rolling_step(enum rolling_phase *phase, const struct rolling_view *view)
+{
+    bool succeeded = view->outcome == ROLLING_SUCCEEDED;
+    if (view->outcome == ROLLING_FAILED)
+        return ROLLING_DO_STOP;
+    if (!view->reachable)
+        return ROLLING_DO_WAIT;
+    switch (*phase) {
+    case ROLLING_EVACUATE: /* a report from before the evacuation must not end WORK */
+        return succeeded && view->in_maintenance ? enter(phase, ROLLING_WORK) : ROLLING_DO_EVACUATE;
+    case ROLLING_WORK:
+        return step_work(phase, view);
+    case ROLLING_RETURN:
+        return view->has_volumes ? enter(phase, ROLLING_REOPEN) : ROLLING_DO_WAIT;
+    default:
+        if (!succeeded)
+            return ROLLING_DO_REOPEN;
+        *phase = ROLLING_EVACUATE;
+        return ROLLING_DO_NEXT_HOST;
+    }
+}
+
+const char *
+rolling_phase_name(enum rolling_phase phase)
+{
+    return names[phase];
+}
+
+enum rolling_phase
+rolling_phase_parse(const char *name)
+{
+    for (unsigned phase = 0; phase < ROLLING_PHASES; phase++)
+        if (strcmp(names[phase], name) == 0)
+            return (enum rolling_phase)phase;
+    return ROLLING_EVACUATE;
+}

@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Rolling maintenance of one host, as a pure step.
+ *
+ *      EVACUATE -> WORK -> RETURN -> REOPEN -> the next host
+ *
+ * Every call can be repeated, so the phase alone is enough to continue after any interruption.
+ */
+#ifndef BOTELLA_DAEMON_MIGRATION_ROLLING_STEP_H
+#define BOTELLA_DAEMON_MIGRATION_ROLLING_STEP_H
+
+#include <stdbool.h>
+
+enum rolling_phase {
+    ROLLING_EVACUATE,
+    ROLLING_WORK,   /* the hook runs, or an administrator works and then ends the maintenance */
+    ROLLING_RETURN, /* until the host is back with its volumes */
+    ROLLING_REOPEN,
+    ROLLING_PHASES,
+};
+
+/* Of the call that the last step has asked for. */
+enum rolling_outcome {
+    ROLLING_NO_OUTCOME, /* there was none, or it is not known what it did */
+    ROLLING_SUCCEEDED,
+    ROLLING_HOOK_BUSY,
+    ROLLING_FAILED,
+};
+
+struct rolling_view {
+    bool uses_hook;
+    bool reachable; /* the following two are current */
+    bool in_maintenance, has_volumes;
+    enum rolling_outcome outcome;
+};
+
+enum rolling_action {
+    ROLLING_DO_WAIT,
+    ROLLING_DO_EVACUATE,
+    ROLLING_DO_RUN_HOOK,
+    ROLLING_DO_ASK_HOOK,
+    ROLLING_DO_REOPEN,
+    ROLLING_DO_STORE, /* the phase has changed */
+    ROLLING_DO_NEXT_HOST,
+    ROLLING_DO_STOP,
+};
+
+enum rolling_action rolling_step(enum rolling_phase *phase, const struct rolling_view *view);
+
+const char *rolling_phase_name(enum rolling_phase phase);
+/* An unknown name gives ROLLING_EVACUATE, which is always safe. */
+enum rolling_phase rolling_phase_parse(const char *name);
+
+#endif

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "tests/test.h"
+
+#include "migrate/forecast.h"
+
+#define MB UINT64_C(1000000)
+
+static void
+an_idle_guest_takes_one_copy(void **state)
+{
+    (void)state;
+    struct forecast forecast = forecast_run(&(struct forecast_input){ 1000 * MB, 0, 100 * MB, 300 });
+    assert_true(forecast.finishes);
+    assert_float_equal(forecast.total_ms, 10000, 0.01);
+    assert_float_equal(forecast.downtime_ms, 0, 0.01);
+    assert_int_equal(forecast.throttle_percent, 0);
+}
+
+/* 10 s, 1 s, 100 ms, 10 ms, and 1 ms in the pause. */
+static void
+passes_shrink_by_the_ratio_of_the_rates(void **state)
+{
+    (void)state;
+    struct forecast forecast =
+        forecast_run(&(struct forecast_input){ 1000 * MB, 10 * MB, 100 * MB, 300 });
+    assert_int_equal(forecast.passes, 5);
+    assert_float_equal(forecast.total_ms, 11111, 0.01);
+    assert_float_equal(forecast.downtime_ms, 1, 0.01);
+    assert_float_equal(forecast.transferred_bytes / MB, 1111.1, 0.01);
+}
+
+static void
+a_fast_writer_is_throttled_or_never_finishes(void **state)
+{
+    (void)state;
+    struct forecast forecast =
+        forecast_run(&(struct forecast_input){ 1000 * MB, 200 * MB, 100 * MB, 300 });
+    assert_true(forecast.finishes);
+    assert_in_range(forecast.throttle_percent, 51, 99);
+    forecast = forecast_run(&(struct forecast_input){ 1000 * MB, 200 * MB, MB, 300 });
+    assert_false(forecast.finishes);
+    assert_false(forecast_run(&(struct forecast_input){ MB, MB, 0, 300 }).finishes);
+}
+
+static void
+the_aim_starts_low_and_ends_at_the_limit(void **state)
+{
+    (void)state;
+    assert_int_equal(forecast_first_aim_ms(300), 5);
+    assert_int_equal(forecast_first_aim_ms(1), 1);
+    assert_int_equal(forecast_first_aim_ms(60000), 1000);
+    assert_int_equal(forecast_next_aim_ms(5, 300, 5, false), 5);
+    assert_int_equal(forecast_next_aim_ms(5, 300, 6, false), 10);
+    assert_int_equal(forecast_next_aim_ms(160, 300, 11, false), 300);
+    assert_int_equal(forecast_next_aim_ms(5, 300, 2, true), 300);
+}
+
+static void
+any_forecast_keeps_its_bounds(void **state)
+{
+    unsigned short seed[3] = { 1, 2, 3 };
+    (void)state;
+    for (int i = 0; i < 20000; i++) {
+        const struct forecast_input input = {
+            .memory_bytes = (uint64_t)nrand48(seed) << nrand48(seed) % 12,
+            .dirty_bytes_per_s = (uint64_t)nrand48(seed) >> nrand48(seed) % 31,
+            .bandwidth_bytes_per_s = 1 + ((uint64_t)nrand48(seed) >> nrand48(seed) % 16),
+            .max_downtime_ms = 1 + (uint64_t)nrand48(seed) % 2000,
+        };
+        struct forecast forecast = forecast_run(&input);
+        assert_true(forecast.transferred_bytes >= (double)input.memory_bytes);
+        assert_true(forecast.total_ms >= forecast.downtime_ms);
+        assert_true(!forecast.finishes || forecast.downtime_ms <= (double)input.max_downtime_ms);
+        if (input.dirty_bytes_per_s < input.bandwidth_bytes_per_s / 2)
+            assert_true(forecast.finishes && !forecast.throttle_percent);
+    }
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_idle_guest_takes_one_copy),
+        cmocka_unit_test(passes_shrink_by_the_ratio_of_the_rates),
+        cmocka_unit_test(a_fast_writer_is_throttled_or_never_finishes),
+        cmocka_unit_test(the_aim_starts_low_and_ends_at_the_limit),
+        cmocka_unit_test(any_forecast_keeps_its_bounds),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
