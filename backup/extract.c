@@ -18,7 +18,7 @@ struct extraction {
     struct backup_store *store;
     const struct backup_point *point;
     const char *name;
-    int fd;
+    const struct backup_sink *sink;
     uint64_t *done, total;
     struct backup_pool *pool;
 
@@ -41,15 +41,30 @@ backup_point_data_bytes(const struct backup_point *point)
 }
 
 static int
-write_all(int fd, const uint8_t *data, size_t size, uint64_t offset)
+write_file(void *fd, const void *data, uint64_t size, uint64_t offset)
 {
-    for (size_t done = 0; done < size;) {
-        ssize_t written = pwrite(fd, data + done, size - done, (off_t)(offset + done));
+    for (size_t done = 0; data && done < size;) {
+        ssize_t written = pwrite(*(const int *)fd, (const uint8_t *)data + done, size - done,
+                                 (off_t)(offset + done));
         if (written < 0 && errno != EINTR)
             return -errno;
         done += written < 0 ? 0 : (size_t)written;
     }
     return 0;
+}
+
+static uint64_t
+offset_of(const struct extraction *x, const struct backup_block *block)
+{
+    return x->page_offset + (uint64_t)(block - x->page->blocks) * BACKUP_BLOCK_BYTES;
+}
+
+static int
+write_failed(const struct extraction *x, int error, struct target_error *why)
+{
+    /* Not to be taken for damage at the target. */
+    return backup_fail(why, backup_is_damage(error) ? -EIO : error, "cannot write %s: %s", x->name,
+                       bot_strerror(error));
 }
 
 static int
@@ -68,9 +83,8 @@ work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *r
             length += backup_block_length(blocks[i]);
         }
         i += !length;
-        error =
-            write_all(x->fd, raw + first->skip, length,
-                      x->page_offset + (uint64_t)(first - x->page->blocks) * BACKUP_BLOCK_BYTES);
+        if (length)
+            error = x->sink->write(x->sink->arg, raw + first->skip, length, offset_of(x, first));
     }
     return error;
 }
@@ -82,8 +96,7 @@ finish(void *arg, const struct backup_item *item, struct target_error *why)
     if (item->error == BOT_ECHECKSUM || item->error == BOT_ECORRUPT)
         return backup_frame_failed(x->point, &item->frame, item->error, why);
     if (item->error)
-        return backup_fail(why, item->error, "cannot write %s: %s", x->name,
-                           bot_strerror(item->error));
+        return write_failed(x, item->error, why);
     for (unsigned i = 0; i < item->count; i++)
         *x->done += backup_block_length(x->order[item->first + i]);
     return backup_store_step(x->store, *x->done, x->total, why);
@@ -129,9 +142,15 @@ static int
 extract_page(struct extraction *x, struct target_error *why)
 {
     x->count = 0;
-    for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++)
-        if (x->page->blocks[i].frame.raw)
-            x->order[x->count++] = &x->page->blocks[i];
+    for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
+        const struct backup_block *block = &x->page->blocks[i];
+        if (!block->frame.raw)
+            continue;
+        if (x->sink->has && x->sink->has(x->sink->arg, offset_of(x, block)))
+            *x->done += backup_block_length(block);
+        else
+            x->order[x->count++] = block;
+    }
     qsort(x->order, x->count, sizeof x->order[0], compare_place);
     for (unsigned first = 0, next; first < x->count; first = next) {
         const struct backup_frame *frame = &x->order[first]->frame;
@@ -139,7 +158,9 @@ extract_page(struct extraction *x, struct target_error *why)
         next = first + 1;
         while (next < x->count && backup_frame_equal(&x->order[next]->frame, frame))
             next++;
-        int error = fill_window(x, first, why);
+        int error = backup_store_pace(x->store, frame->stored, why);
+        if (!error)
+            error = fill_window(x, first, why);
         if (!error)
             error = backup_pool_next(x->pool, &item, why);
         if (error)
@@ -147,6 +168,10 @@ extract_page(struct extraction *x, struct target_error *why)
         *item = (struct backup_item){ *frame, item->stored, first, next - first };
         memcpy(item->stored, x->window + (frame->at - x->window_at), frame->stored);
         backup_pool_submit(x->pool);
+        /* With a limit, progress would lag by many seconds. */
+        if (x->store->config.bwlimit && x->store->config.bwlimit < WINDOW_BYTES &&
+            (error = backup_pool_drain(x->pool, why)))
+            return error;
     }
     return backup_pool_drain(x->pool, why);
 }
@@ -155,21 +180,23 @@ static int
 extract_pages(struct extraction *x, struct backup_reader *reader, uint64_t size,
               struct target_error *why)
 {
-    if (ftruncate(x->fd, (off_t)size))
-        return backup_fail(why, -errno, "cannot write %s: %s", x->name, bot_strerror(-errno));
     for (x->page_offset = 0; x->page_offset < size; x->page_offset += BACKUP_PAGE_BYTES) {
         int error = backup_reader_page(reader, x->page_offset / BACKUP_PAGE_BYTES, &x->page, why);
         if (!error && x->page)
             error = extract_page(x, why);
         if (error)
             return error;
+        error = x->sink->write(x->sink->arg, NULL, MIN_OF(size - x->page_offset, BACKUP_PAGE_BYTES),
+                               x->page_offset);
+        if (error)
+            return write_failed(x, error, why);
     }
     return 0;
 }
 
 int
-backup_extract(struct backup_store *store, struct backup_point *point, unsigned file, int fd,
-               uint64_t *done, struct target_error *why)
+backup_extract_to(struct backup_store *store, struct backup_point *point, unsigned file,
+                  const struct backup_sink *sink, uint64_t *done, struct target_error *why)
 {
     static const struct backup_pool_ops ops = { work, finish };
     CLEANUP_FREE struct extraction *x = calloc(1, sizeof *x);
@@ -182,7 +209,7 @@ backup_extract(struct backup_store *store, struct backup_point *point, unsigned 
     x->store = store;
     x->point = point;
     x->name = point->files[file].name;
-    x->fd = fd;
+    x->sink = sink;
     x->done = done;
     x->total = backup_point_data_bytes(point);
     x->pool = backup_pool_new(&ops, x, point->encrypted ? &point->key : NULL);
@@ -191,4 +218,15 @@ backup_extract(struct backup_store *store, struct backup_point *point, unsigned 
     backup_pool_free(x->pool);
     backup_reader_close(reader);
     return error;
+}
+
+int
+backup_extract(struct backup_store *store, struct backup_point *point, unsigned file, int fd,
+               uint64_t *done, struct target_error *why)
+{
+    const struct backup_sink sink = { write_file, NULL, &fd };
+    if (file < point->file_count && ftruncate(fd, (off_t)point->files[file].size))
+        return backup_fail(why, -errno, "cannot write %s: %s", point->files[file].name,
+                           bot_strerror(-errno));
+    return backup_extract_to(store, point, file, &sink, done, why);
 }

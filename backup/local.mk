@@ -12,6 +12,7 @@ backup_libbackup_a_SOURCES = \
 	backup/index.c \
 	backup/lock.c backup/lock.h \
 	backup/manifest.c \
+	backup/overlay.c backup/overlay.h \
 	backup/point.c backup/point.h \
 	backup/pool.c backup/pool.h \
 	backup/prune.c \
@@ -37,10 +38,13 @@ backup_botella_backup_SOURCES = \
 	backup/worker/boot.c \
 	backup/worker/capture.c backup/worker/capture.h \
 	backup/worker/job.c backup/worker/job.h \
+	backup/worker/live.c backup/worker/live.h \
 	backup/worker/main.c \
 	backup/worker/points.c \
 	backup/worker/restore.c backup/worker/restore.h \
 	backup/worker/run.c \
+	backup/worker/serve.c \
+	backup/worker/unfinished.c backup/worker/unfinished.h \
 	backup/worker/zone.c
 backup_botella_backup_LDADD = $(BACKUP_LIBS) $(API_LIBS) zones/libzones.a $(HYPERVISOR_LIBS)
 

@@ -38,6 +38,19 @@ int backup_frame_failed(const struct backup_point *point, const struct backup_fr
  * progress. */
 int backup_extract(struct backup_store *store, struct backup_point *point, unsigned file, int fd,
                    uint64_t *done, struct target_error *why) BOT_CHECK_RESULT;
+
+/* A destination that has some blocks already.  Its functions are called from several threads. */
+struct backup_sink {
+    /* 'offset' is that of a block.  'data' NULL: the blocks that it still lacks are zeros. */
+    int (*write)(void *arg, const void *data, uint64_t size, uint64_t offset);
+    bool (*has)(void *arg, uint64_t offset);
+    void *arg;
+};
+
+/* As backup_extract(); blocks that 'sink' has are not read. */
+int backup_extract_to(struct backup_store *store, struct backup_point *point, unsigned file,
+                      const struct backup_sink *sink, uint64_t *done,
+                      struct target_error *why) BOT_CHECK_RESULT;
 /* Returns the bytes of data in all files of 'point'. */
 uint64_t backup_point_data_bytes(const struct backup_point *point);
 

@@ -132,19 +132,26 @@ backup_store_step(struct backup_store *store, uint64_t done, uint64_t total,
 }
 
 int
+backup_store_pace(struct backup_store *store, size_t size, struct target_error *why)
+{
+    if (!store->config.bwlimit)
+        return 0;
+    for (uint64_t now_ns; (now_ns = clock_now_ns()) < store->paced_ns;) {
+        if (backup_store_cancelled(store))
+            return backup_fail(why, -ECANCELED, "cancelled");
+        clock_sleep_ms(MIN_OF((store->paced_ns - now_ns) / NS_PER_MS + 1,
+                              (unsigned long long)PACE_STEP_MS));
+    }
+    store->paced_ns = clock_now_ns() + size * NS_PER_S / store->config.bwlimit;
+    return 0;
+}
+
+int
 backup_store_put(struct backup_store *store, const char *path, const void *data, size_t size,
                  struct target_error *why)
 {
-    if (store->config.bwlimit) {
-        while (clock_now_ns() < store->paced_ns) {
-            if (backup_store_cancelled(store))
-                return backup_fail(why, -ECANCELED, "cancelled");
-            clock_sleep_ms(MIN_OF((store->paced_ns - clock_now_ns()) / NS_PER_MS + 1,
-                                  (unsigned long long)PACE_STEP_MS));
-        }
-        store->paced_ns = clock_now_ns() + size * NS_PER_S / store->config.bwlimit;
-    }
-    return target_put(store->target, path, data, size, why);
+    int error = backup_store_pace(store, size, why);
+    return error ? error : target_put(store->target, path, data, size, why);
 }
 
 int

@@ -27,7 +27,7 @@
 struct backup_store_config {
     const char *url;
     const char *credentials, *key_file; /* may be NULL */
-    uint64_t bwlimit;                   /* bytes per second written; 0: no limit */
+    uint64_t bwlimit;                   /* bytes per second written or extracted; 0: no limit */
     const atomic_bool *cancel;          /* long calls fail with -ECANCELED once set; may be NULL */
     /* Called now and then during long calls, with bytes done and to do.  May be NULL. */
     void (*progress)(void *arg, uint64_t done, uint64_t total);
@@ -61,6 +61,9 @@ void backup_store_close(struct backup_store *store);
 bool backup_store_cancelled(const struct backup_store *store);
 /* Reports progress.  Returns -ECANCELED if the work is to end. */
 int backup_store_step(struct backup_store *store, uint64_t done, uint64_t total,
+                      struct target_error *why) BOT_CHECK_RESULT;
+/* Waits until the bandwidth limit allows the next transfer, of 'size' bytes. */
+int backup_store_pace(struct backup_store *store, size_t size,
                       struct target_error *why) BOT_CHECK_RESULT;
 /* As target_put(), within the bandwidth limit. */
 int backup_store_put(struct backup_store *store, const char *path, const void *data, size_t size,

@@ -53,7 +53,7 @@ backup_timed() {
     "${@:4}" >"$work/timed.out" 2>"$work/timed.err" || die "$2 failed: $(<"$work/timed.err")"
     sync -f "$work"
     figures=$(jq -n "{seconds: ($EPOCHREALTIME - $began)}")
-    [[ $1 == restore || $1 == live ]] ||
+    [[ $1 == restore ]] ||
         figures=$(jq ".stored_mib = $(du -sk "$work/targets/$2"* | cut -f1) / 1024" <<<"$figures")
     [[ $1 != incremental || $2 != botella ]] ||
         figures=$(jq --argjson figures "$figures" --argjson changed "$backup_changed" \
@@ -71,10 +71,15 @@ backup_store() {
     backup_timed "$1" borg "$2" env -C "$folder" borg create -C zstd,2 "::$1" disk0.img
 }
 
-backup_runs() { [[ $(backup_cli show live --json 2>/dev/null | jq -r .state) == running ]]; }
+# backup_live ROUND: from the command until the guest's CPUs run.
 backup_live() {
-    backup_cli restore web --from "$work/targets/botella" --as live --live --no-wait --json
-    until_ready 120 "the restored guest" backup_runs
+    local began=$EPOCHREALTIME
+    backup_cli restore web --from "$work/targets/botella" --as live --live --json \
+        >"$work/live.json" 2>"$work/timed.err" || die "restore --live: $(<"$work/timed.err")"
+    result backup live botella "$1" \
+        "$(jq "{seconds: (.running_ms / 1000 - $began)}" "$work/live.json")"
+    backup_cli stop live >/dev/null
+    backup_cli delete live --all --yes >/dev/null
 }
 
 backup_speed() {
@@ -99,12 +104,7 @@ backup_speed() {
     backup_changed=$((backup_mib * 16 / 100 << 16))
     backup_fio "$disk" --rw=randwrite --bs=64k --direct=1 --io_size=$backup_changed --randseed=7
     backup_store incremental "$1"
-    if backup_cli restore --help | grep -q -e --live; then
-        backup_timed live botella "$1" backup_live
-        backup_cli task wait "$(jq -r .task "$work/timed.out")" >/dev/null 2>&1
-        backup_cli stop live >/dev/null 2>&1
-        backup_cli delete live --all --yes >/dev/null
-    fi
+    backup_live "$1"
 }
 
 backup_qmp() {
@@ -142,8 +142,8 @@ backup_latency() {
             {"job-id": "job", "device": "disk", "target": "target", "sync": "full"}}'
         ;;
     esac
-    backup_fio "$export" --rw=randwrite --bs=4k --direct=1 --rate_iops=200 --time_based \
-        --runtime=$((quick ? 2 : 15)) --randseed=7
+    backup_fio "$export" --rw=randwrite --bs=4k --direct=1 --rate_iops=400 --time_based \
+        --runtime=$((quick ? 2 : 8)) --randseed=7
     result backup-latency write "$1" "$2" \
         "$(jq '{p99_us: (.jobs[0].write.clat_ns.percentile["99.000000"] / 1000)}' "$work/fio.json")"
     [[ -z $task ]] || backup_cli task cancel "$task" >/dev/null || die "the backup ended too early"

@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "daemon/inventory/inventory.h"
+#include "hypervisor/guest_restore.h"
 #include "hypervisor/host/process.h"
 
 #include <errno.h>
@@ -164,20 +165,6 @@ on_cancel(void *data)
     agent_timer(child->workers->agent, &child->timer, CANCEL_GRACE_MS, kill_child, child);
 }
 
-/* In a build tree it is ../backup/PROGRAM from botellad. */
-static void
-find_program(char ret_path[PATH_MAX])
-{
-    char self[PATH_MAX - 64] = "";
-    char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    if (slash)
-        *slash = '\0';
-    snprintf(ret_path, PATH_MAX, "%s/../backup/" PROGRAM, self);
-    if (!slash || !(slash = strrchr(self, '/')) || strcmp(slash, "/daemon") ||
-        access(ret_path, X_OK))
-        snprintf(ret_path, PATH_MAX, "%s", BOTELLA_LIBEXECDIR "/" PROGRAM);
-}
-
 static int
 start_child(struct child *child, char *program)
 {
@@ -250,7 +237,7 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
     workers->children = child;
     snprintf(child->record, sizeof child->record, "%016llx", (unsigned long long)clock_wall_ns());
     json_object_set_new(child->args, "context", context_of(child));
-    find_program(program);
+    guest_restore_program(program);
     const struct rpc_callback callback = { on_answer, on_progress, child };
     int error = start_child(child, program);
     if (!error)

@@ -56,6 +56,7 @@ struct ask {
     char why[1024];
     json_t *result;
     bool has_definition;                /* create, rollback: guest.conf was saved, restored */
+    bool is_restoring;                  /* the reason of 'error' */
     bool was_active, wants_freeze;      /* create */
     struct freeze freeze;
 };
@@ -299,6 +300,10 @@ prepare(void *data)
     const struct guest_snapshot snapshot = snapshot_of(ask);
     const char *to = rpc_args_text(ask->args, "to");
     uint8_t uuid[16];
+    ask->error = guest_snapshot_check_restored(&snapshot, ask->why, sizeof ask->why);
+    ask->is_restoring = ask->error != 0;
+    if (ask->error)
+        return;
     if (is(ask, "snapshot.create")) {
         ask->error = guest_snapshot_check_whole(&snapshot, ask->why, sizeof ask->why);
         return;
@@ -335,7 +340,9 @@ static void
 prepared(void *data)
 {
     struct ask *ask = data;
-    if (ask->error && is(ask, "snapshot.create"))
+    if (ask->is_restoring)
+        REFUSE(ask, ask->error, "guest %s: %s", ask->guest, ask->why);
+    else if (ask->error && is(ask, "snapshot.create"))
         REFUSE(ask, ask->error, "guest %s: %s; to take a snapshot of its other disks, use --partial", ask->guest, ask->why);
     else if (ask->error)
         REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest, is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_restore.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -384,6 +385,8 @@ guest_stays(const struct guest *guest)
 {
     if (guest->conf.migrate == GUEST_MIGRATE_OFF)
         return "migrate = off in its guest.conf";
+    if (!strcmp(guest->change, GUEST_RESTORE_CHANGE))
+        return GUEST_RESTORE_UNFINISHED;
     if (guest->change[0])
         return "its devices or disks are being changed; see botella tasks";
     if (guest->resolved && guest->resolved->conf.passthrough[0])

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_restore.h"
 #include "hypervisor/guest_priv.h"
 
 #include <assert.h>
@@ -83,9 +84,13 @@ look_at_disks(struct guest_look *look, const char *directory)
     for (unsigned n = 0; n < GUEST_DISKS_MAX && !look->cut_short; n++) {
         if (!look->conf.disks[n].present)
             continue;
-        if (guest_disk_path(directory, &look->conf, n, path, sizeof path) || stat(path, &st))
+        if (guest_disk_path(directory, &look->conf, n, path, sizeof path))
             continue;
-        look->disks[n] = (struct guest_look_disk){ .there = true, .size_bytes = (uint64_t)st.st_size,
+        char unfinished[PATH_MAX];
+        bool restoring = stat(path, &st) != 0;
+        if (restoring && stat(guest_restore_path(directory, GUEST_RESTORE_DATA, look->conf.disks[n].file, unfinished), &st))
+            continue;
+        look->disks[n] = (struct guest_look_disk){ .there = true, .restoring = restoring, .size_bytes = (uint64_t)st.st_size,
                                                    .used_bytes = (uint64_t)st.st_blocks * 512 };
         look->cut_short = clock_now_ms() - begin_ms > FOREIGN_LOOK_MS && is_used_elsewhere(path);
     }

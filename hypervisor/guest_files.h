@@ -30,7 +30,7 @@ struct guest_look {
     struct guest_conf *restart;     /* likewise: guest_folder_for_restart(); NULL: 'conf' must do */
     bool cut_short;                 /* it runs on another host: some 'disks', and the two above, were left out */
     struct guest_look_disk {
-        bool there;
+        bool there, restoring;
         uint64_t size_bytes, used_bytes;
     } disks[GUEST_DISKS_MAX];
 };

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_restore.h"
 #include "hypervisor/host/disk_format.h"
 #include "hypervisor/qemu/qemu_config.h"
 
@@ -63,7 +64,8 @@ guest_folder_lacks_disk(const char *folder, const struct guest_conf *conf, unsig
 {
     char path[GUEST_DISK_PATH_SIZE];
     return conf->disks[n].present && !guest_disk_path(folder, conf, n, path, sizeof path) &&
-           guest_folder_lacks(folder, path);
+           guest_folder_lacks(folder, path) && !guest_restore_has(folder, &conf->disks[n]) &&
+           guest_folder_lacks(folder, path); /* the restore may have ended just now */
 }
 
 struct guest_conf *
@@ -129,7 +131,8 @@ guest_folder_mark_disks(const char *folder, const struct guest_conf *conf)
     char path[GUEST_FOLDER_PATH_SIZE];
     bool all = true;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        if (!conf->disks[n].present || guest_disk_path(folder, conf, n, path, sizeof path))
+        if (!conf->disks[n].present || guest_restore_has(folder, &conf->disks[n]) ||
+            guest_disk_path(folder, conf, n, path, sizeof path))
             continue;
         int error = disk_format_mark(path);
         if (error)

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "hypervisor/guest_pending.h"
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/guest_restore.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -48,6 +49,8 @@ disks_to_json(const struct guest *guest, const struct guest_conf *conf)
         } else if (seen->disks[n].there) {
             (void)json_object_set_new(disk, "size_bytes", json_integer((json_int_t)seen->disks[n].size_bytes));
             (void)json_object_set_new(disk, "used_bytes", json_integer((json_int_t)seen->disks[n].used_bytes));
+            if (seen->disks[n].restoring)
+                (void)json_object_set_new(disk, "restoring", json_true());
         } else {
             (void)json_object_set_new(disk, "missing", json_true());
         }
@@ -132,6 +135,8 @@ guest_to_json(const struct guest *guest, bool full)
                                                          guest_serial_path(guest, serial, sizeof serial), "vnc",
                                                          guest_vnc_path(guest, vnc, sizeof vnc), "log",
                                                          guest_console_log_path(guest, log, sizeof log)));
+    if (machine->qemu && !strcmp(guest->change, GUEST_RESTORE_CHANGE))
+        (void)json_object_set_new(json, "restoring", json_true());
     if (conf->qemu_args[0])
         (void)json_object_set_new(json, "unsupported", json_pack("{s:o}", "qemu.args", rpc_json_text(conf->qemu_args)));
     if (machine->qemu && guest->resolved)

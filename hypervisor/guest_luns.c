@@ -7,7 +7,9 @@
 
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/text.h"
 #include "hypervisor/guest_priv.h"
+#include "hypervisor/guest_restore.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -44,18 +46,32 @@ on_server_ended(int32_t pidfd, int32_t revents, void *loop)
 }
 
 static int
+spawn_server(const struct guest *guest, const char *const *argv, int log, int *ret_fd)
+{
+    qb_loop_t *loop = guest->host->loop;
+    struct process server = PROCESS_NONE;
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+        return -errno;
+    *ret_fd = ends[0];
+    const struct process_options options = {
+        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = log
+    };
+    int error = process_start(&options, &server);
+    close(ends[1]);
+    if (!error && qb_loop_poll_add(loop, QB_LOOP_LOW, server.pidfd, POLLIN, loop, on_server_ended))
+        process_forget(&server);
+    return error;
+}
+
+static int
 start_server(const struct guest *guest, unsigned n, struct qemu_place *place, int log)
 {
     const struct guest_host *host = guest->host;
     const struct guest_conf *conf = &guest->resolved->conf;
-    struct process server = PROCESS_NONE;
     char flags[8];
-    int ends[2];
     if (!host->config.host_id)
         return -EOPNOTSUPP;
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
-        return -errno;
-    place->lun_fds[n] = ends[0];
     snprintf(flags, sizeof flags, "+%s%s%s", conf->disks[n].shared ? "s" : "",
              place->incoming ? "i" : "", conf->disks[n].readonly ? "r" : "");
     const char *argv[GUEST_LUN_ARGUMENTS + 1] = {
@@ -68,15 +84,35 @@ start_server(const struct guest *guest, unsigned n, struct qemu_place *place, in
         [GUEST_LUN_RUN_DIR] = host->run_directory,
         [GUEST_LUN_CONF_DIR] = host->config.conf_directory,
     };
-    const struct process_options options = {
-        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = log
-    };
-    int error = process_start(&options, &server);
-    close(ends[1]);
-    if (!error && qb_loop_poll_add(host->loop, QB_LOOP_LOW, server.pidfd, POLLIN, host->loop,
-                                   on_server_ended))
-        process_forget(&server);
-    return error;
+    return spawn_server(guest, argv, log, &place->lun_fds[n]);
+}
+
+static int
+serve_restores(struct guest *guest, struct qemu_place *place, int log)
+{
+    char program[PATH_MAX];
+    if (guest->restoring)
+        text_copy(guest->change, GUEST_RESTORE_CHANGE);
+    else if (strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
+        guest->change[0] = '\0';
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &guest->resolved->conf.disks[n];
+        if (!(guest->restoring >> n & 1))
+            continue;
+        if (disk->backend != GUEST_BACKEND_FILE) {
+            guest_say(guest, BOT_ECONFIG, "disk.%u needs backend = file, as %s", n,
+                      GUEST_RESTORE_UNFINISHED);
+            return BOT_ECONFIG;
+        }
+        guest_restore_program(program);
+        const char *argv[] = { program, GUEST_RESTORE_VERB, guest->directory, disk->file, NULL };
+        int error = spawn_server(guest, argv, log, &place->lun_fds[n]);
+        if (error) {
+            guest_say(guest, error, "cannot start %s: %s", program, bot_strerror(error));
+            return error;
+        }
+    }
+    return 0;
 }
 
 int
@@ -90,5 +126,5 @@ guest_luns_open(struct guest *guest, struct qemu_place *place, int log)
             return error;
         }
     }
-    return 0;
+    return serve_restores(guest, place, log);
 }

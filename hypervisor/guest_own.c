@@ -17,6 +17,7 @@
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_nvram.h"
+#include "hypervisor/guest_restore.h"
 #include "hypervisor/host/file_rights.h"
 
 #include <errno.h>
@@ -40,6 +41,7 @@ struct owning {
 
     bool changed;                       /* something was */
     bool as_root;                       /* QEMU must run as root */
+    uint64_t restoring;
     int error;
     char why[GUEST_WHY_SIZE];
 };
@@ -107,6 +109,8 @@ own_work(void *arg)
 {
     struct owning *owning = arg;
     if (!owning->incoming)
+        owning->restoring = guest_restore_disks(owning->directory, &owning->conf);
+    if (!owning->incoming)
         owning->error = guest_nvram_make(owning->directory, &owning->conf, owning->why, sizeof owning->why);
     CLEANUP_CLOSE int folder = file_rights_open_folder(owning->directory);
     if (folder < 0 || owning->error || !owning->unprivileged)
@@ -142,6 +146,7 @@ owned(void *arg, int error)
         return;
     guest->owning = false;
     guest->as_root = owning->as_root;
+    guest->restoring = owning->restoring;
     if (owning->changed && !owning->incoming)
         guest->host->config.record->publish(guest->host->config.record_context, guest->volume, guest->name, published, NULL);
     if (guest->as_root)
@@ -226,7 +231,7 @@ guest_own_and_launch(struct guest *guest, bool incoming)
     guest->launch_id = ++host->launch_ids;
     guest->as_root = false;
     const struct guest_conf *conf = guest_conf_of_launch(guest, incoming);
-    if (!host->config.unprivileged && conf->firmware == GUEST_FIRMWARE_BIOS && !conf->tpm) {
+    if (!host->config.unprivileged && !host->config.host_id && conf->firmware == GUEST_FIRMWARE_BIOS && !conf->tpm) {
         guest_serve_and_launch(guest, incoming);
         return;
     }

@@ -74,6 +74,7 @@ struct guest {
     uint64_t launch_id;                 /* the last launch */
     bool owning;                        /* guest_own.c or guest_bypass.c is at work: there is no QEMU yet */
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for the next QEMU */
+    uint64_t restoring;                 /* for the next QEMU: a bit for each disk of guest_restore.h */
     bool as_root;                       /* its QEMU cannot be host->user (guest_own.c) */
     char change[48];                    /* the change in progress (hypervisor/change/), which bars migration; "": none */
     bool switching;                     /* its disks are being switched to their copies: it stays paused */
@@ -204,7 +205,7 @@ void guest_hardware_close(struct qemu_place *place);
 /* Ends helper programs and removes their files. */
 void guest_hardware_clean(struct guest *guest);
 
-/* guest_luns.c: starts a server for each raw LUN and puts its socket into 'place'. */
+/* guest_luns.c: starts a server for each raw LUN and each unfinished disk, and puts its socket into 'place'. */
 int guest_luns_open(struct guest *guest, struct qemu_place *place, int log) BOT_CHECK_RESULT;
 
 /* guest_gate.c: its taps at the gate */

@@ -8,12 +8,17 @@
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_restore.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 
 #define SAVED_BYTES_MAX ((size_t)4 * GUEST_CONF_BYTES_MAX)
+#define HEX2 "[0-9a-f][0-9a-f]"
+#define BACKUP_BASE "backup-" HEX2 HEX2 HEX2 HEX2 "-[0-9]*T[0-9]*Z-" HEX2 HEX2 HEX2
 
 struct paths {
     char folder[GUEST_PATH_SIZE * 2], conf[GUEST_FOLDER_PATH_SIZE], saved[GUEST_FOLDER_PATH_SIZE];
@@ -54,6 +59,59 @@ guest_snapshot_check_whole(const struct guest_snapshot *snapshot, char *why, siz
     if (!conf || guest_conf_parse(text, strlen(text), paths.conf, NULL, conf))
         return 0;
     return guest_conf_foreign_disk(conf, why, why_size) ? BOT_EREFUSED : 0;
+}
+
+int
+guest_snapshot_check_restored(const struct guest_snapshot *snapshot, char *why, size_t why_size)
+{
+    struct paths paths = paths_of(snapshot);
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || guest_conf_read(paths.conf, NULL, conf) ||
+        !guest_restore_disks(paths.folder, conf))
+        return 0;
+    snprintf(why, why_size, GUEST_RESTORE_UNFINISHED);
+    return BOT_EREFUSED;
+}
+
+bool
+guest_snapshot_is_backup_base(const char *name)
+{
+    return fnmatch(BACKUP_BASE, name, 0) == 0;
+}
+
+bool
+guest_snapshot_is_backup_file(const char *file)
+{
+    return fnmatch(GUEST_SNAPSHOT_PREFIX BACKUP_BASE ".json", file, 0) == 0;
+}
+
+static bool
+is_saved_for_any(const char *file, const json_t *snapshots)
+{
+    char saved[NAME_MAX + 1];
+    const json_t *snapshot;
+    size_t i;
+    json_array_foreach(snapshots, i, snapshot) {
+        snprintf(saved, sizeof saved, GUEST_SNAPSHOT_PREFIX "%s.json",
+                 json_text(snapshot, "snapshot"));
+        if (strcmp(saved, file) == 0)
+            return true;
+    }
+    return false;
+}
+
+void
+guest_snapshot_sweep(const char *folder, const char *prefix, const json_t *snapshots)
+{
+    DIR *directory = opendir(folder);
+    if (!directory)
+        return;
+    for (const struct dirent *entry; (entry = readdir(directory));)
+        if (guest_snapshot_is_backup_file(entry->d_name) &&
+            !strncmp(entry->d_name + strlen(GUEST_SNAPSHOT_PREFIX), prefix, strlen(prefix)) &&
+            !is_saved_for_any(entry->d_name, snapshots))
+            (void)unlinkat(dirfd(directory), entry->d_name, 0);
+    closedir(directory);
 }
 
 int

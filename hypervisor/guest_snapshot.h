@@ -14,6 +14,7 @@
 #include "base/err.h"
 
 #include <jansson.h>
+#include <stdbool.h>
 
 struct guest_snapshot {
     const char *volume, *guest, *name; /* 'volume' is the mount point */
@@ -23,6 +24,17 @@ struct guest_snapshot {
  * would lack; else 0, also if it has no valid definition. */
 int guest_snapshot_check_whole(const struct guest_snapshot *snapshot, char *why,
                                size_t why_size) BOT_CHECK_RESULT;
+/* Returns BOT_EREFUSED with 'why' if a disk is still being restored (guest_restore.h), else 0. */
+int guest_snapshot_check_restored(const struct guest_snapshot *snapshot, char *why,
+                                  size_t why_size) BOT_CHECK_RESULT;
+/* Whether 'name' is one that a backup keeps to find changes: backup-TAG-POINT.  Without it, the
+ * next backup only takes longer. */
+bool guest_snapshot_is_backup_base(const char *name);
+/* Whether 'file', in a guest's folder, is the saved definition of such a snapshot. */
+bool guest_snapshot_is_backup_file(const char *file);
+/* Removes those files, if 'snapshots' ([{"snapshot": NAME}]; may be NULL) lacks their snapshot and
+ * its name begins with 'prefix'. */
+void guest_snapshot_sweep(const char *folder, const char *prefix, const json_t *snapshots);
 /* Saves the definition with the names in 'files'.  If guest.conf is invalid, the definition that
  * the guest was last started with is saved.  Returns 0 or a negative error. */
 int guest_snapshot_save(const struct guest_snapshot *snapshot, json_t *files) BOT_CHECK_RESULT;

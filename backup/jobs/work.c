@@ -3,7 +3,6 @@
 
 #include "api/args.h"
 #include "backup/jobs/claim.h"
-#include "backup/jobs/hook.h"
 #include "backup/jobs/ledger.h"
 #include "backup/jobs/mail.h"
 #include "backup/jobs/report.h"
@@ -73,36 +72,11 @@ claim(struct backup_job *job)
     return error;
 }
 
-static bool
-is_cancelled(void *data)
-{
-    (void)data;
-    return backup_job_cancelled();
-}
-
 static int
 run_hook(struct backup_job *job, const char *key)
 {
-    const json_t *outcome = job->result;
-    struct hook hook = {
-        .program = job_text(settings_of(job), key),
-        .input = outcome,
-        .timeout_ms = job_duration_ms(settings_of(job), "hook-timeout"),
-        .cancelled = run_is(outcome, "cancelled") ? NULL : is_cancelled,
-    };
-    if (!hook.program)
-        return 0;
-    backup_job_activity(job, "running the %s", key);
-    json_t *environment =
-        json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", json_text(outcome, "job"),
-                  "BOTELLA_TARGET", json_text(outcome, "target"), "BOTELLA_SESSION",
-                  json_text(outcome, "session"), "BOTELLA_STATE", json_text(outcome, "state"));
-    hook.environment = environment;
-    int error = hook_run(&hook, &job->why);
-    json_decref(environment);
-    if (*hook.output)
-        json_object_set_new(json_object_get(outcome, "hooks"), key, rpc_json_text(hook.output));
-    return error ? backup_fail(&job->why, error, "%s: %s", key, job->why.text) : 0;
+    return backup_job_hook(job, key, job_text(settings_of(job), key),
+                           job_duration_ms(settings_of(job), "hook-timeout"));
 }
 
 static int

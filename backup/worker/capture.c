@@ -7,6 +7,8 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/guest_restore.h"
+#include "hypervisor/guest_snapshot.h"
 #include "hypervisor/host/disk_format.h"
 
 #include <errno.h>
@@ -131,6 +133,8 @@ find_parent(struct capture *capture)
     }
     if (error)
         return error;
+    /* Of snapshots that went with a disk. */
+    guest_snapshot_sweep(capture->directory, capture->prefix, capture->snapshots);
     delete_earlier_snapshots(capture, base_snapshot(capture));
     if (capture->order->full) {
         backup_point_free(capture->parent);
@@ -322,6 +326,8 @@ check_disk(struct capture *capture, unsigned n)
     int taken = elsewhere ? -1 : find_taken(capture, disk->file);
     char path[PATH_MAX];
     struct stat status;
+    if (taken < 0 && guest_restore_has(capture->directory, disk))
+        return backup_fail(&capture->job->why, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
     if (disk->backup && !disk->lun[0] && taken < 0)
         return backup_fail(&capture->job->why, BOT_EREFUSED,
                            "disk.%u (%s) is %s; to leave it out, set disk.%u.backup = no", n,

@@ -2,6 +2,7 @@
 #include "backup/worker/job.h"
 
 #include "api/args.h"
+#include "backup/jobs/hook.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rpc_message.h"
@@ -321,6 +322,41 @@ backup_job_release(struct backup_claim *claim)
         flock(claim->guard_fds[i], LOCK_UN);
         close(claim->guard_fds[i]);
     }
+}
+
+/* --- hooks ------------------------------------------------------------------------------------ */
+
+static bool
+is_cancelled(void *data)
+{
+    (void)data;
+    return backup_job_cancelled();
+}
+
+int
+backup_job_hook(struct backup_job *job, const char *name, const char *program, int64_t timeout_ms)
+{
+    const json_t *outcome = job->result;
+    const char *state = json_text(outcome, "state");
+    struct hook hook = {
+        .program = program,
+        .input = outcome,
+        .timeout_ms = timeout_ms,
+        .cancelled = strcmp(state, "cancelled") == 0 ? NULL : is_cancelled,
+    };
+    if (!program)
+        return 0;
+    backup_job_activity(job, "running the %s", name);
+    json_t *environment =
+        json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", json_text(outcome, "job"),
+                  "BOTELLA_TARGET", json_text(outcome, "target"), "BOTELLA_SESSION",
+                  json_text(outcome, "session"), "BOTELLA_STATE", state);
+    hook.environment = environment;
+    int error = hook_run(&hook, &job->why);
+    json_decref(environment);
+    if (*hook.output)
+        json_object_set_new(json_object_get(outcome, "hooks"), name, rpc_json_text(hook.output));
+    return error ? backup_fail(&job->why, error, "%s: %s", name, job->why.text) : 0;
 }
 
 /* --- calls to botellad ------------------------------------------------------------------------ */

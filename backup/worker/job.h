@@ -85,6 +85,11 @@ int backup_job_claim(struct backup_job *job, struct backup_store *store, const c
                      struct backup_claim *ret_claim) BOT_CHECK_RESULT;
 void backup_job_release(struct backup_claim *claim);
 
+/* Runs 'program' (may be NULL) as the hook 'name', with job->result as its input and the members
+ * job, target, session and state of that in its environment.  Its output goes into "hooks". */
+int backup_job_hook(struct backup_job *job, const char *name, const char *program,
+                    int64_t timeout_ms) BOT_CHECK_RESULT;
+
 /* Calls botellad with 'args' (taken over).  'ret_result' may be NULL.  If the call is a task, its
  * progress is passed on, and it is cancelled with the job. */
 int backup_job_call(struct backup_job *job, const char *call, json_t *args,

@@ -3,8 +3,10 @@
 #include "backup/worker/job.h"
 
 #include "backup/jobs/work.h"
+#include "backup/worker/unfinished.h"
 #include "base/rpc_message.h"
 #include "base/scope.h"
+#include "hypervisor/guest_restore.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -41,9 +43,11 @@ read_call(struct rpc_message *ret_call)
 }
 
 int
-main(void)
+main(int argc, char **argv)
 {
     struct rpc_message call;
+    if (argc == 4 && strcmp(argv[1], GUEST_RESTORE_VERB) == 0)
+        _exit(unfinished_serve(BACKUP_JOB_FD, argv[2], argv[3]));
     backup_job_begin();
     if (read_call(&call)) {
         fprintf(stderr, "botella-backup is started by botellad; use: botella backup --help\n");

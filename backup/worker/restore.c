@@ -2,11 +2,15 @@
 #include "backup/worker/restore.h"
 
 #include "backup/reader.h"
+#include "backup/worker/live.h"
+#include "backup/worker/unfinished.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_restore.h"
 #include "hypervisor/guest_stage.h"
 #include "hypervisor/host/disk_format.h"
 #include "zones/zone.h"
@@ -231,17 +235,18 @@ is_disk(const struct restore *restore, const char *name)
     return false;
 }
 
-/* Creates the file 'name' of 'entry', with the content of the point's 'file' unless that is -1. */
+/* Creates the file of 'entry' as 'prefix' and 'name', with the content of the point's 'file' unless
+ * that is -1. */
 static int
-create_file(struct restore *restore, const char *name, const json_t *entry, int file,
-            uint64_t *done)
+create_file(struct restore *restore, const char *prefix, const char *name, const json_t *entry,
+            int file, uint64_t *done)
 {
     struct target_error *why = &restore->job->why;
     json_int_t mode = json_integer_value(json_object_get(entry, "mode"));
     char path[PATH_MAX];
     if (!backup_is_file_name(name) || strcmp(name, "run.json") == 0)
         return backup_fail(why, BOT_ECORRUPT, "the manifest names a file that a guest cannot have");
-    snprintf(path, sizeof path, "%s/%s", restore->directory, name);
+    guest_restore_path(restore->directory, prefix, name, path);
     CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                                 (mode_t)(mode & 0666) | 0600);
     if (fd < 0 || ftruncate(fd, json_number(entry, "size")))
@@ -252,10 +257,43 @@ create_file(struct restore *restore, const char *name, const json_t *entry, int 
     if (error)
         return error;
     /* Whatever header the guest has written to its disk, it stays a raw image. */
-    error = json_is_true(json_object_get(entry, "raw")) ? disk_format_mark(path) : 0;
+    error = *prefix || json_is_true(json_object_get(entry, "raw")) ? disk_format_mark(path) : 0;
     if (!error && fsync(fd))
         error = -errno;
     return error ? backup_fail(why, error, "cannot write %s: %s", name, bot_strerror(error)) : 0;
+}
+
+/* Whether 'file' is one disk that QEMU can get over NBD. */
+static bool
+can_be_live(struct restore *restore, const struct backup_file *file)
+{
+    const struct guest_disk *found = NULL;
+    unsigned count = 0;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &restore->conf.disks[n];
+        if (guest_disk_is_local(disk) && strcmp(disk->file, file->name) == 0 && !count++)
+            found = disk;
+    }
+    if (found && found->backend != GUEST_BACKEND_FILE)
+        json_array_append_new(json_object_get(restore->report, "warnings"),
+                              json_sprintf("%s was restored before the start, as it does not have "
+                                           "backend = file",
+                                           file->name));
+    return count == 1 && found->backend == GUEST_BACKEND_FILE && file->size % 512 == 0 &&
+           strlen(file->name) < NAME_MAX - 2 * sizeof GUEST_RESTORE_SOURCE;
+}
+
+static int
+create_unfinished(struct restore *restore, const struct backup_file *file)
+{
+    const struct unfinished disk = { restore->directory, file->name };
+    const struct backup_restoration *how = restore->how;
+    int error = create_file(restore, GUEST_RESTORE_DATA, file->name, file->entry, -1, NULL);
+    if (!error)
+        error = unfinished_create_map(&disk, file->size, &restore->job->why);
+    return error ? error
+                 : unfinished_set_source(&disk, &how->store->config, how->point,
+                                         &restore->job->why);
 }
 
 static int
@@ -269,13 +307,15 @@ create_files(struct restore *restore)
     for (unsigned n = 0; !error && n < point->file_count; n++) {
         const struct backup_file *file = &point->files[n];
         bool empty = restore->how->empty_disks && is_disk(restore, file->name);
-        if (strcmp(file->name, GUEST_CONF_NAME))
-            error = create_file(restore, file->name, file->entry, empty ? -1 : (int)n, &done);
+        if (restore->how->live && can_be_live(restore, file))
+            error = create_unfinished(restore, file);
+        else if (strcmp(file->name, GUEST_CONF_NAME))
+            error = create_file(restore, "", file->name, file->entry, empty ? -1 : (int)n, &done);
     }
     json_array_foreach(json_object_get(point->manifest, "left_out"), i, disk) {
         if (error || !rpc_args_text(disk, "file"))
             continue;
-        error = create_file(restore, json_text(disk, "file"), disk, -1, &done);
+        error = create_file(restore, "", json_text(disk, "file"), disk, -1, &done);
         json_array_append_new(json_object_get(restore->report, "warnings"),
                               json_sprintf("%s is not in the backup and is empty",
                                            json_text(disk, "disk")));
@@ -284,7 +324,7 @@ create_files(struct restore *restore)
     return error;
 }
 
-/* The old guest is deleted only when all data has been restored. */
+/* The old guest is deleted only when the new one can be started. */
 static int
 build(struct restore *restore)
 {
@@ -330,6 +370,15 @@ prepare(struct restore *restore)
     return error ? error : adapt_definition(restore);
 }
 
+static void
+describe(json_t *report, const char *name, const struct backup_point *point)
+{
+    json_object_update_new(report,
+                           json_pack("{s:s, s:s, s:s, s:I, s:[]}", "guest", name, "point", point->id,
+                                     "session", json_text(point->manifest, "session"), "time_ms",
+                                     json_number(point->manifest, "time_ms"), "warnings"));
+}
+
 int
 backup_restore_guest(struct backup_job *job, const struct backup_restoration *how, json_t *report)
 {
@@ -344,10 +393,7 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
                                  NULL,
                                  how->name ? how->name : json_text(manifest, "guest"),
                                  how->keep_identity };
-    json_object_update_new(report,
-                           json_pack("{s:s, s:s, s:s, s:I, s:[]}", "guest", restore->name, "point",
-                                     how->point->id, "session", json_text(manifest, "session"),
-                                     "time_ms", json_number(manifest, "time_ms"), "warnings"));
+    describe(report, restore->name, how->point);
     backup_job_activity(job, "restoring %s", json_text(manifest, "guest"));
     int error = prepare(restore);
     if (!error)
@@ -365,6 +411,40 @@ backup_restore_guest(struct backup_job *job, const struct backup_restoration *ho
     return 0;
 }
 
+/* Restores the guest, or goes on with its unfinished live restore. */
+static int
+restore_or_resume(struct backup_job *job, struct backup_restoration *how)
+{
+    struct live_guest guest = { how->name ? how->name : json_text(how->point->manifest, "guest"),
+                                NULL, how->store, how->point, job->result };
+    struct backup_point *unfinished = NULL;
+    int64_t began_ms = backup_wall_ms();
+    int error = 0;
+    guest.volume = backup_restore_volume(job, how, &error);
+    if (!error && !how->replace && !text_check_name(guest.name))
+        error = live_take_up(job, &guest, &unfinished);
+    if (!error && !unfinished)
+        error = backup_restore_guest(job, how, job->result);
+    if (unfinished) {
+        guest.point = unfinished;
+        describe(job->result, guest.name, unfinished);
+        json_object_update_new(job->result,
+                               json_pack("{s:s, s:s, s:b}", "volume",
+                                         json_text(guest.volume, "label"), "volume_uuid",
+                                         json_text(guest.volume, "uuid"), "resumed", true));
+    }
+    if (!error && (how->live || unfinished)) {
+        error = how->live ? live_follow(job, &guest) : live_complete(job, &guest);
+        json_object_update_new(job->result,
+                               json_pack("{s:I, s:I, s:I}", "data_bytes",
+                                         (json_int_t)backup_point_data_bytes(guest.point),
+                                         "started_ms", (json_int_t)began_ms, "duration_ms",
+                                         (json_int_t)(backup_wall_ms() - began_ms)));
+    }
+    backup_point_free(unfinished);
+    return error;
+}
+
 int
 backup_restore(struct backup_job *job)
 {
@@ -374,12 +454,13 @@ backup_restore(struct backup_job *job)
         .volume = backup_job_text(job, "volume"),
         .keep_identity = backup_job_flag(job, "keep_identity"),
         .replace = backup_job_flag(job, "replace"),
+        .live = backup_job_flag(job, "live"),
     };
     int error = backup_job_store(job, "from", "credentials", &how.store);
     if (!error)
         error = backup_find(how.store, &query, &how.point, &job->why);
     if (!error)
-        error = backup_restore_guest(job, &how, job->result);
+        error = restore_or_resume(job, &how);
     backup_point_free(how.point);
     backup_store_close(how.store);
     return error;

@@ -20,6 +20,7 @@ struct backup_restoration {
     bool replace;       /* a stopped guest of that name is deleted */
     bool isolated;      /* without network, host devices, failover and automatic start */
     bool empty_disks;   /* the disks get their size, but no content */
+    bool live;          /* the disks are left unfinished (unfinished.h), as far as they can be */
 };
 
 /* Returns the volume that the guest would go to, or NULL with job->why. */

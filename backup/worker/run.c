@@ -2,6 +2,7 @@
 /* backup.run: selects the guests and backs them up one after the other. */
 #include "backup/worker/capture.h"
 
+#include "api/args.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -10,12 +11,16 @@
 #include <string.h>
 
 #define DEFAULT_SESSION "default"
+#define DEFAULT_HOOK_TIMEOUT "10min"
+#define HOOK_MS_MAX (7 * 86400000ULL)
 
 struct run {
     struct backup_job *job;
     struct backup_order order;
     struct backup_keep keep;
     bool relayed; /* another host has passed the guest on to this one */
+    const char *pre_hook, *post_hook;
+    uint64_t hook_ms;
     json_t *reports;
 };
 
@@ -185,27 +190,81 @@ select_guests(struct run *run, json_t *selected)
     return 0;
 }
 
+/* --- the run ---------------------------------------------------------------------------------- */
+
+static int
+read_hooks(struct run *run)
+{
+    struct backup_job *job = run->job;
+    const char *timeout = backup_job_text(job, "hook_timeout");
+    run->pre_hook = backup_job_text(job, "pre_hook");
+    run->post_hook = backup_job_text(job, "post_hook");
+    if ((run->pre_hook && run->pre_hook[0] != '/') || (run->post_hook && run->post_hook[0] != '/'))
+        return backup_fail(&job->why, -EINVAL, "a hook is the absolute path of a program");
+    if (text_time(timeout ? timeout : DEFAULT_HOOK_TIMEOUT, &run->hook_ms) ||
+        run->hook_ms < 1000 || run->hook_ms > HOOK_MS_MAX)
+        return backup_fail(&job->why, -EINVAL,
+                           "hook-timeout: expected a time from 1s to 7 days, such as 10min");
+    return 0;
+}
+
+static void
+set_state(struct backup_job *job, const char *state)
+{
+    json_object_set_new(job->result, "state", json_string(state));
+}
+
+/* The first failure is the run's; a later one is a warning. */
+static void
+note_failure(struct backup_job *job, int error)
+{
+    const char *message;
+    if (error && api_incomplete(job->result, &message))
+        json_array_append_new(json_object_get(job->result, "warnings"),
+                              rpc_json_text(job->why.text));
+    else if (error)
+        api_set_incomplete(job->result, error == -ECANCELED ? error : -EIO, job->why.text);
+    error = api_incomplete(job->result, &message);
+    set_state(job, !error ? "ok" : error == -ECANCELED ? "cancelled" : "failed");
+    json_object_set_new(job->result, "ended_ms", json_integer(backup_wall_ms()));
+}
+
+static void
+run_selected(struct run *run, const json_t *selected)
+{
+    struct backup_job *job = run->job;
+    const json_t *guest;
+    size_t i;
+    json_object_update_new(job->result,
+                           json_pack("{s:s, s:s, s:I, s:{}, s:[]}", "target",
+                                     json_text(job->args, "to"), "session", run->order.session,
+                                     "started_ms", (json_int_t)backup_wall_ms(), "hooks",
+                                     "warnings"));
+    set_state(job, "running");
+    int error = backup_job_hook(job, "pre-hook", run->pre_hook, (int64_t)run->hook_ms);
+    json_array_foreach(selected, i, guest)
+        if (!error && !backup_job_cancelled())
+            run_guest(run, guest);
+    backup_store_close(run->order.store);
+    backup_job_summarize(job, "guests", json_incref(run->reports), "backups failed");
+    note_failure(job, error);
+    note_failure(job, backup_job_hook(job, "post-hook", run->post_hook, (int64_t)run->hook_ms));
+}
+
 static int
 run_all(struct backup_job *job, bool relayed)
 {
     struct run run = { .job = job, .relayed = relayed, .reports = json_array() };
-    json_t *selected = json_array(), *guest;
-    int64_t started_ms = backup_wall_ms();
-    size_t i;
+    json_t *selected = json_array();
     int error = read_order(&run);
+    if (!error && !relayed)
+        error = read_hooks(&run);
     if (!error)
         error = select_guests(&run, selected);
-    json_array_foreach(selected, i, guest)
-        if (!backup_job_cancelled())
-            run_guest(&run, guest);
+    if (!error)
+        run_selected(&run, selected);
     json_decref(selected);
-    backup_store_close(run.order.store);
-    json_object_update_new(job->result,
-                           json_pack("{s:s, s:s, s:I, s:I}", "target", json_text(job->args, "to"),
-                                     "session", run.order.session, "started_ms",
-                                     (json_int_t)started_ms, "ended_ms",
-                                     (json_int_t)backup_wall_ms()));
-    backup_job_summarize(job, "guests", run.reports, "backups failed");
+    json_decref(run.reports);
     return error;
 }
 

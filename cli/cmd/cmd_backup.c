@@ -101,12 +101,17 @@ static void
 show_run(const json_t *result)
 {
     const json_t *guest;
+    const char *hook;
+    json_t *output;
     size_t i, shown = guests_shown;
     json_array_foreach(json_object_get(result, "guests"), i, guest)
         if (i >= shown)
             show_backup(guest);
     if (!shown)
         show_omitted(result);
+    json_object_foreach(json_object_get(result, "hooks"), hook, output)
+        printf("Output of the %s:\n%s\n", hook, json_string_value(output));
+    show_texts(result, "warnings", "warning:");
     printf("%lld backed up, %lld failed (session %s at %s)\n", json_number(result, "ok"),
            json_number(result, "failed"), json_text(result, "session"),
            json_text(result, "target"));
@@ -193,6 +198,12 @@ show_restored(const json_t *guest)
     printf("%s: restored to volume %s from %s (session %s): %s in %s\n", json_text(guest, "guest"),
            json_text(guest, "volume"), json_text(guest, "point"), json_text(guest, "session"),
            size_of(guest, "data_bytes").text, duration_of(guest).text);
+    if (json_object_get(guest, "running_ms") && !is_set(guest, "resumed")) {
+        struct cell wait;
+        long long ms = json_number(guest, "running_ms") - json_number(guest, "started_ms");
+        printf("  started after %s\n",
+               text_duration((unsigned long long)MAX_OF(ms, 0LL), wait.text, sizeof wait.text));
+    }
     show_texts(guest, "warnings", "warning:");
 }
 
@@ -246,7 +257,8 @@ make_absolute(json_t *args, const char *key)
 static int
 prepare_paths(struct command *command, json_t *args)
 {
-    static const char *const files[] = { "credentials", "to_credentials", "key_file" };
+    static const char *const files[] = { "credentials", "to_credentials", "key_file", "pre_hook",
+                                         "post_hook" };
     static const char *const targets[] = { "from", "to" };
     struct target_error why;
     for (size_t i = 0; i < ARRAY_SIZE(files); i++)

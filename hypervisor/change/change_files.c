@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -54,19 +55,6 @@ change_let_qemu(struct change *change, const char *path, bool writes)
 }
 
 int
-change_remove_file(struct change *change, const char *path)
-{
-    int error = file_remove(path);
-    for (unsigned turn = 0; error == -EBUSY && turn < REMOVE_TRIES; turn++) {
-        clock_sleep_ms(CHANGE_POLL_MS);
-        error = file_remove(path);
-    }
-    if (!error || error == -ENOENT)
-        return 0;
-    return change_fail(change, error, "%s cannot be deleted: %s", path, bot_strerror(error));
-}
-
-int
 change_disk_path(struct change *change, const struct guest_conf *conf, unsigned n,
                  char to[CHANGE_PATH_SIZE])
 {
@@ -79,42 +67,105 @@ change_disk_path(struct change *change, const struct guest_conf *conf, unsigned 
     return error;
 }
 
-struct listing {
+/* --- snapshots of a file ---------------------------------------------------------------------- */
+
+struct file_call {
+    const char *volume, *path, *verb, *snapshot;
     struct change *change;
-    const char *volume, *path;
+    json_t *result;
 };
 
 static void
-on_listed(void *arg, const struct rpc_answer *answer)
+on_answer(void *arg, const struct rpc_answer *answer)
 {
-    const struct listing *listing = arg;
-    const json_t *first = json_array_get(answer->result, 0);
-    int error = answer->error;
-    if (error)
-        change_fail(listing->change, error, "%s: %s", listing->path, answer->message);
-    else if (first)
-        error = change_fail(listing->change, BOT_EREFUSED,
-                            "%s has snapshots, such as %s, which would be lost; delete them "
-                            "first (botella snapshot ls %s)",
-                            listing->path, json_text(first, "snapshot"), listing->change->name);
-    change_reply(listing->change, error);
+    struct file_call *call = arg;
+    if (answer->error)
+        change_fail(call->change, answer->error, "%s: %s", call->path, answer->message);
+    else
+        call->result = json_deep_copy(answer->result);
+    change_reply(call->change, answer->error);
 }
 
 static int
-list_step(struct change *change, void *arg)
+call_step(struct change *change, void *arg)
 {
-    const struct listing *listing = arg;
-    const struct rpc_callback callback = { .done = on_listed, .data = arg };
-    const char *within = listing->path + strlen(listing->volume) + 1;
-    int error = change->changes->ops->call(change->changes->context, listing->volume,
-                                           "snapshot.list", json_pack("{s:s}", "path", within),
-                                           &callback);
+    struct file_call *call = arg;
+    const struct rpc_callback callback = { .done = on_answer, .data = arg };
+    const char *within = call->path + strlen(call->volume) + 1;
+    call->change = change;
+    int error = change->changes->ops->call(
+        change->changes->context, call->volume, call->verb,
+        json_pack("{s:s, s:s*}", "path", within, "snapshot", call->snapshot), &callback);
     return error ? error : CHANGE_LATER;
+}
+
+/* Refuses snapshots other than those of backups, and returns the list. */
+static int
+list_bases(struct change *change, const char *volume, const char *path, json_t **ret_snapshots)
+{
+    struct file_call call = { volume, path, "snapshot.list" };
+    const json_t *snapshot;
+    size_t i;
+    int error = change_call(change, call_step, &call);
+    *ret_snapshots = call.result;
+    json_array_foreach(call.result, i, snapshot)
+        if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")))
+            return change_fail(change, BOT_EREFUSED,
+                               "%s has snapshots, such as %s, which would be lost; delete them "
+                               "first (botella snapshot ls %s)",
+                               path, json_text(snapshot, "snapshot"), change->name);
+    return error;
 }
 
 int
 change_refuse_snapshots(struct change *change, const char *volume, const char *path)
 {
-    struct listing listing = { change, volume, path };
-    return change_call(change, list_step, &listing);
+    CLEANUP_JSON json_t *snapshots = NULL;
+    return list_bases(change, volume, path, &snapshots);
+}
+
+static const char *
+volume_of(const struct change *change, const char *path)
+{
+    const char *found = "";
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(change->volumes, i, volume) {
+        const char *mount = json_text(volume, "mount_point");
+        size_t length = strlen(mount);
+        if (length > strlen(found) && strncmp(path, mount, length) == 0 && path[length] == '/')
+            found = mount;
+    }
+    return found;
+}
+
+static int
+delete_bases(struct change *change, const char *path)
+{
+    const char *volume = volume_of(change, path);
+    CLEANUP_JSON json_t *snapshots = NULL;
+    int error = *volume ? list_bases(change, volume, path, &snapshots) : -ENODEV;
+    for (size_t i = 0; !error && i < json_array_size(snapshots); i++) {
+        struct file_call call = { volume, path, "snapshot.delete",
+                                  json_text(json_array_get(snapshots, i), "snapshot") };
+        error = change_call(change, call_step, &call);
+        json_decref(call.result);
+    }
+    return error;
+}
+
+int
+change_remove_file(struct change *change, const char *path)
+{
+    int error = file_remove(path);
+    for (unsigned turn = 0; (error == -EBUSY || error == -EPERM) && turn < REMOVE_TRIES; turn++) {
+        if (error == -EBUSY)
+            clock_sleep_ms(CHANGE_POLL_MS);
+        else if (delete_bases(change, path)) /* the volume protects files that have snapshots */
+            break;
+        error = file_remove(path);
+    }
+    if (!error || error == -ENOENT)
+        return 0;
+    return change_fail(change, error, "%s cannot be deleted: %s", path, bot_strerror(error));
 }

@@ -8,6 +8,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/guest_restore.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -46,6 +47,8 @@ acquire_running(struct change *change, struct guest *guest)
     if (change->request && guest->machine.asleep)
         return change_fail(change, BOT_EREFUSED,
                            "it has been paused since it was migrated here: resume it first");
+    if (change->request && strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
+        return change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
     if (change->request && guest->change[0] && !change->pid)
         return change_fail(change, -EAGAIN, "an interrupted %s is being settled", guest->change);
     note_place(change, guest);

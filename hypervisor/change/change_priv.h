@@ -20,6 +20,7 @@
 
 #define CHANGE_PATH_SIZE GUEST_DISK_PATH_SIZE
 #define CHANGE_ID_SIZE 32  /* of a device, node or key */
+#define CHANGE_FILE_NODE "-file" /* after a raw node's name: its child, if it was added apart */
 #define CHANGE_LATER 1     /* a step's result: it calls change_reply() later */
 #define CHANGE_POLL_MS 100 /* between two questions to QEMU */
 
@@ -188,9 +189,11 @@ int change_unplug(struct change *change, const char *id) BOT_CHECK_RESULT;
 int change_make_folders(struct change *change, const char *path, mode_t mode) BOT_CHECK_RESULT;
 /* Lets QEMU read the file 'path', or with 'writes' own it. */
 int change_let_qemu(struct change *change, const char *path, bool writes) BOT_CHECK_RESULT;
-/* Removes a file that may have been closed only a moment ago; a missing one is no error. */
+/* Removes a file that may have been closed only a moment ago; a missing one is no error.  The
+ * snapshots that backups keep of it go with it. */
 int change_remove_file(struct change *change, const char *path) BOT_CHECK_RESULT;
-/* Refuses with advice if the file 'path' on the volume mounted at 'volume' has snapshots. */
+/* Refuses with advice if the file 'path' on the volume mounted at 'volume' has snapshots other
+ * than those that backups keep. */
 int change_refuse_snapshots(struct change *change, const char *volume,
                             const char *path) BOT_CHECK_RESULT;
 /* As guest_disk_path(), with a reason. */
@@ -213,6 +216,8 @@ int change_nic_set(struct change *change);
 /* Removes the backend of NIC 'n', whose device is gone. */
 void change_nic_forget(struct change *change, unsigned n);
 int change_resize(struct change *change);
+/* Looks at a live restore once; the guest keeps its mark until QEMU uses all its files. */
+int change_follow_restore(struct change *change);
 
 /* --- change_watch.c --------------------------------------------------------------------------- */
 

@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/change/move.h"
+#include "hypervisor/guest_restore.h"
 #include "hypervisor/qemu/qemu_device.h"
 
 #include <errno.h>
@@ -42,7 +43,7 @@ static bool
 delete_nodes(struct change *change, unsigned n)
 {
     static const char *const forms[][2] = {
-        { "limited", "" }, { "disk", "" }, { "disk", "-a" }, { "disk", "-b" }
+        { "limited", "" }, { "disk", "" }, { "disk", "-a" }, { "disk", "-b" }, { "disk", CHANGE_FILE_NODE },
     };
     CLEANUP_JSON json_t *nodes = NULL;
     bool gone = true;
@@ -139,7 +140,11 @@ change_open(struct change *change)
         error = move_refuse_unfinished(change, change->volume);
     if (!error)
         error = change_sync(change);
-    return error ? error : change_read(change);
+    if (!error)
+        error = change_read(change);
+    if (!error && guest_restore_disks(change->folder, &change->conf))
+        error = change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
+    return error;
 }
 
 int

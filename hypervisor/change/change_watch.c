@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Finds what needs settling though nobody asks: a guest that has released a device, a change that
- * an earlier botellad has left, and the journals of moves whose host has died.
+ * an earlier botellad has left, a live restore, and the journals of moves whose host has died.
  */
 #include "hypervisor/change/move.h"
 
@@ -10,6 +10,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/guest_restore.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -114,6 +115,7 @@ recover_stopped(struct change *change)
 }
 
 static const struct change_kind checking = { .run = check, .is_check = true };
+static const struct change_kind restoring = { .run = change_follow_restore };
 static const struct change_kind recovering_running = { .run = recover_running };
 static const struct change_kind recovering_stopped = { .run = recover_stopped };
 
@@ -144,8 +146,9 @@ watch_guest(void *arg, struct guest *guest)
     struct changes *changes = arg;
     if (!is_ready(guest))
         return;
+    bool restores = strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0;
     if (guest->change[0] && changes->watch->ticks % RETRY_TICKS == 0)
-        begin(changes, &recovering_running, guest->name, NULL);
+        begin(changes, restores ? &restoring : &recovering_running, guest->name, NULL);
     else if (!guest->change[0] && guest->devices_changed)
         begin(changes, &checking, guest->name, NULL);
 }

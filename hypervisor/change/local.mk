@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/guest_pending.c hypervisor/guest_pending.h \
+	hypervisor/guest_restore.c hypervisor/guest_restore.h \
+	hypervisor/host/nbd_server.c hypervisor/host/nbd_server.h \
 	hypervisor/change/change.c hypervisor/change/change.h \
 	hypervisor/change/change_cdrom.c \
 	hypervisor/change/change_conf.c \
@@ -12,6 +14,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/change_qmp.c \
 	hypervisor/change/change_record.c \
 	hypervisor/change/change_resize.c \
+	hypervisor/change/change_restore.c \
 	hypervisor/change/change_sync.c \
 	hypervisor/change/change_watch.c \
 	hypervisor/change/move.c hypervisor/change/move.h \

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
 #include <libgen.h>
@@ -63,6 +64,8 @@ remove_folder(struct change *change, const struct move *move, const char *label,
         (void)change_record(change, mount, CHANGE_RECORD_RELEASE);
     else if (!error)
         change->why[0] = '\0'; /* there is no record, or the removal of its file tells */
+    if (!error)
+        guest_snapshot_sweep(move_folder_path(change, label, "", path), "", NULL);
     const char *const files[] = { conf_name, MOVE_RUN_NAME };
     for (size_t i = 0; !error && i < sizeof files / sizeof files[0]; i++)
         error = change_remove_file(change, move_folder_path(change, label, files[i], path));

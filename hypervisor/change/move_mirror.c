@@ -203,6 +203,9 @@ move_mirror_end(struct change *change, const struct move *move, bool pivot)
         (void)change_qmp_try(change, "blockdev-del",
                              json_pack("{s:s}", "node-name",
                                        pivot ? node : change_next_node(node, copy)));
+        snprintf(copy, sizeof copy, "%.20s" CHANGE_FILE_NODE, node);
+        if (pivot && change_find(nodes, "node-name", copy))
+            (void)change_qmp_try(change, "blockdev-del", json_pack("{s:s}", "node-name", copy));
         if (job)
             error = change_qmp(change, "job-dismiss", json_pack("{s:s}", "id", id), NULL);
     }

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/guest_snapshot.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -60,7 +61,7 @@ add_folder(struct change *change, struct move *move)
     DIR *folder = opendir(change->folder);
     int error = folder ? 0 : change_fail_errno(change, change->folder);
     for (const struct dirent *entry; folder && !error && (entry = readdir(folder));) {
-        bool skip = false;
+        bool skip = guest_snapshot_is_backup_file(entry->d_name);
         for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
             skip = skip || strcmp(entry->d_name, skipped[i]) == 0;
         if (!skip)

@@ -1,220 +1,54 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The numbers are those of the NBD project's proto.md.  The client is not trusted. */
 #include "hypervisor/host/lun_nbd.h"
 
-#include "base/scope.h"
+#include "hypervisor/host/nbd_server.h"
 
-#include <endian.h>
 #include <errno.h>
-#include <pthread.h>
-#include <string.h>
-#include <sys/socket.h>
 
-#define WORKERS 32 /* requests in flight */
-#define PAYLOAD_MAX (1U << 20)
-#define OPTION_BYTES_MAX 4096
 #define WRITE_TRIES 4
-
-#define MAGIC_HELLO 0x4e42444d41474943ULL
-#define MAGIC_OPTION 0x49484156454f5054ULL
-#define MAGIC_OPTION_REPLY 0x3e889045565a9ULL
-#define MAGIC_REQUEST 0x25609513U
-#define MAGIC_REPLY 0x67446698U
-#define REPLY_ACK 1U
-#define REPLY_INFO 3U
-#define REPLY_UNSUPPORTED 0x80000001U
-#define REPLY_UNAVAILABLE 0x80000006U
-
-enum { HELLO_FIXED = 1, OPTION_GO = 7, INFO_EXPORT = 0, INFO_BLOCK_SIZE = 3 };
-enum { HAS_FLAGS = 1, HAS_READ_ONLY = 2, HAS_FLUSH = 4, HAS_FUA = 8, HAS_TRIM = 32 };
-enum { COMMAND_READ, COMMAND_WRITE, COMMAND_DISCONNECT, COMMAND_FLUSH, COMMAND_TRIM };
-enum { FLAG_FUA = 1 };
-
-struct __attribute__((packed)) request {
-    uint32_t magic;
-    uint16_t flags, type;
-    uint64_t cookie, offset;
-    uint32_t length;
-};
-
-struct server {
-    int fd;
-    struct lun_queue *queue;
-    pthread_mutex_t receiving, sending;
-    bool over; /* under 'receiving' */
-};
-
-static bool
-receive(int fd, void *to, size_t size)
-{
-    for (char *at = to; size > 0;) {
-        ssize_t got = recv(fd, at, size, MSG_WAITALL);
-        if (got == 0 || (got < 0 && errno != EINTR))
-            return false;
-        at += MAX_OF(got, (ssize_t)0);
-        size -= (size_t)MAX_OF(got, (ssize_t)0);
-    }
-    return true;
-}
-
-static bool
-transmit(int fd, const void *from, size_t size)
-{
-    for (const char *at = from; size > 0;) {
-        ssize_t sent = send(fd, at, size, MSG_NOSIGNAL);
-        if (sent < 0 && errno != EINTR)
-            return false;
-        at += MAX_OF(sent, (ssize_t)0);
-        size -= (size_t)MAX_OF(sent, (ssize_t)0);
-    }
-    return true;
-}
-
-/* --- handshake ------------------------------------------------------------------------------- */
-
-static bool
-reply_option(int fd, uint32_t option, uint32_t type, const void *data, size_t size)
-{
-    struct __attribute__((packed)) {
-        uint64_t magic;
-        uint32_t option, type, length;
-    } head = { htobe64(MAGIC_OPTION_REPLY), htobe32(option), htobe32(type),
-               htobe32((uint32_t)size) };
-    return transmit(fd, &head, sizeof head) && transmit(fd, data, size);
-}
-
-/* Greets, and declines all options until the client asks for the export. */
-static bool
-await_go(int fd)
-{
-    struct __attribute__((packed)) {
-        uint64_t magic, style;
-        uint16_t flags;
-    } hello = { htobe64(MAGIC_HELLO), htobe64(MAGIC_OPTION), htobe16(HELLO_FIXED) };
-    struct {
-        uint64_t magic;
-        uint32_t option, length;
-    } head;
-    char data[OPTION_BYTES_MAX];
-    if (!transmit(fd, &hello, sizeof hello) || !receive(fd, data, sizeof(uint32_t)))
-        return false;
-    while (receive(fd, &head, sizeof head) && be64toh(head.magic) == MAGIC_OPTION &&
-           be32toh(head.length) <= sizeof data && receive(fd, data, be32toh(head.length))) {
-        if (be32toh(head.option) == OPTION_GO)
-            return true;
-        if (!reply_option(fd, be32toh(head.option), REPLY_UNSUPPORTED, NULL, 0))
-            break;
-    }
-    return false;
-}
-
-static bool
-describe(int fd, const struct lun *lun)
-{
-    unsigned flags = HAS_FLAGS | HAS_FLUSH | HAS_FUA | (lun->read_only ? HAS_READ_ONLY : 0) |
-                     (lun->info.can_unmap ? HAS_TRIM : 0);
-    struct __attribute__((packed)) {
-        uint16_t type;
-        uint64_t size;
-        uint16_t flags;
-    } export = { htobe16(INFO_EXPORT), htobe64(lun_size(lun)), htobe16((uint16_t)flags) };
-    struct __attribute__((packed)) {
-        uint16_t type;
-        uint32_t least, preferred, most;
-    } sizes = { htobe16(INFO_BLOCK_SIZE), htobe32(lun->info.block_bytes), htobe32(4096),
-                htobe32(PAYLOAD_MAX) };
-    return reply_option(fd, OPTION_GO, REPLY_INFO, &export, sizeof export) &&
-           reply_option(fd, OPTION_GO, REPLY_INFO, &sizes, sizeof sizes) &&
-           reply_option(fd, OPTION_GO, REPLY_ACK, NULL, 0);
-}
-
-void
-lun_nbd_refuse(int fd, const char *why)
-{
-    char rest[64];
-    if (await_go(fd) && reply_option(fd, OPTION_GO, REPLY_UNAVAILABLE, why, strlen(why)))
-        (void)!recv(fd, rest, sizeof rest, 0); /* its farewell */
-}
-
-/* --- requests -------------------------------------------------------------------------------- */
-
-/* Reads the next request, in host order, and the data of a write; false: there are no more. */
-static bool
-next_request(struct server *server, struct request *request, void *buffer)
-{
-    pthread_mutex_lock(&server->receiving);
-    bool good = !server->over && receive(server->fd, request, sizeof *request);
-    if (good) {
-        request->flags = be16toh(request->flags);
-        request->type = be16toh(request->type);
-        request->offset = be64toh(request->offset);
-        request->length = be32toh(request->length);
-        good = be32toh(request->magic) == MAGIC_REQUEST && request->type != COMMAND_DISCONNECT &&
-               (request->type > COMMAND_WRITE || request->length <= PAYLOAD_MAX) &&
-               (request->type != COMMAND_WRITE || receive(server->fd, buffer, request->length));
-    }
-    server->over = !good;
-    pthread_mutex_unlock(&server->receiving);
-    return good;
-}
 
 /* lun/ checks offsets and lengths. */
 static int
-execute(struct lun_queue *queue, const struct request *request, void *buffer)
+execute_once(struct lun_queue *queue, const struct nbd_io *io)
 {
-    switch (request->type) {
-    case COMMAND_READ:
-        return lun_read(queue, request->offset, buffer, request->length);
-    case COMMAND_WRITE:
-        return lun_write(queue, request->offset, buffer, request->length,
-                         request->flags & FLAG_FUA);
-    case COMMAND_FLUSH:
+    switch (io->command) {
+    case NBD_READ:
+        return lun_read(queue, io->offset, io->buffer, io->length);
+    case NBD_WRITE:
+        return lun_write(queue, io->offset, io->buffer, io->length, io->fua);
+    case NBD_FLUSH:
         return queue->lun->read_only ? 0 : lun_flush(queue);
-    case COMMAND_TRIM:
-        return lun_unmap(queue, request->offset, request->length);
+    case NBD_TRIM:
+        return lun_unmap(queue, io->offset, io->length);
     default:
         return -EINVAL;
     }
 }
 
-static void *
-work(void *arg)
+static int
+execute(void *queue, const struct nbd_io *io)
 {
-    struct server *server = arg;
-    struct request request;
-    CLEANUP_FREE void *buffer = aligned_alloc(4096, PAYLOAD_MAX);
-    while (buffer && next_request(server, &request, buffer)) {
-        int error = BOT_EATTENTION;
-        for (int i = 0; i < WRITE_TRIES && error == BOT_EATTENTION; i++)
-            error = execute(server->queue, &request, buffer);
-        /* NBD's error numbers are Linux's. */
-        uint32_t code = !error ? 0 : error == -ENOSPC || error == -EINVAL ? (uint32_t)-error : EIO;
-        struct {
-            uint32_t magic, error;
-            uint64_t cookie;
-        } reply = { htobe32(MAGIC_REPLY), htobe32(code), request.cookie };
-        pthread_mutex_lock(&server->sending);
-        if (transmit(server->fd, &reply, sizeof reply) && !error && request.type == COMMAND_READ)
-            transmit(server->fd, buffer, request.length);
-        pthread_mutex_unlock(&server->sending);
-    }
-    return NULL;
+    int error = BOT_EATTENTION;
+    for (int i = 0; i < WRITE_TRIES && error == BOT_EATTENTION; i++)
+        error = execute_once(queue, io);
+    return error;
 }
 
 void
 lun_nbd_serve(int fd, struct lun_queue *queue)
 {
-    struct server server = { .fd = fd,
-                             .queue = queue,
-                             .receiving = PTHREAD_MUTEX_INITIALIZER,
-                             .sending = PTHREAD_MUTEX_INITIALIZER };
-    pthread_t threads[WORKERS - 1];
-    size_t count = 0;
-    if (!await_go(fd) || !describe(fd, queue->lun))
-        return;
-    while (count < ARRAY_SIZE(threads) && !pthread_create(&threads[count], NULL, work, &server))
-        count++;
-    work(&server);
-    while (count > 0)
-        pthread_join(threads[--count], NULL);
+    const struct lun *lun = queue->lun;
+    const struct nbd_device device = { .size = lun_size(lun),
+                                       .block_bytes = lun->info.block_bytes,
+                                       .read_only = lun->read_only,
+                                       .can_trim = lun->info.can_unmap,
+                                       .execute = execute,
+                                       .arg = queue };
+    nbd_server_run(fd, &device);
+}
+
+void
+lun_nbd_refuse(int fd, const char *why)
+{
+    nbd_server_refuse(fd, why);
 }

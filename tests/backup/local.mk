@@ -1,18 +1,20 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-backup_tests = tests/backup/test-chain tests/backup/test-retention tests/backup/fuzz-manifest
+backup_tests = tests/backup/test-chain tests/backup/test-retention tests/backup/fuzz-manifest \
+	tests/backup/test-overlay
 check_PROGRAMS += $(backup_tests)
 TESTS += $(backup_tests)
-THREAD_TESTS += tests/backup/test-chain
+THREAD_TESTS += tests/backup/test-chain tests/backup/test-overlay
 backup_test_libs = backup/libbackup.a $(ZSTD_LIBS) $(NETTLE_LIBS) $(BASE_LIBS)
 tests_backup_test_chain_SOURCES = tests/backup/test-chain.c \
 	tests/backup/memory-target.c tests/backup/memory-target.h
 tests_backup_test_chain_LDADD = $(backup_test_libs) $(TEST_LIBS)
+tests_backup_test_overlay_LDADD = $(backup_test_libs) $(TEST_LIBS)
 tests_backup_test_retention_LDADD = $(backup_test_libs) $(TEST_LIBS)
 tests_backup_fuzz_manifest_SOURCES = tests/backup/fuzz-manifest.c $(FUZZ_DRIVER)
 tests_backup_fuzz_manifest_LDADD = $(backup_test_libs)
 
 backup_scripts = tests/backup/test-backup.sh tests/backup/test-backup-faults.sh \
-	tests/backup/test-backup-hosts.sh
+	tests/backup/test-backup-hosts.sh tests/backup/test-restore-live.sh
 SYSTEM_TESTS += $(backup_scripts)
 QUICK_SYSTEM_TESTS += tests/backup/test-backup.sh
 dist_check_SCRIPTS += $(backup_scripts)

@@ -25,7 +25,7 @@ kill_qemu() {
     pid=$(jq .pid "$dir/$1/run/botella/guests/web/state.json" 2>/dev/null) || return 0
     ((pid <= 1)) || kill -9 "$pid" 2>/dev/null || true
 }
-at_end() { kill_qemu a; kill_qemu b; }
+at_end() { kill -9 "${running[a]-}" "${running[b]-}" 2>/dev/null; kill_qemu a; kill_qemu b; }
 has_new_pack() { [[ $(find nas -name '*.pack' -newer mark) ]]; }
 # change HOST MIB
 change() {

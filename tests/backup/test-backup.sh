@@ -98,6 +98,21 @@ echo "# an encrypted, incremental point that was stored when the format was new"
 expect 0 "" a restore old --from "$here/format-1" --key-file key
 same a/fast/vms/old/disk0.img <(printf '%-65536s%-65536s' two one; head -c 128K /dev/zero)
 
+echo "# hooks"
+cat >hook <<'HOOK'
+#!/bin/sh
+echo "$BOTELLA_STATE $BOTELLA_SESSION $(jq -c '[.guests[]?.guest]')" >>"$BOTELLA_TARGET/../hook.out"
+echo said
+HOOK
+printf '#!/bin/sh\nexit 3\n' >failing
+chmod 755 hook failing
+expect 0 "said" a backup run bare --to nas --pre-hook hook --post-hook hook
+expect 1 "pre-hook: $dir/failing exited with status 3" \
+    a backup run bare --to nas --pre-hook failing --post-hook hook
+diff hook.out <(printf '%s\n' 'running default []' 'ok default ["bare"]' 'failed default []')
+expect 1 "post-hook" a backup run bare --to nas --post-hook failing
+expect 2 "hook-timeout" a backup run bare --to nas --hook-timeout soon
+
 echo "# bad input"
 expect 2 "--tag" a backup run --to nas
 expect 2 "daily=7" a backup run web --to nas --keep 0

@@ -42,6 +42,11 @@ for protocol in smb nfs ftp ftps sftp; do
     expect 0 "" a backup export web "${from[@]}" --run "nbdcopy \"\$uri\" '$dir/copy'"
     cmp "$disk" "$dir/copy"
     rm "$dir/copy"
+    if grep -q ^password "$credentials"; then
+        sed 's/^password.*/&x/' "$credentials" | (umask 077 && cat >"$dir/wrong")
+        expect 3 "wrong user name" a backup run web --to "$url" --credentials "$dir/wrong"
+        is 1 "$(a snapshot ls web --json | jq '[.[].snapshot[:15]] | group_by(.) | map(length) | max')"
+    fi
     stop_server
     expect 1 "unreachable" a job run "$protocol"
 done

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * restore --live, as the task sees it.  The guest's own processes fetch the data (unfinished.h), so
+ * the task only starts the guest and follows them; they go on if it ends.
+ */
+#ifndef BOTELLA_BACKUP_WORKER_LIVE_H
+#define BOTELLA_BACKUP_WORKER_LIVE_H
+
+#include "backup/worker/job.h"
+
+struct live_guest {
+    const char *name;
+    const json_t *volume;
+    struct backup_store *store;
+    struct backup_point *point;
+    json_t *report;
+};
+
+/* If 'guest' has an unfinished restore of the backed-up guest of guest->point, loads the point of
+ * that restore into '*ret_point' and makes guest->store its source.  Else '*ret_point' is NULL. */
+int live_take_up(struct backup_job *job, const struct live_guest *guest,
+                 struct backup_point **ret_point) BOT_CHECK_RESULT;
+/* Starts the guest unless it runs, and waits until its disks are complete. */
+int live_follow(struct backup_job *job, const struct live_guest *guest) BOT_CHECK_RESULT;
+/* Completes the disks of a stopped guest; follows one that runs. */
+int live_complete(struct backup_job *job, const struct live_guest *guest) BOT_CHECK_RESULT;
+
+#endif
