@@ -56,6 +56,23 @@ const struct api_verb api_backup_verbs[] = {
         .params = { GUEST_ARG, VOLUME_OPTION, RUN_OPTIONS, NO_WAIT_SWITCH },
     },
     {
+        .call = "backup.disk",
+        .summary = "handle a backup's snapshot of a disk on another volume",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_OWNER,
+        .params = {
+            GUEST_ARG,
+            VOLUME_OPTION,
+            { "action", API_TEXT, API_REQUIRED, .help = "create, list, diff or delete" },
+            { "disk_volume", API_TEXT, API_REQUIRED, .help = "the volume of the disk" },
+            { "path", API_TEXT, API_REQUIRED, .help = "the disk, within that volume" },
+            { "snapshot", API_TEXT, .help = "its name" },
+            { "to", API_TEXT, .help = "diff: the newer snapshot" },
+            { "offset", API_INT, .help = "diff: continue there", .max = INT64_MAX },
+        },
+    },
+    {
         .noun = "backup",
         .name = "ls",
         .call = "backup.list",

@@ -37,6 +37,7 @@ pkglibexec_PROGRAMS += backup/botella-backup
 backup_botella_backup_SOURCES = \
 	backup/worker/boot.c \
 	backup/worker/capture.c backup/worker/capture.h \
+	backup/worker/foreign.c backup/worker/foreign.h \
 	backup/worker/job.c backup/worker/job.h \
 	backup/worker/live.c backup/worker/live.h \
 	backup/worker/main.c \
@@ -48,5 +49,6 @@ backup_botella_backup_SOURCES = \
 	backup/worker/zone.c
 backup_botella_backup_LDADD = $(BACKUP_LIBS) $(API_LIBS) zones/libzones.a $(HYPERVISOR_LIBS)
 
-daemon_botellad_SOURCES += daemon/backup_undo.c daemon/backup_worker.c daemon/backup_worker.h
+daemon_botellad_SOURCES += daemon/backup_disk.c \
+	daemon/backup_undo.c daemon/backup_worker.c daemon/backup_worker.h
 cli_botella_LDADD += backup/target/libtargeturl.a $(BASE_LIBS)

@@ -139,8 +139,8 @@ backup_store_pace(struct backup_store *store, size_t size, struct target_error *
     for (uint64_t now_ns; (now_ns = clock_now_ns()) < store->paced_ns;) {
         if (backup_store_cancelled(store))
             return backup_fail(why, -ECANCELED, "cancelled");
-        clock_sleep_ms(MIN_OF((store->paced_ns - now_ns) / NS_PER_MS + 1,
-                              (unsigned long long)PACE_STEP_MS));
+        clock_sleep_ms(
+            MIN_OF((store->paced_ns - now_ns) / NS_PER_MS + 1, (unsigned long long)PACE_STEP_MS));
     }
     store->paced_ns = clock_now_ns() + size * NS_PER_S / store->config.bwlimit;
     return 0;

@@ -22,6 +22,11 @@ void backup_workers_close(struct backup_workers *workers);
 /* An rpc_handler; its 'data' is the struct backup_workers. */
 void backup_worker_handle(struct rpc_request *request, json_t *args, void *data);
 
+/* ---- backup_disk.c ---- */
+
+/* The rpc_handler of backup.disk; its 'data' is the agent. */
+void backup_disk_handle(struct rpc_request *request, json_t *args, void *data);
+
 /* ---- backup_undo.c ---- */
 
 struct backup_undo;

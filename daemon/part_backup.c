@@ -60,6 +60,8 @@ open_part(struct agent *agent, void **ret_self)
         return error;
     for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
         error = rpc_verbs_add(agent->verbs, calls[i], backup_worker_handle, workers);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "backup.disk", backup_disk_handle, agent);
     if (error)
         backup_workers_close(workers);
     else

@@ -2,7 +2,9 @@
 #include "backup/worker/capture.h"
 
 #include "backup/upkeep.h"
+#include "backup/worker/foreign.h"
 #include "backup/writer.h"
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -22,6 +24,7 @@
 
 #define OPEN_TRIES 100
 #define OPEN_PAUSE_MS 200
+#define SETTLE_MS 120000 /* for a migration, start or failover to end */
 
 struct capture {
     struct backup_job *job;
@@ -38,6 +41,7 @@ struct capture {
     json_t *snapshots; /* the guest's, before this run */
     json_t *taken;     /* the answer to snapshot.create */
     bool may_have_snapshot;
+    struct foreign_disks foreign;
     char *conf_text;
     struct guest_conf conf;
     struct backup_source sources[BACKUP_FILES_MAX];
@@ -68,7 +72,7 @@ delete_snapshot(struct capture *capture, const char *name)
 {
     int error = backup_job_insist(capture->job, "snapshot.delete", snapshot_args(capture, name),
                                   NULL);
-    return error == -ENOENT ? 0 : error;
+    return error && error != -ENOENT ? error : foreign_delete(&capture->foreign, name);
 }
 
 static bool
@@ -124,6 +128,8 @@ find_parent(struct capture *capture)
     struct backup_job *job = capture->job;
     int error = backup_job_insist(job, "snapshot.list", snapshot_args(capture, NULL),
                                   &capture->snapshots);
+    if (!error)
+        error = foreign_list(&capture->foreign, capture->snapshots);
     for (size_t i = capture->survey.count; !error && !capture->parent && i-- > 0;) {
         const struct backup_entry *entry = &capture->survey.entries[i];
         if (entry->has_catalog &&
@@ -144,12 +150,96 @@ find_parent(struct capture *capture)
 }
 
 static int
+record_undo(struct capture *capture, bool resumes)
+{
+    json_t *calls = foreign_undo_calls(&capture->foreign, capture->snapshot);
+    if (resumes)
+        json_array_insert_new(calls, 0,
+                              json_pack("[s, o]", "guest.resume", snapshot_args(capture, NULL)));
+    json_array_append_new(calls, json_pack("[s, o]", "snapshot.delete",
+                                           snapshot_args(capture, capture->snapshot)));
+    return backup_job_record_undo(capture->job, json_text(capture->volume, "uuid"), calls);
+}
+
+enum activity { RUNS, PAUSED, DOWN, IN_BETWEEN };
+
+static int
+read_activity(struct capture *capture, enum activity *ret_activity)
+{
+    json_t *shown = NULL;
+    int error = backup_job_call(capture->job, "guest.show", snapshot_args(capture, NULL), &shown);
+    const char *state = json_is_true(json_object_get(shown, "stale")) ? ""
+                                                                      : json_text(shown, "state");
+    *ret_activity = strcmp(state, "running") == 0                            ? RUNS
+                    : strcmp(state, "paused") == 0                           ? PAUSED
+                    : !strcmp(state, "stopped") || !strcmp(state, "crashed") ? DOWN
+                                                                             : IN_BETWEEN;
+    json_decref(shown);
+    return error;
+}
+
+/* The guest does not run. */
+static int
+snapshot_volumes(struct capture *capture, enum activity expected)
+{
+    struct backup_job *job = capture->job;
+    json_t *args = snapshot_args(capture, capture->snapshot);
+    enum activity now = expected;
+    json_object_update_new(args, json_pack("{s:b, s:b}", "partial", true, "no_quiesce", true));
+    int error = backup_job_call(job, "snapshot.create", args, &capture->taken);
+    if (!error || error == -ENOENT)
+        error = foreign_create(&capture->foreign, capture->snapshot);
+    if (!error)
+        error = read_activity(capture, &now);
+    if (!error && now != expected)
+        return backup_fail(&job->why, -EAGAIN,
+                           "it was started, resumed or moved during its snapshots; try again");
+    return error;
+}
+
+/* Snapshots of several volumes are of one instant only if the guest is paused meanwhile. */
+static int
+take_snapshots_paused(struct capture *capture)
+{
+    struct backup_job *job = capture->job;
+    uint64_t until_ms = clock_now_ms() + SETTLE_MS;
+    enum activity before;
+    int error;
+    while (!(error = read_activity(capture, &before)) && before == IN_BETWEEN) {
+        if (clock_now_ms() >= until_ms)
+            return backup_fail(&job->why, -EBUSY, "it is in transition, or its host is down");
+        if ((error = backup_job_pause(job, OPEN_PAUSE_MS)))
+            return error;
+    }
+    if (!error)
+        error = record_undo(capture, before == RUNS);
+    capture->may_have_snapshot = !error;
+    if (error || before != RUNS)
+        return error ? error : snapshot_volumes(capture, before);
+    uint64_t began_ms = clock_now_ms();
+    error = backup_job_call(job, "guest.pause", snapshot_args(capture, NULL), NULL);
+    if (!error)
+        error = snapshot_volumes(capture, PAUSED);
+    struct target_error cause = job->why;
+    int resumed = backup_job_insist(job, "guest.resume", snapshot_args(capture, NULL), NULL);
+    if (resumed && !error)
+        return backup_fail(&job->why, resumed, "it is still paused: %s", job->why.text);
+    backup_fail(&job->why, 0, "its disks are on several volumes, so it was paused for %llu ms",
+                (unsigned long long)(clock_now_ms() - began_ms));
+    if (!error)
+        warn(capture, "not quiesced");
+    int recorded = record_undo(capture, false);
+    if (error)
+        job->why = cause;
+    return error ? error : recorded;
+}
+
+static int
 take_snapshot(struct capture *capture)
 {
     struct backup_job *job = capture->job;
     json_t *args = snapshot_args(capture, capture->snapshot);
-    int error = backup_job_record_undo(job, json_text(capture->volume, "uuid"),
-                                       json_pack("[[s, O]]", "snapshot.delete", args));
+    int error = record_undo(capture, false);
     json_object_set_new(args, "partial", json_true());
     capture->may_have_snapshot = !error;
     if (!error)
@@ -205,11 +295,14 @@ add_definition(struct capture *capture)
     return 0;
 }
 
+/* Here and below, 'foreign' is NULL for a file in the guest's folder. */
 static void
-snapshot_path(const struct capture *capture, const char *snapshot, const char *file,
-              char ret_path[PATH_MAX])
+snapshot_path(const struct capture *capture, const struct foreign_disk *foreign,
+              const char *snapshot, const char *file, char ret_path[PATH_MAX])
 {
-    snprintf(ret_path, PATH_MAX, "%s/.snapshots/%.63s/%.512s", capture->directory, snapshot, file);
+    snprintf(ret_path, PATH_MAX, "%.2048s/%s/.snapshots/%.63s/%.512s",
+             foreign ? json_text(foreign->volume, "mount_point") : capture->directory,
+             foreign ? foreign->folder : ".", snapshot, file);
 }
 
 /* In a snapshot, the inode number stands for the file and the snapshot. */
@@ -221,14 +314,15 @@ identity_of(const struct stat *status)
 
 /* Whether 'name' is the file that the parent has under that name; files can be renamed. */
 static bool
-continues_parent(const struct capture *capture, const char *name)
+continues_parent(const struct capture *capture, const struct foreign_disk *foreign,
+                 const char *name)
 {
     char path[PATH_MAX];
     struct stat status;
     int file = capture->parent ? backup_point_file(capture->parent, name) : -1;
     if (file < 0)
         return false;
-    snapshot_path(capture, base_snapshot(capture), name, path);
+    snapshot_path(capture, foreign, base_snapshot(capture), name, path);
     if (stat(path, &status))
         return false;
     json_t *identity = identity_of(&status);
@@ -238,14 +332,19 @@ continues_parent(const struct capture *capture, const char *name)
 }
 
 static int
-read_changes(struct capture *capture, const char *name, uint64_t size, uint8_t *bitmap)
+read_changes(struct capture *capture, const struct foreign_disk *foreign, const char *name,
+             uint64_t size, uint8_t *bitmap)
 {
     for (json_int_t offset = 0; offset >= 0;) {
-        json_t *args = snapshot_args(capture, base_snapshot(capture)), *result, *range;
+        json_t *args = foreign ? foreign_args(&capture->foreign, foreign, "diff",
+                                              base_snapshot(capture))
+                               : snapshot_args(capture, base_snapshot(capture));
+        json_t *result, *range;
         size_t i;
         json_object_update_new(args, json_pack("{s:s, s:s, s:I}", "to", capture->snapshot, "file",
                                                name, "offset", offset));
-        int error = backup_job_insist(capture->job, "snapshot.diff", args, &result);
+        int error = backup_job_insist(capture->job, foreign ? "backup.disk" : "snapshot.diff", args,
+                                      &result);
         if (error)
             return error;
         const json_t *diff = json_array_get(json_object_get(result, "files"), 0);
@@ -279,13 +378,13 @@ open_source(struct capture *capture, const char *path, int *ret_fd, struct stat 
 }
 
 static int
-add_file(struct capture *capture, const char *name)
+add_file(struct capture *capture, const struct foreign_disk *foreign, const char *name)
 {
     char path[PATH_MAX];
     struct stat status = { 0 };
     unsigned index = capture->source_count++;
     struct backup_source *source = &capture->sources[index];
-    snapshot_path(capture, capture->snapshot, name, path);
+    snapshot_path(capture, foreign, capture->snapshot, name, path);
     int error = open_source(capture, path, &source->fd, &status);
     if (error)
         return error;
@@ -294,11 +393,11 @@ add_file(struct capture *capture, const char *name)
                               "mode", (int)(status.st_mode & 0777), "raw",
                               fgetxattr(source->fd, DISK_FORMAT_MARK, NULL, 0) >= 0, "source",
                               identity_of(&status));
-    if (!continues_parent(capture, name))
+    if (!continues_parent(capture, foreign, name))
         return 0;
     if (!(capture->bitmaps[index] = backup_bitmap_new(size)))
         return backup_fail(&capture->job->why, -ENOMEM, "out of memory");
-    if (read_changes(capture, name, size, capture->bitmaps[index]))
+    if (read_changes(capture, foreign, name, size, capture->bitmaps[index]))
         warn(capture, "a file is read completely, as its changes are not known");
     else
         source->changed = capture->bitmaps[index];
@@ -328,18 +427,16 @@ check_disk(struct capture *capture, unsigned n)
     struct stat status;
     if (taken < 0 && guest_restore_has(capture->directory, disk))
         return backup_fail(&capture->job->why, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
-    if (disk->backup && !disk->lun[0] && taken < 0)
+    if (disk->backup && !disk->lun[0] && !elsewhere && taken < 0)
         return backup_fail(&capture->job->why, BOT_EREFUSED,
-                           "disk.%u (%s) is %s; to leave it out, set disk.%u.backup = no", n,
-                           disk->file,
-                           elsewhere ? "on another volume and cannot be in the same snapshot"
-                                     : "not a file in the guest's folder",
-                           n);
+                           "disk.%u (%s) is not a file in the guest's folder; to leave it out, set "
+                           "disk.%u.backup = no",
+                           n, disk->file, n);
     if (disk->backup && !disk->lun[0])
         return 0;
     json_t *entry = json_pack("{s:o, s:s}", "disk", json_sprintf("disk.%u", n), "why",
                               disk->lun[0] ? "raw LUN" : "backup = no");
-    snapshot_path(capture, capture->snapshot, disk->file, path);
+    snapshot_path(capture, NULL, capture->snapshot, disk->file, path);
     if (taken >= 0 && stat(path, &status) == 0)
         json_object_update_new(entry, json_pack("{s:s, s:I}", "file", disk->file, "size",
                                                 (json_int_t)status.st_size));
@@ -347,6 +444,29 @@ check_disk(struct capture *capture, unsigned n)
         json_array_remove(json_object_get(capture->taken, "files"), (size_t)taken);
     json_array_append_new(json_object_get(capture->report, "left_out"), entry);
     return 0;
+}
+
+/* It is stored under its file name, like the files of the guest's folder. */
+static int
+add_foreign_disk(struct capture *capture, unsigned n)
+{
+    const struct guest_disk *disk = &capture->conf.disks[n];
+    const struct foreign_disk *foreign = &capture->foreign.disks[n];
+    const json_t *other;
+    size_t i;
+    if (!foreign->wanted || strcmp(foreign->file, disk->file) != 0 ||
+        backup_job_volume(capture->job, disk->volume) != foreign->volume)
+        return backup_fail(&capture->job->why, -EAGAIN, "disk.%u has just changed; try again", n);
+    bool is_taken = capture->source_count == BACKUP_FILES_MAX;
+    for (i = 0; i < capture->source_count; i++)
+        is_taken |= strcmp(json_text(capture->sources[i].entry, "name"), disk->file) == 0;
+    json_array_foreach(json_object_get(capture->report, "left_out"), i, other)
+        is_taken |= strcmp(json_text(other, "file"), disk->file) == 0;
+    if (is_taken)
+        return backup_fail(&capture->job->why, BOT_EREFUSED,
+                           "disk.%u has the name of another of its files, %s: rename one of them",
+                           n, disk->file);
+    return add_file(capture, foreign, disk->file);
 }
 
 static int
@@ -362,7 +482,12 @@ add_sources(struct capture *capture)
         error = add_definition(capture);
     json_array_foreach(json_object_get(capture->taken, "files"), i, name)
         if (!error && json_is_string(name) && capture->source_count < BACKUP_FILES_MAX)
-            error = add_file(capture, json_string_value(name));
+            error = add_file(capture, NULL, json_string_value(name));
+    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &capture->conf.disks[n];
+        if (disk->present && disk->backup && disk->volume[0] && !disk->lun[0])
+            error = add_foreign_disk(capture, n);
+    }
     return error;
 }
 
@@ -446,7 +571,11 @@ prepare(struct capture *capture)
         warn(capture, "the previous restore point is damaged");
     }
     name_snapshot(capture);
-    return find_parent(capture);
+    capture->foreign.job = capture->job;
+    capture->foreign.guest = capture->guest;
+    capture->foreign.home = json_text(capture->volume, "uuid");
+    error = foreign_find(&capture->foreign, capture->directory);
+    return error ? error : find_parent(capture);
 }
 
 /* Keeps job->why. */
@@ -458,7 +587,8 @@ undo(struct capture *capture)
     json_t *args = snapshot_args(capture, capture->snapshot);
     int error = backup_job_call(job, "snapshot.delete", args, NULL);
     /* If the answer to snapshot.create was lost, the snapshot may yet appear. */
-    if (error && (error != -ENOENT || !capture->taken))
+    if (foreign_delete(&capture->foreign, capture->snapshot) ||
+        (error && (error != -ENOENT || !capture->taken)))
         backup_job_defer_undo(job);
     else
         backup_job_forget_undo(job);
@@ -473,7 +603,8 @@ run_locked(struct capture *capture)
     struct backup_job *job = capture->job;
     int error = prepare(capture);
     if (!error)
-        error = take_snapshot(capture);
+        error = capture->foreign.any_wanted ? take_snapshots_paused(capture)
+                                            : take_snapshot(capture);
     int64_t time_ms = backup_wall_ms();
     if (!error)
         error = add_sources(capture);

@@ -347,10 +347,10 @@ backup_job_hook(struct backup_job *job, const char *name, const char *program, i
     if (!program)
         return 0;
     backup_job_activity(job, "running the %s", name);
-    json_t *environment =
-        json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB", json_text(outcome, "job"),
-                  "BOTELLA_TARGET", json_text(outcome, "target"), "BOTELLA_SESSION",
-                  json_text(outcome, "session"), "BOTELLA_STATE", state);
+    json_t *environment = json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB",
+                                    json_text(outcome, "job"), "BOTELLA_TARGET",
+                                    json_text(outcome, "target"), "BOTELLA_SESSION",
+                                    json_text(outcome, "session"), "BOTELLA_STATE", state);
     hook.environment = environment;
     int error = hook_run(&hook, &job->why);
     json_decref(environment);

@@ -143,15 +143,37 @@ drop_keys(char *text, const char *key)
     }
 }
 
+static bool
+is_left_out(const struct restore *restore, unsigned n)
+{
+    const json_t *entry;
+    char name[16];
+    size_t i;
+    snprintf(name, sizeof name, "disk.%u", n);
+    json_array_foreach(json_object_get(restore->how->point->manifest, "left_out"), i, entry)
+        if (strcmp(json_text(entry, "disk"), name) == 0)
+            return true;
+    return false;
+}
+
 /* A second guest must not write to the disks of the original. */
 static void
 handle_foreign_disks(struct restore *restore)
 {
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &restore->conf.disks[n];
-        char key[16];
+        char key[24];
         if (!disk->present || !(disk->lun[0] || disk->volume[0]))
             continue;
+        if (!disk->lun[0] && !is_left_out(restore, n)) {
+            snprintf(key, sizeof key, "disk.%u.volume", n);
+            drop_keys(restore->text, key);
+            json_array_append_new(json_object_get(restore->report, "warnings"),
+                                  json_sprintf("disk.%u was on volume %s, and is now in the "
+                                               "guest's folder",
+                                               n, disk->volume));
+            continue;
+        }
         snprintf(key, sizeof key, "disk.%u.", n);
         if (!restore->keep_identity)
             drop_keys(restore->text, key);
@@ -216,7 +238,7 @@ adapt_definition(struct restore *restore)
     else if (strcmp(restore->conf.name, restore->name))
         error = guest_conf_edit(restore->text, "name", restore->name, GUEST_CONF_NAME, NULL, &text);
     else
-        return 0;
+        return parse_definition(restore);
     if (error)
         return error;
     free(restore->text);
@@ -291,9 +313,9 @@ create_unfinished(struct restore *restore, const struct backup_file *file)
     int error = create_file(restore, GUEST_RESTORE_DATA, file->name, file->entry, -1, NULL);
     if (!error)
         error = unfinished_create_map(&disk, file->size, &restore->job->why);
-    return error ? error
-                 : unfinished_set_source(&disk, &how->store->config, how->point,
-                                         &restore->job->why);
+    return error
+               ? error
+               : unfinished_set_source(&disk, &how->store->config, how->point, &restore->job->why);
 }
 
 static int
@@ -373,10 +395,10 @@ prepare(struct restore *restore)
 static void
 describe(json_t *report, const char *name, const struct backup_point *point)
 {
-    json_object_update_new(report,
-                           json_pack("{s:s, s:s, s:s, s:I, s:[]}", "guest", name, "point", point->id,
-                                     "session", json_text(point->manifest, "session"), "time_ms",
-                                     json_number(point->manifest, "time_ms"), "warnings"));
+    json_object_update_new(report, json_pack("{s:s, s:s, s:s, s:I, s:[]}", "guest", name, "point",
+                                             point->id, "session",
+                                             json_text(point->manifest, "session"), "time_ms",
+                                             json_number(point->manifest, "time_ms"), "warnings"));
 }
 
 int

@@ -3,8 +3,8 @@
  * Creates a guest from a restore point.  It is built in a stage (hypervisor/guest_stage.h), so a
  * failure leaves nothing.
  *
- * A disk that was left out comes back empty; one on a raw LUN or on another volume is taken out of
- * the definition, unless the guest keeps its identity.
+ * A disk that was left out comes back empty; if it was a raw LUN or on another volume, it is taken
+ * out of the definition, unless the guest keeps its identity.  All others go into its folder.
  */
 #ifndef BOTELLA_BACKUP_WORKER_RESTORE_H
 #define BOTELLA_BACKUP_WORKER_RESTORE_H

@@ -201,8 +201,8 @@ read_hooks(struct run *run)
     run->post_hook = backup_job_text(job, "post_hook");
     if ((run->pre_hook && run->pre_hook[0] != '/') || (run->post_hook && run->post_hook[0] != '/'))
         return backup_fail(&job->why, -EINVAL, "a hook is the absolute path of a program");
-    if (text_time(timeout ? timeout : DEFAULT_HOOK_TIMEOUT, &run->hook_ms) ||
-        run->hook_ms < 1000 || run->hook_ms > HOOK_MS_MAX)
+    if (text_time(timeout ? timeout : DEFAULT_HOOK_TIMEOUT, &run->hook_ms) || run->hook_ms < 1000 ||
+        run->hook_ms > HOOK_MS_MAX)
         return backup_fail(&job->why, -EINVAL,
                            "hook-timeout: expected a time from 1s to 7 days, such as 10min");
     return 0;

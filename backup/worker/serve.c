@@ -248,7 +248,7 @@ unfinished_serve(int fd, const char *folder, const char *file)
                    pthread_create(&nbd, NULL, run_nbd, &server)))
         error = backup_fail(&why, -EAGAIN, "cannot start a thread");
     if (error) {
-        backup_fail(&why, error, "cannot go on restoring %s: %s", file, why.text);
+        backup_fail(&why, error, "cannot continue restoring %s: %s", file, why.text);
         nbd_server_refuse(fd, why.text);
         return 1;
     }

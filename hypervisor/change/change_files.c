@@ -93,9 +93,10 @@ call_step(struct change *change, void *arg)
     const struct rpc_callback callback = { .done = on_answer, .data = arg };
     const char *within = call->path + strlen(call->volume) + 1;
     call->change = change;
-    int error = change->changes->ops->call(
-        change->changes->context, call->volume, call->verb,
-        json_pack("{s:s, s:s*}", "path", within, "snapshot", call->snapshot), &callback);
+    int error = change->changes->ops->call(change->changes->context, call->volume, call->verb,
+                                           json_pack("{s:s, s:s*}", "path", within, "snapshot",
+                                                     call->snapshot),
+                                           &callback);
     return error ? error : CHANGE_LATER;
 }
 

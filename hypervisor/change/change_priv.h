@@ -19,10 +19,10 @@
 #include <stdatomic.h>
 
 #define CHANGE_PATH_SIZE GUEST_DISK_PATH_SIZE
-#define CHANGE_ID_SIZE 32  /* of a device, node or key */
+#define CHANGE_ID_SIZE 32        /* of a device, node or key */
 #define CHANGE_FILE_NODE "-file" /* after a raw node's name: its child, if it was added apart */
-#define CHANGE_LATER 1     /* a step's result: it calls change_reply() later */
-#define CHANGE_POLL_MS 100 /* between two questions to QEMU */
+#define CHANGE_LATER 1           /* a step's result: it calls change_reply() later */
+#define CHANGE_POLL_MS 100       /* between two questions to QEMU */
 
 static inline void
 change_json_free(json_t **json)

@@ -43,7 +43,11 @@ static bool
 delete_nodes(struct change *change, unsigned n)
 {
     static const char *const forms[][2] = {
-        { "limited", "" }, { "disk", "" }, { "disk", "-a" }, { "disk", "-b" }, { "disk", CHANGE_FILE_NODE },
+        { "limited", "" },
+        { "disk", "" },
+        { "disk", "-a" },
+        { "disk", "-b" },
+        { "disk", CHANGE_FILE_NODE },
     };
     CLEANUP_JSON json_t *nodes = NULL;
     bool gone = true;

@@ -14,7 +14,8 @@ tests_backup_fuzz_manifest_SOURCES = tests/backup/fuzz-manifest.c $(FUZZ_DRIVER)
 tests_backup_fuzz_manifest_LDADD = $(backup_test_libs)
 
 backup_scripts = tests/backup/test-backup.sh tests/backup/test-backup-faults.sh \
-	tests/backup/test-backup-hosts.sh tests/backup/test-restore-live.sh
+	tests/backup/test-backup-hosts.sh tests/backup/test-restore-live.sh \
+	tests/backup/test-backup-disks.sh
 SYSTEM_TESTS += $(backup_scripts)
 QUICK_SYSTEM_TESTS += tests/backup/test-backup.sh
 dist_check_SCRIPTS += $(backup_scripts)

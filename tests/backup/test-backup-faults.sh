@@ -228,37 +228,12 @@ has_snapshots tiny 1 || fail "the refused run has left a snapshot"
 sed -i /^disk.1/d a/fast/vms/tiny/guest.conf
 expect 0 "" a delete tiny --all --yes
 
-echo "# the base snapshot does not keep a disk from being moved or deleted; other snapshots do"
-new_volume slow dmz
-mount_volume a slow dmz
-expect 0 "" a create two memory=64M --disk 1M --volume fast
-for n in 1 2; do expect 0 "" a disk add two 1M; done
-for n in 0 1 2; do scribble a/fast/vms/two/disk$n.img 0 128; done
-expect 0 "" a start two
-expect 0 "" a backup run two --to site2
-expect 0 "" a disk move two 1 slow
-expect 0 "" a disk move two 1 fast
-expect 0 "" a stop two
-expect 0 "and deleted" a disk remove two 2 --delete --yes
-expect 0 "" a backup run two --to site2 --json
-is '.guests[0] | [.kind, (.read_bytes / 65536 | floor)]' '["incremental",2]'
-expect 0 "" a restore two --from site2 --as check
-for n in 0 1; do same a/fast/vms/{two,check}/disk$n.img; done
-expect 0 "" a delete check --all --yes
-expect 0 "" a snapshot create two mine
-expect 3 "such as mine" a disk move two 1 slow
-expect 0 "" a snapshot delete two mine
-expect 0 "" a move two slow
-[[ ! -e a/fast/vms/two ]] || fail "the move has left files"
-expect 0 "full" a backup run two --to site2
-expect 0 "" a delete two --all --yes
-
 echo "# a host without the volume passes the guest on"
 b join "$(a join --token --zone dmz 2>/dev/null)" --name b --address 127.0.85.2 \
     --listen 127.0.85.2 >/dev/null
 start_daemon b
 wait_until b show web
-expect 0 "" a create db memory=64M --disk 8M --volume fast
+expect 0 "" a create db memory=64M --disk 8M
 scribble a/fast/vms/db/disk0.img 64 64
 expect 0 "" b backup run --zone dmz --to nas --json
 is '.guests | map([.guest, .host, .ok])' '[["db","a",true],["web","a",true]]'

@@ -113,8 +113,9 @@ step(void)
     } else if (what < 6) {
         memset(world.now + at, what == 2 ? 0 : (int)below(256), size);
         memset(world.unflushed + first, true, count);
-        assert_int_equal(
-            backup_overlay_write(world.overlay, what == 2 ? NULL : world.now + at, size, at), 0);
+        assert_int_equal(backup_overlay_write(world.overlay, what == 2 ? NULL : world.now + at,
+                                              size, at),
+                         0);
     } else if (what == 6) {
         assert_int_equal(backup_overlay_flush(world.overlay), 0);
         memset(world.unflushed, false, SECTORS);

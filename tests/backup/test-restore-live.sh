@@ -126,7 +126,7 @@ restore_slowly a
 expect 0 "" a stop live
 expect 3 "has stopped before its restore was complete" a task wait "$task"
 mv nas unmounted
-expect 1 "cannot go on restoring disk0.img" a start live
+expect 1 "cannot continue restoring disk0.img" a start live
 mv unmounted nas
 expect 0 "" b start live
 wait_until has_started b 4
