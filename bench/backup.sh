@@ -12,6 +12,7 @@ backup_setup() {
     for program in restic borg qemu-img qemu-storage-daemon fio socat; do
         command -v $program >/dev/null || die "backup: needs $program"
     done
+    chmod 755 "$work" # QEMU runs as another user
     backup_cli init bench --name bench --address 127.0.0.1 --listen 127.0.0.1 \
         --port "$(free_port)" --profile fast --zone bench >/dev/null
     spawn botellad "$BENCH_BUILD/daemon/botellad" --root "$work/host" --stderr
