@@ -80,12 +80,8 @@ guest_folder_for_restart(const char *folder, const char *name, const struct gues
         free(conf);
         return NULL;
     }
-    if (edited) {
-        conf->failover = edited->failover;
-        conf->failover_priority = edited->failover_priority;
-        conf->failover_limit = edited->failover_limit;
-        memcpy(conf->failover_hosts, edited->failover_hosts, sizeof conf->failover_hosts);
-    }
+    if (edited)
+        guest_conf_take_placement(conf, edited);
     return conf;
 }
 
