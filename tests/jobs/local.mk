@@ -10,7 +10,7 @@ target_tests = tests/jobs/test-target-directory.sh tests/jobs/test-target-smb.sh
 	tests/jobs/test-target-sftp.sh
 SYSTEM_TESTS += $(target_tests)
 dist_check_SCRIPTS += $(target_tests)
-EXTRA_DIST += tests/jobs/servers.sh tests/jobs/target-faults.sh
+EXTRA_DIST += tests/jobs/servers.sh tests/jobs/target-faults.sh tests/jobs/leaks.supp
 
 jobs_tests = tests/jobs/test-target-input tests/jobs/fuzz-target tests/jobs/test-jobs \
 	tests/jobs/fuzz-job

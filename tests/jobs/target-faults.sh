@@ -7,6 +7,10 @@
 # shellcheck source=/dev/null
 . "$(dirname "${BASH_SOURCE[0]}")/servers.sh"
 PATH=$PATH:/usr/sbin:/sbin
+# The libraries have no frame pointers, so only the slow unwinder finds the suppressed functions.
+export ASAN_OPTIONS=${ASAN_OPTIONS-}:fast_unwind_on_malloc=0
+LSAN_OPTIONS=suppressions=$(realpath "$(dirname "${BASH_SOURCE[0]}")/leaks.supp")
+export LSAN_OPTIONS
 
 # asks PATTERN WORD...: a command for target-shell, whose answer must match.
 asks() {
