@@ -182,8 +182,12 @@ mount_botella_SOURCES = \
 	vmfs/mount/netlease_nft.c \
 	vmfs/mount/remount.c vmfs/mount/remount.h \
 	vmfs/mount/supervisor.c vmfs/mount/supervisor.h \
-	vmfs/mount/umount.c vmfs/mount/umount.h
+	vmfs/mount/umount.c vmfs/mount/umount.h \
+	vmfs/mount/watchdog.c vmfs/mount/watchdog.h
 mount_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(FUSE_LIBS) $(MNL_LIBS) $(BASE_LIBS)
+pkglibexec_PROGRAMS += botella-watchdog
+botella_watchdog_SOURCES = vmfs/mount/watchdog_main.c vmfs/mount/harden.c
+botella_watchdog_LDADD = $(BASE_LIBS)
 EXTRA_DIST += vmfs/mount/link-helpers.sh
 # The helpers for a mounted volume: `mount -o remount,ro DIR` and `umount DIR`.
 install-exec-hook:

@@ -24,6 +24,7 @@ struct vmfs_ctl_options {
     const char *rejoin;             /* options to mount it with again when it was lost; NULL: nobody shall */
     pid_t supervisor;               /* our parent, as long as it lives: starts another daemon if this one dies; 0: nobody does */
     bool resume;                    /* another daemon has served it until now */
+    const char *watchdog;           /* "armed", "off", "missing"; NULL: the volume needs none */
 };
 
 /* From the loop's thread.  -EADDRINUSE: another daemon serves this volume on this host. */

@@ -158,6 +158,8 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
     json_object_set_new(json, "size_bytes", json_integer((json_int_t)super->size_bytes));
     json_object_set_new(json, "lockop", json_string(super->lockop == LOCK_BY_CAW ? "caw" : "reserve6"));
     json_object_set_new(json, "fence", json_string(super->fence == LOCK_FENCE_PR ? "pr" : "time"));
+    if (options->watchdog)
+        json_object_set_new(json, "watchdog", json_string(options->watchdog));
     json_object_set_new(json, "beat_interval_ms", json_integer(super->beat_interval_ms));
     json_object_set_new(json, "lease_ms", json_integer(super->lease_ms));
     json_object_set_new(json, "suspect_ms", json_integer(super->suspect_ms));

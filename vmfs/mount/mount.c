@@ -28,6 +28,7 @@
 #include "vmfs/mount/remount.h"
 #include "vmfs/mount/supervisor.h"
 #include "vmfs/mount/umount.h"
+#include "vmfs/mount/watchdog.h"
 #include "vmfs/pool.h"
 
 #include <errno.h>
@@ -66,6 +67,7 @@ struct daemon {
     struct vmfs_fuse *fuse;
     struct vmfs_ctl *ctl;
     struct netlease *netlease;      /* NULL: none, mounted read-only */
+    struct watchdog *watchdog;      /* NULL: not armed */
     pthread_mutex_t mutex;          /* over 'live' and what it guards */
     bool live;                      /* 'ctl' and 'fuse' may be told news */
     int lost;
@@ -74,6 +76,7 @@ struct daemon {
     char label[VMFS_LABEL_MAX + 1];
     uint8_t uuid[16];
     uint32_t suspect_ms;
+    uint32_t time_fence_ms;         /* W if it writes with fence = time, else 0 */
 };
 
 static void
@@ -138,6 +141,7 @@ on_voice(void *arg, const struct netlease_voice *voice)
     struct daemon *d = arg;
     if (d->netlease)
         netlease_until(d->netlease, voice);
+    watchdog_renew(d->watchdog, voice->until_ns / NS_PER_MS);
 }
 
 /* On the network lease's thread. */
@@ -285,6 +289,7 @@ read_label(struct daemon *d, char *why, size_t why_size)
     memcpy(d->uuid, super.uuid, sizeof d->uuid);
     uuid_unparse_lower(d->uuid, uuid);
     d->suspect_ms = super.suspect_ms;
+    d->time_fence_ms = super.fence == LOCK_FENCE_TIME && !d->options.read_only ? super.fence_wait_ms : 0;
     if (d->options.ctl)
         snprintf(d->ctl_path, sizeof d->ctl_path, "%s", d->options.ctl);
     else
@@ -365,7 +370,8 @@ serve(struct daemon *d)
                                     .mount_point = d->dir,
                                     /* One in the foreground is started again by whoever watches it. */
                                     .rejoin = d->options.rejoin && !d->options.foreground ? d->options.given : NULL,
-                                    .supervisor = d->supervisor, .resume = d->device >= 0 };
+                                    .supervisor = d->supervisor, .resume = d->device >= 0,
+                                    .watchdog = watchdog_state(d->options.watchdog, d->time_fence_ms) };
     int err = vmfs_ctl_open(&ctl, &d->ctl);
     if (err)
         return fail(d->ctl_path, err, err == -EADDRINUSE ? "another daemon listens there already" : "");
@@ -415,7 +421,9 @@ start(struct daemon *d)
     err = start_netlease(d);
     if (err)
         return fail(d->options.source, err, "");
-    err = mount_volume(d, why, sizeof why);
+    err = watchdog_start(d->options.watchdog, d->options.run_dir, d->time_fence_ms, &d->watchdog, why, sizeof why);
+    if (!err)
+        err = mount_volume(d, why, sizeof why);
     if (err)
         return fail(d->options.source, err, why);
     return serve(d);
@@ -461,6 +469,7 @@ stop(struct daemon *d)
     netlease_free(d->netlease);
     vmfs_ctl_close(d->ctl);
     lun_close(d->lun);
+    watchdog_stop(d->watchdog);
     exit_file_set_result(&d->exit_file, err);
     if (d->claim >= 0)
         close(d->claim);
@@ -664,7 +673,7 @@ usage(void)
          "  -n, -t TYPE, -N NAMESPACE  accepted from mount(8), without effect\n"
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --help, --version\n"
-         "Options: ro, rejoin, range-locks, local-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR,\n"
+         "Options: ro, rejoin, range-locks, local-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE,\n"
          "         suspend=TIME, timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
 }
 

@@ -76,6 +76,8 @@ take_value(struct mount_options *options, const char *name, const char *value)
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++)
         if (strcmp(texts[i].name, name) == 0)
             return value[0] ? set_text(texts[i].field, value) : -EINVAL;
+    if (strcmp(name, "watchdog") == 0)
+        return value[0] == '/' || strcmp(value, "off") == 0 ? set_text(&options->watchdog, value) : -EINVAL;
     if (strcmp(name, "zone") == 0) {
         options->zones_given = true;
         return value[0] ? add_zone(options, value) : 0;
@@ -221,6 +223,7 @@ mount_options_clear(struct mount_options *options)
     free(options->initiator);
     free(options->secret_file);
     free(options->filter);
+    free(options->watchdog);
     free(options->given);
     *options = (struct mount_options){ 0 };
 }

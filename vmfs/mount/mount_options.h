@@ -32,6 +32,7 @@ struct mount_options {
     char *run_dir, *ctl;                    /* where sockets are; path of the control socket */
     char *initiator, *secret_file;          /* iSCSI */
     char *filter;                           /* of the LUN, for tests */
+    char *watchdog;                         /* a device, "off" or NULL */
     uint64_t suspend_ms;                    /* how long to wait for a LUN that is away */
     uint32_t timeout_ms;                    /* of each I/O; 0: default */
     const char *resume;                     /* for supervisor_take(): this daemon goes on after another one; NULL: it mounts */

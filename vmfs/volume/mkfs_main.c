@@ -289,7 +289,7 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
            super->beat_interval_ms, super->suspect_ms, super->lease_ms);
     if (super->fence == LOCK_FENCE_TIME)
         printf("  WARNING: this LUN cannot fence a host. A dead host's guests start elsewhere only after %u s, and a host\n"
-               "  that froze and thaws could still write once unless a watchdog resets it: load one on every host.\n",
+               "  that froze and thaws could still write once unless a watchdog resets it: mount with -o watchdog=/dev/watchdog.\n",
                (lock_dead_ms(&geometry) + super->fence_wait_ms + 999) / 1000);
     if (super->fence == LOCK_FENCE_TIME)
         printf("  A storage outage longer than the lease (%u s) stops all guests.%s\n", super->lease_ms / 1000,

@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella-watchdog DEVICE FOLDER: feeds the host watchdog for mount.botella; see watchdog.h. */
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "vmfs/mount/harden.h"
+#include "vmfs/mount/watchdog.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <linux/watchdog.h>
+#include <sched.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
+
+/* Returns whether there is any mount.botella, and the earliest deadline. */
+static bool
+read_deadlines(DIR *folder, uint64_t *ret_deadline_ms)
+{
+    bool any = false;
+    *ret_deadline_ms = WATCHDOG_NEVER;
+    rewinddir(folder);
+    for (const struct dirent *entry; (entry = readdir(folder));) {
+        if (strncmp(entry->d_name, WATCHDOG_PREFIX, strlen(WATCHDOG_PREFIX)) != 0)
+            continue;
+        CLEANUP_CLOSE int fd = openat(dirfd(folder), entry->d_name, O_RDONLY | O_CLOEXEC);
+        uint64_t deadline_ms;
+        if (fd >= 0 && !watchdog_is_locked(fd)) {
+            unlinkat(dirfd(folder), entry->d_name, 0);
+            continue;
+        }
+        if (pread(fd, &deadline_ms, sizeof deadline_ms, 0) != sizeof deadline_ms)
+            deadline_ms = 0;
+        *ret_deadline_ms = MIN_OF(*ret_deadline_ms, deadline_ms);
+        any = true;
+    }
+    return any;
+}
+
+/* Fails for a driver with nowayout.  "V" is the magic close of the kernel's watchdog API. */
+static bool
+disarm(int device)
+{
+    return !ioctl(device, WDIOC_SETOPTIONS, &(int){ WDIOS_DISABLECARD }) &&
+           write(device, "V", 1) == 1;
+}
+
+/* After SIGTERM, the mounts that remain start another feeder. */
+static void
+feed(int device, int timeout_s, DIR *folder, const sigset_t *terminate)
+{
+    const struct timespec period = { .tv_nsec = WATCHDOG_PERIOD_MS * (long)NS_PER_MS };
+    bool starving = false, may_leave = true, terminated = false;
+    for (;;) {
+        uint64_t deadline_ms;
+        bool needed = read_deadlines(folder, &deadline_ms);
+        bool late = clock_now_ms() + (uint64_t)timeout_s * 1000 > deadline_ms;
+        if (!late && may_leave && (!needed || terminated)) {
+            if (disarm(device))
+                return;
+            may_leave = false;
+        }
+        if (!late)
+            (void)ioctl(device, WDIOC_KEEPALIVE, 0);
+        if (late && !starving)
+            log_console("a mount.botella with fence = time has stalled: unless it continues, the "
+                        "watchdog resets this host in %d s",
+                        timeout_s);
+        starving = late;
+        terminated |= sigtimedwait(terminate, NULL, &period) > 0;
+    }
+}
+
+static const char *
+hint_for(int error)
+{
+    return error == ENOENT  ? "; load the driver of this host's watchdog"
+           : error == EBUSY ? "; another program uses it, such as systemd with RuntimeWatchdogSec"
+                            : "";
+}
+
+/* Returns the descriptor, or -1 after a message. */
+static int
+open_device(const char *path, int *ret_timeout_s)
+{
+    struct watchdog_info info;
+    int device = open(path, O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC), error = errno;
+    if (device < 0) {
+        fprintf(stderr, "cannot open the watchdog %s: %s%s\n", path, strerror(error),
+                hint_for(error));
+        return -1;
+    }
+    *ret_timeout_s = WATCHDOG_TIMEOUT_S;
+    if (ioctl(device, WDIOC_GETSUPPORT, &info)) {
+        fprintf(stderr, "%s is not a watchdog device\n", path);
+    } else if (ioctl(device, WDIOC_SETTIMEOUT, ret_timeout_s) ||
+               *ret_timeout_s > WATCHDOG_TIMEOUT_MAX_S) {
+        fprintf(stderr, "the watchdog %s does not accept a timeout of %d s; use another one\n",
+                path, WATCHDOG_TIMEOUT_S);
+        (void)disarm(device);
+    } else {
+        return device;
+    }
+    close(device);
+    return -1;
+}
+
+static void
+detach(void)
+{
+    CLEANUP_CLOSE int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    for (int fd = 0; fd <= STDERR_FILENO; fd++)
+        dup2(null, fd);
+    setsid();
+    log_open("botella-watchdog", false, false);
+    harden();
+    if (chdir("/") || sched_setscheduler(0, SCHED_RR, &(struct sched_param){ 1 }))
+        log_info("no real-time priority: %s", strerror(errno));
+}
+
+/* The folder's lock lets one start at a time, so that a locked feeder file means an open device. */
+static int
+run(const char *path, DIR *folder)
+{
+    sigset_t terminate;
+    int timeout_s;
+    sigemptyset(&terminate);
+    sigaddset(&terminate, SIGTERM);
+    sigaddset(&terminate, SIGINT);
+    sigprocmask(SIG_SETMASK, &terminate, NULL);
+    CLEANUP_CLOSE int feeder = openat(dirfd(folder), WATCHDOG_FEEDER, O_RDWR | O_CLOEXEC);
+    if (feeder < 0 || flock(dirfd(folder), LOCK_EX)) {
+        perror("cannot lock the watchdog's folder");
+        return 1;
+    }
+    if (fcntl(feeder, F_OFD_SETLK, &(struct flock){ .l_type = F_WRLCK }))
+        return 0;
+    CLEANUP_CLOSE int device = open_device(path, &timeout_s);
+    pid_t child = device < 0 ? -1 : fork();
+    if (child < 0 && device >= 0) {
+        perror("cannot start botella-watchdog");
+        (void)disarm(device);
+    }
+    if (child)
+        return child < 0;
+    flock(dirfd(folder), LOCK_UN);
+    detach();
+    log_note("watchdog %s is armed, with a timeout of %d s", path, timeout_s);
+    feed(device, timeout_s, folder, &terminate);
+    log_note("watchdog %s is disarmed", path);
+    log_close();
+    return 0;
+}
+
+int
+main(int argc, char **argv)
+{
+    DIR *folder = argc == 3 ? opendir(argv[2]) : NULL;
+    if (!folder) {
+        fprintf(stderr, "botella-watchdog is started by mount.botella -o watchdog=DEVICE\n");
+        return 2;
+    }
+    int code = run(argv[1], folder);
+    closedir(folder);
+    return code;
+}
