@@ -67,6 +67,7 @@ include daemon/migration/local.mk
 include access/local.mk
 include daemon/settings/local.mk
 include daemon/zones/local.mk
+include daemon/alarms/local.mk
 include history/local.mk
 include web/local.mk
 include web/console/local.mk

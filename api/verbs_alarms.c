@@ -2,6 +2,49 @@
 /* The verbs for alarm notifications. */
 #include "api/verbs.h"
 
+/* A server URL that is refused may contain a password. */
+#define SETTINGS_FLAGS (API_ARG | API_REQUIRED | API_PRIVATE)
+
 const struct api_verb api_alarms_verbs[] = {
+    {
+        .noun = "alarm",
+        .name = "ls",
+        .call = "alarm.list",
+        .summary = "list the cluster's alarms, and the hosts that report them",
+        .right = API_RIGHT_VIEW,
+    },
+    {
+        .noun = "alarm",
+        .name = "set",
+        .call = "alarm.set",
+        .summary = "have alarms sent by syslog, e-mail or a hook",
+        .help = "Syslog:   syslog (local, udp://HOST[:PORT] or tcp://HOST[:PORT])\n"
+                "E-mail:   mail-to, mail-from, mail-server, mail-credentials\n"
+                "Hook:     hook, hook-timeout\n"
+                "All:      delay, hosts\n"
+                "An empty VALUE removes the key.\n"
+                "\n"
+                "Example:  botella alarm set mail-to=ops@example.org mail-server=smtp://mail",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = { { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" } },
+    },
+    {
+        .noun = "alarm",
+        .name = "show",
+        .call = "alarm.show",
+        .summary = "show the notification settings, and the host that sends",
+        .right = API_RIGHT_ADMIN,
+    },
+    {
+        .noun = "alarm",
+        .name = "test",
+        .call = "alarm.test",
+        .summary = "send a test message through each configured channel",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { OPTION("host", "HOST", "send it from this host; default: the local one") },
+    },
     { 0 },
 };

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The handlers of alarm.list, .show, .set and .test. */
+#include "daemon/alarms/private.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/table.h"
+#include "daemon/gossip.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#define LIST_MAX 1000
+
+struct trial {
+    struct rpc_request *request;
+    json_t *result;
+    unsigned open;
+    struct attempt {
+        struct trial *trial;
+        json_t *outcome; /* in the result */
+    } attempts[CHANNEL_COUNT];
+};
+
+static void
+on_list(struct rpc_request *request, json_t *args, void *data)
+{
+    struct alarms *alarms = data;
+    json_t *list = json_array(), *alarm;
+    const char *id;
+    (void)args;
+    json_object_foreach(alarms->seen, id, alarm) {
+        json_t *hosts = json_object_get(alarm, "hosts");
+        if (json_array_size(hosts) && json_array_size(list) < LIST_MAX)
+            json_array_append_new(list, json_pack("{s:s, s:s, s:O, s:I}", "id", id, "text",
+                                                  json_text(alarm, "text"), "hosts", hosts,
+                                                  "since_ms", json_number(alarm, "since_ms")));
+    }
+    rpc_request_result(request, json_pack("{s:o, s:o}", "alarms", list, "unreachable",
+                                          gossip_unreachable(alarms->agent->gossip)));
+}
+
+static void
+on_show(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct alarms *alarms = data;
+    (void)args;
+    rpc_request_result(request, json_pack("{s:o, s:s?}", "settings",
+                                          form_values(&alarms_form, alarms->agent), "sender",
+                                          alarms->sender[0] ? alarms->sender : NULL));
+}
+
+static void
+on_set(struct rpc_request *request, json_t *args, void *data)
+{
+    struct alarms *alarms = data;
+    struct target_error why;
+    int error = form_change(&alarms_form, alarms->agent, json_object_get(args, "settings"), &why);
+    if (error)
+        rpc_request_error(request, error, "%s", why.text);
+    else
+        on_show(request, args, data);
+}
+
+static void
+release(struct trial *trial)
+{
+    if (--trial->open)
+        return;
+    rpc_request_result(trial->request, trial->result);
+    free(trial);
+}
+
+static void
+on_tried(void *data, json_t *result)
+{
+    struct attempt *attempt = data;
+    json_t *error = json_object_get(result, "error");
+    json_object_set_new(attempt->outcome, "ok", json_boolean(!error));
+    if (error) {
+        json_object_set(attempt->outcome, "error", error);
+        api_set_incomplete(attempt->trial->result, -EIO, "not every test message was sent");
+    }
+    release(attempt->trial);
+}
+
+static void
+try_channel(struct alarms *alarms, struct trial *trial, enum alarm_channel channel)
+{
+    struct attempt *attempt = &trial->attempts[channel];
+    json_t *notices = json_pack("[{s:s, s:s, s:s, s:[s], s:I}]", "id", "test", "state", "test",
+                                "text", "this is a test of alarm notifications", "hosts",
+                                alarms->agent->host.name, "time_ms",
+                                (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS));
+    *attempt = (struct attempt){ trial,
+                                 json_pack("{s:s}", "channel", alarms_channel_name(channel)) };
+    json_array_append_new(json_object_get(trial->result, "channels"), attempt->outcome);
+    trial->open++;
+    alarms_send(alarms, channel, notices, on_tried, attempt);
+}
+
+static void
+on_test(struct rpc_request *request, json_t *args, void *data)
+{
+    struct alarms *alarms = data;
+    (void)args;
+    if (!alarms_is_configured(alarms, CHANNEL_EVENT)) {
+        rpc_request_error(request, BOT_ECONFIG,
+                          "no notification is configured; see botella alarm set --help");
+        return;
+    }
+    struct trial *trial = malloc(sizeof *trial);
+    if (!trial) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *trial = (struct trial){
+        .request = request,
+        .result = json_pack("{s:s, s:[]}", "host", alarms->agent->host.name, "channels"),
+        .open = 1,
+    };
+    for (unsigned channel = CHANNEL_SYSLOG; channel < CHANNEL_COUNT; channel++)
+        if (alarms_is_configured(alarms, channel))
+            try_channel(alarms, trial, channel);
+    release(trial);
+}
+
+int
+alarms_add_verbs(struct alarms *alarms)
+{
+    struct rpc_verbs *verbs = alarms->agent->verbs;
+    int error = rpc_verbs_add(verbs, "alarm.list", on_list, alarms);
+    if (!error)
+        error = rpc_verbs_add(verbs, "alarm.show", on_show, alarms);
+    if (!error)
+        error = rpc_verbs_add(verbs, "alarm.set", on_set, alarms);
+    if (!error)
+        error = rpc_verbs_add(verbs, "alarm.test", on_test, alarms);
+    return error;
+}

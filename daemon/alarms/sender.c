@@ -1,0 +1,296 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/alarms/private.h"
+
+#include "backup/jobs/settings.h"
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/alarms/syslog_url.h"
+#include "daemon/alarms/told.h"
+#include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/settings/settings.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define STATE_SECTION "alarm-state"
+#define WAIT_FOR_HOSTS_MS 20000
+#define WAIT_FOR_STATE_MS 2000
+#define TAKEOVER_MS 8000
+#define DELAY_MAX_MS 3600000
+#define RETRY_MIN_MS 2000
+#define RETRY_MAX_MS 60000
+#define SEND_MS 90000
+/* Summands of a rank.  Among equals the sender stays, as a handover can repeat a notice. */
+enum { RANK_ANY = 1, RANK_SENDER = 1, RANK_LISTED = 2, RANK_MANAGER = 4 };
+
+static const struct {
+    const char *name, *key;
+} channels[CHANNEL_COUNT] = {
+    [CHANNEL_SYSLOG] = { "syslog", "syslog" },
+    [CHANNEL_MAIL] = { "mail", "mail-to" },
+    [CHANNEL_HOOK] = { "hook", "hook" },
+};
+
+static int
+check_syslog(const char *key, const char *text, struct target_error *why)
+{
+    if (strcmp(text, "local") == 0 || syslog_url_parse(text, &(struct syslog_url){ 0 }))
+        return 0;
+    return target_fail(why, BOT_ECONFIG, "%s must be local, udp://HOST[:PORT] or tcp://HOST[:PORT]",
+                       key);
+}
+
+static int
+check_duration(const char *key, const char *text, struct target_error *why)
+{
+    uint64_t ms;
+    if (text_time(text, &ms) == 0 && ms >= 1000 && ms <= DELAY_MAX_MS)
+        return 0;
+    return target_fail(why, BOT_ECONFIG, "%s must be a duration from 1s to 1h", key);
+}
+
+static const struct form_field fields[] = {
+    { "syslog", check_syslog },
+    { "mail-to", job_setting_check },
+    { "mail-from", job_setting_check },
+    { "mail-server", job_setting_check, "smtp://localhost" },
+    { "mail-credentials", form_check_path },
+    { "hook", form_check_path },
+    { "hook-timeout", check_duration, "30s" },
+    { "delay", check_duration, "10s" },
+    { "hosts", job_setting_check },
+    { 0 },
+};
+
+const struct form alarms_form = { "alarms", fields };
+
+static uint64_t
+duration_ms(const struct alarms *alarms, const char *key)
+{
+    uint64_t ms = 0;
+    return text_time(form_text(&alarms_form, alarms->agent, key), &ms) ? 0 : ms;
+}
+
+const char *
+alarms_channel_name(enum alarm_channel channel)
+{
+    return channels[channel].name;
+}
+
+bool
+alarms_is_configured(const struct alarms *alarms, enum alarm_channel channel)
+{
+    for (unsigned i = CHANNEL_SYSLOG; i < CHANNEL_COUNT; i++)
+        if ((channel == i || channel == CHANNEL_EVENT) &&
+            form_text(&alarms_form, alarms->agent, channels[i].key))
+            return true;
+    return false;
+}
+
+/* --- delivery --------------------------------------------------------------------------------- */
+
+void
+alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, helper_done *done,
+            void *data)
+{
+    const struct agent *agent = alarms->agent;
+    uint64_t hooks_ms = json_array_size(notices) * duration_ms(alarms, "hook-timeout");
+    json_t *input = json_pack("{s:s, s:o, s:s, s:s, s:o}", "channel", channels[channel].name,
+                              "settings", form_values(&alarms_form, agent), "cluster",
+                              agent->host.roster->cluster, "host", agent->host.name, "notices",
+                              notices);
+    helper_run(&alarms->helpers, input, SEND_MS + (channel == CHANNEL_HOOK ? hooks_ms : 0), done,
+               data);
+}
+
+/* After a failure the state in memory counts, and the next tick tries again. */
+static void
+save(struct alarms *alarms)
+{
+    struct settings *settings = alarms->agent->settings;
+    const char *self = alarms->agent->host.name, *host;
+    json_t *states = alarms->adopted ? settings_list(settings, STATE_SECTION) : NULL, *state;
+    json_t *stored = json_object_get(states, self);
+    int error = 0;
+    if (states && (stored ? !json_equal(stored, alarms->told) : json_object_size(alarms->told)))
+        error = settings_set(settings, STATE_SECTION, self, json_incref(alarms->told));
+    json_object_foreach(states, host, state)
+        if (!error && strcmp(host, self) != 0 &&
+            json_equal(state, json_object_get(alarms->taken, host)))
+            error = settings_set(settings, STATE_SECTION, host, NULL);
+    json_decref(states);
+}
+
+static void
+on_sent(void *data, json_t *result)
+{
+    struct alarm_route *route = data;
+    const char *error = rpc_args_text(result, "error");
+    const json_t *notice;
+    size_t i;
+    json_array_foreach(json_object_get(result, "sent"), i, notice)
+        told_confirm(route->alarms->told, 1u << route->channel, notice);
+    snprintf(route->error, sizeof route->error, "%s", error ? error : "");
+    route->backoff_ms = error ? MAX_OF(route->backoff_ms * 2, (uint64_t)RETRY_MIN_MS) : 0;
+    route->backoff_ms = MIN_OF(route->backoff_ms, (uint64_t)RETRY_MAX_MS);
+    route->retry_ms = clock_now_ms() + route->backoff_ms;
+    route->busy = false;
+    save(route->alarms);
+}
+
+static void
+tell_events(struct alarms *alarms)
+{
+    json_t *notices = told_pending(alarms->told, 1u << CHANNEL_EVENT), *notice;
+    size_t i;
+    json_array_foreach(notices, i, notice) {
+        bool raised = strcmp(json_text(notice, "state"), "raised") == 0;
+        agent_tell(alarms->agent, raised ? "alarm.raised" : "alarm.cleared",
+                   json_pack("{s:s}", "alarm", json_text(notice, "id")), "%s%s",
+                   raised ? "" : "cleared: ", json_text(notice, "text"));
+        told_confirm(alarms->told, 1u << CHANNEL_EVENT, notice);
+    }
+    json_decref(notices);
+}
+
+static void
+deliver(struct alarms *alarms, struct alarm_route *route)
+{
+    if (route->busy)
+        return;
+    json_t *notices = alarms_is_configured(alarms, route->channel)
+                          ? told_pending(alarms->told, 1u << route->channel)
+                          : NULL;
+    if (!json_array_size(notices))
+        route->error[0] = '\0';
+    if (!json_array_size(notices) || clock_now_ms() < route->retry_ms) {
+        json_decref(notices);
+        return;
+    }
+    route->busy = true;
+    alarms_send(alarms, route->channel, notices, on_sent, route);
+}
+
+/* --- the sender ------------------------------------------------------------------------------- */
+
+/* Only a host that sees all zones is given the state. */
+static bool
+is_manager(const struct agent *agent)
+{
+    return settings_may_receive(agent->settings, agent->host.name, STATE_SECTION, agent->host.name);
+}
+
+/* A host offers to send once it has the others' state, and has watched for the delay. */
+static void
+update_rank(struct alarms *alarms, const struct alarm_time *time)
+{
+    struct agent *agent = alarms->agent;
+    uint64_t now_ms = (uint64_t)time->now_ms;
+    json_t *unreachable = alarms->ready_ms ? NULL : gossip_unreachable(agent->gossip);
+    if (unreachable &&
+        (!json_array_size(unreachable) || now_ms > agent->started_ms + WAIT_FOR_HOSTS_MS))
+        alarms->ready_ms = now_ms;
+    json_decref(unreachable);
+    uint64_t wait_ms = MAX_OF((uint64_t)time->delay_ms, (uint64_t)WAIT_FOR_STATE_MS);
+    if (!alarms->rank && (!alarms->ready_ms || now_ms < alarms->ready_ms + wait_ms))
+        return;
+    bool listed = job_has_word(form_text(&alarms_form, agent, "hosts"), agent->host.name);
+    int before = alarms->rank;
+    alarms->rank = RANK_ANY + (listed ? RANK_LISTED : 0) +
+                   (strcmp(alarms->sender, agent->host.name) ? 0 : RANK_SENDER) +
+                   (is_manager(agent) ? RANK_MANAGER : 0);
+    if (alarms->rank != before)
+        (void)inventory_table(agent->inventory); /* sends the report */
+}
+
+/* A sender that is only slow must not be replaced: two senders repeat each other. */
+static void
+elect(struct alarms *alarms, const struct inventory_table *table)
+{
+    const struct inventory_host *sender = inventory_table_host(table, alarms->sender);
+    long long best = 0;
+    if (sender && !sender->reachable && clock_now_ms() - alarms->sender_seen_ms < TAKEOVER_MS)
+        return;
+    alarms->sender_seen_ms = clock_now_ms();
+    alarms->sender[0] = '\0';
+    for (size_t i = 0; i < table->host_count && alarms->agent->host.self; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        if (host->reachable && json_number(host->report, "notifier") > best) {
+            best = json_number(host->report, "notifier");
+            text_copy(alarms->sender, host->name);
+        }
+    }
+}
+
+/* Each stored state is adopted once, or one that cannot be deleted would repeat its notices. */
+static void
+adopt(struct alarms *alarms)
+{
+    json_t *states = settings_list(alarms->agent->settings, STATE_SECTION), *state;
+    const char *host;
+    json_object_foreach(states, host, state) {
+        bool is_own = strcmp(host, alarms->agent->host.name) == 0;
+        if (is_own ? !alarms->adopted : !json_equal(state, json_object_get(alarms->taken, host)))
+            told_adopt(alarms->told, state);
+    }
+    json_decref(alarms->taken);
+    alarms->taken = states;
+    alarms->adopted = true;
+}
+
+static void
+observe(struct alarms *alarms, const struct inventory_table *table, json_t *away,
+        const struct alarm_time *time)
+{
+    const struct roster *roster = alarms->agent->host.roster;
+    json_t *reports = json_object();
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const char *name = roster->hosts[i].name;
+        const struct inventory_host *host = inventory_table_host(table, name);
+        json_t *texts = host && host->reachable ? json_object_get(host->report, "alarms") : NULL;
+        if (texts)
+            json_object_set(reports, name, texts);
+        else
+            json_object_set_new(away, name, json_true());
+    }
+    alarms_observe(alarms->seen, reports, time);
+    json_decref(reports);
+}
+
+/* A host that may not store the state sends only while no other can; it clears what it raised. */
+void
+alarms_tick(struct alarms *alarms, const struct inventory_table *table)
+{
+    json_t *away = json_object();
+    struct told_input input = {
+        .seen = alarms->seen,
+        .away = away,
+        .time = { (int64_t)clock_now_ms(), clock_wall_ns() / (int64_t)NS_PER_MS,
+                  (int64_t)duration_ms(alarms, "delay") },
+    };
+    observe(alarms, table, away, &input.time);
+    elect(alarms, table);
+    update_rank(alarms, &input.time);
+    input.may_raise = strcmp(alarms->sender, alarms->agent->host.name) == 0;
+    if (input.may_raise && is_manager(alarms->agent)) {
+        adopt(alarms);
+    } else if (alarms->adopted) {
+        json_object_clear(alarms->told);
+        json_object_clear(alarms->taken);
+        alarms->adopted = false;
+    }
+    for (unsigned channel = 0; channel < CHANNEL_COUNT; channel++)
+        input.channels |= (unsigned)alarms_is_configured(alarms, channel) << channel;
+    if (input.channels)
+        told_step(alarms->told, &input);
+    else
+        json_object_clear(alarms->told);
+    tell_events(alarms);
+    for (unsigned channel = CHANNEL_SYSLOG; channel < CHANNEL_COUNT; channel++)
+        deliver(alarms, &alarms->routes[channel]);
+    save(alarms);
+    json_decref(away);
+}

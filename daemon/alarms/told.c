@@ -1,0 +1,161 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/alarms/told.h"
+
+#include "base/table.h"
+
+#include <string.h>
+
+#define OVERFLOW_TEXT "there are too many alarms to notify each one; see botella alarm ls"
+
+static unsigned
+bits(const json_t *entry, const char *key)
+{
+    return (unsigned)json_number(entry, key);
+}
+
+static void
+set_bits(json_t *entry, const char *key, unsigned value)
+{
+    json_object_set_new(entry, key, json_integer(value));
+}
+
+static bool
+has_cleared(const json_t *entry)
+{
+    return json_object_get(entry, "cleared_ms");
+}
+
+static size_t
+bytes_of(const json_t *json)
+{
+    return json_dumpb(json, NULL, 0, JSON_COMPACT);
+}
+
+/* Gives up cleared alarms that a failing channel has not been told of, if that makes room. */
+static bool
+make_room(json_t *state, size_t needed, size_t *used)
+{
+    const char *id;
+    json_t *entry;
+    void *next;
+    json_object_foreach_safe(state, next, id, entry)
+        if (*used + needed > TOLD_BYTES_MAX && has_cleared(entry) && bits(entry, "cleared")) {
+            json_object_del(state, id);
+            *used = bytes_of(state);
+        }
+    return *used + needed <= TOLD_BYTES_MAX;
+}
+
+/* Returns false if there is no room.  '*used' is the size of 'state'; NULL: there is no limit. */
+static bool
+raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
+{
+    json_t *entry = json_object_get(state, id);
+    if (entry && has_cleared(entry)) {
+        set_bits(entry, "raised", bits(entry, "raised") & ~bits(entry, "cleared"));
+        set_bits(entry, "cleared", 0);
+        json_object_set(entry, "raised_ms", json_object_get(alarm, "since_ms"));
+        json_object_del(entry, "cleared_ms");
+    }
+    if (entry)
+        return true;
+    entry = json_pack("{s:s, s:O, s:O*, s:I, s:i, s:i}", "text", json_text(alarm, "text"), "hosts",
+                      json_object_get(alarm, "hosts"), "host", json_object_get(alarm, "host"),
+                      "raised_ms", json_number(alarm, "since_ms"), "raised", 0, "cleared", 0);
+    size_t needed = bytes_of(entry) + ALARM_ID_SIZE + 4;
+    if (used && !make_room(state, needed, used)) {
+        json_decref(entry);
+        return false;
+    }
+    if (used)
+        *used += needed;
+    json_object_set_new(state, id, entry);
+    return true;
+}
+
+/* Returns whether some did not fit. */
+static bool
+raise_due(json_t *state, const struct told_input *input)
+{
+    size_t used = bytes_of(state);
+    bool overflow = false;
+    const char *id;
+    json_t *alarm;
+    json_object_foreach((json_t *)input->seen, id, alarm)
+        if (json_array_size(json_object_get(alarm, "hosts")) &&
+            input->time.now_ms - json_number(alarm, "first_ms") >= input->time.delay_ms)
+            overflow |= !raise_alarm(state, id, alarm, &used);
+    if (overflow) {
+        alarm = json_pack("{s:s, s:[], s:I}", "text", OVERFLOW_TEXT, "hosts", "since_ms",
+                          (json_int_t)input->time.wall_ms);
+        raise_alarm(state, TOLD_OVERFLOW_ID, alarm, NULL);
+        json_decref(alarm);
+    }
+    return overflow;
+}
+
+void
+told_step(json_t *state, const struct told_input *input)
+{
+    const char *id;
+    json_t *entry;
+    void *next;
+    bool overflow = input->may_raise && raise_due(state, input);
+    json_object_foreach_safe(state, next, id, entry) {
+        bool stands = json_object_get(input->seen, id) ||
+                      json_object_get(input->away, json_text(entry, "host")) ||
+                      (overflow && strcmp(id, TOLD_OVERFLOW_ID) == 0);
+        if (!stands && !has_cleared(entry))
+            json_object_set_new(entry, "cleared_ms", json_integer(input->time.wall_ms));
+        if (has_cleared(entry) && !(input->channels & ~bits(entry, "cleared")))
+            json_object_del(state, id);
+    }
+}
+
+static json_t *
+notice_of(const char *id, const json_t *entry, const char *state, const char *time_key)
+{
+    return json_pack("{s:s, s:s, s:s, s:O?, s:I}", "id", id, "state", state, "text",
+                     json_text(entry, "text"), "hosts", json_object_get(entry, "hosts"), "time_ms",
+                     json_number(entry, time_key));
+}
+
+json_t *
+told_pending(const json_t *state, unsigned channel)
+{
+    json_t *notices = json_array(), *entry;
+    const char *id;
+    json_object_foreach((json_t *)state, id, entry) {
+        if (!(bits(entry, "raised") & channel))
+            json_array_append_new(notices, notice_of(id, entry, "raised", "raised_ms"));
+        if (has_cleared(entry) && !(bits(entry, "cleared") & channel))
+            json_array_append_new(notices, notice_of(id, entry, "cleared", "cleared_ms"));
+    }
+    return notices;
+}
+
+void
+told_confirm(json_t *state, unsigned channel, const json_t *notice)
+{
+    json_t *entry = json_object_get(state, json_text(notice, "id"));
+    if (strcmp(json_text(notice, "state"), "raised") == 0)
+        set_bits(entry, "raised", bits(entry, "raised") | channel);
+    else if (has_cleared(entry))
+        set_bits(entry, "cleared", bits(entry, "cleared") | channel);
+    else /* it came back while the notice was being sent */
+        set_bits(entry, "raised", bits(entry, "raised") & ~channel);
+}
+
+void
+told_adopt(json_t *state, const json_t *other)
+{
+    const char *id;
+    json_t *theirs;
+    json_object_foreach((json_t *)other, id, theirs) {
+        json_t *ours = json_object_get(state, id);
+        if (ours && !has_cleared(theirs))
+            set_bits(ours, "raised", bits(ours, "raised") | bits(theirs, "raised"));
+        else if (!ours && json_is_object(theirs))
+            json_object_set_new(state, id, json_deep_copy(theirs));
+    }
+}

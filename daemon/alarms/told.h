@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Which channel has been told of which alarm.  No I/O, no clock.  The state is an object
+ *
+ *      ID: { text, hosts, host?, raised_ms, cleared_ms?, raised, cleared }
+ *
+ * 'raised' and 'cleared' have a bit for each channel that has been told so.  An entry stays until
+ * all channels know that it has cleared, so a channel that was down catches up.
+ *
+ * A notice is { id, state: "raised" | "cleared", text, hosts, time_ms }.
+ */
+#ifndef BOTELLA_DAEMON_ALARMS_TOLD_H
+#define BOTELLA_DAEMON_ALARMS_TOLD_H
+
+#include "daemon/alarms/seen.h"
+
+#include <stdbool.h>
+
+/* Further alarms are raised as one, with this id, until there is room. */
+#define TOLD_BYTES_MAX 26000
+#define TOLD_OVERFLOW_ID "overflow"
+
+struct told_input {
+    const json_t *seen;
+    const json_t *away; /* { HOST: true }: what these last said of themselves does not clear */
+    unsigned channels;  /* the bits of those that are configured */
+    bool may_raise;
+    struct alarm_time time;
+};
+
+void told_step(json_t *state, const struct told_input *input);
+/* Returns the notices that 'channel' (one bit) lacks. */
+json_t *told_pending(const json_t *state, unsigned channel);
+void told_confirm(json_t *state, unsigned channel, const json_t *notice);
+/* Adds what another sender has told. */
+void told_adopt(json_t *state, const json_t *other);
+
+#endif

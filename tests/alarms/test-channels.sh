@@ -1,0 +1,45 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Alarm settings, and delivery by syslog, e-mail and a hook, on one host.
+# shellcheck disable=SC2154,SC2034 # variables of receivers.sh
+set -euo pipefail
+# shellcheck source=/dev/null
+. "$(dirname "$0")/receivers.sh"
+begin alarm-channels
+add_host a 1
+start_receivers
+
+echo "# settings"
+expect 1 "no notification is configured" a alarm test
+expect 2 "colour is not a setting" a alarm set colour=red
+expect 2 "syslog must be" a alarm set delay=5s syslog=tcp://logs:99999
+expect 2 "mail-to must be" a alarm set $'mail-to=a@example.org\r\nBcc: b@example.org'
+expect 2 "absolute path" a alarm set hook=notify.sh
+expect 2 "no host z" a alarm set hosts=z
+expect 0 "delay = 10s" a alarm show
+configure
+
+echo "# the test command"
+expect 0 "mail: sent by host a" a alarm test
+mailed 1 "TEST: this is a test" || fail "no test mail"
+hooked 1 "test this is a test" || fail "no test of the hook"
+wait_until grep -E '^<29>1 [-0-9]{10}T[:0-9]{8}Z a botella-alarm - test - TEST: ' "$dir/syslog.log"
+
+echo "# an alarm"
+wait_until told 1 raised "no corosync"
+grep -q '^Subject: \[bottle\] ALARM: ' "$dir"/mail/new/* || fail "wrong subject"
+grep -q '^<27>1 .* ALARM: no corosync' "$dir/syslog.log" || fail "wrong level"
+is 'bottle ["a"]' "$(jq -r '"\(.cluster) \(.hosts)"' "$dir/hook.json")"
+expect 0 "reported by a" a alarm ls
+expect 0 "no corosync" a events
+
+echo "# failures are reported per channel"
+socat -u UDP-RECV:1515,bind=127.0.0.1 "OPEN:$dir/udp.log,creat" &
+running[udp]=$!
+wait_until listens 1515
+write_hook failing <<<'echo "pager is down" && exit 3'
+a alarm set "hook=$dir/failing" mail-server=smtp://127.0.0.1:2526 syslog=udp://127.0.0.1:1515 \
+    >/dev/null
+expect 1 "exited with status 3: pager is down" a alarm test
+grep -q "mail: FAILED: cannot send mail" "$dir/last.out" || fail "the mail did not fail"
+wait_until grep "TEST: this is a test" "$dir/udp.log"
