@@ -2,6 +2,14 @@
 /* The verbs for looking into running guests. */
 #include "api/verbs.h"
 
+/* clang-format off */
+#define STREAM_PARAMS \
+    { "guest", API_TEXT, API_REQUIRED, .help = "from the result of console.open" }, \
+    { "volume", API_TEXT, .help = "from the result of console.open" }, \
+    { "host", API_TEXT, API_REQUIRED, .help = "from the result of console.open" }, \
+    { "stream", API_TEXT, API_REQUIRED | API_PRIVATE, .help = "from the result of console.open" }
+/* clang-format on */
+
 const struct api_verb api_monitor_verbs[] = {
     {
         .name = "screenshot",
@@ -40,6 +48,46 @@ const struct api_verb api_monitor_verbs[] = {
             { "interval", API_INT, API_OPTION | API_CLIENT, "SECONDS",
               "time from one sample to the next (default: 3)", .min = 1, .max = 3600 },
         },
+    },
+    {
+        .call = "console.open",
+        .summary = "open the screen or serial port of a running guest as a stream",
+        .right = API_RIGHT_OPERATE,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_OWNER,
+        .flags = API_AUDITED,
+        .params = {
+            { "guest", API_TEXT, API_REQUIRED, .help = "name or UUID of the guest" },
+            { "volume", API_TEXT, .help = "the guest's volume" },
+            { "device", API_TEXT, API_REQUIRED, .help = "screen (RFB) or serial" },
+        },
+    },
+    {
+        .call = "console.read",
+        .summary = "wait up to 10 s for output of an open console",
+        .right = API_RIGHT_OPERATE,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_HOST,
+        .params = { STREAM_PARAMS },
+    },
+    {
+        .call = "console.write",
+        .summary = "send input to an open console",
+        .right = API_RIGHT_OPERATE,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_HOST,
+        .params = {
+            STREAM_PARAMS,
+            { "data", API_LIST, API_PRIVATE, .help = "the bytes, as pieces of base64" },
+        },
+    },
+    {
+        .call = "console.close",
+        .summary = "close an open console",
+        .right = API_RIGHT_OPERATE,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_HOST,
+        .params = { STREAM_PARAMS },
     },
     { 0 },
 };

@@ -95,6 +95,33 @@ const struct api_verb api_templates_verbs[] = {
         },
     },
     {
+        .call = "iso.upload",
+        .summary = "add a CD image that is then sent with iso.write",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_VOLUME,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            { "name", API_TEXT, API_REQUIRED, .help = "its name in the library" },
+            { "size", API_INT, API_REQUIRED, .help = "in bytes", .min = 1, .max = INT64_MAX },
+            { "volume", API_TEXT, .help = "where to store it" },
+            { "sha256", API_TEXT, .help = "refuse the image unless it has this checksum" },
+            { "no_wait", API_BOOL, .help = "return at once, with the stream for iso.write" },
+        },
+    },
+    {
+        .call = "iso.write",
+        .summary = "send the next piece of an upload",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .params = {
+            { "host", API_TEXT, API_REQUIRED, .help = "from the result of iso.upload" },
+            { "stream", API_TEXT, API_REQUIRED | API_PRIVATE, .help = "from that result too" },
+            { "data", API_LIST, API_PRIVATE, .help = "the bytes, as pieces of base64" },
+        },
+    },
+    {
         .noun = "iso",
         .name = "ls",
         .call = "iso.list",

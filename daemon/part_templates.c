@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/streams/stream.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/definition.h"
 #include "templates/deploy.h"
@@ -40,6 +41,7 @@ static const struct operation operations[] = {
     { "guest.template", definition_template, "guest.template", NULL, true, false },
     { "template.deploy", deploy_run, "template.deployed", "deploying", true, true },
     { "iso.add", iso_add, "iso.added", "copying", false, false },
+    { "iso.upload", iso_upload, "iso.added", "uploading", false, false },
     { "iso.list", iso_list, NULL, NULL, false, false },
     { "iso.verify", iso_verify, NULL, "verifying", false, false },
     { "iso.remove", iso_remove, "iso.removed", NULL, false, false },
@@ -61,6 +63,7 @@ struct job {
     bool working; /* the worker has it, and frees it if it is closed */
     qb_loop_timer_handle timer;
     int error;
+    char stream[STREAM_ID_SIZE]; /* that feeds work.input; "": none */
     struct work work;
 };
 
@@ -68,6 +71,8 @@ static void
 job_free(void *data)
 {
     struct job *job = data;
+    if (job->stream[0])
+        close(job->work.input);
     json_decref(job->work.args);
     json_decref(job->work.running);
     json_decref(job->work.result);
@@ -175,7 +180,8 @@ start(struct job *job)
         rpc_request_on_gone(job->request, on_cancel, job);
     if (!job->operation->doing)
         return 0;
-    rpc_request_progress(job->request, json_pack("{s:{}}", "begun"));
+    rpc_request_progress(job->request, json_pack("{s:{s:s*}}", "begun", "stream",
+                                                 job->stream[0] ? job->stream : NULL));
     agent_timer(agent, &job->timer, PROGRESS_MS, on_progress_due, job);
     return 0;
 }
@@ -272,6 +278,13 @@ prepare_for_images(const struct agent *agent, struct work *work)
 }
 
 static int
+prepare_upload(struct job *job)
+{
+    int error = streams_open_upload(job->part->agent, job->stream, &job->work.input);
+    return error ? work_fail(&job->work, error, "cannot receive: %s", bot_strerror(error)) : 0;
+}
+
+static int
 prepare(struct job *job, const json_t *args)
 {
     const struct agent *agent = job->part->agent;
@@ -307,6 +320,8 @@ begin(struct templates *part, const struct operation *operation, struct rpc_requ
     part->jobs = job;
     part->job_count++;
     int error = prepare(job, args);
+    if (!error && operation->run == iso_upload)
+        error = prepare_upload(job);
     if (!error)
         error = start(job);
     if (error) {

@@ -14,6 +14,7 @@ const struct agent_part *const agent_parts[] = {
     &part_storage,
     &part_devices,
     &part_monitor,
+    &part_streams,
     &part_templates,
     &part_import,
     &part_backup,

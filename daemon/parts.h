@@ -16,6 +16,7 @@ extern const struct agent_part part_space;
 extern const struct agent_part part_storage;
 extern const struct agent_part part_devices;
 extern const struct agent_part part_monitor;
+extern const struct agent_part part_streams;
 extern const struct agent_part part_templates;
 extern const struct agent_part part_import;
 extern const struct agent_part part_backup;

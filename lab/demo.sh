@@ -12,13 +12,16 @@ readonly GUEST=web VOLUME=/vmfs/fast RECORDS=200 RECORDS_COPYING=20
 keep='' profile=fast array=lio sabotage='' order=cut hosts=(h1 h2 h3)
 . "$demo_here/demo-evidence.sh"
 . "$demo_here/demo-sabotage.sh"
+. "$demo_here/web.sh"
+. "$demo_here/../tests/access/accounts.sh"
 
 demo_usage() {
     cat <<'HELP'
 Usage: sudo ./setup demo [OPTION]...
 Runs three hosts on this machine, formats and mounts a LUN, boots a guest, migrates it, kills its host, and sees it come back.
 
-  --keep                leave the lab up afterwards (./setup lab down ends it)
+  --keep                leave the lab up afterwards, and print the address of the console and a login
+                        (./setup lab down ends it)
   --profile fast|safe   how soon a silent host is suspected (fast)
   --array lio|tgt       the kind of array (lio)
   --order cut|kill      how h2 dies: network first, or everything killed first (cut)
@@ -223,6 +226,20 @@ demo_verdict() {
     double=$(jq '.double + .two_running + .two_writing + .foreign_writes' "$LAB_DIR/verdict.json")
 }
 
+# The account exists only on h1, not on this machine.
+demo_console() {
+    local password
+    password=$(head -c 12 /dev/urandom | base64 | tr +/ xy)
+    pam_account "$LAB_DIR/h1/etc-botella" demo "$password" &&
+        lab_on h1 botella grant add user:demo administrator --cluster >/dev/null &&
+        lab_web_start h1 "$LAB_BUILD/web/console/dist" || return 1
+    say "the console (its certificate is self-signed)"
+    echo "   address:  $web_url/"
+    echo "   user:     demo"
+    echo "   password: $password"
+    echo
+}
+
 # Leaves the lab up with the volume mounted where somebody lives.
 demo_keep() {
     local host
@@ -233,6 +250,7 @@ demo_keep() {
     lab_release
     echo "   a shell on a host: ./setup lab shell h1 (there: botella status, botella start $GUEST)"
     echo "   the dead host comes back with ./setup lab start h2; ./setup lab down ends it all"
+    demo_console || demo_failed "the console does not start"
 }
 
 # However it ends without having said so: where a part of the lab has given up, it has said why.

@@ -8,12 +8,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <gnutls/crypto.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
 
 #define CHUNK_BYTES ((size_t)4 << 20)
 #define CLUSTER_BYTES ((size_t)64 << 10)
+#define CANCEL_CHECK_MS 200
 
 struct copy {
     struct work *work;
@@ -157,6 +159,67 @@ copy_with_checksum(struct work *work, const char *from, const char *to,
         error = work_fail(work, -EIO, "%s: SHA-256 is not available", from);
     if (!error) {
         error = copy_range(&copy, 0, copy.size);
+        gnutls_hash_deinit(copy.hash, digest);
+        text_hex(digest, sizeof digest, ret_sha256);
+    }
+    copy_close(&copy);
+    return error;
+}
+
+/* --- uploads ---------------------------------------------------------------------------------- */
+
+int
+copy_read_input(struct work *work, char *head, size_t size)
+{
+    for (size_t at = 0; at < size;) {
+        if (work_check_cancel(work))
+            return -ECANCELED;
+        ssize_t n = read(work->input, head + at, size - at);
+        if (n == 0 || (n < 0 && errno != EAGAIN && errno != EINTR))
+            return work_fail(work, -ECONNABORTED, "the upload was interrupted; nothing was stored");
+        if (n < 0) {
+            (void)poll(&(struct pollfd){ work->input, POLLIN, 0 }, 1, CANCEL_CHECK_MS);
+            continue;
+        }
+        at += (size_t)n;
+        work->done_bytes += (uint64_t)n;
+    }
+    return 0;
+}
+
+/* The first 'filled' bytes are in the buffer already. */
+static int
+receive_all(struct copy *copy, size_t filled)
+{
+    int error = 0;
+    for (off_t offset = 0; !error && offset < copy->size; offset += (off_t)CHUNK_BYTES) {
+        size_t size = MIN_OF((size_t)(copy->size - offset), CHUNK_BYTES);
+        error = copy_read_input(copy->work, copy->buffer + filled, size - filled);
+        filled = 0;
+        if (!error && gnutls_hash(copy->hash, copy->buffer, size))
+            error = work_fail(copy->work, -EIO, "%s: SHA-256 failed", copy->to);
+        if (!error)
+            error = write_chunk(copy, offset, size);
+    }
+    return error;
+}
+
+int
+copy_receive(struct work *work, const char *head, size_t head_size, const char *to,
+             char ret_sha256[COPY_SHA256_SIZE])
+{
+    uint8_t digest[COPY_SHA256_SIZE / 2];
+    struct copy copy = { .work = work, .to = to, .in = -1, .size = (off_t)work->total_bytes };
+    int error = 0;
+    copy.out = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
+    if (copy.out < 0 || ftruncate(copy.out, copy.size)) {
+        error = work_fail_at(work, -errno, to);
+    } else if (!(copy.buffer = aligned_alloc(4096, CHUNK_BYTES)) ||
+               gnutls_hash_init(&copy.hash, GNUTLS_DIG_SHA256)) {
+        error = work_fail_at(work, -ENOMEM, to);
+    } else {
+        memcpy(copy.buffer, head, head_size);
+        error = receive_all(&copy, head_size);
         gnutls_hash_deinit(copy.hash, digest);
         text_hex(digest, sizeof digest, ret_sha256);
     }

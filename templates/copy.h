@@ -14,5 +14,11 @@ int copy_thin(struct work *work, const char *from, const char *to) BOT_CHECK_RES
 /* Reads all of 'from' for its checksum.  Unless 'to' is NULL, also creates that as a copy. */
 int copy_with_checksum(struct work *work, const char *from, const char *to,
                        char ret_sha256[COPY_SHA256_SIZE]) BOT_CHECK_RESULT;
+/* Reads the next 'size' bytes of an upload from work->input. */
+int copy_read_input(struct work *work, char *head, size_t size) BOT_CHECK_RESULT;
+/* Creates 'to' from 'head', which was read so, and the rest of the upload, work->total_bytes in
+ * all. */
+int copy_receive(struct work *work, const char *head, size_t head_size, const char *to,
+                 char ret_sha256[COPY_SHA256_SIZE]) BOT_CHECK_RESULT;
 
 #endif

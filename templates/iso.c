@@ -101,13 +101,29 @@ iso_list(struct work *work)
 
 /* --- adding ----------------------------------------------------------------------------------- */
 
-/* Catches a web page saved as .iso, and an interrupted download. */
+/* Catches a web page saved as .iso, and an interrupted download.  'sector' is the one at
+ * DESCRIPTOR_OFFSET of the image 'from'. */
+static int
+check_descriptor(struct work *work, const char *from, const char *sector, uint64_t size)
+{
+    char has[32], needs[32];
+    uint32_t sectors;
+    if (memcmp(sector + 1, "CD001", 5) && memcmp(sector + 1, "BEA01", 5))
+        return work_fail(work, -EINVAL, "%s is not an ISO 9660 or UDF image", from);
+    memcpy(&sectors, sector + DESCRIPTOR_SECTORS_AT, sizeof sectors);
+    uint64_t declared = sector[0] == 1 ? (uint64_t)le32toh(sectors) * SECTOR_BYTES : 0;
+    if (declared <= size + PADDING_BYTES)
+        return 0;
+    return work_fail(work, -EINVAL, "%s is truncated: it has %s of %s", from,
+                     text_format_size(size, has, sizeof has),
+                     text_format_size(declared, needs, sizeof needs));
+}
+
 static int
 check_source(struct work *work, const char *path, uint64_t *ret_size)
 {
-    char sector[SECTOR_BYTES] = "", has[32], needs[32];
+    char sector[SECTOR_BYTES] = "";
     struct stat st;
-    uint32_t sectors;
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
     if (fd < 0 || fstat(fd, &st))
         return work_fail_at(work, -errno, path);
@@ -115,16 +131,20 @@ check_source(struct work *work, const char *path, uint64_t *ret_size)
         return work_fail(work, -EINVAL, "%s is not a regular file", path);
     if (pread(fd, sector, sizeof sector, DESCRIPTOR_OFFSET) < 0)
         return work_fail_at(work, -errno, path);
-    if (memcmp(sector + 1, "CD001", 5) && memcmp(sector + 1, "BEA01", 5))
-        return work_fail(work, -EINVAL, "%s is not an ISO 9660 or UDF image", path);
-    memcpy(&sectors, sector + DESCRIPTOR_SECTORS_AT, sizeof sectors);
-    uint64_t declared = sector[0] == 1 ? (uint64_t)le32toh(sectors) * SECTOR_BYTES : 0;
     *ret_size = (uint64_t)st.st_size;
-    if (declared <= *ret_size + PADDING_BYTES)
-        return 0;
-    return work_fail(work, -EINVAL, "%s is truncated: it has %s of %s", path,
-                     text_format_size(*ret_size, has, sizeof has),
-                     text_format_size(declared, needs, sizeof needs));
+    return check_descriptor(work, path, sector, *ret_size);
+}
+
+/* Checks the head of an upload before the rest is sent. */
+static int
+receive(struct work *work, const char *name, const char *to, char ret_sha256[COPY_SHA256_SIZE])
+{
+    char head[DESCRIPTOR_OFFSET + SECTOR_BYTES] = "";
+    size_t size = (size_t)MIN_OF((uint64_t)work->total_bytes, (uint64_t)sizeof head);
+    int error = copy_read_input(work, head, size);
+    if (!error)
+        error = check_descriptor(work, name, head + DESCRIPTOR_OFFSET, work->total_bytes);
+    return error ? error : copy_receive(work, head, size, to, ret_sha256);
 }
 
 /* QEMU's user must be able to read it, whatever our umask. */
@@ -143,18 +163,20 @@ refuse_taken(struct work *work, const char *path)
     return work_fail(work, -EEXIST, "%s already exists; remove it, or choose another name", path);
 }
 
+/* 'from' is a path, or NULL for an upload. */
 static int
 store(struct work *work, struct guest_stage *stage, const char *from, const char *to)
 {
     const char *expected = rpc_args_text(work->args, "sha256");
     char path[WORK_PATH_SIZE], folder[WORK_PATH_SIZE], checksum[COPY_SHA256_SIZE];
     snprintf(path, sizeof path, "%s/.image", guest_stage_path(stage));
-    int error = copy_with_checksum(work, from, path, checksum);
+    int error = from ? copy_with_checksum(work, from, path, checksum)
+                     : receive(work, basename(to), path, checksum);
     if (error)
         return error;
     if (expected && strcasecmp(expected, checksum))
-        return work_fail(work, BOT_ECHECKSUM, "%s has the SHA-256 %s, not the one given", from,
-                         checksum);
+        return work_fail(work, BOT_ECHECKSUM, "%s has the SHA-256 %s, not the one given",
+                         from ? from : basename(to), checksum);
     error = seal(path, checksum);
     if (error)
         return work_fail_at(work, error, path);
@@ -171,7 +193,7 @@ static int
 check_addition(struct work *work, const char *from, const char *name)
 {
     const char *sum = rpc_args_text(work->args, "sha256");
-    if (*from != '/')
+    if (from && *from != '/')
         return work_fail(work, -EINVAL, "\"file\" must be an absolute path");
     if (!is_name(name))
         return work_fail(work, -EINVAL,
@@ -189,20 +211,19 @@ check_addition(struct work *work, const char *from, const char *name)
     return 0;
 }
 
-int
-iso_add(struct work *work)
+static int
+add(struct work *work, const char *from, const char *name)
 {
-    const char *from = json_text(work->args, "file"), *name = rpc_args_text(work->args, "name");
     struct guest_stage *stage = NULL;
     char to[WORK_PATH_SIZE];
-    uint64_t size = 0;
-    if (!name)
-        name = basename(from);
+    uint64_t size = (uint64_t)json_number(work->args, "size");
     int error = check_addition(work, from, name);
     if (error)
         return error;
     snprintf(to, sizeof to, "%s/" ISO_FOLDER "/%s", work->volume->mount_point, name);
-    error = access(to, F_OK) ? check_source(work, from, &size) : refuse_taken(work, to);
+    if (access(to, F_OK) == 0)
+        return refuse_taken(work, to);
+    error = from ? check_source(work, from, &size) : 0;
     work->total_bytes = size;
     if (!error)
         error = work_check_space(work, work->volume, size);
@@ -220,6 +241,19 @@ iso_add(struct work *work)
     snprintf(work->news, sizeof work->news, "volume %s: ISO image %.160s added",
              work->volume->label, name);
     return error;
+}
+
+int
+iso_add(struct work *work)
+{
+    const char *from = json_text(work->args, "file"), *name = rpc_args_text(work->args, "name");
+    return add(work, from, name ? name : basename(from));
+}
+
+int
+iso_upload(struct work *work)
+{
+    return add(work, NULL, json_text(work->args, "name"));
 }
 
 /* --- verifying and removing ------------------------------------------------------------------- */

@@ -8,7 +8,7 @@
 
 #include "templates/work.h"
 
-/* The calls iso.add, iso.list, iso.verify and iso.remove. */
-work_operation iso_add, iso_list, iso_verify, iso_remove;
+/* The calls iso.add, iso.upload, iso.list, iso.verify and iso.remove. */
+work_operation iso_add, iso_upload, iso_list, iso_verify, iso_remove;
 
 #endif

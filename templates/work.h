@@ -27,6 +27,7 @@ struct work {
     const struct work_volume *destination; /* of a deployment */
     json_t *running;                       /* has a member "VOLUME-UUID/NAME" for each such guest */
     char unseen[64]; /* label of a volume that is not mounted here, but beside one that is */
+    int input;       /* of an upload: the socket that its bytes come from */
 
     atomic_bool cancelled;
     atomic_uint_fast64_t done_bytes, total_bytes;

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What botella-web decides without I/O: routes, headers, arguments, settings and its documents. */
+#include "api/bytes.h"
+#include "base/scope.h"
+#include "web/config.h"
+#include "web/openapi.h"
+#include "web/prometheus.h"
+#include "web/request.h"
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+static void
+routes(void **state)
+{
+    static const struct {
+        const char *path;
+        enum route_kind kind;
+        const char *name;
+    } cases[] = {
+        { "/", ROUTE_FILE, "index.html" },
+        { "/assets/a-1.js", ROUTE_FILE, "assets/a-1.js" },
+        { "/a/../../key", ROUTE_NONE },
+        { "//etc/passwd", ROUTE_NONE },
+        { "/a\r\nb", ROUTE_NONE },
+        { "/api/v1/guest.list", ROUTE_NONE },
+        { "/api/v1/rpc/events", ROUTE_NONE },
+        { "/api/v1/", ROUTE_NONE },
+        { "/api/v1/isos/", ROUTE_NONE },
+        { "/api/v1/isos/a.iso", ROUTE_UPLOAD, "a.iso" },
+        { "/api/v1/guests/web/screen", ROUTE_SCREEN, "web" },
+        { "/api/v1/guests/web/serial", ROUTE_SERIAL, "web" },
+        { "/api/v1/guests/web", ROUTE_NONE },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct route route = request_route(cases[i].path);
+        assert_int_equal(route.kind, cases[i].kind);
+        assert_string_equal(route.name, cases[i].name ? cases[i].name : route.name);
+    }
+}
+
+static void
+tokens(void **state)
+{
+    static const char *const cases[][3] = {
+        { "Bearer abc", REQUEST_COOKIE "=def", "abc" },
+        { "bearer  abc", "", "abc" },
+        { "Basic abc", REQUEST_COOKIE "=def", "" },
+        { "", "a=b; " REQUEST_COOKIE "=def; c=d", "def" },
+        { "", "x" REQUEST_COOKIE "=def; y=" REQUEST_COOKIE "=def", "" },
+        { "Bearer a\r\nb", "", "" },
+    };
+    char token[REQUEST_TOKEN_SIZE];
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        request_token(cases[i][0], cases[i][1], token);
+        assert_string_equal(token, cases[i][2]);
+    }
+}
+
+static void
+arguments(void **state)
+{
+    const struct api_verb *verb = api_verb_by_call("guest.list");
+    const char *const good[] = { "limit=7", "refresh", "volume=a=b" };
+    const char *const bad[] = { "limit=8", "offset=1x", "offset=", "templates=1", "auth=x", "" };
+    json_t *args = json_object(), *body = NULL;
+    static char nested[100000];
+    char why[200];
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(good); i++)
+        assert_int_equal(request_add_parameter(verb, good[i], args, why, sizeof why), 0);
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+        assert_int_equal(request_add_parameter(verb, bad[i], args, why, sizeof why), -EINVAL);
+    CLEANUP_FREE char *text = json_dumps(args, JSON_COMPACT);
+    assert_string_equal(text, "{\"limit\":7,\"refresh\":true,\"volume\":\"a=b\"}");
+    json_decref(args);
+    memset(nested, '[', sizeof nested);
+    assert_int_equal(request_parse_body(verb, nested, sizeof nested, &body, why, sizeof why),
+                     -EINVAL);
+    assert_non_null(strstr(why, "too many values"));
+}
+
+static void
+every_call_is_served_and_documented(void **state)
+{
+    json_t *document = openapi_document();
+    const struct api_verb *verb;
+    char path[REQUEST_NAME_SIZE];
+    (void)state;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
+        json_t *properties, *get = NULL;
+        if (!verb->call)
+            continue;
+        assert_ptr_equal(request_route(request_path_of(verb, path)).verb, verb);
+        assert_int_equal(json_unpack(document, "{s:{s:{s?o, s:{s:{s:{s:{s:{s:o}}}}}}}}", "paths",
+                                     path, "get", &get, "post", "requestBody", "content",
+                                     "application/json", "schema", "properties", &properties),
+                         0);
+        assert_int_equal(get != NULL, request_allows_get(verb));
+        assert_false(get && verb->flags & API_MUTATES);
+        for (const struct api_param *param = verb->params; param->key; param++)
+            assert_int_equal(!json_object_get(properties, param->key),
+                             !!(param->flags & API_CLIENT));
+    }
+    json_decref(document);
+}
+
+static void
+labels_stay_text(void **state)
+{
+    json_t *facts = json_pack("{s:[{s:s, s:s, s:s, s:I}], s:[{s:s, s:f, s:n}]}", "guests", "name",
+                              "web", "state", "running", "tags", "\"} 1\nfake{a=\"\\",
+                              "memory_bytes", (json_int_t)1 << 40, "usage", "guest", "web",
+                              "cpu_percent", 150.0, "resident_bytes");
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+    (void)state;
+    prometheus_write(out, facts);
+    assert_int_equal(fclose(out), 0);
+    assert_non_null(strstr(text, ",tags=\"\\\"} 1\\nfake{a=\\\"\\\\\"} 1\n"));
+    assert_null(strstr(text, "\nfake"));
+    assert_non_null(strstr(text, "_memory_bytes{guest=\"web\",volume_uuid=\"\"} 1099511627776\n"));
+    assert_non_null(strstr(text, "_cpu_usage_ratio{guest=\"web\",host=\"\"} 1.5\n"));
+    assert_null(strstr(text, "resident_bytes{"));
+    json_decref(facts);
+}
+
+static int
+load(const char *text, struct config *config)
+{
+    struct conf_error why;
+    struct conf *conf;
+    assert_int_equal(conf_parse("web.conf", text, strlen(text), &conf, &why), 0);
+    int error = config_load(conf, "/r", config, &why);
+    conf_free(conf);
+    return error;
+}
+
+static void
+settings(void **state)
+{
+    const char *const bad[] = { "listen = :80",
+                                "listen = ::1:80",
+                                "listen = []:80",
+                                "listen = h1:80",
+                                "listen = 0.0.0.0:65536",
+                                "origin = *",
+                                "origin = http://a",
+                                "origin = https://a/b",
+                                "console = dist",
+                                "request-timeout = 0",
+                                "port = 80" };
+    static struct config config;
+    (void)state;
+    assert_int_equal(load("listen = [::]:443\norigin = https://a.example:443/", &config), 0);
+    assert_int_equal(config.listen.ss_family, AF_INET6);
+    assert_string_equal(config.origin, "https://a.example");
+    assert_string_equal(config.socket, "/r/run/botella/users.sock");
+    for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
+        assert_int_equal(load(bad[i], &config), BOT_ECONFIG);
+}
+
+static void
+bytes_round_trip(void **state)
+{
+    static unsigned char data[10000];
+    (void)state;
+    for (size_t i = 0; i < sizeof data; i++)
+        data[i] = (unsigned char)(i * 7 + i / 256);
+    for (size_t size = 0; size <= sizeof data; size += size % 3072 < 4 ? 1 : 1534) {
+        struct rpc_buffer back = { 0 };
+        json_t *list = bytes_to_json(data, size);
+        assert_true(json_string_length(json_array_get(list, 0)) <= API_TEXT_MAX);
+        assert_int_equal(bytes_from_json(list, &back), 0);
+        assert_int_equal(back.end, size);
+        assert_true(!size || memcmp(back.data, data, size) == 0);
+        rpc_buffer_free(&back);
+        json_decref(list);
+    }
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(routes),           cmocka_unit_test(tokens),
+        cmocka_unit_test(arguments),        cmocka_unit_test(every_call_is_served_and_documented),
+        cmocka_unit_test(labels_stay_text), cmocka_unit_test(settings),
+        cmocka_unit_test(bytes_round_trip),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "web/prometheus.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+
+#include <string.h>
+
+#define LABELS_MAX 6
+
+struct label {
+    const char *name, *key;
+};
+
+/* A kind of object, and the members that identify one. */
+struct source {
+    const char *list;
+    struct label labels[LABELS_MAX];
+};
+
+struct family {
+    const struct source *source;
+    const char *name; /* a counter if it ends with _total */
+    const char *key;  /* of the value; NULL: always 1 */
+    const char *help;
+    double unit; /* factor to the base unit; 0: none */
+};
+
+static const struct source cluster = { "cluster", { { "cluster", "cluster" } } };
+static const struct source hosts = { "hosts", { { "host", "name" } } };
+static const struct source volumes = { "volumes", { { "volume", "label" }, { "uuid", "uuid" } } };
+static const struct source guests = { "guests",
+                                      { { "guest", "name" }, { "volume_uuid", "volume_uuid" } } };
+static const struct source guest_details = {
+    "guests",
+    { { "guest", "name" },
+      { "volume_uuid", "volume_uuid" },
+      { "volume", "volume_label" },
+      { "host", "host" },
+      { "state", "state" },
+      { "tags", "tags" } },
+};
+static const struct source usage = { "usage", { { "guest", "guest" }, { "host", "host" } } };
+static const struct source calls = { "calls", { { "call", "call" } } };
+static const struct source web = { "web" };
+
+static const struct family families[] = {
+    { &cluster, "alarms", "alarms", "Alarms in botella status." },
+    { &hosts, "host_up", "up", "Whether the host is reachable from the one that answers." },
+    { &hosts, "host_standby", "standby", "Whether the host is a standby." },
+    { &volumes, "volume_size_bytes", "total_bytes", "Size of the volume." },
+    { &volumes, "volume_free_bytes", "free_bytes", "Free space on the volume." },
+    { &volumes, "volume_provisioned_bytes", "promised_bytes", "Sum of the sizes of guest files." },
+    { &volumes, "volume_snapshot_bytes", "held_bytes", "Space that only snapshots hold." },
+    { &guest_details, "guest_info", NULL, "State, host, volume and tags of the guest." },
+    { &guests, "guest_running", "running", "Whether the guest is running." },
+    { &guests, "guest_stale", "stale", "Whether the state of the guest is unconfirmed." },
+    { &guests, "guest_cpus", "cpus", "Virtual CPUs of the guest." },
+    { &guests, "guest_memory_bytes", "memory_bytes", "Memory size of the guest." },
+    { &usage, "guest_cpu_usage_ratio", "cpu_percent", "CPU use; 1 is one host CPU.", 0.01 },
+    { &usage, "guest_memory_resident_bytes", "resident_bytes", "Host memory that the guest uses." },
+    { &usage, "guest_disk_read_bytes_per_second", "disk_read_bytes_per_s", "Disk read rate." },
+    { &usage, "guest_disk_write_bytes_per_second", "disk_write_bytes_per_s", "Disk write rate." },
+    { &usage, "guest_disk_reads_per_second", "disk_reads_per_s", "Disk read operations." },
+    { &usage, "guest_disk_writes_per_second", "disk_writes_per_s", "Disk write operations." },
+    { &usage, "guest_network_receive_bytes_per_second", "net_rx_bytes_per_s", "Receive rate." },
+    { &usage, "guest_network_transmit_bytes_per_second", "net_tx_bytes_per_s", "Transmit rate." },
+    { &calls, "scrape_success", "ok", "Whether the call behind some of these metrics succeeded." },
+    { &web, "web_connections", "connections", "Open connections to botella-web." },
+    { &web, "web_requests_total", "requests", "Requests since botella-web has started." },
+};
+
+static void
+write_label(FILE *out, bool first, const char *name, const char *value)
+{
+    fprintf(out, "%c%s=\"", first ? '{' : ',', name);
+    for (; value && *value; value++) {
+        if (strchr("\\\"\n", *value))
+            fputc('\\', out);
+        fputc(*value == '\n' ? 'n' : *value, out);
+    }
+    fputc('"', out);
+}
+
+static void
+write_sample(FILE *out, const struct family *family, const json_t *item)
+{
+    const struct label *labels = family->source->labels;
+    const json_t *value = family->key ? json_object_get(item, family->key) : json_true();
+    if (!json_is_number(value) && !json_is_boolean(value))
+        return;
+    fprintf(out, "botella_%s", family->name);
+    for (size_t i = 0; i < LABELS_MAX && labels[i].name; i++)
+        write_label(out, i == 0, labels[i].name, rpc_args_text(item, labels[i].key));
+    double number = json_is_true(value) ? 1 : json_number_value(value);
+    fprintf(out, "%s %.15g\n", labels[0].name ? "}" : "",
+            family->unit > 0 ? number * family->unit : number);
+}
+
+static bool
+has(const json_t *object, const char *key, const char *text)
+{
+    return rpc_args_text(object, key) && strcmp(rpc_args_text(object, key), text) == 0;
+}
+
+/* Returns 'facts' with a list for each source, and the values that are derived. */
+static json_t *
+derive(json_t *facts)
+{
+    json_t *lists = json_copy(facts), *status = json_object_get(facts, "status"), *item;
+    size_t i;
+    json_object_set(lists, "hosts", json_object_get(status, "hosts"));
+    json_object_set_new(lists, "web", json_pack("[O*]", json_object_get(facts, "web")));
+    json_object_set_new(lists, "cluster",
+                        json_pack("[{s:s, s:I}]", "cluster", rpc_args_text(status, "cluster"),
+                                  "alarms",
+                                  (json_int_t)json_array_size(json_object_get(status, "alarms"))));
+    json_array_foreach(json_object_get(lists, "hosts"), i, item) {
+        bool self = json_is_true(json_object_get(item, "self"));
+        if (self || json_object_get(item, "network"))
+            json_object_set_new(item, "up", json_boolean(self || has(item, "network", "heard")));
+    }
+    json_array_foreach(json_object_get(lists, "guests"), i, item)
+        json_object_set_new(item, "running", json_boolean(has(item, "state", "running")));
+    return lists;
+}
+
+void
+prometheus_write(FILE *out, json_t *facts)
+{
+    json_t *lists = derive(facts), *item;
+    size_t i;
+    for (const struct family *family = families; family < families + ARRAY_SIZE(families);
+         family++) {
+        json_t *list = json_object_get(lists, family->source->list);
+        if (!json_array_size(list))
+            continue;
+        fprintf(out, "# HELP botella_%s %s\n# TYPE botella_%s %s\n", family->name, family->help,
+                family->name, strstr(family->name, "_total") ? "counter" : "gauge");
+        json_array_foreach(list, i, item)
+            write_sample(out, family, item);
+    }
+    json_decref(lists);
+}
