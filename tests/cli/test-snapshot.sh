@@ -98,6 +98,7 @@ expect 1 "there is a guest copy on volume here already" b clone web copy
 expect 1 "web has no snapshot none" b clone web new --snapshot none
 [[ $(byte "$dir/b/volume/vms/copy/disk0.img")$(byte "$dir/b/volume/vms/old/disk0.img") == 31 ]] || fail "what the clones have"
 expect 0 "copy" b list
+ip link add lan type bridge || skip "no bridges"
 expect 0 "good" b check copy
 grep -q "^uuid = $uuid" "$dir/b/volume/vms/copy/guest.conf" && fail "a clone with the same UUID"
 grep -q "52:54" "$dir/b/volume/vms/copy/guest.conf" && fail "a clone with the same MAC address"

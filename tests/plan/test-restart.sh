@@ -46,7 +46,7 @@ expect 0 "" b host maintenance beta on
 mount_volume b cold
 wait_until holds 'length == 2' b volume ls
 for n in 1 2 3 4 5 6; do
-    expect 0 "" b create "auto$n" --volume cold memory=32M display=none start=auto
+    expect 0 "" b create "auto$n" --volume cold memory=32M display=none start=auto --disk 1M
 done
 expect 0 "" b set auto6 start.order=1
 expect 0 "" b host maintenance beta off

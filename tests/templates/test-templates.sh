@@ -67,6 +67,8 @@ expect 0 "ci-2: created on one from gold (linked), address 10.0.1.0/16" \
 for text in '"local-hostname": "ci-2"' 10.0.1.0/16 key-of-ops cidata; do
     grep -qaF "$text" "$one/ci-2/cloud-init.iso" || fail "the seed lacks $text"
 done
+expect 1 "there is no bridge lan" a check ci-2
+ip link add lan type bridge || skip "no bridges"
 expect 0 "good" a check ci-2
 grep -q 10.0.0.255 "$dir/b/var/lib/botella/audit.jsonl" || fail "the deployment is not audited"
 ! grep -rq key-of-ops "$dir"/[ab]/var "$dir"/[ab].log || fail "a seed is in a log"
