@@ -3,6 +3,7 @@
 # shellcheck disable=SC2154 # bench.sh and lib.sh set work, quick, rounds, seconds and spawned
 # Backup and restore of a disk on a volume to a local directory, beside restic, borg and qemu-img.
 # Half of each 4 KiB of the disk is random.  All compress with zstd; only restic encrypts.
+# BENCH_BACKUP_MIB sets the size, BENCH_BACKUP_PARTS selects among speed, latency, live and memory.
 
 backup_cli() { "$BENCH_BUILD/cli/botella" "$@" --root "$work/host"; }
 backup_has_volume() { backup_cli status --json 2>/dev/null | grep -q '"label": "bench"'; }
@@ -12,7 +13,8 @@ backup_setup() {
     for program in restic borg qemu-img qemu-storage-daemon fio socat; do
         command -v $program >/dev/null || die "backup: needs $program"
     done
-    chmod 755 "$work" # QEMU runs as another user
+    mkdir -p "$work/host/run/botella"
+    chmod 755 "$work" "$work"/host{,/run,/run/botella} # QEMU runs as another user
     backup_cli init bench --name bench --address 127.0.0.1 --listen 127.0.0.1 \
         --port "$(free_port)" --profile fast --zone bench >/dev/null
     spawn botellad "$BENCH_BUILD/daemon/botellad" --root "$work/host" --stderr
@@ -20,7 +22,7 @@ backup_setup() {
     truncate -s $((backup_mib * 16 + 2048))M "$work/backup.lun"
     "$BENCH_BUILD/mkfs.botella" -q -L bench --zone bench --slots 4 "$work/backup.lun"
     id=$(sed -n 's/^uuid = //p' "$work/host/etc/botella/botella.conf")
-    mkdir -p "$work/volume" "$work/host/run/botella"
+    mkdir "$work/volume"
     spawn mount-backup "$BENCH_BUILD/mount.botella" "$work/backup.lun" "$work/volume" -F \
         -o "host=bench,hostid=$id,zone=bench,run-dir=$work/host/run/botella"
     backup_volume=$spawned
@@ -74,13 +76,17 @@ backup_store() {
 
 # backup_live ROUND: from the command until the guest's CPUs run.
 backup_live() {
-    local began=$EPOCHREALTIME
+    local began
+    backup_guest web "$backup_mib"
+    backup_cli backup run web --to "$work/targets/botella" >/dev/null 2>&1
+    began=$EPOCHREALTIME
     backup_cli restore web --from "$work/targets/botella" --as live --live --json \
         >"$work/live.json" 2>"$work/timed.err" || die "restore --live: $(<"$work/timed.err")"
     result backup live botella "$1" \
         "$(jq "{seconds: (.running_ms / 1000 - $began)}" "$work/live.json")"
     backup_cli stop live >/dev/null
     backup_cli delete live --all --yes >/dev/null
+    backup_cli delete web --all --yes >/dev/null
 }
 
 backup_speed() {
@@ -105,7 +111,7 @@ backup_speed() {
     backup_changed=$((backup_mib * 16 / 100 << 16))
     backup_fio "$disk" --rw=randwrite --bs=64k --direct=1 --io_size=$backup_changed --randseed=7
     backup_store incremental "$1"
-    backup_live "$1"
+    backup_cli delete web --all --yes >/dev/null
 }
 
 backup_qmp() {
@@ -172,17 +178,21 @@ backup_memory() {
 }
 
 bench_backup() {
-    local round how
+    local round how parts=${BENCH_BACKUP_PARTS:-speed latency live memory}
     backup_mib=${BENCH_BACKUP_MIB:-$((quick ? 128 : 1024))}
     backup_setup
     for ((round = 1; round <= rounds; round++)); do
         say "backup: round $round of $rounds"
-        backup_speed "$round"
-        backup_cli delete web --all --yes >/dev/null
-        for how in snapshot botella qemu; do backup_latency $how "$round"; done
+        [[ $parts != *speed* ]] || backup_speed "$round"
+        for how in snapshot botella qemu; do
+            [[ $parts != *latency* ]] || backup_latency $how "$round"
+        done
+        [[ $parts != *live* ]] || backup_live "$round"
     done
-    backup_memory "$backup_mib"
-    backup_memory $((backup_mib * (quick ? 2 : 10)))
+    if [[ $parts == *memory* ]]; then
+        backup_memory "$backup_mib"
+        backup_memory $((backup_mib * (quick ? 2 : 10)))
+    fi
     reap "$backup_daemon"
     volume_down volume "$backup_volume"
     { summary backup botella seconds; summary backup-latency snapshot p99_us

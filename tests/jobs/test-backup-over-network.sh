@@ -45,7 +45,8 @@ for protocol in smb nfs ftp ftps sftp; do
     if grep -q ^password "$credentials"; then
         sed 's/^password.*/&x/' "$credentials" | (umask 077 && cat >"$dir/wrong")
         expect 3 "wrong user name" a backup run web --to "$url" --credentials "$dir/wrong"
-        is 1 "$(a snapshot ls web --json | jq '[.[].snapshot[:15]] | group_by(.) | map(length) | max')"
+        is 1 "$(a snapshot ls web --json |
+            jq '[.[].snapshot[:15]] | group_by(.) | map(length) | max')"
     fi
     stop_server
     expect 1 "unreachable" a job run "$protocol"
