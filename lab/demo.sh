@@ -232,7 +232,7 @@ demo_console() {
     password=$(head -c 12 /dev/urandom | base64 | tr +/ xy)
     pam_account "$LAB_DIR/h1/etc-botella" demo "$password" &&
         lab_on h1 botella grant add user:demo administrator --cluster >/dev/null &&
-        lab_web_start h1 "$LAB_BUILD/web/console/dist" || return 1
+        lab_web_start h1 "$LAB_BUILD/web/console/work/dist" || return 1
     say "the console (its certificate is self-signed)"
     echo "   address:  $web_url/"
     echo "   user:     demo"

@@ -15,10 +15,9 @@
 #define STALL_MS 30000 /* without progress in sending a response */
 #define IDLE_MS 75000
 
-/* Component libraries inject style elements, hence 'unsafe-inline' for styles only. */
 #define SECURITY_HEADERS                                                                  \
     "Content-Security-Policy: default-src 'none'; script-src 'self'; "                    \
-    "style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; font-src 'self'; "     \
+    "style-src 'self'; img-src 'self' data:; font-src 'self'; "                           \
     "connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'\r\n" \
     "X-Content-Type-Options: nosniff\r\n"                                                 \
     "Referrer-Policy: same-origin\r\n"                                                    \
