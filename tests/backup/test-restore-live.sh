@@ -37,8 +37,9 @@ has_started() { [[ $(byte_at "$1/fast/vms/live/.restore-data.disk0.img" $counter
 differs() { [[ $(byte_at "$1" $((counter + 512))) != "$2" ]]; }
 keeps_writing() { wait_until differs "$1" "$(byte_at "$1" $((counter + 512)))"; }
 is_restored() {
-    cmp -n $counter "$1" web.img && cmp -i $((counter + 1024)) "$1" web.img &&
-        cmp -i $((counter + 1)) -n 511 "$1" web.img || fail "$1 differs from the backup"
+    cmp -n $counter "$1" web.img || fail "$1 differs from the backup"
+    cmp -i $((counter + 1)) -n 511 "$1" web.img || fail "the rest of the counter's sector differs"
+    cmp -i $((counter + 1024)) "$1" web.img || fail "the end of $1 differs from the backup"
     [[ $(byte_at "$1" $counter) == "$2" ]] || fail "the guest's writes are lost"
     ! compgen -G "${1%/*}/.restore-*" || fail "files of the restore are left"
 }
