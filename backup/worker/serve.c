@@ -237,7 +237,7 @@ unfinished_serve(int fd, const char *folder, const char *file)
     static struct server server = { .fetching = PTHREAD_MUTEX_INITIALIZER,
                                     .reporting = PTHREAD_MUTEX_INITIALIZER };
     struct target_error why;
-    pthread_t nbd, background;
+    pthread_t nbd = 0, background = 0;
     signal(SIGPIPE, SIG_IGN);
     server.fd = fd;
     server.disk = (struct unfinished){ folder, file, { .fetch = fetch, .arg = &server } };
