@@ -12,6 +12,7 @@
 #include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/tasks/tasks.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -347,6 +348,10 @@ static void
 run(struct call *call)
 {
     char why[400];
+    if (zones_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
+        fail(call, BOT_EZONE, why);
+        return;
+    }
     if (api_is_task(call->verb, call->args)) {
         int error = task_begin(call->dispatcher->tasks, call->verb, call->args, &call->caller,
                                &call->task, why, sizeof why);
