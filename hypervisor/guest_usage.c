@@ -10,6 +10,8 @@
 #include <string.h>
 
 #define QUERY_MS 1000
+/* A QEMU that hangs stops reading after 8 commands, and would then miss a "yank". */
+#define BACKLOG_MAX 3
 /* Fields of /proc/PID/stat after the name, and of /proc/net/dev after the colon, from 0. */
 enum { STAT_UTIME = 11, STAT_STIME = 12, STAT_RSS = 21 };
 enum { NET_RECEIVED = 0, NET_SENT = 8 };
@@ -147,8 +149,8 @@ count_disks(const struct guest *guest, struct sampling *sampling, json_t *counte
     struct qmp *qmp = guest_qmp(guest);
     for (size_t n = 0; n < ARRAY_SIZE(disk_rates); n++)
         json_object_set_new(counters, disk_rates[n].rate, json_null());
-    struct query *query = qmp && !has_served_disk(&guest->resolved->conf) ? malloc(sizeof *query)
-                                                                          : NULL;
+    bool asks = qmp && qmp_backlog(qmp) < BACKLOG_MAX && !has_served_disk(&guest->resolved->conf);
+    struct query *query = asks ? malloc(sizeof *query) : NULL;
     if (!query)
         return;
     *query = (struct query){ sampling, counters };

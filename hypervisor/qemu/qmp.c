@@ -63,6 +63,7 @@ struct qmp {
     qb_loop_timer_handle timer; /* next try, or deadline of opening */
     uint64_t next_id;
     struct command *commands;   /* in the order of sending */
+    uint64_t answered_id;       /* the highest */
     struct buffer in, out;
 };
 
@@ -437,6 +438,7 @@ on_answer(struct qmp *qmp, json_t *message, json_t *result, json_t *error)
         end(qmp, BOT_EPROTO, "QEMU replied to a command that was not sent");
         return;
     }
+    qmp->answered_id = MAX_OF(qmp->answered_id, (uint64_t)json_integer_value(id));
     struct command *command = qmp->commands;
     while (command && (!command->sent || command->id != (uint64_t)json_integer_value(id)))
         command = command->next;
@@ -600,6 +602,12 @@ qmp_open(qb_loop_t *loop, const char *path, uint32_t timeout_ms, const struct qm
     }
     *ret_qmp = qmp;
     return 0;
+}
+
+uint64_t
+qmp_backlog(const struct qmp *qmp)
+{
+    return qmp->next_id - qmp->answered_id;
 }
 
 bool

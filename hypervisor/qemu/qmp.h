@@ -80,6 +80,8 @@ int qmp_send_at_once(struct qmp *qmp, const char *command, json_t *arguments, ui
 int qmp_send_fd(struct qmp *qmp, const char *name, int fd, qmp_done done, void *arg) BOT_CHECK_RESULT;
 
 bool qmp_is_ready(const struct qmp *qmp);
+/* Returns how many commands were sent after the last that QEMU has answered, also if they have timed out. */
+uint64_t qmp_backlog(const struct qmp *qmp);
 
 /* Version as greeted, major * 10000 + minor * 100 + micro; 0 before ready(). */
 unsigned qmp_version(const struct qmp *qmp);
