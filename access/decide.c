@@ -150,15 +150,20 @@ check_args(const struct access_change *change, const struct api_verb *verb, cons
         error = access_check_key(change, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
     if (error || !target->definition || !access_needs_definition(verb, args))
         return error;
-    return is_call(verb, "guest.edit")
-               ? check_text(change, target->definition, json_object_get(args, "text"))
-               : access_check_copy(change, target->definition);
+    if (is_call(verb, "guest.edit"))
+        return check_text(change, target->definition, json_object_get(args, "text"));
+    if (target->saved)
+        error = access_check_revert(change, target->definition, target->saved);
+    if (error || is_call(verb, "snapshot.rollback"))
+        return error;
+    return access_check_copy(change, target->definition);
 }
 
 bool
 access_needs_definition(const struct api_verb *verb, const json_t *args)
 {
     return is_call(verb, "template.deploy") || is_call(verb, "snapshot.clone") ||
+           is_call(verb, "snapshot.rollback") ||
            (is_call(verb, "guest.edit") && json_is_array(json_object_get(args, "text")));
 }
 

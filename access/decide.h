@@ -15,6 +15,7 @@ struct access_target {
     const struct access_guest *guest;      /* NULL: none is named, or it is unknown */
     bool is_template;                      /* that guest */
     const char *definition;                /* its guest.conf; NULL: the next host checks that */
+    const char *saved;                     /* its guest.conf in "snapshot"; NULL: there is none */
     const char *zone;                      /* of "destination" or else "volume"; NULL: unknown */
     const json_t *mount_points;            /* of the volumes of that zone */
     const struct roster_zones *host_zones; /* of "host"; NULL: unknown */

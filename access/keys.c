@@ -159,8 +159,9 @@ is_same(const struct conf_entry *one, const struct conf_entry *other)
            strcmp(one->literal ? one->literal : "", other->literal ? other->literal : "") == 0;
 }
 
-int
-access_check_edit(const struct access_change *change, const char *before, const char *after)
+static int
+check_differences(const struct access_change *change, const char *before, const char *after,
+                  const char *ignored_key)
 {
     struct conf *old = NULL, *new = NULL;
     struct conf_error why;
@@ -173,7 +174,7 @@ access_check_edit(const struct access_change *change, const char *before, const 
         error = deny(change, "only an administrator may repair this file: %.300s", why.text);
     for (size_t i = 0; !error && i < new->count; i++) {
         const struct conf_entry *entry = &new->entries[i];
-        if (!is_same(entry, conf_find(old, entry->key)))
+        if (strcmp(entry->key, ignored_key) != 0 && !is_same(entry, conf_find(old, entry->key)))
             error = access_check_key(change, entry->key, entry->value);
     }
     for (size_t i = 0; !error && i < old->count; i++)
@@ -182,6 +183,23 @@ access_check_edit(const struct access_change *change, const char *before, const 
     conf_free(old);
     conf_free(new);
     return error;
+}
+
+int
+access_check_edit(const struct access_change *change, const char *before, const char *after)
+{
+    return check_differences(change, before, after, "");
+}
+
+int
+access_check_revert(const struct access_change *change, const char *present, const char *saved)
+{
+    char reason[ACCESS_WHY_SIZE];
+    int error = check_differences(change, present, saved, "uuid"); /* which is never restored */
+    if (!error)
+        return 0;
+    snprintf(reason, sizeof reason, "%s", change->why);
+    return deny(change, "the snapshot has an earlier guest.conf, and %.340s", reason);
 }
 
 int

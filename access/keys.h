@@ -31,6 +31,9 @@ int access_check_key(const struct access_change *change, const char *key,
 /* Checks each key that differs between two texts.  -EINVAL: 'after' cannot be parsed. */
 int access_check_edit(const struct access_change *change, const char *before,
                       const char *after) BOT_CHECK_RESULT;
+/* The same for going back to the definition that a snapshot has saved. */
+int access_check_revert(const struct access_change *change, const char *present,
+                        const char *saved) BOT_CHECK_RESULT;
 /* Whether a guest with this definition may be copied: it must not use devices of the host. */
 int access_check_copy(const struct access_change *change, const char *definition) BOT_CHECK_RESULT;
 

@@ -26,6 +26,7 @@ daemon_botellad_SOURCES += \
 	daemon/access/sessions.c \
 	daemon/access/tokens.c \
 	daemon/dispatch/authorize.c \
+	daemon/dispatch/definition.c daemon/dispatch/definition.h \
 	daemon/dispatch/filter.c \
 	daemon/dispatch/identity.c daemon/dispatch/identity.h \
 	daemon/dispatch/subscribers.c daemon/dispatch/subscribers.h \
@@ -34,4 +35,5 @@ daemon_botellad_LDADD += $(ACCESS_LIBS)
 EXTRA_daemon_botellad_DEPENDENCIES = access/botella-login
 cli_botella_SOURCES += cli/credentials.c cli/credentials.h
 
+dist_doc_DATA += docs/guide/access.md
 EXTRA_DIST += access/packages

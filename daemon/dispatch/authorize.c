@@ -117,7 +117,7 @@ mount_points_of(const struct inventory_table *table, const char *zone)
 }
 
 static int
-decide(struct call *call, const struct inventory_table *table, const char *definition, char *why)
+decide(struct call *call, const struct inventory_table *table, const json_t *definition, char *why)
 {
     const struct viewer *viewer = &call->viewer;
     default_volume(call, table);
@@ -133,7 +133,8 @@ decide(struct call *call, const struct inventory_table *table, const char *defin
     const struct access_target target = {
         .guest = entry ? &guest : NULL,
         .is_template = entry && json_is_true(json_object_get(entry->facts, "template")),
-        .definition = definition,
+        .definition = rpc_args_text(definition, "text"),
+        .saved = rpc_args_text(definition, "saved"),
         .zone = zone,
         .mount_points = mount_points,
         .host_zones = host ? &host->zones : NULL,
@@ -167,7 +168,7 @@ decide_task(const struct call *call, const struct inventory_table *table, const 
 }
 
 int
-authorize_call(struct call *call, const json_t *task, const char *definition,
+authorize_call(struct call *call, const json_t *task, const json_t *definition,
                char why[ACCESS_WHY_SIZE])
 {
     const struct viewer *viewer = &call->viewer;

@@ -46,8 +46,8 @@ int authorize_identify(struct call *call, struct agent *agent, const struct sess
 /* Whether the caller has any role, or needs none; if not, the call is not even routed. */
 bool authorize_is_possible(const struct call *call);
 /* Decides on a call that has been routed; see access_decide().  'task' is the summary of the task
- * that it names, and 'definition' the guest.conf of its guest; both may be NULL. */
-int authorize_call(struct call *call, const json_t *task, const char *definition,
+ * that it names, and 'definition' a result of definition_read(); both may be NULL. */
+int authorize_call(struct call *call, const json_t *task, const json_t *definition,
                    char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
 
 /* filter.c: whether the result of 'verb' is filtered, here or by its handler. */

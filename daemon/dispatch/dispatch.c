@@ -8,6 +8,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/dispatch/call.h"
+#include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
 #include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
@@ -31,6 +32,7 @@ struct dispatcher {
     struct audit audit;
     struct sessions sessions;
     struct subscribers subscribers;
+    struct worker *reader; /* of definition_read() */
     int users_socket_error;
     dispatch_observer *observer;
     void *observer_arg;
@@ -369,7 +371,7 @@ run(struct call *call)
 
 /* Returns whether the call may go on; if not, it is answered. */
 static bool
-authorize(struct call *call, const char *definition)
+authorize(struct call *call, const json_t *definition)
 {
     char why[ACCESS_WHY_SIZE] = "out of memory";
     if (call->dispatcher->stopped) {
@@ -399,21 +401,11 @@ on_definition(void *data, const struct rpc_answer *outcome)
         fail(call, outcome->error ? outcome->error : BOT_EPROTO, outcome->message);
     } else if (json_is_string(expected) && !json_equal(expected, checksum)) {
         fail(call, BOT_ESTALE, "its guest.conf was changed in the meantime");
-    } else if (authorize(call, text)) {
+    } else if (authorize(call, outcome->result)) {
         if (api_verb_param(call->verb, "checksum"))
             json_object_set(call->args, "checksum", checksum);
         run(call);
     }
-}
-
-static void
-read_definition(struct call *call)
-{
-    const struct rpc_callback callback = { .done = on_definition, .data = call };
-    json_t *args = json_pack("{s:s, s:s*, s:b}", "guest", json_text(call->args, "guest"), "volume",
-                             rpc_args_text(call->args, "volume"), "dry_run", true);
-    rpc_verbs_call(call->dispatcher->agent->verbs, "guest.edit", args, &call->caller, &callback,
-                   NULL);
 }
 
 /* A caller without the right does not learn why routing has failed. */
@@ -431,7 +423,9 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
         relay(call);
     else if (call->viewer.rights.cluster < API_RIGHT_ADMIN &&
              access_needs_definition(call->verb, call->args))
-        read_definition(call);
+        definition_read(call->dispatcher->agent, &call->dispatcher->reader, call->args,
+                        &call->caller,
+                        &(struct rpc_callback){ .done = on_definition, .data = call });
     else
         run(call);
 }
@@ -643,6 +637,7 @@ dispatch_close(struct dispatcher *dispatcher)
 {
     if (!dispatcher)
         return;
+    worker_close(dispatcher->reader);
     /* Handlers that were dropped with their threads have left their calls unanswered. */
     while (dispatcher->calls) {
         struct call *call = dispatcher->calls;

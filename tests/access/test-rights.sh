@@ -75,7 +75,12 @@ denied as "$web" b set web2 tags=web
 denied as "$web" b set mine owner=
 denied as "$web" b create new memory=32M --volume one tags=prod
 denied as "$db" b create new memory=32M --volume one
+expect 0 "" as "$web" b snapshot create web1 before
 expect 0 "" as "$web" b set web1 tags=web,blue memory=64M
+expect 0 "" as "$web" b rollback web1 before --yes
+expect 0 "" a set web1 cpu.limit=50%
+denied as "$web" b rollback web1 before --yes
+denied as "$web" b clone web1 copy --snapshot before
 
 echo "# a deployed guest belongs to the team, not to the template's users"
 expect 0 "" a grant rm web-team --tag lab
