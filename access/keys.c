@@ -83,8 +83,10 @@ access_check_file(const struct access_change *change, const char *name, bool is_
 {
     if (is_plain_name(name) || (is_image && is_in_library(change, name)))
         return 0;
-    return deny(change, "only an administrator may use the file \"%.200s\"; name a file in the "
-                "guest's directory%s", name, is_image ? " or an image of the ISO library" : "");
+    return deny(change,
+                "only an administrator may use the file \"%.200s\"; name a file in the "
+                "guest's directory%s",
+                name, is_image ? " or an image of the ISO library" : "");
 }
 
 /* The owner of a whole zone assigns its guests to teams. */
@@ -108,8 +110,10 @@ check_tags_of(const struct access_change *change, json_t *tags, const json_t *ot
             return deny(change, "the tag %.64s would raise your role on the guest to %s", tag,
                         access_role_name(right));
         if (right < API_RIGHT_OWN && !owns_zone(change))
-            return deny(change, "the tag %.64s grants rights, so only its owners may add or "
-                        "remove it", tag);
+            return deny(change,
+                        "the tag %.64s grants rights, so only its owners may add or "
+                        "remove it",
+                        tag);
     }
     return 0;
 }

@@ -8,8 +8,9 @@
 #include <string.h>
 
 static const char *const role_names[] = {
-    [API_RIGHT_NONE] = "none", [API_RIGHT_VIEW] = "viewer",         [API_RIGHT_OPERATE] = "operator",
-    [API_RIGHT_OWN] = "owner", [API_RIGHT_ADMIN] = "administrator",
+    [API_RIGHT_NONE] = "none",           [API_RIGHT_VIEW] = "viewer",
+    [API_RIGHT_OPERATE] = "operator",    [API_RIGHT_OWN] = "owner",
+    [API_RIGHT_ADMIN] = "administrator",
 };
 
 const char *

@@ -17,17 +17,26 @@ find(struct throttle *throttle, const char *key)
     return NULL;
 }
 
+/* Brings 'entry' (may be NULL) up to date, and returns its failures. */
 static unsigned
-failures_of(const struct throttle_entry *entry, uint64_t now_ms)
+failures_of(const struct throttle *throttle, struct throttle_entry *entry, uint64_t now_ms)
 {
-    return entry && now_ms - entry->last_ms < THROTTLE_FORGET_MS ? entry->failures : 0;
+    if (!entry)
+        return 0;
+    uint64_t steps = throttle->decay_ms ? (now_ms - entry->decayed_ms) / throttle->decay_ms : 0;
+    entry->decayed_ms += steps * throttle->decay_ms;
+    if (steps >= entry->failures || now_ms - entry->last_ms >= THROTTLE_FORGET_MS)
+        entry->failures = 0;
+    else
+        entry->failures -= (unsigned)steps;
+    return entry->failures;
 }
 
 uint64_t
 throttle_wait_ms(struct throttle *throttle, const char *key, uint64_t now_ms)
 {
-    const struct throttle_entry *entry = find(throttle, key);
-    unsigned failures = failures_of(entry, now_ms);
+    struct throttle_entry *entry = find(throttle, key);
+    unsigned failures = failures_of(throttle, entry, now_ms);
     if (!entry || failures < throttle->free_attempts)
         return 0;
     unsigned doublings = MIN_OF(failures - throttle->free_attempts, DOUBLINGS_MAX);
@@ -44,7 +53,8 @@ make_room(struct throttle *throttle, uint64_t now_ms)
     struct throttle_entry *least = &throttle->entries[0];
     for (size_t i = 1; i < throttle->count; i++) {
         struct throttle_entry *entry = &throttle->entries[i];
-        unsigned failures = failures_of(entry, now_ms), fewest = failures_of(least, now_ms);
+        unsigned failures = failures_of(throttle, entry, now_ms);
+        unsigned fewest = failures_of(throttle, least, now_ms);
         if (failures < fewest || (failures == fewest && entry->last_ms < least->last_ms))
             least = entry;
     }
@@ -55,10 +65,12 @@ void
 throttle_begin(struct throttle *throttle, const char *key, uint64_t now_ms)
 {
     struct throttle_entry *entry = find(throttle, key);
-    unsigned failures = failures_of(entry, now_ms);
+    unsigned failures = failures_of(throttle, entry, now_ms);
     if (!entry)
         entry = make_room(throttle, now_ms);
     snprintf(entry->key, sizeof entry->key, "%s", key);
+    if (!failures)
+        entry->decayed_ms = now_ms;
     entry->failures = failures + 1;
     entry->last_ms = now_ms;
 }

@@ -19,11 +19,13 @@
 
 struct throttle {
     unsigned free_attempts;
+    uint64_t decay_ms; /* one failure is forgotten after each such time; 0: none */
     size_t count;
     struct throttle_entry {
         char key[THROTTLE_KEY_SIZE]; /* longer keys are cut */
         unsigned failures;
-        uint64_t last_ms;
+        uint64_t last_ms;    /* of the last attempt */
+        uint64_t decayed_ms; /* up to when 'failures' has decayed */
     } entries[THROTTLE_KEYS_MAX];
 };
 

@@ -191,15 +191,8 @@ connect_agent(struct command *command, struct rpc_client **ret_client)
     if (code)
         return code;
     host_path(host.run_dir, "botellad.sock", path, sizeof path);
-    int error = rpc_client_open(path, ret_client);
-    if (error == -EACCES)
-        error = rpc_client_open(host_path(host.run_dir, "users.sock", path, sizeof path), ret_client);
-    CLEANUP_FREE char *token = credentials_token(&host);
+    int error = credentials_connect(&host, ret_client);
     host_clear(&host);
-    if (!error && token && (error = rpc_client_set_auth(*ret_client, token))) {
-        rpc_client_close(*ret_client);
-        *ret_client = NULL;
-    }
     if (error == -ENOENT || error == -ECONNREFUSED)
         return command_fail(command, error, "botellad is not running on this host (no listener on %s); try: systemctl start "
                             "botellad", path);

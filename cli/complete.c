@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "cli/cmd/volumes_here.h"
+#include "cli/credentials.h"
 #include "cli/syntax.h"
 
 #include <ctype.h>
@@ -69,19 +70,18 @@ offer_options(const struct line *line, const struct api_param *params)
 static json_t *
 ask_botellad(const struct line *line, const char *call)
 {
-    char path[HOST_PATH_SIZE + 32];
     struct rpc_client *client;
     struct host host;
     json_t *result = NULL;
     if (host_init(&host, line->root))
         return NULL;
-    host_path(host.run_dir, "botellad.sock", path, sizeof path);
+    int error = credentials_connect(&host, &client);
     host_clear(&host);
-    if (rpc_client_open(path, &client))
+    if (error)
         return NULL;
     bool of_guest = api_verb_param(api_verb_by_call(call), "guest") && line->first_arg;
     json_t *args = of_guest ? json_pack("{s:s}", "guest", line->first_arg) : NULL;
-    int error = rpc_client_call(client, call, args, CALL_MS, NULL, &result);
+    error = rpc_client_call(client, call, args, CALL_MS, NULL, &result);
     rpc_client_close(client);
     return error ? NULL : result;
 }

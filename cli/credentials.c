@@ -2,7 +2,9 @@
 #include "cli/credentials.h"
 
 #include "base/file.h"
+#include "base/scope.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,8 +20,9 @@ credentials_path(const struct host *host, char to[PATH_MAX])
            snprintf(to, PATH_MAX, "%s/.botella/session-%s", home, host->name) < PATH_MAX;
 }
 
-char *
-credentials_token(const struct host *host)
+/* Returns the token, to be freed, or NULL. */
+static char *
+read_token(const struct host *host)
 {
     const char *given = getenv("BOTELLA_TOKEN");
     char path[PATH_MAX], *token;
@@ -31,4 +34,33 @@ credentials_token(const struct host *host)
         return NULL;
     token[strcspn(token, "\r\n")] = '\0';
     return token;
+}
+
+int
+credentials_connect(const struct host *host, struct rpc_client **ret_client)
+{
+    CLEANUP_FREE char *token = read_token(host);
+    char path[HOST_PATH_SIZE + 32];
+    struct rpc_client *client;
+    int error = rpc_client_open(host_path(host->run_dir, "botellad.sock", path, sizeof path),
+                                &client);
+    if (error == -EACCES)
+        error = rpc_client_open(host_path(host->run_dir, "users.sock", path, sizeof path), &client);
+    if (error)
+        return error;
+    error = token ? rpc_client_set_auth(client, token) : 0;
+    if (error)
+        rpc_client_close(client);
+    else
+        *ret_client = client;
+    return error;
+}
+
+bool
+credentials_are_limited(const struct host *host)
+{
+    CLEANUP_FREE char *token = read_token(host);
+    char path[HOST_PATH_SIZE + 32];
+    host_path(host->run_dir, "botellad.sock", path, sizeof path);
+    return token || (access(path, W_OK) && errno == EACCES);
 }

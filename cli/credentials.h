@@ -4,12 +4,16 @@
 #ifndef BOTELLA_CLI_CREDENTIALS_H
 #define BOTELLA_CLI_CREDENTIALS_H
 
+#include "base/rpc.h"
 #include "cluster/host.h"
 
 #include <limits.h>
 
-/* Returns the token, to be freed, or NULL. */
-char *credentials_token(const struct host *host);
+/* Connects to the socket of botellad that is open to this user, and has the token sent with each
+ * call.  Returns as rpc_client_open(). */
+int credentials_connect(const struct host *host, struct rpc_client **ret_client) BOT_CHECK_RESULT;
+/* Whether the command acts with limited rights, and so must do everything through botellad. */
+bool credentials_are_limited(const struct host *host);
 /* Writes the path of the stored session: ~/.botella/session-HOST.  False: this user has none. */
 bool credentials_path(const struct host *host, char to[PATH_MAX]);
 

@@ -14,6 +14,7 @@ struct follower {
     struct command *command;
     const char *host;     /* --host, as a name; NULL: all */
     const json_t *listed; /* the events that were printed before */
+    bool ended;           /* the session has */
 };
 
 static void
@@ -64,7 +65,10 @@ is_selected(const struct follower *follower, const json_t *event)
 static void
 on_event(void *data, const char *name, json_t *body)
 {
-    const struct follower *follower = data;
+    struct follower *follower = data;
+    follower->ended = follower->ended || strcmp(name, "session.ended") == 0;
+    if (follower->ended)
+        return;
     bool missed = strcmp(name, "rpc.missed") == 0;
     if (missed)
         fprintf(stderr, "botella: warning: events were dropped because the output is too slow\n");
@@ -100,9 +104,11 @@ follow(struct command *command, struct rpc_client *subscription, const json_t *l
     struct follower follower = { command, host_name(host.roster, command_option(command, "host")),
                                  listed };
     const struct rpc_client_hooks hooks = { .event = on_event, .data = &follower };
-    while (!ferror(stdout) && rpc_client_wait(subscription, 0, &hooks) == 0)
+    while (!ferror(stdout) && !follower.ended && rpc_client_wait(subscription, 0, &hooks) == 0)
         continue;
     host_clear(&host);
+    if (follower.ended)
+        return command_fail(command, BOT_EAUTH, "the session or token has expired or was revoked");
     return ferror(stdout) ? EXIT_DONE : command_fail(command, -ECONNRESET, "botellad has exited");
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* botella status. */
 #include "cli/cmd/cmd.h"
+#include "cli/credentials.h"
 #include "cli/run.h"
 #include "api/hosts.h"
 #include "base/scope.h"
@@ -63,9 +64,7 @@ cmd_status(struct command *command)
         return code;
     code = command_call(command, "status", NULL, &status);
     if (!code) {
-        /* The sockets of the volumes, like botellad's own, are closed to other users. */
-        char path[HOST_PATH_SIZE + 32];
-        bool asks = !getenv("BOTELLA_TOKEN") && !access(host_path(host.run_dir, "botellad.sock", path, sizeof path), W_OK);
+        bool asks = !credentials_are_limited(&host);
         json_object_set_new(status, "volumes", asks ? volumes_here(command, &host) : json_array());
         json_object_set_new(status, "volumes_silent", json_boolean(command->incomplete || !asks));
         api_join_host_states(status);

@@ -4,6 +4,7 @@
 #include "api/args.h"
 #include "base/table.h"
 #include "cli/cmd/volumes_here.h"
+#include "cli/credentials.h"
 #include "cli/interrupt.h"
 #include "cli/run.h"
 #include "storage/calls.h"
@@ -69,9 +70,7 @@ daemon_responds(struct storage_session *session)
 static void
 connect_daemon(struct storage_session *session)
 {
-    char path[HOST_PATH_SIZE + 32];
-    host_path(session->host.run_dir, "botellad.sock", path, sizeof path);
-    if (!rpc_client_open(path, &session->daemon) && !daemon_responds(session))
+    if (!credentials_connect(&session->host, &session->daemon) && !daemon_responds(session))
         drop_daemon(session);
 }
 
@@ -92,6 +91,9 @@ call_directly(struct storage_session *session, const char *call, const json_t *a
               json_t **ret_result)
 {
     struct storage_op op = op_of(session);
+    if (credentials_are_limited(&session->host))
+        return command_fail(session->command, -EACCES,
+                            "botellad cannot answer this now, and only root can do without it");
     if (storage_flag(args, "no_wait"))
         return command_fail(session->command, BOT_EREFUSED,
                             "--no-wait needs botellad, which is unavailable on this host");

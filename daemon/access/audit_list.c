@@ -125,8 +125,9 @@ int
 audit_reader_open(struct agent *agent, struct audit_reader **ret_reader)
 {
     struct audit_reader *reader = calloc(1, sizeof *reader);
-    int error = reader ? dispatch_add_merged(agent->dispatcher, "audit.list", on_list, reader, merge)
-                       : -ENOMEM;
+    int error = reader
+                    ? dispatch_add_merged(agent->dispatcher, "audit.list", on_list, reader, merge)
+                    : -ENOMEM;
     if (error) {
         free(reader);
         return error;

@@ -21,14 +21,15 @@
 #define SERVER_MS 10000
 #define FREE_ATTEMPTS_PER_USER 5
 #define FREE_ATTEMPTS_PER_SOURCE 20
+#define SOURCE_DECAY_MS 60000 /* many users may share an address, and all make typing errors */
 #define WRONG "wrong user name or password"
 
 struct logins {
     struct agent *agent;
     struct login *running;
     unsigned count;
-    size_t first_server;             /* the one that has answered last */
-    char directory_error[500];       /* of the last login, if no server could be used */
+    size_t first_server;              /* the one that has answered last */
+    char directory_error[500];        /* of the last login, if no server could be used */
     struct throttle *users, *sources; /* allocated at the first login */
 };
 
@@ -275,10 +276,12 @@ begin(struct login *login)
 }
 
 static bool
-has_throttle(struct throttle **throttle, unsigned free_attempts)
+has_throttle(struct throttle **throttle, unsigned free_attempts, uint64_t decay_ms)
 {
-    if (!*throttle && (*throttle = calloc(1, sizeof **throttle)))
+    if (!*throttle && (*throttle = calloc(1, sizeof **throttle))) {
         (*throttle)->free_attempts = free_attempts;
+        (*throttle)->decay_ms = decay_ms;
+    }
     return *throttle;
 }
 
@@ -291,8 +294,8 @@ on_login(struct rpc_request *request, json_t *args, void *data)
                           LOGINS_MAX);
         return;
     }
-    bool ready = has_throttle(&logins->users, FREE_ATTEMPTS_PER_USER) &&
-                 has_throttle(&logins->sources, FREE_ATTEMPTS_PER_SOURCE);
+    bool ready = has_throttle(&logins->users, FREE_ATTEMPTS_PER_USER, 0) &&
+                 has_throttle(&logins->sources, FREE_ATTEMPTS_PER_SOURCE, SOURCE_DECAY_MS);
     struct login *login = ready ? malloc(sizeof *login) : NULL;
     if (!login) {
         rpc_request_error(request, -ENOMEM, "out of memory");

@@ -81,7 +81,8 @@ read_record(const struct agent *agent, struct rpc_request *request, const json_t
         rpc_request_error(request, -EINVAL,
                           "the role must be viewer, operator, owner or administrator");
     else if (expires && (access_parse_time(expires, &ms) || !ms || ms > LIFETIME_MAX_MS))
-        rpc_request_error(request, -EINVAL, "--expires takes a time such as 12h or 90d, at most "
+        rpc_request_error(request, -EINVAL,
+                          "--expires takes a time such as 12h or 90d, at most "
                           "3650d");
     else if (settings_get(agent->settings, SETTINGS_TOKENS, name))
         rpc_request_error(request, -EEXIST, "token %s exists; revoke it first", name);

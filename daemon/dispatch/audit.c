@@ -72,14 +72,14 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
         return NULL;
     const char *message = call->message;
     int error = call->error ? call->error : api_incomplete(call->result, &message);
-    json_t *record =
-        json_pack("{s:I, s:s, s:I, s:s*, s:s, s:o, s:s, s:s*, s:s, s:I}", "time_ms",
-                  (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "actor", call->actor, "uid",
-                  (json_int_t)call->caller.uid, "via", call->via[0] ? call->via : NULL, "call",
-                  call->verb->call, "args", args_of(call),
-                  "host", call->route.host[0] ? call->route.host : self, "task",
-                  call->task_id[0] ? call->task_id : NULL, "outcome", outcome_of(call, error),
-                  "duration_ms", (json_int_t)(clock_now_ms() - call->began_ms));
+    json_t *record = json_pack("{s:I, s:s, s:I, s:s*, s:s, s:o, s:s, s:s*, s:s, s:I}", "time_ms",
+                               (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS), "actor",
+                               call->actor, "uid", (json_int_t)call->caller.uid, "via",
+                               call->via[0] ? call->via : NULL, "call", call->verb->call, "args",
+                               args_of(call), "host", call->route.host[0] ? call->route.host : self,
+                               "task", call->task_id[0] ? call->task_id : NULL, "outcome",
+                               outcome_of(call, error), "duration_ms",
+                               (json_int_t)(clock_now_ms() - call->began_ms));
     json_object_set_new(record, "id", json_string(call->id));
     if (call->caller.uid == CALLER_NO_UID)
         json_object_del(record, "uid");

@@ -3,6 +3,7 @@
 #include "daemon/dispatch/call.h"
 
 #include "access/decide.h"
+#include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
 
@@ -60,8 +61,9 @@ authorize_is_possible(const struct call *call)
     const struct viewer *viewer = &call->viewer;
     if (call->verb->flags & API_NO_LOGIN || viewer->rights.best)
         return true;
-    return viewer->identity && (call->verb->flags & API_NO_ROLE ||
-                                viewer_best_role(viewer, inventory_table(viewer->agent->inventory)));
+    return viewer->identity &&
+           (call->verb->flags & API_NO_ROLE ||
+            viewer_best_role(viewer, inventory_table(viewer->agent->inventory)));
 }
 
 /* --- what ------------------------------------------------------------------------------------- */
@@ -149,6 +151,45 @@ decide(struct call *call, const struct inventory_table *table, const json_t *def
     return error;
 }
 
+/* Returns the name that the call gives to a guest, or NULL. */
+static const char *
+new_name(const struct call *call)
+{
+    static const char *const keys[][2] = {
+        { "guest.create", "guest" },
+        { "guest.rename", "to" },
+        { "snapshot.clone", "to" },
+        { "template.deploy", "name" },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strcmp(call->verb->call, keys[i][0]) == 0)
+            return rpc_args_text(call->args, keys[i][1]);
+    return NULL;
+}
+
+/* A name is unique only on its volume, but a host knows its running guests by name alone.  So
+ * nobody may take the name of a foreign guest, or act on a host where such a namesake runs. */
+static int
+check_namesakes(const struct call *call, const struct inventory_table *table, char *why)
+{
+    const char *name = new_name(call);
+    bool runs_here = call->route.guest[0] && !call->route.host[0];
+    for (size_t i = 0; (name || runs_here) && i < table->count; i++) {
+        const struct inventory_entry *other = table->entries[i];
+        bool is_taken = name && strcmp(other->name, name) == 0 && inventory_shows(table, other);
+        bool is_in_the_way = runs_here && strcmp(other->name, call->route.guest) == 0 &&
+                             strcmp(other->volume, call->route.volume) != 0 &&
+                             inventory_holds(table, other, table->self);
+        if ((!is_taken && !is_in_the_way) ||
+            viewer_role(&call->viewer, table, other->volume, other->name) >= call->verb->right)
+            continue;
+        snprintf(why, ACCESS_WHY_SIZE, "another guest has the name %s%s", other->name,
+                 is_taken ? "" : " and runs on this host; ask an administrator to rename one");
+        return -EACCES;
+    }
+    return 0;
+}
+
 /* Only the host that has the task can tell.  To cancel it takes the right to start it. */
 static int
 decide_task(const struct call *call, const struct inventory_table *table, const json_t *task,
@@ -161,9 +202,10 @@ decide_task(const struct call *call, const struct inventory_table *table, const 
         needed = started->right;
     if (call->route.host[0] || role >= needed)
         return 0;
-    snprintf(why, ACCESS_WHY_SIZE, "it needs the role %s on the object of task %.100s, or there is "
-             "no such task", access_role_name(role ? needed : call->verb->right),
-             json_text(call->args, "task"));
+    snprintf(why, ACCESS_WHY_SIZE,
+             "it needs the role %s on the object of task %.100s, or there is "
+             "no such task",
+             access_role_name(role ? needed : call->verb->right), json_text(call->args, "task"));
     return -EACCES;
 }
 
@@ -175,7 +217,8 @@ authorize_call(struct call *call, const json_t *task, const json_t *definition,
     if (viewer->rights.cluster == API_RIGHT_ADMIN || call->verb->flags & API_NO_LOGIN)
         return 0;
     const struct inventory_table *table = inventory_table(viewer->agent->inventory);
-    return call->verb->route == API_ROUTE_TASK && call->verb->right < API_RIGHT_ADMIN
-               ? decide_task(call, table, task, why)
-               : decide(call, table, definition, why);
+    if (call->verb->route == API_ROUTE_TASK && call->verb->right < API_RIGHT_ADMIN)
+        return decide_task(call, table, task, why);
+    int error = decide(call, table, definition, why);
+    return error ? error : check_namesakes(call, table, why);
 }

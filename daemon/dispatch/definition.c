@@ -52,8 +52,8 @@ read_saved(void *data)
     size_t size;
     int error = file_read(reading->path, SAVED_BYTES_MAX, &text, &size);
     json_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
-    if (!error && json_object_set_new(reading->result, "saved",
-                                      json_string(rpc_args_text(saved, "conf"))))
+    if (!error &&
+        json_object_set_new(reading->result, "saved", json_string(rpc_args_text(saved, "conf"))))
         error = BOT_ECONFIG;
     reading->error = error == -ENOENT ? 0 : error;
     json_decref(saved);
@@ -67,10 +67,12 @@ submit(struct reading *reading, const char *snapshot)
         agent->volumes ? volumes_find(agent->volumes, json_text(reading->args, "volume")) : NULL;
     if (!volume || !reading->result)
         return volume ? -ENOMEM : -ENODEV;
-    snprintf(reading->path, sizeof reading->path, "%s/vms/%.64s/" GUEST_SNAPSHOT_PREFIX "%.64s.json",
-             volume->mount_point, json_text(reading->args, "guest"), snapshot);
+    snprintf(reading->path, sizeof reading->path,
+             "%s/vms/%.64s/" GUEST_SNAPSHOT_PREFIX "%.64s.json", volume->mount_point,
+             json_text(reading->args, "guest"), snapshot);
     int error = *reading->worker ? 0 : worker_open(agent->loop, reading->worker);
-    return error ? error : worker_submit(*reading->worker, read_saved, finish, reading_free, reading);
+    return error ? error
+                 : worker_submit(*reading->worker, read_saved, finish, reading_free, reading);
 }
 
 static void

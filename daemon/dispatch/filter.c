@@ -130,7 +130,8 @@ has_word(const char *text, const char *word)
 static bool
 sees_alarm(const struct filter *filter, json_t *alarm)
 {
-    const char *text = json_string_value(alarm);
+    const char *text = json_is_string(alarm) ? json_string_value(alarm)
+                                             : rpc_args_text(alarm, "text");
     bool is_about_one = false;
     for (size_t i = 0; text && i < filter->table->count; i++) {
         const struct inventory_entry *entry = filter->table->entries[i];
@@ -238,6 +239,7 @@ static const struct rule {
     { "network.list", .test = sees_volume },
     { "iso.list", .test = sees_image },
     { "migrate.list", .test = sees_named_guest },
+    { "alarm.list", .test = sees_alarm, .key = "alarms" },
     { "volume.list", .test = sees_volume, .key = "volumes" },
 };
 
@@ -279,7 +281,8 @@ filter_prepare(struct call *call)
 static void
 add_role(const struct filter *filter, json_t *guest)
 {
-    json_object_set_new(guest, "role", json_string(access_role_name(role_on_listed(filter, guest))));
+    json_object_set_new(guest, "role",
+                        json_string(access_role_name(role_on_listed(filter, guest))));
 }
 
 static void

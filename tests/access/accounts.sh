@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 # Accounts for botella login that do not touch those of the machine.
 
-# pam_account CONF_DIR USER PASSWORD: from now on, only such accounts can log in by PAM on that host.
+# pam_account CONF_DIR USER PASSWORD: then PAM knows only such accounts on that host.
 pam_account() {
     local folder=$1/pam.d
     mkdir -p "$folder/accounts"

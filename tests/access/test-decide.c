@@ -133,7 +133,8 @@ locations_on_the_host_are_for_administrators(void **state)
         assert_true(!needs_no_role(verb) || !strncmp(verb->call, "session.", 8));
         for (const struct api_param *param = verb->params; param->key; param++)
             for (size_t n = 0; n < ARRAY_SIZE(places); n++)
-                if (param->value && !(param->flags & API_CLIENT) && !strcmp(param->value, places[n]))
+                if (param->value && !(param->flags & API_CLIENT) &&
+                    !strcmp(param->value, places[n]))
                     fail_msg("%s takes a %s, but is not for administrators", verb->call, places[n]);
     }
 }
@@ -239,12 +240,13 @@ a_new_guest_needs_an_owned_tag_and_a_known_zone(void **state)
     assert_int_equal(create("guest.create", "{\"tags\": \"mine\"}", &about), 0);
     assert_int_equal(create("guest.create", "{}", &about), -EACCES); /* which of the tags? */
     assert_int_equal(create("guest.create", "{\"tags\": \"mine,theirs\"}", &about), -EACCES);
-    assert_int_equal(create("guest.create", "{\"tags\": \"x\", \"owner\": \"a\"}", &about), -EACCES);
+    assert_int_equal(create("guest.create", "{\"tags\": \"x\", \"owner\": \"a\"}", &about),
+                     -EACCES);
     assert_int_equal(create("guest.create", "{\"tags\": \"x\", \"cdrom.0.file\": 1}", &about),
                      -EINVAL);
     assert_int_equal(as_owner("guest.create",
-                              json_pack("{s:{s:s}, s:[{s:s}]}", "conf", "tags", "x", "disks", "file",
-                                        "run.json"),
+                              json_pack("{s:{s:s}, s:[{s:s}]}", "conf", "tags", "x", "disks",
+                                        "file", "run.json"),
                               &about),
                      -EACCES);
     about.guest = &seen;

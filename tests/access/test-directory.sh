@@ -51,8 +51,8 @@ for name in alice ALICE@AD.TEST 'AD\alice'; do
     expect 0 "" login "$name" "$password" --json
     is "$(field '.user, .kind, .role')" "alice@ad.test directory operator" "$name"
 done
-is "$(field '["Web Team", "Operations", "Domain Users", "everybody"] - [.groups[][:-8]] | length')" \
-    0 "missing groups"
+is "$(field '["Web Team", "Operations", "Domain Users", "everybody"] - [.groups[][:-8]] | .[]')" \
+    "" "missing groups"
 alice=$(field .token)
 expect 0 "" as "$alice" a host ls
 denied as "$alice" a failover disarm

@@ -12,8 +12,8 @@ start_first_host
 
 # check WHO TOKEN FILTER: FILTER gives "allowed", "EACCES" or "BOT_EAUTH" for a verb.
 check() {
-    jq -c --arg auth "$2" 'to_entries[] | {id: .key, call: .value.call, args: (.value.args + {$auth})}' \
-        calls.json | send >last.out
+    jq -c --arg auth "$2" 'to_entries[] |
+        {id: .key, call: .value.call, args: (.value.args + {$auth})}' calls.json | send >last.out
     is "$(wc -l <last.out)" "$(jq length calls.json)" "answers for $1"
     is "$(jq -r --slurpfile verbs calls.json '
         (.error.message // "") as $message | $verbs[0][.id] as $verb |

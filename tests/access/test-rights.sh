@@ -30,7 +30,8 @@ subscribe web "$web"
 
 echo "# lists show a team's own guests"
 expect 0 "" as "$web" b list --json
-is "$(field '.[] | "\(.name):\(.role)"')" "base:viewer mine:owner raw:owner web1:owner web2:owner" list
+is "$(field '.[] | "\(.name):\(.role)"')" \
+    "base:viewer mine:owner raw:owner web1:owner web2:owner" list
 expect 0 "" as "$db" b status --json
 is "$(field '.guests_total, .guests[].name')" "2 db1 web2" status
 is "$(jq -nc --arg auth "$web" '{id: 1, call: "guest.list", args: {$auth, offset: 2, limit: 2}}' |
@@ -88,11 +89,18 @@ expect 0 "" as "$web" b create web3 --from base
 expect 0 "" as "$web" a create web4 memory=32M
 expect 0 "" as "$web" b clone web3 web5
 expect 0 "" a list --json
-is "$(field '.[] | select(.name > "web2") | .tags, .owner')" "web null web null web null" "new guests"
+is "$(field '.[] | select(.name > "web2") | .tags, .owner')" "web null web null web null" new
 
 echo "# tasks and events"
 expect 0 "" as "$db" b start db1 --json
 task=$(field .task)
+new_volume two 1G
+mount_volume a two
+denied as "$web" a rename web4 db1
+expect 0 "" a create db1 memory=32M tags=web --volume two
+expect 3 "another guest has the name db1" as "$web" a stop db1 --volume two
+expect 0 "" a delete db1 --volume two --yes
+unmount_volume a two
 expect 0 "" as "$db" b stop db1
 expect 0 "token:db@b" as "$db" b task show "$task"
 denied as "$web" b task show "$task"
@@ -109,14 +117,15 @@ wait_until grep -q cluster.changed "$dir/web.events"
 
 echo "# a grant follows its guest, and does not pass to another of the same name"
 expect 0 "" a rename db1 db9
-expect 0 "" a create db1 memory=32M
+expect 0 "" a create db1 memory=32M --volume one
 expect 0 "" as "$db" b show db9
 denied as "$db" b show db1
 expect 0 "guest db9" a grant ls
 
 echo "# the audit shows a relayed call once"
 expect 0 "" b audit --user token:db --guest db1 --outcome "done" --json
-is "$(field '.records[] | .actor, .call, .host')" "token:db@b guest.start a token:db@b guest.stop a" audit
+is "$(field '.records[] | .actor, .call, .host')" \
+    "token:db@b guest.start a token:db@b guest.stop a" audit
 
 echo "# grants and tokens survive the host that made them"
 admin=$(new_token admin --role administrator)

@@ -13,6 +13,7 @@ setup(void **state)
 {
     (void)state;
     throttle.count = 0;
+    throttle.decay_ms = 0;
     throttle.free_attempts = 5;
     return 0;
 }
@@ -63,6 +64,19 @@ other_names_do_not_push_a_throttled_one_out(void **state)
     assert_int_equal(throttle_wait_ms(&throttle, "ann", 2), THROTTLE_FIRST_WAIT_MS - 1);
 }
 
+static void
+rare_failures_of_a_shared_address_never_add_up(void **state)
+{
+    (void)state;
+    throttle.decay_ms = 60000;
+    for (uint64_t second = 1; second < 10000; second++) {
+        assert_int_equal(throttle_wait_ms(&throttle, "proxy", second * 1000), 0);
+        throttle_begin(&throttle, "proxy", second * 1000);
+        if (second % 61)
+            throttle_refund(&throttle, "proxy");
+    }
+}
+
 int
 main(void)
 {
@@ -70,6 +84,7 @@ main(void)
         cmocka_unit_test_setup(the_wait_doubles_up_to_a_limit, setup),
         cmocka_unit_test_setup(a_refund_takes_back_one_attempt_and_a_reset_all, setup),
         cmocka_unit_test_setup(other_names_do_not_push_a_throttled_one_out, setup),
+        cmocka_unit_test_setup(rare_failures_of_a_shared_address_never_add_up, setup),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
