@@ -64,7 +64,7 @@ node_net_start() {
     lab_net_on net ip addr add "$SAN_OBSERVER/24" dev btl-san
 }
 
-# node_host_start HOST NUMBER: a host with its own folders, both links, a bridge for guests, and our programs in place.
+# node_host_start HOST NUMBER: a host with its own folders, both links, a bridge for guests, our programs and the documented firewall.
 node_host_start() {
     local host=$1 number=$2 dir=$LAB_DIR/$1
     mkdir -p "$dir"/{log,etc-botella,etc-corosync,var-lib-corosync,var-lib-botella,sbin-upper,sbin-work,dev-upper,dev-work,console}
@@ -109,7 +109,12 @@ node_host_start() {
     lab_net_on "$host" ip link set lan0 master br0
     lab_net_on "$host" ip link set br0 up
     lab_net_on "$host" ip addr add "$LAN_PREFIX.$((10 + number))/24" dev br0
+    lab_net_on "$host" nft -f "$lab_top/docs/examples/botella.nft" ||
+        echo "lab: $host runs without a firewall, as this kernel cannot load it" >&2
 }
+
+# node_firewall_open HOST tcp|udp PORT: for a test that needs more than the documented ports.
+node_firewall_open() { lab_net_on "$1" nft add rule inet botella_ports input "$2" dport "$3" accept; }
 
 # The folders that binding needs exist on the machine only while labs run, if they were not there before.  Removing one
 # would unmount what other labs have bound on it in their namespaces: the last lab removes what any of them made.
