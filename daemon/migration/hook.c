@@ -21,7 +21,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define STATUS_REBOOT 100 /* the hook has begun a reboot */
+#define STATUS_REBOOT 194 /* the hook has begun a reboot; no signal or common tool gives this */
 #define STATUS_SIGNALS 128
 #define PATH_SIZE (HOST_PATH_SIZE + 40)
 
@@ -89,7 +89,7 @@ hook_on_status(struct rpc_request *request, json_t *args, void *data)
         answer(request, "running");
     else if (!was_started_for(&paths, json_text(args, "id")))
         answer(request, "none");
-    else if (!status || (rebooted && (status == STATUS_REBOOT || status >= STATUS_SIGNALS)))
+    else if (!status || (rebooted && status >= STATUS_SIGNALS))
         answer(request, "done");
     else if (status == STATUS_REBOOT)
         answer(request, "reboot");

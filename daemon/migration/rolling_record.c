@@ -5,6 +5,7 @@
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/settings.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <string.h>
@@ -168,7 +169,11 @@ rolling_record_open(struct agent *agent, struct rpc_request *request, const json
     bool runs = rival && strcmp(json_text(last, "state"), "running") == 0;
     bool chooses = json_array_size(json_object_get(args, "hosts")) || rpc_args_text(args, "zone") ||
                    json_is_true(json_object_get(args, "hook")) || json_number(args, "parallel");
-    if (restarted && rival)
+    char why[400];
+    int error = restarted ? 0 : zones_check_manager(agent, why, sizeof why);
+    if (error)
+        rpc_request_error(request, error, "%s", why);
+    else if (restarted && rival)
         rpc_request_error(request, -ECANCELED, "host %.64s has taken the work over", rival);
     else if (runs && roster_find(agent->host.roster, rival) &&
              (agent_is_connected(agent, rival) || !resumes))

@@ -104,3 +104,12 @@ for command in "bulk-migrate s1 s2 s3" "evacuate h1"; do
     for guest in s1 s2 s3; do must_run_on h1 $guest; done
     wait_until has_no_qemu h3
 done
+
+echo "with a migration network, memory does not go to the cluster address"
+ip address add 198.51.100.1/24 dev lan
+ip link set lan up
+block h3 reject
+expect 1 "at $(address h3) port" on h2 migrate b h3 --dry-run
+expect 0 "" on h1 network add move --zone here --role migration --subnet 198.51.100.0/24
+wait_until on h2 migrate b h3 --dry-run
+expect 0 "migrated from h2 to h3" on h2 migrate b h3

@@ -42,10 +42,10 @@ result '.left == ["h1", "h2"] and .skipped == ["h3"]'
 expect 0 "" on h1 host maintenance h3 off
 
 echo "a failed hook stops it there"
-hook h1 "exit 100"
-hook h2 "exit 7"
+hook h1 "exit 194"
+hook h2 "exit 100" # as apt-get fails
 hook h3 true
-expect 1 "exit status 7" on h1 host rolling h3 h2 h1 --hook
+expect 1 "exit status 100" on h1 host rolling h3 h2 h1 --hook
 hooks_were "h3:0 h2:0" || fail "hooks: $(xargs <"$dir/hooks")"
 in_maintenance h2 && ! in_maintenance h3 && ! in_maintenance h1 || fail "the wrong host is closed"
 hook h2 true
