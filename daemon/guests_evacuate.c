@@ -98,7 +98,8 @@ finish(struct evacuation *evacuation, json_t *plan)
 
 /* A failure of the destination leaves the guest to the next host. */
 static void
-note_failure(struct evacuation *evacuation, const struct slot *slot, const struct rpc_answer *answer)
+note_failure(struct evacuation *evacuation, const struct slot *slot,
+             const struct rpc_answer *answer)
 {
     int error = answer->error;
     json_t *why = rpc_json_text(answer->message);

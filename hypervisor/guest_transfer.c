@@ -16,7 +16,7 @@
 #define OBJECT_NAME_SIZE 16
 #define SOCKET_NAME "migration"
 #define UNSAMPLED_BYTES (128 << 20) /* QEMU skips smaller blocks, and reports a rate of 0 */
-#define SAMPLE_PAGES 65536 /* in all; QEMU takes 128 to 4096 per GiB */
+#define SAMPLE_PAGES 65536          /* in all; QEMU takes 128 to 4096 per GiB */
 
 /* Who waits for the reply to a command.  One of the callbacks is set. */
 struct caller {
@@ -230,7 +230,8 @@ guest_transfer_resident_bytes(const struct guest *guest)
     char path[40], text[128] = "";
     snprintf(path, sizeof path, "/proc/%d/statm", (int)guest_pid(guest));
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const char *resident = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strchr(text, ' ') : NULL;
+    const char *resident = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strchr(text, ' ')
+                                                                          : NULL;
     if (!resident || conf->memory_hugepages) /* those do not count as resident */
         return conf->memory_bytes;
     uint64_t bytes = strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);

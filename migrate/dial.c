@@ -194,26 +194,32 @@ dial_explain(const char *host, const char *uri, int error, char *why, size_t why
              at.port, bot_strerror(error), advice);
 }
 
+union address {
+    struct sockaddr_in6 v6; /* the largest comes first, for initializers */
+    struct sockaddr_in v4;
+    struct sockaddr any;
+};
+
 static bool
-is_same_address(const struct sockaddr *a, const struct sockaddr_storage *b)
+is_same_address(const struct sockaddr *a, const union address *b)
 {
-    if (!a || a->sa_family != b->ss_family)
+    if (!a || a->sa_family != b->any.sa_family)
         return false;
     if (a->sa_family == AF_INET)
-        return ((const struct sockaddr_in *)a)->sin_addr.s_addr ==
-               ((const struct sockaddr_in *)b)->sin_addr.s_addr;
-    return IN6_ARE_ADDR_EQUAL(&((const struct sockaddr_in6 *)a)->sin6_addr,
-                              &((const struct sockaddr_in6 *)b)->sin6_addr);
+        return !memcmp(&((const struct sockaddr_in *)a)->sin_addr, &b->v4.sin_addr,
+                       sizeof b->v4.sin_addr);
+    return !memcmp(&((const struct sockaddr_in6 *)a)->sin6_addr, &b->v6.sin6_addr,
+                   sizeof b->v6.sin6_addr);
 }
 
 uint64_t
 dial_link_speed(int fd)
 {
-    struct sockaddr_storage local = { 0 };
+    union address local = { 0 };
     socklen_t size = sizeof local;
     struct ifaddrs *all;
     char path[64] = "", text[24] = "";
-    if (getsockname(fd, (struct sockaddr *)&local, &size) || getifaddrs(&all))
+    if (getsockname(fd, &local.any, &size) || getifaddrs(&all))
         return 0;
     for (const struct ifaddrs *one = all; one; one = one->ifa_next)
         if (is_same_address(one->ifa_addr, &local))

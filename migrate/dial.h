@@ -32,7 +32,8 @@ void dial_cancel(struct dial *dial);
 void dial_explain(const char *host, const char *uri, int error, char *why, size_t why_size);
 
 void dial_format_uri(const char *address, unsigned port, char to[DIAL_URI_SIZE]);
-/* Listens on the first free migration port of 'address'.  Returns the socket or a negative errno. */
+/* Listens on the first free migration port of 'address'.  Returns the socket or a negative errno.
+ */
 int dial_listen(const char *address, char ret_uri[DIAL_URI_SIZE]);
 /* The speed of the interface that the connected socket 'fd' uses, in bytes a second; 0: unknown. */
 uint64_t dial_link_speed(int fd);

@@ -14,7 +14,7 @@
 #include <stdint.h>
 
 struct forecast_input {
-    uint64_t memory_bytes;          /* to be sent in the first pass */
+    uint64_t memory_bytes; /* to be sent in the first pass */
     uint64_t dirty_bytes_per_s;
     uint64_t bandwidth_bytes_per_s; /* 0 counts as 1 */
     uint64_t max_downtime_ms;

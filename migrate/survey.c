@@ -59,8 +59,9 @@ finish(struct survey *survey, int error, const char *why, json_t *forecast)
 static struct guest *
 guest_of(struct survey *survey)
 {
-    struct guest *guest = survey->done ? guest_find(survey->migrations->config.guests, survey->guest)
-                                       : NULL;
+    struct guest *guest = survey->done
+                              ? guest_find(survey->migrations->config.guests, survey->guest)
+                              : NULL;
     if (guest && guest_resolved(guest))
         return guest;
     finish(survey, BOT_ENOTRUNNING, "it has stopped running here", NULL);
@@ -73,8 +74,8 @@ static uint64_t
 bandwidth_of(const struct survey *survey, const struct guest *guest, const char **ret_source)
 {
     uint64_t limit = guest_conf(guest)->migrate_bandwidth;
-    uint64_t rate = (uint64_t)json_integer_value(
-        json_object_get(survey->migrations->bandwidths, survey->to));
+    uint64_t rate =
+        (uint64_t)json_integer_value(json_object_get(survey->migrations->bandwidths, survey->to));
     *ret_source = rate ? "measured" : survey->link_bytes_per_s ? "link" : "assumed";
     if (!rate)
         rate = survey->link_bytes_per_s ? MIN_OF(survey->link_bytes_per_s, STREAM_BYTES_PER_S)

@@ -104,8 +104,9 @@ start(struct migration_part *part, struct paths *paths, const char *id)
 {
     static char shell[] = "/bin/sh", option[] = "-c",
                 script[] = "\"$1\" \"$3\"; echo $? >\"$2\"; sync \"$2\"";
-    char *const argv[] = { shell,          option,        script,                 shell,
-                           paths->program, paths->status, part->agent->host.name, NULL };
+    char *const argv[] = {
+        shell, option, script, shell, paths->program, paths->status, part->agent->host.name, NULL
+    };
     char text[64];
     CLEANUP_CLOSE int log = open(paths->log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     int error = log < 0 ? -errno : file_replace(paths->status, "", 0, 0600);

@@ -161,7 +161,8 @@ on_answer(void *data, const struct rpc_answer *answer)
     }
     rolling->task[0] = '\0';
     rolling->outcome = outcome_of(rolling, answer);
-    add_to(rolling->record, "migrations", json_array_size(json_object_get(answer->result, "moved")));
+    add_to(rolling->record, "migrations",
+           json_array_size(json_object_get(answer->result, "moved")));
     wake(rolling, rolling->outcome == ROLLING_SUCCEEDED ? 0 : POLL_MS);
 }
 
@@ -327,7 +328,8 @@ step(void *data)
         if (rolling->cancelled && rolling->task[0])
             cancel_evacuation(rolling);
     } else if (rival) {
-        rpc_request_error(rolling->request, -ECANCELED, "host %.64s has taken the work over", rival);
+        rpc_request_error(rolling->request, -ECANCELED, "host %.64s has taken the work over",
+                          rival);
         release(rolling);
     } else if (!host_of(rolling)) {
         finish(rolling, 0, "");

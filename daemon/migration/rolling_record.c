@@ -64,17 +64,16 @@ has_name(const json_t *names, const char *name)
     return false;
 }
 
-/* Standbys come last, so that they end up empty.  Who is in maintenance already is left alone. */
+/* A host that is in maintenance already is left alone. */
 static void
-add_all(struct agent *agent, const char *zone, json_t *hosts, json_t *skipped)
+add_all(struct agent *agent, const char *zone, bool standbys, json_t *hosts, json_t *skipped)
 {
     const struct roster *roster = agent->host.roster;
     const struct inventory_table *table = inventory_table(agent->inventory);
-    for (unsigned i = 0; i < 2 * roster->host_count; i++) {
-        const struct roster_host *host = &roster->hosts[i % roster->host_count];
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
         const struct inventory_host *known = inventory_table_host(table, host->name);
-        if (host->standby != (i >= roster->host_count) ||
-            (zone && !roster_zones_have(&host->zones, zone)))
+        if (host->standby != standbys || (zone && !roster_zones_have(&host->zones, zone)))
             continue;
         bool busy = known && json_is_true(json_object_get(known->report, "maintenance"));
         json_array_append_new(busy ? skipped : hosts, json_string(host->name));
@@ -136,8 +135,10 @@ make(struct agent *agent, struct rpc_request *request, const json_t *args)
                                json_is_true(json_object_get(args, "hook")), "parallel",
                                (json_int_t)json_number(args, "parallel"), "migrations", 0);
     json_t *hosts = json_object_get(record, "hosts");
-    if (!json_array_size(named))
-        add_all(agent, zone, hosts, json_object_get(record, "skipped"));
+    if (!json_array_size(named)) { /* standbys come last, so that they end up empty */
+        add_all(agent, zone, false, hosts, json_object_get(record, "skipped"));
+        add_all(agent, zone, true, hosts, json_object_get(record, "skipped"));
+    }
     if (!add_named(agent, request, named, hosts) || !are_ready(agent, request, hosts)) {
         json_decref(record);
         return NULL;

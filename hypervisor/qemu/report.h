@@ -23,8 +23,8 @@ struct transfer_status {
     const char *port;       /* where the destination listens; NULL if it does not */
     bool has_memory;        /* the byte counts were reported */
     int64_t total_bytes, remaining_bytes, transferred_bytes;
-    int throttle_percent; /* how much auto-converge slows the CPUs */
-    int64_t passes;       /* over the memory, including the current one */
+    int throttle_percent;                   /* how much auto-converge slows the CPUs */
+    int64_t passes;                         /* over the memory, including the current one */
     int64_t bytes_per_s, dirty_bytes_per_s; /* recent rates; 0 if not known yet */
     const char *failure;                    /* why it has failed; NULL if QEMU does not say */
 };

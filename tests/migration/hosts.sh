@@ -77,12 +77,18 @@ make_hosts() {
     for ((n = 1; n <= $2; n++)); do wait_until is_ready "h$n" "$2"; done
 }
 
+# Without corosync a lock moves with the heartbeats, which on a busy machine takes longer than a
+# destination waits for its volume.  So every host reads the guests' folders beforehand.
+settle_locks() { wait_until read_folders; }
+read_folders() { cat "$dir"/h?/here/vms/*/guest.conf; }
+
 # make_guest HOST NAME [KEY=VALUE...]: a running guest without an operating system.
 make_guest() {
     local memory=(memory=32M)
     [[ $* != *memory=* ]] || memory=()
     expect 0 "" on "$1" create "$2" "${memory[@]}" display=none "${@:3}" --disk 4M
     expect 0 "" on "$1" start "$2"
+    settle_locks
 }
 
 # runs_on HOST GUEST: by that host's own record of its QEMU.

@@ -53,6 +53,7 @@ echo "a guest that writes 64 MiB over and over would be throttled"
 expect 0 "" on h1 create writer memory=160M display=none migrate.bandwidth=16M --disk 4M
 writer_sector | dd of="$dir/h1/here/vms/writer/disk0.img" conv=notrunc status=none
 expect 0 "" on h1 start writer
+settle_locks
 wait_until is_throttled writer
 expect 0 "" on h1 stop writer
 

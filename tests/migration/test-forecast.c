@@ -9,7 +9,8 @@ static void
 an_idle_guest_takes_one_copy(void **state)
 {
     (void)state;
-    struct forecast forecast = forecast_run(&(struct forecast_input){ 1000 * MB, 0, 100 * MB, 300 });
+    struct forecast forecast =
+        forecast_run(&(struct forecast_input){ 1000 * MB, 0, 100 * MB, 300 });
     assert_true(forecast.finishes);
     assert_float_equal(forecast.total_ms, 10000, 0.01);
     assert_float_equal(forecast.downtime_ms, 0, 0.01);

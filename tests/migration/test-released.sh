@@ -45,6 +45,7 @@ add_host h2
 mount_volume h2
 wait_until is_ready h1 2
 wait_until is_ready h2 2
+settle_locks
 
 echo "guests from before the release has joined need more than it has; they are never paused"
 expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2 --dry-run

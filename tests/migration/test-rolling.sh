@@ -17,7 +17,9 @@ HOOK
 hooks_were() { [[ $(xargs <"$dir/hooks") == "$1" ]]; }
 shows() { on "${task%:*}" task show "$task" --json | jq -r .progress.text | grep -F "$1"; }
 in_maintenance() { [[ -e $dir/$1/var/lib/botella/maintenance ]]; }
-has_taken_over() { on "$1" task show "$task" --json | jq -e '.error.message | test("h2 has taken")'; }
+has_taken_over() {
+    on "$1" task show "$task" --json | jq -e '.error.message | test("h2 has taken")'
+}
 
 # power_off HOST: what is in its run directory is lost.
 power_off() {
@@ -47,7 +49,8 @@ hook h2 "exit 100" # as apt-get fails
 hook h3 true
 expect 1 "exit status 100" on h1 host rolling h3 h2 h1 --hook
 hooks_were "h3:0 h2:0" || fail "hooks: $(xargs <"$dir/hooks")"
-in_maintenance h2 && ! in_maintenance h3 && ! in_maintenance h1 || fail "the wrong host is closed"
+in_maintenance h2 || fail "h2 was reopened"
+if in_maintenance h1 || in_maintenance h3; then fail "another host is in maintenance"; fi
 hook h2 true
 chmod g+w "$dir/h2/etc/botella/maintenance-hook"
 expect 1 "writable only by root" on h3 host rolling --resume
