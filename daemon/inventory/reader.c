@@ -15,6 +15,7 @@
 #define CALL_MS 30000
 #define READS_MAX 4         /* at a time, per volume */
 #define YIELD_MS 30000      /* the longest time without a background round */
+#define LOST_MS 4000        /* for which the guests of a failed host are left to failover */
 #define OLD_PERIOD_MS 10000 /* an old mount.botella reads every guest for a listing */
 
 struct reading {
@@ -249,7 +250,7 @@ static void
 background_round(struct reader *reader, const struct volume *volume)
 {
     const struct inventory_table *table = reader->readers->table;
-    bool swept = false;
+    bool swept = false, lost = false;
     size_t start = reader->sweep;
     reader->next_ms = clock_now_ms() + (reader->old_daemon ? OLD_PERIOD_MS : READER_PERIOD_MS);
     reader->round_ms = clock_now_ms();
@@ -259,14 +260,21 @@ background_round(struct reader *reader, const struct volume *volume)
         struct inventory_entry *entry = table->entries[at];
         if (!is_of(reader, entry) || entry->due || entry->reading)
             continue;
-        if (entry->unread || has_lost_owner(volume, entry)) {
+        if (entry->unread) {
             entry->due = INVENTORY_DUE_LATER;
+        } else if (has_lost_owner(volume, entry)) {
+            /* Every host's read would take locks that the restart has to ask back. */
+            lost = true;
+            if (reader->lost_ms && clock_now_ms() - reader->lost_ms >= LOST_MS)
+                entry->due = INVENTORY_DUE_LATER;
         } else if (entry->facts && !swept) {
             entry->due = INVENTORY_DUE_LATER;
             reader->sweep = at + 1;
             swept = true;
         }
     }
+    if (!lost || !reader->lost_ms)
+        reader->lost_ms = lost ? clock_now_ms() : 0;
 }
 
 /* An old mount.botella tells no definitions, and a read-only mount cannot tell which owners are

@@ -35,6 +35,7 @@ struct reader {
     uint64_t round_ms; /* of the last one */
     uint64_t since;    /* ticket at the time of the mount */
     uint64_t event_ms; /* a host has come or gone then, and failover has not listed it since */
+    uint64_t lost_ms;  /* some guest has had a failed owner since then; 0: none has */
     unsigned reading;  /* guests being read */
     size_t sweep;      /* index in the table of the guest that is read next */
 };

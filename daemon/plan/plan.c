@@ -303,19 +303,19 @@ survey_guest(void *arg, struct guest *guest)
                             json_integer(version_of(survey->plan, survey->table, guest)));
 }
 
+/* A host that fails is no reason to ask the others: they are about to be busy. */
 static json_t *
-survey_hosts(const struct inventory_table *table)
+survey_hosts(struct survey *survey)
 {
     json_t *hosts = json_object();
-    for (size_t i = 0; i < table->host_count; i++) {
-        const json_t *report = table->hosts[i].report;
-        if (table->hosts[i].reachable)
-            json_object_set_new(hosts, table->hosts[i].name,
-                                json_pack("[O?, O?, O?, I]", json_object_get(report, "epoch"),
-                                          json_object_get(report, "maintenance"),
-                                          json_object_get(report, "serving"),
-                                          (json_int_t)json_object_size(
-                                              json_object_get(report, "volumes"))));
+    for (size_t i = 0; i < survey->table->host_count; i++) {
+        const struct inventory_host *host = &survey->table->hosts[i];
+        json_int_t volumes = (json_int_t)json_object_size(json_object_get(host->report, "volumes"));
+        json_object_set_new(hosts, host->name,
+                            json_pack("[O?, O?, I]", json_object_get(host->report, "epoch"),
+                                      json_object_get(host->report, "serving"), volumes));
+        if (host->reachable && json_object_size(json_object_get(host->report, "restarting")))
+            survey->starting = true;
     }
     return hosts;
 }
@@ -341,16 +341,16 @@ plan_tick(struct plan *plan, const struct inventory_table *table)
     keep_only(plan->read, survey.guests);
     keep_only(plan->unfit, survey.guests);
     bool any = json_object_size(survey.guests);
-    json_t *seen = json_pack("{s:o, s:o}", "guests", survey.guests, "hosts", survey_hosts(table));
+    json_t *seen = json_pack("{s:o, s:o}", "guests", survey.guests, "hosts", survey_hosts(&survey));
     bool changing = !json_equal(seen, plan->seen);
     json_decref(plan->seen);
     plan->seen = seen;
     if (changing && !plan->changed_ms)
         plan->changed_ms = now_ms;
     /* Reading definitions would hold up the guests that are starting. */
-    bool due = plan->changed_ms ? (!changing && !survey.starting) ||
-                                      now_ms - plan->changed_ms >= SETTLE_MS
-                                : now_ms - plan->asked_ms >= PLAN_ASK_MS;
+    bool due = plan->changed_ms
+                   ? (!changing && !survey.starting) || now_ms - plan->changed_ms >= SETTLE_MS
+                   : now_ms - plan->asked_ms >= PLAN_ASK_MS;
     if (any && due && !plan->refreshing)
         (void)!plan_refresh(plan, NULL, NULL);
     place(plan);
