@@ -52,9 +52,9 @@ include migrate/local.mk
 include api/local.mk
 include storage/local.mk
 include daemon/local.mk
-include daemon/plan/local.mk
 include cli/local.mk
 include docs/local.mk
+include daemon/plan/local.mk
 # These also add to the lists of the programs above.
 include hypervisor/change/local.mk
 include hypervisor/agent/local.mk

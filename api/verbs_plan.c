@@ -16,6 +16,26 @@ const struct api_verb api_plan_verbs[] = {
         .params = { OPTIONAL_ARG("host", "HOST", "only the failure of this host") },
     },
     {
+        .noun = "failover",
+        .name = "rehearse",
+        .call = "failover.rehearse",
+        .summary = "boot clones of running guests on the standby, on an isolated network",
+        .help = "The guests themselves keep running, and the clones are deleted afterwards.\n"
+                "Without HOST, the guests of one host after the other are rehearsed.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            OPTIONAL_ARG("failed", "HOST", "only the guests of this host"),
+            { "only", API_TEXT, API_OPTION, "GUEST", "only the guest of this name", "guest" },
+            { "host", API_TEXT, API_OPTION, "HOST", "boot them there (default: a standby)", "on" },
+            OPTION("expect", "TEXT", "each serial console must show this text"),
+            OPTION("timeout", "TIME", "how long a guest may take to boot (default: 2min)"),
+            NO_WAIT_SWITCH,
+        },
+    },
+    {
         .noun = "host",
         .name = "capacity",
         .call = "host.capacity",

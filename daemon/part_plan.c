@@ -1,5 +1,41 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The part of botellad for the failover plan. */
+/* Failover rehearsals.  The plan itself (daemon/plan/plan.h) belongs to the part "guests". */
 #include "daemon/parts.h"
 
-const struct agent_part part_plan = { .name = "plan" };
+#include "daemon/plan/rehearse.h"
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    for (unsigned i = 0; i < agent->part_count; i++) {
+        if (agent->parts[i].part != &part_guests)
+            continue;
+        struct rehearsal *rehearsal = NULL;
+        int error = rehearsal_open(agent->parts[i].self, &rehearsal);
+        *ret_self = rehearsal;
+        return error;
+    }
+    *ret_self = NULL; /* this host cannot run guests, and has an alarm about that */
+    return 0;
+}
+
+static void
+close_part(void *self)
+{
+    if (self)
+        rehearsal_close(self);
+}
+
+static void
+on_network(void *self, const struct roster_host *host, bool silent)
+{
+    if (self && silent)
+        rehearsal_yield(self, host->name);
+}
+
+const struct agent_part part_plan = {
+    .name = "plan",
+    .open = open_part,
+    .close = close_part,
+    .network = on_network,
+};

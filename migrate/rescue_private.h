@@ -30,7 +30,7 @@ struct rescue {
         uint64_t next_ns;
         uint64_t death_ns; /* a host whose plan is known was recovered then; 0: none */
         bool listing;
-        bool left_out; /* the last list did not show all guests */
+        bool left_out;  /* the last list did not show all guests */
         json_t *unseen; /* what it left out, if the one before did so, too (unseen.h), or NULL */
     } looked[VOLUME_SLOTS_MAX];
     /* Slots that we have recovered: their guests are urgent.  Without a plan they are looked for

@@ -42,8 +42,8 @@ static int
 check_keys(const struct local_start *local, const struct volume *volume, char *why, size_t why_size)
 {
     struct rescue *rescue = local->rescue;
-    const struct guest_look *look =
-        guest_host_looked(rescue->config.guests, local->mount_point, local->guest);
+    const struct guest_look *look = guest_host_looked(rescue->config.guests, local->mount_point,
+                                                      local->guest);
     if (!look || look->error || look->conf_error)
         return 0;
     const struct orphan *orphan = volume ? rescue_find_orphan(rescue, volume->uuid, local->guest)
@@ -62,8 +62,8 @@ static int
 check_room(const struct rescue_config *config, const struct guest *guest, char *why,
            size_t why_size)
 {
-    const struct guest_look *look =
-        guest_host_looked(config->guests, guest_volume(guest), guest_name(guest));
+    const struct guest_look *look = guest_host_looked(config->guests, guest_volume(guest),
+                                                      guest_name(guest));
     if (!look || look->error || (look->conf_error && !look->restart) || !guest_is_down(guest))
         return 0;
     return guest_has_room(guest, look->restart ? look->restart : &look->conf, true, why, why_size);

@@ -71,6 +71,24 @@ run_verdict(struct command *command)
 }
 
 static void
+show_rehearsal(const json_t *result)
+{
+    struct table *table = table_new("HOST|GUEST|OUTCOME|>BOOT TIME|NOTE");
+    const json_t *guest;
+    char time[32];
+    size_t i;
+    printf("Rehearsed on %s:\n", json_text(result, "on"));
+    json_array_foreach(json_object_get(result, "guests"), i, guest) {
+        const char *sign = rpc_args_text(guest, "sign");
+        text_duration((unsigned long long)json_number(guest, "boot_ms"), time, sizeof time);
+        table_row(table, "%s|%s|%s|%s|%s%s", json_text(guest, "host"), json_text(guest, "guest"),
+                  json_text(guest, "outcome"), sign ? time : "-", sign ? "confirmed by its " : "",
+                  sign ? sign : json_text(guest, "why"));
+    }
+    table_print(table);
+}
+
+static void
 show_capacity(const json_t *result)
 {
     char all[32], used[32];
@@ -82,6 +100,7 @@ show_capacity(const json_t *result)
 
 const struct verb_code plan_codes[] = {
     { "failover", "plan", run_verdict, show_plan },
+    { "failover", "rehearse", NULL, show_rehearsal },
     { "host", "capacity", NULL, show_capacity },
     { 0 },
 };

@@ -140,8 +140,8 @@ static bool
 has_host(struct guests *guests, const struct volume *volume, const struct guest *guest)
 {
     const struct inventory_table *table = inventory_table(guests->agent->inventory);
-    const struct inventory_entry *entry =
-        inventory_table_find(table, volume->uuid, guest_name(guest));
+    const struct inventory_entry *entry = inventory_table_find(table, volume->uuid,
+                                                               guest_name(guest));
     const char *owner = entry ? inventory_owner(table, entry) : NULL;
     return !guest_is_down(guest) || (owner && inventory_holds(table, entry, owner) &&
                                      inventory_table_host(table, owner)->reachable);
@@ -161,7 +161,8 @@ on_look(void *arg)
         look = guest_host_looked(guests->host, guest_volume(guest), name);
     const struct volume *volume = look ? guests_volume_of(guests, guest) : NULL;
     if (!volume || look->error || look->conf_error || look->not_raw || look->conf.is_template ||
-        strcmp(look->conf.name, name) != 0 || (!vetting->check && has_host(guests, volume, guest))) {
+        strcmp(look->conf.name, name) != 0 ||
+        (!vetting->check && has_host(guests, volume, guest))) {
         pass_on(vetting);
         return;
     }
@@ -235,12 +236,12 @@ merge_plans(json_t *parts, json_t *unreachable, const json_t *args)
     json_object_foreach(parts, host, part) {
         bool ok = true;
         json_array_foreach(part, i, item)
-            ok = ok && (rpc_args_text(item, "to") ||
-                        !json_is_true(json_object_get(item, "restart")));
+            ok = ok &&
+                 (rpc_args_text(item, "to") || !json_is_true(json_object_get(item, "restart")));
         all_ok = all_ok && ok;
         if (is_meant(args, host))
-            json_array_append_new(
-                hosts, json_pack("{s:s, s:b, s:O}", "host", host, "ok", ok, "guests", part));
+            json_array_append_new(hosts, json_pack("{s:s, s:b, s:O}", "host", host, "ok", ok,
+                                                   "guests", part));
     }
     json_array_foreach(unreachable, i, item)
         if (is_meant(args, json_string_value(item)))

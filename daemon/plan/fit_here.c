@@ -177,9 +177,10 @@ check_networks(const struct subject *subject)
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         const struct guest_nic *nic = &subject->conf.nics[n];
         char why[GUEST_WHY_SIZE];
-        int error = nic->present ? zones_check_network(subject->guests->agent, subject->volume->zone,
-                                                       nic->network, why, sizeof why)
-                                 : 0;
+        int error = nic->present
+                        ? zones_check_network(subject->guests->agent, subject->volume->zone,
+                                              nic->network, why, sizeof why)
+                        : 0;
         if (error)
             fit_add_reason(subject->reasons, "network", error, "nic.%u (network %s): %s", n,
                            nic->network, why);

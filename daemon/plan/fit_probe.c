@@ -24,13 +24,25 @@ run_qemu(const char *cpu, const char *accel, int output)
 {
     static const char quit[] = "{\"execute\":\"qmp_capabilities\"}{\"execute\":\"quit\"}";
     const char *argv[] = {
-        QEMU_PROGRAM, "-nodefaults", "-no-user-config",
-        "-display",   "none",        "-S",
-        "-machine",   "q35",         "-m",
-        "16",         "-accel",      accel,
-        "-cpu",       cpu,           "-chardev",
-        "socket,id=qmp,fd=3",        "-mon",
-        "chardev=qmp,mode=control",  NULL,
+        QEMU_PROGRAM,
+        "-nodefaults",
+        "-no-user-config",
+        "-display",
+        "none",
+        "-S",
+        "-machine",
+        "q35",
+        "-m",
+        "16",
+        "-accel",
+        accel,
+        "-cpu",
+        cpu,
+        "-chardev",
+        "socket,id=qmp,fd=3",
+        "-mon",
+        "chardev=qmp,mode=control",
+        NULL,
     };
     const struct timeval limit = { .tv_sec = QEMU_S };
     struct process process = PROCESS_NONE;

@@ -3,6 +3,10 @@ daemon_botellad_SOURCES += \
 	daemon/plan/calls.c \
 	daemon/plan/fit.c daemon/plan/fit.h daemon/plan/fit_private.h \
 	daemon/plan/fit_here.c daemon/plan/fit_probe.c \
-	daemon/plan/plan.c daemon/plan/plan.h
+	daemon/plan/island.c daemon/plan/island.h \
+	daemon/plan/plan.c daemon/plan/plan.h \
+	daemon/plan/rehearse.c daemon/plan/rehearse.h
 hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_autostart.h \
 	hypervisor/start_pace.c hypervisor/start_pace.h
+dist_doc_DATA += docs/guide/failover.md
+EXTRA_DIST += bench/failover_many.sh

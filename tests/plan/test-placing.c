@@ -49,8 +49,8 @@ parse(const char *text)
     json_t *specs = json_loads(copy, 0, NULL);
     assert_non_null(specs);
     json_array_foreach(specs, i, spec)
-        json_object_update_missing_new(spec, json_pack("{s:b, s:i}", "restart", 1, "memory_bytes",
-                                                       1));
+        json_object_update_missing_new(spec,
+                                       json_pack("{s:b, s:i}", "restart", 1, "memory_bytes", 1));
     return specs;
 }
 
@@ -63,7 +63,8 @@ expect_places(const char *guests, const char *running, const char *expected)
     assert_int_equal(placing_run(specs, &(struct placing_input){ hosts, HOSTS, residents }), 0);
     json_array_foreach(specs, i, spec)
         snprintf(got + strlen(got), sizeof got - strlen(got), "%s%s=%s%s", i ? " " : "",
-                 json_text(spec, "guest"), json_text(spec, rpc_args_text(spec, "to") ? "to" : "why"),
+                 json_text(spec, "guest"),
+                 json_text(spec, rpc_args_text(spec, "to") ? "to" : "why"),
                  json_is_true(json_object_get(spec, "split")) ? "!" : "");
     assert_string_equal(got, expected);
     json_decref(specs);
@@ -136,12 +137,12 @@ random_specs(void)
     for (unsigned i = 0; i < GUESTS; i++) {
         char host[8];
         snprintf(host, sizeof host, "h%u", below(2 * HOSTS));
-        json_array_append_new(
-            specs, json_pack("{s:o, s:b, s:i, s:i, s:o, s:o, s:{s:[{s:s}]}}", "guest",
-                             json_sprintf("g%u", i), "restart", 1, "memory_bytes", 1 + below(4),
-                             "priority", below(3), "apart", json_sprintf("g%u", below(3 * GUESTS)),
-                             "together", json_sprintf("g%u", below(3 * GUESTS)), "unfit", host,
-                             "text", "no"));
+        json_array_append_new(specs, json_pack("{s:o, s:b, s:i, s:i, s:o, s:o, s:{s:[{s:s}]}}",
+                                               "guest", json_sprintf("g%u", i), "restart", 1,
+                                               "memory_bytes", 1 + below(4), "priority", below(3),
+                                               "apart", json_sprintf("g%u", below(3 * GUESTS)),
+                                               "together", json_sprintf("g%u", below(3 * GUESTS)),
+                                               "unfit", host, "text", "no"));
     }
     return specs;
 }
@@ -162,7 +163,8 @@ check_host(const json_t *specs, const struct place_host *host)
         uint64_t bytes = (uint64_t)json_number(spec, "memory_bytes");
         bool allowed = !json_object_get(json_object_get(spec, "unfit"), host->name), split = false;
         json_array_foreach(specs, n, other) {
-            allowed = allowed && !(runs_on(other, host) && placing_are_related(spec, other, "apart"));
+            allowed = allowed &&
+                      !(runs_on(other, host) && placing_are_related(spec, other, "apart"));
             split = split || (rpc_args_text(other, "to") && !runs_on(other, host) &&
                               placing_are_related(spec, other, "together"));
         }
@@ -226,7 +228,8 @@ check_start(const struct pace_item *items, size_t count, const struct pace_item 
     unsigned busy = 0;
     for (const struct pace_item *other = items; other < items + count; other++) {
         bool fresh = other->state == PACE_STARTED && now_ms < other->since_ms + PACE_COLD_MS;
-        busy += other->host == item->host && (other->state == PACE_STARTING || (item->cold && fresh));
+        busy += other->host == item->host &&
+                (other->state == PACE_STARTING || (item->cold && fresh));
         if (other->order >= item->order || other->state == PACE_FAILED)
             continue;
         assert_int_equal(other->state, PACE_STARTED);
@@ -245,8 +248,8 @@ random_starts_keep_order_and_limits(void **state)
         size_t ended = 0;
         random_state = seed;
         for (size_t i = 0; i < ARRAY_SIZE(items); i++)
-            items[i] = (struct pace_item){ "g", names[below(2)], below(1 + seed % 3), below(3),
-                                           (uint64_t)below(3) * 500, seed % 2 };
+            items[i] = (struct pace_item){ "g",      names[below(2)],          below(1 + seed % 3),
+                                           below(3), (uint64_t)below(3) * 500, seed % 2 };
         for (uint64_t now_ms = 0; ended < ARRAY_SIZE(items); now_ms += 250) {
             assert_true(now_ms < 100000);
             for (int next; (next = pace_next(items, ARRAY_SIZE(items), now_ms)) >= 0;) {

@@ -1,0 +1,92 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/plan/island.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_conf.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/sockios.h>
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+
+static int
+set_option(const char *family, const char *option, const char *value)
+{
+    char path[128];
+    snprintf(path, sizeof path, "/proc/sys/net/%s/conf/" ISLAND_BRIDGE "/%s", family, option);
+    CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno == ENOENT && strcmp(family, "ipv6") == 0 ? 0 : -errno;
+    return write(fd, value, strlen(value)) < 0 ? -errno : 0;
+}
+
+static int
+set_flags(int control, short flags)
+{
+    struct ifreq request = { .ifr_name = ISLAND_BRIDGE, .ifr_flags = flags };
+    return ioctl(control, SIOCSIFFLAGS, &request) ? -errno : 0;
+}
+
+/* Without an address on the bridge, rp_filter drops whatever a guest sends to the host. */
+int
+island_open(char *why, size_t why_size)
+{
+    CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool made = control >= 0 && ioctl(control, SIOCBRADDBR, ISLAND_BRIDGE) == 0;
+    int error = made ? set_option("ipv6", "disable_ipv6", "1") : -errno;
+    if (!error)
+        error = set_option("ipv4", "forwarding", "0");
+    if (!error)
+        error = set_option("ipv4", "rp_filter", "1");
+    if (!error)
+        error = set_flags(control, IFF_UP | IFF_NOARP);
+    if (!error)
+        return 0;
+    snprintf(why, why_size, "the isolated bridge " ISLAND_BRIDGE " cannot be created: %s",
+             bot_strerror(error));
+    if (made)
+        island_close();
+    return error;
+}
+
+void
+island_close(void)
+{
+    CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (control >= 0 && !set_flags(control, 0) && ioctl(control, SIOCBRDELBR, ISLAND_BRIDGE))
+        log_warn("bridge " ISLAND_BRIDGE " cannot be removed: %m");
+}
+
+int
+island_confine(const char *path, char *why, size_t why_size)
+{
+    struct guest_conf_text collected = { why, why_size, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    snprintf(why, why_size, "out of memory");
+    int error = conf ? guest_conf_read(path, &report, conf) : -ENOMEM;
+    if (error)
+        return error;
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present)
+            text_copy(conf->nics[n].network, ISLAND_BRIDGE);
+    conf->failover = GUEST_FAILOVER_OFF;
+    conf->start = GUEST_START_MANUAL;
+    conf->migrate = GUEST_MIGRATE_OFF;
+    /* Tags would make it part of backup jobs and grants. */
+    conf->tags[0] = conf->together[0] = conf->apart[0] = '\0';
+    conf->passthrough[0] = conf->qemu_args[0] = '\0';
+    text_copy(conf->description, "temporary clone of botella failover rehearse");
+    CLEANUP_FREE char *text = guest_conf_format(conf);
+    error = text ? file_replace(path, text, strlen(text), 0640) : -ENOMEM;
+    if (error)
+        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
+    return error;
+}

@@ -1,0 +1,665 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/plan/rehearse.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/guests_private.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/plan/island.h"
+#include "daemon/plan/plan.h"
+#include "daemon/zones/zones.h"
+#include "hypervisor/guest_files.h"
+#include "migrate/placing.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#define JOURNAL_NAME "rehearsal.json"
+#define TIMEOUT_MS 120000
+#define TIMEOUT_MAX_MS 3600000
+#define POLL_MS 500
+#define LEFTOVERS_MS 5000 /* until clones that were left behind are removed */
+#define LEFTOVERS_AGAIN_MS 60000
+#define CONSOLE_BYTES (256 * 1024) /* at its end, that are searched */
+
+enum phase { IDLE, CLONE, START, WATCH, STOP, DELETE };
+
+/* A *trial* is { guest, volume, host, clone, outcome, why, sign, boot_ms }.  While it has "exists",
+ * its clone may exist; "began_ms" says that it was started. */
+struct rehearsal {
+    struct guests *guests;
+    char journal[HOST_PATH_SIZE + 32];
+    struct rpc_request *request; /* NULL: it only removes leftovers */
+    json_t *waiting;             /* specs of the guests that come later, in start order */
+    json_t *trials;              /* of the present host */
+    json_t *results;
+    enum phase phase;
+    size_t at; /* in 'trials' */
+    const char *expect;
+    uint64_t timeout_ms;
+    char stop_why[160]; /* why it ends early; "": it does not */
+    bool was_spare;     /* the host was not latched before */
+    bool watching;      /* some clone is still booting */
+    bool calling, closed;
+    qb_loop_timer_handle timer;
+};
+
+struct confining {
+    struct rehearsal *rehearsal;
+    char path[GUEST_PATH_SIZE * 2], why[GUEST_WHY_SIZE];
+    int error;
+};
+
+static void step(void *data);
+
+static void
+later(struct rehearsal *rehearsal, uint64_t ms)
+{
+    agent_timer(rehearsal->guests->agent, &rehearsal->timer, ms, step, rehearsal);
+}
+
+static json_t *
+present(const struct rehearsal *rehearsal)
+{
+    return json_array_get(rehearsal->trials, rehearsal->at);
+}
+
+static void
+conclude(struct rehearsal *rehearsal, const char *outcome, const char *why)
+{
+    json_t *trial = present(rehearsal);
+    json_object_set_new(trial, "outcome", json_string(outcome));
+    if (why)
+        json_object_set_new(trial, "why", rpc_json_text(why));
+    if (rehearsal->request)
+        rpc_request_progress(rehearsal->request,
+                             json_pack("{s:o}", "text",
+                                       json_sprintf("%s: %s", json_text(trial, "guest"), outcome)));
+}
+
+/* --- calls ------------------------------------------------------------------------------------ */
+
+/* Returns the present trial, or NULL if the rehearsal was closed during the call. */
+static json_t *
+end_call(struct rehearsal *rehearsal)
+{
+    rehearsal->calling = false;
+    if (!rehearsal->closed)
+        return present(rehearsal);
+    free(rehearsal);
+    return NULL;
+}
+
+static void
+advance(struct rehearsal *rehearsal)
+{
+    rehearsal->at++;
+    later(rehearsal, 0);
+}
+
+/* Calls 'verb' for the guest that 'key' of the present trial names; 'args' is taken over. */
+static void
+call(struct rehearsal *rehearsal, const char *verb, const char *key, json_t *args,
+     void (*done)(void *data, const struct rpc_answer *answer))
+{
+    const struct rpc_peer self = { .kind = RPC_PEER_LOCAL, .pid = getpid(), .uid = geteuid() };
+    const struct rpc_callback callback = { .done = done, .data = rehearsal };
+    json_object_set(args, "guest", json_object_get(present(rehearsal), key));
+    json_object_set(args, "volume", json_object_get(present(rehearsal), "volume"));
+    rehearsal->calling = true;
+    rpc_verbs_call(rehearsal->guests->agent->client_verbs, verb, args, &self, &callback, NULL);
+}
+
+static int
+write_journal(const struct rehearsal *rehearsal)
+{
+    json_t *journal = json_pack("{s:O, s:b}", "trials", rehearsal->trials, "was_spare",
+                                rehearsal->was_spare);
+    CLEANUP_FREE char *text = json_dumps(journal, 0);
+    json_decref(journal);
+    return text ? file_replace(rehearsal->journal, text, strlen(text), 0600) : -ENOMEM;
+}
+
+/* --- one trial -------------------------------------------------------------------------------- */
+
+static void
+confine(void *arg)
+{
+    struct confining *confining = arg;
+    confining->error = island_confine(confining->path, confining->why, sizeof confining->why);
+}
+
+static void
+on_confined(void *arg, int error)
+{
+    const struct confining *confining = arg;
+    struct rehearsal *rehearsal = confining->rehearsal;
+    if (!end_call(rehearsal))
+        return;
+    if (error || confining->error)
+        conclude(rehearsal, "failed", error ? "its volume became unavailable" : confining->why);
+    advance(rehearsal);
+}
+
+static void
+on_cloned(void *data, const struct rpc_answer *answer)
+{
+    struct rehearsal *rehearsal = data;
+    const json_t *trial = end_call(rehearsal);
+    if (!trial)
+        return;
+    struct guests *guests = rehearsal->guests;
+    const struct volume *volume = volumes_find(guests->agent->volumes, json_text(trial, "volume"));
+    struct confining *confining = volume && !answer->error ? calloc(1, sizeof *confining) : NULL;
+    if (confining) {
+        confining->rehearsal = rehearsal;
+        snprintf(confining->path, sizeof confining->path, "%s/vms/%s/" GUEST_CONF_NAME,
+                 volume->mount_point, json_text(trial, "clone"));
+        rehearsal->calling = !guest_host_work(guests->host, volume->mount_point, confine,
+                                              on_confined, free, confining);
+    }
+    if (rehearsal->calling)
+        return;
+    free(confining);
+    conclude(rehearsal, "failed",
+             answer->error ? answer->message : "its volume became unavailable");
+    advance(rehearsal);
+}
+
+static void
+begin_clone(struct rehearsal *rehearsal, json_t *trial)
+{
+    int error = 0;
+    if (!volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
+        conclude(rehearsal, "failed", "its volume is not mounted on this host");
+    } else if (json_object_set_new(trial, "exists", json_true()) ||
+               (error = write_journal(rehearsal))) {
+        json_object_del(trial, "exists");
+        conclude(rehearsal, "failed", bot_strerror(error ? error : -ENOMEM));
+    } else {
+        call(rehearsal, "snapshot.clone", "guest",
+             json_pack("{s:s}", "to", json_text(trial, "clone")), on_cloned);
+        return;
+    }
+    advance(rehearsal);
+}
+
+static void
+on_started(void *data, const struct rpc_answer *answer)
+{
+    json_t *trial = end_call(data);
+    if (!trial)
+        return;
+    if (answer->error)
+        conclude(data, "failed", answer->message);
+    else
+        json_object_set_new(trial, "began_ms", json_integer((json_int_t)clock_now_ms()));
+    advance(data);
+}
+
+static bool
+console_shows(const char *path, const char *text)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    CLEANUP_FREE char *tail = fd < 0 ? NULL : malloc(CONSOLE_BYTES);
+    off_t end = tail ? lseek(fd, 0, SEEK_END) : 0;
+    ssize_t size =
+        end > 0 ? pread(fd, tail, CONSOLE_BYTES, end > CONSOLE_BYTES ? end - CONSOLE_BYTES : 0) : 0;
+    return size > 0 && memmem(tail, (size_t)size, text, strlen(text));
+}
+
+/* With --expect, only the console counts: the agent starts before most services. */
+static void
+on_shown(void *data, const struct rpc_answer *answer)
+{
+    struct rehearsal *rehearsal = data;
+    json_t *trial = end_call(rehearsal);
+    if (!trial)
+        return;
+    const char *expect = rehearsal->expect, *sign = NULL;
+    const char *log = json_text(json_object_get(answer->result, "console"), "log");
+    uint64_t ms = clock_now_ms() - (uint64_t)json_number(trial, "began_ms");
+    if (!expect &&
+        strcmp(json_text(json_object_get(answer->result, "agent"), "state"), "running") == 0)
+        sign = "agent";
+    else if (!answer->error && console_shows(log, expect ? expect : "login:"))
+        sign = "console";
+    if (sign) {
+        json_object_set_new(trial, "sign", json_string(sign));
+        json_object_set_new(trial, "boot_ms", json_integer((json_int_t)ms));
+        conclude(rehearsal, "booted", NULL);
+    } else if (answer->error || strcmp(json_text(answer->result, "state"), "running") != 0) {
+        conclude(rehearsal, "failed", answer->error ? answer->message : "it did not keep running");
+    } else if (ms < rehearsal->timeout_ms) {
+        rehearsal->watching = true;
+    } else if (expect) {
+        conclude(rehearsal, "failed", "its serial console did not show the expected text in time");
+    } else {
+        conclude(rehearsal, "running", "no agent responds, and no login prompt on its serial port");
+    }
+    advance(rehearsal);
+}
+
+static void
+on_stopped(void *data, const struct rpc_answer *answer)
+{
+    (void)answer; /* if it still runs, it cannot be deleted */
+    if (end_call(data))
+        advance(data);
+}
+
+/* The logs of a clone that has failed are kept. */
+static void
+remove_logs(const struct rehearsal *rehearsal, const json_t *trial)
+{
+    static const char *const kinds[] = { "console", "qemu" };
+    char path[HOST_PATH_SIZE + 128];
+    for (size_t i = 0; i < ARRAY_SIZE(kinds) && strcmp(json_text(trial, "outcome"), "failed");
+         i++) {
+        snprintf(path, sizeof path, "%s/log/%s.%s.log", rehearsal->guests->agent->host.state_dir,
+                 json_text(trial, "clone"), kinds[i]);
+        (void)unlink(path);
+    }
+}
+
+static void
+on_deleted(void *data, const struct rpc_answer *answer)
+{
+    struct rehearsal *rehearsal = data;
+    json_t *trial = end_call(rehearsal);
+    if (!trial)
+        return;
+    if (!answer->error ||
+        (answer->error == -ENOENT &&
+         volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume")))) {
+        json_object_del(trial, "exists");
+        remove_logs(rehearsal, trial);
+    } else {
+        log_warn("rehearsal: clone %s cannot be deleted yet: %s", json_text(trial, "clone"),
+                 answer->message);
+    }
+    advance(rehearsal);
+}
+
+/* Returns false if the phase has nothing to do for 'trial'. */
+static bool
+work_on(struct rehearsal *rehearsal, json_t *trial)
+{
+    bool open = !rpc_args_text(trial, "outcome") && !rehearsal->stop_why[0];
+    bool exists = json_object_get(trial, "exists");
+    if (rehearsal->phase == CLONE && open)
+        begin_clone(rehearsal, trial);
+    else if (rehearsal->phase == START && open)
+        call(rehearsal, "guest.start", "clone",
+             json_pack("{s:s}", "on", rehearsal->guests->agent->host.name), on_started);
+    else if (rehearsal->phase == WATCH && open)
+        call(rehearsal, "guest.show", "clone", json_object(), on_shown);
+    else if (rehearsal->phase == STOP && exists)
+        call(rehearsal, "guest.stop", "clone", json_object(), on_stopped);
+    else if (rehearsal->phase == DELETE && exists)
+        call(rehearsal, "guest.delete", "clone", json_pack("{s:b}", "all", true), on_deleted);
+    else
+        return false;
+    return true;
+}
+
+/* --- one host after the other ----------------------------------------------------------------- */
+
+/* Takes the guests of the next host from 'waiting'. */
+static void
+begin_round(struct rehearsal *rehearsal)
+{
+    char host[ROSTER_NAME_SIZE], suffix[37];
+    uuid_t random;
+    uuid_generate_random(random);
+    uuid_unparse_lower(random, suffix);
+    snprintf(host, sizeof host, "%s", json_text(json_array_get(rehearsal->waiting, 0), "host"));
+    for (const json_t *spec; (spec = json_array_get(rehearsal->waiting, 0)) &&
+                             strcmp(json_text(spec, "host"), host) == 0;) {
+        json_t *clone = json_sprintf("rehearsal-%.20s-%.6s%zu", json_text(spec, "guest"), suffix,
+                                     json_array_size(rehearsal->trials));
+        json_array_append_new(rehearsal->trials,
+                              json_pack("{s:s, s:s, s:s, s:o}", "guest", json_text(spec, "guest"),
+                                        "volume", json_text(spec, "volume"), "host", host, "clone",
+                                        clone));
+        json_array_remove(rehearsal->waiting, 0);
+    }
+    rehearsal->was_spare = zones_is_spare(rehearsal->guests->agent);
+    rehearsal->phase = CLONE;
+}
+
+static void
+answer(struct rehearsal *rehearsal)
+{
+    const json_t *trial;
+    size_t i, failed = 0;
+    char why[256];
+    json_array_foreach(rehearsal->results, i, trial)
+        failed += strcmp(json_text(trial, "outcome"), "failed") == 0;
+    json_t *result = json_pack("{s:s, s:o}", "on", rehearsal->guests->agent->host.name, "guests",
+                               rehearsal->results);
+    snprintf(why, sizeof why, "the rehearsal failed for %zu guest%s", failed,
+             failed == 1 ? "" : "s");
+    if (rehearsal->stop_why[0])
+        api_set_incomplete(result, -ECANCELED, rehearsal->stop_why);
+    else if (failed)
+        api_set_incomplete(result, BOT_EQEMU, why);
+    struct rpc_request *request = rehearsal->request;
+    rehearsal->request = NULL;
+    rehearsal->results = json_array();
+    json_array_clear(rehearsal->waiting);
+    rpc_request_result(request, result);
+}
+
+/* Clones that could not be deleted stay in 'trials', and are tried again. */
+static void
+end_round(struct rehearsal *rehearsal)
+{
+    json_t *left = json_array(), *trial;
+    size_t i;
+    json_array_foreach(rehearsal->trials, i, trial) {
+        if (json_object_get(trial, "exists"))
+            json_array_append_new(left, json_copy(trial));
+        json_object_del(trial, "exists");
+        json_object_del(trial, "began_ms");
+        if (rehearsal->request && rpc_args_text(trial, "outcome"))
+            json_array_append(rehearsal->results, trial);
+    }
+    json_decref(rehearsal->trials);
+    rehearsal->trials = left;
+    if (json_array_size(left))
+        snprintf(rehearsal->stop_why, sizeof rehearsal->stop_why,
+                 "clone %.64s could not be deleted; botellad keeps trying",
+                 json_text(json_array_get(left, 0), "clone"));
+    if (!rehearsal->stop_why[0] && json_array_size(rehearsal->waiting)) {
+        begin_round(rehearsal);
+        later(rehearsal, 0);
+        return;
+    }
+    rehearsal->phase = json_array_size(left) ? STOP : IDLE;
+    if (rehearsal->phase == IDLE) {
+        island_close();
+        (void)!file_remove(rehearsal->journal);
+    } else {
+        later(rehearsal, LEFTOVERS_AGAIN_MS);
+    }
+    if (rehearsal->request)
+        answer(rehearsal);
+}
+
+static void
+step(void *data)
+{
+    struct rehearsal *rehearsal = data;
+    char why[GUEST_WHY_SIZE];
+    rehearsal->timer = 0;
+    for (; present(rehearsal); rehearsal->at++)
+        if (work_on(rehearsal, present(rehearsal)))
+            return;
+    bool again = rehearsal->watching && !rehearsal->stop_why[0];
+    rehearsal->at = 0;
+    rehearsal->watching = false;
+    if (rehearsal->phase == DELETE) {
+        end_round(rehearsal);
+        return;
+    }
+    /* It stays latched if a real guest has come meanwhile. */
+    if (rehearsal->phase == STOP && rehearsal->was_spare &&
+        zones_release(rehearsal->guests->agent, why, sizeof why))
+        log_note("rehearsal: %s", why);
+    if (!again)
+        rehearsal->phase++;
+    later(rehearsal, again ? POLL_MS : 0);
+}
+
+/* --- the call --------------------------------------------------------------------------------- */
+
+static int
+by_host_and_order(const void *a, const void *b)
+{
+    const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
+    struct pace_item first = placing_pace(x), second = placing_pace(y);
+    int order = strverscmp(json_text(x, "host"), json_text(y, "host"));
+    return order ? order : pace_compare(&first, &second);
+}
+
+static bool
+is_meant(const json_t *args, const char *key, const char *value)
+{
+    return !rpc_args_text(args, key) || strcmp(json_text(args, key), value) == 0;
+}
+
+/* Returns the specs of the guests to rehearse on 'host', in their order. */
+static json_t *
+choose_guests(struct guests *guests, const json_t *args, const struct roster_host *host)
+{
+    json_t *residents = plan_residents(guests->plan), *chosen = json_array(), *spec;
+    CLEANUP_FREE json_t **sorted = calloc(json_array_size(residents) + 1, sizeof(json_t *));
+    size_t i, count = 0;
+    json_array_foreach(residents, i, spec) {
+        const char *zone = placing_text(spec, "zone");
+        if (sorted && json_is_true(json_object_get(spec, "restart")) &&
+            strcmp(json_text(spec, "host"), host->name) != 0 &&
+            (!*zone || roster_zones_have(&host->zones, zone)) &&
+            is_meant(args, "failed", json_text(spec, "host")) &&
+            is_meant(args, "only", json_text(spec, "guest")))
+            sorted[count++] = spec;
+    }
+    if (count)
+        qsort(sorted, count, sizeof(json_t *), by_host_and_order);
+    for (i = 0; i < count; i++)
+        json_array_append(chosen, sorted[i]);
+    json_decref(residents);
+    return chosen;
+}
+
+/* Returns a standby that has something to rehearse, or NULL. */
+static const struct roster_host *
+choose_standby(struct guests *guests, const json_t *args, bool *ret_any)
+{
+    const struct agent *agent = guests->agent;
+    for (unsigned i = 0; i < agent->host.roster->host_count; i++) {
+        const struct roster_host *host = &agent->host.roster->hosts[i];
+        if (!host->standby || (host != agent->host.self && !agent_is_connected(agent, host->name)))
+            continue;
+        json_t *chosen = choose_guests(guests, args, host);
+        size_t count = json_array_size(chosen);
+        json_decref(chosen);
+        *ret_any = true;
+        if (count)
+            return host;
+    }
+    return NULL;
+}
+
+/* The call as it is passed on to the standby, where it is a task of its own. */
+struct relay {
+    struct agent *agent;
+    struct rpc_request *outer;
+    char task[ROSTER_NAME_SIZE + 24]; /* "": not known yet */
+};
+
+static void
+on_relayed(void *data, const struct rpc_answer *answer)
+{
+    CLEANUP_FREE struct relay *relay = data;
+    if (answer->error)
+        rpc_request_error(relay->outer, answer->error, "%s", answer->message);
+    else
+        rpc_request_result(relay->outer, json_copy(answer->result));
+}
+
+static void
+on_cancel_passed(void *data, const struct rpc_answer *answer)
+{
+    (void)data, (void)answer; /* the outcome of the task tells */
+}
+
+static void
+on_relay_cancel(void *data)
+{
+    const struct relay *relay = data;
+    const struct rpc_callback callback = { .done = on_cancel_passed };
+    rpc_verbs_call(relay->agent->client_verbs, "task.cancel",
+                   json_pack("{s:s}", "task", relay->task), rpc_request_peer(relay->outer),
+                   &callback, NULL);
+}
+
+static void
+on_relay_progress(void *data, json_t *progress)
+{
+    struct relay *relay = data;
+    if (!relay->task[0] && rpc_args_text(progress, "task")) {
+        snprintf(relay->task, sizeof relay->task, "%s", json_text(progress, "task"));
+        rpc_request_on_gone(relay->outer, on_relay_cancel, relay);
+        rpc_request_progress(relay->outer, json_pack("{s:{}}", "begun"));
+    }
+    if (rpc_args_text(progress, "text"))
+        rpc_request_progress(relay->outer, json_pack("{s:s}", "text", json_text(progress, "text")));
+}
+
+static void
+relay_to(struct agent *agent, struct rpc_request *request, json_t *args, const char *host)
+{
+    struct relay *relay = malloc(sizeof *relay);
+    if (!relay) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *relay = (struct relay){ agent, request };
+    const struct rpc_callback callback = { on_relayed, on_relay_progress, relay };
+    json_t *passed = json_copy(args);
+    json_object_del(passed, "no_wait");
+    json_object_set_new(passed, "host", json_string(host));
+    rpc_verbs_call(agent->client_verbs, "failover.rehearse", passed, rpc_request_peer(request),
+                   &callback, NULL);
+}
+
+static void
+on_cancel(void *data)
+{
+    struct rehearsal *rehearsal = data;
+    text_copy(rehearsal->stop_why, "the rehearsal was cancelled");
+}
+
+static void
+begin(struct rehearsal *rehearsal, struct rpc_request *request, const json_t *args)
+{
+    struct agent *agent = rehearsal->guests->agent;
+    char why[GUEST_WHY_SIZE];
+    int error = guest_host_is_open(rehearsal->guests->host, why, sizeof why);
+    if (!error)
+        error = island_open(why, sizeof why);
+    if (error) {
+        rpc_request_error(request, error, "%s", why);
+        return;
+    }
+    json_decref(rehearsal->waiting);
+    rehearsal->waiting = choose_guests(rehearsal->guests, args, agent->host.self);
+    rehearsal->request = request;
+    rehearsal->expect = rpc_args_text(args, "expect");
+    rehearsal->stop_why[0] = '\0';
+    begin_round(rehearsal);
+    (void)!write_journal(rehearsal); /* for the bridge; it is written again before each clone */
+    rpc_request_on_gone(request, on_cancel, rehearsal);
+    rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "host", agent->host.name));
+    later(rehearsal, 0);
+}
+
+static void
+on_rehearse(struct rpc_request *request, json_t *args, void *data)
+{
+    struct rehearsal *rehearsal = data;
+    struct agent *agent = rehearsal->guests->agent;
+    const char *timeout = rpc_args_text(args, "timeout"), *expect = rpc_args_text(args, "expect");
+    const char *failed = rpc_args_text(args, "failed");
+    uint64_t timeout_ms = TIMEOUT_MS;
+    bool any = rpc_args_text(args, "host");
+    const struct roster_host *host = any ? agent->host.self
+                                         : choose_standby(rehearsal->guests, args, &any);
+    json_t *chosen = host ? choose_guests(rehearsal->guests, args, host) : NULL;
+    size_t count = json_array_size(chosen);
+    json_decref(chosen);
+    if (timeout && (text_time(timeout, &timeout_ms) || !timeout_ms || timeout_ms > TIMEOUT_MAX_MS))
+        rpc_request_error(request, -EINVAL, "--timeout takes a time of up to 1h, such as 90s");
+    else if (expect && !*expect)
+        rpc_request_error(request, -EINVAL, "--expect takes a text that is not empty");
+    else if (failed && !roster_find(agent->host.roster, failed))
+        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster", failed);
+    else if (!any)
+        rpc_request_error(request, BOT_EREFUSED, "no standby is reachable; name a host with --on");
+    else if (!count)
+        rpc_request_error(request, BOT_EREFUSED,
+                          "nothing to rehearse: no such guest with failover = restart runs on "
+                          "another host of the standby's zones");
+    else if (host != agent->host.self)
+        relay_to(agent, request, args, host->name);
+    else if (rehearsal->phase != IDLE)
+        rpc_request_error(request, -EBUSY,
+                          "host %s is busy with a rehearsal, or with removing its clones",
+                          host->name);
+    else {
+        rehearsal->timeout_ms = timeout_ms;
+        begin(rehearsal, request, args);
+    }
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+void
+rehearsal_yield(struct rehearsal *rehearsal, const char *host)
+{
+    if (rehearsal->request && !rehearsal->stop_why[0])
+        snprintf(rehearsal->stop_why, sizeof rehearsal->stop_why,
+                 "the rehearsal was ended, as host %s does not respond and may need the standby",
+                 host);
+}
+
+int
+rehearsal_open(struct guests *guests, struct rehearsal **ret_rehearsal)
+{
+    struct agent *agent = guests->agent;
+    struct rehearsal *rehearsal = calloc(1, sizeof *rehearsal);
+    int error = rehearsal ? rpc_verbs_add(agent->verbs, "failover.rehearse", on_rehearse, rehearsal)
+                          : -ENOMEM;
+    if (error) {
+        free(rehearsal);
+        return error;
+    }
+    rehearsal->guests = guests;
+    rehearsal->results = json_array();
+    rehearsal->trials = json_array();
+    host_path(agent->host.state_dir, JOURNAL_NAME, rehearsal->journal, sizeof rehearsal->journal);
+    json_t *journal = json_load_file(rehearsal->journal, 0, NULL);
+    if (journal) {
+        json_array_extend(rehearsal->trials, json_object_get(journal, "trials"));
+        rehearsal->was_spare = json_is_true(json_object_get(journal, "was_spare"));
+        rehearsal->phase = STOP;
+        later(rehearsal, LEFTOVERS_MS);
+    }
+    json_decref(journal);
+    *ret_rehearsal = rehearsal;
+    return 0;
+}
+
+void
+rehearsal_close(struct rehearsal *rehearsal)
+{
+    agent_timer_stop(rehearsal->guests->agent, &rehearsal->timer);
+    if (rehearsal->request)
+        rpc_request_error(rehearsal->request, -ECANCELED, "botellad is stopping");
+    json_decref(rehearsal->waiting);
+    json_decref(rehearsal->trials);
+    json_decref(rehearsal->results);
+    rehearsal->closed = true;
+    if (!rehearsal->calling)
+        free(rehearsal);
+}
