@@ -63,7 +63,6 @@ directory_provision() {
     done
     samba-tool domain provision -s "$1/empty.conf" --targetdir="$1" --realm=AD.TEST --domain=AD \
         --host-name=dc1 --host-ip="$2" --server-role=dc --dns-backend=NONE "${options[@]}" &&
-        mkdir -p "$1/etc" && cp "$1/empty.conf" "$1/etc/smb.conf" &&
         directory_tool domain passwordsettings set --complexity=off --min-pwd-length=1
 }
 

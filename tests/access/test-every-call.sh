@@ -29,6 +29,7 @@ check "no role" "$(new_token none)" 'if .no_role then "allowed" else "EACCES" en
 # A role on a tag that no guest has opens nothing but lists, which are then empty.
 token=$(new_token tagged)
 a grant add token:tagged administrator --tag unused >/dev/null
+# shellcheck disable=SC2016 # a variable of jq
 check "a tag" "$token" 'if .no_role or (.rank < 4 and $got == "allowed" and (.mutates | not))
     then "allowed" else "EACCES" end'
 is "$(jq -r --slurpfile verbs calls.json '$verbs[0][.id] as $verb |

@@ -6,6 +6,7 @@ set -euo pipefail
 # shellcheck source=tests/access/common.sh
 source "$(dirname "$0")/common.sh"
 begin rights
+at_end() { a stop db1 --volume one >/dev/null 2>&1; }
 
 start_first_host
 b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
@@ -92,16 +93,15 @@ expect 0 "" a list --json
 is "$(field '.[] | select(.name > "web2") | .tags, .owner')" "web null web null web null" new
 
 echo "# tasks and events"
-expect 0 "" as "$db" b start db1 --json
-task=$(field .task)
 new_volume two 1G
 mount_volume a two
-denied as "$web" a rename web4 db1
+expect 3 "another guest has the name db1" as "$web" a rename web4 db1
 expect 0 "" a create db1 memory=32M tags=web --volume two
+expect 0 "" as "$db" b start db1 --volume one --json
+task=$(field .task)
 expect 3 "another guest has the name db1" as "$web" a stop db1 --volume two
+expect 0 "" as "$db" b stop db1 --volume one
 expect 0 "" a delete db1 --volume two --yes
-unmount_volume a two
-expect 0 "" as "$db" b stop db1
 expect 0 "token:db@b" as "$db" b task show "$task"
 denied as "$web" b task show "$task"
 denied as "$web" b task cancel "$task"
