@@ -225,6 +225,13 @@ vlock_view(struct vmfs_locks *locks, uint64_t address, enum vmfs_lock_want want,
 static int
 vlock_saw(struct vmfs_locks *locks, struct vmfs_vlock *vlock, const struct vlock_view *view, uint64_t until_ms, bool *ret_begun)
 {
+    if (view->ours && view->record.parent && vmfs_vlock_root_of(vlock) == vlock && vlock->users == 0) {
+        /* Taking it alone would only find the parent again.  It is not held before it is taken as a member. */
+        vlock->lock.record = view->record;
+        vlock->known = true;
+        vlock->seen_root_sequence = 0;
+        return vlock_join_family(locks, vlock, view->record.parent, until_ms);
+    }
     if (view->ours)
         return vmfs_vlock_take(locks, vlock, until_ms);
     vlock->lock.record = view->record;
