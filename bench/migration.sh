@@ -7,6 +7,8 @@
 #   botella      disk on a volume of the lab's iSCSI array, memory over TLS
 #   qemu         disk in a local file, no TLS, QEMU's default downtime limit of 300 ms
 #   qemu-tuned   the same with the limit that Botella starts with
+#
+# BENCH_ARRAY=tgt takes an array that is not emulated, but has no compare-and-write.
 
 export LAB_DIR=/run/botella-bench LAB_DATA=$BENCH_DATA/botella-bench-lab LAB_BUILD=$BENCH_BUILD
 export LAB_QUIET=yes
@@ -22,7 +24,7 @@ migration_setup() {
     say "migration: bringing up a lab (profile $profile)"
     # shellcheck disable=SC2034 # for work_end
     bench_at_end=lab_down
-    lab_up --hosts 2 --profile "$profile"
+    lab_up --hosts 2 --array "${BENCH_ARRAY:-lio}" --profile "$profile"
     lab_on h1 mkfs.botella -q --label fast --zone intranet --profile "$profile" "$(array_source)"
     for host in h1 h2; do
         lab_on $host mkdir -p /vmfs/fast
