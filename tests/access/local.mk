@@ -9,9 +9,8 @@ tests_access_fuzz_access_SOURCES = tests/access/fuzz-access.c $(FUZZ_DRIVER)
 tests_access_fuzz_access_LDADD = $(ACCESS_LIBS) $(HYPERVISOR_LIBS)
 tests_access_dump_calls_LDADD = $(API_LIBS) $(BASE_LIBS)
 
-access_quick_scripts = tests/access/test-every-call.sh tests/access/test-login.sh \
-	tests/access/test-rights.sh
-SYSTEM_TESTS += $(access_quick_scripts) tests/access/test-directory.sh
-QUICK_SYSTEM_TESTS += $(access_quick_scripts)
-dist_check_SCRIPTS += $(access_quick_scripts) tests/access/test-directory.sh
+access_scripts = tests/access/test-directory.sh tests/access/test-every-call.sh \
+	tests/access/test-login.sh tests/access/test-rights.sh
+SYSTEM_TESTS += $(access_scripts)
+dist_check_SCRIPTS += $(access_scripts)
 EXTRA_DIST += tests/access/accounts.sh tests/access/common.sh tests/access/corpus lab/directory.sh
