@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <string.h>
@@ -30,9 +31,16 @@ check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
     int error = job_settings_check(settings, why);
     json_t *hosts = job_words(rpc_args_text(changes, "hosts")), *host;
     size_t i;
-    json_array_foreach(hosts, i, host)
-        if (!error && !roster_find(jobs->agent->host.roster, json_string_value(host)))
-            error = target_fail(why, BOT_ECONFIG, "there is no host %s", json_string_value(host));
+    json_t *job = json_pack("{s:O}", "settings", settings);
+    json_array_foreach(hosts, i, host) {
+        const char *name = json_string_value(host);
+        if (!error && !roster_find(jobs->agent->host.roster, name))
+            error = target_fail(why, BOT_ECONFIG, "there is no host %s", name);
+        else if (!error && !zones_reaches(jobs->agent, name, jobs_zone(job)))
+            error = target_fail(why, BOT_ECONFIG, "host %s manages only its own zone: select the "
+                                "guests by that zone alone, or name a manager", name);
+    }
+    json_decref(job);
     json_decref(hosts);
     if (!error && json_dumpb(settings, NULL, 0, JSON_COMPACT) > SETTINGS_BYTES_MAX)
         return target_fail(why, BOT_ECONFIG,
@@ -46,6 +54,12 @@ static void
 commit(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *job,
        const char *event)
 {
+    char why[400];
+    if (zones_check_manager(jobs->agent, why, sizeof why)) {
+        rpc_request_error(request, BOT_EZONE, "%s", why);
+        json_decref(job);
+        return;
+    }
     ledger_set_job(&jobs->ledger, name, job, jobs_now_ms());
     int error = jobs_changed(jobs);
     agent_tell(jobs->agent, event, json_pack("{s:s}", "job", name), "backup job %s %s", name,

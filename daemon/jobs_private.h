@@ -32,6 +32,8 @@ json_t *jobs_absent(const struct jobs *jobs);
 
 /* ---- jobs_view.c ---- */
 
+/* Returns the one zone to which the job is confined; NULL: only managers know and run it. */
+const char *jobs_zone(const json_t *job);
 /* Returns the host that is to run the job, or NULL if none of its hosts is live. */
 const char *jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent);
 /* Returns the job as job.list has it; 'with_guests': as job.show. */

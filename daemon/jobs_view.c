@@ -5,7 +5,9 @@
 #include "backup/jobs/settings.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/zones/zones.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -32,14 +34,30 @@ covers(const json_t *settings, const struct inventory_table *table,
            inventory_shows(table, entry);
 }
 
-static const char *
-first_live_of(const struct roster *roster, const char *list, const json_t *absent)
+const char *
+jobs_zone(const json_t *job)
 {
+    const json_t *settings = json_object_get(job, "settings");
+    const char *zone = job_text(settings, "zone");
+    bool more = job_flag(settings, "all") || job_text(settings, "guests") ||
+                job_text(settings, "tag");
+    return zone && !more && !text_check_name(zone) ? zone : NULL;
+}
+
+/* '*ret_any': one of the hosts sees the job's guests, live or not. */
+static const char *
+first_live_of(const struct jobs *jobs, const json_t *job, const char *list, const json_t *absent,
+              bool *ret_any)
+{
+    const struct roster *roster = jobs->agent->host.roster;
     json_t *names = job_words(list), *name;
     const char *found = NULL;
     size_t i;
     json_array_foreach(names, i, name) {
         const struct roster_host *host = roster_find(roster, json_string_value(name));
+        if (host && !zones_reaches(jobs->agent, host->name, jobs_zone(job)))
+            continue;
+        *ret_any = true;
         if (!found && host && !json_object_get(absent, host->name))
             found = host->name;
     }
@@ -55,8 +73,10 @@ jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent)
     const json_t *settings = json_object_get(job, "settings");
     const struct roster *roster = jobs->agent->host.roster;
     const char *volume = NULL, *fallback = NULL;
-    if (job_text(settings, "hosts"))
-        return first_live_of(roster, job_text(settings, "hosts"), absent);
+    bool any = false;
+    const char *listed = first_live_of(jobs, job, job_text(settings, "hosts"), absent, &any);
+    if (any)
+        return listed;
     const struct inventory_table *table = inventory_table(jobs->agent->inventory);
     for (size_t i = 0; !volume && i < table->count; i++)
         if (covers(settings, table, table->entries[i]))
@@ -64,7 +84,7 @@ jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent)
     for (unsigned i = 0; i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
         const struct inventory_host *host = inventory_table_host(table, name);
-        if (json_object_get(absent, name))
+        if (json_object_get(absent, name) || !zones_reaches(jobs->agent, name, jobs_zone(job)))
             continue;
         if (volume && host && inventory_host_volume(host, volume))
             return name;

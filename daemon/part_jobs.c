@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "daemon/gossip.h"
 #include "daemon/jobs_private.h"
+#include "daemon/zones/zones.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -64,26 +65,61 @@ source_changes(void *self)
     return ((const struct jobs *)self)->ledger.map.changes;
 }
 
-static json_t *
-source_collect(void *self, uint64_t after, bool all, uint64_t *ret_until)
+/* The job of a key NAME or NAME/HOST. */
+static const json_t *
+job_of(const struct jobs *jobs, const char *key)
 {
-    (void)all;
-    return ledger_collect(&((const struct jobs *)self)->ledger, after, ret_until);
+    char name[64];
+    snprintf(name, sizeof name, "%.*s", (int)strcspn(key, "/"), key);
+    return ledger_job(&jobs->ledger, name);
+}
+
+/* A job that the host may not know reaches it as deleted, in case it has known it before.  The
+ * lowest origin lets the real entry win should the host become a manager. */
+static json_t *
+source_collect(void *self, const char *to, uint64_t after, uint64_t *ret_until)
+{
+    const struct jobs *jobs = self;
+    json_t *all = ledger_collect(&jobs->ledger, after, ret_until), *entry;
+    json_t *kept = all ? json_array() : NULL;
+    size_t i;
+    json_array_foreach(all, i, entry) {
+        const char *key = json_text(entry, "key");
+        if (zones_reaches(jobs->agent, to, jobs_zone(job_of(jobs, key))))
+            json_array_append(kept, entry);
+        else if (!strchr(key, '/'))
+            json_array_append_new(kept, json_pack("{s:s, s:O, s:s, s:n}", "key", key, "version",
+                                                  json_object_get(entry, "version"), "origin", "0",
+                                                  "value"));
+    }
+    json_decref(all);
+    return kept;
 }
 
 static void
 source_apply(void *self, const char *from, json_t *changes, bool all)
 {
     struct jobs *jobs = self;
-    (void)from;
+    json_t *allowed = json_array(), *entry;
+    size_t i;
     (void)all;
-    if (!ledger_merge(&jobs->ledger, changes))
+    json_array_foreach(changes, i, entry) {
+        const char *key = json_text(entry, "key");
+        const json_t *job = job_of(jobs, key);
+        /* Runs may arrive before their job; they count only if its "created_ms" matches. */
+        if (zones_may_write_job(jobs->agent, from, key, job ? jobs_zone(job) : ""))
+            json_array_append(allowed, entry);
+    }
+    bool changed = ledger_merge(&jobs->ledger, allowed);
+    json_decref(allowed);
+    if (!changed)
         return;
     jobs_mark_interrupted(jobs); /* if our file was lost, the others remember our runs */
     jobs_changed(jobs);
 }
 
-static const struct gossip_source source = { "jobs", source_changes, source_collect, source_apply };
+static const struct gossip_source source = { "jobs", source_changes, .apply = source_apply,
+                                             .collect_for = source_collect };
 
 static bool
 is_live(const struct jobs *jobs, const char *host)
@@ -109,7 +145,7 @@ jobs_absent(const struct jobs *jobs)
     return absent;
 }
 
-/* Returns whether this host is the first live one, which speaks for the cluster in alarms. */
+/* Returns whether this host is the first live manager, which speaks for the cluster in alarms. */
 static bool
 watch_hosts(struct jobs *jobs)
 {
@@ -122,7 +158,9 @@ watch_hosts(struct jobs *jobs)
         if (!is_live(jobs, host))
             continue;
         json_object_set_new(jobs->seen, host, json_integer((json_int_t)now_ms));
-        first = live++ ? first : host;
+        live++;
+        if (!first && zones_reaches_all(jobs->agent, host))
+            first = host;
     }
     if (!jobs->settled_ms &&
         (live == self->roster->host_count || now_ms > jobs->agent->started_ms + WAIT_FOR_HOSTS_MS))
