@@ -37,10 +37,6 @@ struct rpc_request;
 
 /* What hypervisor/ asks of, and tells to, those above it.  All may be NULL. */
 struct guest_host_ops {
-    /* Writes the bridge of 'network' of 'zone' (empty: the volume's) into 'to' (IFNAMSIZ).  Returns 0 or a negative
-     * error with a sentence in 'why'.  NULL: networks are bridges of the same name. */
-    int (*bridge)(void *context, const char *volume, const char *zone, const char *network, char *to, char *why,
-                  size_t why_size);
     /* Finds 'network' for a guest on the volume mounted at 'volume'.  Returns 0 or a negative error with a sentence in
      * 'why'.  NULL: networks are bridges of the same name. */
     int (*network)(void *context, const char *volume, const char *network, struct tap_port *ret_port, char *why,

@@ -7,14 +7,12 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/guest_nic.h"
 #include "hypervisor/qemu/qemu_device.h"
 
 #include <errno.h>
-#include <linux/sockios.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
 
 #define GATE_MS 30000
 
@@ -32,19 +30,6 @@ runs_with(const struct change *change, unsigned n)
 }
 
 /* --- on the loop ------------------------------------------------------------------------------ */
-
-static int
-find_bridge(struct change *change, const char *network, char to[IFNAMSIZ])
-{
-    const struct guest_host_config *config = &change->changes->host->config;
-    char why[GUEST_WHY_SIZE] = "";
-    snprintf(to, IFNAMSIZ, "%.15s", network);
-    int error = config->ops && config->ops->bridge
-                    ? config->ops->bridge(config->context, change->volume,
-                                          change->running.conf.zone, network, to, why, sizeof why)
-                    : 0;
-    return error ? change_fail(change, error, "network %s: %s", network, why) : 0;
-}
 
 static void
 on_gated(void *arg, int error)
@@ -85,13 +70,11 @@ open_tap_step(struct change *change, void *arg)
 {
     struct wiring *wiring = arg;
     struct guest *guest = change_guest(change);
-    char bridge[IFNAMSIZ], why[GUEST_WHY_SIZE] = "";
+    char why[GUEST_WHY_SIZE] = "";
     struct tap tap;
     if (!guest || !guest_qmp(guest))
         return BOT_ENOTRUNNING;
-    int error = find_bridge(change, wiring->network, bridge);
-    if (!error)
-        error = tap_open(bridge, &tap, why, sizeof why);
+    int error = guest_nic_open(guest, &change->running.conf.nics[wiring->n], &tap, why, sizeof why);
     if (error)
         return change_fail(change, error, "network %s: %s", wiring->network, why);
     text_copy(guest->taps[wiring->n], tap.name);
@@ -121,44 +104,17 @@ forget_tap_step(struct change *change, void *arg)
 }
 
 static int
-bridge_port(int control, unsigned long what, const char *bridge, const char *tap)
-{
-    struct ifreq request = { 0 };
-    text_copy(request.ifr_name, bridge);
-    if (what == SIOCBRADDIF && ioctl(control, SIOCGIFMTU, &request))
-        return -errno;
-    text_copy(request.ifr_name, tap);
-    if (what == SIOCBRADDIF && ioctl(control, SIOCSIFMTU, &request))
-        return -errno;
-    text_copy(request.ifr_name, bridge);
-    request.ifr_ifindex = (int)if_nametoindex(tap);
-    return ioctl(control, what, &request) ? -errno : 0;
-}
-
-static int
 rewire_step(struct change *change, void *arg)
 {
     const struct wiring *wiring = arg;
     const struct guest *guest = change_guest(change);
-    char from[IFNAMSIZ], to[IFNAMSIZ];
+    char why[GUEST_WHY_SIZE] = "";
     if (!guest)
         return BOT_ENOTRUNNING;
-    const char *tap = guest->taps[wiring->n];
-    int error = find_bridge(change, change->running.conf.nics[wiring->n].network, from);
-    if (!error)
-        error = find_bridge(change, wiring->network, to);
-    if (!error && !if_nametoindex(to))
-        error = change_fail(change, -ENODEV, "network %s: there is no bridge %s", wiring->network,
-                            to);
-    if (error)
-        return error;
-    CLEANUP_CLOSE int control = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    (void)bridge_port(control, SIOCBRDELIF, from, tap);
-    error = bridge_port(control, SIOCBRADDIF, to, tap);
-    if (!error)
-        return 0;
-    (void)bridge_port(control, SIOCBRADDIF, from, tap);
-    return change_fail(change, error, "cannot join the bridge %s: %s", to, bot_strerror(error));
+    int error = guest_nic_move(guest, guest->taps[wiring->n],
+                               change->running.conf.nics[wiring->n].network, wiring->network, why,
+                               sizeof why);
+    return error ? change_fail(change, error, "network %s: %s", wiring->network, why) : 0;
 }
 
 /* What a start checks: the network lease, and that no other guest has the MAC address. */
