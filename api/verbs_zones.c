@@ -24,7 +24,7 @@ const struct api_verb api_zones_verbs[] = {
         .call = "zone.check",
         .summary = "find hosts that see a LUN of another zone, and network faults",
         .help = "Each host reads the superblocks of its block devices and of the LUNs at its\n"
-                "iSCSI portals.  It fails on an error, or if a host does not answer.",
+                "iSCSI portals.  It fails on an error, or if a host does not respond.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,

@@ -17,7 +17,7 @@ ping_links_judge(struct ping_links *links, unsigned link, uint64_t silent_ms, ui
 {
     bool before = links->down[link];
     uint64_t other_ms = links->heard_ms[!link];
-    if (!links->alone_ms[link])
+    if (!links->alone_ms[link] || now_ms - links->heard_ms[link] < silent_ms)
         links->down[link] = false;
     else if (now_ms - other_ms >= silent_ms)
         links->alone_ms[link] = now_ms; /* both are silent */

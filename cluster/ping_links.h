@@ -11,7 +11,7 @@
 
 struct ping_links {
     uint64_t heard_ms[ROSTER_LINKS];
-    uint64_t alone_ms[ROSTER_LINKS]; /* the first packet on the other link since its last; 0: none */
+    uint64_t alone_ms[ROSTER_LINKS]; /* since when only the other is heard; 0: not so */
     bool down[ROSTER_LINKS];
 };
 

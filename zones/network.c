@@ -67,10 +67,13 @@ check_form(const json_t *network, char *why, size_t why_size)
         return refuse(-EINVAL, why, why_size, "%s needs --bridge",
                       vlan ? "--vlan" : "a network for guests");
     if (text && subnet_parse(text, &subnet))
-        return refuse(-EINVAL, why, why_size, "\"%.64s\" is not a subnet such as 10.0.5.0/24", text);
+        return refuse(-EINVAL, why, why_size, "\"%.64s\" is not a subnet such as 10.0.5.0/24",
+                      text);
     if (!text && !for_guests)
-        return refuse(-EINVAL, why, why_size, "a %s network needs --subnet, by which each host "
-                      "finds its address", json_text(network, "role"));
+        return refuse(-EINVAL, why, why_size,
+                      "a %s network needs --subnet, by which each host "
+                      "finds its address",
+                      json_text(network, "role"));
     return 0;
 }
 
@@ -118,8 +121,9 @@ network_check(const json_t *networks, const struct roster *roster, const json_t 
             json_number(other, "vlan") == json_number(network, "vlan") && conflicts(network, other))
             return refuse(BOT_EZONE, why, why_size,
                           "on host %s it would be the same segment as the %s network %s of zone "
-                          "%s: use another bridge or VLAN", host, json_text(other, "role"),
-                          json_text(other, "name"), json_text(other, "zone"));
+                          "%s: use another bridge or VLAN",
+                          host, json_text(other, "role"), json_text(other, "name"),
+                          json_text(other, "zone"));
     }
     return 0;
 }

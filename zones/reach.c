@@ -92,8 +92,11 @@ reach_zone_of(const struct reach *reach, const json_t *item)
     static const struct {
         const char *key;
         bool is_volume;
-    } keys[] = { { "volume_uuid", true }, { "volume", true }, { "guest", false },
-                 { "target", false },     { "target", true } };
+    } keys[] = { { "volume_uuid", true },
+                 { "volume", true },
+                 { "guest", false },
+                 { "target", false },
+                 { "target", true } };
     const char *zone = text_of(item, "zone"), *several = NULL;
     if (zone && *zone)
         return zone;
@@ -314,8 +317,8 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
 {
     /* These reveal no guest, or check the caller themselves. */
     static const char *const open[] = {
-        "gossip.push",    "gossip.flush", "rpc.ping",        "rpc.verbs",   "failover.capacity",
-        "migrate.ready",  "migrate.runs", "migrate.refused", "migrate.ask", NULL,
+        "gossip.push",   "gossip.flush", "rpc.ping",        "rpc.verbs",   "failover.capacity",
+        "migrate.ready", "migrate.runs", "migrate.refused", "migrate.ask", NULL,
     };
     /* These name a volume, unless the caller has lost it. */
     static const char *const optional[] = { "migrate.status", "migrate.accept", "migrate.abort",

@@ -65,8 +65,10 @@ check_bond(json_t *findings, const json_t *links, const char *name, const json_t
     if (ports == 1)
         wiring_add(findings, "warning", "bond", "bond %s has only one link", name);
     if (ports && !json_number(bond, "miimon") && !json_number(bond, "arp_interval"))
-        wiring_add(findings, "warning", "bond", "bond %s does not monitor its links and would keep "
-                   "using a dead one: set miimon to 100", name);
+        wiring_add(findings, "warning", "bond",
+                   "bond %s does not monitor its links and would keep "
+                   "using a dead one: set miimon to 100",
+                   name);
 }
 
 /* Whether a port that is no guest's carries 'vlan'; true if there are only guests. */
@@ -126,9 +128,11 @@ wiring_check(const json_t *links, const json_t *networks, const struct roster_ho
     json_object_foreach((json_t *)links, name, item) {
         /* A new port listens for one forward delay and learns for another. */
         if (json_number(item, "stp") == KERNEL_STP && json_number(item, "forward_delay_ms"))
-            wiring_add(findings, "warning", "stp", "bridge %s runs STP, which mutes a migrated or "
+            wiring_add(findings, "warning", "stp",
+                       "bridge %s runs STP, which mutes a migrated or "
                        "restarted guest for %lld s; turn it off: ip link set %s type bridge "
-                       "stp_state 0", name, 2 * json_number(item, "forward_delay_ms") / 1000, name);
+                       "stp_state 0",
+                       name, 2 * json_number(item, "forward_delay_ms") / 1000, name);
         if (is_kind(item, "bond"))
             check_bond(findings, links, name, item);
     }

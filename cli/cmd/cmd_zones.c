@@ -65,9 +65,9 @@ static void
 show_report_csv(const json_t *report)
 {
     static const char *const keys[] = {
-        "name",           "hosts",      "standbys",   "volumes",  "guests",
+        "name",           "hosts",      "standbys",   "volumes",      "guests",
         "running",        "templates",  "cpus",       "memory_bytes", "guest_bytes",
-        "snapshot_bytes", "size_bytes", "free_bytes", "networks", "functions",
+        "snapshot_bytes", "size_bytes", "free_bytes", "networks",     "functions",
     };
     const json_t *zone, *name;
     size_t i, n;
@@ -111,7 +111,7 @@ show_check(const json_t *result)
         table_row(table, "%s|%s|%s", json_text(item, "host"), json_text(item, "level"),
                   json_text(item, "text"));
     json_array_foreach(json_object_get(result, "unreachable"), i, item)
-        table_row(table, "%s|error|it did not answer", json_string_value(item));
+        table_row(table, "%s|error|it does not respond", json_string_value(item));
     table_print(table);
 }
 

@@ -46,8 +46,10 @@ on_found(void *arg, const char *source, const struct vmfs_super *super, const st
     if (!super->zone[0] || roster_zones_have(&scan->own, super->zone))
         return;
     SCOPED_LOCK(&scan->mutex);
-    wiring_add(scan->findings, "error", "lun", "it can read volume %s of zone %s at %.300s: mask "
-               "the LUN at the array", super->label, super->zone, source);
+    wiring_add(scan->findings, "error", "lun",
+               "it can read volume %s of zone %s at %.300s: mask "
+               "the LUN at the array",
+               super->label, super->zone, source);
 }
 
 static void
@@ -106,8 +108,10 @@ answer_waiters(struct scan *scan, bool complete)
         links = json_deep_copy(scan->links ? scan->links : zones->links);
     }
     if (!complete)
-        wiring_add(findings, "warning", "scan", "the search for LUNs did not end in %d s; run "
-                   "botella volume scan on this host", SCAN_MS / 1000);
+        wiring_add(findings, "warning", "scan",
+                   "the search for LUNs did not end in %d s; run "
+                   "botella volume scan on this host",
+                   SCAN_MS / 1000);
     json_t *more = networks_findings(zones, links);
     json_array_extend(findings, more);
     latch_add_alarms(zones, status);

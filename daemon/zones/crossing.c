@@ -63,9 +63,10 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     int error = zone_allows_start(&host, &guest, ZONE_FOR_START, NULL, why, why_size);
     if (error || !differ(serving, volume->zone))
         return error;
-    snprintf(why, why_size, "guest %s is of zone %s, but standby %s serves zone %s; when its "
-             "guests have left: botella zone release %s", conf->name, volume->zone, host.name,
-             serving, host.name);
+    snprintf(why, why_size,
+             "guest %s is of zone %s, but standby %s serves zone %s; when its "
+             "guests have left: botella zone release %s",
+             conf->name, volume->zone, host.name, serving, host.name);
     return BOT_EZONE;
 }
 
@@ -106,9 +107,8 @@ zones_may_run(struct agent *agent, const struct volume *volume, const struct gue
     if (error)
         snprintf(why, why_size, "guest %s: %s", conf->name, reason);
     for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++) {
-        if (!conf->nics[n].present ||
-            zones_find_network(agent, volume->zone, conf->nics[n].network, &port, reason,
-                               sizeof reason) != BOT_EZONE)
+        if (!conf->nics[n].present || zones_find_network(agent, volume->zone, conf->nics[n].network,
+                                                         &port, reason, sizeof reason) != BOT_EZONE)
             continue;
         snprintf(why, why_size, "guest %s: nic.%u: %s", conf->name, n, reason);
         error = BOT_EZONE;

@@ -150,8 +150,10 @@ zones_release(struct agent *agent, char *why, size_t why_size)
         return 0;
     unsigned guests = take_census(zones).guests;
     if (guests) {
-        snprintf(why, why_size, "standby %s still runs %u guest%s of zone %s: migrate or stop %s "
-                 "first", agent->host.name, guests, guests == 1 ? "" : "s", zones->serving,
+        snprintf(why, why_size,
+                 "standby %s still runs %u guest%s of zone %s: migrate or stop %s "
+                 "first",
+                 agent->host.name, guests, guests == 1 ? "" : "s", zones->serving,
                  guests == 1 ? "it" : "them");
         return BOT_EREFUSED;
     }
@@ -205,9 +207,13 @@ latch_add_alarms(struct zones *zones, json_t *status)
         agent_alarm(status, "standby %s cannot store its zone in %.150s: %s", self,
                     zones->latch_path, bot_strerror(zones->store_error));
     if (census.foreign)
-        agent_alarm(status, "standby %s serves zone %s but also runs guests of other zones (%u): "
-                    "migrate them away", self, zones->serving, census.foreign);
+        agent_alarm(status,
+                    "standby %s serves zone %s but also runs guests of other zones (%u): "
+                    "migrate them away",
+                    self, zones->serving, census.foreign);
     else if (!census.guests)
-        agent_alarm(status, "standby %s runs no guests but is reserved for zone %s, so the other "
-                    "zones cannot use it: botella zone release %s", self, zones->serving, self);
+        agent_alarm(status,
+                    "standby %s runs no guests but is reserved for zone %s, so the other "
+                    "zones cannot use it: botella zone release %s",
+                    self, zones->serving, self);
 }

@@ -8,3 +8,4 @@ daemon_botellad_SOURCES += \
 	daemon/zones/private.h \
 	daemon/zones/report.c \
 	daemon/zones/zones.h
+dist_doc_DATA += docs/guide/zones.md

@@ -220,11 +220,10 @@ on_add(struct rpc_request *request, json_t *args, void *data)
     char why[ZONES_WHY_SIZE];
     int error = find_zone(agent, args, &zone, why, sizeof why);
     json_t *networks = all_networks(agent);
-    json_t *network = json_pack("{s:s, s:s?, s:s, s:s*, s:O*, s:s*}", "name",
-                                json_text(args, "name"), "zone", zone, "role",
-                                role ? role : "guests", "bridge", rpc_args_text(args, "bridge"),
-                                "vlan", json_object_get(args, "vlan"), "subnet",
-                                rpc_args_text(args, "subnet"));
+    json_t *network =
+        json_pack("{s:s, s:s?, s:s, s:s*, s:O*, s:s*}", "name", json_text(args, "name"), "zone",
+                  zone, "role", role ? role : "guests", "bridge", rpc_args_text(args, "bridge"),
+                  "vlan", json_object_get(args, "vlan"), "subnet", rpc_args_text(args, "subnet"));
     if (!error)
         error = network_check(networks, agent->host.roster, network, why, sizeof why);
     if (error)
@@ -265,13 +264,15 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, error, "%s", why);
         return;
     }
-    json_t *network = json_incref(settings_get(agent->settings, ZONES_NETWORKS,
-                                               network_key(zone, name, key)));
+    json_t *network =
+        json_incref(settings_get(agent->settings, ZONES_NETWORKS, network_key(zone, name, key)));
     if (!network)
         rpc_request_error(request, -ENOENT, "zone %.64s has no network %.64s", zone, name);
     else if (!json_is_true(json_object_get(args, "force")) && (user = find_user(agent, key)))
-        rpc_request_error(request, BOT_EREFUSED, "guest %s is running on network %s and could not "
-                          "be restarted or migrated without it; use --force", user, name);
+        rpc_request_error(request, BOT_EREFUSED,
+                          "guest %s is running on network %s and could not "
+                          "be restarted or migrated without it; use --force",
+                          user, name);
     else
         commit(agent, request, network, false);
     json_decref(network);

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/dispatch/identity.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/settings.h"
@@ -113,9 +114,10 @@ zones_check_manager(struct agent *agent, char *why, size_t why_size)
 {
     if (zones_reaches_all(agent, agent->host.name))
         return 0;
-    snprintf(why, why_size, "host %s manages only its own zone: run this on host %s or another "
-             "manager (see botella zone manager --help)", agent->host.name,
-             agent->host.roster->ca_host);
+    snprintf(why, why_size,
+             "host %s manages only its own zone: run this on host %s or another "
+             "manager (see botella zone manager --help)",
+             agent->host.name, agent->host.roster->ca_host);
     return BOT_EZONE;
 }
 
@@ -192,7 +194,8 @@ admit(struct rpc_request *request, json_t *args, void *data)
                json_pack("{s:s, s:s}", "which", peer->host, "call", rpc_request_verb(request)),
                "refused %s from host %s, which is not entitled to it by its zone",
                rpc_request_verb(request), peer->host);
-    rpc_request_error(request, BOT_EZONE, "host %s does not accept %s from host %s, which manages "
+    rpc_request_error(request, BOT_EZONE,
+                      "host %s does not accept %s from host %s, which manages "
                       "only its own zone: run this on host %s or another manager",
                       agent->host.name, rpc_request_verb(request), peer->host,
                       agent->host.roster->ca_host);
@@ -246,10 +249,16 @@ may_write(void *agent, const char *host, const char *section, const char *key)
     return zones_reaches_all(agent, host);
 }
 
+/* Alarms and the grants on single guests name guests. */
 static bool
-may_receive(void *agent, const char *host, const char *section, const char *key)
+may_receive(void *data, const char *host, const char *section, const char *key)
 {
-    (void)key;
+    struct agent *agent = data;
+    const char *guest = strcmp(section, SETTINGS_GRANTS) == 0
+                            ? rpc_args_text(settings_get(agent->settings, section, key), "uuid")
+                            : NULL;
+    if (guest)
+        return zones_reaches(agent, host, zone_of_guest(agent, guest));
     return strcmp(section, "alarm-state") != 0 || zones_reaches_all(agent, host);
 }
 
@@ -284,8 +293,10 @@ on_manager(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster",
                           json_text(args, "name"));
     } else if (!on && host == agent->host.self && is_appointed(agent, host)) {
-        rpc_request_error(request, BOT_EREFUSED, "a manager cannot dismiss itself: run this on "
-                          "host %s", agent->host.roster->ca_host);
+        rpc_request_error(request, BOT_EREFUSED,
+                          "a manager cannot dismiss itself: run this on "
+                          "host %s",
+                          agent->host.roster->ca_host);
     } else if ((error = settings_set(agent->settings, ZONES_MANAGERS, host->uuid,
                                      on ? json_true() : NULL))) {
         rpc_request_error(request, error, "%s", settings_strerror(error));

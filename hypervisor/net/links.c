@@ -75,8 +75,9 @@ add_details(json_t *link, const struct nlattr *info)
         json_object_set_new(link, "kind", rpc_json_text(mnl_attr_get_str(kind)));
     for (const struct number *number = numbers; number < numbers + ARRAY_SIZE(numbers); number++) {
         kind = find_in(info, number->of_port ? IFLA_INFO_SLAVE_KIND : IFLA_INFO_KIND);
-        const struct nlattr *value = find_in(
-            find_in(info, number->of_port ? IFLA_INFO_SLAVE_DATA : IFLA_INFO_DATA), number->type);
+        const struct nlattr *value =
+            find_in(find_in(info, number->of_port ? IFLA_INFO_SLAVE_DATA : IFLA_INFO_DATA),
+                    number->type);
         if (kind && value && strcmp(mnl_attr_get_str(kind), number->kind) == 0)
             json_object_set_new(link, number->key, json_integer(number_of(value) * number->factor));
     }

@@ -43,7 +43,8 @@ static int
 add_ingress(unsigned index)
 {
     union rtnl_request request;
-    const struct tcmsg where = { .tcm_ifindex = (int)index, .tcm_handle = INGRESS,
+    const struct tcmsg where = { .tcm_ifindex = (int)index,
+                                 .tcm_handle = INGRESS,
                                  .tcm_parent = TC_H_INGRESS };
     return rtnl_talk(begin(&request, RTM_NEWQDISC, &where, "ingress"), NULL, NULL);
 }
@@ -51,7 +52,8 @@ add_ingress(unsigned index)
 static void
 put_redirect(struct nlmsghdr *header, unsigned to)
 {
-    const struct tc_mirred mirred = { .action = TC_ACT_STOLEN, .eaction = TCA_EGRESS_REDIR,
+    const struct tc_mirred mirred = { .action = TC_ACT_STOLEN,
+                                      .eaction = TCA_EGRESS_REDIR,
                                       .ifindex = to };
     struct nlattr *actions = mnl_attr_nest_start(header, TCA_BPF_ACT);
     struct nlattr *first = mnl_attr_nest_start(header, 1);
@@ -68,7 +70,8 @@ static int
 add_classifier(unsigned index, const struct sock_filter *steps, unsigned count, unsigned to)
 {
     union rtnl_request request;
-    const struct tcmsg where = { .tcm_ifindex = (int)index, .tcm_parent = INGRESS,
+    const struct tcmsg where = { .tcm_ifindex = (int)index,
+                                 .tcm_parent = INGRESS,
                                  .tcm_info = TC_H_MAKE((to ? 2U : 1U) << 16, htons(ETH_P_ALL)) };
     struct nlmsghdr *header = begin(&request, RTM_NEWTFILTER, &where, "bpf");
     struct nlattr *options = mnl_attr_nest_start(header, TCA_OPTIONS);
@@ -149,7 +152,8 @@ shape_apply(const char *tap, const struct guest_nic *nic, char *why, size_t why_
     if (!error && nic->limit)
         error = add_limit(index, nic->limit);
     if (error)
-        snprintf(why, why_size, "cannot apply its filter or limit: %s; the kernel needs "
+        snprintf(why, why_size,
+                 "cannot apply its filter or limit: %s; the kernel needs "
                  "sch_ingress and cls_bpf, and for a limit sch_tbf, act_mirred and ifb",
                  bot_strerror(error));
     return error;

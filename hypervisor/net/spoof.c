@@ -230,8 +230,10 @@ spoof_build(const struct guest_nic *nic, struct spoof_program *ret_program)
     if (count < 0 || !ether_aton_r(nic->mac, &parsed))
         return -EINVAL;
     const uint8_t *mac = memcpy(builder.mac, &parsed, ETH_ALEN);
-    builder.subnets[count] = (struct subnet){ /* the link-local address, by EUI-64 */
-        true, { 0xfe, 0x80, [8] = mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5] },
+    builder.subnets[count] = (struct subnet){
+        /* the link-local address, by EUI-64 */
+        true,
+        { 0xfe, 0x80, [8] = mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5] },
         128
     };
     builder.count = (unsigned)count + 1;

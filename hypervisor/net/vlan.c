@@ -36,8 +36,10 @@ vlan_check(const struct tap_port *port, char *why, size_t why_size)
 {
     if (bridge_setting(port, "vlan_filtering"))
         return 0;
-    snprintf(why, why_size, "bridge %s does not filter VLANs, so VLAN %u cannot be kept apart: "
-             "turn on its vlan_filtering", port->bridge, port->vlan);
+    snprintf(why, why_size,
+             "bridge %s does not filter VLANs, so VLAN %u cannot be kept apart: "
+             "turn on its vlan_filtering",
+             port->bridge, port->vlan);
     return -EOPNOTSUPP;
 }
 

@@ -22,7 +22,7 @@ add_host() {
     if ((joined == 1)); then
         first=$1
         on "$1" init lab --name "$1" --address "$address" --listen "$address" --port "$port" \
-            --profile fast --zone "${@:2}" >/dev/null
+            --zone "${@:2}" >/dev/null
     else
         on "$1" join "$(on "$first" join --token --zone "${@:2}" 2>/dev/null)" --name "$1" \
             --address "$address" --listen "$address" >/dev/null
@@ -43,7 +43,7 @@ assert() {
 add_volume() {
     local label=$1 zone=$2 host id
     truncate -s 1G "$dir/$label.lun"
-    "$builddir/mkfs.botella" -q -L "$label" --slots 4 --zone "$zone" --profile fast \
+    "$builddir/mkfs.botella" -q -L "$label" --slots 4 --zone "$zone" \
         "$dir/$label.lun"
     for host in "${@:3}"; do
         id=$(sed -n 's/^uuid = //p' "$dir/$host/etc/botella/botella.conf")
@@ -72,10 +72,10 @@ at_end() {
     local root group
     for root in "$dir"/*/run; do
         root=${root%/run}
-        kill_hard "${root##*/}"
+        [[ -z ${running[${root##*/}]-} ]] || kill_hard "${root##*/}"
         kill_guests "${root##*/}"
     done
-    for group in /sys/fs/cgroup/{,*/}botella/zones-$$-*; do
+    for group in /sys/fs/cgroup/{,*/}botella/zones-"$$"-*; do
         [[ ! -d $group ]] || (wait_until find "$group" -depth -type d -delete)
     done
 }

@@ -3,12 +3,19 @@ check_PROGRAMS += tests/zones/test-zone
 TESTS += tests/zones/test-zone
 tests_zones_test_zone_LDADD = $(ZONES_LIBS) $(TEST_LIBS)
 
-check_PROGRAMS += tests/zones/test-reach
-TESTS += tests/zones/test-reach
-tests_zones_test_reach_LDADD = zones/libzones.a $(CLUSTER_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+zones_tests = tests/zones/test-reach tests/zones/test-network tests/zones/test-nic \
+	tests/zones/fuzz-zones
+check_PROGRAMS += $(zones_tests)
+TESTS += $(zones_tests)
+zones_test_libs = zones/libzones.a $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(BASE_LIBS)
+tests_zones_test_reach_LDADD = $(zones_test_libs) $(TEST_LIBS)
+tests_zones_test_network_LDADD = $(zones_test_libs) $(TEST_LIBS)
+tests_zones_test_nic_LDADD = $(zones_test_libs) $(TEST_LIBS)
+tests_zones_fuzz_zones_SOURCES = tests/zones/fuzz-zones.c $(FUZZ_DRIVER)
+tests_zones_fuzz_zones_LDADD = $(zones_test_libs)
 
-zones_system_tests = tests/zones/test-zones.sh tests/zones/test-standby.sh
+zones_system_tests = tests/zones/test-zones.sh tests/zones/test-standby.sh \
+	tests/zones/test-links.sh tests/zones/test-uplinks.sh
 dist_check_SCRIPTS += $(zones_system_tests)
 SYSTEM_TESTS += $(zones_system_tests)
-QUICK_SYSTEM_TESTS += tests/zones/test-zones.sh
-EXTRA_DIST += tests/zones/hosts.sh
+EXTRA_DIST += tests/zones/corpus tests/zones/hosts.sh tests/zones/uplinks-init.sh

@@ -61,8 +61,8 @@ static struct reach
 between(const char *self, const char *peer)
 {
     static const struct reach_lookup lookup = { volume_zone, guest_zone, held_zone, is_appointed };
-    return (struct reach){ &roster, roster_find(&roster, self), roster_find(&roster, peer),
-                           &lookup, NULL };
+    return (struct reach){ &roster, roster_find(&roster, self), roster_find(&roster, peer), &lookup,
+                           NULL };
 }
 
 /* JSON with ' for ". */

@@ -26,7 +26,9 @@ power_off() {
     kill_guests "$1"
     kill_hard "mount-$1-$2"
 }
-runs_on_spare() { holds spare "any(.name == \"$1\" and .state == \"running\" and .held)" list; }
+runs_on_spare() {
+    holds spare "any(.name == \"$1\" and .state == \"running\" and .held)" list >/dev/null
+}
 
 power_off edge outer
 wait_until runs_on_spare www

@@ -38,6 +38,14 @@ touch "$dir/spare-inner/secret.iso"
 expect 3 "zone" on spare move www inner
 expect 3 "zone" on spare disk move www 0 inner
 expect 3 "zone" on spare disk add www 8M --on inner
+expect 3 "zone intranet" on spare cdrom insert www "$dir/spare-inner/secret.iso"
+expect 3 "zone intranet" on spare set www "boot.kernel=$dir/spare-inner/secret.iso"
+expect 3 "zone intranet" on spare iso add "$dir/spare-outer/../spare-inner/secret.iso" \
+    --volume outer
+expect 3 "zone intranet" on spare import "$dir/spare-inner/vms/payroll/disk0.img" --volume outer
+expect 3 "zone dmz" on spare export payroll "$dir/spare-outer/payroll.ova"
+expect 3 "zone dmz" on spare backup run payroll --to "$dir/spare-outer"
+expect 3 "zone dmz" on spare backup run --all --to "$dir/spare-outer"
 for network in office br-in; do
     expect 0 "" on edge set www nic.0.network=$network
     expect 3 "network office of zone intranet" on ca start www --on spare
@@ -53,6 +61,16 @@ assert ca '.serving == "intranet"' host show spare
 expect 3 "serves zone intranet" on edge start www --on spare
 expect 3 "still runs 1 guest" on ca zone release spare
 expect 3 "guest payroll is running" on ca network remove office
+
+expect 3 "network front of zone dmz" on ca nic set payroll 0 --network front
+expect 3 "network front of zone dmz" on ca nic add payroll br-out
+
+echo "# backup jobs"
+expect 0 "" on ca job create everything all=yes "to=$dir" schedule=manual
+expect 0 "" on ca job create outside zone=dmz "to=$dir" schedule=manual
+assert edge '.jobs | map([.job, .host]) == [["outside", "edge"]]' job ls
+expect 3 "run this on host ca" on edge job set outside keep=3
+expect 2 "manages only its own zone" on ca job set everything hosts=edge
 
 echo "# what the DMZ host sees and may do"
 assert ca 'map(.name) == ["payroll", "www"]' list
@@ -127,10 +145,12 @@ sed -i -e 's/^generation = .*/generation = 99/' -e 's/^ca-host = .*/ca-host = ed
 kill -HUP "${running[edge]}"
 wait_until holds edge '.generation == 99' status
 expect 0 "" on edge zone manager edge on
+expect 0 "" on edge job delete outside --yes
 expect 0 "" on edge network remove office --zone intranet
 expect 3 "manages only its own zone" on edge host maintenance ca on
 assert edge 'map(.name) == ["www"]' list
 for host in ca spare; do
     assert $host '.generation == 3 and (.hosts[1].manager | not)' status
     assert $host 'length == 2' network ls
+    assert $host '.jobs | length == 2' job ls
 done
