@@ -172,6 +172,8 @@ check_program('mkfs.botella', 'mkfs.botella.8', 'vmfs/volume/mkfs_main.c');
 check_program('mount.botella', 'mount.botella.8', 'vmfs/mount/mount_options.c');
 check_program('fsck.botella', 'fsck.botella.8', 'vmfs/fsck/fsck_main.c');
 check_program('daemon/botellad', 'botellad.8', 'daemon/botellad.c');
+check_program('web/botella-web', 'botella-web.8', 'web/botella-web.c');
+check_keys('web.conf.5', 'web/config.c', known => '');
 check_verbs(manual_of('botella.8'));
 check_keys('guest.conf.5', 'hypervisor/conf/guest_key.c', general_keys => '', disk_keys => 'disk.N.', cdrom_keys => 'cdrom.N.', nic_keys => 'nic.N.');
 check_keys('botella.conf.5', 'cluster/host.c', known => '');

@@ -67,8 +67,7 @@ on_volume(void *data, const struct rpc_answer *answer)
 {
     struct client *client = data;
     struct scrape *scrape = client->now.state;
-    json_t *usage = json_is_array(answer->result) ? json_array_get(answer->result, 0)
-                                                  : answer->result;
+    json_t *usage = json_array_get(json_object_get(answer->result, "volumes"), 0);
     json_object_del(usage, "guests");
     json_array_append(fact(client, "volumes"), usage);
     scrape->volume_failed |= answer->error && answer->error != -EACCES;

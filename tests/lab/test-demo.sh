@@ -102,9 +102,19 @@ run_tgt() {
     run_demo 0 "$OK" --array tgt
     figures_fit
 }
+# The address and the login that --keep has printed.
+login_works() {
+    local address password
+    address=$(sed -n 's/^ *address: *//p' "$work/output")
+    password=$(sed -n 's/^ *password: *//p' "$work/output")
+    [[ $address == https://127.0.0.1:* ]] || test_fail "no loopback address: $address"
+    curl -ksS --noproxy '*' --json "{\"user\": \"demo\", \"password\": \"$password\"}" "${address}api/v1/session" |
+        jq -e '.role == "administrator"' >/dev/null || test_fail "the demo's login does not work"
+}
 run_kill() {
     run_demo 0 "$OK" --order kill --profile safe --keep
     figures_fit
+    login_works
     is_as_documented
     lab down
 }

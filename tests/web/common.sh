@@ -22,7 +22,9 @@ stop_web() {
 # new_token NAME OPTION...
 new_token() { a token create "$@" --json | jq -er .token; }
 
-fetch() { curl -sS --noproxy '*' --max-time 200 --cacert "$web_certificate" "$@"; }
+fetch() {
+    curl -sS --noproxy '*' --max-time 200 --expect100-timeout 200 --cacert "$web_certificate" "$@"
+}
 
 # http STATUS PATH [CURL-OPTION...]: with $token, if that is set.  The body is then in last.out, and
 # the headers in last.head.

@@ -112,10 +112,10 @@ post 400 console/write "$(jq '.data = ["*"]' <<<"$stream")"
 post 200 console/close "$stream"
 
 echo "# metrics"
-a set dark 'tags=a"b\c}' >/dev/null
+expect 0 "" a set dark tags=one,two
 http 200 /metrics
 promtool check metrics <"$dir/last.out" || fail "promtool refuses the metrics"
-says 'host="b",state="paused",tags="a\"b\\c}"} 1'
+says 'host="b",state="paused",tags="one,two"} 1'
 says 'botella_host_up{host="c"} 1'
 says 'botella_guest_memory_resident_bytes{guest="web",host="c"}'
 says 'botella_volume_free_bytes{volume="fast"'

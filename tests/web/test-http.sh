@@ -138,9 +138,9 @@ done
 echo "# oversized and malformed requests"
 printf '{"guest": "%2000000s"}' '' >"$dir/big.json"
 post 413 guest/show "@$dir/big.json"
-token='' post 413 session "{\"user\": \"$(printf %20000s '')\"}"
+token='' post 413 session "{\"user\": \"$(printf %20000s '')\"}" -H 'Expect: 100-continue'
 post 400 guest/show "{\"guest\": \"$(printf %5000s '')\"}"
-post 411 guest/list '{}' -H 'Transfer-Encoding: chunked'
+post 411 guest/list '{}' -H 'Transfer-Encoding: chunked' -H 'Expect: 100-continue'
 fetch -f -o /dev/null -H "X-Big: $(printf %020000d 0)" "$web_url/" 2>/dev/null && fail "big header"
 for length in -1 1e3 99999999999999999999999; do
     printf 'POST /api/v1/session HTTP/1.1\r\nContent-Length: %s\r\n\r\n' $length |
