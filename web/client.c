@@ -321,7 +321,13 @@ static int
 complete(struct client *client)
 {
     bool last = client->now.last;
+    bool unread = client->now.received < client->now.length && !client->now.body_ended;
     client_reset(client);
+    if (unread) { /* closing now would reset the connection, and the client miss the response */
+        client->phase = CLIENT_LINGERING;
+        client_set_deadline(client, client->server->config->request_timeout_ms);
+        return 0;
+    }
     client->phase = last ? CLIENT_CLOSING : CLIENT_IDLE;
     client_set_deadline(client, last ? STALL_MS : IDLE_MS);
     return last || lws_http_transaction_completed(client->wsi) ? -1 : 0;

@@ -34,6 +34,7 @@ enum client_phase {
     CLIENT_RESPONDING,
     CLIENT_STREAMING,
     CLIENT_WEBSOCKET,
+    CLIENT_LINGERING, /* answered early; the rest of the body is discarded */
     CLIENT_CLOSING,
 };
 

@@ -223,7 +223,7 @@ on_event(struct client *client, enum lws_callback_reasons reason, const char *in
         return 0;
     case LWS_CALLBACK_HTTP_BODY_COMPLETION:
         /* It is repeated without end if a pipelined request follows the body. */
-        if (now->body_ended)
+        if (now->body_ended || client->phase == CLIENT_LINGERING)
             return -1;
         now->body_ended = true;
         return 0;
