@@ -13,6 +13,9 @@ c() { "$builddir/cli/botella" "$@" --root "$dir/c"; }
 qemu_of() { jq -e '.pid | select(. > 1)' "$dir/$1/run/botella/guests/$2/state.json" 2>/dev/null; }
 at_end() {
     local host guest pid
+    for host in b c; do # or they would restart the guests
+        [[ -z ${running[$host]-} ]] || kill_hard $host
+    done
     for host in b c; do
         for guest in web dark; do pid=$(qemu_of $host $guest) && kill -9 "$pid"; done
     done
