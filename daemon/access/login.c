@@ -342,8 +342,10 @@ logins_close(struct logins *logins)
 {
     if (!logins)
         return;
-    while (logins->running)
-        give_up(logins->running, -ECANCELED, "botellad is stopping");
+    for (struct login *login = logins->running, *next; login; login = next) {
+        next = login->next;
+        give_up(login, -ECANCELED, "botellad is stopping");
+    }
     free(logins->users);
     free(logins->sources);
     free(logins);
