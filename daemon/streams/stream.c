@@ -20,7 +20,7 @@ refuse(struct rpc_request *request, int error)
 {
     rpc_request_error(request, error, "%s",
                       error == -EUSERS ? "another viewer has taken over the serial console"
-                                       : "the stream has ended");
+                                       : "the stream is closed");
 }
 
 static void
