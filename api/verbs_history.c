@@ -2,6 +2,110 @@
 /* The verbs for the history database. */
 #include "api/verbs.h"
 
+/* A connection string that is refused may contain a password. */
+#define SETTINGS_FLAGS (API_ARG | API_REQUIRED | API_PRIVATE)
+#define CSV_SWITCH CLIENT_SWITCH("csv", "print comma-separated values")
+
+/* clang-format off */
+#define RECORD_PARAMS(type_help)                                                                   \
+    {                                                                                              \
+        OPTION("guest", "GUEST", "only those about this guest"),                                   \
+        VOLUME_OPTION,                                                                             \
+        OPTION("host", "HOST", "only those of this host"),                                         \
+        OPTION("user", "USER", "only those that this user has caused"),                            \
+        OPTION("type", "TYPE", type_help),                                                         \
+        OPTION("since", "DURATION", "only the last DURATION, such as 2h or 30d"),                  \
+        { "before_ms", API_INT, API_OPTION, "TIME", "only before TIME, in ms since 1970", NULL,    \
+          1, INT64_C(1) << 53 },                                                                   \
+        { "limit", API_INT, API_OPTION, "N", "only the last N; default: 100", NULL, 1, 1000 },     \
+        CSV_SWITCH,                                                                                \
+    }
+/* clang-format on */
+
 const struct api_verb api_history_verbs[] = {
+    {
+        .noun = "history",
+        .name = "events",
+        .call = "history.events",
+        .summary = "search the stored events",
+        .right = API_RIGHT_VIEW,
+        .route = API_ROUTE_ALL,
+        .flags = API_FILTERS,
+        .params = RECORD_PARAMS("only this event, or with a final dot this family: guest."),
+    },
+    {
+        .noun = "history",
+        .name = "tasks",
+        .call = "history.tasks",
+        .summary = "search the finished tasks",
+        .right = API_RIGHT_VIEW,
+        .route = API_ROUTE_ALL,
+        .flags = API_FILTERS,
+        .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
+    },
+    {
+        .noun = "history",
+        .name = "audit",
+        .call = "history.audit",
+        .summary = "search the stored audit records",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_ALL,
+        .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
+    },
+    {
+        .noun = "history",
+        .name = "metrics",
+        .call = "history.metrics",
+        .summary = "show past CPU, memory, disk and network use of a guest or host",
+        .right = API_RIGHT_VIEW,
+        .route = API_ROUTE_ALL,
+        .flags = API_FILTERS,
+        .params = {
+            OPTIONAL_ARG("guest", "GUEST", "name or UUID of the guest"),
+            VOLUME_OPTION,
+            OPTION("host", "HOST", "show this host instead of a guest"),
+            OPTION("range", "RANGE", "hour (default), day, week, month or year"),
+            CSV_SWITCH,
+        },
+    },
+    {
+        .call = "history.latest",
+        .summary = "return the last sample of each running guest and each host",
+        .right = API_RIGHT_VIEW,
+        .route = API_ROUTE_ALL,
+        .flags = API_FILTERS,
+    },
+    {
+        .noun = "history",
+        .name = "status",
+        .call = "history.status",
+        .summary = "show the database settings, and each host's history and outbox",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_ALL,
+    },
+    {
+        .noun = "history",
+        .name = "set",
+        .call = "history.set",
+        .summary = "copy the history to an external database through ODBC",
+        .help = "Keys:     connection, credentials, hosts, outbox-size\n"
+                "An empty VALUE removes the key.\n"
+                "\n"
+                "Example:  botella history set credentials=/etc/botella/db.credentials \\\n"
+                "              connection='Driver=PostgreSQL Unicode;Servername=db;Database=vm'",
+        .right = API_RIGHT_ADMIN,
+        .flags = API_MUTATES,
+        .params = { { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" } },
+    },
+    {
+        .noun = "history",
+        .name = "test",
+        .call = "history.test",
+        .summary = "connect to the external database, and create its tables if necessary",
+        .right = API_RIGHT_ADMIN,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { OPTION("host", "HOST", "connect from this host; default: the local one") },
+    },
     { 0 },
 };

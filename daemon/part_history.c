@@ -1,5 +1,127 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The part of botellad for the history database. */
+/* The part of botellad for the history database; see daemon/history/private.h. */
 #include "daemon/parts.h"
 
-const struct agent_part part_history = { .name = "history" };
+#include "base/table.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/history/private.h"
+#include "daemon/settings/settings.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define EVENTS_RECOVERED 500
+
+static void
+on_event(void *self, json_t *event)
+{
+    history_record(self, "events", event);
+}
+
+static void
+on_dispatched(void *self, const char *kind, json_t *record)
+{
+    if (strcmp(kind, "audit") == 0)
+        history_record(self, "audit", record);
+    else if (json_number(record, "ended_ms"))
+        history_record(self, "tasks", record);
+}
+
+static void
+on_settings(void *self, const char *section, const char *key, json_t *value)
+{
+    struct history *history = self;
+    (void)section, (void)key, (void)value;
+    history->dirty = true;
+    history->retry_ms = history->backoff_ms = 0;
+}
+
+static void
+on_tick(void *self, const struct inventory_table *table)
+{
+    struct history *history = self;
+    (void)table;
+    sampler_tick(history->sampler);
+    if (!history_queue_length(history->queue))
+        history_flush(history, NULL);
+    history_export_tick(history);
+}
+
+static void
+add_status(void *self, json_t *status)
+{
+    const struct history *history = self;
+    if (history->store_error[0])
+        agent_alarm(status, "this host cannot store its history: %.120s: %s%s", history->path,
+                    history->store_error, history->lost ? "; records were lost" : "");
+    if (history->export_error[0])
+        agent_alarm(status,
+                    "this host cannot write to the history database: %.160s; %lld rows wait, and "
+                    "%lld were dropped",
+                    history->export_error, json_number(history->usage, "outbox_rows"),
+                    json_number(history->usage, "dropped_rows"));
+}
+
+/* Those from before this part opened, or that a crash kept from being stored. */
+static void
+recover_events(struct history *history)
+{
+    const struct agent *agent = history->agent;
+    json_t *events = agent_events_last(agent->events, EVENTS_RECOVERED, agent->host.name, NULL);
+    for (size_t i = 0; i < json_array_size(events); i++)
+        history_record(history, "events", json_array_get(events, i));
+    json_decref(events);
+}
+
+static void
+close_part(void *self)
+{
+    struct history *history = self;
+    dispatch_observe(history->agent->dispatcher, NULL, NULL);
+    settings_unwatch(history->agent->settings, history);
+    sampler_close(history->sampler);
+    helpers_stop(&history->helpers);
+    history_queue_close(history->queue, history_last_write(history));
+    json_decref(history->pending);
+    json_decref(history->writing);
+    json_decref(history->usage);
+    free(history);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct history *history = malloc(sizeof *history);
+    if (!history)
+        return -ENOMEM;
+    *history = (struct history){ .agent = agent,
+                                 .pending = json_object(),
+                                 .writing = json_object(),
+                                 .sampler = sampler_open(history),
+                                 .helpers = { agent, "daemon/history/botella-export" } };
+    host_path(agent->host.state_dir, "history.db", history->path, sizeof history->path);
+    int error = history->sampler ? history_queue_open(agent->loop, history->path, &history->queue)
+                                 : -ENOMEM;
+    if (!error)
+        error = settings_watch(agent->settings, history_form.section, on_settings, history);
+    if (!error)
+        error = history_add_verbs(history);
+    if (error) {
+        close_part(history);
+        return error;
+    }
+    recover_events(history);
+    dispatch_observe(agent->dispatcher, on_dispatched, history);
+    *ret_self = history;
+    return 0;
+}
+
+const struct agent_part part_history = {
+    .name = "history",
+    .open = open_part,
+    .close = close_part,
+    .status = add_status,
+    .inventory = on_tick,
+    .event = on_event,
+};

@@ -1,0 +1,391 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The handlers of history.*.  A query's handler answers for this host; a merge function joins the
+ * answers. */
+#include "daemon/history/private.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/access/access.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/inventory/inventory.h"
+#include "history/metrics.h"
+#include "history/record.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <uuid/uuid.h>
+
+#define LIMIT_DEFAULT 100
+#define QUERIES_MAX (HISTORY_QUEUE_MAX - 16) /* the rest is for writes */
+#define WHY_SIZE 300
+
+struct query {
+    struct rpc_request *request;
+    json_t *item; /* the result is added to it, and it is the only item of "items"; may be NULL */
+};
+
+static int64_t
+now_ms(void)
+{
+    return clock_wall_ns() / (int64_t)NS_PER_MS;
+}
+
+static bool
+sees_all(const struct history *history, const struct rpc_request *request)
+{
+    return dispatch_sees_all(history->agent->dispatcher, rpc_request_peer(request));
+}
+
+static bool
+sees_guest(const struct history *history, const struct rpc_request *request, const char *volume,
+           const char *name)
+{
+    return dispatch_sees_guest(history->agent->dispatcher, rpc_request_peer(request), volume, name);
+}
+
+static void
+on_result(void *data, json_t *result)
+{
+    struct query *query = data;
+    if (rpc_args_text(result, "error"))
+        rpc_request_error(query->request, -EIO, "cannot read this host's history: %s",
+                          json_text(result, "error"));
+    else if (query->item && !json_object_update(query->item, result))
+        rpc_request_result(query->request, json_pack("{s:[O]}", "items", query->item));
+    else
+        rpc_request_result(query->request, json_incref(result));
+    json_decref(query->item);
+    free(query);
+}
+
+/* 'input' and 'item' are taken over. */
+static void
+run_query(struct history *history, struct rpc_request *request, history_op *op, json_t *input,
+          json_t *item)
+{
+    struct query *query = history_queue_length(history->queue) < QUERIES_MAX ? malloc(sizeof *query)
+                                                                             : NULL;
+    if (!query) {
+        json_decref(input);
+        json_decref(item);
+        rpc_request_error(request, -EBUSY, "too many history queries are waiting; try again");
+        return;
+    }
+    *query = (struct query){ request, item };
+    history_flush(history, NULL);
+    history_queue_run(history->queue, op, input, on_result, query);
+}
+
+/* Only the host that was asked refuses; another one that does not know a name has no data. */
+static void
+refuse(const struct history *history, struct rpc_request *request, int error, const char *why)
+{
+    const char *asked = rpc_request_peer(request)->host;
+    if (*asked && strcmp(asked, history->agent->host.name) != 0)
+        rpc_request_result(request, json_object());
+    else
+        rpc_request_error(request, error, "%s", why);
+}
+
+/* A caller with rights on only some guests cannot tell the others from missing ones. */
+static int
+find_guest(const struct history *history, const struct rpc_request *request, const json_t *args,
+           const struct inventory_entry **ret_entry, char why[WHY_SIZE])
+{
+    const struct inventory_table *table = inventory_table(history->agent->inventory);
+    const char *volume = rpc_args_text(args, "volume"), *name = json_text(args, "guest");
+    char uuid[37];
+    int error = volume ? inventory_find_volume(table, volume, uuid, why, WHY_SIZE) : 0;
+    if (!error)
+        error = inventory_find_guest(table, name, volume ? uuid : NULL, ret_entry, why, WHY_SIZE);
+    if (sees_all(history, request) ||
+        (!error && sees_guest(history, request, (*ret_entry)->volume, (*ret_entry)->name)))
+        return error;
+    snprintf(why, WHY_SIZE, "you have no right to view a guest %.64s", name);
+    return -EACCES;
+}
+
+/* --- records ---------------------------------------------------------------------------------- */
+
+static size_t
+limit_of(const json_t *args)
+{
+    return json_number(args, "limit") ? (size_t)json_number(args, "limit") : LIMIT_DEFAULT;
+}
+
+static json_t *
+visible_guests(const struct history *history, const struct rpc_request *request)
+{
+    const struct inventory_table *table = inventory_table(history->agent->inventory);
+    json_t *uuids = json_array();
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        if (sees_guest(history, request, entry->volume, entry->name))
+            json_array_append(uuids, json_object_get(entry->facts, "uuid"));
+    }
+    return uuids;
+}
+
+/* The name of a guest that no longer exists is still a filter. */
+static void
+on_records(struct rpc_request *request, json_t *args, void *data)
+{
+    struct history *history = data;
+    const struct inventory_entry *entry = NULL;
+    const char *since = rpc_args_text(args, "since"), *guest = rpc_args_text(args, "guest");
+    char why[WHY_SIZE];
+    uint64_t age_ms = 0;
+    if (since && access_parse_time(since, &age_ms)) {
+        rpc_request_error(request, -EINVAL, "--since takes a duration such as 90min, 2h or 30d");
+        return;
+    }
+    int error = guest ? find_guest(history, request, args, &entry, why) : 0;
+    if (error && error != -ENOENT) {
+        refuse(history, request, error, why);
+        return;
+    }
+    bool by_name = !entry || !rpc_args_text(args, "volume");
+    json_int_t since_ms = since ? now_ms() - (int64_t)MIN_OF(age_ms, (uint64_t)now_ms()) : 0;
+    json_t *input =
+        json_pack("{s:s, s:I, s:I, s:O*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}", "kind",
+                  strchr(rpc_request_verb(request), '.') + 1, "limit", (json_int_t)limit_of(args),
+                  "since_ms", since_ms, "before_ms", json_object_get(args, "before_ms"), "host",
+                  rpc_args_text(args, "host"), "user", rpc_args_text(args, "user"), "type",
+                  rpc_args_text(args, "type"), "guest", by_name ? guest : NULL, "guest_uuid",
+                  entry ? json_text(entry->facts, "uuid") : guest, "visible",
+                  sees_all(history, request) ? NULL : visible_guests(history, request));
+    run_query(history, request, history_records, input, NULL);
+}
+
+static json_t *
+merge_records(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *result = history_merge_records(parts, limit_of(args));
+    json_object_set(result, "unreachable", unreachable);
+    return result;
+}
+
+/* --- figures ---------------------------------------------------------------------------------- */
+
+/* Sets '*ret_item' to { kind, name, uuid, host, volume? }.  A deleted guest is found by its UUID.
+ */
+static int
+find_object(const struct history *history, const struct rpc_request *request, const json_t *args,
+            json_t **ret_item, char why[WHY_SIZE])
+{
+    const char *guest = rpc_args_text(args, "guest"), *name = json_text(args, "host");
+    const struct roster_host *host = roster_find(history->agent->host.roster, name);
+    const struct inventory_entry *entry = NULL;
+    uuid_t binary;
+    int error = 0;
+    if (guest) {
+        error = find_guest(history, request, args, &entry, why);
+        if (error == -ENOENT && uuid_parse(guest, binary) == 0)
+            error = 0;
+    } else if (!sees_all(history, request)) {
+        snprintf(why, WHY_SIZE, "a host's figures need a role on the cluster");
+        error = -EACCES;
+    } else if (!host) {
+        snprintf(why, WHY_SIZE, "there is no host %.64s in the cluster", name);
+        error = -ENOENT;
+    }
+    if (error)
+        return error;
+    const char *uuid = entry ? json_text(entry->facts, "uuid") : guest ? guest : host->uuid;
+    *ret_item = json_pack("{s:s, s:s, s:s, s:s, s:s*}", "kind", guest ? "guest" : "host", "name",
+                          entry   ? entry->name
+                          : guest ? guest
+                                  : name,
+                          "uuid", uuid, "host", history->agent->host.name, "volume",
+                          entry ? entry->volume : NULL);
+    return 0;
+}
+
+static void
+on_metrics(struct rpc_request *request, json_t *args, void *data)
+{
+    struct history *history = data;
+    const struct history_range *range = history_range(rpc_args_text(args, "range"));
+    char why[WHY_SIZE];
+    json_t *item;
+    if (!range || !rpc_args_text(args, "guest") == !rpc_args_text(args, "host")) {
+        rpc_request_error(request, -EINVAL, "%s",
+                          range ? "name either a guest or --host HOST"
+                                : "--range takes hour, day, week, month or year");
+        return;
+    }
+    int error = find_object(history, request, args, &item, why);
+    if (error) {
+        refuse(history, request, error, why);
+        return;
+    }
+    int64_t from_s = history_range_start(range, now_ms() / 1000) - range->step_s;
+    json_t *input = json_pack("{s:s, s:I, s:I}", "uuid", json_text(item, "uuid"), "step_s",
+                              (json_int_t)range->step_s, "from_s", (json_int_t)from_s);
+    run_query(history, request, history_points, input, item);
+}
+
+/* Returns the items of the array 'key' of all hosts. */
+static json_t *
+join(json_t *parts, const char *key)
+{
+    json_t *all = json_array(), *part;
+    const char *host;
+    json_object_foreach(parts, host, part)
+        json_array_extend(all, json_object_get(part, key));
+    return all;
+}
+
+static json_t *
+merge_metrics(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *items = join(parts, "items"), *points = json_array(), *hosts = json_array(), *item;
+    size_t i;
+    json_array_foreach(items, i, item) {
+        json_array_extend(points, json_object_get(item, "points"));
+        if (json_array_size(json_object_get(item, "points")))
+            json_array_append(hosts, json_object_get(item, "host"));
+    }
+    item = json_array_get(items, 0);
+    json_t *result = json_pack("{s:s, s:s, s:o, s:O}", "kind", json_text(item, "kind"), "name",
+                               json_text(item, "name"), "hosts", hosts, "unreachable", unreachable);
+    json_object_update_new(result, history_chart(history_range(rpc_args_text(args, "range")),
+                                                 now_ms() / 1000, points));
+    json_decref(points);
+    json_decref(items);
+    return result;
+}
+
+static void
+on_latest(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct history *history = data;
+    const json_t *latest = sampler_latest(history->sampler);
+    bool all = sees_all(history, request);
+    json_t *guests = json_array(), *guest;
+    size_t i;
+    (void)args;
+    json_array_foreach(json_object_get(latest, "guests"), i, guest)
+        if (all ||
+            sees_guest(history, request, json_text(guest, "volume"), json_text(guest, "guest")))
+            json_array_append(guests, guest);
+    rpc_request_result(request, json_pack("{s:o, s:O*}", "guests", guests, "hosts",
+                                          all ? json_object_get(latest, "hosts") : NULL));
+}
+
+/* Around a migration two hosts have a sample of one guest; the later one counts. */
+static json_t *
+merge_latest(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *all = join(parts, "guests"), *last = json_object(), *guests = json_array(), *guest;
+    const char *uuid;
+    size_t i;
+    (void)args;
+    json_array_foreach(all, i, guest) {
+        uuid = json_text(guest, "uuid");
+        if (json_number(guest, "time_ms") >= json_number(json_object_get(last, uuid), "time_ms"))
+            json_object_set(last, uuid, guest);
+    }
+    json_object_foreach(last, uuid, guest)
+        json_array_append(guests, guest);
+    json_decref(last);
+    json_decref(all);
+    return json_pack("{s:o, s:o, s:O}", "guests", guests, "hosts", join(parts, "hosts"),
+                     "unreachable", unreachable);
+}
+
+/* --- the external database -------------------------------------------------------------------- */
+
+static void
+on_status(struct rpc_request *request, json_t *args, void *data)
+{
+    struct history *history = data;
+    const char *error = history->store_error[0] ? history->store_error : history->export_error;
+    json_t *item = json_pack("{s:s, s:b, s:o*, s:o*, s:o}", "host", history->agent->host.name,
+                             "exports", history_target(history) != NULL, "exported_ms",
+                             history->exported_ms ? json_integer(history->exported_ms) : NULL,
+                             "error", *error ? rpc_json_text(error) : NULL, "settings",
+                             form_values(&history_form, history->agent));
+    (void)args;
+    if (history->store_error[0])
+        rpc_request_result(request, json_pack("{s:[o]}", "items", item));
+    else
+        run_query(history, request, history_usage, json_object(), item);
+}
+
+static json_t *
+merge_status(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    json_t *hosts = join(parts, "items"), *host;
+    json_t *settings = json_incref(json_object_get(json_array_get(hosts, 0), "settings"));
+    size_t i;
+    (void)args;
+    json_array_foreach(hosts, i, host)
+        json_object_del(host, "settings");
+    return json_pack("{s:o?, s:o, s:O}", "settings", settings, "hosts", hosts, "unreachable",
+                     unreachable);
+}
+
+static void
+on_set(struct rpc_request *request, json_t *args, void *data)
+{
+    struct history *history = data;
+    struct target_error why;
+    int error = form_change(&history_form, history->agent, json_object_get(args, "settings"), &why);
+    if (error)
+        rpc_request_error(request, error, "%s", why.text);
+    else
+        rpc_request_result(request, json_pack("{s:o}", "settings",
+                                              form_values(&history_form, history->agent)));
+}
+
+static void
+on_tested(void *data, json_t *result)
+{
+    if (rpc_args_text(result, "error"))
+        rpc_request_error(data, -EIO, "cannot use the database: %s", json_text(result, "error"));
+    else
+        rpc_request_result(data, json_incref(result));
+}
+
+static void
+on_test(struct rpc_request *request, json_t *args, void *data)
+{
+    struct history *history = data;
+    (void)args;
+    if (form_text(&history_form, history->agent, "connection"))
+        history_send(history, json_array(), on_tested, request);
+    else
+        rpc_request_error(request, BOT_ECONFIG,
+                          "no external database is configured; see botella history set --help");
+}
+
+int
+history_add_verbs(struct history *history)
+{
+    static const struct {
+        const char *call;
+        rpc_handler *handler;
+        dispatch_merge *merge;
+    } calls[] = {
+        { "history.events", on_records, merge_records },
+        { "history.tasks", on_records, merge_records },
+        { "history.audit", on_records, merge_records },
+        { "history.metrics", on_metrics, merge_metrics },
+        { "history.latest", on_latest, merge_latest },
+        { "history.status", on_status, merge_status },
+        { "history.set", on_set },
+        { "history.test", on_test },
+    };
+    struct agent *agent = history->agent;
+    int error = 0;
+    for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
+        error = calls[i].merge
+                    ? dispatch_add_merged(agent->dispatcher, calls[i].call, calls[i].handler,
+                                          history, calls[i].merge)
+                    : rpc_verbs_add(agent->verbs, calls[i].call, calls[i].handler, history);
+    return error;
+}

@@ -1,0 +1,63 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Stored events, tasks and audit records of two hosts: filters, rights, CSV and restarts.
+# shellcheck disable=SC2154,SC2034 # variables of hosts.sh
+set -euo pipefail
+# shellcheck source=/dev/null
+. "$(dirname "$0")/../jobs/hosts.sh"
+need jq
+own_network
+begin history-queries
+first_host
+second_host
+query() { on "$1" history "${@:3}" --json | jq -c "$2"; }
+
+a create web memory=32M tags=team >/dev/null
+b create payroll memory=32M >/dev/null
+a host maintenance b on >/dev/null
+expect 2 "" a start '=1+1",x'
+
+echo "# filters"
+is '["a","b"]' "$(query b '[.records[].host]' events --type botellad.started)"
+is '["b"]' "$(query a '[.records[].host] | unique' events --type host. --host b)"
+is '["b"]' "$(query a '[.records[].host]' audit --type host.maintenance --since 1d)"
+is '["guest.create"]' "$(query a '[.records[].call]' audit --guest payroll)"
+is '[]' "$(query a .records audit --user "x' OR '1'='1")"
+is true "$(query a .more events --limit 1)"
+expect 0 "botellad.started" a history events
+expect 2 "--since takes" a history events --since yesterday
+expect 2 "--range takes" a history metrics web --range decade
+expect 2 "either a guest or --host" a history metrics
+expect 1 "no guest nobody" a history metrics nobody
+expect 0 "\"'=1+1\"\",x\",\"guest.start\"" a history audit --csv
+expect 0 "No external database" a history status
+expect 2 "must not contain a password" a history set 'connection=DSN=x; pwd =hunter2'
+! grep -rq hunter2 "$dir"/a/var "$dir/a.log" || fail "the password was stored"
+
+echo "# figures"
+has_figures() { [[ $(query a '[.series.memory_bytes[] | numbers] | max > 0' "$@") == true ]]; }
+wait_until has_figures metrics --host b --range day
+is '[366,86400]' "$(query a '[(.times_ms | length), .step_s]' metrics web --range year)"
+
+echo "# rights"
+expect 3 "is not running" a stop web
+expect 3 "is not running" b stop payroll
+is '["web","payroll"]' "$(query a '[.records[].target]' tasks --type guest.stop)"
+a grant add team viewer --tag team >/dev/null
+token=$(a token create viewer --groups team --json | jq -r .token)
+as_team() { BOTELLA_TOKEN=$token "$@"; }
+is '["web"]' "$(as_team query b '[.records[].target] | unique' tasks)"
+is '[]' "$(as_team query a '[.records[].guest] - ["web"]' events)"
+is '[]' "$(as_team query b .unreachable metrics web)"
+expect 3 "no right" as_team a history metrics payroll
+expect 3 "no right" as_team a history events --guest nobody
+expect 3 "role on the cluster" as_team a history metrics --host a
+expect 3 "" as_team a history audit
+
+echo "# a crash, and a host that is down"
+kill_hard b
+wait_until has_alarm a "no connection to host b"
+is '["b"]' "$(query a .unreachable events)"
+start_daemon b
+is 2 "$(query b '.records | length' events --type botellad.started --host b)"
+is 600 "$(stat -c %a "$dir/b/var/lib/botella/history.db")"
