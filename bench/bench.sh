@@ -28,6 +28,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   templates 64 guests from a template, beside 64 clones (only when named)
   import    a VMware guest, beside qemu-img convert (only when named)
   backup    backup and restore, beside restic, borg and qemu-img (only when named)
+  console   the browser console with 640 guests: its first page, and a change on screen (only when named)
   failover  hosts that die in a lab, until their guest runs elsewhere (only when named)
 
 Options:

@@ -33,7 +33,8 @@ language_of() {
 
 # Every file of the tree but generated ones and fuzzing corpora.  Needs no git.
 list_tree() {
-    find . \( -name .git -o -name corpus -o -path ./build -o -path './build-*' \
+    find . \( -name .git -o -name corpus -o -name node_modules \
+        -o -path ./build -o -path './build-*' \
         -o -path ./autom4te.cache -o -path ./configure -o -path './configure~' \
         -o -type d ! -path . -exec test -e '{}/config.status' \; \) -prune \
         -o -type f -printf '%P\n' | LC_ALL=C sort

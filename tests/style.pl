@@ -160,7 +160,7 @@ my @folders = (@order, qw(lab bench sim models docs tests));
 my %wanted = map { $_ => 1 } qw(c h sh pl mk am py);
 while (my $folder = shift @folders) {
     opendir my $dir, $folder or next;
-    for my $name (sort grep { !/^\./ } readdir $dir) {
+    for my $name (sort grep { !/^(\.|node_modules$)/ } readdir $dir) {
         my $path = "$folder/$name";
         if (-d $path && !-l $path) {
             push @folders, $path;

@@ -1,2 +1,37 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-EXTRA_DIST += web/console/packages
+console_files = $(addprefix web/console/,build.sh bundle.js eslint.config.js package.json \
+	package-lock.json tsconfig.json .npmrc public/index.html public/icon.svg) \
+	$(patsubst $(srcdir)/%,%,$(wildcard $(srcdir)/web/console/src/*.* $(srcdir)/web/console/src/*/*))
+EXTRA_DIST += web/console/packages $(console_files) bench/console.sh docs/console.md \
+	docs/console.png
+dist_doc_DATA += docs/guide/console.md
+AM_DISTCHECK_CONFIGURE_FLAGS = --disable-console
+
+console_work = web/console/work
+console_installed = $(DESTDIR)$(pkgdatadir)/console
+
+$(console_work)/dist/index.html: $(console_files)
+	$(AM_V_GEN)$(srcdir)/web/console/build.sh build $(srcdir) $(console_work)
+console: $(console_work)/dist/index.html
+lint-console:
+	@$(srcdir)/web/console/build.sh lint $(srcdir) $(console_work)
+
+# build.sh has already said why if there is nothing to install.
+install-console: console
+	if test -d $(console_work)/dist; then \
+		rm -rf '$(console_installed)' && $(MKDIR_P) '$(console_installed)/assets' && \
+		$(INSTALL_DATA) $(console_work)/dist/assets/* '$(console_installed)/assets' && \
+		$(INSTALL_DATA) $(console_work)/dist/*.* '$(console_installed)'; \
+	fi
+uninstall-console:
+	rm -rf '$(console_installed)'
+clean-console:
+	rm -rf $(console_work)
+.PHONY: console lint-console install-console uninstall-console clean-console
+
+if CONSOLE
+all-local: console
+install-data-local: install-console
+endif
+uninstall-local: uninstall-console
+clean-local: clean-console

@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Every page and dialog of the console in Chromium, on two hosts.  It leaves a screenshot of each in
+# tests/console/screenshots of the build directory.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+set -euo pipefail
+# shellcheck source=/dev/null
+. "$(dirname "$0")/hosts.sh"
+
+start_cluster 2
+on h1 create 'web#' --from echo --count 2 tags=web nic.0.network=br0
+on h1 create db1 --from echo tags=database,production
+on h1 start web1
+on h1 start db1 --on h2
+
+in_browser pages

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// The console's functions that need no browser, and its translations.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { createRequire } from 'node:module';
+
+const work = process.env.CONSOLE_WORK;
+const { transformSync } = createRequire(`${work}/`)('esbuild');
+const read = (file) => fs.readFileSync(`${work}/${file}`, 'utf8');
+
+function load(file) {
+  const { code } = transformSync(read(file), { loader: 'ts', format: 'esm' });
+  return import(`data:text/javascript,${encodeURIComponent(code)}`);
+}
+
+function filesIn(folder) {
+  const entries = fs.readdirSync(`${work}/${folder}`, { withFileTypes: true });
+  return entries.flatMap((one) =>
+    one.isDirectory() ? filesIn(`${folder}/${one.name}`) : `${folder}/${one.name}`,
+  );
+}
+
+let seed = 1;
+const random = (below) => (seed = (seed * 48271) % 2147483647) % below;
+const ALPHABET = [...'=+-@", \t\r\n#\\añ😀'];
+const randomText = (length) =>
+  Array.from({ length }, () => ALPHABET[random(ALPHABET.length)]).join('');
+
+const { toCsv, toPieces, parseConf } = await load('src/lib/text.ts');
+
+assert.equal(toCsv([['=1+1', 'a"b', -1, null], ['x,y']]), `"'=1+1","a""b",-1,\r\n"x,y"\r\n`);
+for (let round = 0; round < 2000; round++) {
+  const cells = [randomText(random(6)), randomText(random(6))];
+  const found = /^"((?:[^"]|"")*)","((?:[^"]|"")*)"\r\n$/
+    .exec(toCsv([cells]))
+    .slice(1)
+    .map((cell) => cell.replaceAll('""', '"'));
+  assert.deepEqual(
+    found.map((cell) => cell.replace(/^'/, '')),
+    cells,
+  );
+  for (const cell of found) assert.doesNotMatch(cell, /^\s*[=+\-@]/);
+}
+
+for (const length of [0, 1, 1000, 1001, 5000]) {
+  for (const text of [randomText(length), '😀'.repeat(length)]) {
+    const pieces = toPieces(text).map((piece) => Buffer.from(piece));
+    assert.equal(Buffer.concat(pieces).toString(), text);
+    assert.ok(pieces.every((piece) => piece.length <= 4096));
+  }
+}
+
+assert.deepEqual(parseConf('# a = b\nos = linux # why\r\nname=a#b\ndescription = " x # \\" "\n'), {
+  os: 'linux',
+  name: 'a#b',
+  description: ' x # " ',
+});
+
+const { es } = await load('src/i18n/es.ts');
+const sources = filesIn('src')
+  .filter((file) => file !== 'src/i18n/es.ts')
+  .map(read)
+  .join('');
+const shape = (text) => text.split('|').map((form) => form.match(/\{\w+\}/g)?.sort());
+for (const [english, spanish] of Object.entries(es)) {
+  assert.deepEqual(shape(spanish), shape(english), `the placeholders of "${english}"`);
+  assert.ok(sources.includes(`'${english}'`), `"${english}" is not used`);
+}
+
+assert.doesNotMatch(read('package-lock.json'), /"resolved"/, 'the lock file names a registry');

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Calls that change something, and how their outcome is reported.
+import { notifications } from '@mantine/notifications';
+import { t } from '../i18n';
+import { callLabel } from '../i18n/labels';
+import { call, messageOf, type Args } from './client';
+import { refresh } from './queries';
+import type { Task } from './types';
+
+/** Browsers open six connections to a server; the lists need some of them. */
+const PARALLEL = 3;
+
+/** The tasks that were started here, and whose end has not been reported. */
+const awaited = new Set<string>();
+
+export const notifyDone = (message: string) =>
+  notifications.show({ message, color: 'teal', role: 'status' });
+
+export const notifyFailed = (title: string, message: string) =>
+  notifications.show({ title, message, color: 'red', autoClose: 20_000 });
+
+export async function change<T = unknown>(name: string, args: Args) {
+  try {
+    return await call<T>(name, args);
+  } finally {
+    refresh('all');
+  }
+}
+
+/** Returns the id of the task as soon as it has begun. */
+export async function startTask(name: string, args: Args) {
+  const { task } = await change<{ task: string }>(name, { ...args, no_wait: true });
+  awaited.add(task);
+  return task;
+}
+
+/** For a task whose outcome is on the screen already. */
+export const forgetTask = (id: string) => awaited.delete(id);
+
+export function reportEnded(tasks: Task[]) {
+  const ended = tasks.filter((task) => task.state !== 'running' && awaited.delete(task.id));
+  for (const task of ended) {
+    if (task.state === 'failed')
+      notifyFailed(`${callLabel(task.call)}: ${task.target}`, task.error?.message ?? '');
+  }
+  if (ended.length > 0) refresh('all');
+}
+
+/** For a button: reports a failure of `work`. */
+export function attempt(title: string, work: Promise<unknown>) {
+  work.catch((error: unknown) => notifyFailed(title, messageOf(error)));
+}
+
+/** Runs `work` for every item, also after a failure; then throws one error for all failures. */
+export async function forEach<T extends { name: string }>(
+  items: T[],
+  work: (item: T) => Promise<unknown>,
+) {
+  const queue = [...items];
+  const failures: string[] = [];
+  const worker = async () => {
+    for (let item = queue.shift(); item; item = queue.shift()) {
+      const prefix = items.length > 1 ? `${item.name}: ` : '';
+      await work(item).catch((error: unknown) => failures.push(prefix + messageOf(error)));
+    }
+  };
+  await Promise.all(Array.from({ length: PARALLEL }, worker));
+  if (failures.length === 0) return;
+  const summary = t('Failed for {count} of {total}:', {
+    count: failures.length,
+    total: items.length,
+  });
+  throw new Error([...(items.length > 1 ? [summary] : []), ...failures.slice(0, 8)].join('\n'));
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// HTTP requests to botella-web.
+import { t } from '../i18n';
+import { createStore } from '../lib/store';
+import type { Session } from './types';
+
+export type Args = Record<string, unknown>;
+
+export class ApiError extends Error {
+  /** `status` is the HTTP status, or 0 if there was no answer. */
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Who is logged in: undefined while that is unknown, and null for nobody. */
+export const sessionStore = createStore<{ session?: Session | null; expired?: boolean }>({});
+
+export function expireSession() {
+  if (sessionStore.get().session) sessionStore.set({ session: null, expired: true });
+}
+
+function parse(status: number, text: string): unknown {
+  let body: unknown;
+  try {
+    body = JSON.parse(text);
+  } catch {
+    throw new ApiError(status, t('Unexpected answer from the server (HTTP {status}).', { status }));
+  }
+  if (status === 200) return body;
+  if (status === 401) expireSession();
+  throw new ApiError(status, (body as { error?: { message?: string } }).error?.message ?? text);
+}
+
+const unreachable = () => new ApiError(0, t('The server cannot be reached.'));
+
+export async function request<T>(method: string, path: string, args?: Args): Promise<T> {
+  const init = args && {
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify(args),
+  };
+  const [status, text] = await fetch(`/api/v1/${path}`, { method, ...init })
+    .then(async (response) => [response.status, await response.text()] as const)
+    .catch(() => {
+      throw unreachable();
+    });
+  return parse(status, text) as T;
+}
+
+/** Makes a call of the verb table, such as `guest.start`. */
+export const call = <T = unknown>(name: string, args: Args = {}) =>
+  request<T>('POST', name.replaceAll('.', '/'), args);
+
+/** Uses XMLHttpRequest, as fetch() does not report the progress of an upload. */
+export function upload(
+  path: string,
+  file: File,
+  signal: AbortSignal,
+  progress: (bytes: number) => void,
+) {
+  return new Promise<XMLHttpRequest>((resolve, reject) => {
+    const xhr = new XMLHttpRequest();
+    xhr.open('PUT', `/api/v1/${path}`);
+    xhr.setRequestHeader('Content-Type', 'application/octet-stream');
+    xhr.upload.onprogress = (event) => progress(event.loaded);
+    xhr.onload = () => resolve(xhr);
+    xhr.onerror = () => reject(unreachable());
+    xhr.onabort = () => reject(new ApiError(0, t('Cancelled')));
+    signal.addEventListener('abort', () => xhr.abort());
+    xhr.send(file);
+  }).then((xhr) => parse(xhr.status, xhr.responseText));
+}
+
+export const openSocket = (path: string) =>
+  new WebSocket(`${location.origin.replace(/^http/, 'ws')}/api/v1/${path}`);
+
+export const messageOf = (error: unknown) =>
+  error instanceof Error ? error.message : String(error);

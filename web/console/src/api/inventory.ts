@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// The guests, hosts, volumes and zones that the user may see.
+import { useQuery } from '@tanstack/react-query';
+import { useMemo } from 'react';
+import { compare } from '../lib/format';
+import { call } from './client';
+import { useCall } from './queries';
+import type { Guest, Host, Volume } from './types';
+
+/** An answer is limited to 1 MiB. */
+const PAGE = 1000;
+const EVERY_MS = 5000;
+
+async function listGuests() {
+  const guests: Guest[] = [];
+  for (;;) {
+    const page = await call<Guest[]>('guest.list', { offset: guests.length, limit: PAGE });
+    guests.push(...page);
+    if (page.length < PAGE) return guests.sort((a, b) => compare(a.name, b.name));
+  }
+}
+
+export interface Inventory {
+  cluster: string;
+  version: string;
+  alarms: string[];
+  guests: Guest[];
+  hosts: Host[];
+  volumes: Volume[];
+  zones: string[];
+}
+
+export function useInventory() {
+  const status = useCall('status', {}, { every: EVERY_MS });
+  const guests = useQuery({ queryKey: ['guests'], queryFn: listGuests, refetchInterval: EVERY_MS });
+  const { cluster, version, alarms, hosts, cluster_volumes: volumes } = status.data ?? {};
+  const assessed = status.data?.failover?.hosts;
+  const data = useMemo((): Inventory | undefined => {
+    if (cluster === undefined || !guests.data) return undefined;
+    const zones = [
+      ...(hosts ?? []).flatMap((host) => host.zones),
+      ...(volumes ?? []).map((volume) => volume.zone),
+    ];
+    return {
+      cluster,
+      version: version ?? '',
+      alarms: alarms ?? [],
+      guests: guests.data,
+      hosts: (hosts ?? []).map((host) => ({
+        ...host,
+        ...assessed?.find((one) => one.host === host.name),
+      })),
+      volumes: volumes ?? [],
+      zones: [...new Set(zones)].filter(Boolean).sort(compare),
+    };
+  }, [cluster, version, alarms, hosts, assessed, volumes, guests.data]);
+  return {
+    data,
+    error: status.error ?? guests.error,
+    refetch: () => Promise.all([status.refetch(), guests.refetch()]),
+  };
+}
+
+export const guestKey = (guest: Guest) => `${guest.volume_uuid}/${guest.name}`;
+/** The arguments that name a guest in a call. */
+export const guestArgs = (guest: Guest) => ({ guest: guest.name, volume: guest.volume_uuid });
+export const tagsOf = (guest: Guest) => guest.tags?.split(/\s*,\s*/).filter(Boolean) ?? [];
+export const isOff = (guest: Guest) => guest.state === 'stopped' || guest.state === 'crashed';
+export const isOn = (guest: Guest) =>
+  ['running', 'paused', 'migrating', 'shutting-down'].includes(guest.state);
+export const guestsOn = ({ guests }: Inventory, host: string) =>
+  guests.filter((guest) => guest.host === host && !isOff(guest));
+export const volumeOf = ({ volumes }: Inventory, guest: Guest) =>
+  volumes.find((volume) => volume.uuid === guest.volume_uuid);
+
+/** A host that shares no volume with the one that answers is judged by the network alone. */
+export function hostState(host: Host) {
+  const failed = !host.self && host.state && !['alive', 'gone'].includes(host.state);
+  if (failed) return host.state ?? 'unknown';
+  if (!host.self && host.channel && host.channel !== 'up') return 'unreachable';
+  if (host.quarantined) return 'quarantined';
+  return host.maintenance ? 'maintenance' : 'alive';
+}

@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { FileBox, Monitor } from 'lucide-react';
+import { lazy, Suspense } from 'react';
+import { guestArgs, type Inventory } from '../api/inventory';
+import { isAdministrator, mayOnGuest } from '../api/rights';
+import type { Guest } from '../api/types';
+import { t } from '../i18n';
+import { RestorePoints } from '../pages/RestorePoints';
+import { Charts } from '../ui/Charts';
+import { Events } from '../ui/history';
+import { guestState, Page, PageTabs } from '../ui/parts';
+import { Loading, Notice } from '../ui/states';
+import { Hardware } from './Hardware';
+import { GuestTools } from './menu';
+import { Snapshots } from './Snapshots';
+import { Summary } from './Summary';
+
+const Screen = lazy(() => import('./Screen'));
+const Serial = lazy(() => import('./Serial'));
+
+export function GuestPage({ guest, inventory }: { guest: Guest; inventory: Inventory }) {
+  const noConsole = guest.template === true || !mayOnGuest(guest, 'operator');
+  const backups = isAdministrator() ? (
+    <RestorePoints inventory={inventory} guest={guest} />
+  ) : (
+    <Events of={{ guest: guest.name, type: 'backup.' }} />
+  );
+  return (
+    <Page
+      icon={guest.template ? FileBox : Monitor}
+      title={guest.name}
+      state={guestState(guest)}
+      actions={<GuestTools guests={[guest]} inventory={inventory} />}
+    >
+      {guest.stale && (
+        <Notice color="yellow" title={t('This may be out of date')}>
+          {guest.stale_why}
+        </Notice>
+      )}
+      {guest.error && <Notice title={t('Its definition has an error')}>{guest.error}</Notice>}
+      <PageTabs
+        tabs={[
+          {
+            id: 'summary',
+            label: t('Summary'),
+            content: <Summary guest={guest} inventory={inventory} />,
+          },
+          {
+            id: 'screen',
+            label: t('Screen'),
+            hidden: noConsole,
+            content: (
+              <Suspense fallback={<Loading />}>
+                <Screen guest={guest} />
+              </Suspense>
+            ),
+          },
+          {
+            id: 'serial',
+            label: t('Serial console'),
+            hidden: noConsole,
+            content: (
+              <Suspense fallback={<Loading />}>
+                <Serial guest={guest} />
+              </Suspense>
+            ),
+          },
+          {
+            id: 'charts',
+            label: t('Charts'),
+            hidden: guest.template,
+            content: <Charts of={guestArgs(guest)} cpus={guest.cpus} />,
+          },
+          {
+            id: 'hardware',
+            label: t('Hardware'),
+            content: <Hardware guest={guest} inventory={inventory} />,
+          },
+          { id: 'snapshots', label: t('Snapshots'), content: <Snapshots guest={guest} /> },
+          { id: 'backups', label: t('Backups'), content: backups },
+          { id: 'events', label: t('Events'), content: <Events of={{ guest: guest.name }} /> },
+        ]}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,188 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { useQuery } from '@tanstack/react-query';
+import { Pencil } from 'lucide-react';
+import { Link } from 'wouter';
+import { call } from '../api/client';
+import { guestArgs, guestKey, isOff, isOn, volumeOf, type Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import { mayOnGuest, mayOnZone } from '../api/rights';
+import type { Answers, Guest, GuestDetails } from '../api/types';
+import { t } from '../i18n';
+import { stateLabel } from '../i18n/labels';
+import { bytes, list, NONE, percent, rate, sum, yesNo } from '../lib/format';
+import { guestPath, volumePath } from '../lib/paths';
+import { Card, Facts, guestState, HostLink, Meter, Tags, Tool } from '../ui/parts';
+import { Loaded, Notice } from '../ui/states';
+import { editSettings } from './settings';
+
+async function screenshot(guest: Guest) {
+  let [png, more] = ['', {}];
+  for (;;) {
+    const piece = await call<Answers['guest.screenshot']>('guest.screenshot', {
+      ...guestArgs(guest),
+      ...more,
+    });
+    png += piece.png_base64;
+    if (!piece.next) return `data:image/png;base64,${png}`;
+    more = { image: piece.image, offset: piece.next };
+  }
+}
+
+function Preview({ guest }: { guest: Guest }) {
+  const { data, error } = useQuery({
+    queryKey: ['screenshot', guestKey(guest)],
+    queryFn: () => screenshot(guest),
+    enabled: isOn(guest),
+    refetchInterval: 15_000,
+    meta: { costly: true },
+  });
+  const placeholder = isOn(guest)
+    ? error
+      ? t('No picture')
+      : t('Loading')
+    : stateLabel(guest.state);
+  return (
+    <Card title={t('Screen')}>
+      <Link href={guestPath(guest, 'screen')} className="preview" aria-label={t('Open the screen')}>
+        {isOn(guest) && data ? <img src={data} alt="" /> : placeholder}
+      </Link>
+    </Card>
+  );
+}
+
+function Resources({ guest }: { guest: GuestDetails }) {
+  const latest = useCall(
+    'history.latest',
+    {},
+    { costly: true, every: 10_000, enabled: isOn(guest) },
+  );
+  const now = isOn(guest)
+    ? latest.data?.guests.find(
+        (one) => one.guest === guest.name && one.volume === guest.volume_uuid,
+      )
+    : undefined;
+  const [cpus, memory] = [guest.cpus ?? 1, guest.memory_bytes ?? 0];
+  const [used, size] = [
+    sum(guest.disks ?? [], (disk) => disk.used_bytes),
+    sum(guest.disks ?? [], (disk) => disk.size_bytes),
+  ];
+  const vcpus = t('1 vCPU|{count} vCPUs', { count: cpus });
+  const space = (part: number, total: number) => (
+    <Meter
+      value={part}
+      of={total}
+      label={t('{part} of {total}', { part: bytes(part), total: bytes(total) })}
+    />
+  );
+  return (
+    <Card title={t('Resources')}>
+      <Facts
+        rows={[
+          [
+            t('CPU'),
+            now?.cpu_percent == null ? (
+              vcpus
+            ) : (
+              <Meter
+                value={now.cpu_percent}
+                of={100 * cpus}
+                label={t('{part} of {total}', {
+                  part: percent(now.cpu_percent / cpus),
+                  total: vcpus,
+                })}
+              />
+            ),
+          ],
+          // The resident size includes QEMU itself.
+          [
+            t('Memory'),
+            now?.resident_bytes == null
+              ? bytes(memory)
+              : t('{size}; the host uses {used} for it', {
+                  size: bytes(memory),
+                  used: bytes(now.resident_bytes),
+                }),
+          ],
+          [t('Storage'), size > 0 ? space(used, size) : NONE],
+          [
+            t('Disk'),
+            now &&
+              `${t('Read')} ${rate(now.disk_read_bytes_per_s)} · ${t('Written')} ${rate(now.disk_write_bytes_per_s)}`,
+          ],
+          [
+            t('Network'),
+            now &&
+              `${t('Received')} ${rate(now.net_rx_bytes_per_s)} · ${t('Sent')} ${rate(now.net_tx_bytes_per_s)}`,
+          ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function General({ guest, inventory }: { guest: GuestDetails; inventory: Inventory }) {
+  const zone = volumeOf(inventory, guest)?.zone ?? '';
+  const linked = mayOnZone(zone, 'viewer');
+  const host = isOff(guest) ? null : guest.host;
+  return (
+    <Card
+      title={t('General')}
+      actions={
+        mayOnGuest(guest, 'owner') && (
+          <Tool icon={Pencil} label={t('Edit')} onClick={() => editSettings(guest)} />
+        )
+      }
+    >
+      <Facts
+        rows={[
+          [t('State'), [stateLabel(guestState(guest)), ...(guest.paused_by ?? [])].join(' · ')],
+          [t('Host'), linked ? <HostLink name={host} /> : (host ?? NONE)],
+          [
+            t('Volume'),
+            linked ? (
+              <Link href={volumePath(guest.volume_label)}>{guest.volume_label}</Link>
+            ) : (
+              guest.volume_label
+            ),
+          ],
+          [t('Zone'), zone],
+          [t('IP addresses'), guest.addresses && list(guest.addresses)],
+          [t('Description'), guest.description ?? ''],
+          [t('Tags'), guest.tags ? <Tags guest={guest} /> : ''],
+          ['UUID', guest.uuid],
+        ]}
+      />
+    </Card>
+  );
+}
+
+export function Summary({ guest, inventory }: { guest: Guest; inventory: Inventory }) {
+  return (
+    <Loaded from={useCall('guest.show', guestArgs(guest))}>
+      {(details) => (
+        <>
+          {details.why && isOff(details) && (
+            <Notice color="yellow" title={t('Why it is not running')}>
+              {details.why}
+            </Notice>
+          )}
+          <div className="columns">
+            <General guest={{ ...details, ...guest }} inventory={inventory} />
+            {!guest.template && mayOnGuest(guest, 'operator') && <Preview guest={guest} />}
+            <Resources guest={details} />
+            <Card title={t('Availability')}>
+              <Facts
+                rows={[
+                  [t('Restart after a host failure'), yesNo(details.failover?.restart)],
+                  [t('Restart priority'), details.failover?.priority],
+                  [t('Preferred hosts'), details.failover?.hosts],
+                  [t('Start automatically'), yesNo(details.start === 'auto')],
+                ]}
+              />
+            </Card>
+          </div>
+        </>
+      )}
+    </Loaded>
+  );
+}

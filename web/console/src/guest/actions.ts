@@ -1,0 +1,261 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// What can be done to one guest or to a selection, and when.
+import {
+  ArrowRightLeft,
+  Camera,
+  Copy,
+  DatabaseBackup,
+  FileBox,
+  FolderInput,
+  Pause,
+  Pencil,
+  Play,
+  Power,
+  PowerOff,
+  RotateCcw,
+  RotateCw,
+  Trash2,
+  type LucideIcon,
+} from 'lucide-react';
+import { navigate } from 'wouter/use-browser-location';
+import { attempt, change, forEach, notifyDone, startTask } from '../api/actions';
+import type { Args } from '../api/client';
+import { guestArgs, hostState, isOff, isOn, volumeOf, type Inventory } from '../api/inventory';
+import { refreshGuests } from '../api/queries';
+import { isAdministrator, mayCreate, mayOnGuest } from '../api/rights';
+import type { Guest, Role } from '../api/types';
+import { t } from '../i18n';
+import { guestPath } from '../lib/paths';
+import { confirm, openForm } from '../ui/dialogs';
+import { checkName } from '../ui/Fields';
+import { openBackUp } from '../wizards/backup';
+import { openDeploy } from '../wizards/deploy';
+import { openMigrate } from '../wizards/migrate';
+
+interface Action {
+  id: string;
+  label: string;
+  icon: LucideIcon;
+  group: 'power' | 'manage' | 'danger';
+  /** The user may do it at all. */
+  allowed: (guest: Guest) => boolean;
+  /** It makes sense in the guest's state. */
+  applies: (guest: Guest) => boolean;
+  /** It cannot be done to a selection. */
+  single?: boolean;
+  run: (guests: [Guest, ...Guest[]], inventory: Inventory) => void;
+}
+
+const needs = (role: Role) => (guest: Guest) => mayOnGuest(guest, role);
+const isRunning = (guest: Guest) => guest.state === 'running';
+const canStart = (guest: Guest) => isOff(guest) && !guest.template;
+const isTemplate = (guest: Guest) => guest.template === true;
+
+const each = (guests: Guest[], name: string, args?: Args) =>
+  forEach(guests, (guest) => change(name, { ...guestArgs(guest), ...args }));
+const eachTask = (guests: Guest[], name: string, args?: Args) =>
+  forEach(guests, (guest) => startTask(name, { ...guestArgs(guest), ...args }));
+
+function namesOf(guests: Guest[]) {
+  const shown = guests
+    .slice(0, 10)
+    .map((guest) => guest.name)
+    .join(', ');
+  return guests.length > 10
+    ? t('{names} and {count} more', { names: shown, count: guests.length - 10 })
+    : shown;
+}
+
+function startOn(guests: [Guest, ...Guest[]], inventory: Inventory) {
+  const fits = (host: string) =>
+    guests.every((guest) => volumeOf(inventory, guest)?.hosts.includes(host));
+  const choices = inventory.hosts
+    .filter((host) => hostState(host) === 'alive' && fits(host.name))
+    .map((host) => host.name);
+  openForm(t('Start on host'), {
+    action: t('Start'),
+    text: namesOf(guests),
+    fields: [{ key: 'on', label: t('Host'), choices, required: true }],
+    submit: (values) => eachTask(guests, 'guest.start', values),
+  });
+}
+
+function powerActions(): Action[] {
+  const power = (
+    id: string,
+    icon: LucideIcon,
+    label: string,
+    applies: Action['applies'],
+    run: Action['run'],
+  ): Action => ({ id, icon, label, applies, run, group: 'power', allowed: needs('operator') });
+  /** Makes the call `guest.ID`; with a warning, after asking. */
+  const verb = (
+    id: string,
+    icon: LucideIcon,
+    label: string,
+    applies: Action['applies'],
+    warning?: string,
+  ) =>
+    power(id, icon, label, applies, (guests) => {
+      const send = () =>
+        (['pause', 'resume', 'reset'].includes(id) ? each : eachTask)(guests, `guest.${id}`);
+      if (warning) confirm(label, `${namesOf(guests)}\n\n${warning}`, send);
+      else attempt(label, send());
+    });
+  const unsaved = t('Data that is not saved will be lost.');
+  const shutdown = t('The operating system is asked to shut down.');
+  const reboot = t('The operating system is asked to shut down, and is then started again.');
+  return [
+    verb('start', Play, t('Start'), canStart),
+    power('start-on', Play, t('Start on host'), canStart, startOn),
+    verb('shutdown', Power, t('Shut down'), isRunning, shutdown),
+    verb('reboot', RotateCw, t('Reboot'), isRunning, reboot),
+    verb('pause', Pause, t('Pause'), isRunning),
+    verb('resume', Play, t('Resume'), (guest) => guest.state === 'paused'),
+    verb('reset', RotateCcw, t('Reset'), isOn, unsaved),
+    verb('stop', PowerOff, t('Power off'), (guest) => guest.state !== 'stopped', unsaved),
+  ];
+}
+
+export function takeSnapshot(guests: Guest[]) {
+  openForm(t('Take snapshot'), {
+    action: t('Take snapshot'),
+    text: namesOf(guests),
+    fields: [
+      {
+        key: 'snapshot',
+        label: t('Name'),
+        placeholder: t('Default: the current time'),
+        check: checkName,
+      },
+      {
+        key: 'quiesce',
+        label: t('Freeze the file systems through the guest agent'),
+        kind: 'switch',
+        initial: 'yes',
+      },
+    ],
+    submit: ({ snapshot, quiesce }) =>
+      each(guests, 'snapshot.create', { snapshot, no_quiesce: !quiesce }).then(() =>
+        notifyDone(t('Snapshot taken')),
+      ),
+  });
+}
+
+export function clone(guest: Guest, snapshot?: string) {
+  openForm(t('Clone {name}', { name: guest.name }), {
+    action: t('Clone'),
+    text: t('The clone is ready at once, and uses space only for its changes.'),
+    fields: [
+      {
+        key: 'to',
+        label: t('Name'),
+        initial: `${guest.name}-clone`,
+        required: true,
+        check: checkName,
+      },
+    ],
+    submit: ({ to = '' }) =>
+      each([guest], 'snapshot.clone', { to, snapshot }).then(() =>
+        notifyDone(t('{name} was created', { name: to })),
+      ),
+  });
+}
+
+function rename([guest]: [Guest, ...Guest[]]) {
+  openForm(t('Rename'), {
+    action: t('Rename'),
+    fields: [
+      { key: 'to', label: t('Name'), initial: guest.name, required: true, check: checkName },
+    ],
+    submit: ({ to = '' }) =>
+      each([guest], 'guest.rename', { to })
+        .then(refreshGuests)
+        .then(() => navigate(guestPath({ ...guest, name: to }))),
+  });
+}
+
+/** Moves the whole guest, or one of its disks, to another volume of its zone. */
+export function moveStorage(guest: Guest, inventory: Inventory, disk?: number) {
+  const zone = volumeOf(inventory, guest)?.zone;
+  const choices = inventory.volumes
+    .filter(
+      (volume) => volume.zone === zone && (disk !== undefined || volume.uuid !== guest.volume_uuid),
+    )
+    .map((volume) => volume.label);
+  openForm(t('Move to volume'), {
+    action: t('Move'),
+    text:
+      choices.length > 0
+        ? t('A running guest pauses briefly at the end.')
+        : t('Its zone has no other volume.'),
+    fields: [{ key: 'to', label: t('Volume'), choices, required: true }],
+    submit: ({ to }) =>
+      eachTask([guest], disk === undefined ? 'guest.move' : 'disk.move', {
+        to,
+        disk: disk?.toString(),
+      }),
+  });
+}
+
+function remove(guests: Guest[]) {
+  openForm(t('Delete'), {
+    action: t('Delete'),
+    danger: true,
+    text: `${namesOf(guests)}\n\n${t('Definition, disks and snapshots are deleted. This cannot be undone.')}`,
+    fields: [{ key: 'keep', label: t('Keep the disks'), kind: 'switch' }],
+    submit: ({ keep }) =>
+      each(guests, 'guest.delete', { keep_disks: Boolean(keep) }).then(() => {
+        if (location.pathname.startsWith('/guests/')) navigate('/guests');
+      }),
+  });
+}
+
+export function guestActions(): Action[] {
+  const own = (
+    id: string,
+    icon: LucideIcon,
+    label: string,
+    run: Action['run'],
+    more?: Partial<Action>,
+  ): Action => ({
+    id,
+    icon,
+    label,
+    run,
+    group: 'manage',
+    allowed: needs('owner'),
+    applies: () => true,
+    ...more,
+  });
+  const convert = (label: string, undo: boolean) =>
+    own(
+      undo ? 'untemplate' : 'template',
+      FileBox,
+      label,
+      (guests) => attempt(label, each(guests, 'guest.template', { undo })),
+      { applies: undo ? isTemplate : canStart },
+    );
+  const deploy: Action['run'] = ([guest], inventory) => openDeploy(inventory, guest);
+  const move: Action['run'] = ([guest], inventory) => moveStorage(guest, inventory);
+  return [
+    ...powerActions(),
+    own('deploy', Copy, t('Deploy from template'), deploy, {
+      allowed: mayCreate,
+      applies: isTemplate,
+      single: true,
+    }),
+    own('migrate', ArrowRightLeft, t('Migrate'), openMigrate, {
+      allowed: needs('operator'),
+      applies: (guest) => isRunning(guest) || guest.state === 'paused',
+    }),
+    own('move', FolderInput, t('Move to volume'), move, { single: true }),
+    own('snapshot', Camera, t('Take snapshot'), takeSnapshot),
+    own('backup', DatabaseBackup, t('Back up'), openBackUp, { allowed: isAdministrator }),
+    own('clone', Copy, t('Clone'), ([guest]) => clone(guest), { single: true }),
+    own('rename', Pencil, t('Rename'), rename, { applies: isOff, single: true }),
+    convert(t('Convert to template'), false),
+    convert(t('Convert to guest'), true),
+    own('delete', Trash2, t('Delete'), remove, { group: 'danger', applies: isOff }),
+  ];
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Dialogs that add, change and remove a guest's devices.
+import { change } from '../api/actions';
+import type { Args } from '../api/client';
+import { guestArgs } from '../api/inventory';
+import { useCall } from '../api/queries';
+import type { Disk, Guest, Nic } from '../api/types';
+import { t } from '../i18n';
+import { bytes } from '../lib/format';
+import { confirm, Form, openDialog, openForm } from '../ui/dialogs';
+import { checkCount, checkSize, type Choice, type Field } from '../ui/Fields';
+
+export const send = (guest: Guest, name: string, args: Args) =>
+  change(name, { ...guestArgs(guest), ...args });
+
+export const withDefault = (choices: string[]): Choice[] => [
+  { value: '', label: t('Default') },
+  ...choices,
+];
+
+/** The zone's named networks.  The name of a bridge can be typed instead. */
+export function useNetworks() {
+  const { data = [] } = useCall('network.list', {}, { costly: true });
+  return (zone: string | undefined) =>
+    data
+      .filter((network) => network.zone === zone && network.role === 'guests')
+      .map((network) => network.name);
+}
+
+export function useImages(volume: string | undefined) {
+  const { data } = useCall('iso.list', { volume }, { costly: true, enabled: volume !== undefined });
+  return data ?? [];
+}
+
+export function resize(guest: Guest) {
+  const [memory, cpus] = [`${(guest.memory_bytes ?? 0) / 2 ** 20}M`, String(guest.cpus)];
+  openForm(t('CPU and memory'), {
+    action: t('Save'),
+    text: t('What cannot be changed while the guest runs takes effect at its next start.'),
+    fields: [
+      {
+        key: 'cpus',
+        label: t('vCPUs'),
+        initial: cpus,
+        required: true,
+        check: checkCount,
+        half: true,
+      },
+      {
+        key: 'memory',
+        label: t('Memory'),
+        initial: memory,
+        required: true,
+        check: checkSize,
+        half: true,
+      },
+    ],
+    submit: (values) =>
+      send(guest, 'guest.resize', { cpus: Number(values.cpus), memory: values.memory }),
+  });
+}
+
+export function addDisk(guest: Guest) {
+  openForm(t('Add disk'), {
+    action: t('Add'),
+    fields: [
+      {
+        key: 'size',
+        label: t('Size'),
+        initial: '20G',
+        required: true,
+        check: checkSize,
+        half: true,
+      },
+      {
+        key: 'bus',
+        label: t('Bus'),
+        choices: withDefault(['virtio-blk', 'scsi', 'sata', 'ide', 'pvscsi', 'lsi-sas']),
+        half: true,
+      },
+    ],
+    submit: (values) => send(guest, 'disk.add', values),
+  });
+}
+
+export function growDisk(guest: Guest, disk: Disk) {
+  openForm(t('Grow disk'), {
+    action: t('Grow disk'),
+    text: `${disk.file}: ${bytes(disk.size_bytes)}`,
+    fields: [
+      {
+        key: 'size',
+        label: t('Size'),
+        help: t('The new size, such as 40G, or the increase, such as +10G'),
+        required: true,
+        check: checkSize,
+      },
+    ],
+    submit: ({ size }) => send(guest, 'disk.grow', { disk: String(disk.number), size }),
+  });
+}
+
+export function removeDisk(guest: Guest, disk: Disk) {
+  openForm(t('Remove disk'), {
+    action: t('Remove'),
+    danger: true,
+    text: t('Unmount {name} in the guest first.', { name: disk.lun ?? disk.file }),
+    fields: [{ key: 'delete', label: t('Also delete its file'), kind: 'switch' }],
+    submit: (values) =>
+      send(guest, 'disk.remove', { disk: String(disk.number), delete: Boolean(values.delete) }),
+  });
+}
+
+function NicForm({ guest, zone, nic }: { guest: Guest; zone?: string; nic?: Nic }) {
+  const network: Field = {
+    key: 'network',
+    label: t('Network'),
+    suggestions: useNetworks()(zone),
+    initial: nic?.network,
+    required: true,
+  };
+  if (!nic) {
+    const model = {
+      key: 'model',
+      label: t('Model'),
+      choices: withDefault(['virtio-net', 'e1000e', 'e1000', 'rtl8139', 'vmxnet3']),
+    };
+    return (
+      <Form
+        action={t('Add')}
+        fields={[network, model]}
+        submit={(values) => send(guest, 'nic.add', values)}
+      />
+    );
+  }
+  const choices = [
+    { value: '', label: t('Unchanged') },
+    { value: 'up', label: t('Connected') },
+    { value: 'down', label: t('Disconnected') },
+  ];
+  return (
+    <Form
+      action={t('Save')}
+      fields={[network, { key: 'link', label: t('Link'), choices }]}
+      submit={(values) => send(guest, 'nic.set', { ...values, nic: String(nic.number) })}
+    />
+  );
+}
+
+export const editNic = (guest: Guest, zone?: string, nic?: Nic) =>
+  openDialog(
+    nic ? t('Edit adapter') : t('Add adapter'),
+    <NicForm guest={guest} zone={zone} nic={nic} />,
+  );
+
+export const removeNic = (guest: Guest, nic: Nic) =>
+  confirm(t('Remove adapter'), `${nic.network} · ${nic.mac}`, () =>
+    send(guest, 'nic.remove', { nic: String(nic.number) }),
+  );
+
+function ImageForm({ guest }: { guest: Guest }) {
+  const suggestions = useImages(guest.volume_uuid).map((image) => image.name);
+  return (
+    <Form
+      action={t('Insert')}
+      fields={[{ key: 'file', label: t('ISO image'), suggestions, required: true }]}
+      submit={(values) => send(guest, 'cdrom.insert', values)}
+    />
+  );
+}
+
+export const insertImage = (guest: Guest) => openDialog(t('CD drive'), <ImageForm guest={guest} />);

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Names for botellad's keywords.  One that is unknown here is shown as it is.
+import { t, type Text } from '.';
+
+export type Tone = 'good' | 'busy' | 'warning' | 'bad' | 'off';
+
+const STATES: Record<string, [Text, Tone]> = {
+  // Guests
+  running: ['Running', 'good'],
+  stopped: ['Stopped', 'off'],
+  paused: ['Paused', 'warning'],
+  crashed: ['Crashed', 'bad'],
+  taking: ['Starting', 'busy'],
+  launching: ['Starting', 'busy'],
+  starting: ['Starting', 'busy'],
+  adopting: ['Starting', 'busy'],
+  'shutting-down': ['Shutting down', 'busy'],
+  stopping: ['Stopping', 'busy'],
+  releasing: ['Stopping', 'busy'],
+  incoming: ['Migrating', 'busy'],
+  migrating: ['Migrating', 'busy'],
+  template: ['Template', 'off'],
+  unknown: ['Unknown', 'warning'],
+  // Hosts and volumes
+  alive: ['Online', 'good'],
+  maintenance: ['Maintenance', 'warning'],
+  quarantined: ['Quarantined', 'bad'],
+  unreachable: ['Unreachable', 'bad'],
+  isolated: ['Isolated', 'warning'],
+  'storage-lost': ['Storage lost', 'bad'],
+  suspect: ['Not responding', 'bad'],
+  recovering: ['Fencing', 'bad'],
+  dead: ['Failed', 'bad'],
+  active: ['Mounted', 'good'],
+  // Tasks, jobs and the audit log
+  working: ['In progress', 'busy'],
+  done: ['Completed', 'good'],
+  ok: ['Succeeded', 'good'],
+  failed: ['Failed', 'bad'],
+  cancelled: ['Cancelled', 'off'],
+  started: ['Task started', 'good'],
+  denied: ['Denied', 'bad'],
+  error: ['Error', 'bad'],
+  warning: ['Warning', 'warning'],
+  disabled: ['Disabled', 'off'],
+};
+
+const CALLS: Record<string, Text> = {
+  'backup.guest': 'Back up',
+  'backup.run': 'Back up',
+  'backup.restore': 'Restore',
+  'backup.verify': 'Verify',
+  'disk.move': 'Move disk',
+  'failover.rehearse': 'Rehearse failover',
+  'guest.export': 'Export',
+  'guest.import': 'Import',
+  'guest.migrate': 'Migrate',
+  'guest.move': 'Move to volume',
+  'guest.reboot': 'Reboot',
+  'guest.shutdown': 'Shut down',
+  'guest.start': 'Start',
+  'guest.stop': 'Power off',
+  'host.evacuate': 'Evacuate',
+  'iso.add': 'Upload ISO image',
+  'iso.upload': 'Upload ISO image',
+  'iso.verify': 'Verify',
+  'job.run': 'Backup job',
+  'job.test': 'Test',
+  'migrate.many': 'Migrate',
+  'snapshot.rollback': 'Revert',
+  'template.deploy': 'Deploy from template',
+  'volume.scrub': 'Check metadata',
+};
+
+const WORDS: Record<string, Text> = {
+  viewer: 'Viewer',
+  operator: 'Operator',
+  owner: 'Owner',
+  administrator: 'Administrator',
+  cluster: 'Cluster',
+  zone: 'Zone',
+  tag: 'Tag',
+  guest: 'Guest',
+  full: 'Full',
+  incremental: 'Incremental',
+  guests: 'Guests',
+  management: 'Management',
+  migration: 'Migration',
+  backup: 'Backup',
+};
+
+export function stateLabel(state: string) {
+  const known = STATES[state];
+  return known ? t(known[0]) : state;
+}
+export const stateTone = (state: string) => STATES[state]?.[1] ?? 'warning';
+export const callLabel = (call: string) => (CALLS[call] ? t(CALLS[call]) : call);
+export const wordLabel = (word: string) => (WORDS[word] ? t(WORDS[word]) : word);

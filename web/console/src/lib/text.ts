@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Conversions of text that users write.
+
+export type Cell = string | number | null | undefined;
+
+/** A spreadsheet runs a cell that begins with = + - or @ as a formula; an apostrophe prevents it. */
+function csvCell(value: Cell) {
+  if (typeof value !== 'string') return String(value ?? '');
+  const text = /^(\s*[=+\-@]|[\t\r\n])/.test(value) ? `'${value}` : value;
+  return `"${text.replaceAll('"', '""')}"`;
+}
+
+/** RFC 4180. */
+export const toCsv = (rows: Cell[][]) =>
+  rows.map((row) => `${row.map(csvCell).join(',')}\r\n`).join('');
+
+/** Splits a text for a call, in which a string has at most 4096 bytes. */
+export const toPieces = (text: string) => text.match(/.{1,1000}/gsu) ?? [];
+
+/** The keys of a guest.conf, for display. */
+export function parseConf(text: string): Record<string, string> {
+  const line = /^\s*([\w.-]+)[ \t]*=[ \t]*(?:"((?:\\.|[^"\\])*)"|(.*?))(?:[ \t]+#.*)?\s*$/;
+  const matches = text
+    .split('\n')
+    .map((one) => line.exec(one))
+    .filter((match) => match !== null);
+  return Object.fromEntries(
+    matches.map(([, key = '', quoted, plain = '']) => [
+      key,
+      quoted?.replace(/\\(["\\])/g, '$1') ?? plain,
+    ]),
+  );
+}
+
+/** Whether `text` contains every word of `search`, in any case. */
+export function matches(text: string, search: string) {
+  const lower = text.toLowerCase();
+  return search
+    .toLowerCase()
+    .split(/\s+/)
+    .every((word) => lower.includes(word));
+}

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// The part of noVNC's interface that the console uses.  The package has no types.
+declare module '@novnc/novnc' {
+  export default class RFB extends EventTarget {
+    constructor(target: HTMLElement, channel: WebSocket);
+    scaleViewport: boolean;
+    background: string;
+    focus(): void;
+    disconnect(): void;
+    sendKey(keysym: number, code: string | null, down?: boolean): void;
+  }
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { FlaskConical, Pencil, Settings } from 'lucide-react';
+import { attempt, change, notifyDone } from '../api/actions';
+import { useHasHistory } from '../api/history';
+import type { Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import { t } from '../i18n';
+import { number } from '../lib/format';
+import { DataTable } from '../ui/DataTable';
+import { openForm } from '../ui/dialogs';
+import type { Field } from '../ui/Fields';
+import { Card, Facts, Page, PageTabs, Tool } from '../ui/parts';
+import { Loaded, Unreachable } from '../ui/states';
+import { Directory, Rights, Sessions, Tokens } from './Access';
+
+interface Props {
+  title: string;
+  noun: 'alarm' | 'history';
+  fields: Field[];
+  settings: Record<string, string>;
+}
+
+/** Settings that `NOUN.set` changes and `NOUN.test` tries. */
+function SettingsCard({ title, noun, fields, settings }: Props) {
+  const edit = () =>
+    openForm(title, {
+      action: t('Save'),
+      fields: fields.map((field) => ({ ...field, initial: settings[field.key] })),
+      submit: async (values) => {
+        const changed = fields.filter(({ key }) => (values[key] ?? '') !== (settings[key] ?? ''));
+        if (changed.length > 0)
+          await change(`${noun}.set`, {
+            settings: Object.fromEntries(changed.map(({ key }) => [key, values[key] ?? ''])),
+          });
+      },
+    });
+  const test = async () => {
+    const { channels = [] } = await change<{ channels?: { error?: string }[] }>(`${noun}.test`, {});
+    const errors = channels.flatMap(({ error }) => error ?? []);
+    if (errors.length > 0) throw new Error(errors.join('\n'));
+    notifyDone(t('The test has succeeded'));
+  };
+  return (
+    <Card
+      title={title}
+      actions={
+        <>
+          <Tool icon={FlaskConical} label={t('Test')} onClick={() => attempt(title, test())} />
+          <Tool icon={Pencil} label={t('Edit')} onClick={edit} />
+        </>
+      }
+    >
+      <Facts rows={fields.map(({ key, label }) => [label, settings[key] ?? ''])} />
+    </Card>
+  );
+}
+
+function Notifications() {
+  const fields = [
+    { key: 'mail-to', label: t('Send e-mail to'), help: t('Separated by commas') },
+    { key: 'mail-server', label: t('Mail server'), placeholder: 'smtp://localhost' },
+    { key: 'mail-credentials', label: t('Credentials file'), help: t('A path on the host') },
+    { key: 'syslog', label: 'Syslog' },
+    { key: 'hook', label: t('Hook program'), help: t('A path on the host') },
+  ];
+  return (
+    <Loaded from={useCall('alarm.show')}>
+      {({ settings }) => (
+        <SettingsCard
+          title={t('Alarm notifications')}
+          noun="alarm"
+          fields={fields}
+          settings={settings}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+function Database() {
+  const fields = [
+    {
+      key: 'connection',
+      label: t('ODBC connection string'),
+      help: t('The history is also copied to this database'),
+    },
+    { key: 'credentials', label: t('Credentials file'), help: t('A path on the host') },
+  ];
+  return (
+    <Loaded from={useCall('history.status', {}, { costly: true, every: 10_000 })}>
+      {({ settings, hosts, unreachable }) => (
+        <>
+          <SettingsCard
+            title={t('History database')}
+            noun="history"
+            fields={fields}
+            settings={settings}
+          />
+          <Unreachable hosts={unreachable} />
+          <Card title={t('Hosts')}>
+            <DataTable
+              rows={hosts}
+              rowKey={(one) => one.host}
+              empty={null}
+              columns={(column) => [
+                column.text(t('Host'), (one) => one.host),
+                column.time(t('Last export'), (one) => one.exported_ms),
+                column.text(t('Error'), (one) => one.error),
+                column.number(t('Size'), (one) => one.database_bytes),
+                column.number(t('Rows waiting'), (one) => one.outbox_rows, number),
+                column.number(t('Rows dropped'), (one) => one.dropped_rows, number),
+              ]}
+            />
+          </Card>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function AdminPage({ inventory }: { inventory: Inventory }) {
+  const hasHistory = useHasHistory().data;
+  return (
+    <Page icon={Settings} title={t('Administration')}>
+      <PageTabs
+        tabs={[
+          { id: 'rights', label: t('Rights'), content: <Rights inventory={inventory} /> },
+          { id: 'tokens', label: t('API tokens'), content: <Tokens /> },
+          { id: 'sessions', label: t('Sessions'), content: <Sessions /> },
+          { id: 'directory', label: 'Active Directory', content: <Directory /> },
+          { id: 'notifications', label: t('Alarm notifications'), content: <Notifications /> },
+          {
+            id: 'database',
+            hidden: !hasHistory,
+            label: t('History database'),
+            content: <Database />,
+          },
+        ]}
+      />
+    </Page>
+  );
+}

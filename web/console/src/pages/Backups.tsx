@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { Anchor } from '@mantine/core';
+import {
+  CalendarClock,
+  DatabaseBackup,
+  FlaskConical,
+  Pause,
+  Pencil,
+  Play,
+  Plus,
+  Trash2,
+  Undo2,
+} from 'lucide-react';
+import { attempt, change, startTask } from '../api/actions';
+import type { Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import { isAdministrator } from '../api/rights';
+import type { Job } from '../api/types';
+import { t } from '../i18n';
+import { stateLabel } from '../i18n/labels';
+import { duration, NONE, number } from '../lib/format';
+import { DataTable } from '../ui/DataTable';
+import { confirm, openDialog } from '../ui/dialogs';
+import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
+import { Empty, Loaded } from '../ui/states';
+import { openJob } from '../wizards/backup';
+import { RestorePoints } from './RestorePoints';
+
+const runState = (state: string) => (state === 'running' ? 'working' : state);
+
+function Runs({ job }: { job: string }) {
+  return (
+    <Loaded from={useCall('job.log', { job })}>
+      {({ runs }) => (
+        <DataTable
+          rows={[...runs].sort((a, b) => b.started_ms - a.started_ms)}
+          rowKey={(run) => `${run.host}/${run.started_ms}`}
+          empty={<Empty title={t('It has not run yet')} />}
+          columns={(column) => [
+            column.time(t('Started'), (run) => run.started_ms),
+            column.text(
+              t('State'),
+              (run) => stateLabel(runState(run.state)),
+              (run) => <State state={runState(run.state)} />,
+            ),
+            column.number(t('Succeeded'), (run) => run.ok, number),
+            column.number(t('Failed'), (run) => run.failed, number),
+            column.number(t('Written'), (run) => run.written_bytes),
+            column.number(
+              t('Duration'),
+              (run) => run.ended_ms && run.ended_ms - run.started_ms,
+              duration,
+            ),
+            column.text(t('Details'), (run) => run.failures?.join('; ')),
+          ]}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+function JobTools({ job: one, inventory }: { job: Job; inventory: Inventory }) {
+  const { job, enabled } = one;
+  return (
+    <>
+      <IconTool
+        icon={Play}
+        label={t('Run now')}
+        onClick={() => attempt(job, startTask('job.run', { job }))}
+      />
+      <IconTool
+        icon={FlaskConical}
+        label={t('Test')}
+        onClick={() => attempt(job, startTask('job.test', { job }))}
+      />
+      <IconTool
+        icon={enabled ? Pause : Undo2}
+        label={enabled ? t('Disable') : t('Enable')}
+        onClick={() =>
+          attempt(job, change('job.set', { job, settings: { enabled: enabled ? 'no' : 'yes' } }))
+        }
+      />
+      <IconTool icon={Pencil} label={t('Edit')} onClick={() => openJob(inventory, one)} />
+      <IconTool
+        icon={Trash2}
+        label={t('Delete')}
+        onClick={() =>
+          confirm(
+            t('Delete'),
+            t('Delete the job {name}? Its restore points are kept.', { name: job }),
+            () => change('job.delete', { job }),
+          )
+        }
+      />
+    </>
+  );
+}
+
+function selection({ settings: { tag, zone, guests } }: Job) {
+  if (tag) return `${t('Tag')} ${tag}`;
+  return zone ? `${t('Zone')} ${zone}` : (guests ?? t('All guests'));
+}
+
+function Jobs({ inventory }: { inventory: Inventory }) {
+  const admin = isAdministrator();
+  return (
+    <Card
+      title={t('Jobs')}
+      actions={
+        admin && <Tool icon={Plus} label={t('New job')} onClick={() => openJob(inventory)} />
+      }
+    >
+      <Loaded from={useCall('job.list')}>
+        {({ jobs }) => (
+          <DataTable
+            rows={jobs}
+            rowKey={(job) => job.job}
+            rowTools={admin ? (job) => <JobTools job={job} inventory={inventory} /> : undefined}
+            empty={
+              <Empty
+                icon={CalendarClock}
+                title={t('No backup jobs')}
+                text={t('A job backs up guests on a schedule, while they run.')}
+              />
+            }
+            columns={(column) => [
+              column.text(
+                t('Name'),
+                (job) => job.job,
+                ({ job }) => (
+                  <Anchor
+                    component="button"
+                    inherit
+                    onClick={() => openDialog(job, <Runs job={job} />, true)}
+                  >
+                    {job}
+                  </Anchor>
+                ),
+              ),
+              column.text(t('Guests'), selection),
+              column.text(t('Backup target'), (job) => job.settings.to),
+              column.text(t('Schedule'), (job) =>
+                job.enabled ? job.settings.schedule : t('Disabled'),
+              ),
+              column.time(t('Last run'), (job) => job.last_run?.started_ms),
+              column.text(
+                t('Result'),
+                (job) => job.last_run?.state,
+                (job) => (job.last_run ? <State state={runState(job.last_run.state)} /> : NONE),
+              ),
+              column.time(t('Next run'), (job) => job.next_ms),
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function BackupsPage({ inventory }: { inventory: Inventory }) {
+  return (
+    <Page icon={DatabaseBackup} title={t('Backups')}>
+      <PageTabs
+        tabs={[
+          { id: 'jobs', label: t('Jobs'), content: <Jobs inventory={inventory} /> },
+          {
+            id: 'points',
+            label: t('Restore points'),
+            hidden: !isAdministrator(),
+            content: <RestorePoints inventory={inventory} />,
+          },
+        ]}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { Text } from '@mantine/core';
+import { CircleCheck, LifeBuoy } from 'lucide-react';
+import { useCall } from '../api/queries';
+import type { PlannedGuest } from '../api/types';
+import { t } from '../i18n';
+import { number } from '../lib/format';
+import { DataTable } from '../ui/DataTable';
+import { Card, HostLink, Page, PageTabs } from '../ui/parts';
+import { Empty, Loaded, Notice, Unreachable } from '../ui/states';
+import { Timeline } from './Timeline';
+
+const TIMELINES_SHOWN = 20;
+
+function destination({ restart, to }: PlannedGuest) {
+  if (!restart) return <span className="dimmed">{t('Failover is off')}</span>;
+  return to ? (
+    <HostLink name={to} />
+  ) : (
+    <span className="state" data-tone="bad">
+      {t('No host')}
+    </span>
+  );
+}
+
+function reasons({ unfit = {}, why }: PlannedGuest) {
+  const lines = Object.entries(unfit).flatMap(([host, found]) =>
+    found.map(({ text }) => `${host}: ${text}`),
+  );
+  return lines.length > 0 ? lines.join('\n') : why;
+}
+
+/** What would happen if a host failed now: each host, or the given one. */
+export function Plan({ host }: { host?: string }) {
+  return (
+    <Loaded from={useCall('failover.plan', { host }, { costly: true, every: 15_000 })}>
+      {({ ok, hosts, unreachable }) => (
+        <>
+          <Unreachable hosts={unreachable} />
+          {ok && (
+            <Card>
+              <div className="alarm">
+                <CircleCheck size={17} color="var(--good)" />
+                {t('Every guest has a host to restart on.')}
+              </div>
+            </Card>
+          )}
+          {hosts.some((one) => !one.ok) && (
+            <Notice>{t('Some guests could not be restarted.')}</Notice>
+          )}
+          {hosts.map((one) => (
+            <Card key={one.host} title={t('If {host} fails', { host: one.host })}>
+              <DataTable
+                rows={one.guests}
+                rowKey={(_, index) => String(index)}
+                empty={
+                  <Text size="sm" c="dimmed">
+                    {t('No guests')}
+                  </Text>
+                }
+                columns={(column) => [
+                  column.text(t('Guest'), (row) => row.guest),
+                  column.text(t('Restarts on'), (row) => row.to, destination),
+                  column.text(t('Reasons against other hosts'), reasons, (row) => (
+                    <span className="message">{reasons(row)}</span>
+                  )),
+                  column.number(t('Restart priority'), (row) => row.priority, number),
+                  column.number(t('Memory'), (row) => row.memory_bytes),
+                ]}
+              />
+            </Card>
+          ))}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function History() {
+  return (
+    <Loaded from={useCall('failover.history')}>
+      {(failovers) =>
+        failovers.length === 0 ? (
+          <Card>
+            <Empty
+              icon={LifeBuoy}
+              title={t('No failovers')}
+              text={t('When a host fails, each step of the recovery is drawn here.')}
+            />
+          </Card>
+        ) : (
+          failovers
+            .slice(-TIMELINES_SHOWN)
+            .reverse()
+            .map((one) => <Timeline key={`${one.host}/${one.wall_ns}`} failover={one} />)
+        )
+      }
+    </Loaded>
+  );
+}
+
+export function FailoverPage() {
+  return (
+    <Page icon={LifeBuoy} title={t('Failover')}>
+      <PageTabs
+        tabs={[
+          { id: 'plan', label: t('Failover plan'), content: <Plan /> },
+          { id: 'timelines', label: t('Timelines'), content: <History /> },
+        ]}
+      />
+    </Page>
+  );
+}

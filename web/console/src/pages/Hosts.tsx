@@ -1,0 +1,272 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { Server, Shield, ShieldCheck, Wrench } from 'lucide-react';
+import { useState } from 'react';
+import { attempt, change, startTask } from '../api/actions';
+import { useHasHistory } from '../api/history';
+import { guestsOn, hostState, type Inventory } from '../api/inventory';
+import { useCall, useOnce } from '../api/queries';
+import { mayOnZone } from '../api/rights';
+import type { Host, HostUsage } from '../api/types';
+import { t } from '../i18n';
+import { stateLabel } from '../i18n/labels';
+import { bytes, list, NONE, number, percent, sum, yesNo } from '../lib/format';
+import { Charts } from '../ui/Charts';
+import { DataTable } from '../ui/DataTable';
+import { closeDialog, Form, openDialog } from '../ui/dialogs';
+import type { Values } from '../ui/Fields';
+import { Events } from '../ui/history';
+import { Card, Facts, HostLink, Meter, Page, PageTabs, State, Tool } from '../ui/parts';
+import { Empty, Loaded, Notice } from '../ui/states';
+import { FollowTask } from '../ui/tasks';
+import { Plan } from './Failover';
+import { GuestTable } from './Guests';
+import { VolumeTable } from './Volumes';
+
+interface Props {
+  host: Host;
+  inventory: Inventory;
+}
+
+function useUsage() {
+  const { data } = useCall('history.latest', {}, { costly: true, every: 10_000 });
+  return (host: Host) => data?.hosts?.find((one) => one.host === host.name);
+}
+
+const cpuMeter = (usage?: HostUsage) =>
+  usage?.cpu_percent == null ? (
+    NONE
+  ) : (
+    <Meter value={usage.cpu_percent} of={100} label={percent(usage.cpu_percent)} />
+  );
+
+function memoryMeter(usage?: HostUsage) {
+  const { resident_bytes: used, memory_bytes: total } = usage ?? {};
+  return used && total ? (
+    <Meter
+      value={used}
+      of={total}
+      label={t('{part} of {total}', { part: bytes(used), total: bytes(total) })}
+    />
+  ) : (
+    NONE
+  );
+}
+
+export function HostTable({
+  hosts,
+  inventory,
+  brief,
+}: {
+  hosts: Host[];
+  inventory: Inventory;
+  brief?: boolean;
+}) {
+  const usage = useUsage();
+  return (
+    <DataTable
+      rows={hosts}
+      rowKey={(host) => host.name}
+      file={brief ? undefined : 'hosts'}
+      empty={<Empty icon={Server} title={t('No hosts')} />}
+      columns={(column) => [
+        column.text(
+          t('Name'),
+          (host) => host.name,
+          (host) => <HostLink name={host.name} />,
+        ),
+        column.text(
+          t('State'),
+          (host) => stateLabel(hostState(host)),
+          (host) => <State state={hostState(host)} />,
+        ),
+        ...(brief
+          ? []
+          : [
+              column.text(t('Zones'), (host) => list(host.zones)),
+              column.text(t('Address'), (host) => host.address),
+              column.text(t('Standby'), (host) => yesNo(host.standby)),
+            ]),
+        column.text(
+          t('CPU'),
+          (host) => usage(host)?.cpu_percent,
+          (host) => cpuMeter(usage(host)),
+        ),
+        column.text(
+          t('Memory'),
+          (host) => usage(host)?.resident_bytes,
+          (host) => memoryMeter(usage(host)),
+        ),
+        column.number(t('Guests'), (host) => guestsOn(inventory, host.name).length, number),
+      ]}
+    />
+  );
+}
+
+export function HostsPage({ inventory }: { inventory: Inventory }) {
+  return (
+    <Page icon={Server} title={t('Hosts')}>
+      <Card>
+        <HostTable hosts={inventory.hosts} inventory={inventory} />
+      </Card>
+    </Page>
+  );
+}
+
+function EnterMaintenance({ host }: { host: string }) {
+  const [task, setTask] = useState<string>();
+  const plan = useOnce('host.plan', { host });
+  if (task) return <FollowTask id={task} success={t('{host} is in maintenance', { host })} />;
+  const submit = ({ evacuate }: Values) =>
+    evacuate
+      ? startTask('host.evacuate', { host }).then(setTask)
+      : change('host.maintenance', { host, on: true }).then(closeDialog);
+  return (
+    <Form
+      stay
+      action={t('Enter maintenance')}
+      text={t('No guest starts on or migrates to a host in maintenance.')}
+      submit={submit}
+      fields={[
+        {
+          key: 'evacuate',
+          label: t('Migrate its guests to other hosts'),
+          kind: 'switch',
+          initial: 'yes',
+        },
+      ]}
+    >
+      <Loaded from={plan}>
+        {(moves) => (
+          <DataTable
+            rows={moves}
+            rowKey={(move) => move.guest}
+            empty={null}
+            columns={(column) => [
+              column.text(t('Guest'), (move) => move.guest),
+              column.text(t('Destination'), (move) => move.to ?? move.why),
+            ]}
+          />
+        )}
+      </Loaded>
+    </Form>
+  );
+}
+
+function HostTools({ host: { name, zones, maintenance, quarantined, serving } }: { host: Host }) {
+  if (!zones.every((zone) => mayOnZone(zone, 'administrator'))) return null;
+  return (
+    <>
+      {serving && (
+        <Tool
+          icon={Shield}
+          label={t('Release from zone {zone}', { zone: serving })}
+          onClick={() => attempt(name, change('zone.release', { host: name }))}
+        />
+      )}
+      {quarantined && (
+        <Tool
+          icon={ShieldCheck}
+          label={t('End quarantine')}
+          onClick={() => attempt(name, change('host.release', { host: name }))}
+        />
+      )}
+      {maintenance ? (
+        <Tool
+          icon={Wrench}
+          label={t('Exit maintenance')}
+          onClick={() => attempt(name, change('host.maintenance', { host: name, on: false }))}
+        />
+      ) : (
+        <Tool
+          icon={Wrench}
+          label={t('Enter maintenance')}
+          onClick={() =>
+            openDialog(`${t('Enter maintenance')}: ${name}`, <EnterMaintenance host={name} />)
+          }
+        />
+      )}
+    </>
+  );
+}
+
+function Summary({ host, inventory }: Props) {
+  const usage = useUsage()(host);
+  const guests = guestsOn(inventory, host.name);
+  return (
+    <>
+      {host.channel_why && host.channel !== 'up' && (
+        <Notice title={t('Unreachable')}>{host.channel_why}</Notice>
+      )}
+      <div className="columns">
+        <Card title={t('General')}>
+          <Facts
+            rows={[
+              [t('Address'), [host.address, host.address2].filter(Boolean).join(', ')],
+              [t('Zones'), list(host.zones)],
+              [t('Standby'), yesNo(host.standby)],
+              [t('Serving zone'), host.serving ?? undefined],
+              [t('Maintenance'), yesNo(host.maintenance)],
+              [t('CPU model'), host.cpu_model],
+            ]}
+          />
+        </Card>
+        <Card title={t('Resources')}>
+          <Facts
+            rows={[
+              [t('CPU'), cpuMeter(usage)],
+              [t('Memory'), memoryMeter(usage)],
+              [
+                t('Guests running'),
+                `${guests.length} · ${t('1 vCPU|{count} vCPUs', { count: sum(guests, (guest) => guest.cpus) })} · ${bytes(sum(guests, (guest) => guest.memory_bytes))}`,
+              ],
+            ]}
+          />
+        </Card>
+      </div>
+      <Card title={t('Volumes')}>
+        <VolumeTable
+          brief
+          volumes={inventory.volumes.filter((volume) => volume.hosts.includes(host.name))}
+          inventory={inventory}
+        />
+      </Card>
+    </>
+  );
+}
+
+export function HostPage({ host: listed, inventory }: Props) {
+  const details = useCall('host.list').data?.find((one) => one.name === listed.name);
+  const hasHistory = useHasHistory().data;
+  const host = { ...details, ...listed };
+  return (
+    <Page
+      icon={Server}
+      title={host.name}
+      state={hostState(host)}
+      actions={<HostTools host={host} />}
+    >
+      <PageTabs
+        tabs={[
+          {
+            id: 'summary',
+            label: t('Summary'),
+            content: <Summary host={host} inventory={inventory} />,
+          },
+          {
+            id: 'guests',
+            label: t('Guests'),
+            content: <GuestTable guests={guestsOn(inventory, host.name)} inventory={inventory} />,
+          },
+          {
+            id: 'charts',
+            hidden: !hasHistory,
+            label: t('Charts'),
+            content: <Charts of={{ host: host.name }} />,
+          },
+          { id: 'plan', label: t('Failover plan'), content: <Plan host={host.name} /> },
+          { id: 'events', label: t('Events'), content: <Events of={{ host: host.name }} /> },
+        ]}
+      />
+    </Page>
+  );
+}

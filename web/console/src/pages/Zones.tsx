@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { CircleCheck, Network, Plus, Shield, Trash2 } from 'lucide-react';
+import { Link } from 'wouter';
+import { change } from '../api/actions';
+import { volumeOf, type Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import { isAdministrator } from '../api/rights';
+import { t } from '../i18n';
+import { wordLabel } from '../i18n/labels';
+import { number } from '../lib/format';
+import { zonePath } from '../lib/paths';
+import { DataTable } from '../ui/DataTable';
+import { confirm, openForm } from '../ui/dialogs';
+import { checkCount, checkName } from '../ui/Fields';
+import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
+import { Empty, Loaded } from '../ui/states';
+import { GuestTable } from './Guests';
+import { HostTable } from './Hosts';
+import { VolumeTable } from './Volumes';
+
+function Report() {
+  return (
+    <Loaded from={useCall('zone.report', {}, { costly: true })}>
+      {({ zones }) => (
+        <DataTable
+          rows={zones}
+          rowKey={(zone) => zone.name}
+          file="zones"
+          empty={<Empty icon={Shield} title={t('No zones')} />}
+          columns={(column) => [
+            column.text(
+              t('Zone'),
+              (zone) => zone.name,
+              (zone) => <Link href={zonePath(zone.name)}>{zone.name}</Link>,
+            ),
+            column.text(t('Hosts'), (zone) => zone.hosts.join(', ')),
+            column.text(t('Standby'), (zone) => zone.standbys.join(', ')),
+            column.text(t('Volumes'), (zone) => zone.volumes.join(', ')),
+            column.text(t('Tags'), (zone) => zone.functions.join(', ')),
+            column.number(t('Guests'), (zone) => zone.guests, number),
+            column.number(t('Running'), (zone) => zone.running, number),
+            column.number(t('vCPUs'), (zone) => zone.cpus, number),
+            column.number(t('Memory'), (zone) => zone.memory_bytes),
+            column.number(t('Size'), (zone) => zone.size_bytes),
+            column.number(t('Free'), (zone) => zone.free_bytes),
+            column.number(t('Snapshots'), (zone) => zone.snapshot_bytes),
+          ]}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+function Check() {
+  return (
+    <Card title={t('Isolation check')}>
+      <Loaded from={useCall('zone.check', {}, { costly: true })}>
+        {({ findings }) => (
+          <DataTable
+            rows={findings}
+            rowKey={(_, index) => String(index)}
+            empty={<Empty icon={CircleCheck} color="teal" title={t('No findings')} />}
+            columns={(column) => [
+              column.text(
+                t('Level'),
+                (one) => one.level,
+                (one) => <State state={one.level} />,
+              ),
+              column.text(t('Host'), (one) => one.host),
+              column.text(t('Details'), (one) => one.text),
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function ZonesPage() {
+  return (
+    <Page icon={Shield} title={t('Zones')}>
+      <Card title={t('Zone report')}>
+        <Report />
+      </Card>
+      {isAdministrator() && <Check />}
+    </Page>
+  );
+}
+
+function addNetwork(zone: string) {
+  openForm(t('Add network'), {
+    action: t('Add'),
+    fields: [
+      { key: 'name', label: t('Name'), required: true, check: checkName, half: true },
+      {
+        key: 'role',
+        label: t('Purpose'),
+        choices: ['guests', 'management', 'migration', 'backup'].map((value) => ({
+          value,
+          label: wordLabel(value),
+        })),
+        half: true,
+      },
+      { key: 'bridge', label: t('Bridge'), half: true },
+      { key: 'vlan', label: 'VLAN', check: checkCount, half: true },
+      { key: 'subnet', label: t('Subnet'), placeholder: '192.0.2.0/24' },
+    ],
+    submit: ({ vlan, ...values }) =>
+      change('network.add', { ...values, zone, vlan: vlan && Number(vlan) }),
+  });
+}
+
+function Networks({ zone }: { zone: string }) {
+  const remove = (name: string) =>
+    confirm(t('Remove'), t('Remove the network {name}?', { name }), () =>
+      change('network.remove', { name, zone }),
+    );
+  return (
+    <Card
+      title={t('Networks')}
+      actions={
+        isAdministrator() && (
+          <Tool icon={Plus} label={t('Add network')} onClick={() => addNetwork(zone)} />
+        )
+      }
+    >
+      <Loaded from={useCall('network.list')}>
+        {(networks) => (
+          <DataTable
+            rows={networks.filter((one) => one.zone === zone)}
+            rowKey={(one) => one.name}
+            empty={<Empty icon={Network} title={t('No named networks')} />}
+            columns={(column) => [
+              column.text(t('Name'), (one) => one.name),
+              column.text(t('Purpose'), (one) => wordLabel(one.role)),
+              column.text(t('Bridge'), (one) => one.bridge),
+              column.text('VLAN', (one) => (one.vlan === 0 ? null : one.vlan)),
+              column.text(t('Subnet'), (one) => one.subnet),
+            ]}
+            rowTools={({ name }) =>
+              isAdministrator() && (
+                <IconTool icon={Trash2} label={t('Remove')} onClick={() => remove(name)} />
+              )
+            }
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+export function ZonePage({ zone, inventory }: { zone: string; inventory: Inventory }) {
+  const summary = (
+    <>
+      <Card title={t('Hosts')}>
+        <HostTable
+          brief
+          hosts={inventory.hosts.filter((host) => host.zones.includes(zone))}
+          inventory={inventory}
+        />
+      </Card>
+      <Card title={t('Volumes')}>
+        <VolumeTable
+          volumes={inventory.volumes.filter((volume) => volume.zone === zone)}
+          inventory={inventory}
+        />
+      </Card>
+      <Networks zone={zone} />
+    </>
+  );
+  return (
+    <Page icon={Shield} title={zone}>
+      <PageTabs
+        tabs={[
+          { id: 'summary', label: t('Summary'), content: summary },
+          {
+            id: 'guests',
+            label: t('Guests'),
+            content: (
+              <GuestTable
+                guests={inventory.guests.filter(
+                  (guest) => volumeOf(inventory, guest)?.zone === zone,
+                )}
+                inventory={inventory}
+              />
+            ),
+          },
+        ]}
+      />
+    </Page>
+  );
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { Badge, UnstyledButton } from '@mantine/core';
+import { ChevronDown, ChevronUp } from 'lucide-react';
+import { useEffect, useState } from 'react';
+import { reportEnded } from '../api/actions';
+import { useCall } from '../api/queries';
+import { t } from '../i18n';
+import { Loaded } from '../ui/states';
+import { TaskTable } from '../ui/tasks';
+
+const FINISHED_SHOWN = 10;
+
+export function TaskPane({ open, onToggle }: { open: boolean; onToggle: () => void }) {
+  const [busy, setBusy] = useState(false);
+  const query = useCall('task.list', { limit: 100 }, { every: busy ? 500 : 5000 });
+  const tasks = query.data?.tasks;
+  useEffect(() => {
+    reportEnded(tasks ?? []);
+    setBusy(tasks?.some((task) => task.state === 'running') ?? false);
+  }, [tasks]);
+  const newestFirst = [...(tasks ?? [])].sort((a, b) => b.started_ms - a.started_ms);
+  const running = newestFirst.filter((task) => task.state === 'running');
+  const finished = newestFirst.filter((task) => task.state !== 'running').slice(0, FINISHED_SHOWN);
+  return (
+    <section className="task-pane" aria-label={t('Recent tasks')}>
+      <UnstyledButton className="row" onClick={onToggle} aria-expanded={open}>
+        {open ? <ChevronDown size={15} /> : <ChevronUp size={15} />}
+        {t('Recent tasks')}
+        {running.length > 0 && (
+          <Badge size="sm" tt="none">
+            {t('{count} running', { count: running.length })}
+          </Badge>
+        )}
+      </UnstyledButton>
+      {open && (
+        <div className="task-list">
+          <Loaded from={query}>{() => <TaskTable tasks={[...running, ...finished]} />}</Loaded>
+        </div>
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// A table with sorting and pages, and optionally a filter, selection and CSV export.
+import { Checkbox, Pagination, Table, Text, TextInput, UnstyledButton } from '@mantine/core';
+import { ArrowDown, ArrowUp, Download, Search, SearchX } from 'lucide-react';
+import { useState, type ReactNode } from 'react';
+import { t } from '../i18n';
+import { bytes, compare, dateTime, NONE } from '../lib/format';
+import { matches, toCsv, type Cell } from '../lib/text';
+import { Tool } from './parts';
+import { Empty } from './states';
+
+const PAGE_ROWS = 25;
+
+interface Column<Row> {
+  title: string;
+  /** What is sorted, searched and exported. */
+  value: (row: Row) => Cell;
+  render?: (row: Row) => ReactNode;
+  numeric?: boolean;
+}
+type Amount = number | null | undefined;
+
+const makers = <Row,>() => ({
+  text: (
+    title: string,
+    value: (row: Row) => Cell,
+    render?: (row: Row) => ReactNode,
+  ): Column<Row> => ({ title, value, render }),
+  number: (title: string, value: (row: Row) => Amount, format = bytes): Column<Row> => ({
+    title,
+    value,
+    render: (row) => format(value(row)),
+    numeric: true,
+  }),
+  time: (title: string, ms: (row: Row) => Amount): Column<Row> => ({
+    title,
+    value: (row) => (ms(row) ? new Date(ms(row) ?? 0).toISOString() : null),
+    render: (row) => <span className="nowrap">{dateTime(ms(row))}</span>,
+  }),
+});
+
+interface Props<Row> {
+  rows: Row[];
+  columns: (column: ReturnType<typeof makers<Row>>) => Column<Row>[];
+  rowKey: (row: Row, index: number) => string;
+  empty: ReactNode;
+  /** The name of the CSV file.  It turns on the filter and the export. */
+  file?: string;
+  tools?: ReactNode;
+  rowTools?: (row: Row) => ReactNode;
+  /** Turns on the check boxes.  Gets the selected rows that pass the filter. */
+  bulk?: (rows: Row[]) => ReactNode;
+}
+interface Keyed<Row> {
+  row: Row;
+  key: string;
+}
+interface Order {
+  index: number;
+  sign: number;
+}
+interface Selection {
+  keys: ReadonlySet<string>;
+  all: string[];
+  set: (keys: string[]) => void;
+}
+
+function download<Row>(name: string, columns: Column<Row>[], rows: Keyed<Row>[]) {
+  const cells = [
+    columns.map((one) => one.title),
+    ...rows.map(({ row }) => columns.map((one) => one.value(row))),
+  ];
+  // The byte order mark makes Excel read UTF-8.
+  const url = URL.createObjectURL(new Blob(['\ufeff', toCsv(cells)], { type: 'text/csv' }));
+  Object.assign(document.createElement('a'), { href: url, download: `${name}.csv` }).click();
+  URL.revokeObjectURL(url);
+}
+
+function arrange<Row>(rows: Keyed<Row>[], columns: Column<Row>[], search: string, order?: Order) {
+  const textOf = (row: Row) => columns.map((one) => (one.numeric ? '' : one.value(row))).join(' ');
+  const found = rows.filter(({ row }) => !search || matches(textOf(row), search));
+  const by = order && columns[order.index];
+  if (!by) return found;
+  return found.sort((a, b) => {
+    const [x, y] = [by.value(a.row), by.value(b.row)];
+    return (
+      order.sign *
+      (by.numeric ? Number(x ?? -1) - Number(y ?? -1) : compare(String(x ?? ''), String(y ?? '')))
+    );
+  });
+}
+
+interface GridProps<Row> {
+  rows: Keyed<Row>[];
+  columns: Column<Row>[];
+  order?: Order;
+  onOrder: (order: Order) => void;
+  selection?: Selection;
+  rowTools?: (row: Row) => ReactNode;
+}
+
+function Head<Row>({ columns, order, onOrder, selection, rowTools }: GridProps<Row>) {
+  const count = selection?.all.filter((key) => selection.keys.has(key)).length ?? 0;
+  return (
+    <Table.Tr>
+      {selection && (
+        <Table.Th w={30}>
+          <Checkbox
+            size="xs"
+            aria-label={t('Select all')}
+            checked={count > 0}
+            indeterminate={count > 0 && count < selection.all.length}
+            onChange={() => selection.set(count > 0 ? [] : selection.all)}
+          />
+        </Table.Th>
+      )}
+      {columns.map(({ title, numeric }, index) => {
+        const sign = order?.index === index ? order.sign : undefined;
+        const Arrow = sign === 1 ? ArrowUp : ArrowDown;
+        return (
+          <Table.Th
+            key={title}
+            data-numeric={numeric}
+            aria-sort={sign ? (sign === 1 ? 'ascending' : 'descending') : undefined}
+          >
+            <UnstyledButton onClick={() => onOrder({ index, sign: sign === 1 ? -1 : 1 })}>
+              {title} {sign && <Arrow size={11} />}
+            </UnstyledButton>
+          </Table.Th>
+        );
+      })}
+      {rowTools && <Table.Th aria-label={t('Actions')} />}
+    </Table.Tr>
+  );
+}
+
+function Body<Row>({ rows, columns, selection, rowTools }: GridProps<Row>) {
+  return rows.map(({ row, key }) => {
+    const checked = selection?.keys.has(key);
+    const others = () => [...(selection?.keys ?? [])].filter((one) => one !== key);
+    return (
+      <Table.Tr key={key} data-selected={checked || undefined}>
+        {selection && (
+          <Table.Td>
+            <Checkbox
+              size="xs"
+              aria-label={t('Select {name}', { name: columns[0]?.value(row) ?? '' })}
+              checked={checked}
+              onChange={() => selection.set(checked ? others() : [...others(), key])}
+            />
+          </Table.Td>
+        )}
+        {columns.map(({ title, numeric, render, value }) => (
+          <Table.Td key={title} data-numeric={numeric}>
+            {render ? render(row) : (value(row) ?? NONE)}
+          </Table.Td>
+        ))}
+        {rowTools && (
+          <Table.Td className="row-tools">
+            <div>{rowTools(row)}</div>
+          </Table.Td>
+        )}
+      </Table.Tr>
+    );
+  });
+}
+
+function Grid<Row>(props: GridProps<Row>) {
+  const [wanted, setPage] = useState(1);
+  const pages = Math.ceil(props.rows.length / PAGE_ROWS);
+  const page = Math.max(1, Math.min(wanted, pages));
+  return (
+    <>
+      <div className="table">
+        <Table highlightOnHover verticalSpacing={6}>
+          <Table.Thead>
+            <Head {...props} />
+          </Table.Thead>
+          <Table.Tbody>
+            <Body {...props} rows={props.rows.slice((page - 1) * PAGE_ROWS, page * PAGE_ROWS)} />
+          </Table.Tbody>
+        </Table>
+      </div>
+      {pages === 0 && <Empty icon={SearchX} title={t('Nothing matches')} />}
+      {pages > 1 && (
+        <div className="row">
+          <Text size="xs" c="dimmed">
+            {t('{count} rows', { count: props.rows.length })}
+          </Text>
+          <Pagination
+            className="end"
+            size="sm"
+            total={pages}
+            value={page}
+            onChange={setPage}
+            getControlProps={(control) => ({
+              'aria-label': control === 'next' ? t('Next') : t('Back'),
+            })}
+          />
+        </div>
+      )}
+    </>
+  );
+}
+
+export function DataTable<Row>(props: Props<Row>) {
+  const { rows, rowKey, empty, file, tools, rowTools, bulk } = props;
+  const [search, setSearch] = useState('');
+  const [order, setOrder] = useState<Order>();
+  const [keys, setKeys] = useState<ReadonlySet<string>>(new Set());
+  if (rows.length === 0)
+    return (
+      <>
+        {tools && <div className="row end">{tools}</div>}
+        {empty}
+      </>
+    );
+
+  const columns = props.columns(makers());
+  const found = arrange(
+    rows.map((row, index) => ({ row, key: rowKey(row, index) })),
+    columns,
+    search,
+    order,
+  );
+  const selected = found.filter(({ key }) => keys.has(key)).map(({ row }) => row);
+  const selection = bulk && {
+    keys,
+    all: found.map(({ key }) => key),
+    set: (next: string[]) => setKeys(new Set(next)),
+  };
+  return (
+    <>
+      {file && (
+        <div className="row">
+          <TextInput
+            size="xs"
+            w={220}
+            type="search"
+            aria-label={t('Filter')}
+            placeholder={t('Filter')}
+            leftSection={<Search size={14} />}
+            value={search}
+            onChange={(event) => setSearch(event.target.value)}
+          />
+          {selected.length > 0 && bulk?.(selected)}
+          <div className="row end">
+            {tools}
+            <Tool icon={Download} label="CSV" onClick={() => download(file, columns, found)} />
+          </div>
+        </div>
+      )}
+      <Grid
+        rows={found}
+        columns={columns}
+        order={order}
+        onOrder={setOrder}
+        selection={selection}
+        rowTools={rowTools}
+      />
+    </>
+  );
+}

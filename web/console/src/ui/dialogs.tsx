@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// One modal dialog at a time, which any code can open.
+import { Button, Modal, Text } from '@mantine/core';
+import { useState, type FormEvent, type ReactNode } from 'react';
+import { messageOf } from '../api/client';
+import { t } from '../i18n';
+import { createStore } from '../lib/store';
+import { complaint, Fields, resolve, type Field, type Values } from './Fields';
+import { Notice } from './states';
+
+interface Dialog {
+  id: number;
+  title: string;
+  body: ReactNode;
+  wide: boolean;
+  opener: Element | null;
+}
+const current = createStore<Dialog | null>(null);
+let lastId = 0;
+
+export function openDialog(title: string, body: ReactNode, wide = false) {
+  const focused = document.activeElement;
+  const menuButton = focused?.closest('[role=menu]')?.getAttribute('aria-labelledby');
+  const opener =
+    current.get()?.opener ?? (menuButton ? document.getElementById(menuButton) : focused);
+  current.set({ id: ++lastId, title, body, wide, opener });
+}
+
+export function closeDialog() {
+  const opener = current.get()?.opener;
+  current.set(null);
+  if (opener instanceof HTMLElement) setTimeout(() => opener.focus());
+}
+
+export function DialogHost() {
+  const dialog = current.useValue();
+  if (!dialog) return null;
+  return (
+    // lockScroll would add a style element, which the content security policy forbids.
+    <Modal
+      key={dialog.id}
+      opened
+      onClose={closeDialog}
+      title={dialog.title}
+      size={dialog.wide ? 720 : 500}
+      lockScroll={false}
+      returnFocus={false}
+      closeOnClickOutside={false}
+      closeButtonProps={{ 'aria-label': t('Close') }}
+    >
+      {dialog.body}
+    </Modal>
+  );
+}
+
+/** The state of a submit button: its work is in progress, or has failed. */
+export function useSubmit() {
+  const [busy, setBusy] = useState(false);
+  const [error, setError] = useState('');
+  const run = (work: () => Promise<unknown>) => {
+    setBusy(true);
+    setError('');
+    work()
+      .catch((failure: unknown) => setError(messageOf(failure)))
+      .finally(() => setBusy(false));
+  };
+  return { busy, error, run, clear: () => setError('') };
+}
+
+export function Buttons({
+  children,
+  onCancel = closeDialog,
+}: {
+  children?: ReactNode;
+  onCancel?: () => void;
+}) {
+  return (
+    <div className="row end spaced">
+      <Button variant="default" onClick={onCancel}>
+        {t('Cancel')}
+      </Button>
+      {children}
+    </div>
+  );
+}
+
+export interface FormProps {
+  /** The label of the submit button. */
+  action: string;
+  danger?: boolean;
+  /** Leaves the dialog open after success. */
+  stay?: boolean;
+  text?: string;
+  children?: ReactNode;
+  fields?: Field[] | ((typed: Values) => Field[]);
+  /** The dialog closes if this succeeds, and shows the error if not. */
+  submit: (values: Values) => Promise<unknown>;
+}
+
+export function Form({
+  action,
+  danger,
+  stay,
+  text,
+  children,
+  fields: source = [],
+  submit,
+}: FormProps) {
+  const [typed, setTyped] = useState<Values>({});
+  const [tried, setTried] = useState(false);
+  const { busy, error, run } = useSubmit();
+  const fields = typeof source === 'function' ? source(typed) : source;
+  const onSubmit = (event: FormEvent) => {
+    event.preventDefault();
+    setTried(true);
+    const values = resolve(fields, typed);
+    if (busy || fields.some((field) => complaint(field, values))) return;
+    const dialog = current.get();
+    run(async () => {
+      await submit(values);
+      if (!stay && current.get() === dialog) closeDialog();
+    });
+  };
+  return (
+    <form className="column" noValidate onSubmit={onSubmit}>
+      {text && (
+        <Text size="sm" className="message">
+          {text}
+        </Text>
+      )}
+      {children}
+      <Fields fields={fields} typed={typed} showErrors={tried} onChange={setTyped} />
+      {error && <Notice>{error}</Notice>}
+      <Buttons>
+        <Button
+          type="submit"
+          color={danger ? 'red.8' : undefined}
+          loading={busy}
+          data-autofocus={(!danger && fields.length === 0) || undefined}
+        >
+          {action}
+        </Button>
+      </Buttons>
+    </form>
+  );
+}
+
+export const openForm = (title: string, props: FormProps) => openDialog(title, <Form {...props} />);
+
+/** Asks before something is destroyed or interrupted. */
+export const confirm = (action: string, text: string, submit: () => Promise<unknown>) =>
+  openForm(action, { action, text, danger: true, submit });

@@ -1,0 +1,251 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Dialogs to back up and restore guests, and to define jobs.
+import { useState } from 'react';
+import { change, startTask } from '../api/actions';
+import { tagsOf, type Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import type { Guest, Job, RestorePoint } from '../api/types';
+import { t } from '../i18n';
+import { dateTime } from '../lib/format';
+import { Form, openDialog } from '../ui/dialogs';
+import { checkName, type Field, type Values } from '../ui/Fields';
+import { Loaded } from '../ui/states';
+import { FollowTask } from '../ui/tasks';
+import { Wizard, type Step } from '../ui/Wizard';
+import { volumeField } from './create';
+
+export interface Target {
+  url: string;
+  credentials?: string;
+  key_file?: string;
+}
+
+/** The targets that the jobs write to, each once. */
+export function targetsOf(jobs: Job[]): Target[] {
+  const targets = jobs.map(({ settings }): Target => ({
+    url: settings.to ?? '',
+    credentials: settings.credentials,
+    key_file: settings['key-file'],
+  }));
+  return [...new Map(targets.map((target) => [target.url, target])).values()];
+}
+
+/** Choosing a known target fills in its files. */
+export function targetFields(known: Target[], typed: Values): Field[] {
+  const target = known.find((one) => one.url === (typed.url ?? known[0]?.url));
+  return [
+    {
+      key: 'url',
+      label: t('Backup target'),
+      help: t('A directory, or an smb, nfs, ftp, ftps or sftp URL'),
+      required: true,
+      initial: known[0]?.url,
+      suggestions: known.map((one) => one.url),
+    },
+    {
+      key: 'credentials',
+      label: t('Credentials file'),
+      help: t('A path on the host'),
+      initial: target?.credentials,
+      half: true,
+    },
+    {
+      key: 'key_file',
+      label: t('Encryption key file'),
+      help: t('A path on the host'),
+      initial: target?.key_file,
+      half: true,
+    },
+  ];
+}
+
+function BackUp({ guests }: { guests: Guest[] }) {
+  const [task, setTask] = useState<string>();
+  const jobs = useCall('job.list');
+  if (task)
+    return <FollowTask id={task} success={t('Backed up')} onBack={() => setTask(undefined)} />;
+  const submit = ({ url, full, ...files }: Values) =>
+    startTask('backup.run', {
+      ...files,
+      guests: guests.map((guest) => guest.uuid ?? guest.name),
+      to: url,
+      full: Boolean(full),
+    }).then(setTask);
+  return (
+    <Loaded from={jobs}>
+      {(data) => (
+        <Form
+          stay
+          action={t('Back up')}
+          text={t('1 guest|{count} guests', { count: guests.length })}
+          submit={submit}
+          fields={(typed) => [
+            ...targetFields(targetsOf(data.jobs), typed),
+            { key: 'full', label: t('Full backup'), kind: 'switch' },
+          ]}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+export const openBackUp = (guests: Guest[]) => openDialog(t('Back up'), <BackUp guests={guests} />);
+
+function Restore({
+  point,
+  target: { url, ...files },
+  inventory,
+}: {
+  point: RestorePoint;
+  target: Target;
+  inventory: Inventory;
+}) {
+  const [task, setTask] = useState<string>();
+  if (task)
+    return <FollowTask id={task} success={t('Restored')} onBack={() => setTask(undefined)} />;
+  const exists = inventory.guests.some((guest) => guest.name === point.guest);
+  const fields = ({ replace }: Values): Field[] => [
+    {
+      key: 'as',
+      label: t('Name'),
+      initial: exists ? `${point.guest}-restored` : point.guest,
+      required: true,
+      check: checkName,
+      hidden: Boolean(replace),
+    },
+    volumeField(
+      inventory.volumes,
+      inventory.volumes.find((volume) => volume.label === point.volume)?.uuid,
+    ),
+    {
+      key: 'replace',
+      label: t('Replace {name}', { name: point.guest }),
+      help: t('It must be stopped. Its disks and snapshots are deleted.'),
+      kind: 'switch',
+      hidden: !exists,
+    },
+    {
+      key: 'keep',
+      label: t('Keep the UUID and MAC addresses'),
+      kind: 'switch',
+      initial: !exists || replace ? 'yes' : '',
+    },
+    { key: 'live', label: t('Start it at once, while it is being restored'), kind: 'switch' },
+  ];
+  const submit = ({ replace, keep, live, ...rest }: Values) =>
+    startTask('backup.restore', {
+      ...rest,
+      ...files,
+      guest: point.uuid,
+      from: url,
+      at: point.point,
+      session: point.session,
+      replace: Boolean(replace),
+      keep_identity: Boolean(keep),
+      live: Boolean(live),
+    }).then(setTask);
+  return (
+    <Form
+      stay
+      action={t('Restore')}
+      text={`${point.guest} · ${dateTime(point.time_ms)}`}
+      fields={fields}
+      submit={submit}
+    />
+  );
+}
+
+export const openRestore = (point: RestorePoint, target: Target, inventory: Inventory) =>
+  openDialog(t('Restore'), <Restore point={point} target={target} inventory={inventory} />);
+
+const SELECTORS = ['all', 'tag', 'zone', 'guests'];
+
+function selectionFields(inventory: Inventory, by: string): Field[] {
+  const labels = [t('All guests'), t('By tag'), t('By zone'), t('By name')];
+  const only = (key: string) => ({ key, required: true, hidden: by !== key });
+  return [
+    {
+      key: 'by',
+      label: t('Selection'),
+      initial: by,
+      choices: SELECTORS.map((value, index) => ({ value, label: labels[index] ?? '' })),
+    },
+    { ...only('tag'), label: t('Tag'), suggestions: inventory.guests.flatMap(tagsOf) },
+    { ...only('zone'), label: t('Zone'), choices: inventory.zones },
+    { ...only('guests'), label: t('Guests'), help: t('Separated by commas') },
+  ];
+}
+
+function jobSteps(inventory: Inventory, job: Job | undefined, typed: Values): Step[] {
+  const settings = job?.settings ?? { schedule: 'daily 02:00', keep: '7' };
+  const by = typed.by ?? SELECTORS.find((key) => settings[key]) ?? 'all';
+  const step = (title: string, fields: Field[]) => ({
+    title,
+    fields: fields.map((field) => ({ initial: settings[field.key], ...field })),
+  });
+  const path = { help: t('A path on the host'), half: true };
+  return [
+    step(t('Guests'), [
+      { key: 'job', label: t('Name'), required: true, check: checkName, hidden: Boolean(job) },
+      ...selectionFields(inventory, by),
+    ]),
+    step(t('Backup target'), [
+      {
+        key: 'to',
+        label: t('Backup target'),
+        help: t('A directory, or an smb, nfs, ftp, ftps or sftp URL'),
+        required: true,
+      },
+      { key: 'credentials', label: t('Credentials file'), ...path },
+      { key: 'key-file', label: t('Encryption key file'), ...path },
+      {
+        key: 'keep',
+        label: t('Restore points to keep'),
+        help: '7 · daily=7,weekly=4,monthly=12',
+        half: true,
+      },
+      {
+        key: 'bwlimit',
+        label: t('Bandwidth limit'),
+        help: t('Bytes per second, such as 50M'),
+        half: true,
+      },
+    ]),
+    step(t('Schedule'), [
+      {
+        key: 'schedule',
+        label: t('Schedule'),
+        help: 'daily 02:00 · mon-fri 12:00,22:30 · monthly 1 03:00 · every 4h · manual',
+        required: true,
+      },
+      { key: 'mail-to', label: t('Send e-mail to'), half: true },
+      { key: 'mail-server', label: t('Mail server'), placeholder: 'smtp://localhost', half: true },
+    ]),
+  ];
+}
+
+export function openJob(inventory: Inventory, job?: Job) {
+  const submit = async ({ job: name = job?.job, by, ...values }: Values) => {
+    const keys = jobSteps(inventory, job, {}).flatMap((step) =>
+      step.fields.map((field) => field.key),
+    );
+    // An empty value removes a setting that the job had.
+    const cleared = Object.fromEntries(
+      [...keys, 'all'].filter((key) => job?.settings[key]).map((key) => [key, '']),
+    );
+    await change(job ? 'job.set' : 'job.create', {
+      job: name,
+      settings: { ...cleared, ...values, ...(by === 'all' && { all: 'yes' }) },
+    });
+    return undefined;
+  };
+  openDialog(
+    job ? t('Edit {name}', { name: job.job }) : t('New job'),
+    <Wizard
+      steps={(typed) => jobSteps(inventory, job, typed)}
+      action={t('Save')}
+      submit={submit}
+    />,
+    true,
+  );
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { useState } from 'react';
+import { navigate } from 'wouter/use-browser-location';
+import { attempt, change, startTask } from '../api/actions';
+import type { Inventory } from '../api/inventory';
+import { refreshGuests } from '../api/queries';
+import type { Guest, Volume } from '../api/types';
+import { useImages, useNetworks, withDefault } from '../guest/devices';
+import { t } from '../i18n';
+import { guestPath } from '../lib/paths';
+import { openDialog } from '../ui/dialogs';
+import { checkCount, checkName, checkSize, type Field, type Values } from '../ui/Fields';
+import { Wizard, type Step } from '../ui/Wizard';
+
+const SYSTEMS = [
+  'linux',
+  'rhel10',
+  'rhel9',
+  'rhel8',
+  'rhel7',
+  'rhel6',
+  'rhel5',
+  'windows-2025',
+  'windows-2022',
+  'windows-2019',
+  'windows-2016',
+  'windows-2012',
+  'windows-2008',
+  'windows-2003',
+  'windows-11',
+  'windows-10',
+  'windows-8',
+  'windows-7',
+  'windows-xp',
+  'other',
+];
+
+export const volumeField = (volumes: Volume[], initial?: string): Field => ({
+  key: 'volume',
+  label: t('Volume'),
+  required: true,
+  initial,
+  choices: volumes.map(({ uuid, label, zone }) => ({
+    value: uuid,
+    label: zone ? `${label} (${zone})` : label,
+  })),
+});
+
+export const nameField = (inventory: Inventory): Field => ({
+  key: 'name',
+  label: t('Name'),
+  required: true,
+  check: (name) =>
+    inventory.guests.some((guest) => guest.name === name)
+      ? t('A guest of this name exists already.')
+      : checkName(name),
+});
+
+async function create({ name, volume, disk, image, power, ...conf }: Values) {
+  const guest = await change<Guest>('guest.create', {
+    guest: name,
+    volume,
+    conf: { usb: 'yes', ...conf },
+    disks: disk ? [disk] : [],
+  });
+  const finish = async () => {
+    if (image) await change('cdrom.insert', { guest: name, volume, file: image });
+    if (power) await startTask('guest.start', { guest: name, volume });
+  };
+  // The guest exists now, so a failure from here on must not lead back to the wizard.
+  attempt(guest.name, finish());
+  await refreshGuests();
+  navigate(guestPath(guest, power ? 'screen' : 'summary'));
+  return undefined;
+}
+
+const generalFields = (inventory: Inventory): Field[] => [
+  nameField(inventory),
+  volumeField(inventory.volumes),
+  { key: 'description', label: t('Description'), half: true },
+  { key: 'tags', label: t('Tags'), help: t('Separated by commas'), half: true },
+];
+
+const systemFields = (images: string[]): Field[] => [
+  {
+    key: 'os',
+    label: t('Operating system'),
+    choices: SYSTEMS,
+    help: t('Selects hardware for which the system has drivers'),
+    half: true,
+  },
+  { key: 'firmware', label: t('Firmware'), choices: withDefault(['bios', 'uefi']), half: true },
+  { key: 'image', label: t('ISO image'), choices: [{ value: '', label: t('None') }, ...images] },
+  { key: 'agent', label: t('Guest agent'), kind: 'switch', initial: 'yes' },
+];
+
+const hardwareFields = (networks: string[]): Field[] => [
+  {
+    key: 'cpu.count',
+    label: t('vCPUs'),
+    initial: '2',
+    required: true,
+    check: checkCount,
+    half: true,
+  },
+  {
+    key: 'memory',
+    label: t('Memory'),
+    initial: '2G',
+    required: true,
+    check: checkSize,
+    half: true,
+  },
+  {
+    key: 'disk',
+    label: t('Disk'),
+    initial: '20G',
+    help: t('Thin: uses space only when it is written'),
+    check: checkSize,
+    half: true,
+  },
+  {
+    key: 'nic.0.network',
+    label: t('Network'),
+    suggestions: networks,
+    initial: networks[0],
+    placeholder: t('None'),
+    half: true,
+  },
+  { key: 'power', label: t('Start it now'), kind: 'switch' },
+];
+
+function Create({ inventory }: { inventory: Inventory }) {
+  const [volume, setVolume] = useState(inventory.volumes[0]);
+  const networks = useNetworks()(volume?.zone);
+  const images = useImages(volume?.uuid).map((image) => image.name);
+  const steps: Step[] = [
+    { title: t('General'), fields: generalFields(inventory) },
+    { title: t('System'), fields: systemFields(images) },
+    { title: t('Hardware'), fields: hardwareFields(networks) },
+  ];
+  const onChange = (typed: Values) =>
+    setVolume(inventory.volumes.find((one) => one.uuid === typed.volume) ?? volume);
+  return <Wizard steps={() => steps} action={t('Create')} submit={create} onChange={onChange} />;
+}
+
+export const openCreate = (inventory: Inventory) =>
+  openDialog(t('Create guest'), <Create inventory={inventory} />, true);
