@@ -15,7 +15,10 @@ on() { "${build_of[$1]:-$builddir}/cli/botella" "${@:2}" --root "$dir/$1"; }
 
 # QEMUs and hooks outlive botellad; each has this test's folder on its command line.
 at_end() {
-    local process
+    local process host
+    for host in h1 h2 h3; do # first, or they would restart the QEMUs
+        [[ -z ${running[$host]:-} ]] || kill_hard $host
+    done
     for process in /proc/[0-9]*; do
         [[ $process/ns/net -ef /proc/$$/ns/net ]] &&
             grep -qsF -f <(echo "$dir/") "$process/cmdline" &&
