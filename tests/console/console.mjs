@@ -66,7 +66,7 @@ await runSteps({
   },
 
   async 'text stays text, and a table is exported'() {
-    await botella('set', 'web1', `description=${MARKUP}`, 'tags=front,web');
+    await botella('set', 'web1', 'tags=front,web');
     await tab(page, 'Summary');
     await sees(main(page), MARKUP);
     await section(page, 'Guests');

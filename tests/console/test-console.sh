@@ -8,6 +8,6 @@ set -euo pipefail
 
 node "$(dirname "$0")/units.mjs"
 start_cluster 1
-on h1 create web1 --from echo tags=web
+on h1 create web1 --from echo tags=web 'description=<img src=x onerror=alert(1)>'
 on h1 create payroll memory=32M
 in_browser console
