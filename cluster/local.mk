@@ -2,6 +2,7 @@
 noinst_LIBRARIES += cluster/libcluster.a
 cluster_libcluster_a_SOURCES = \
 	cluster/ask.c cluster/ask.h \
+	cluster/ca_signature.c cluster/ca_signature.h \
 	cluster/channel.c cluster/channel.h cluster/channel_private.h \
 	cluster/channel_server.c \
 	cluster/corosync.c \

@@ -20,6 +20,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "cluster/ca_signature.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/token.h"
 #include "daemon/zones/zones.h"
@@ -100,8 +101,11 @@ on_hello(void *data, const struct rpc_answer *answer)
 {
     struct hello *hello = data;
     const char *text = rpc_args_text(answer->result, "roster");
-    /* The roster says what each host may do, so it is taken from managers only. */
-    if (!answer->error && text && hello->agent->channel && zones_reaches_all(hello->agent, hello->host))
+    char folder[HOST_PATH_SIZE + 16];
+    /* The roster says what each host may do, so it is taken only from a manager, or a host that has taken over the CA. */
+    if (!answer->error && text && hello->agent->channel &&
+        (zones_reaches_all(hello->agent, hello->host) ||
+         ca_signature_is_good(pki_folder(hello->agent, folder), text, rpc_args_text(answer->result, "signature"))))
         consider(hello->agent, hello->host, text);
     free(hello);
 }
@@ -132,6 +136,11 @@ handle_hello(struct rpc_request *request, json_t *args, void *data)
         char *text = roster_text(agent->host.roster);
         if (text)
             json_object_set_new(answer, "roster", rpc_json_text(text));
+        char folder[HOST_PATH_SIZE + 16];
+        char *signature = text && is_ca_host(agent) ? ca_signature_make(pki_folder(agent, folder), text) : NULL;
+        if (signature)
+            json_object_set_new(answer, "signature", json_string(signature));
+        free(signature);
         free(text);
     }
     rpc_request_result(request, answer);

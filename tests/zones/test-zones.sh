@@ -154,3 +154,9 @@ for host in ca spare; do
     assert $host 'length == 2' network ls
     assert $host '.jobs | length == 2' job ls
 done
+
+echo "# with the CA's key it does"
+install -m 600 "$dir"/{ca,edge}/etc/botella/pki/ca.key
+kill_hard edge
+start_daemon edge
+wait_until holds ca '.generation == 99 and .ca_host == "edge"' status
