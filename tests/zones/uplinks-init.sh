@@ -48,7 +48,6 @@ for n in 1 2; do
     ip -n h$n link set bond0 master br0 up
     ip -n h$n addr add 10.0.0.$n/24 dev br0
     ip -n h$n link add port up master br0 type veth peer name eth0 netns g$n
-    within h$n bridge vlan add dev port vid 10 pvid untagged
     ip -n g$n link set eth0 up
     ip -n g$n addr add 10.10.0.$n/24 dev eth0
 done
@@ -65,7 +64,10 @@ says 'Channel: *up' on h2 host show h1
 echo "# a VLAN that the uplinks do not carry"
 within h1 botella network add office --bridge br0 --vlan 10 --root /tmp/h1 || fail "network add"
 says 'h2 .*no uplink of bridge br0 carries VLAN 10' on h1 zone check
-for n in 1 2; do within h$n bridge vlan add dev bond0 vid 8-12; done
+for n in 1 2; do
+    within h$n bridge vlan add dev bond0 vid 8-12
+    within h$n bridge vlan add dev port vid 10 pvid untagged
+done
 says 'networks are in order' on h1 zone check
 says ' 0% packet loss' within g1 ping -c 3 10.10.0.2
 
