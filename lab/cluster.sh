@@ -15,12 +15,14 @@ cluster_program_path() { find "$LAB_BUILD" -maxdepth 2 -type f -name "$1" -perm 
 
 # cluster_start HOST: corosync and botellad there, with the configuration it has.
 cluster_start() {
-    local host=$1 dir=$LAB_DIR/$1
+    local host=$1 dir=$LAB_DIR/$1 limits=()
+    # Many corosyncs at real-time priority on few cores would starve everything else while they form a ring.
+    (($(lab_hosts | wc -l) <= 4)) || limits=(prlimit --rtprio=0 setpriv --bounding-set -sys_nice)
     # Whether KVM works is the same for all: found out once.
     if [[ -e $LAB_DIR/accel ]]; then
         lab_on "$host" sh -c 'mkdir -p /run/botella && cat >/run/botella/accel' <"$LAB_DIR/accel"
     fi
-    lab_spawn "$host" "$dir/log/corosync.log" corosync -f
+    lab_spawn "$host" "$dir/log/corosync.log" "${limits[@]}" corosync -f
     lab_spawn "$host" "$dir/log/botellad.log" env BOTELLA_CGROUP="${LAB_DIR##*/}/$host/guests" botellad --stderr --debug
     lab_wait 20 "botellad on $host (see $dir/log/botellad.log)" cluster_answers "$host"
     lab_on "$host" cat /run/botella/accel >"$LAB_DIR/accel" 2>/dev/null || rm -f "$LAB_DIR/accel"
@@ -47,7 +49,8 @@ cluster_start_all() {
     cluster_start "${hosts[0]}"
     for host in "${hosts[@]:1}"; do
         [[ $host != "$last" || ,$(cluster_zone "$host"), != *,"$(cluster_zone "${hosts[0]}")",* ]] || standby=(--standby)
-        token=$(lab_on "${hosts[0]}" botella join --token --zone "$(cluster_zone "$host")" "${standby[@]}")
+        token=$(lab_on "${hosts[0]}" botella join --token --zone "$(cluster_zone "$host")" "${standby[@]}" 2>"$LAB_DIR/$host/log/join.log") ||
+            lab_die "botella join --token failed: $(cat "$LAB_DIR/$host/log/join.log")"
         lab_on "$host" botella join - --name "$host" --address "$(cluster_address "$host")" <<<"$token" \
             >"$LAB_DIR/$host/log/join.log" 2>&1 || lab_die "botella join failed on $host: $(cat "$LAB_DIR/$host/log/join.log")"
         cluster_start "$host"
