@@ -48,6 +48,15 @@ array_source() {
     esac
 }
 
+# A real array has processors of its own: with many guests on the machine, this one goes first.
+array_favor() {
+    local id
+    while read -r id; do
+        renice -n -15 -p "$id" >/dev/null 2>&1 || continue
+        [[ $(<"/proc/$id/comm") != qemu* || ! -e /proc/$id/autogroup ]] || echo -15 2>/dev/null >"/proc/$id/autogroup" || :
+    done <"$(lab_cgroup_root)/array/cgroup.threads"
+}
+
 array_listens() { timeout 1 nsenter -t "$(lab_pid net)" -n bash -c "exec 3<>/dev/tcp/$ARRAY_ADDRESS/3260" 2>/dev/null; }
 
 # --- LIO ------------------------------------------------------------------------------------------------------------------
