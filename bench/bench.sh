@@ -29,6 +29,9 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   import    a VMware guest, beside qemu-img convert (only when named)
   backup    backup and restore, beside restic, borg and qemu-img (only when named)
   console   the browser console with 640 guests: its first page, and a change on screen (only when named)
+  migration downtime of 30 live migrations, beside bare QEMU (only when named)
+  failover_many  the same as failover, with 64 guests running and 640 defined (only when named)
+  web       memory of botella-web and failover time with 50 clients (only when named)
   failover  hosts that die in a lab, until their guest runs elsewhere (only when named)
 
 Options:

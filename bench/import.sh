@@ -4,7 +4,7 @@
 # `botella import` beside `qemu-img convert` to a plain file on the filesystem that holds the LUN.
 # An import is durable when it returns, so qemu-img is timed both with and without a final sync.
 
-import_mib=$((quick ? 128 : 4096))
+import_mib=$((quick ? 128 : 2048))
 
 import_botella() { "$BENCH_BUILD/cli/botella" "$@" --root "$work/import-host"; }
 import_ready() { import_botella "$@" >/dev/null 2>&1; }

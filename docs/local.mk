@@ -13,7 +13,8 @@ EXTRA_DIST += $(MAN_PODS) docs/design.md docs/faults.md docs/models/README \
 	docs/models/recovery.pml docs/models/reserve6.pml
 EXTRA_DIST += docs/bench.md docs/bench-data.svg docs/fuzzing.md
 # What the manuals send people to has to be on the host, as the network may be what is broken.
-dist_doc_DATA = docs/control-plane.md docs/glossary.md docs/outages.md docs/runbooks.md docs/locking.md docs/invariants.md docs/format.md \
+dist_doc_DATA = docs/control-plane.md docs/glossary.md docs/outages.md docs/runbooks.md docs/locking.md docs/invariants.md docs/guide/install.md docs/guide/lab.md \
+	 docs/format.md \
 	docs/performance.md docs/bypass.md docs/repair.md docs/restart.md docs/volume-calls.md
 
 man_pages = $(MAN_PODS:.pod=)
