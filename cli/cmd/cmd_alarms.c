@@ -32,8 +32,8 @@ show_settings(const json_t *result)
         printf("%s = %s\n", key, json_text(settings, key));
     if (!json_object_get(settings, "syslog") && !json_object_get(settings, "mail-to") &&
         !json_object_get(settings, "hook"))
-        printf(
-            "\nNo notification is configured: set syslog, mail-to or hook with botella alarm set.\n");
+        printf("\nNo notification is configured: "
+               "set syslog, mail-to or hook with botella alarm set.\n");
     else if (rpc_args_text(result, "sender"))
         printf("\nHost %s sends the notifications; to try: botella alarm test --host %s\n",
                json_text(result, "sender"), json_text(result, "sender"));
