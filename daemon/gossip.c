@@ -21,11 +21,11 @@ struct peer {
     struct peer *next;
     struct gossip *gossip;
     char name[ROSTER_NAME_SIZE];
-    bool up;      /* the channel is, and the peer knows the call */
-    bool greeted; /* it has answered on this connection */
-    bool all;     /* it has not caught up since then */
-    bool busy;    /* a push is in flight */
-    bool reset;   /* its answer must not move the cursors */
+    bool up;       /* the channel is, and the peer knows the call */
+    bool greeted;  /* it has answered on this connection */
+    bool all;      /* it has not caught up since then */
+    bool busy;     /* a push is in flight */
+    bool reset;    /* its answer must not move the cursors */
     bool asks_all; /* we may have dropped what it sent: it shall start over too */
     json_int_t epoch;
     uint64_t retry_ms;
@@ -190,7 +190,8 @@ collect(struct peer *peer, unsigned i)
                               : source->collect(self, after, peer->all, &peer->sent[i]);
         if (!changes)
             return NULL;
-        changes = zones_filter_gossip(peer->gossip->agent, peer->name, source->name, changes, false);
+        changes = zones_filter_gossip(peer->gossip->agent, peer->name, source->name, changes,
+                                      false);
         if (changes || peer->sent[i] <= after)
             return changes;
     }

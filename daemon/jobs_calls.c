@@ -37,8 +37,10 @@ check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
         if (!error && !roster_find(jobs->agent->host.roster, name))
             error = target_fail(why, BOT_ECONFIG, "there is no host %s", name);
         else if (!error && !zones_reaches(jobs->agent, name, jobs_zone(job)))
-            error = target_fail(why, BOT_ECONFIG, "host %s manages only its own zone: select the "
-                                "guests by that zone alone, or name a manager", name);
+            error = target_fail(why, BOT_ECONFIG,
+                                "host %s manages only its own zone: select the "
+                                "guests by that zone alone, or name a manager",
+                                name);
     }
     json_decref(job);
     json_decref(hosts);

@@ -57,7 +57,10 @@ host_cpu_percent(struct sampler *sampler)
     bool known = sampler->cpu_total && total > sampler->cpu_total && idled <= passed;
     sampler->cpu_total = total;
     sampler->cpu_idle = idle;
-    return known ? json_real((double)((passed - idled) * 1000 / passed) / 10) : json_null();
+    if (!known)
+        return json_null();
+    uint64_t per_mille = (passed - idled) * 1000 / passed;
+    return json_real((double)per_mille / 10);
 }
 
 static json_int_t

@@ -19,18 +19,18 @@ struct number {
     const char *kind;
     bool of_port;
     uint16_t type;
-    const char *key;
     unsigned factor;
+    const char *key;
 };
 
 static const struct number numbers[] = {
-    { "bridge", false, IFLA_BR_STP_STATE, "stp", 1 },
-    { "bridge", false, IFLA_BR_FORWARD_DELAY, "forward_delay_ms", 10 },
-    { "bridge", false, IFLA_BR_VLAN_FILTERING, "vlan_filtering", 1 },
-    { "bridge", false, IFLA_BR_VLAN_DEFAULT_PVID, "default_vlan", 1 },
-    { "bond", false, IFLA_BOND_MIIMON, "miimon", 1 },
-    { "bond", false, IFLA_BOND_ARP_INTERVAL, "arp_interval", 1 },
-    { "bond", true, IFLA_BOND_SLAVE_MII_STATUS, "bond_state", 1 },
+    { "bridge", false, IFLA_BR_STP_STATE, 1, "stp" },
+    { "bridge", false, IFLA_BR_FORWARD_DELAY, 10, "forward_delay_ms" },
+    { "bridge", false, IFLA_BR_VLAN_FILTERING, 1, "vlan_filtering" },
+    { "bridge", false, IFLA_BR_VLAN_DEFAULT_PVID, 1, "default_vlan" },
+    { "bond", false, IFLA_BOND_MIIMON, 1, "miimon" },
+    { "bond", false, IFLA_BOND_ARP_INTERVAL, 1, "arp_interval" },
+    { "bond", true, IFLA_BOND_SLAVE_MII_STATUS, 1, "bond_state" },
 };
 
 /* Returns the attribute 'type' in 'size' bytes at 'at', or NULL. */

@@ -58,6 +58,7 @@ expect 3 "apart from guest web" b start cache
 expect 0 "" a start cache
 
 echo "# the plan, on any host"
+# shellcheck disable=SC2016 # a variable of jq
 where='[.hosts[] | .host as $h | .guests[] | "\($h) \(.guest) \(.to)"]'
 wait_until b failover plan
 for host in a b c; do

@@ -110,14 +110,14 @@ wiring(void **state)
         "no uplink of bridge trunk carries VLAN 10",
         "there is no bridge mgmt",
     };
-    json_t *
-        networks = parse(defined),
-       *links = parse(
-           "{'br0':{'index':1,'kind':'bridge','stp':1,'forward_delay_ms':15000},"
-           "'trunk':{'index':2,'kind':'bridge','stp':0,'forward_delay_ms':15000,'vlan_filtering':1},"
-           "'bond0':{'index':3,'kind':'bond','master':2,'vlans':[[1,1],[11,20]]},"
-           "'eth0':{'index':4,'master':3,'carrier':true},'eth1':{'index':5,'master':3},"
-           "'guest0':{'index':6,'kind':'tun','master':2,'vlans':[[10,10]]}}");
+    json_t *networks = parse(defined),
+           *links = parse(
+               "{'br0':{'index':1,'kind':'bridge','stp':1,'forward_delay_ms':15000},"
+               "'trunk':{'index':2,'kind':'bridge','stp':0,'forward_delay_ms':15000,"
+               "'vlan_filtering':1},"
+               "'bond0':{'index':3,'kind':'bond','master':2,'vlans':[[1,1],[11,20]]},"
+               "'eth0':{'index':4,'master':3,'carrier':true},'eth1':{'index':5,'master':3},"
+               "'guest0':{'index':6,'kind':'tun','master':2,'vlans':[[10,10]]}}");
     json_t *findings = wiring_check(links, networks, &roster.hosts[0]);
     (void)state;
     assert_int_equal(json_array_size(findings), ARRAY_SIZE(expected));

@@ -91,6 +91,7 @@ assert_json(json_t *got, const char *expected)
 static void
 calls(void **state)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-optin.performance.Padding): the expected result comes last */
     static const struct {
         const char *self, *peer, *call;
         enum reach_kind kind;
