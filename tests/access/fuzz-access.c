@@ -85,7 +85,7 @@ check_edit(const char *lines)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    CLEANUP_FREE char *text = strndup((const char *)data, size);
+    CLEANUP_FREE char *text = strndup(size ? (const char *)data : "", size);
     check_names(text);
     check_audit(data, size);
     check_edit(text);
