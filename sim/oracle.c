@@ -443,8 +443,10 @@ oracle_written(const struct array_task *task, unsigned place)
 void
 oracle_power_lost(void)
 {
-    for (unsigned i = 0; i < sim.config.hosts; i++)
+    for (unsigned i = 0; i < sim.config.hosts; i++) {
         oracle->leases[i].power_lost = oracle->leases[i].suspended && !sim.config.weak_cache;
+        oracle->leases[i].held_ns = 0;      /* each loss may cost the registrations, so writes must wait again */
+    }
     for (unsigned i = 0; i < sim.config.geometry.slot_count; i++) {
         struct slot_state old = oracle->slots[i];
         int r = slot_state_decode(array_block(SIM_PLACE_STATE + i), (uint16_t)i, sim.config.geometry.volume_key, &oracle->slots[i]);
