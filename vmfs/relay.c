@@ -14,6 +14,11 @@
 
 #define MAGIC "VMrelay"
 #define MIB   (1024ull * 1024)
+#define HUGE_BYTES (2 * MIB)
+
+#ifndef MADV_COLLAPSE
+#define MADV_COLLAPSE 25        /* Linux 6.1 */
+#endif
 
 static const uint64_t sizes[RELAY_PARTS] = {
     [RELAY_HEAD] = 1 * MIB,
@@ -39,6 +44,26 @@ offset_of(enum relay_part part)
     return offset;
 }
 
+/* At an address that huge pages can have; MAP_FAILED with errno. */
+static void *
+map_aligned(int fd, uint64_t bytes)
+{
+    uint8_t *room = mmap(NULL, bytes + HUGE_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (room == MAP_FAILED)
+        return room;
+    size_t skip = ROUND_UP((uintptr_t)room, HUGE_BYTES) - (uintptr_t)room;
+    if (mmap(room + skip, bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE | MAP_FIXED, fd, 0) == MAP_FAILED) {
+        int saved = errno;
+        munmap(room, bytes + HUGE_BYTES);
+        errno = saved;
+        return MAP_FAILED;
+    }
+    if (skip)
+        munmap(room, skip);
+    munmap(room + skip + bytes, HUGE_BYTES - skip);
+    return room + skip;
+}
+
 /* 'fd' becomes the relay's, also if this fails. */
 static int
 map(int fd, struct relay **ret_relay)
@@ -50,7 +75,7 @@ map(int fd, struct relay **ret_relay)
     }
     relay->fd = fd;
     relay->bytes = offset_of(RELAY_PARTS);
-    relay->base = mmap(NULL, relay->bytes, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_NORESERVE, fd, 0);
+    relay->base = map_aligned(fd, relay->bytes);
     if (relay->base == MAP_FAILED) {
         int err = -errno;
         relay->base = NULL;
@@ -136,4 +161,11 @@ relay_drop(struct relay *relay, void *from, uint64_t bytes)
     off_t offset = (uint8_t *)from - relay->base;
     if (fallocate(relay->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, (off_t)bytes))     /* madvise() does not if it is locked */
         log_debug("memory cannot be released: %s", strerror(errno));
+}
+
+void
+relay_collapse(struct relay *relay, void *from, uint64_t bytes)
+{
+    uint64_t offset = (uint64_t)((uint8_t *)from - relay->base), begin = ROUND_DOWN(offset, HUGE_BYTES);
+    (void)madvise(relay->base + begin, ROUND_UP(offset + bytes, HUGE_BYTES) - begin, MADV_COLLAPSE);
 }

@@ -56,5 +56,7 @@ struct relay_head *relay_head(struct relay *relay);
 void *relay_part(struct relay *relay, enum relay_part part, uint64_t *ret_size);
 /* Gives the memory of whole pages back; they are zero then. */
 void relay_drop(struct relay *relay, void *from, uint64_t bytes);
+/* Moves the range, and what shares 2 MiB with it, into huge pages if the kernel has some.  The contents stay. */
+void relay_collapse(struct relay *relay, void *from, uint64_t bytes);
 
 #endif

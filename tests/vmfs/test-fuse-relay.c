@@ -134,6 +134,50 @@ requests_come_again(void **state)
     relay_close(relay);
 }
 
+/* Long requests have fixed slots: the next daemon must serve what is in them, and use all of them again afterwards. */
+static void
+long_requests_come_again(void **state)
+{
+    enum { BYTES = 40000, LEFT = 3 };
+    struct fuse_requests *dead = calloc(1, sizeof *dead), next = { .fd = -1 };
+    struct fuse_in_header *header = calloc(1, BYTES);
+    struct fuse_request *left[LEFT];
+    struct seen seen = { .count = 0 };
+    struct relay *relay;
+    int fds[2];
+    (void)state;
+    assert_int_equal(relay_create(&relay), 0);
+    assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK, 0, fds), 0);
+    fuse_requests_open(dead, relay);
+    dead->fd = fds[1];
+    uint64_t all_slots = dead->long_free;
+    for (unsigned i = 0; i < LEFT; i++) {
+        memset(header, (int)i + 1, BYTES);
+        *header = (struct fuse_in_header){ .len = BYTES, .unique = 2 * i + 2, .opcode = FUSE_WRITE };
+        assert_int_equal(send(fds[0], header, BYTES, 0), BYTES);
+        assert_int_equal(fuse_request_next(dead, &left[i]), 0);
+        assert_int_equal(left[i]->kind, FUSE_BUFFER_LONG);
+    }
+    fuse_request_left(dead->landing)->state = FUSE_LEFT_NOTHING;
+
+    fuse_requests_open(&next, relay);
+    next.fd = fds[1];
+    assert_int_equal(fuse_requests_resume(&next, 0, see, &seen), 0);
+    assert_int_equal(seen.count, LEFT);
+    assert_int_equal(__builtin_popcountll(all_slots ^ next.long_free), LEFT);
+    for (unsigned i = 0; i < LEFT; i++) {
+        assert_int_equal(((uint8_t *)fuse_request_header(seen.requests[i]))[BYTES - 1], i + 1);
+        fuse_request_put(seen.requests[i]);
+        free(left[i]);
+    }
+    assert_int_equal(next.long_free, all_slots);
+    fuse_requests_close(&next);
+    free(dead->landing), free(dead), free(header);
+    close(fds[0]);
+    close(fds[1]);
+    relay_close(relay);
+}
+
 /* Whether all pages are mapped. */
 static bool
 is_there(const uint8_t *from, size_t bytes)
@@ -453,6 +497,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(requests_come_again),
+        cmocka_unit_test(long_requests_come_again),
         cmocka_unit_test(memory_is_there_before),
         cmocka_unit_test(ended_requests_stay_undone),
         cmocka_unit_test(place_is_used_anew),

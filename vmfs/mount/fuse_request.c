@@ -13,6 +13,11 @@
 #define BUFFER_BYTES  (VMFS_IO_MAX + 3 * FUSE_DATA_AT)
 #define IDLE_BYTES    (64u << 20)        /* kept for the next requests: most are small, and many come at once */
 #define MOVED_MAX     (FUSE_HEADER_BYTES + (128u << 10))  /* so much is copied faster than memory is made ready for the next request */
+#define LONG_MIN      (32u << 10)
+#define LONG_FIRST    2u                 /* two unused slots on each side: no other buffer shares a huge page with these */
+#define LONG_SLOTS    30u
+#define LONG_MASK     (((1ull << LONG_SLOTS) - 1) << LONG_FIRST)
+#define SLOTS_FIXED   (LONG_SLOTS + 2 * LONG_FIRST)
 #define INTERRUPT_BIT 1u                 /* in the kernel's name for an INTERRUPT, which else is that of the request */
 
 _Static_assert(sizeof(struct fuse_left) <= FUSE_ANSWER_AT && FUSE_ANSWER_AT + FUSE_ANSWER_MAX <= FUSE_DATA_AT - FUSE_HEADER_BYTES,
@@ -29,6 +34,11 @@ fuse_requests_open(struct fuse_requests *all, struct relay *relay)
         uint64_t size;
         all->slots = relay_part(relay, RELAY_REQUESTS, &size);
         assert(size >= (uint64_t)FUSE_LEFT_MAX * BUFFER_BYTES);
+        uint32_t *begun = &relay_head(relay)->requests;
+        if (*begun < SLOTS_FIXED) {     /* those that were begun come back in fuse_requests_resume() */
+            all->long_free = LONG_MASK >> *begun << *begun;
+            *begun = SLOTS_FIXED;
+        }
     }
     pthread_mutex_init(&all->mutex, NULL);
     pthread_cond_init(&all->changed, NULL);
@@ -47,9 +57,16 @@ slot_get(struct fuse_requests *all)
 static void
 slot_put(struct fuse_requests *all, uint8_t *base)
 {
-    relay_drop(all->relay, base, BUFFER_BYTES);
+    size_t slot = (size_t)(base - all->slots) / BUFFER_BYTES;
+    if (slot < SLOTS_FIXED)
+        ((struct fuse_left *)base)->state = FUSE_LEFT_NOTHING;
+    else
+        relay_drop(all->relay, base, BUFFER_BYTES);
     SCOPED_LOCK(&all->mutex);
-    all->slots_free[all->slots_free_count++] = (uint16_t)((size_t)(base - all->slots) / BUFFER_BYTES);
+    if (slot < SLOTS_FIXED)
+        all->long_free |= (1ull << slot) & LONG_MASK;
+    else
+        all->slots_free[all->slots_free_count++] = (uint16_t)slot;
 }
 
 static uint8_t *
@@ -91,8 +108,8 @@ fuse_requests_close(struct fuse_requests *all)
         pthread_cond_wait(&all->changed, &all->mutex);
     pthread_mutex_unlock(&all->mutex);
     free_all(all->waiting);                 /* the kernel has let go of them */
-    free_all(all->idle[0]);
-    free_all(all->idle[1]);
+    for (unsigned kind = 0; kind < FUSE_BUFFER_KINDS; kind++)
+        free_all(all->idle[kind]);
     if (all->landing)
         request_free(all->landing);
     pthread_cond_destroy(&all->changed);
@@ -112,12 +129,12 @@ request_new(struct fuse_requests *all, uint8_t *base)
 }
 
 static struct fuse_request *
-take_idle(struct fuse_requests *all, bool is_whole)
+take_idle(struct fuse_requests *all, enum fuse_buffer kind)
 {
     SCOPED_LOCK(&all->mutex);
-    struct fuse_request *request = all->idle[is_whole];
+    struct fuse_request *request = all->idle[kind];
     if (request) {
-        all->idle[is_whole] = request->next;
+        all->idle[kind] = request->next;
         all->idle_bytes -= request->touched;
     }
     return request;
@@ -126,9 +143,9 @@ take_idle(struct fuse_requests *all, bool is_whole)
 struct fuse_request *
 fuse_request_get(struct fuse_requests *all)
 {
-    struct fuse_request *request = take_idle(all, false);
+    struct fuse_request *request = take_idle(all, FUSE_BUFFER_SHORT);
     if (!request)
-        request = take_idle(all, true);
+        request = take_idle(all, FUSE_BUFFER_WHOLE);
     if (request)
         return request;
     uint8_t *base = buffer_get(all);
@@ -142,6 +159,12 @@ fuse_request_get(struct fuse_requests *all)
     return request;
 }
 
+static bool
+is_fixed(const struct fuse_requests *all, const uint8_t *base)
+{
+    return all->relay && base < all->slots + (size_t)SLOTS_FIXED * BUFFER_BYTES;
+}
+
 /* Under the mutex; true if it is kept. */
 static bool
 keep(struct fuse_requests *all, struct fuse_request *request)
@@ -150,10 +173,10 @@ keep(struct fuse_requests *all, struct fuse_request *request)
     fuse_request_left(request)->state = FUSE_LEFT_NOTHING;
     request->again = request->done = false;
     request->touched = MAX_OF(request->touched, data + 2 * FUSE_DATA_AT);
-    if (all->idle_bytes + request->touched > IDLE_BYTES)
+    if (request->kind != FUSE_BUFFER_LONG && (is_fixed(all, request->base) || all->idle_bytes + request->touched > IDLE_BYTES))
         return false;
-    request->next = all->idle[request->is_whole];
-    all->idle[request->is_whole] = request;
+    request->next = all->idle[request->kind];
+    all->idle[request->kind] = request;
     all->idle_bytes += request->touched;
     return true;
 }
@@ -171,22 +194,64 @@ fuse_request_put(struct fuse_request *request)
 
 /* --- what the kernel wants ------------------------------------------------------------------------------------------------------- */
 
-/* One whose memory is all there; NULL: no memory. */
+/* Makes all its memory be there; NULL: there is none, and 'request' is put. */
 static struct fuse_request *
-request_get_whole(struct fuse_requests *all)
+populate(struct fuse_request *request, enum fuse_buffer kind)
 {
-    struct fuse_request *request = take_idle(all, true);
-    if (!request)
-        request = fuse_request_get(all);
-    if (!request || request->is_whole)
-        return request;
     if (madvise(request->base, BUFFER_BYTES, MADV_POPULATE_WRITE) && errno != EINVAL) {     /* which Linux before 5.14 says */
         fuse_request_put(request);
         return NULL;
     }
-    request->is_whole = true;
+    request->kind = kind;
     request->touched = BUFFER_BYTES;
     return request;
+}
+
+static struct fuse_request *
+new_long(struct fuse_requests *all)
+{
+    SCOPED_LOCK(&all->mutex);
+    if (!all->long_free)
+        return NULL;
+    struct fuse_request *request = request_new(all, all->slots + (size_t)__builtin_ctzll(all->long_free) * BUFFER_BYTES);
+    if (request)
+        all->long_free &= all->long_free - 1;
+    return request;
+}
+
+/* NULL: all are in use, or there is no relay. */
+static struct fuse_request *
+request_get_long(struct fuse_requests *all)
+{
+    struct fuse_request *request = take_idle(all, FUSE_BUFFER_LONG);
+    if (!request && (request = new_long(all)))
+        request = populate(request, FUSE_BUFFER_LONG);
+    if (request && all->has_seen_long && !request->is_collapsed) {
+        relay_collapse(all->relay, request->base, BUFFER_BYTES);
+        request->is_collapsed = true;       /* once only: on a host without huge pages each try would compact memory */
+    }
+    return request;
+}
+
+/* One whose memory is all there; NULL: no memory. */
+static struct fuse_request *
+request_get_whole(struct fuse_requests *all)
+{
+    struct fuse_request *request = request_get_long(all);
+    if (!request)
+        request = take_idle(all, FUSE_BUFFER_WHOLE);
+    if (!request)
+        request = fuse_request_get(all);
+    return request && request->kind == FUSE_BUFFER_SHORT ? populate(request, FUSE_BUFFER_WHOLE) : request;
+}
+
+/* Whether much data comes or goes with it. */
+static bool
+is_long(const struct fuse_request *request)
+{
+    const struct fuse_in_header *header = fuse_request_header(request);
+    const struct fuse_read_in *in = (const void *)(header + 1);
+    return header->opcode == FUSE_READ ? in->size >= LONG_MIN : request->size >= LONG_MIN;
 }
 
 /* Nothing was done for it yet. */
@@ -244,10 +309,15 @@ fuse_request_next(struct fuse_requests *all, struct fuse_request **ret_request)
     int err = read_next(all->landing);
     if (err)
         return err;
-    *ret_request = all->landing->size <= MOVED_MAX ? move_on(all->landing) : NULL;
+    struct fuse_request *next = NULL;
+    if (is_long(all->landing)) {
+        all->has_seen_long = true;
+        next = request_get_long(all);
+    }
+    *ret_request = !next && all->landing->size <= MOVED_MAX ? move_on(all->landing) : NULL;
     if (!*ret_request) {
         *ret_request = all->landing;
-        all->landing = NULL;
+        all->landing = next;
     }
     return 0;
 }

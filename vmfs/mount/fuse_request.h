@@ -12,6 +12,9 @@
  * The kernel gives up, and answers EIO, if a daemon is killed while a request is copied into memory that is not there yet.  So all memory of the
  * buffer into which the next one comes is there before; what is short moves on into one that takes no more than it needs.
  *
+ * Long requests get one of a few buffers in huge pages.  Their I/O then has one segment instead of one per page, which some devices
+ * serve three times as fast.  These buffers have fixed slots in the relay and keep their memory.
+ *
  * Every request whose data is under way is on a list, so that all can be answered when the volume is lost; what then comes back
  * from the LUN finds its request answered and only gives the buffer back.
  *
@@ -64,6 +67,13 @@ struct fuse_left {
     struct fuse_count { uint64_t lookups; uint32_t opens; } before;
 };
 
+enum fuse_buffer {
+    FUSE_BUFFER_SHORT,
+    FUSE_BUFFER_WHOLE,              /* all its memory is there */
+    FUSE_BUFFER_LONG,               /* the same, in one of the slots for huge pages */
+    FUSE_BUFFER_KINDS,
+};
+
 struct fuse_requests {
     int fd;                         /* /dev/fuse; does not block */
     struct relay *relay;            /* NULL: the buffers are our own */
@@ -75,7 +85,9 @@ struct fuse_requests {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     struct fuse_request *landing;   /* the next request comes here; of the thread that reads */
-    struct fuse_request *idle[2];   /* buffers that are kept; [1]: those whose memory is all there */
+    struct fuse_request *idle[FUSE_BUFFER_KINDS];   /* buffers that are kept */
+    uint64_t long_free;             /* slots for long requests that have no request, a bit each */
+    bool has_seen_long;             /* of the thread that reads; until then no huge page is used */
     size_t idle_bytes;
     struct fuse_request *under_way;
     struct fuse_request *waiting;   /* for locks of programs: any thread may answer them */
@@ -88,7 +100,8 @@ struct fuse_request {
     uint8_t *base;
     size_t size;                        /* of the kernel's message */
     size_t touched;                     /* of the buffer, ever */
-    bool is_whole;                      /* all of it is there */
+    enum fuse_buffer kind;
+    bool is_collapsed;                  /* huge pages were asked for */
     uint64_t unique;                    /* its name for it */
     bool again;                         /* the daemon before us had begun with it */
     bool done;                          /* what it asks for that may be done but once: only the answer is missing */
