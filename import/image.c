@@ -429,10 +429,15 @@ image_copy(struct job *job, const struct image *image, const char *target)
     }
     json_auto_t *part = slice(json_deep_copy(options), image->offset, image->bytes);
     CLEANUP_FREE char *file = file_name_for(image->bytes == image->reported ? options : part);
+    /* Sparse images come in writes of 64 KiB, for which QEMU's thread pool is the bottleneck. */
+    json_auto_t *native = json_pack("{s:{s:s, s:s, s:s}}", "file", "driver", "file", "filename",
+                                    target, "aio", "native");
+    CLEANUP_FREE char *to = native ? file_name_for(native) : strdup(target);
     const char *const argv[] = {
-        "qemu-img", "convert", "-p",   "-n",   "--target-is-zero",
-        "-W",       "-t",      "none", "-S",   "64k",
-        "-O",       "raw",     file,   target, NULL,
+        "qemu-img", "convert", "-p", "-n",  "--target-is-zero",
+        "-W",       "-m",      "16", "-t",  "none",
+        "-S",       "64k",     "-O", "raw", file,
+        to,         NULL,
     };
     int status = child_qemu_img(job, &(struct jail){ image->visible, file_of(options), target },
                                 argv, NULL);
