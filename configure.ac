@@ -121,6 +121,7 @@ m4_include([web/console/deps.m4])
 m4_include([backup/deps.m4])
 m4_include([backup/target/deps.m4])
 AC_SEARCH_LIBS([pthread_create], [pthread])
+AC_SEARCH_LIBS([dlopen], [dl])
 
 AC_PATH_PROG([POD2MAN], [pod2man])
 AS_IF([test -z "$POD2MAN"], [AC_MSG_ERROR([pod2man is needed for the manual pages; install perl])])

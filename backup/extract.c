@@ -212,7 +212,8 @@ backup_extract_to(struct backup_store *store, struct backup_point *point, unsign
     x->sink = sink;
     x->done = done;
     x->total = backup_point_data_bytes(point);
-    x->pool = backup_pool_new(&ops, x, point->encrypted ? &point->key : NULL);
+    x->pool = backup_pool_new(&ops, x, point->encrypted ? &point->key : NULL,
+                              store->config.bwlimit);
     error = x->pool ? extract_pages(x, reader, point->files[file].size, why)
                     : backup_fail(why, -ENOMEM, "out of memory");
     backup_pool_free(x->pool);

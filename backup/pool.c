@@ -6,7 +6,9 @@
 #include <pthread.h>
 
 #define ITEMS 40 /* more than a pack's worth, to cover its transfer */
+#define ITEMS_PACED 2
 #define THREADS_MAX 8
+#define ONE_THREAD_RATE (20U << 20) /* stored bytes per second that one thread surely delivers */
 
 struct thread {
     struct backup_pool *pool;
@@ -21,6 +23,7 @@ struct backup_pool {
     void *arg;
     struct thread threads[THREADS_MAX];
     struct backup_item items[ITEMS];
+    unsigned ahead;    /* items in use, at most */
     uint64_t finished; /* finished <= taken <= submitted */
 
     pthread_mutex_t mutex; /* guards what follows */
@@ -53,16 +56,19 @@ run_thread(void *arg)
 }
 
 struct backup_pool *
-backup_pool_new(const struct backup_pool_ops *ops, void *arg, const struct backup_key *key)
+backup_pool_new(const struct backup_pool_ops *ops, void *arg, const struct backup_key *key,
+                uint64_t bwlimit)
 {
+    bool paced = bwlimit && bwlimit <= ONE_THREAD_RATE;
     /* More threads than CPUs, as they also wait for the volume. */
-    long count = MIN_OF(sysconf(_SC_NPROCESSORS_ONLN) + 2, (long)THREADS_MAX);
+    long count = paced ? 1 : MIN_OF(sysconf(_SC_NPROCESSORS_ONLN) + 2, (long)THREADS_MAX);
     struct backup_pool *pool = calloc(1, sizeof *pool);
     bool good = true;
     if (!pool)
         return NULL;
     pool->ops = ops;
     pool->arg = arg;
+    pool->ahead = paced ? ITEMS_PACED : ITEMS;
     pthread_mutex_init(&pool->mutex, NULL);
     pthread_cond_init(&pool->has_work, NULL);
     pthread_cond_init(&pool->has_result, NULL);
@@ -122,7 +128,7 @@ int
 backup_pool_next(struct backup_pool *pool, struct backup_item **ret_item, struct target_error *why)
 {
     *ret_item = &pool->items[pool->submitted % ITEMS];
-    return pool->submitted - pool->finished == ITEMS ? finish_oldest(pool, why) : 0;
+    return pool->submitted - pool->finished == pool->ahead ? finish_oldest(pool, why) : 0;
 }
 
 void

@@ -26,9 +26,11 @@ struct backup_pool_ops {
 
 struct backup_pool;
 
-/* Returns NULL without memory or threads. */
+/* 'bwlimit' is the target's in bytes per second, or 0.  Under a low one, a single thread works and
+ * little is read ahead, so that guests do not meet bursts.  Returns NULL without memory or threads.
+ */
 struct backup_pool *backup_pool_new(const struct backup_pool_ops *ops, void *arg,
-                                    const struct backup_key *key);
+                                    const struct backup_key *key, uint64_t bwlimit);
 /* Drops the unfinished items.  Accepts NULL. */
 void backup_pool_free(struct backup_pool *pool);
 /* Returns an item to fill; if there is none, it finishes the oldest. */

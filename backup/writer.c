@@ -456,7 +456,7 @@ prepare(struct writer *writer, struct target_error *why)
     writer->pack_limit = (uint32_t)MIN_OF(bwlimit, (uint64_t)BACKUP_PACK_MAX);
     const struct backup_key *key = writer->point.encrypted ? &writer->point.key : NULL;
     writer->codec = backup_codec_new(key);
-    writer->pool = backup_pool_new(&ops, writer, key);
+    writer->pool = backup_pool_new(&ops, writer, key, writer->store->config.bwlimit);
     if (!writer->codec || !writer->pool || !inherit_packs(writer))
         return backup_fail(why, -ENOMEM, "out of memory");
     for (unsigned i = 0; !error && i < plan->source_count; i++) {

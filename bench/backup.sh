@@ -122,15 +122,18 @@ backup_qmp() {
 backup_has_snapshots() { [[ $(backup_cli snapshot ls web --json | jq length) == "$1" ]]; }
 
 # backup_latency HOW ROUND: 4 KiB writes through QEMU's block layer, while a backup is in progress
-# that stores 5 MB/s.  Each variant begins with a snapshot or its equivalent.
+# that stores 5 MB/s.  Each variant begins with a snapshot or its equivalent.  The target is in
+# memory: like a file server, it does not share the volume's device.
 backup_latency() {
     local disk=$work/volume/vms/web/disk0.img export=$work/export qemu task=''
     backup_guest web "$backup_mib"
     touch "$export"
-    truncate -s "${backup_mib}M" "$work/targets/slow.img"
+    mount -t tmpfs target "$work/targets/botella"
+    bench_mounts+=("$work/targets/botella")
+    truncate -s "${backup_mib}M" "$work/targets/botella/slow.img"
     spawn qemu qemu-storage-daemon --blockdev "file,node-name=disk,filename=$disk,cache.direct=on" \
         --object throttle-group,id=slow,x-bps-write=5000000 \
-        --blockdev "file,node-name=file,filename=$work/targets/slow.img" \
+        --blockdev "file,node-name=file,filename=$work/targets/botella/slow.img" \
         --blockdev throttle,node-name=target,throttle-group=slow,file=file \
         --export "fuse,id=export,node-name=disk,mountpoint=$export,writable=on" \
         --chardev "socket,id=qmp,path=$work/qmp.sock,server=on,wait=off" --monitor qmp
@@ -155,7 +158,7 @@ backup_latency() {
         "$(jq '{p99_us: (.jobs[0].write.clat_ns.percentile["99.000000"] / 1000)}' "$work/fio.json")"
     [[ -z $task ]] || backup_cli task cancel "$task" >/dev/null || die "the backup ended too early"
     reap "$qemu" KILL
-    umount -l "$export"
+    umount -l "$export" "$work/targets/botella"
     backup_cli delete web --all --yes >/dev/null
 }
 

@@ -16,5 +16,5 @@ backup_target_libtarget_a_SOURCES = \
 	backup/target/smb.c \
 	backup/target/target.c backup/target/target.h
 BACKUP_TARGET_LIBS = backup/target/libtarget.a backup/target/libtargeturl.a \
-	$(SMBCLIENT_LIBS) $(LIBNFS_LIBS) $(LIBCURL_LIBS)
+	$(LIBNFS_LIBS) $(LIBCURL_LIBS)
 dist_doc_DATA += docs/guide/backup-targets.md

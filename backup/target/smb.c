@@ -5,6 +5,7 @@
 #include "backup/target/listing.h"
 #include "base/scope.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <libsmbclient.h>
 #include <stdio.h>
@@ -18,7 +19,35 @@ struct smb {
     SMBCCTX *context;
 };
 
+#define LIBRARY "libsmbclient.so.0"
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(free_context) X(getFunctionClose) X(getFunctionClosedir) \
+    X(getFunctionLseek) X(getFunctionMkdir) X(getFunctionOpen) \
+    X(getFunctionOpendir) X(getFunctionRead) X(getFunctionReaddirPlus) \
+    X(getFunctionRename) X(getFunctionRmdir) X(getFunctionStat) \
+    X(getFunctionUnlink) X(getFunctionWrite) X(getOptionUserData) \
+    X(init_context) X(new_context) X(setFunctionAuthDataWithContext) \
+    X(setLogCallback) X(setOptionNoAutoAnonymousLogin) X(setOptionSmbEncryptionLevel) \
+    X(setOptionUseCCache) X(setOptionUserData) X(setTimeout)
+/* clang-format on */
+
 static pthread_mutex_t library_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct {
+#define DECLARE(name) __typeof__(smbc_##name) *(name);
+    FUNCTIONS(DECLARE)
+} smbc;
+
+/* On first use: it brings about 100 libraries, which would add 50 ms to every other backup. */
+static bool
+load_library(void)
+{
+    void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_NODELETE);
+    bool complete = library;
+#define LOAD(name) complete = complete && (smbc.name = dlsym(library, "smbc_" #name));
+    FUNCTIONS(LOAD)
+    return complete;
+}
 
 static char *
 url_of(const struct smb *smb, const char *path)
@@ -39,7 +68,7 @@ static void
 authenticate(SMBCCTX *context, const char *server, const char *share, char *domain, int domain_size,
              char *user, int user_size, char *password, int password_size)
 {
-    const struct credentials *credentials = smbc_getOptionUserData(context);
+    const struct credentials *credentials = smbc.getOptionUserData(context);
     (void)server;
     (void)share;
     if (*credentials->domain)
@@ -61,7 +90,7 @@ static int
 stat_path(const struct smb *smb, const char *path, struct stat *status)
 {
     CLEANUP_FREE char *url = url_of(smb, path);
-    return smbc_getFunctionStat(smb->context)(smb->context, url, status) ? failure() : 0;
+    return smbc.getFunctionStat(smb->context)(smb->context, url, status) ? failure() : 0;
 }
 
 static int
@@ -73,18 +102,21 @@ smb_open(struct driver_config *config, void **ret_self)
         return -ENOMEM;
     *ret_self = smb;
     smb->config = config;
-    SMBCCTX *context = smb->context = smbc_new_context();
+    if (!load_library())
+        return target_fail(&config->detail, -ENOPKG, "%s; install the package libsmbclient",
+                           dlerror());
+    SMBCCTX *context = smb->context = smbc.new_context();
     if (!context)
         return -ENOMEM;
-    smbc_setLogCallback(context, NULL, drop_log);
-    smbc_setOptionUserData(context, &config->credentials);
-    smbc_setFunctionAuthDataWithContext(context, authenticate);
-    smbc_setOptionNoAutoAnonymousLogin(context, config->credentials.user[0] != 0);
-    smbc_setOptionUseCCache(context, false);
-    smbc_setTimeout(context, (int)config->timeout_s * 1000);
+    smbc.setLogCallback(context, NULL, drop_log);
+    smbc.setOptionUserData(context, &config->credentials);
+    smbc.setFunctionAuthDataWithContext(context, authenticate);
+    smbc.setOptionNoAutoAnonymousLogin(context, config->credentials.user[0] != 0);
+    smbc.setOptionUseCCache(context, false);
+    smbc.setTimeout(context, (int)config->timeout_s * 1000);
     if (config->credentials.encrypt)
-        smbc_setOptionSmbEncryptionLevel(context, SMBC_ENCRYPTLEVEL_REQUIRE);
-    if (!smbc_init_context(context))
+        smbc.setOptionSmbEncryptionLevel(context, SMBC_ENCRYPTLEVEL_REQUIRE);
+    if (!smbc.init_context(context))
         return target_fail(&config->detail, -EIO, "libsmbclient: %m");
     int error = stat_path(smb, "", &status);
     if (error == -EPERM || error == -EACCES)
@@ -101,7 +133,7 @@ smb_close(void *self)
 {
     struct smb *smb = self;
     if (smb->context)
-        smbc_free_context(smb->context, 1);
+        smbc.free_context(smb->context, 1);
     free(smb);
 }
 
@@ -109,7 +141,7 @@ static SMBCFILE *
 open_file(const struct smb *smb, const char *path, int flags)
 {
     CLEANUP_FREE char *url = url_of(smb, path);
-    return smbc_getFunctionOpen(smb->context)(smb->context, url, flags, 0600);
+    return smbc.getFunctionOpen(smb->context)(smb->context, url, flags, 0600);
 }
 
 static int
@@ -122,14 +154,14 @@ smb_write(void *self, const char *path, const void *data, size_t size)
     if (!file)
         return failure();
     for (size_t done = 0; !error && done < size;) {
-        ssize_t count = smbc_getFunctionWrite(context)(context, file, (const char *)data + done,
+        ssize_t count = smbc.getFunctionWrite(context)(context, file, (const char *)data + done,
                                                        MIN_OF(size - done, SLICE_BYTES));
         if (count <= 0)
             error = count ? failure() : -EIO;
         else
             done += (size_t)count;
     }
-    if (smbc_getFunctionClose(context)(context, file) && !error)
+    if (smbc.getFunctionClose(context)(context, file) && !error)
         error = failure();
     return error;
 }
@@ -142,18 +174,18 @@ smb_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
     SMBCFILE *file = open_file(smb, path, O_RDONLY);
     if (!file)
         return failure();
-    int error = smbc_getFunctionLseek(context)(context, file, (off_t)offset, SEEK_SET) < 0
+    int error = smbc.getFunctionLseek(context)(context, file, (off_t)offset, SEEK_SET) < 0
                     ? failure()
                     : 0;
     for (size_t done = 0; !error && done < size;) {
-        ssize_t count = smbc_getFunctionRead(context)(context, file, (char *)data + done,
+        ssize_t count = smbc.getFunctionRead(context)(context, file, (char *)data + done,
                                                       MIN_OF(size - done, SLICE_BYTES));
         if (count <= 0)
             error = count ? failure() : -ENODATA;
         else
             done += (size_t)count;
     }
-    (void)smbc_getFunctionClose(context)(context, file);
+    (void)smbc.getFunctionClose(context)(context, file);
     return error;
 }
 
@@ -164,7 +196,7 @@ smb_rename(void *self, const char *from, const char *to)
     CLEANUP_FREE char *from_url = url_of(smb, from);
     CLEANUP_FREE char *to_url = url_of(smb, to);
     SMBCCTX *context = smb->context;
-    return smbc_getFunctionRename(context)(context, from_url, context, to_url) ? failure() : 0;
+    return smbc.getFunctionRename(context)(context, from_url, context, to_url) ? failure() : 0;
 }
 
 static int
@@ -184,13 +216,13 @@ smb_list(void *self, const char *path, struct target_listing *listing)
     const struct libsmb_file_info *entry;
     CLEANUP_FREE char *url = url_of(smb, path);
     SMBCCTX *context = smb->context;
-    SMBCFILE *directory = smbc_getFunctionOpendir(context)(context, url);
+    SMBCFILE *directory = smbc.getFunctionOpendir(context)(context, url);
     int error = 0;
     if (!directory)
         return failure();
-    while (!error && (entry = smbc_getFunctionReaddirPlus(context)(context, directory)))
+    while (!error && (entry = smbc.getFunctionReaddirPlus(context)(context, directory)))
         error = listing_add(listing, entry->name, entry->attrs & ATTRIBUTE_DIRECTORY, entry->size);
-    (void)smbc_getFunctionClosedir(context)(context, directory);
+    (void)smbc.getFunctionClosedir(context)(context, directory);
     return error;
 }
 
@@ -199,7 +231,7 @@ smb_unlink(void *self, const char *path)
 {
     const struct smb *smb = self;
     CLEANUP_FREE char *url = url_of(smb, path);
-    return smbc_getFunctionUnlink(smb->context)(smb->context, url) ? failure() : 0;
+    return smbc.getFunctionUnlink(smb->context)(smb->context, url) ? failure() : 0;
 }
 
 static int
@@ -207,7 +239,7 @@ smb_mkdir(void *self, const char *path)
 {
     const struct smb *smb = self;
     CLEANUP_FREE char *url = url_of(smb, path);
-    return smbc_getFunctionMkdir(smb->context)(smb->context, url, 0700) ? failure() : 0;
+    return smbc.getFunctionMkdir(smb->context)(smb->context, url, 0700) ? failure() : 0;
 }
 
 static int
@@ -215,7 +247,7 @@ smb_rmdir(void *self, const char *path)
 {
     const struct smb *smb = self;
     CLEANUP_FREE char *url = url_of(smb, path);
-    return smbc_getFunctionRmdir(smb->context)(smb->context, url) ? failure() : 0;
+    return smbc.getFunctionRmdir(smb->context)(smb->context, url) ? failure() : 0;
 }
 
 const struct driver driver_smb = {

@@ -9,19 +9,22 @@
 #include "hypervisor/guest_restore.h"
 
 #include <errno.h>
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/syscall.h>
 
 static const struct {
     const char *call;
     backup_handler *handler;
+    bool in_background; /* no guest waits for it */
 } handlers[] = {
-    { "backup.run", backup_run },
-    { "backup.guest", backup_run_relayed },
+    { "backup.run", backup_run, true },
+    { "backup.guest", backup_run_relayed, true },
     { "backup.list", backup_list },
-    { "backup.verify", backup_verify_all },
+    { "backup.verify", backup_verify_all, true },
     { "backup.prune", backup_prune_all },
-    { "backup.copy", backup_copy_all },
+    { "backup.copy", backup_copy_all, true },
     { "backup.restore", backup_restore },
     { "zone.restore", backup_restore_zone },
     { "job.work", job_work },
@@ -42,6 +45,21 @@ read_call(struct rpc_message *ret_call)
     return line ? rpc_message_parse(line, size - 1, ret_call, &why) : -ENOMEM;
 }
 
+/* With a long time slice (Linux 6.12), any thread that wakes up preempts ours, so guests do not
+ * wait for the compression.  Unlike a low priority, it does not starve a backup on a busy host. */
+static void
+yield_to_guests(void)
+{
+    struct {
+        uint32_t size, policy;
+        uint64_t flags;
+        int32_t nice;
+        uint32_t priority;
+        uint64_t slice_ns, deadline_ns, period_ns;
+    } attributes = { sizeof attributes, SCHED_BATCH, .nice = nice(0), .slice_ns = 100000000 };
+    (void)syscall(SYS_sched_setattr, 0, &attributes, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -60,9 +78,13 @@ main(int argc, char **argv)
         .id = call.id,
     };
     int error = backup_fail(&job.why, -ENOSYS, "botella-backup does not know this call");
-    for (size_t i = 0; call.name && i < ARRAY_SIZE(handlers); i++)
-        if (strcmp(handlers[i].call, call.name) == 0)
-            error = handlers[i].handler(&job);
+    for (size_t i = 0; call.name && i < ARRAY_SIZE(handlers); i++) {
+        if (strcmp(handlers[i].call, call.name) != 0)
+            continue;
+        if (handlers[i].in_background)
+            yield_to_guests();
+        error = handlers[i].handler(&job);
+    }
     backup_job_end(&job, error);
     rpc_message_clear(&call);
     return 0;

@@ -42,7 +42,7 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
     const char *zone = json_text(how->point->manifest, "zone");
     const char *label = json_text(how->point->manifest, "volume");
     const json_t *volume = backup_job_volume(job, how->volume ? how->volume : label), *other;
-    struct zone_volume from = { "the backup" }, to;
+    struct zone_volume from = { 0 }, to;
     size_t i, count = 0;
     if (!how->volume && (!volume || strcmp(json_text(volume, "zone"), zone))) {
         json_array_foreach(json_object_get(job->context, "volumes"), i, other)
@@ -65,6 +65,11 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
     text_copy(to.name, json_text(volume, "label"));
     text_copy(to.zone.name, json_text(volume, "zone"));
     *ret_error = zone_allows_copy(&from, &to, job->why.text, sizeof job->why.text);
+    if (*ret_error)
+        backup_fail(&job->why, *ret_error,
+                    "the backup is from zone %s, but volume %s is in zone %s; restore it to a "
+                    "volume of its own zone",
+                    *zone ? zone : "(none)", to.name, *to.zone.name ? to.zone.name : "(none)");
     return *ret_error ? NULL : volume;
 }
 

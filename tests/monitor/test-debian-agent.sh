@@ -28,9 +28,9 @@ in_guest() {
     wait_until has_more 'done 42' "$before"
 }
 
-# needs_replay SNAPSHOT: whether the root file system in it has a journal to replay.
+# needs_replay FOLDER: whether the root file system of its disk has a journal to replay.
 needs_replay() {
-    dd if="$dir/volume/vms/db/.snapshots/$1/disk0.img" of="$dir/super" bs=1M skip=49 count=1 \
+    dd if="$dir/volume/vms/$1/disk0.img" of="$dir/super" bs=1M skip=49 count=1 \
         status=none
     # Bit 2 of s_feature_incompat.
     (($(od -An -tu1 -j $((1024 + 0x60)) -N 1 "$dir/super") & 4))
@@ -52,8 +52,15 @@ sql 'CREATE TABLE t (n int)'
 json '.consistency == "quiesced" and .quiesced and .frozen_ms > 0' snapshot create db clean
 sql 'INSERT INTO t VALUES (1)'
 json '.consistency == "crash-consistent"' snapshot create db dirty --no-quiesce
-! needs_replay clean || fail "the quiesced snapshot needs a journal replay"
-needs_replay dirty || fail "the check cannot tell the two snapshots apart"
+! needs_replay db/.snapshots/clean || fail "the quiesced snapshot needs a journal replay"
+needs_replay db/.snapshots/dirty || fail "the check cannot tell the two snapshots apart"
+
+echo "# so has a backup"
+mkdir "$dir/target"
+json '.guests[0] | .consistency == "quiesced" and .warnings == []' backup run db --to "$dir/target"
+b restore db --from "$dir/target" --as restored
+! needs_replay restored || fail "the backup needs a journal replay"
+b delete restored --all --yes
 
 echo "# top sees a guest that reads, writes and receives"
 psql -XqAt -h 10.77.2.100 -U postgres <<<'INSERT INTO t VALUES (2) \watch 0.05' >/dev/null &
