@@ -20,6 +20,25 @@ creates(const struct api_verb *verb)
     return is_call(verb, "guest.create") || is_call(verb, "template.deploy");
 }
 
+static bool
+copies(const struct api_verb *verb)
+{
+    return is_call(verb, "template.deploy") || is_call(verb, "snapshot.clone");
+}
+
+static bool
+changes_nics(const struct api_verb *verb, const json_t *args)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(args, "conf"), key, value)
+        if (is_call(verb, "guest.set") && access_is_nic_key(key))
+            return true;
+    return is_call(verb, "nic.add") || is_call(verb, "nic.remove") ||
+           (is_call(verb, "nic.set") && json_object_get(args, "network")) ||
+           (is_call(verb, "guest.set") && access_is_nic_key(rpc_args_text(args, "key")));
+}
+
 static enum api_right
 lower(enum api_right one, enum api_right other)
 {
@@ -150,11 +169,13 @@ check_args(const struct access_change *change, const struct api_verb *verb, cons
         error = access_check_key(change, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
     if (error || !target->definition || !access_needs_definition(verb, args))
         return error;
+    if (changes_nics(verb, args))
+        return access_check_nics(change);
     if (is_call(verb, "guest.edit"))
         return check_text(change, target->definition, json_object_get(args, "text"));
     if (target->saved)
         error = access_check_revert(change, target->definition, target->saved);
-    if (error || is_call(verb, "snapshot.rollback"))
+    if (error || !copies(verb))
         return error;
     return access_check_copy(change, target->definition);
 }
@@ -162,8 +183,7 @@ check_args(const struct access_change *change, const struct api_verb *verb, cons
 bool
 access_needs_definition(const struct api_verb *verb, const json_t *args)
 {
-    return is_call(verb, "template.deploy") || is_call(verb, "snapshot.clone") ||
-           is_call(verb, "snapshot.rollback") ||
+    return copies(verb) || is_call(verb, "snapshot.rollback") || changes_nics(verb, args) ||
            (is_call(verb, "guest.edit") && json_is_array(json_object_get(args, "text")));
 }
 
@@ -215,8 +235,12 @@ decide_creation(const struct access_rights *rights, const struct api_verb *verb,
         .zone = target->zone,
         .tags = target->sees_zone ? rpc_args_text(json_object_get(args, "conf"), "tags") : NULL,
     };
-    const struct access_change change = { rights, &empty, access_on_guest(rights, &planned),
-                                          target->mount_points, why };
+    const struct access_change change = { rights,
+                                          &empty,
+                                          access_on_guest(rights, &planned),
+                                          target->mount_points,
+                                          why,
+                                          target->definition };
     if (is_call(verb, "template.deploy")) {
         /* A viewer may copy a template, but not the disks of other guests. */
         enum api_right needed = target->is_template ? API_RIGHT_VIEW : API_RIGHT_OWN;
@@ -242,9 +266,12 @@ access_decide(const struct access_rights *rights, const struct api_verb *verb, c
     if (creates(verb))
         return decide_creation(rights, verb, args, target, why);
     struct access_guest guest = target->guest ? *target->guest : (struct access_guest){ 0 };
-    const struct access_change change = { rights, &guest,
+    const struct access_change change = { rights,
+                                          &guest,
                                           role_on_object(rights, verb, args, target),
-                                          target->mount_points, why };
+                                          target->mount_points,
+                                          why,
+                                          target->definition };
     bool is_listing = target->is_filtered && verb->right < API_RIGHT_ADMIN;
     if ((is_listing ? target->anywhere : change.role) < verb->right)
         return lacks_role(verb, args, verb->right, why);

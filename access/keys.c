@@ -142,6 +142,32 @@ check_owner(const struct access_change *change, const char *value)
 }
 
 int
+access_check_nics(const struct access_change *change)
+{
+    const char *text = change->definition ? change->definition : "";
+    struct conf *conf = NULL;
+    struct conf_error why;
+    int error = conf_parse("guest.conf", text, strlen(text), &conf, &why);
+    if (error)
+        return deny(change, "only an administrator may repair this file: %.300s", why.text);
+    for (size_t i = 0; !error && i < conf->count; i++) {
+        const struct conf_entry *entry = &conf->entries[i];
+        if (conf_match("nic.#.filter", entry->key) && entry->value[0] &&
+            strcasecmp(entry->value, "none") != 0)
+            error = deny(change, "only an administrator may change the NICs of a guest that has %s",
+                         entry->key);
+    }
+    conf_free(conf);
+    return error;
+}
+
+bool
+access_is_nic_key(const char *key)
+{
+    return key && strncmp(key, "nic.", 4) == 0 && !conf_match("nic.#.link", key);
+}
+
+int
 access_check_key(const struct access_change *change, const char *key, const char *value)
 {
     bool is_image = conf_match("cdrom.#.file", key);
@@ -152,7 +178,7 @@ access_check_key(const struct access_change *change, const char *key, const char
     if (is_image || is_listed(key, file_keys, ARRAY_SIZE(file_keys)))
         return value && value[0] ? access_check_file(change, value, is_image) : 0;
     if (is_listed(key, owner_keys, ARRAY_SIZE(owner_keys)))
-        return 0;
+        return access_is_nic_key(key) ? access_check_nics(change) : 0;
     return deny(change, "the key %.64s is for administrators, or unknown; see guest.conf(5)", key);
 }
 

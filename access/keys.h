@@ -19,12 +19,17 @@ struct access_change {
     enum api_right role;              /* the caller's on the guest; no change may raise it */
     const json_t *mount_points;       /* of the volumes whose ISO library it may use */
     char *why;                        /* ACCESS_WHY_SIZE bytes */
+    const char *definition;           /* the guest's present guest.conf, if it has been read */
 };
 
 /* 'name' must be a file directly in the guest's folder that Botella does not itself interpret; or,
  * with 'is_image', an image of an ISO library. */
 int access_check_file(const struct access_change *change, const char *name,
                       bool is_image) BOT_CHECK_RESULT;
+/* Whether NICs may be added, removed or changed: any of that could get around a nic.N.filter. */
+int access_check_nics(const struct access_change *change) BOT_CHECK_RESULT;
+/* Whether access_check_key() needs the definition for this key.  Accepts NULL. */
+bool access_is_nic_key(const char *key);
 /* A 'value' of NULL removes the key. */
 int access_check_key(const struct access_change *change, const char *key,
                      const char *value) BOT_CHECK_RESULT;

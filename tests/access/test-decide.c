@@ -225,6 +225,30 @@ an_edit_is_judged_by_what_it_changes(void **state)
     assert_int_equal(edit(CONF, "no key"), -EINVAL);
 }
 
+static void
+an_owner_cannot_get_around_a_nic_filter(void **state)
+{
+    static const char *const changes[][2] = {
+        { "nic.add", "{\"network\": \"br0\"}" },
+        { "nic.remove", "{\"nic\": \"0\"}" },
+        { "nic.set", "{\"nic\": \"0\", \"network\": \"br1\"}" },
+        { "guest.set", "{\"key\": \"nic.0.mac\", \"value\": \"02:00:00:00:00:01\"}" },
+        { "guest.set", "{\"conf\": {\"nic.1.network\": \"br0\"}, \"key\": \"rtc\"}" },
+    };
+    struct access_target about = target;
+    (void)state;
+    about.definition = CONF "nic.0.network = br0\nnic.0.filter = mac\n";
+    for (size_t i = 0; i < ARRAY_SIZE(changes); i++) {
+        json_t *args = json_loads(changes[i][1], 0, NULL);
+        assert_true(access_needs_definition(api_verb_by_call(changes[i][0]), args));
+        assert_int_equal(as_owner(changes[i][0], json_incref(args), &target), 0);
+        assert_int_equal(as_owner(changes[i][0], args, &about), -EACCES);
+    }
+    assert_int_equal(as_owner("nic.set", json_pack("{s:s}", "link", "down"), &about), 0);
+    json_t *text = json_pack("{s:[s, s]}", "text", about.definition, "nic.1.network = br0\n");
+    assert_int_equal(as_owner("guest.edit", text, &about), -EACCES);
+}
+
 static int
 create(const char *call, const char *conf, const struct access_target *about)
 {
@@ -282,6 +306,7 @@ main(void)
         cmocka_unit_test(locations_on_the_host_are_for_administrators),
         cmocka_unit_test(an_owner_sets_only_what_stays_in_the_guest),
         cmocka_unit_test(an_edit_is_judged_by_what_it_changes),
+        cmocka_unit_test(an_owner_cannot_get_around_a_nic_filter),
         cmocka_unit_test(a_new_guest_needs_an_owned_tag_and_a_known_zone),
         cmocka_unit_test(a_host_needs_the_role_on_all_its_zones),
     };
