@@ -57,12 +57,18 @@ forget_old(struct tasks *tasks)
     }
 }
 
-/* What the task acts on: the value of the verb's first argument. */
+/* What the task acts on: the value of the verb's first argument, or else the tag or zone. */
 static json_t *
 target_of(const struct api_verb *verb, const json_t *args)
 {
-    const char *text = verb->params[0].key ? rpc_args_text(args, verb->params[0].key) : NULL;
-    return text ? json_stringn(text, strlen(text) <= 128 ? strlen(text) : 0) : json_string("");
+    const json_t *first = verb->params[0].key ? json_object_get(args, verb->params[0].key) : NULL;
+    size_t count = json_array_size(first);
+    const char *text = json_string_value(count ? json_array_get(first, 0) : first);
+    if (!text)
+        text = rpc_args_text(args, rpc_args_text(args, "tag") ? "tag" : "zone");
+    if (!text || strlen(text) > 128)
+        return json_string("");
+    return count > 1 ? json_sprintf("%s +%zu", text, count - 1) : json_string(text);
 }
 
 /* Who may see a task depends on its guest and volume. */

@@ -2,6 +2,7 @@
 console_tests = tests/console/test-console.sh tests/console/test-pages.sh \
 	tests/console/test-story.sh
 SYSTEM_TESTS += $(console_tests)
+QUICK_SYSTEM_TESTS += tests/console/test-console.sh
 EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh hosts.sh echo.s \
 	bench.mjs browser.mjs console.mjs pages.mjs story.mjs units.mjs)
 

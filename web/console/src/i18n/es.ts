@@ -133,6 +133,7 @@ export const es = {
   'Domain controllers': 'Controladores de dominio',
   'Domain users can no longer log in.': 'Los usuarios del dominio ya no podrán iniciar sesión.',
   Downtime: 'Tiempo de inactividad',
+  '{time} plus the hand-over': '{time} más el traspaso',
   Duration: 'Duración',
   Edit: 'Editar',
   'Edit adapter': 'Editar adaptador',

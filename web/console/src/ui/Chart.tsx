@@ -10,6 +10,7 @@ import { dateTime } from '../lib/format';
 const HEIGHT = 185;
 const COLORS = ['#228be6', '#e8590c'];
 const DAY_S = 86_400;
+const SHORTEST_S = 300;
 
 export interface ChartProps {
   timesMs: number[];
@@ -42,7 +43,10 @@ function options(
     width,
     height: HEIGHT,
     cursor: { y: false, drag: { x: false }, sync: { key: 'time' } },
-    scales: { y: { range: (_, _min, max) => [0, Math.max(max * 1.1, 1)] } },
+    scales: {
+      x: { range: (_, min, max) => [Math.min(min, max - SHORTEST_S), max] },
+      y: { range: (_, _min, max) => [0, Math.max(max * 1.1, 1)] },
+    },
     axes: [
       { ...axis, size: 30, space: 80, values: timeTicks },
       { ...axis, size: 84, ...(incrs && { incrs }), values: (_, ticks) => ticks.map(format) },

@@ -4,6 +4,7 @@ import { Button, Progress, Text } from '@mantine/core';
 import { CircleCheck } from 'lucide-react';
 import { useEffect, useState, type ReactNode } from 'react';
 import { attempt, change, forgetTask } from '../api/actions';
+import { useInventory } from '../api/inventory';
 import { refresh, useCall } from '../api/queries';
 import type { Task } from '../api/types';
 import { t } from '../i18n';
@@ -16,6 +17,16 @@ import { Empty, Loaded, Notice } from './states';
 
 const cancel = (task: Task) =>
   attempt(t('Cancel task'), change('task.cancel', { task: task.id, no_wait: true }));
+
+/** A task may name its guest by UUID. */
+function useTargetName() {
+  const guests = useInventory().data?.guests;
+  return ({ target }: Task) =>
+    target.replace(
+      /^[0-9a-f-]{36}/,
+      (uuid) => guests?.find((guest) => guest.uuid === uuid)?.name ?? uuid,
+    );
+}
 
 function TaskProgress({ task: { progress = {} } }: { task: Task }) {
   const { text, done_bytes: done, total_bytes: total, eta_ms: left } = progress;
@@ -41,6 +52,7 @@ function TaskProgress({ task: { progress = {} } }: { task: Task }) {
 
 export function TaskTable({ tasks, file }: { tasks: Task[]; file?: string }) {
   const state = (task: Task) => (task.state === 'running' ? 'working' : task.state);
+  const targetName = useTargetName();
   return (
     <DataTable
       rows={tasks}
@@ -49,7 +61,7 @@ export function TaskTable({ tasks, file }: { tasks: Task[]; file?: string }) {
       empty={<Empty title={t('No tasks yet')} />}
       columns={(column) => [
         column.text(t('Task'), (task) => callLabel(task.call)),
-        column.text(t('Target'), (task) => task.target),
+        column.text(t('Target'), targetName),
         column.text(
           t('State'),
           (task) => stateLabel(state(task)),

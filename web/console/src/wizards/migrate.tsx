@@ -36,7 +36,7 @@ function ForecastCard({ forecast }: { forecast: Forecast }) {
       <Facts
         rows={[
           [t('Duration'), duration(forecast.total_ms)],
-          [t('Downtime'), duration(forecast.downtime_ms)],
+          [t('Downtime'), t('{time} plus the hand-over', { time: duration(forecast.downtime_ms) })],
           [
             t('Data to transfer'),
             `${bytes(forecast.transferred_bytes)} · ${rate(forecast.bandwidth_bytes_per_s)}`,
