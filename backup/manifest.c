@@ -95,11 +95,11 @@ read_members(struct backup_point *point)
                     &uuid, "time_ms", &time_ms, "catalog_sha256", &catalog, "script_sha256",
                     &script, "files", &files, "encryption", &encryption) ||
         json_unpack(point->manifest, "{s:s, s:s, s:s, s:s, s:s, s:s}", "guest", &names[0],
-                    "session", &names[1], "zone", &names[2], "volume", &names[3], "kind", &names[4],
-                    "consistency", &names[5]))
+                    "session", &names[1], "kind", &names[2], "consistency", &names[3], "zone",
+                    &names[4], "volume", &names[5]))
         return BOT_ECORRUPT;
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (text_check_name(names[i]))
+        if ((i < 4 || names[i][0]) && text_check_name(names[i])) /* zone and label are optional */
             return BOT_ECORRUPT;
     if (!backup_is_id(id) || uuid_parse(uuid, parsed) || time_ms < 0 ||
         !backup_unhex(catalog, point->catalog_hash, BACKUP_HASH_BYTES) ||

@@ -520,11 +520,11 @@ write_point(struct capture *capture, int64_t time_ms)
         capture->source_count,
         json_pack("{s:s, s:s, s:s, s:I, s:s, s:s, s:I, s:s, s:s, s:s, s:O}", "guest",
                   capture->guest, "uuid", capture->uuid, "session", capture->order->session,
-                  "time_ms", (json_int_t)time_ms, "zone", json_text(volume, "zone"), "volume",
-                  json_text(volume, "label"), "volume_bytes", json_number(volume, "total_bytes"),
-                  "host", backup_job_host(capture->job), "consistency",
-                  consistency ? consistency : "crash-consistent", "snapshot", capture->snapshot,
-                  "left_out", json_object_get(capture->report, "left_out")),
+                  "time_ms", (json_int_t)time_ms, "zone", rpc_args_text(volume, "zone"), "volume",
+                  rpc_args_text(volume, "label"), "volume_bytes",
+                  json_number(volume, "total_bytes"), "host", backup_job_host(capture->job),
+                  "consistency", consistency ? consistency : "crash-consistent", "snapshot",
+                  capture->snapshot, "left_out", json_object_get(capture->report, "left_out")),
     };
     int error = backup_write(capture->order->store, &plan, &capture->job->why);
     for (size_t i = 0; !error && i < ARRAY_SIZE(reported); i++)

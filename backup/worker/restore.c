@@ -69,7 +69,7 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
         backup_fail(&job->why, *ret_error,
                     "the backup is from zone %s, but volume %s is in zone %s; restore it to a "
                     "volume of its own zone",
-                    *zone ? zone : "(none)", to.name, *to.zone.name ? to.zone.name : "(none)");
+                    zone, to.name, to.zone.name);
     return *ret_error ? NULL : volume;
 }
 

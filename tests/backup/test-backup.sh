@@ -113,6 +113,19 @@ diff hook.out <(printf '%s\n' 'running default []' 'ok default ["bare"]' 'failed
 expect 1 "post-hook" a backup run bare --to nas --post-hook failing
 expect 2 "hook-timeout" a backup run bare --to nas --hook-timeout soon
 
+echo "# a volume without a zone or a label"
+truncate -s 2G plain.lun
+"$builddir/mkfs.botella" -q --profile fast --slots 4 plain.lun
+mkdir a/plain
+"$builddir/mount.botella" "$dir/plain.lun" "$dir/a/plain" -F -o "host=a,run-dir=$dir/a/run/botella" \
+    -o "hostid=$(sed -n 's/^uuid = //p' a/etc/botella/botella.conf)" 2>>mount-a.log &
+running[mount-plain]=$!
+wait_until a create loose memory=32M --disk 1M --volume "$dir/a/plain"
+scribble a/plain/vms/loose/disk0.img 0 64
+expect 0 "" a backup run loose --to nas
+expect 0 "" a restore loose --from nas --as loose2
+cmp a/plain/vms/loose{,2}/disk0.img
+
 echo "# bad input"
 expect 2 "--tag" a backup run --to nas
 expect 2 "daily=7" a backup run web --to nas --keep 0
