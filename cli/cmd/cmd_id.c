@@ -46,7 +46,7 @@ show_udev(const json_t *volume)
     if (json_is_string(json_object_get(volume, "refused")))
         return EXIT_FAILED;
     printf("ID_FS_USAGE=filesystem\nID_FS_TYPE=botella\nID_FS_UUID=%s\nID_FS_UUID_ENC=%s\n", json_text(volume, "uuid"), json_text(volume, "uuid"));
-    if (json_text(volume, "label")[0])
+    if (json_string_length(json_object_get(volume, "label")))
         printf("ID_FS_LABEL=%s\nID_FS_LABEL_ENC=%s\n", json_text(volume, "label"), json_text(volume, "label"));
     return EXIT_DONE;
 }

@@ -13,6 +13,7 @@
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
+#include "migrate/placing.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -127,7 +128,7 @@ on_own(void *arg, json_t *answers)
         return;
     }
     json_t *others = json_array();
-    fit_add_candidates(guests->fit, json_text(json_array_get(vetting->questions, 0), "zone"),
+    fit_add_candidates(guests->fit, placing_text(json_array_get(vetting->questions, 0), "zone"),
                        others);
     if (!vetting->check ||
         fit_ask(guests->fit, FIT_CHECK, vetting->questions, others, on_others, vetting))

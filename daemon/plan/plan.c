@@ -89,7 +89,7 @@ add_question(void *arg, struct guest *guest)
         return;
     json_t *question = plan_question(walk->plan, guest, walk->purpose);
     if (question)
-        fit_add_candidates(walk->plan->guests->fit, json_text(question, "zone"), walk->more);
+        fit_add_candidates(walk->plan->guests->fit, placing_text(question, "zone"), walk->more);
     json_array_append_new(walk->list, question);
 }
 

@@ -3,7 +3,8 @@ check_PROGRAMS += tests/plan/test-placing
 TESTS += tests/plan/test-placing
 tests_plan_test_placing_LDADD = $(MIGRATE_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)
 
-plan_system_tests = tests/plan/test-fit.sh tests/plan/test-restart.sh tests/plan/test-rehearse.sh
+plan_system_tests = tests/plan/test-fit.sh tests/plan/test-restart.sh tests/plan/test-rehearse.sh \
+	tests/plan/test-no-zone.sh
 SYSTEM_TESTS += $(plan_system_tests)
 dist_check_SCRIPTS += $(plan_system_tests)
 EXTRA_DIST += tests/plan/three-hosts.sh
