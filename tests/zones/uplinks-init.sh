@@ -77,7 +77,7 @@ for leg in 0 1; do
     ip link set h2-$leg down
     says "host h2: link eth$leg of bond bond0 on this host is down" on h1 status
     within g1 ping -c 3 10.10.0.2 >/tmp/out || fail "the guests are cut off"
-    on h1 host maintenance h2 off || fail "the hosts are cut off"
+    says 'Channel: *up' on h1 host show h2
     ip link set h2-$leg up
     says 'networks are in order' on h1 zone check
 done
