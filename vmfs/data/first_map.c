@@ -226,11 +226,7 @@ run_helper(void *arg)
 static void
 firsts_free(struct vmfs_firsts *firsts)
 {
-    while (firsts->spares) {
-        struct first_spare *spare = firsts->spares;
-        firsts->spares = spare->next;
-        free(spare);
-    }
+    free(firsts->arena);
     pthread_cond_destroy(&firsts->work);
     pthread_cond_destroy(&firsts->help);
     pthread_cond_destroy(&firsts->ended);

@@ -6,25 +6,37 @@
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
+#include <sys/mman.h>
 
 #define UNIT       VMFS_UNIT_BYTES
-#define SPARES_MAX 64u
+#define HUGE_BYTES ((size_t)2 << 20)
 
 /* --- buffers -------------------------------------------------------------------------------------------------------------------- */
+
+/* NULL: the arena is used up. */
+static uint8_t *
+spare_get(struct vmfs_firsts *firsts)
+{
+    SCOPED_LOCK(&firsts->mutex);
+    struct first_spare *spare = firsts->spares;
+    if (spare) {
+        firsts->spares = spare->next;
+        return (uint8_t *)spare;
+    }
+    if (!firsts->arena && (firsts->arena = aligned_alloc(HUGE_BYTES, FIRST_ARENA_BYTES)))
+        (void)madvise(firsts->arena, FIRST_ARENA_BYTES, MADV_HUGEPAGE);
+    if (!firsts->arena || firsts->arena_used == FIRST_ARENA_BYTES)
+        return NULL;
+    uint8_t *buffer = firsts->arena + firsts->arena_used;
+    firsts->arena_used += vmfs_cluster_bytes(firsts->vol);
+    return buffer;
+}
 
 static uint8_t *
 buffer_get(struct vmfs_firsts *firsts)
 {
-    {
-        SCOPED_LOCK(&firsts->mutex);
-        struct first_spare *spare = firsts->spares;
-        if (spare) {
-            firsts->spares = spare->next;
-            firsts->spare_count--;
-            return (uint8_t *)spare;
-        }
-    }
-    return aligned_alloc(UNIT, vmfs_cluster_bytes(firsts->vol));
+    uint8_t *buffer = spare_get(firsts);
+    return buffer ? buffer : aligned_alloc(UNIT, vmfs_cluster_bytes(firsts->vol));
 }
 
 static void
@@ -33,16 +45,13 @@ buffer_put(struct vmfs_firsts *firsts, uint8_t *buffer)
     struct first_spare *spare = (void *)buffer;
     if (!buffer)
         return;
-    {
-        SCOPED_LOCK(&firsts->mutex);
-        if (firsts->spare_count < SPARES_MAX) {
-            spare->next = firsts->spares;
-            firsts->spares = spare;
-            firsts->spare_count++;
-            return;
-        }
+    SCOPED_LOCK(&firsts->mutex);
+    if (!firsts->arena || (uintptr_t)buffer - (uintptr_t)firsts->arena >= FIRST_ARENA_BYTES) {
+        free(buffer);
+        return;
     }
-    free(buffer);
+    spare->next = firsts->spares;
+    firsts->spares = spare;
 }
 
 void

@@ -39,6 +39,8 @@ struct vmfs_first {
     struct first_run runs[];                  /* room for one for each cluster */
 };
 
+#define FIRST_ARENA_BYTES ((size_t)4 << 20)
+
 /* A buffer for a cluster that is kept for the next one. */
 struct first_spare {
     struct first_spare *next;
@@ -54,7 +56,8 @@ struct vmfs_firsts {
     unsigned under_way;
     bool quit;
     struct first_spare *spares;
-    unsigned spare_count;
+    uint8_t *arena;                     /* where the spares are: FIRST_ARENA_BYTES in huge pages, so that a copy is one segment */
+    size_t arena_used;
 };
 
 /* Where byte 'at' of the file, in 'run', is or goes if its clusters are at 'place'. */
