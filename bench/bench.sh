@@ -15,6 +15,8 @@ Usage: ./setup bench [NAME...] [--rounds N] [--quick] [--json FILE] [--picture F
 Measures Botella beside what it stands on and beside others, all in one run, in turns; the figures are medians of the rounds,
 the ratios are medians of ratios within a round. Run it on a machine that does nothing else.
 
+  headline  the README's rows for 4 KiB I/O, with a control and the strongest peer; five rounds in under 5 minutes (only when named)
+  copy      cp onto a volume and small buffered writes, beside ext4 (only when named)
   data      a mounted volume beside the raw LUN, qemu-storage-daemon (FUSE, NBD), libfuse's passthrough and an empty FUSE daemon
   locks     taking and giving back locks, alone and with 2, 4 and 8 hosts, beside a bare compare-and-write and sanlock; how long
             sanlock waits for a dead host (3 minutes, not with --quick)
@@ -63,6 +65,7 @@ while (($#)); do
     shift || { echo "bench: the last option wants a value" >&2; exit 2; }
 done
 ((${#names[@]})) || names=(data guest locks thin snapshots files scale format)
+rounds_given=$rounds
 [[ -n $rounds ]] || rounds=$((quick ? 1 : 3))
 
 [[ $(id -u) == 0 ]] || { echo "bench: it mounts file systems: run it as root" >&2; exit 1; }

@@ -33,7 +33,7 @@ data_setup() {
     mkdir -p "$work/pt"
     passthrough_up
     data_fill "$work/vmfs/disk" "$work/raw.img" "$work/qsd.img" "$work/pass.img" "$work/nbd.img"
-    vhost_up
+    vhost_up vmfs "$work/disk.sock"
     qsd_up qsd "$work/export" "driver=file,filename=$work/qsd.img,cache.direct=on,aio=io_uring"
     data_qsd_pid=$spawned
     data_nbd_up
@@ -62,13 +62,13 @@ data_fill() {
     done
 }
 
-# The same file of the volume, as a guest's disk that mount.botella serves past the kernel: at $work/disk.sock.
+# vhost_up VOLUME SOCKET: the same file of the volume, as a guest's disk that mount.botella serves past the kernel.
 vhost_up() {
     local answer
-    mkdir "$work/vmfs/vms/bench"
-    ln "$work/vmfs/disk" "$work/vmfs/vms/bench/disk"
-    answer=$(jq -cn --arg socket "$work/disk.sock" '{id: 1, call: "disk.serve", args: {guest: "bench", file: "disk", $socket, user: 0}}' |
-        socat -t 20 - "UNIX:$work/run/vmfs.sock")
+    mkdir "$work/$1/vms/bench"
+    ln "$work/$1/disk" "$work/$1/vms/bench/disk"
+    answer=$(jq -cn --arg socket "$2" '{id: 1, call: "disk.serve", args: {guest: "bench", file: "disk", $socket, user: 0}}' |
+        socat -t 20 - "UNIX:$work/run/$1.sock")
     [[ $(jq 'has("result")' <<<"$answer") == true ]] || die "the disk is not served: $answer"
 }
 
@@ -115,7 +115,7 @@ load_fio() {
     # Each of the writers waits for its own flush.
     if [[ $flush == flush ]]; then how+=($sync --numjobs="$depth" --group_reporting --iodepth=1); else how+=(--iodepth="$depth"); fi
     before=$(cpu_of ${3:+"$3"})
-    fio --name=load "${how[@]}" --rw="$rw" --rwmixread=70 --bs="$bytes" --size="${size_mib}M" --time_based --runtime="$seconds" \
+    fio --name=load "${how[@]}" --rw="$rw" --rwmixread=70 --bs="$bytes" --size="${size_mib}M" --time_based --runtime="$(printf %.0f "${seconds}e3")ms" \
         --norandommap --randrepeat=0 --output-format=json --output="$work/fio.json" >"$work/fio.log" 2>&1 ||
         die "fio failed on $1: $(tail -n 1 "$work/fio.log")"
     after=$(cpu_of ${3:+"$3"})
@@ -135,6 +135,7 @@ load_vhost() {
     data_load "$2"
     case $rw in *write) flags+=(-w) ;; randrw) flags+=(-m 70) ;; esac
     [[ $rw == rand* ]] || flags+=(-q)
+    [[ $flush != flush ]] || flags+=(-f)
     before=$(cpu_of "$3")
     "$BENCH_BUILD/bench/vhost-load" "${flags[@]}" -b $bytes -d "$depth" -t "$seconds" "$1" >"$work/vhost.json" || die "vhost-load failed"
     jq -c --argjson cpu "$(awk -v a="$(cpu_of "$3")" -v b="$before" 'BEGIN { print a - b }')" \
@@ -159,8 +160,7 @@ bench_data() {
             say "data: round $round of $rounds, $title"
             result data "$what" "file raw" "$round" "$(load_fio "$work/raw.img" "$what")"
             result data "$what" "file botella" "$round" "$(load_fio "$work/vmfs/disk" "$what" "$data_file_pid")"
-            [[ $flush == flush ]] ||
-                result data "$what" "file botella vhost-user" "$round" "$(load_vhost "$work/disk.sock" "$what" "$data_file_pid")"
+            result data "$what" "file botella vhost-user" "$round" "$(load_vhost "$work/disk.sock" "$what" "$data_file_pid")"
             result data "$what" "file qemu-storage-daemon" "$round" "$(load_fio "$work/export" "$what" "$data_qsd_pid")"
             result data "$what" "file libfuse passthrough" "$round" "$(load_fio "$work/pt/pass.img" "$what" "$data_pass_pid")"
             result data "$what" "file NBD" "$round" "$(load_fio "nbd+unix:///?socket=$work/nbd.sock" "$what" "$data_nbd_pid")"
@@ -176,15 +176,18 @@ bench_data() {
     summary data =raw iops >"$work/data.json"
 }
 
-show_data() {
+show_data() { show_loads "$work/data.json" "${data_whats[@]}"; }
+
+# show_loads FILE WHAT...
+show_loads() {
     local what rw bytes depth flush title
-    for what in "${data_whats[@]}"; do
+    for what in "${@:2}"; do
         data_load "$what"
         echo "$title"
         jq -r --arg what "$what" '.[] | select(.what == $what)
             | [.target, (.iops | round), (.ratio * 100 | round / 100), (.ratio_min * 100 | round / 100),
                (.ratio_max * 100 | round / 100), (.mean_us | round), (if .p99_us then .p99_us | round else "-" end),
-               (if .cpu_s_per_million then .cpu_s_per_million * 10 | round / 10 else "-" end)] | @tsv' "$work/data.json" |
+               (if .cpu_s_per_million then .cpu_s_per_million * 10 | round / 10 else "-" end)] | @tsv' "$1" |
             awk -F'\t' 'BEGIN { printf "  %-28s %9s  %-18s %8s %8s %12s\n", "", "IOPS", "ratio to raw", "mean us", "p99 us", "CPU s/M I/O" }
                 { printf "  %-28s %9s  %.2f (%.2f - %.2f) %8s %8s %12s\n", $1, $2, $3, $4, $5, $6, $7, $8 }'
     done

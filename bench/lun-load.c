@@ -30,7 +30,8 @@ struct load {
     struct lun *lun;
     struct lun_queue *queue;
     bool sequential, flush;
-    unsigned long reads_percent, bytes, depth, seconds, span;
+    unsigned long reads_percent, bytes, depth, span;
+    double seconds;
     uint64_t end_ns;
     uint64_t places, next;          /* how many I/Os fit into the span; the next one, if sequential */
     uint64_t random;
@@ -105,7 +106,7 @@ on_start(struct lun_io *io, int result)
     struct load *load = slots[0].load;
     (void)result;
     uint64_t now_ns = clock_now_ns();
-    load->end_ns = now_ns + load->seconds * NS_PER_S;
+    load->end_ns = now_ns + (uint64_t)(load->seconds * NS_PER_S);
     load->under_way = (unsigned)load->depth;
     for (unsigned i = 0; i < load->depth; i++)
         begin(&slots[i], now_ns);
@@ -172,13 +173,13 @@ options(struct load *load, int argc, char **argv)
         case 'q': load->sequential = true; break;
         case 'b': load->bytes = strtoul(optarg, NULL, 10); break;
         case 'd': load->depth = strtoul(optarg, NULL, 10); break;
-        case 't': load->seconds = strtoul(optarg, NULL, 10); break;
+        case 't': load->seconds = strtod(optarg, NULL); break;
         case 's': load->span = strtoul(optarg, NULL, 10); break;
         default: return false;
         }
     }
     return optind + 1 == argc && load->reads_percent <= 100 && load->bytes >= 4096 && load->bytes % 4096 == 0 && load->bytes <= 16u << 20 &&
-           load->depth >= 1 && load->depth <= DEPTH_MAX && load->seconds >= 1;
+           load->depth >= 1 && load->depth <= DEPTH_MAX && load->seconds > 0;
 }
 
 int

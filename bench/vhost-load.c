@@ -2,7 +2,7 @@
 /*
  * Load on a disk that is served over vhost-user-blk, as a guest's driver makes it, without a guest's CPU in the way.
  *
- *      vhost-load [-w] [-m PERCENT] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] SOCKET
+ *      vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] SOCKET
  *
  * Options as those of lun-load; its output has also 'kicks', how many there were for each I/O.  WRITES OVER WHAT IS THERE with -w and -m.
  */
@@ -50,9 +50,10 @@ _Static_assert(sizeof(struct shared) <= DATA_AT, "it has its place before the da
 struct load {
     int fd, memory_fd, kick, call;
     struct shared *shared;
-    bool sequential;
+    bool sequential, flush;
     unsigned reads;                 /* so many of a hundred; the others write */
-    unsigned long bytes, depth, seconds;
+    unsigned long bytes, depth;
+    double seconds;
     uint64_t places, next, random;
     uint64_t begun_ns[DEPTH_MAX];
     uint32_t *samples_ns;
@@ -101,13 +102,15 @@ say_state(const struct load *load, uint32_t call, unsigned number)
 static int
 ask_size(const struct load *load, uint64_t *ret_bytes)
 {
-    struct vhost_message m = { .payload.config.size = sizeof(struct virtio_blk_config) };
-    struct virtio_blk_config config;
-    int r = say(load, &m, VHOST_GET_CONFIG, offsetof(union vhost_payload, config.data) + sizeof config, -1);
+    uint64_t sectors;               /* the first member of the configuration, whose size differs between servers */
+    struct vhost_message m = { .payload.config.size = sizeof sectors };
+    int r = say(load, &m, VHOST_GET_CONFIG, offsetof(union vhost_payload, config.data) + sizeof sectors, -1);
     if (r == 0)
         r = vhost_receive(load->fd, &m);
-    memcpy(&config, m.payload.config.data, sizeof config);
-    *ret_bytes = config.capacity * 512;
+    memcpy(&sectors, m.payload.config.data, sizeof sectors);
+    *ret_bytes = sectors * 512;
+    if (r == 0 && *ret_bytes < load->bytes)
+        r = -ENOSPC;
     return r;
 }
 
@@ -160,6 +163,16 @@ random_next(struct load *load)
     return load->random;
 }
 
+static void
+offer(struct load *load, unsigned i)
+{
+    struct shared *s = load->shared;
+    s->desc[3 * i].next = (uint16_t)(3 * i + (s->headers[i].type == VIRTIO_BLK_T_FLUSH ? 2 : 1));
+    s->status[i] = 0xff;
+    s->avail.ring[load->avail++ % RING] = (uint16_t)(3 * i);
+    __atomic_store_n(&s->avail.idx, load->avail, __ATOMIC_RELEASE);
+}
+
 /* Puts request 'i' into the ring; its three descriptors are always the same, but for which way the data go. */
 static void
 begin(struct load *load, unsigned i, uint64_t now_ns)
@@ -169,10 +182,8 @@ begin(struct load *load, unsigned i, uint64_t now_ns)
     bool write = random_next(load) % 100 >= load->reads;
     s->headers[i] = (struct virtio_blk_outhdr){ .type = write ? VIRTIO_BLK_T_OUT : VIRTIO_BLK_T_IN, .sector = place * (load->bytes / 512) };
     s->desc[3 * i + 1].flags = (uint16_t)(VRING_DESC_F_NEXT | (write ? 0 : VRING_DESC_F_WRITE));
-    s->status[i] = 0xff;
     load->begun_ns[i] = now_ns;
-    s->avail.ring[load->avail++ % RING] = (uint16_t)(3 * i);
-    __atomic_store_n(&s->avail.idx, load->avail, __ATOMIC_RELEASE);
+    offer(load, i);
 }
 
 /* Not a fence, which the thread sanitizer does not know. */
@@ -212,7 +223,7 @@ static int
 run(struct load *load)
 {
     struct shared *s = load->shared;
-    uint64_t now_ns = clock_now_ns(), end_ns = now_ns + load->seconds * NS_PER_S, events;
+    uint64_t now_ns = clock_now_ns(), end_ns = now_ns + (uint64_t)(load->seconds * NS_PER_S), events;
     unsigned under_way = (unsigned)load->depth;
     set_up(load);
     for (unsigned i = 0; i < load->depth; i++)
@@ -224,6 +235,11 @@ run(struct load *load)
             unsigned i = s->used.ring[load->used++ % RING].id / 3;
             if (s->status[i])
                 return -EIO;
+            if (load->flush && s->headers[i].type == VIRTIO_BLK_T_OUT) {
+                s->headers[i] = (struct virtio_blk_outhdr){ .type = VIRTIO_BLK_T_FLUSH };
+                offer(load, i);
+                continue;
+            }
             now_ns = clock_now_ns();
             uint64_t took_ns = now_ns - load->begun_ns[i];
             load->samples_ns[load->done++ % SAMPLES_MAX] = (uint32_t)took_ns;
@@ -283,19 +299,20 @@ static bool
 options(struct load *load, int argc, char **argv)
 {
     int option;
-    while ((option = getopt(argc, argv, "wm:qb:d:t:")) != -1) {
+    while ((option = getopt(argc, argv, "wm:fqb:d:t:")) != -1) {
         switch (option) {
         case 'w': load->reads = 0; break;
         case 'm': load->reads = (unsigned)strtoul(optarg, NULL, 10); break;
+        case 'f': load->flush = true; break;
         case 'q': load->sequential = true; break;
         case 'b': load->bytes = strtoul(optarg, NULL, 10); break;
         case 'd': load->depth = strtoul(optarg, NULL, 10); break;
-        case 't': load->seconds = strtoul(optarg, NULL, 10); break;
+        case 't': load->seconds = strtod(optarg, NULL); break;
         default: return false;
         }
     }
     return optind + 1 == argc && load->bytes >= 512 && load->bytes % 512 == 0 && load->bytes <= 1u << 20 && load->depth >= 1 &&
-           load->depth <= DEPTH_MAX && load->seconds >= 1;
+           load->depth <= DEPTH_MAX && load->seconds > 0;
 }
 
 int
@@ -303,7 +320,7 @@ main(int argc, char **argv)
 {
     struct load load = { .reads = 100, .bytes = 4096, .depth = 1, .seconds = 3, .random = 0x9e3779b97f4a7c15 };
     if (!options(&load, argc, argv)) {
-        fprintf(stderr, "usage: vhost-load [-w] [-m PERCENT] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] SOCKET\n");
+        fprintf(stderr, "usage: vhost-load [-w] [-m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] SOCKET\n");
         return 2;
     }
     load.samples_ns = malloc(SAMPLES_MAX * sizeof *load.samples_ns);
