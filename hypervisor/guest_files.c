@@ -2,6 +2,7 @@
 #include "hypervisor/guest_files.h"
 
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/loop.h"
 #include "base/scope.h"
@@ -48,6 +49,15 @@ struct look_job {
     char (*names)[GUEST_NAME_SIZE];     /* NULL: all */
     size_t name_count;
     struct guest_look *seen;
+};
+
+struct files_work {
+    struct files_work *next;            /* of the host, until done() was called */
+    struct guest_host *host;
+    char volume[GUEST_PATH_SIZE];
+    bool ordered;                       /* later work must see its result */
+    void (*work)(void *arg), (*done)(void *arg, int error), (*drop)(void *arg);
+    void *arg;
 };
 
 /* --- on the volume's thread ---------------------------------------------------------------------------------------------- */
@@ -255,6 +265,22 @@ on_late(void *arg)
     looking_end(arg);
 }
 
+/*
+ * The thread for work on guest 'name' (NULL: on all guests).  Such work is bound by LUN round trips,
+ * so different guests get different threads, and none waits behind a listing.
+ */
+static struct worker *
+worker_for(struct guest_host *host, struct guest_volume *volume, const char *name)
+{
+    for (const struct files_work *work = host->works; work; work = work->next)
+        if (work->ordered && !strcmp(work->volume, volume->mountpoint))
+            return volume->worker;
+    size_t lane = name ? 1 + crc32c(name, strlen(name)) % (GUEST_LANES - 1) : 0;
+    if (!volume->lanes[lane] && worker_open(host->loop, &volume->lanes[lane]))
+        return volume->worker;
+    return volume->lanes[lane];
+}
+
 /* Asks one volume; without memory for that it is as if it did not answer. */
 static void
 ask_volume(struct looking *looking, struct guest_volume *volume, const char *const *names, size_t name_count)
@@ -275,7 +301,8 @@ ask_volume(struct looking *looking, struct guest_volume *volume, const char *con
     snprintf(job->volume, sizeof job->volume, "%s", volume->mountpoint);
     for (size_t i = 0; i < job->name_count; i++)
         snprintf(job->names[i], sizeof job->names[i], "%s", names[i]);
-    if (worker_submit(volume->worker, job_work, job_done, job_drop, job))
+    struct worker *worker = worker_for(looking->host, volume, names ? job->names[0] : NULL);
+    if (worker_submit(worker, job_work, job_done, job_drop, job))
         job_drop(job);
     else
         looking->open++;
@@ -325,14 +352,6 @@ guest_host_looked(const struct guest_host *host, const char *volume, const char 
 
 /* --- other work on a volume's thread ---------------------------------------------------------------------------------------- */
 
-struct files_work {
-    struct files_work *next;            /* of the host, until done() was called */
-    struct guest_host *host;
-    char volume[GUEST_PATH_SIZE];
-    void (*work)(void *arg), (*done)(void *arg, int error), (*drop)(void *arg);
-    void *arg;
-};
-
 static void
 work_run(void *arg)
 {
@@ -370,6 +389,14 @@ int
 guest_host_work(struct guest_host *host, const char *volume, void (*work)(void *arg), void (*done)(void *arg, int error),
                 void (*drop)(void *arg), void *arg)
 {
+    return guest_host_work_for(host, volume, NULL, work, done, drop, arg);
+}
+
+int
+guest_host_work_for(struct guest_host *host, const char *volume, const char *name,
+                    void (*work)(void *arg), void (*done)(void *arg, int error),
+                    void (*drop)(void *arg), void *arg)
+{
     struct guest_volume *v = host->volumes;
     while (v && strcmp(v->mountpoint, volume))
         v = v->next;
@@ -378,7 +405,9 @@ guest_host_work(struct guest_host *host, const char *volume, void (*work)(void *
         return v ? -ENOMEM : -ENODEV;
     *new = (struct files_work){ .host = host, .work = work, .done = done, .drop = drop, .arg = arg };
     text_copy(new->volume, v->mountpoint);
-    int error = worker_submit(v->worker, work_run, work_done, work_drop, new);
+    new->ordered = !name;
+    struct worker *worker = name ? worker_for(host, v, name) : v->worker;
+    int error = worker_submit(worker, work_run, work_done, work_drop, new);
     if (error) {
         free(new);
         return error;

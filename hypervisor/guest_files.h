@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The files of guests on the volumes.  A volume whose LUN does not answer lets every access hang, and the loop must not: it
- * answers people and other hosts, and beats.  So they are touched only on a thread of the volume's own:
+ * answers people and other hosts, and beats.  So they are touched only on threads of the volume's own:
  *
  *      guest_host_look()  -> thread: stat, guest.conf, disks -> loop: done(), and while that runs, guest_get(), guest_reload()
  *                                                                      and guest_host_looked() know what was seen
@@ -58,5 +58,9 @@ const struct guest_look *guest_host_looked(const struct guest_host *host, const 
  */
 int guest_host_work(struct guest_host *host, const char *volume, void (*work)(void *arg), void (*done)(void *arg, int error),
                     void (*drop)(void *arg), void *arg) BOT_CHECK_RESULT;
+/* The same for work that touches only guest 'name': it may run beside that for other guests. */
+int guest_host_work_for(struct guest_host *host, const char *volume, const char *name,
+                        void (*work)(void *arg), void (*done)(void *arg, int error),
+                        void (*drop)(void *arg), void *arg) BOT_CHECK_RESULT;
 
 #endif

@@ -109,6 +109,15 @@ guest_host_open(const struct guest_host_config *config, struct guest_host **ret_
     return 0;
 }
 
+static void
+volume_free(struct guest_volume *volume)
+{
+    worker_close(volume->worker);
+    for (size_t i = 0; i < GUEST_LANES; i++)
+        worker_close(volume->lanes[i]);
+    free(volume);
+}
+
 void
 guest_host_close(struct guest_host *host)
 {
@@ -122,8 +131,7 @@ guest_host_close(struct guest_host *host)
     while (host->volumes) {
         struct guest_volume *volume = host->volumes;
         host->volumes = volume->next;
-        worker_close(volume->worker);
-        free(volume);
+        volume_free(volume);
     }
     guest_files_forget(host);
     free(host);
@@ -257,8 +265,7 @@ guest_host_remove_volume(struct guest_host *host, const char *mountpoint, bool l
         return;
     *link = volume->next;
     guest_files_volume_gone(host, mountpoint);
-    worker_close(volume->worker);
-    free(volume);
+    volume_free(volume);
 }
 
 void

@@ -218,7 +218,7 @@ begin(struct guest *guest, bool incoming)
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
     owning->conf = *guest_conf_of_launch(guest, incoming);
     list_files(owning, &owning->conf);
-    int error = guest_host_work(host, guest->volume, own_work, owned, free, owning);
+    int error = guest_host_work_for(host, guest->volume, guest->name, own_work, owned, free, owning);
     if (error)
         free(owning);
     return error;

@@ -31,12 +31,15 @@ struct guest_record_call {
     struct guest *guest;                /* NULL: nobody wants to know any more */
 };
 
+#define GUEST_LANES 17
+
 struct guest_volume {
     struct guest_volume *next;
     char mountpoint[GUEST_PATH_SIZE];
     char mount[GUEST_MOUNT_SIZE];       /* guest_host_autostart() was done for it; "": not yet */
     bool noted;                         /* what is left to start */
-    struct worker *worker;              /* touches its files */
+    struct worker *worker;              /* changes its files, in order */
+    struct worker *lanes[GUEST_LANES];  /* list (the first) and prepare guests; NULL until needed */
 };
 
 struct guest {

@@ -3,6 +3,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
+#include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
 #include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
@@ -388,6 +389,36 @@ a_volume_that_hangs_stops_nobody(void **state)
 }
 
 static void
+set_flag(void *arg)
+{
+    *(bool *)arg = true;
+}
+
+/* On a slow LUN, a listing of all guests and the start of one do not wait for each other. */
+static void
+a_slow_listing_does_not_delay_a_start(void **state)
+{
+    (void)state;
+    assert_int_equal(guest_host_add_volume(host, second), 0);
+    hang(true);
+    bool given_up = false;
+    assert_int_equal(guest_host_look(host, second, NULL, 0, set_flag, &given_up), 0);
+    assert_true(wait_until(loop, wait_flag, &given_up, 60000));     /* its thread still hangs */
+    pthread_mutex_lock(&hang_mutex);
+    lets_pass = 100;
+    pthread_mutex_unlock(&hang_mutex);
+    must("guest.start", "{'guest':'far2'}");
+    must("guest.stop", "{'guest':'far2'}");
+    pthread_mutex_lock(&hang_mutex);
+    unsigned still_hanging = hanging;
+    lets_pass = 0;
+    pthread_mutex_unlock(&hang_mutex);
+    hang(false);
+    assert_int_equal(still_hanging, 1);
+    guest_host_remove_volume(host, second, false);
+}
+
+static void
 guests_are_deleted(void **state)
 {
     (void)state;
@@ -719,6 +750,7 @@ main(void)
         cmocka_unit_test(guests_are_made), cmocka_unit_test(definitions_are_checked_and_changed),
         cmocka_unit_test(guests_run_and_stop), cmocka_unit_test(a_record_is_released_in_the_end),
         cmocka_unit_test(nothing_is_started_that_could_not_be_found_again), cmocka_unit_test(a_volume_that_hangs_stops_nobody),
+        cmocka_unit_test(a_slow_listing_does_not_delay_a_start),
         cmocka_unit_test(held_elsewhere_is_said),
         cmocka_unit_test(qemu_can_run_without_rights), cmocka_unit_test(guests_are_deleted),
         cmocka_unit_test(what_is_being_deleted_is_not_started), cmocka_unit_test(what_was_never_started_is_not_started_either),
