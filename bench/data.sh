@@ -115,7 +115,8 @@ load_fio() {
     # Each of the writers waits for its own flush.
     if [[ $flush == flush ]]; then how+=($sync --numjobs="$depth" --group_reporting --iodepth=1); else how+=(--iodepth="$depth"); fi
     before=$(cpu_of ${3:+"$3"})
-    fio --name=load "${how[@]}" --rw="$rw" --rwmixread=70 --bs="$bytes" --size="${size_mib}M" --time_based --runtime="$(printf %.0f "${seconds}e3")ms" \
+    fio --name=load "${how[@]}" --rw="$rw" --rwmixread=70 --bs="$bytes" --size="${size_mib}M" \
+        --time_based --runtime="$(printf %.0f "${seconds}e3")ms" \
         --norandommap --randrepeat=0 --output-format=json --output="$work/fio.json" >"$work/fio.log" 2>&1 ||
         die "fio failed on $1: $(tail -n 1 "$work/fio.log")"
     after=$(cpu_of ${3:+"$3"})

@@ -263,4 +263,5 @@ echo "# never into another zone"
 new_cluster d 127.0.85.4 lab
 new_volume foreign lab
 mount_volume d foreign lab
-expect 3 "backup is from zone dmz, but volume foreign is in" on d restore web --from nas --volume foreign
+expect 3 "backup is from zone dmz, but volume foreign is in" \
+    on d restore web --from nas --volume foreign

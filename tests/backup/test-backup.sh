@@ -117,7 +117,8 @@ echo "# a volume without a zone or a label"
 truncate -s 2G plain.lun
 "$builddir/mkfs.botella" -q --profile fast --slots 4 plain.lun
 mkdir a/plain
-"$builddir/mount.botella" "$dir/plain.lun" "$dir/a/plain" -F -o "host=a,run-dir=$dir/a/run/botella" \
+"$builddir/mount.botella" "$dir/plain.lun" "$dir/a/plain" -F \
+    -o "host=a,run-dir=$dir/a/run/botella" \
     -o "hostid=$(sed -n 's/^uuid = //p' a/etc/botella/botella.conf)" 2>>mount-a.log &
 running[mount-plain]=$!
 wait_until a create loose memory=32M --disk 1M --volume "$dir/a/plain"
