@@ -182,6 +182,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/netlease_nft.c \
 	vmfs/mount/remount.c vmfs/mount/remount.h \
 	vmfs/mount/supervisor.c vmfs/mount/supervisor.h \
+	vmfs/mount/standalone.c vmfs/mount/standalone.h \
 	vmfs/mount/umount.c vmfs/mount/umount.h \
 	vmfs/mount/watchdog.c vmfs/mount/watchdog.h
 mount_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(FUSE_LIBS) $(MNL_LIBS) $(BASE_LIBS)

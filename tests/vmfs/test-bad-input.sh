@@ -180,7 +180,7 @@ conf=$dir/root/etc/botella
 mkdir -p "$conf"
 # configured NAME WORDS: with what is in $conf, and nothing about this host on the command line.
 configured() { expect "mount: $1" 32 "$2" env BOTELLA_ROOT="$dir/root" "$builddir/mount.botella" "$lun" "$dir/a"; }
-configured "a host in no cluster" "belongs to no cluster yet.*botella init"
+configured "a host without an identity" "has no identity.*machine-id"
 echo "nonsense" >"$conf/botella.conf"
 configured "a botella.conf that says nothing" "botella.conf:1: not of the form key = value"
 printf 'host = h1\nuuid = %s\nrun-dir = %s\n' "$(id_of 1)" "$dir/run" >"$conf/botella.conf"

@@ -26,6 +26,7 @@
 #include "vmfs/mount/harden.h"
 #include "vmfs/mount/mount_options.h"
 #include "vmfs/mount/remount.h"
+#include "vmfs/mount/standalone.h"
 #include "vmfs/mount/supervisor.h"
 #include "vmfs/mount/umount.h"
 #include "vmfs/mount/watchdog.h"
@@ -585,8 +586,7 @@ run_supervised(struct daemon *d)
         snprintf(d->source, sizeof d->source, "%s", d->options.source);
     char *argv[] = { d->source, d->dir, o, d->options.given, d->options.debug ? debug : NULL,
                      d->options.verbose ? verbose : NULL, NULL };
-    const struct supervised what = { .dir = d->dir, .argv = argv, .run = run_first, .arg = d, .up = watch_alone,
-                                     .goes_on = tell_instead };
+    const struct supervised what = { .dir = d->dir, .argv = argv, .run = run_first, .arg = d, .up = watch_alone, .goes_on = tell_instead };
     return d->options.fake ? run(d) : supervise(&what);
 }
 
@@ -624,6 +624,7 @@ run_in_background(struct daemon *d)
         d->ready = fds[1];
         if (setsid() < 0 || chdir("/"))
             complain("cannot detach from the terminal", strerror(errno));
+        standalone_leave_session();
         return run_supervised(d);
     }
     close(fds[1]);

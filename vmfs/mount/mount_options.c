@@ -11,6 +11,7 @@
 #include "base/conf.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/mount/standalone.h"
 #include "vmfs/volume/find.h"
 
 #include <errno.h>
@@ -256,8 +257,8 @@ static int
 check_identity(struct mount_options *options, char *why, size_t why_size)
 {
     if (!options->host_name || !options->host_id) {
-        snprintf(why, why_size, "this host belongs to no cluster yet (no %s/botella.conf): run botella init or botella join, "
-                 "or give -o host=NAME,hostid=UUID", BOTELLA_SYSCONFDIR);
+        snprintf(why, why_size, "this host has no identity (neither %s/botella.conf nor /etc/machine-id): run "
+                 "systemd-machine-id-setup, or give -o host=NAME,hostid=UUID", BOTELLA_SYSCONFDIR);
         return BOT_ECONFIG;
     }
     uuid_t uuid;
@@ -267,6 +268,25 @@ check_identity(struct mount_options *options, char *why, size_t why_size)
     }
     memcpy(options->host_uuid, uuid, sizeof uuid);
     uuid_unparse_lower(uuid, options->host_id);     /* as others write it who end our sessions; the same length */
+    return 0;
+}
+
+/* For a host outside any cluster.  It has no botellad to mount a lost volume again.  The identity joins the options that a restarted
+ * daemon gets, as the host name may change meanwhile. */
+static int
+derive_identity(struct mount_options *options)
+{
+    char name[STANDALONE_NAME_SIZE], uuid[STANDALONE_UUID_SIZE], *given;
+    if (standalone_identity(name, uuid))
+        return 0;
+    int err = options->host_name ? 0 : set_text(&options->host_name, name);
+    if (!err)
+        err = set_text(&options->host_id, uuid);
+    if (err || asprintf(&given, "%s%shost=%s,hostid=%s", options->given, options->given[0] ? "," : "", options->host_name, uuid) < 0)
+        return -ENOMEM;
+    free(options->given);
+    options->given = given;
+    options->rejoin = false;
     return 0;
 }
 
@@ -285,6 +305,8 @@ mount_options_configure(struct mount_options *options, char *why, size_t why_siz
         err = set_text(&options->host_id, conf_text(conf, "uuid", ""));
     if (!err && !options->run_dir)
         err = set_text(&options->run_dir, conf ? conf_text(conf, "run-dir", BOTELLA_RUNDIR) : BOTELLA_RUNDIR);
+    if (!err && !conf && !options->host_id)
+        err = derive_identity(options);
     conf_free(conf);
     if (!err)
         err = check_identity(options, why, why_size);

@@ -7,11 +7,13 @@
  * Nothing is written before all that can refuse has been asked, but for the probe's scratch area, whose content is put back
  * if the probe's verdict is the reason to refuse.  A dry run does not probe.
  */
+#include "base/conf.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/lun.h"
 #include "lun/probe/probe.h"
 #include "vmfs/volume/inuse.h"
+#include "vmfs/volume/find.h"
 #include "vmfs/volume/mkfs.h"
 
 #include <errno.h>
@@ -296,6 +298,22 @@ print_locking(const struct vmfs_super *super, const struct vmfs_mkfs_verdict *ve
                super->lease_ms < LOCK_LEASE_MAX_MS ? " --lease 45s tolerates more, but slows failover down." : "");
 }
 
+/* A host outside any cluster has no zone but the one in its mount options, and no botellad for "rejoin". */
+static void
+print_mount_lines(const char *source, const struct vmfs_super *super)
+{
+    const char *name = super->label[0] ? super->label : "NAME";
+    struct conf *conf = NULL;
+    char why[200], zone[80] = "";
+    bool standalone = !vmfs_host_conf(NULL, "botella.conf", &conf, why, sizeof why) && !conf;
+    conf_free(conf);
+    if (standalone && super->zone[0])
+        snprintf(zone, sizeof zone, ",zone=%s", super->zone);
+    printf("  mount it:  mount --mkdir -t botella %s%s%s%s /vmfs/%s\n"
+           "  in fstab:  %s /vmfs/%s botella _netdev,nofail%s 0 0\n", zone[0] ? "-o " : "", zone + !!zone[0], zone[0] ? " " : "", source, name,
+           source, name, standalone ? zone : ",rejoin");
+}
+
 static void
 print_outcome(const struct mkfs_outcome *outcome)
 {
@@ -314,9 +332,7 @@ print_outcome(const struct mkfs_outcome *outcome)
            text_format_size(super->journal_bytes, journal, sizeof journal));
     print_locking(super, &outcome->verdict);
     if (!a->dry_run)
-        printf("  mount it:  mount -t botella %s /vmfs/%s\n"
-               "  in fstab:  %s /vmfs/%s botella _netdev,nofail,rejoin 0 0\n", a->source, super->label[0] ? super->label : "NAME",
-               a->source, super->label[0] ? super->label : "NAME");
+        print_mount_lines(a->source, super);
 }
 
 static void
