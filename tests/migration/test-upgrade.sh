@@ -1,0 +1,130 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# A cluster of the last release is upgraded host by host under a writing guest, with a failover in
+# each direction while the versions are mixed.  What the release has stored opens whole.
+set -euo pipefail
+# shellcheck source=tests/migration/hosts.sh
+source "$(dirname "$0")/hosts.sh"
+# shellcheck source=tests/migration/released.sh
+source "$(dirname "$0")/released.sh"
+need busybox cpio
+
+old=$BOTELLA_RELEASED_BUILD
+for host in h1 h2 h3; do build_of[$host]=$old; done
+
+# install_mount HOST: as a package does, by a rename.  The supervisor starts what is at that path.
+install_mount() {
+    cp "${build_of[$1]:-$builddir}/mount.botella" "$dir/$1/mount.new"
+    mv "$dir/$1/mount.new" "$dir/$1/mount.botella"
+}
+# mount_on HOST LUN LABEL: with a supervisor, unlike that of hosts.sh.
+mount_on() {
+    mkdir -p "$dir/$1/$3"
+    BOTELLA_ROOT=$dir/$1 "$dir/$1/mount.botella" "$dir/$2" "$dir/$1/$3" \
+        -o "run-dir=$dir/$1/run/botella"
+}
+mount_volume() { install_mount "$1" && mount_on "$1" lun here; }
+mount_pids() { on "$1" volume show "$2" --json | jq '.supervisor, .pid'; }
+
+upgrade() {
+    unset "build_of[$1]"
+    install_mount "$1"
+    kill_hard "$1"
+    start_daemon "$1"
+    expect 0 "" on "$1" volume restart here
+    cmp "/proc/$(mount_pids "$1" here | tail -n 1)/exe" "$builddir/mount.botella"
+}
+
+crash() {
+    local pids
+    pids="$(jq .pid "$dir/$1/run/botella/guests/web/state.json") $(mount_pids "$1" here)"
+    kill_hard "$1"
+    # shellcheck disable=SC2086 # a list of numbers
+    kill -9 $pids
+    umount -l "$dir/$1/here"
+    rm -r "$dir/$1/run/botella/guests"
+}
+revive() {
+    start_daemon "$1"
+    mount_volume "$1"
+    for host in h1 h2 h3; do wait_until is_ready $host 3; done
+}
+
+console() { cat "$dir/$1/var/lib/botella/log/web.console.log" 2>/dev/null; }
+records() { console "$1" | grep -ac '^beat ' || :; }
+has_records() { (($(records "$1") >= $2)); }
+keeps_writing() {
+    wait_until has_records "$1" $(($(records "$1") + 5))
+    ! console "$1" | grep -a 'write .* failed' || fail "the guest had a write error on $1"
+}
+boots() { for host in h1 h2 h3; do console $host || :; done | grep -ac READY; }
+stored() {
+    (cd "$dir/$1" && sha256sum here/vms/{data,copy}/{guest.conf,disk0.img} \
+        here/vms/data/.snapshots/first/disk0.img)
+}
+
+make_hosts upgrade 3
+mkdir "$dir/guest"
+sh "$top/tests/hypervisor/make-guest.sh" "$dir/guest" || skip "no kernel for a guest"
+
+echo "# the release stores a guest with a snapshot, a clone, and a journal that needs a replay"
+expect 0 "" on h1 create data memory=32M description='café #1' --disk 8M
+scribble() {
+    dd if=/dev/urandom of="$dir/h1/here/vms/data/disk0.img" bs=4k conv=notrunc,fsync \
+        status=none "$@"
+}
+scribble count=300
+expect 0 "" on h1 snapshot create data first
+scribble seek=250 count=100
+expect 0 "" on h1 clone data copy
+stored h1 >"$dir/stored"
+truncate -s 1G "$dir/dirty.lun"
+"$old/mkfs.botella" -q -L dirty --zone here "$dir/dirty.lun"
+mount_on h1 dirty.lun dirty
+cp -r "$top/lock" "$dir/h1/dirty/"
+sync "$dir"/h1/dirty/lock/*
+# shellcheck disable=SC2046 # a list of numbers
+kill -9 $(mount_pids h1 dirty)
+umount -l "$dir/h1/dirty"
+sha256sum "$dir"/h?/etc/botella/{botella.conf,cluster.key,pki/*} >"$dir/files"
+
+expect 0 "" on h1 create web memory=128M display=none "boot.kernel=$dir/guest/vmlinuz" \
+    "boot.initrd=$dir/guest/initrd.gz" "boot.append=console=ttyS0 quiet" failover.hosts=h1,h2 \
+    --disk 4M --volume here
+expect 0 "" on h1 start web
+keeps_writing h1
+
+echo "# h1 is upgraded under its guest"
+upgrade h1
+keeps_writing h1
+[[ $(boots) == 1 ]] || fail "the guest has booted again"
+
+echo "# h1 fails, and a host of the release takes over"
+crash h1
+wait_until runs_on h2 web
+keeps_writing h2
+revive h1
+
+echo "# that host fails, and the upgraded one takes over"
+crash h2
+wait_until runs_on h1 web
+keeps_writing h1
+revive h2
+
+echo "# the other hosts follow"
+upgrade h2
+upgrade h3
+settle_locks
+wait_until on h3 migrate web h2
+keeps_writing h2
+[[ $(boots) == 3 ]] || fail "the guest has booted $(boots) times, not 3"
+
+echo "# what the release has stored"
+stored h3 | diff - "$dir/stored"
+sha256sum --quiet -c "$dir/files"
+for guest in data copy; do expect 0 "" on h3 start $guest; done
+mount_on h1 dirty.lun dirty
+diff -r "$top/lock" "$dir/h1/dirty/lock"
+for guest in web data copy; do expect 0 "" on h3 stop $guest; done
+for volume in h1/dirty h{1,2,3}/here; do wait_until umount "$dir/$volume"; done
+for lun in lun dirty.lun; do wait_until "$builddir/fsck.botella" "$dir/$lun"; done
