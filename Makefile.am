@@ -68,6 +68,7 @@ include access/local.mk
 include daemon/settings/local.mk
 include daemon/zones/local.mk
 include daemon/alarms/local.mk
+include daemon/operations/local.mk
 include history/local.mk
 include web/local.mk
 include web/console/local.mk

@@ -1,7 +1,74 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The verbs for certificates, leaving hosts and support bundles. */
+/* The verbs for certificates, leaving hosts, reboots and support bundles. */
 #include "api/verbs.h"
 
+/* clang-format off */
 const struct api_verb api_operations_verbs[] = {
+    {
+        .noun = "host",
+        .name = "renew",
+        .call = "host.renew",
+        .summary = "renew the certificate of a host",
+        .help = "botellad does this by itself 90 days before the certificate expires.  The\n"
+                "host that holds the CA must be reachable.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { OPTIONAL_ARG("host", "HOST", "name or UUID of the host (default: this one)") },
+    },
+    {
+        .noun = "host",
+        .name = "drain",
+        .summary = "prepare this host for a reboot",
+        .help = "Evacuates it, and shuts down the guests that cannot migrate.  systemd runs\n"
+                "this at every shutdown (botella-guests.service).",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_OFFLINE,
+        .flags = API_MUTATES,
+        .params = { CLIENT_SWITCH("unmount", "then unmount its volumes") },
+    },
+    {
+        .noun = "host",
+        .name = "undrain",
+        .summary = "put this host back into service after a drain",
+        .help = "Ends its maintenance, and starts the guests that the drain has shut down.\n"
+                "systemd runs this at every boot.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_OFFLINE,
+        .flags = API_MUTATES,
+    },
+    {
+        .name = "leave",
+        .call = "host.leave",
+        .summary = "take this host out of its cluster",
+        .help = "Evacuate it and unmount its volumes first.  Its certificate is revoked, its\n"
+                "keys are deleted, and botellad exits.  It can join again as a new host.",
+        .confirm = "Take this host out of its cluster permanently?",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = {
+            SWITCH("force", "leave even if the host with the CA cannot be told"),
+            YES_SWITCH,
+        },
+    },
+    {
+        .name = "report",
+        .summary = "write a support bundle without secrets",
+        .help = "It has this host's configuration and logs, and the cluster's state as this\n"
+                "host sees it.  It also works while botellad is down.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_OFFLINE,
+        .params = {
+            CLIENT_OPTION("output", "FILE",
+                          "where to write it (default: botella-report-HOST-TIME.tar.gz)"),
+        },
+    },
     { 0 },
 };
+/* clang-format on */

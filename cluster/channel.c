@@ -347,6 +347,12 @@ channel_open(const struct channel_config *config, struct channel **ret_channel)
     return 0;
 }
 
+int
+channel_reload_certificate(struct channel *channel, const char *pki_folder)
+{
+    return tls_credentials_replace(pki_folder, &channel->credentials);
+}
+
 void
 channel_close(struct channel *channel)
 {

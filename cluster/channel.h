@@ -55,6 +55,8 @@ void channel_event(struct channel *channel, const char *name, json_t *body);
 
 /* The roster in config's host has changed: dials who is new, cuts off who is gone. */
 void channel_roster_changed(struct channel *channel);
+/* New connections use the certificate that is in 'pki_folder' now.  After an error they use the old one. */
+int channel_reload_certificate(struct channel *channel, const char *pki_folder) BOT_CHECK_RESULT;
 /* Somebody saw 'host' alive: no need to wait before dialling it again. */
 void channel_heard(struct channel *channel, const char *host);
 

@@ -22,6 +22,8 @@
 #define PKI_DAY_S            86400
 #define PKI_CA_DAYS          (20 * 365)
 #define PKI_HOST_DAYS        (10 * 365)
+#define PKI_RENEW_DAYS       90                     /* before its end, botellad renews a host's certificate ... */
+#define PKI_ALARM_DAYS       60                     /* ... and says so if it could not */
 
 struct pki_identity {
     char name[ROSTER_NAME_SIZE];

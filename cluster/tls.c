@@ -24,6 +24,7 @@
 struct tls_credentials {
     gnutls_certificate_credentials_t gnutls;
     gnutls_priority_t priority;
+    struct tls_credentials *replaced;
 };
 
 struct tls_stream {
@@ -111,6 +112,18 @@ tls_credentials_open(const char *folder, struct tls_credentials **ret_credential
     return error;
 }
 
+int
+tls_credentials_replace(const char *folder, struct tls_credentials **credentials)
+{
+    struct tls_credentials *fresh;
+    int error = tls_credentials_open(folder, &fresh);
+    if (error)
+        return error;
+    fresh->replaced = *credentials;
+    *credentials = fresh;
+    return 0;
+}
+
 void
 tls_credentials_free(struct tls_credentials *credentials)
 {
@@ -120,6 +133,7 @@ tls_credentials_free(struct tls_credentials *credentials)
         gnutls_certificate_free_credentials(credentials->gnutls);
     if (credentials->priority)
         gnutls_priority_deinit(credentials->priority);
+    tls_credentials_free(credentials->replaced);
     free(credentials);
 }
 

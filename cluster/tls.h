@@ -24,6 +24,8 @@ struct tls_stream;
 
 /* Loads our certificate, key and CA from 'folder' (cluster/pki.h).  Returns 0 or a negative error. */
 int tls_credentials_open(const char *folder, struct tls_credentials **ret_credentials) BOT_CHECK_RESULT;
+/* The same in place of '*credentials', which stay valid for their streams until the new ones are freed. */
+int tls_credentials_replace(const char *folder, struct tls_credentials **credentials) BOT_CHECK_RESULT;
 /* Credentials of somebody without a certificate. */
 int tls_credentials_stranger(struct tls_credentials **ret_credentials) BOT_CHECK_RESULT;
 void tls_credentials_free(struct tls_credentials *credentials);

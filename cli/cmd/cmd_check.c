@@ -20,7 +20,7 @@
 #include <sys/stat.h>
 #include <sys/timex.h>
 
-#define EXPIRES_SOON_S (60 * PKI_DAY_S)
+#define EXPIRES_SOON_S (PKI_ALARM_DAYS * PKI_DAY_S)
 
 enum verdict { OK, WARN, FAIL };
 
@@ -70,7 +70,7 @@ check_certificate(struct findings *findings, const struct host *host)
     if (pki_check(pki, host->name, host->uuid, now, why, sizeof why) || pki_host_identity(pki, &identity))
         find(findings, FAIL, "certificate", "%s; restore it from a backup, or remove this host and join again", why);
     else if (identity.until - now < EXPIRES_SOON_S)
-        find(findings, WARN, "certificate", "it expires in %lld days: remove this host and join again before that",
+        find(findings, WARN, "certificate", "it expires in %lld days: run botella host renew",
              (long long)(identity.until - now) / PKI_DAY_S);
     else
         find(findings, OK, "certificate", "valid for %lld more days", (long long)(identity.until - now) / PKI_DAY_S);

@@ -6,6 +6,7 @@
  * interrupted can be begun again.
  */
 #include "cli/cmd/cmd.h"
+#include "cli/cmd/cmd_operations.h"
 #include "cli/command.h"
 
 #include "base/clock.h"
@@ -105,8 +106,8 @@ fresh_host(struct command *command, struct host *host)
         return refuse_foreign_corosync(command, host);
     if (error)
         return command_fail(command, BOT_EREFUSED, "the existing configuration is invalid: %s", why.text);
-    int code = command_fail(command, BOT_EREFUSED, "this host is host %s of cluster %s already; if it was removed from there, delete "
-                            "%s/botella.conf and try again", host->name, host->roster->cluster, host->conf_dir);
+    int code = command_fail(command, BOT_EREFUSED, "this host is host %s of cluster %s already; run botella leave first",
+                            host->name, host->roster->cluster);
     host_clear(host);
     return code;
 }
@@ -142,8 +143,7 @@ self_from_options(struct command *command, const char *towards, struct host *hos
     return 0;
 }
 
-/* Does systemd run below the command's root? */
-static bool
+bool
 systemd_runs(const struct command *command)
 {
     char path[HOST_PATH_SIZE + 32];
@@ -174,7 +174,8 @@ agent_answers(const struct host *host)
 static const char *
 start_services(const struct command *command, const struct host *host)
 {
-    static const char *const commands = "systemctl enable corosync botellad && systemctl restart corosync botellad";
+    static const char *const commands = "systemctl enable corosync botellad && systemctl restart corosync botellad && "
+                                        "systemctl enable --now botella-guests";
     char line[256];
     FILE *to = command->json ? stderr : stdout;
     if (!systemd_runs(command) || !host->corosync_dir[0]) {

@@ -1,7 +1,107 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Runners and formatters for certificates, leaving hosts and support bundles. */
-#include "cli/verb.h"
+/* Runners and formatters for certificates and support bundles. */
+#include "cli/cmd/cmd_operations.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <time.h>
+
+#define REPORT_SCRIPT "/report.sh"
+
+bool
+run_program(const char *const *argv, int output)
+{
+    posix_spawn_file_actions_t actions;
+    int status = -1;
+    pid_t pid;
+    fflush(stdout);
+    posix_spawn_file_actions_init(&actions);
+    posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    if (posix_spawnp(&pid, argv[0], &actions, NULL, (char *const *)argv, environ) == 0)
+        (void)TEMP_FAILURE_RETRY(waitpid(pid, &status, 0));
+    posix_spawn_file_actions_destroy(&actions);
+    return status == 0;
+}
+
+static void
+show_renewed(const json_t *result)
+{
+    time_t until = (time_t)json_number(result, "expires_s");
+    struct tm end;
+    char date[16];
+    strftime(date, sizeof date, "%F", gmtime_r(&until, &end));
+    printf("The certificate of host %s is valid until %s.\n", json_text(result, "host"), date);
+}
+
+static void
+show_report(const json_t *result)
+{
+    printf("%s\n", json_text(result, "file"));
+    fprintf(stderr, "It has no keys or passwords, but names and addresses: look before you send "
+                    "it.\n");
+}
+
+/* In a build tree, the script lies beside the command. */
+static int
+write_report(struct command *command, const struct host *host, int fd)
+{
+    CLEANUP_FREE char *self = realpath("/proc/self/exe", NULL);
+    char script[PATH_MAX];
+    if (!self)
+        return -errno;
+    snprintf(script, sizeof script, "%.*s" REPORT_SCRIPT, (int)(strrchr(self, '/') - self), self);
+    if (access(script, R_OK))
+        snprintf(script, sizeof script, BOTELLA_LIBEXECDIR REPORT_SCRIPT);
+    if (command->root && setenv("BOTELLA_ROOT", command->root, 1))
+        return -errno;
+    const char *const argv[] = {
+        "bash", script, self, host->conf_dir, host->state_dir, host->corosync_dir, NULL,
+    };
+    return run_program(argv, fd) && fsync(fd) == 0 ? 0 : -EIO;
+}
+
+static int
+cmd_report(struct command *command)
+{
+    const char *file = command_option(command, "output");
+    char name[128], stamp[32];
+    struct conf_error why;
+    struct host host;
+    time_t now = time(NULL);
+    struct tm utc;
+    if (geteuid() != 0)
+        return command_fail(command, -EACCES, "only root can write a report");
+    if (host_init(&host, command->root))
+        return command_fail(command, -EINVAL, "the path given with --root is too long");
+    (void)!host_read(&host, &why); /* a broken host needs a report most of all */
+    host_clear(&host);
+    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
+    snprintf(name, sizeof name, "botella-report-%s-%s.tar.gz", host.name[0] ? host.name : "host",
+             stamp);
+    file = file ? file : name;
+    CLEANUP_CLOSE int fd = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return command_fail(command, -errno, "cannot create %s: %m", file);
+    int error = write_report(command, &host, fd);
+    if (!error)
+        return command_show(command, json_pack("{s:o}", "file", rpc_json_text(file)), show_report);
+    (void)unlink(file);
+    return command_fail(command, error, "cannot write %s: %s", file, bot_strerror(error));
+}
 
 const struct verb_code operations_codes[] = {
+    { "host", "renew", .show = show_renewed },
+    { "host", "drain", cmd_drain },
+    { "host", "undrain", cmd_undrain },
+    { NULL, "leave", cmd_leave },
+    { NULL, "report", cmd_report },
     { 0 },
 };

@@ -156,7 +156,8 @@ PATH=$dir/bin:$PATH expect 0 "Now start corosync and botellad" "$bin/botella" in
 PATH=$dir/bin:$PATH expect 0 '"services": "started"' "$bin/botella" init other --name x --address 127.0.81.8 --listen 127.0.81.8 \
     --port "$port" --root "$dir/s" --json
 running[s]=$(cat "$dir/s.pid")
-[[ $(cat "$dir/systemctl") == "enable corosync botellad"$'\n'"restart corosync botellad" ]] || fail "systemctl $(cat "$dir/systemctl")"
+[[ $(cat "$dir/systemctl") == "enable corosync botellad"$'\n'"restart corosync botellad"$'\n'"enable --now botella-guests" ]] ||
+    fail "systemctl $(cat "$dir/systemctl")"
 expect 0 "botella1/127.0.81.8" "$bin/botella" join --token --root "$dir/s"
 kill -9 "${running[s]}"
 unset "running[s]"
@@ -562,7 +563,7 @@ unset "running[follow]"
 echo "# who was removed joins again, as another host"
 kill_hard b
 token=$(a join --token --zone dmz 2>/dev/null)
-expect 3 "if it was removed from there, delete $(find "$dir/b" -name botella.conf)" b join "$token"
+expect 3 "run botella leave first" b join "$token"
 rm "$(find "$dir/b" -name botella.conf)"
 expect 0 "This is now host beta" b join "$token" --name beta --address 127.0.81.2 --listen 127.0.81.2
 daemon b

@@ -1,1 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
+operations_tests = tests/operations/test-drain.sh tests/operations/test-lifecycle.sh \
+	tests/operations/test-standalone.sh
+SYSTEM_TESTS += $(operations_tests)
+QUICK_SYSTEM_TESTS += tests/operations/test-standalone.sh
+dist_check_SCRIPTS += $(operations_tests)
+
+check_PROGRAMS += tests/operations/short-certificate
+tests_operations_short_certificate_SOURCES = tests/operations/short-certificate.c
+tests_operations_short_certificate_LDADD = $(CLUSTER_LIBS)

@@ -1,0 +1,140 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* botella leave: botellad tells the cluster and exits; then the host's files are cleared away. */
+#include "cli/cmd/cmd_operations.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "cluster/corosync_conf.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#define EXIT_WAIT_MS 60000
+#define ARCHIVE_PREFIX "left-"
+
+static bool
+botellad_runs(const struct host *host)
+{
+    char path[HOST_PATH_SIZE + 32];
+    struct rpc_client *client;
+    if (rpc_client_open(host_path(host->run_dir, "botellad.sock", path, sizeof path), &client))
+        return false;
+    rpc_client_close(client);
+    return true;
+}
+
+/* Grants, jobs and history must not follow the host into another cluster. */
+static int
+archive_state(const struct host *host, const char *archive)
+{
+    DIR *state = opendir(host->state_dir);
+    const struct dirent *entry;
+    char to[512];
+    if (!state)
+        return errno == ENOENT ? 0 : -errno;
+    int error = mkdirat(dirfd(state), archive, 0700) && errno != EEXIST ? -errno : 0;
+    while (!error && (entry = readdir(state))) {
+        if (entry->d_name[0] == '.' ||
+            strncmp(entry->d_name, ARCHIVE_PREFIX, strlen(ARCHIVE_PREFIX)) == 0)
+            continue;
+        snprintf(to, sizeof to, "%s/%s", archive, entry->d_name);
+        error = renameat(dirfd(state), entry->d_name, dirfd(state), to) ? -errno : 0;
+    }
+    closedir(state);
+    return error;
+}
+
+static int
+remove_files(const char *folder, const char *const *names)
+{
+    char path[HOST_PATH_SIZE + 32];
+    for (; *names; names++)
+        if (unlink(host_path(folder, *names, path, sizeof path)) && errno != ENOENT)
+            return -errno;
+    return 0;
+}
+
+/* botella.conf goes late, so that an interrupted run can be repeated with --force. */
+static int
+clear_host(const struct host *host, const char *archive)
+{
+    static const char *const corosync[] = { "corosync.conf", "authkey", NULL };
+    static const char *const own[] = {
+        "pki/host.key", "pki/host.crt", "pki/ca.key",   "pki/ca.crt",
+        "cluster.key",  "botella.conf", "cluster.conf", NULL,
+    };
+    int error = archive_state(host, archive);
+    if (!error && host->corosync_dir[0] && corosync_conf_find_foreign(host->corosync_dir) == 0)
+        error = remove_files(host->corosync_dir, corosync);
+    return error ? error : remove_files(host->conf_dir, own);
+}
+
+static void
+show_left(const json_t *result)
+{
+    printf("Host %s has left cluster %s. Its logs and history are in %s.\n",
+           json_text(result, "host"), json_text(result, "cluster"), json_text(result, "archive"));
+    if (!json_is_true(json_object_get(result, "removed")))
+        printf("The cluster does not know yet. On host %s, run: botella host remove %s\n",
+               json_text(result, "ca_host"), json_text(result, "host"));
+    printf("Remove its volumes from /etc/fstab, and unmap their LUNs at the array.\n");
+}
+
+static int
+stop_services(struct command *command, const struct host *host)
+{
+    static const char *const disable[] = {
+        "systemctl", "-q", "disable", "--now", "botella-guests", "botellad", "corosync", NULL,
+    };
+    if (systemd_runs(command) && !run_program(disable, STDERR_FILENO))
+        fprintf(stderr, "botella: warning: stop and disable botellad and corosync by hand\n");
+    for (uint64_t until_ms = clock_now_ms() + EXIT_WAIT_MS; botellad_runs(host); clock_sleep_ms(50))
+        if (clock_now_ms() > until_ms)
+            return command_fail(command, -ETIMEDOUT,
+                                "botellad still runs: stop it, then run botella leave --force");
+    return 0;
+}
+
+static int
+leave(struct command *command, const struct host *host)
+{
+    json_t *told = NULL;
+    char archive[64];
+    bool alone = command_has(command, "force") && !botellad_runs(host);
+    int code = alone ? run_confirm(command, command->verb->confirm) : run_request(command, &told);
+    bool removed = json_is_true(json_object_get(told, "removed"));
+    json_decref(told);
+    if (code || (code = stop_services(command, host)))
+        return code;
+    snprintf(archive, sizeof archive, ARCHIVE_PREFIX "%s", host->uuid);
+    int error = clear_host(host, archive);
+    if (error)
+        return command_fail(command, error, "cannot remove this host's files: %s",
+                            bot_strerror(error));
+    return command_show(command,
+                        json_pack("{s:s, s:s, s:s, s:b, s:o}", "host", host->name, "cluster",
+                                  host->roster->cluster, "ca_host", host->roster->ca_host,
+                                  "removed", removed, "archive",
+                                  json_sprintf("%s/%s", host->state_dir, archive)),
+                        show_left);
+}
+
+int
+cmd_leave(struct command *command)
+{
+    struct host host;
+    if (geteuid() != 0)
+        return command_fail(command, -EACCES, "only root can take a host out of its cluster");
+    int code = command_host(command, &host);
+    if (code)
+        return code;
+    code = leave(command, &host);
+    host_clear(&host);
+    return code;
+}

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/operations/certificate.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "cluster/pki.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define CALL_MS 10000
+#define RETRY_MS 3600000
+
+static long long
+days_left(const struct certificate *certificate)
+{
+    return (long long)(certificate->until - time(NULL)) / PKI_DAY_S;
+}
+
+static int
+read_expiry(struct certificate *certificate)
+{
+    struct pki_identity identity;
+    int error = pki_host_identity(certificate->folder, &identity);
+    certificate->until = error ? 0 : identity.until;
+    return error;
+}
+
+static int
+sign(const struct certificate *certificate, const struct roster_host *host, const char *request,
+     char **ret_pem)
+{
+    time_t now = time(NULL);
+    return pki_sign(certificate->folder, request, host->name, host->uuid, now - PKI_DAY_S,
+                    now + (time_t)PKI_HOST_DAYS * PKI_DAY_S, ret_pem);
+}
+
+static void
+on_sign(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct certificate *certificate = data;
+    const struct rpc_peer *peer = rpc_request_peer(request);
+    const struct roster_host *host = roster_find(certificate->agent->host.roster, peer->host);
+    const char *pem = rpc_args_text(args, "request");
+    CLEANUP_FREE char *signed_pem = NULL;
+    int error = host && pem && strcmp(host->uuid, peer->host_uuid) == 0
+                    ? sign(certificate, host, pem, &signed_pem)
+                    : BOT_EAUTH;
+    if (error)
+        rpc_request_error(request, error, "it cannot sign with %s/ca.key: %s", certificate->folder,
+                          bot_strerror(error));
+    else
+        rpc_request_result(request, json_pack("{s:s}", "certificate", signed_pem));
+}
+
+static int
+install(struct certificate *certificate, const char *pem)
+{
+    char path[sizeof certificate->folder + 16];
+    CLEANUP_FREE char *ca = NULL;
+    size_t size;
+    int error = file_read(host_path(certificate->folder, "ca.crt", path, sizeof path), PKI_TEXT_MAX,
+                          &ca, &size);
+    if (!error)
+        error = pem ? pki_install(certificate->folder, ca, pem) : BOT_EPROTO;
+    if (!error && certificate->agent->channel)
+        error = channel_reload_certificate(certificate->agent->channel, certificate->folder);
+    return error ? error : read_expiry(certificate);
+}
+
+/* 'why' may be NULL. */
+static void
+finish(struct certificate *certificate, int error, const char *why)
+{
+    struct agent *agent = certificate->agent;
+    struct rpc_request *request = certificate->request;
+    certificate->request = NULL;
+    certificate->busy = false;
+    if (error) {
+        snprintf(certificate->why, sizeof certificate->why, "host %s, which holds the CA: %.200s",
+                 agent->host.roster->ca_host, why ? why : bot_strerror(error));
+        log_warn("the certificate cannot be renewed: %s", certificate->why);
+        if (request)
+            rpc_request_error(request, error, "the certificate was not renewed: %s",
+                              certificate->why);
+        return;
+    }
+    certificate->why[0] = '\0';
+    agent_tell(agent, "host.renewed", NULL, "the certificate of host %s was renewed for %lld days",
+               agent->host.name, days_left(certificate));
+    if (request)
+        rpc_request_result(request, json_pack("{s:s, s:I}", "host", agent->host.name, "expires_s",
+                                              (json_int_t)certificate->until));
+}
+
+static void
+on_signed(void *data, const struct rpc_answer *answer)
+{
+    if (answer->error)
+        finish(data, answer->error, answer->message);
+    else
+        finish(data, install(data, rpc_args_text(answer->result, "certificate")), NULL);
+}
+
+static void
+renew(struct certificate *certificate, struct rpc_request *for_request)
+{
+    struct agent *agent = certificate->agent;
+    const char *ca_host = agent->host.roster->ca_host;
+    CLEANUP_FREE char *request = NULL, *pem = NULL;
+    certificate->request = for_request;
+    certificate->busy = true;
+    certificate->next_try_ms = clock_now_ms() + RETRY_MS;
+    int error = agent->host.self ? pki_request(certificate->folder, agent->host.name, &request)
+                                 : BOT_EAUTH;
+    if (!error && strcmp(ca_host, agent->host.name) == 0) {
+        error = sign(certificate, agent->host.self, request, &pem);
+        finish(certificate, error ? error : install(certificate, pem), NULL);
+        return;
+    }
+    if (!error)
+        error = agent_call_host(agent, ca_host, "roster.renew",
+                                json_pack("{s:s}", "request", request), CALL_MS,
+                                &(struct rpc_callback){ .done = on_signed, .data = certificate });
+    if (error)
+        finish(certificate, error, NULL);
+}
+
+static void
+on_renew(struct rpc_request *request, json_t *args, void *data)
+{
+    struct certificate *certificate = data;
+    (void)args;
+    if (certificate->busy)
+        rpc_request_error(request, -EBUSY, "the certificate is being renewed");
+    else
+        renew(certificate, request);
+}
+
+void
+certificate_tick(struct certificate *certificate)
+{
+    if (certificate->until && days_left(certificate) < PKI_RENEW_DAYS && !certificate->busy &&
+        clock_now_ms() >= certificate->next_try_ms)
+        renew(certificate, NULL);
+}
+
+void
+certificate_add_alarm(const struct certificate *certificate, json_t *status)
+{
+    char date[16];
+    struct tm end;
+    if (!certificate->until || days_left(certificate) >= PKI_ALARM_DAYS || !certificate->why[0])
+        return;
+    strftime(date, sizeof date, "%F", gmtime_r(&certificate->until, &end));
+    agent_alarm(status, "the certificate of this host expires on %s and cannot be renewed: %s",
+                date, certificate->why);
+}
+
+int
+certificate_open(struct certificate *certificate, struct agent *agent)
+{
+    *certificate = (struct certificate){ .agent = agent };
+    host_path(agent->host.conf_dir, "pki", certificate->folder, sizeof certificate->folder);
+    (void)read_expiry(certificate); /* the agent has an alarm for a damaged one */
+    int error = rpc_verbs_add(agent->verbs, "host.renew", on_renew, certificate);
+    return error ? error : rpc_verbs_add(agent->peer_verbs, "roster.renew", on_sign, certificate);
+}
