@@ -18,6 +18,7 @@
 #include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/guest_nic.h"
 #include "hypervisor/host/console.h"
+#include "hypervisor/qemu/dh_params.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -191,6 +192,10 @@ guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, si
     guest_run_path(guest, "io/" GUEST_SECRET_FILE, path, sizeof path);
     /* The folder is QEMU's, which runs and may have been taken over by its guest: nothing is given away by name. */
     int error = file_replace_for(path, text, strlen(text), 0600, uid, gid);
+    CLEANUP_FREE char *params = qemu_dh_params();
+    guest_run_path(guest, "io/" QEMU_DH_PARAMS_FILE, path, sizeof path);
+    if (!error)
+        error = params ? file_replace_for(path, params, strlen(params), 0600, uid, gid) : -ENOMEM;
     guest_run_path(guest, "io", ret_directory, size);
     return error;
 }
@@ -201,6 +206,7 @@ guest_forget_secret(struct guest *guest)
     char path[GUEST_PATH_SIZE];
     if (unlink(guest_run_path(guest, "io/" GUEST_SECRET_FILE, path, sizeof path)) && errno != ENOENT)
         log_warn("%s cannot be removed: %m", path);
+    (void)unlink(guest_run_path(guest, "io/" QEMU_DH_PARAMS_FILE, path, sizeof path));
 }
 
 /* --- one start ---------------------------------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_bypass.c \
 	hypervisor/guest_disks.c \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
+	hypervisor/qemu/dh_params.c hypervisor/qemu/dh_params.h \
 	hypervisor/guest_folder.c hypervisor/guest_folder.h \
 	hypervisor/guest_gate.c \
 	hypervisor/guest_hardware.c \
@@ -61,7 +62,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \
 	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \
 	hypervisor/qemu/report.h
-HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_LIBS)
+HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_LIBS) $(GNUTLS_LIBS)
 EXTRA_DIST += hypervisor/packages
 
 # A UEFI driver for guests, which pvscsi_rom.c includes.  The host's CFLAGS do not apply to it.
