@@ -21,6 +21,7 @@
 struct listing {
     struct rescue *rescue;
     char volume[37];
+    uint64_t began_ns;
 };
 
 /* --- the table --------------------------------------------------------------------------------------------------- */
@@ -343,6 +344,8 @@ listed(void *data, const struct rpc_answer *answer)
         if (!orphan)
             return;
         orphan->step.seen = true;
+        if (rescue_is_outdated(&orphan->step, listing->began_ns))
+            continue;
         orphan->settled = false;
         orphan->step.ours = ours;
         orphan->unwanted = !is_wanted(item);
@@ -361,6 +364,7 @@ list(struct rescue *rescue, struct volume *volume, struct looked *looked)
     if (!listing)
         return;
     listing->rescue = rescue;
+    listing->began_ns = clock_now_ns();
     snprintf(listing->volume, sizeof listing->volume, "%s", volume->uuid);
     const struct rpc_callback callback = { .done = listed, .data = listing };
     looked->listing = !volume_call(volume, "guest.list", NULL, CALL_MS, &callback);

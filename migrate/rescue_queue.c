@@ -202,6 +202,8 @@ start_ended(void *arg, int error, const char *why)
     if (orphan) {
         if (error)
             rescue_failed(&orphan->step, taken ? NULL : to, clock_now_ns());
+        else
+            orphan->step.started_ns = clock_now_ns();
         orphan->step.starting = false;
         orphan->settled = !error;
     }

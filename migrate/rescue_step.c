@@ -24,6 +24,12 @@ rescue_is_too_often(const struct rescue_orphan *orphan, uint64_t limit)
     return limit && orphan->deaths > limit;
 }
 
+bool
+rescue_is_outdated(const struct rescue_orphan *orphan, uint64_t listed_ns)
+{
+    return orphan->started_ns && orphan->started_ns >= listed_ns;
+}
+
 void
 rescue_begin(struct rescue_orphan *orphan)
 {

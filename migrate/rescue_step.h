@@ -38,6 +38,7 @@ struct rescue_orphan {
     bool seen;                      /* by the listing under way */
     uint64_t since_ns;              /* orphan since then, as we saw it */
     uint64_t next_ns;               /* not to be tried before */
+    uint64_t started_ns;            /* a start of it succeeded then; 0: none has */
     unsigned tries;
     unsigned deaths;                /* hosts in a row that died soon after its start, the last one with it */
     char avoid[RESCUE_NAME_MAX];    /* where its last start failed; empty: nowhere */
@@ -48,6 +49,8 @@ bool rescue_due(const struct rescue_orphan *orphan, const struct judge_self *sel
 /* Have more hosts in a row died with it than its failover.limit ('limit', 0: none) allows?  Then it may be what kills them, and
  * stays down until a person starts it. */
 bool rescue_is_too_often(const struct rescue_orphan *orphan, uint64_t limit);
+/* Whether a listing that began at 'listed_ns' may have read its record before it was started. */
+bool rescue_is_outdated(const struct rescue_orphan *orphan, uint64_t listed_ns);
 /* A start of it begins on some host. */
 void rescue_begin(struct rescue_orphan *orphan);
 /* That start has failed on 'host'; or (NULL) no host could take it. */

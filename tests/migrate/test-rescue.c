@@ -26,6 +26,17 @@ who_recovered_the_host_starts_its_guests_at_once(void **state)
 }
 
 static void
+a_listing_from_before_the_start_is_outdated(void **state)
+{
+    (void)state;
+    struct rescue_orphan orphan = { .since_ns = at_ms(0) };
+    assert_false(rescue_is_outdated(&orphan, at_ms(0)));
+    orphan.started_ns = at_ms(2000);
+    assert_true(rescue_is_outdated(&orphan, at_ms(1999)));
+    assert_false(rescue_is_outdated(&orphan, at_ms(2001)));
+}
+
+static void
 others_see_to_it_in_turn(void **state)
 {
     (void)state;
@@ -94,6 +105,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(who_recovered_the_host_starts_its_guests_at_once), cmocka_unit_test(others_see_to_it_in_turn),
+        cmocka_unit_test(a_listing_from_before_the_start_is_outdated),
         cmocka_unit_test(what_was_ours_needs_no_turn), cmocka_unit_test(no_guest_kills_host_after_host),
         cmocka_unit_test(a_disarmed_host_never_acts), cmocka_unit_test(one_start_at_a_time_then_again_ever_more_slowly),
     };
