@@ -141,14 +141,13 @@ rpc_message_line(enum rpc_kind kind, json_int_t id, const char *name, json_t *bo
     json_t *root = build(kind, id, name, body);
     if (!root)
         return -ENOMEM;
-    size_t size = json_dumpb(root, NULL, 0, JSON_COMPACT);
+    char *line = json_dumps(root, JSON_COMPACT);
+    size_t size = line ? strlen(line) : 0;
     int error = size == 0 ? -ENOMEM : size + 1 > RPC_LINE_MAX ? -EMSGSIZE : 0;
-    char *line = error ? NULL : malloc(size + 1);
-    if (!error && !line)
-        error = -ENOMEM;
-    if (!error) {
-        json_dumpb(root, line, size, JSON_COMPACT);
-        line[size] = '\n';
+    if (error) {
+        free(line);
+    } else {
+        line[size] = '\n';              /* in place of the NUL */
         *ret_line = line;
         *ret_size = size + 1;
     }

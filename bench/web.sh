@@ -70,12 +70,22 @@ web_unload() {
     kill "$web_pid"
 }
 
+# A host that has just mounted the volume first reads all 640 guests.
+web_is_settled() {
+    local host
+    for host in h1 h2 h3; do
+        lab_on $host botella list --refresh --json | jq -e 'all(.[]; .stale | not)' || return 1
+    done
+}
+
 bench_web() {
     local round
     web_setup
     kills=$((2 * rounds))
     for ((round = 1; round <= kills; round++)); do
         say "web: kill $round of $kills, with $((round % 2 ? 0 : web_clients)) clients"
+        lab_wait 120 "the inventories" web_is_settled >/dev/null
+        sleep 10
         ((round % 2)) || web_load
         failover_kill "$round"
         ((round % 2)) || web_unload "$round"

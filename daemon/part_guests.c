@@ -8,6 +8,7 @@
  *
  * What people ask is in guests_calls.c, what `botella status` says in guests_status.c.
  */
+#include "daemon/dispatch/dispatch.h"
 #include "daemon/parts.h"
 
 #include "daemon/guests_identity.h"
@@ -129,8 +130,10 @@ tell(void *context, const char *event, const json_t *body)
     json_t *full = json_deep_copy(body), *host = json_object_get(body, "host");
     if (full && host)
         json_object_set(full, "which", host);
-    if (strncmp(event, "failover.", 9) == 0)
+    if (strncmp(event, "failover.", 9) == 0) {
         json_object_set_new(full, "actor", json_string("failover"));
+        dispatch_yield(guests->agent->dispatcher);
+    }
     agent_tell(guests->agent, event, full, "%s", news_text(event, body, text, sizeof text));
 }
 
@@ -388,6 +391,8 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
     bool only_late = what && (strcmp(what, "late") == 0 || strcmp(what, "back") == 0);
     if ((strcmp(name, "host") == 0 && !only_late) || strcmp(name, "resumed") == 0)
         inventory_volume_event(guests->agent->inventory, volume->uuid);
+    if (what && (strncmp(what, "fence", 5) == 0 || strncmp(what, "recovered", 9) == 0))
+        dispatch_yield(guests->agent->dispatcher);
     if (strcmp(name, "hint_wanted") == 0)
         send_hint(guests, volume, body);
     else if (strcmp(name, "host") == 0)
@@ -568,6 +573,8 @@ static void
 on_network(void *self, const struct roster_host *host, bool silent)
 {
     struct guests *guests = self;
+    if (silent)
+        dispatch_yield(guests->agent->dispatcher);
     migrations_network(guests->migrations, host->name, silent);
     failover_network(guests->failover, host->name, host->uuid, silent, clock_now_ns());
 }

@@ -23,6 +23,8 @@ struct call {
     char via[ROSTER_NAME_SIZE]; /* the host that has passed it on; "": none */
     unsigned hops;
     uint64_t began_ms;
+    bool yields; /* to a failover, until 'timer' */
+    qb_loop_timer_handle timer;
     struct route route;
     bool running;              /* its handler, on this host */
     bool no_wait;              /* it is a task, and is answered as soon as that has begun */

@@ -25,6 +25,8 @@
 #define RELAY_MS (24ULL * 3600 * 1000)
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
 #define RELAY_SHOW_MS 15000
+#define YIELD_MS 1000     /* after each step of a failover */
+#define YIELD_MAX_MS 3000 /* for one call */
 
 struct dispatcher {
     struct agent *agent;
@@ -44,6 +46,7 @@ struct dispatcher {
         dispatch_merge *merge;
     } merges[MERGES_MAX];
     unsigned merge_count;
+    uint64_t yield_until_ms;
     bool stopped;
 };
 
@@ -70,6 +73,8 @@ new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struc
 static void
 free_call(struct call *call)
 {
+    if (call->yields)
+        (void)qb_loop_timer_del(call->dispatcher->agent->loop, call->timer);
     viewer_clear(&call->viewer);
     json_decref(call->result);
     json_decref(call->args);
@@ -442,6 +447,30 @@ note_relay(struct call *call, const struct rpc_peer *peer, const json_t *args)
         text_copy(call->id, id);
 }
 
+/*
+ * A list of hundreds of guests holds the loop for tens of milliseconds, and every console asks for
+ * one at each event of a failover.  So users' lists wait for it; those of root do not.
+ */
+static void
+route_or_yield(void *arg)
+{
+    struct call *call = arg;
+    struct dispatcher *dispatcher = call->dispatcher;
+    uint64_t now = clock_now_ms();
+    uint64_t until = MIN_OF(dispatcher->yield_until_ms, call->began_ms + YIELD_MAX_MS);
+    bool is_list = !strcmp(call->verb->call, "guest.list") || !strcmp(call->verb->call, "status");
+    call->yields = is_list && call->viewer.identity && now < until &&
+                   !qb_loop_timer_add(dispatcher->agent->loop, QB_LOOP_LOW,
+                                      (until - now) * NS_PER_MS, call, route_or_yield,
+                                      &call->timer);
+    if (call->yields)
+        return;
+    if (dispatcher->stopped)
+        fail(call, -ECANCELED, "botellad is stopping");
+    else
+        route_find(dispatcher->agent, call->verb, call->args, call->hops, on_routed, call);
+}
+
 static void
 on_call(struct rpc_request *request, json_t *args, void *data)
 {
@@ -470,7 +499,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
     } else {
         call->no_wait = api_is_task(call->verb, call->args) &&
                         json_is_true(json_object_get(args, "no_wait"));
-        route_find(agent, call->verb, call->args, call->hops, on_routed, call);
+        route_or_yield(call);
     }
 }
 
@@ -554,6 +583,12 @@ dispatch_sees_event(const struct dispatcher *dispatcher, const struct rpc_peer *
     return dispatch_sees_all(dispatcher, caller) ||
            viewer_sees_event(dispatch_viewer(dispatcher, caller),
                              inventory_table(dispatcher->agent->inventory), event);
+}
+
+void
+dispatch_yield(struct dispatcher *dispatcher)
+{
+    dispatcher->yield_until_ms = clock_now_ms() + YIELD_MS;
 }
 
 struct sessions *

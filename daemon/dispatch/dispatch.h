@@ -67,4 +67,7 @@ void dispatch_notify(struct dispatcher *dispatcher, const char *kind, json_t *re
 /* Adds what is wrong with the audit log to the alarms of a status. */
 void dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status);
 
+/* A failover is in progress: users' guest lists are held back for a moment. */
+void dispatch_yield(struct dispatcher *dispatcher);
+
 #endif

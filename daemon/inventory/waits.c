@@ -13,6 +13,7 @@
 #define LISTING_MS 500 /* for a volume whose folders are known already */
 #define SETTLE_MS 5000
 #define PUBLISH_MS 3000
+#define SLICE_MS 20 /* of the loop's time: many long lists in a row would hold up its pings */
 #define REREAD_MS 120000
 #define UNDEFINED_MAX 16 /* folders without guest.conf that a listing looks into again */
 #define NAMES_MAX 2
@@ -94,7 +95,12 @@ end(struct inventory *inventory, const struct inventory_wait *wait)
 void
 inventory_check_waits(struct inventory *inventory)
 {
+    uint64_t until_ms = clock_now_ms() + SLICE_MS;
     for (struct inventory_wait **link = &inventory->waits, *wait; (wait = *link);) {
+        if (!inventory->readers.stopped && clock_now_ms() > until_ms) {
+            inventory_kick(inventory);
+            return;
+        }
         if (!is_over(inventory, wait)) {
             link = &wait->next;
             continue;
