@@ -96,6 +96,9 @@ news_text(const char *event, const json_t *body, char *to, size_t size)
         unseen_text(body, to, size);
     else if (!strcmp(event, "migrate.failed"))
         failed_migration_text(body, to, size);
+    else if (!strcmp(event, "migrate.copying"))
+        snprintf(to, size, "guest %s: its memory is being copied to %s", guest,
+                 json_text(body, "to"));
     else if (!strcmp(event, "migrate.done"))
         snprintf(to, size, "guest %s was migrated to %s", guest, json_text(body, "to"));
     else if (!strcmp(event, "migrate.arrived"))
