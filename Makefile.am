@@ -69,6 +69,7 @@ include daemon/settings/local.mk
 include daemon/zones/local.mk
 include daemon/alarms/local.mk
 include daemon/operations/local.mk
+include debian/local.mk
 include history/local.mk
 include web/local.mk
 include web/console/local.mk

@@ -32,6 +32,7 @@ include tests/alarms/local.mk
 include tests/access/local.mk
 include tests/history/local.mk
 include tests/operations/local.mk
+include tests/hosts/local.mk
 include tests/web/local.mk
 include tests/console/local.mk
 include tests/sim/local.mk
