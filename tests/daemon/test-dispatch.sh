@@ -42,6 +42,7 @@ is 3507827000000 "$(a failover history --json | jq '.[0].zero_ns')"
 
 echo "# every call of the table has a handler"
 for name in $(call rpc.verbs | jq -r '.result[] | select(startswith("rpc.") | not)'); do
+    [[ $name != host.leave ]] || continue # it ends botellad; see test-lifecycle.sh
     call "$name" '{guest: "x", host: "alpha", task: "alpha:999", volume: "x", key: "x", zone: "x",
         name: "x", snapshot: "x", to: "alpha", what: "x", armed: true, dry_run: true}' \
         >"$dir/last.out"
