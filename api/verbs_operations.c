@@ -9,8 +9,8 @@ const struct api_verb api_operations_verbs[] = {
         .name = "renew",
         .call = "host.renew",
         .summary = "renew the certificate of a host",
-        .help = "botellad does this by itself 90 days before the certificate expires.  The\n"
-                "host that holds the CA must be reachable.",
+        .help = "botellad does this automatically 90 days before the certificate expires.\n"
+                "The host that holds the CA must be reachable.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_HOST,

@@ -68,7 +68,7 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
     if (*ret_error)
         backup_fail(&job->why, *ret_error,
                     "the backup is from zone %s, but volume %s is in zone %s; restore it to a "
-                    "volume of its own zone",
+                    "volume in the backup's zone",
                     zone, to.name, to.zone.name);
     return *ret_error ? NULL : volume;
 }

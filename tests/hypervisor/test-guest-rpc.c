@@ -394,11 +394,22 @@ set_flag(void *arg)
     *(bool *)arg = true;
 }
 
+static bool
+none_hangs(void *arg)
+{
+    (void)arg;
+    pthread_mutex_lock(&hang_mutex);
+    bool none = hanging == 0;
+    pthread_mutex_unlock(&hang_mutex);
+    return none;
+}
+
 /* On a slow LUN, a listing of all guests and the start of one do not wait for each other. */
 static void
 a_slow_listing_does_not_delay_a_start(void **state)
 {
     (void)state;
+    assert_true(wait_until(loop, none_hangs, NULL, 60000));         /* of the test before */
     assert_int_equal(guest_host_add_volume(host, second), 0);
     hang(true);
     bool given_up = false;
