@@ -97,10 +97,6 @@ inventory_check_waits(struct inventory *inventory)
 {
     uint64_t until_ms = clock_now_ms() + SLICE_MS;
     for (struct inventory_wait **link = &inventory->waits, *wait; (wait = *link);) {
-        if (!inventory->readers.stopped && clock_now_ms() > until_ms) {
-            inventory_kick(inventory);
-            return;
-        }
         if (!is_over(inventory, wait)) {
             link = &wait->next;
             continue;
@@ -108,6 +104,10 @@ inventory_check_waits(struct inventory *inventory)
         *link = wait->next;
         end(inventory, wait);
         free(wait);
+        if (!inventory->readers.stopped && clock_now_ms() > until_ms) {
+            inventory_kick(inventory);
+            return;
+        }
         link = &inventory->waits;
     }
 }
