@@ -9,6 +9,7 @@ base_libbase_a_SOURCES = \
 	base/file.c base/file.h \
 	base/log.c base/log.h \
 	base/loop.c base/loop.h \
+	base/read_batch.h \
 	base/rpc.c base/rpc.h base/rpc_private.h \
 	base/rpc_client.c \
 	base/rpc_local.c \

@@ -5,6 +5,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "base/loop.h"
+#include "base/read_batch.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -23,6 +24,7 @@
 
 #define WRONG_BYTES 4096
 #define FOREIGN_LOOK_MS 700
+#define BATCH_GUESTS 8      /* a read batch expires */
 
 _Static_assert(GUEST_NAME_SIZE == 64, "new_look() cuts names there");
 
@@ -154,6 +156,8 @@ look_at_all(struct look_job *job)
     for (struct dirent *entry; directory && count < GUEST_LIST_MAX && (entry = readdir(directory)) != NULL;) {
         struct guest_look *look = text_check_name(entry->d_name) ? NULL : new_look(&job->seen, job->volume, entry->d_name);
         if (look) {
+            if (count % BATCH_GUESTS == 0)
+                read_batch_begin(job->volume);
             look_at(look);
             count++;
         }
@@ -179,9 +183,12 @@ job_work(void *arg)
         look_at_all(job);
     for (size_t i = 0; i < job->name_count; i++) {
         struct guest_look *look = text_check_name(job->names[i]) ? NULL : new_look(&job->seen, job->volume, job->names[i]);
+        if (i % BATCH_GUESTS == 0)
+            read_batch_begin(job->volume);
         if (look)
             look_closely(look);
     }
+    read_batch_end(job->volume);
 }
 
 static void

@@ -12,6 +12,7 @@
 #include "hypervisor/guest_priv.h"
 
 #include "base/log.h"
+#include "base/read_batch.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -30,6 +31,7 @@
 struct owning {
     struct guest_host *host;
     char name[GUEST_NAME_SIZE], directory[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
+    char volume[GUEST_PATH_SIZE];
     uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
     bool incoming;
     bool unprivileged;                  /* else QEMU runs as we do, and needs no rights */
@@ -105,9 +107,8 @@ own_foreign_disk(struct owning *owning, unsigned n)
 
 /* Of files that are missing, and of links, QEMU tells if it cannot open them. */
 static void
-own_work(void *arg)
+own_files(struct owning *owning)
 {
-    struct owning *owning = arg;
     if (!owning->incoming)
         owning->restoring = guest_restore_disks(owning->directory, &owning->conf);
     if (!owning->incoming)
@@ -125,6 +126,15 @@ own_work(void *arg)
             own_foreign_disk(owning, n);
     if (!owning->incoming && !owning->error)
         guest_folder_mark_disks(owning->directory, &owning->conf);
+}
+
+static void
+own_work(void *arg)
+{
+    struct owning *owning = arg;
+    read_batch_begin(owning->volume);
+    own_files(owning);
+    read_batch_end(owning->volume);
 }
 
 /* --- on the loop -------------------------------------------------------------------------------------------------- */
@@ -212,6 +222,7 @@ begin(struct guest *guest, bool incoming)
     owning->host = host;
     text_copy(owning->name, guest->name);
     text_copy(owning->directory, guest->directory);
+    text_copy(owning->volume, guest->volume);
     owning->launch_id = guest->launch_id;
     owning->incoming = incoming;
     owning->unprivileged = host->config.unprivileged;

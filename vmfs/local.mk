@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 noinst_LIBRARIES += vmfs/libvmfs.a
 vmfs_libvmfs_a_SOURCES = \
+	vmfs/as_of.c vmfs/as_of.h \
 	vmfs/core.h \
 	vmfs/hurry.c \
 	vmfs/iobatch.c vmfs/iobatch.h \
@@ -63,6 +64,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/scrub_private.h \
 	vmfs/guest/guest.c \
 	vmfs/guest/guest_app.c vmfs/guest/guest_app.h \
+	vmfs/guest/guest_find.c \
 	vmfs/guest/guest_relay.c \
 	vmfs/guest/guest_snap.c \
 	vmfs/guest/protect.c \
@@ -175,6 +177,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/fuse_request.c vmfs/mount/fuse_request.h \
 	vmfs/mount/fuse_statx.c \
 	vmfs/mount/fuse_view.c vmfs/mount/fuse_view.h \
+	vmfs/mount/fuse_batch.c vmfs/mount/fuse_batch.h \
 	vmfs/mount/fuse_xattr.c \
 	vmfs/mount/harden.c vmfs/mount/harden.h \
 	vmfs/mount/mount.c \

@@ -87,7 +87,8 @@ tests_vmfs_posix_SOURCES = tests/vmfs/posix.c tests/vmfs/posix.h tests/vmfs/posi
 	tests/vmfs/posix_renames.c tests/vmfs/posix_space.c tests/vmfs/posix_times.c tests/vmfs/posix_xattrs.c
 
 # Real mounts, a few seconds each.
-vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-locks.sh tests/vmfs/test-umount.sh
+vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-locks.sh tests/vmfs/test-umount.sh \
+	tests/vmfs/test-read-batch.sh
 SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 QUICK_SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh

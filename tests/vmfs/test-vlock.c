@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 #include "vmfs/meta/buf.h"
 #include "vmfs/meta/vlock_private.h"
 
@@ -247,6 +248,47 @@ test_release_hook(void **state)
 }
 
 /* --- reading without the lock ---------------------------------------------------------------------------------------------------------- */
+
+static void
+test_one_validation_serves_a_batch(void **state)
+{
+    struct fixture *f = *state;
+
+    write_byte(f, &f->a, 0, 0, 1);
+    vmfs_set_as_of(clock_now_ns());
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 1);
+    write_byte(f, &f->a, 0, 0, 2);
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 1);
+    vmfs_set_as_of(clock_now_ns());
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 2);
+    write_byte(f, &f->b, 0, 0, 3);
+    assert_int_equal(read_byte(f, &f->a, 0, 0), 3);
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 3);
+    vmfs_set_as_of(0);
+    write_byte(f, &f->a, 0, 0, 4);
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 4);
+}
+
+static void
+test_a_batch_does_not_mix_two_states(void **state)
+{
+    struct fixture *f = *state;
+    struct vmfs_lock *b = get(f, &f->b, 0);
+
+    write_byte(f, &f->a, 0, 0, 1);
+    write_byte(f, &f->a, 0, 1, 1);
+    vmfs_set_as_of(clock_now_ns());
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 1);
+    write_byte(f, &f->a, 0, 0, 2);
+    write_byte(f, &f->a, 0, 1, 2);
+    begin(&f->b, b, VMFS_LOCK_READ);
+    assert_int_equal(see_byte(f, &f->b, b, 0), 1);
+    (void)see_byte(f, &f->b, b, 1);
+    assert_int_equal(vmfs_lock_end(&f->b.vol, b, VMFS_LOCK_READ), BOT_ESTALE);
+    assert_int_equal(read_byte(f, &f->b, 0, 0), 2);
+    vmfs_set_as_of(0);
+    vmfs_lock_put(&f->b.vol, b);
+}
 
 static void
 test_readers_cache(void **state)
@@ -928,6 +970,8 @@ main(void)
         cmocka_unit_test_setup_teardown(test_who_asked_comes_first, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_reader_gets_less_time, setup, teardown),
         cmocka_unit_test_setup_teardown(test_release_hook, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_one_validation_serves_a_batch, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_batch_does_not_mix_two_states, setup, teardown),
         cmocka_unit_test_setup_teardown(test_readers_cache, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reader_overtaken_is_told, setup, teardown),
         cmocka_unit_test_setup_teardown(test_reader_overtaken_twice_takes_it, setup, teardown),

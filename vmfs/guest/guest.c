@@ -46,18 +46,6 @@ is_automatic(const char *by)
 
 /* --- finding ------------------------------------------------------------------------------------------------------------------ */
 
-static int
-run_inode(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
-{
-    struct vmfs_inode *dir;
-    int err = vmfs_guest_dir(vol, name, &dir);
-    if (err)
-        return err;
-    err = vmfs_lookup(dir, RUN_NAME, ret_run);
-    vmfs_inode_put(dir);
-    return err;
-}
-
 /* Finds 'name' in 'dir', or makes it. */
 static int
 need(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what, struct vmfs_inode **ret_inode)
@@ -332,7 +320,7 @@ int
 vmfs_guest_take_for(struct vmfs_volume *vol, const char *name, bool changing)
 {
     struct vmfs_inode *run;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     err = vmfs_inode_guest_taken(run);
@@ -357,7 +345,7 @@ static int
 held_run(struct vmfs_volume *vol, const char *name, bool changing, struct vmfs_inode **ret_run)
 {
     struct vmfs_inode *run;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     if (vmfs_inode_guest_taken(run) != (changing ? -EBUSY : BOT_ERUNNING)) {
@@ -450,7 +438,7 @@ static int
 hand_over(struct vmfs_volume *vol, const char *name, int (*step)(struct vmfs_volume *vol, struct vmfs_lock *lock), bool held)
 {
     struct vmfs_inode *run;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     err = step(vol, run->lock);
@@ -528,7 +516,7 @@ int
 vmfs_guest_show(struct vmfs_volume *vol, const char *name, struct vmfs_guest_info *ret_info)
 {
     struct vmfs_inode *run;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     err = show_run(run, name, ret_info);
@@ -634,7 +622,7 @@ vmfs_guest_set_wanted(struct vmfs_volume *vol, const char *name, enum vmfs_guest
     struct vmfs_guest_app app;
     if (wanted > VMFS_WANTED_STOPPED)
         return -EINVAL;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(vol));
@@ -661,7 +649,7 @@ vmfs_guest_write_config(struct vmfs_volume *vol, const char *name, const char *t
     struct vmfs_inode *run;
     if (size > CONFIG_MAX)
         return -EFBIG;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     err = vmfs_truncate(run, 0);
@@ -682,7 +670,7 @@ vmfs_guest_read_config(struct vmfs_volume *vol, const char *name, char **ret_tex
     struct stat st;
     char *text = NULL;
     ssize_t size = 0;
-    int err = run_inode(vol, name, &run);
+    int err = vmfs_guest_find(vol, name, &run);
     if (err)
         return err;
     err = vmfs_stat(run, &st);

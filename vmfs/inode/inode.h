@@ -108,6 +108,8 @@ int vmfs_guest_take_for(struct vmfs_volume *vol, const char *name, bool changing
 int vmfs_guest_release_from(struct vmfs_volume *vol, const char *name, bool changing) BOT_CHECK_RESULT;
 /* guest_snap.c: finds vms/GUEST.  -EINVAL: that is no name. */
 int vmfs_guest_dir(struct vmfs_volume *vol, const char *guest, struct vmfs_inode **ret_dir) BOT_CHECK_RESULT;
+/* guest_find.c: finds its run record. */
+int vmfs_guest_find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run) BOT_CHECK_RESULT;
 /* Part of the release hook of vlock.h: before 'lock' is given away, what is known in memory only is written. 'arg': the volume. */
 int vmfs_inodes_release_hook(void *arg, struct vmfs_lock *lock);
 

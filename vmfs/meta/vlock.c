@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 #include "vmfs/meta/vlock_private.h"
 
 #include <assert.h>
@@ -118,6 +119,7 @@ vmfs_vlock_drop(struct vmfs_volume *vol, struct vmfs_vlock *vlock)
     if (vlock->unheld)
         vlock->moved = true;
     vmfs_cache_drop(vol, vlock);
+    vlock->validated_ns = 0;
     __atomic_store_n(&vlock->lock.cached_sequence, 0, __ATOMIC_RELAXED);
     vlock->loads_verified = atomic_load(&vlock->loads);
 }
@@ -401,10 +403,28 @@ vlock_is_read_often(struct vmfs_vlock *vlock, enum vmfs_lock_want want)
            vlock->lock.record.mode == LOCK_FREE && (vlock->asked_ms == 0 || now >= vlock->asked_ms + VLOCK_ASKED_MS);
 }
 
+/* Begins to read without I/O, if the cache was validated recently enough for this thread. */
+static bool
+vlock_begin_validated(struct vmfs_vlock *vlock)
+{
+    uint64_t as_of_ns = vmfs_as_of(), sequence = vlock->lock.cached_sequence;
+
+    if (as_of_ns == 0 || vlock->validated_ns <= as_of_ns || sequence == 0 || vmfs_vlock_root_of(vlock) != vlock ||
+        (vlock->unheld > 0 && vlock->reader_sequence != sequence))
+        return false;
+    vlock->reader_sequence = sequence;
+    vlock->users++;
+    vlock->unheld++;
+    return true;
+}
+
 /* One step towards reading 'vlock', which is not held. */
 static int
 vlock_begin_read(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lock_want want, uint64_t until_ms, bool *ret_begun)
 {
+    *ret_begun = vlock_begin_validated(vlock);
+    if (*ret_begun)
+        return 0;
     if (!locks->vol->read_only && vlock_is_read_often(vlock, want)) {
         int r = vmfs_vlock_take(locks, vlock, 0);
 

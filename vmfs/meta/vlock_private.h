@@ -62,6 +62,7 @@ struct vmfs_vlock {
     uint64_t reads_since_ms;            /* 'reads' began without the lock since */
     uint32_t reads;
     uint64_t seen_root_sequence;        /* child: its root's sequence when its record was read */
+    uint64_t validated_ns;              /* the cache had all changes that were complete then; 0: unknown */
     uint64_t reader_sequence;           /* of the readers under way */
     /* loads of blocks while not held: what was loaded since the record was last looked at may be torn */
     _Atomic uint64_t loads;

@@ -165,6 +165,7 @@ vmfs_vlock_take_in_turn(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint
 struct vlock_view {
     struct lock_record record, parent;
     uint64_t sequence;          /* of both together */
+    uint64_t began_ns;
     bool foreign;               /* another live host holds it exclusively */
     bool ours;
 };
@@ -198,6 +199,7 @@ vlock_view(struct vmfs_locks *locks, uint64_t address, enum vmfs_lock_want want,
     int r;
 
     memset(ret, 0, sizeof(*ret));
+    ret->began_ns = clock_now_ns();
     if (locks->vol->read_only) {
         r = lockspace_read(locks->vol->ls, address, &ret->record);
         ret->foreign = true;        /* we cannot ask, nor know: nothing is cached */
@@ -244,6 +246,7 @@ vlock_saw(struct vmfs_locks *locks, struct vmfs_vlock *vlock, const struct vlock
         vmfs_vlock_drop(locks->vol, vlock);
     else
         vmfs_vlock_set_cached(locks->vol, vlock, view->sequence);
+    vlock->validated_ns = view->foreign ? 0 : view->began_ns;
     vlock->moved = false;
     vlock->reader_sequence = view->sequence;
     vlock->users++;

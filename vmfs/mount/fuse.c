@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -195,6 +196,17 @@ must_wait(const struct vmfs_fuse *fuse, const struct fuse_request *request)
     return opcode != FUSE_STATFS && opcode != FUSE_INTERRUPT && !(looks && header->nodeid == FUSE_ROOT_ID);
 }
 
+/* The requests of a path walk may share the validations of others (as_of.h); else 0. */
+static uint64_t
+as_of(struct vmfs_fuse *fuse, const struct fuse_request *request)
+{
+    const struct fuse_in_header *header = fuse_request_header(request);
+    uint32_t opcode = header->opcode;
+    if (opcode != FUSE_LOOKUP && opcode != FUSE_GETATTR && opcode != FUSE_GETXATTR && !fuse_statx_is(request))
+        return 0;
+    return fuse_batch_as_of(&fuse->nodes.batches, header->pid, clock_now_ns());
+}
+
 static void *
 worker(void *arg)
 {
@@ -205,6 +217,7 @@ worker(void *arg)
         pthread_mutex_unlock(&fuse->mutex);
         if (must_wait(fuse, request))
             lockspace_wait_resumed(vmfs_lockspace(fuse->vol));
+        vmfs_set_as_of(as_of(fuse, request));
         fuse_data_serve(fuse->session, request);
         pthread_mutex_lock(&fuse->mutex);
         fuse->idle_threads++;
@@ -426,6 +439,7 @@ vmfs_fuse_new(struct vmfs_volume *vol, const struct vmfs_fuse_options *options, 
     pthread_cond_init(&fuse->work, NULL);
     fuse_requests_open(&fuse->requests, options->relay);
     int err = vmfs_fuse_nodes_init(&fuse->nodes, vol, options->relay);
+    pthread_mutex_init(&fuse->nodes.batches.mutex, NULL);
     fuse->nodes.exit_file = options->exit_file;
     fuse->nodes.keeps_spans = options->keeps_spans;
     fuse->nodes.baselines = fuse->requests.baselines = vmfs_baselines_new();
@@ -486,6 +500,7 @@ vmfs_fuse_close(struct vmfs_fuse *fuse)
         fuse_session_destroy(fuse->session);
     vmfs_baselines_free(fuse->nodes.baselines);
     vmfs_fuse_nodes_free(&fuse->nodes);
+    pthread_mutex_destroy(&fuse->nodes.batches.mutex);
     pthread_mutex_destroy(&fuse->mutex);
     pthread_cond_destroy(&fuse->work);
     free(fuse);

@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 #include "vmfs/data/baseline.h"
 
 #include <dirent.h>
@@ -165,6 +166,7 @@ look_up(fuse_req_t req, struct vmfs_inode *dir, const char *name, struct fuse_en
             return err;
         err = fill_entry(req, inode, ret_entry);
         vmfs_inode_put(inode);
+        vmfs_set_as_of(0);
     }
     return err;
 }

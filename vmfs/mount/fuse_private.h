@@ -6,6 +6,7 @@
 #define FUSE_USE_VERSION 314
 
 #include "vmfs/mount/fuse.h"
+#include "vmfs/mount/fuse_batch.h"
 
 #include <fuse_lowlevel.h>
 #include <pthread.h>
@@ -22,6 +23,7 @@ struct fuse_nodes {
     struct vmfs_baselines *baselines;   /* of the pages that it caches; NULL: none are kept */
     const char *exit_file;              /* as in vmfs_fuse_options */
     struct stat root;                   /* as last answered; with the mutex */
+    struct fuse_batches batches;
     bool keeps_spans;                   /* F_SETLK of fcntl(2) comes to us */
 };
 

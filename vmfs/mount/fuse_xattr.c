@@ -3,6 +3,8 @@
 #include "vmfs/mount/fuse_private.h"
 #include "vmfs/mount/fuse_view.h"
 
+#include "base/clock.h"
+#include "base/read_batch.h"
 #include "base/scope.h"
 #include "vmfs/core.h"
 
@@ -123,10 +125,26 @@ reply_to_helper(fuse_req_t req, const char *name, size_t size)
     return true;
 }
 
+/* Answers if 'name' begins or ends a read batch. */
+static bool
+reply_to_batch(fuse_req_t req, const char *name, size_t size)
+{
+    struct fuse_batches *batches = &vmfs_fuse_nodes(req)->batches;
+    uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
+    if (strcmp(name, READ_BATCH_BEGIN) == 0)
+        fuse_batch_begin(batches, thread, clock_now_ns());
+    else if (strcmp(name, READ_BATCH_END) == 0)
+        fuse_batch_end(batches, thread);
+    else
+        return false;
+    reply_data(req, 0, "", size, 0);
+    return true;
+}
+
 void
 vmfs_fuse_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
-    if (node == FUSE_ROOT_ID && reply_to_helper(req, name, size))
+    if (node == FUSE_ROOT_ID && (reply_to_helper(req, name, size) || reply_to_batch(req, name, size)))
         return;
     CLEANUP_FREE char *data = malloc(size + 1);
     struct vmfs_inode *inode;

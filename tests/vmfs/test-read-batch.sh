@@ -1,0 +1,67 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# A read batch checks each directory once, and only its own thread sees older names.
+# shellcheck disable=SC2317 # try calls the functions
+: "${builddir:?}"
+
+# on_b PYTHON: runs it with the mount points a and b, and begin() and end() for a batch on b.
+on_b() {
+    up a
+    up b "debug-filter=trace:$work/trace"
+    mkdir -p "$work/a/one/two"
+    echo old >"$work/a/one/two/file"
+    python3 - "$work" <<PYTHON
+import os, subprocess, sys
+a, b = (sys.argv[1] + name for name in ("/a/one/two/", "/b/one/two/"))
+def begin(): os.getxattr(sys.argv[1] + "/b", "trusted.botella.batch-begin")
+def end(): os.getxattr(sys.argv[1] + "/b", "trusted.botella.batch-end")
+def commands(): return len(open(sys.argv[1] + "/trace").readlines())
+os.stat(b + "file")
+$1
+PYTHON
+}
+
+a_batch_saves_round_trips() {
+    on_b '
+def cost():
+    before = commands()
+    for _ in range(3): os.stat(b + "file")
+    return commands() - before
+alone = cost()
+begin()
+batched = cost()
+assert 4 <= batched < alone / 2, (batched, alone)'
+}
+
+only_the_batch_is_behind() {
+    on_b '
+begin()
+assert not os.path.exists(b + "new")
+os.mkdir(a + "new")
+assert not os.path.exists(b + "new")
+subprocess.run(["test", "-d", b + "new"], check=True)
+os.mkdir(a + "newer")
+begin()
+assert os.path.exists(b + "newer")
+os.mkdir(a + "newest")
+end()
+assert os.path.exists(b + "newest")'
+}
+
+a_replaced_file_is_found() {
+    on_b '
+begin()
+os.stat(b + "file")
+with open(a + "next", "w") as file: file.write("new")
+os.rename(a + "next", a + "file")
+assert open(b + "file").read() == "new"'
+}
+
+all_tests() {
+    try a_batch_saves_round_trips
+    try only_the_batch_is_behind
+    try a_replaced_file_is_found
+}
+
+# shellcheck source=tests/vmfs/mounts.sh
+. "${srcdir:?}/tests/vmfs/mounts.sh"

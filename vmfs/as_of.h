@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * How recent this thread's reads must be.  A reader that does not hold a lock reads its record from
+ * the LUN to validate the cache.  If the reader only has to see the changes that were complete at
+ * some instant, any validation that began after that instant will do.
+ */
+#ifndef BOTELLA_VMFS_AS_OF_H
+#define BOTELLA_VMFS_AS_OF_H
+
+#include <stdint.h>
+
+/* 'ns' is of clock_now_ns().  0, the default: every read validates for itself. */
+void vmfs_set_as_of(uint64_t ns);
+uint64_t vmfs_as_of(void);
+
+#endif
