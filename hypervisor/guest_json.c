@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_backend.h"
 #include "hypervisor/guest_pending.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_restore.h"
@@ -26,6 +27,18 @@ paused_by(unsigned reasons)
     return list;
 }
 
+/* 'conf' is what it runs with, or 'defined'. */
+static const char *
+backend_reason(const struct guest_conf *conf, const struct guest_conf *defined, unsigned n)
+{
+    if (defined->disks[n].backend != GUEST_BACKEND_AUTO)
+        return NULL;
+    if (guest_backend_of(conf, n) == GUEST_BACKEND_VHOST_USER)
+        return "auto: the disk's options allow it";
+    const char *obstacle = guest_backend_obstacle(conf, n);
+    return obstacle ? obstacle : "until the next start: it was hot-added or restored live, or vhost-user failed (see botellad's log)";
+}
+
 static json_t *
 disks_to_json(const struct guest *guest, const struct guest_conf *conf)
 {
@@ -40,6 +53,10 @@ disks_to_json(const struct guest *guest, const struct guest_conf *conf)
             continue;
         json_t *disk = json_pack("{s:i, s:s, s:s, s:b}", "number", (int)n, "file", conf->disks[n].file, "bus",
                                  buses[conf->disks[n].bus], "readonly", conf->disks[n].readonly);
+        const char *reason = backend_reason(conf, seen ? &seen->conf : &guest->conf, n);
+        (void)json_object_set_new(disk, "backend", json_string(guest_backend_name(guest_backend_of(conf, n))));
+        if (reason)
+            (void)json_object_set_new(disk, "backend_reason", json_string(reason));
         if (conf->disks[n].volume[0])
             (void)json_object_set_new(disk, "volume", json_string(conf->disks[n].volume));
         if (conf->disks[n].lun[0])

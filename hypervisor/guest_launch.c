@@ -16,6 +16,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_profile.h"
+#include "hypervisor/guest_export.h"
 #include "hypervisor/guest_nic.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/qemu/dh_params.h"
@@ -74,7 +75,8 @@ decide(struct guest *guest)
     struct qemu_zone zone;
     struct qemu_resolver resolver = { host->machine_q35, host->machine_pc, host->config.accel,
                                       host->zone_cpu_model[0] ? host->zone_cpu_model : NULL,
-                                      .bridges = true, .vhost_net = host->config.accel == ACCEL_KVM };
+                                      .bridges = true, .vhost_net = host->config.accel == ACCEL_KVM,
+                                      .unserved = guest->unserved };
     int error = ask_zone(guest, &zone, &resolver, why, sizeof why);
     if (error) {
         guest_say(guest, error, "%s", why);
@@ -366,7 +368,7 @@ guest_launch(struct guest *guest, bool incoming)
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         start.taps[n].fd = start.place.nic_fds[n] = -1;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        guest_disk_socket(guest, n, start.place.disk_sockets[n], sizeof start.place.disk_sockets[n]);
+        guest_export_link(guest, n, start.place.disk_sockets[n], sizeof start.place.disk_sockets[n]);
     memcpy(start.place.bypasses, guest->bypasses, sizeof start.place.bypasses);
     if (!error)
         error = prepare_and_run(guest, &start);

@@ -63,6 +63,10 @@ compare_key(void *arg, const struct guest_key_ref *ref)
             add(both->list, key, has, gets);
         return;
     }
+    if (strcmp(ref->key->name, "backend") == 0 &&
+        both->defined->disks[ref->number].backend == GUEST_BACKEND_AUTO &&
+        both->running->disks[ref->number].backend != GUEST_BACKEND_KERNEL)
+        return;
     guest_key_value(both->running, ref, current);
     guest_key_value(both->defined, ref, next);
     if (ref->key->kind == GUEST_KEY_MAC && !*next)

@@ -77,6 +77,7 @@ struct guest {
     uint64_t launch_id;                 /* the last launch */
     bool owning;                        /* guest_own.c or guest_bypass.c is at work: there is no QEMU yet */
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for the next QEMU */
+    uint64_t unserved;                  /* for the next QEMU: a bit for each disk for which auto falls back to the file */
     uint64_t restoring;                 /* for the next QEMU: a bit for each disk of guest_restore.h */
     bool as_root;                       /* its QEMU cannot be host->user (guest_own.c) */
     char change[48];                    /* the change in progress (hypervisor/change/), which bars migration; "": none */
@@ -170,7 +171,6 @@ void guest_own_and_launch(struct guest *guest, bool incoming);
 /* guest_disks.c: has disks served past QEMU, then launches; LAUNCH_FAILED follows if that fails. */
 void guest_serve_and_launch(struct guest *guest, bool incoming);
 /* Where disk 'n' is served. */
-const char *guest_disk_socket(const struct guest *guest, unsigned n, char *to, size_t size);
 /* guest.c: what the guest is going to be launched with. */
 const struct guest_conf *guest_conf_of_launch(const struct guest *guest, bool incoming);
 /* guest_bypass.c: makes the ways past the mount that the guest shall have, then launches; LAUNCH_FAILED follows if that fails. */

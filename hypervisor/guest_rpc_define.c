@@ -10,6 +10,7 @@
 #include "hypervisor/conf/guest_define.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_rpc_priv.h"
 
 #include <errno.h>
@@ -179,6 +180,32 @@ first_volume(void *arg, const char *mountpoint)
     snprintf(first, GUEST_PATH_SIZE, "%s", *first ? "?" : mountpoint);
 }
 
+/* A host of the first release could not read a definition with backend = auto. */
+static bool
+all_know_auto(const struct guest_host *host, const char *volume)
+{
+    const struct guest_host_config *config = &host->config;
+    CLEANUP_FREE struct guest_conf *plain = calloc(1, sizeof *plain);
+    struct qemu_zone zone;
+    char why[GUEST_WHY_SIZE];
+    return plain && config->ops && config->ops->zone && !config->ops->zone(config->context, volume, plain, &zone, why, sizeof why) &&
+           !zone.old_hosts;
+}
+
+static void
+default_to_auto(struct edit *edit)
+{
+    if (!edit->conf)
+        edit->conf = json_object();
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && json_is_object(edit->conf); n++) {
+        char file[32], backend[32];
+        snprintf(file, sizeof file, "disk.%u.file", n);
+        snprintf(backend, sizeof backend, "disk.%u.backend", n);
+        if ((n < json_array_size(edit->disks) || json_object_get(edit->conf, file)) && !json_object_get(edit->conf, backend))
+            json_object_set_new(edit->conf, backend, json_string("auto"));
+    }
+}
+
 void
 guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
 {
@@ -206,6 +233,8 @@ guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
         return;
     edit->conf = json_deep_copy(json_object_get(args, "conf"));
     edit->disks = json_deep_copy(json_object_get(args, "disks"));
+    if (all_know_auto(host, volume))
+        default_to_auto(edit);
     begin(edit, create_work, edited);
 }
 

@@ -4,8 +4,10 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_priv.h"
+#include "base/text.h"
+#include "hypervisor/guest_export.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -35,6 +37,10 @@ struct sampling {
 struct query {
     struct sampling *sampling;
     json_t *counters; /* in the sample */
+    char guest[GUEST_NAME_SIZE];
+    unsigned open; /* answers to come */
+    bool failed;
+    uint64_t sums[ARRAY_SIZE(disk_rates)];
 };
 
 static uint64_t
@@ -117,30 +123,66 @@ release(struct sampling *sampling)
 }
 
 static void
+query_end(struct query *query, int error)
+{
+    query->failed = query->failed || error;
+    if (--query->open)
+        return;
+    for (size_t n = 0; !query->failed && n < ARRAY_SIZE(disk_rates); n++)
+        count(query->counters, disk_rates[n].rate, query->sums[n]);
+    release(query->sampling);
+    free(query);
+}
+
+/* The answer of QEMU, or of mount.botella about the exports of all guests. */
+static void
 on_statistics(void *arg, int error, json_t *result, const char *why)
 {
     struct query *query = arg;
     const json_t *device;
     size_t i;
     (void)why;
-    for (size_t n = 0; !error && n < ARRAY_SIZE(disk_rates); n++) {
-        uint64_t sum = 0;
-        json_array_foreach(result, i, device)
-            sum += (uint64_t)json_number(json_object_get(device, "stats"), disk_rates[n].statistic);
-        count(query->counters, disk_rates[n].rate, sum);
+    json_array_foreach(result, i, device) {
+        const json_t *stats = json_object_get(device, "stats");
+        const char *guest = json_string_value(json_object_get(device, "guest"));
+        if (guest && (strcmp(guest, query->guest) != 0 ||
+                      !json_is_true(json_object_get(device, "connected"))))
+            continue;
+        query->failed = query->failed || !stats;
+        for (size_t n = 0; n < ARRAY_SIZE(disk_rates); n++)
+            query->sums[n] += (uint64_t)json_number(stats, disk_rates[n].statistic);
     }
-    release(query->sampling);
-    free(query);
+    query_end(query, error);
 }
 
-/* QEMU does not see the requests to a disk that mount.botella serves. */
+/* Whether disk 'n' is the first on its volume that mount.botella serves; QEMU does not see the
+ * requests to those. */
 static bool
-has_served_disk(const struct guest_conf *conf)
+is_first_export(const struct guest_conf *conf, unsigned n)
 {
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present && conf->disks[n].backend == GUEST_BACKEND_VHOST_USER)
-            return true;
+    for (unsigned m = 0; m <= n; m++)
+        if (conf->disks[m].present && conf->disks[m].backend == GUEST_BACKEND_VHOST_USER &&
+            strcmp(conf->disks[m].volume, conf->disks[n].volume) == 0)
+            return m == n;
     return false;
+}
+
+static int
+ask_volume(const struct guest *guest, unsigned n, struct query *query)
+{
+    const struct guest_host_config *config = &guest->host->config;
+    char volume[GUEST_PATH_SIZE];
+    if (!config->record->disk_call || guest_export_volume(guest, &guest->resolved->conf, n, volume))
+        return -ENODEV;
+    return config->record->disk_call(config->record_context, volume, "disk.list", json_object(),
+                                     QUERY_MS, on_statistics, query);
+}
+
+static void
+note_asked(struct query *query, int error)
+{
+    query->open += !error;
+    query->failed = query->failed || error;
 }
 
 static void
@@ -149,15 +191,17 @@ count_disks(const struct guest *guest, struct sampling *sampling, json_t *counte
     struct qmp *qmp = guest_qmp(guest);
     for (size_t n = 0; n < ARRAY_SIZE(disk_rates); n++)
         json_object_set_new(counters, disk_rates[n].rate, json_null());
-    bool asks = qmp && qmp_backlog(qmp) < BACKLOG_MAX && !has_served_disk(&guest->resolved->conf);
-    struct query *query = asks ? malloc(sizeof *query) : NULL;
+    struct query *query = qmp && qmp_backlog(qmp) < BACKLOG_MAX ? malloc(sizeof *query) : NULL;
     if (!query)
         return;
-    *query = (struct query){ sampling, counters };
-    if (qmp_send(qmp, "query-blockstats", NULL, QUERY_MS, on_statistics, query))
-        free(query);
-    else
-        sampling->open++;
+    *query = (struct query){ .sampling = sampling, .counters = counters, .open = 1 };
+    text_copy(query->guest, guest->name);
+    sampling->open++;
+    note_asked(query, qmp_send(qmp, "query-blockstats", NULL, QUERY_MS, on_statistics, query));
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (is_first_export(&guest->resolved->conf, n))
+            note_asked(query, ask_volume(guest, n, query));
+    query_end(query, 0);
 }
 
 static void

@@ -5,6 +5,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_autostart.c \
 	hypervisor/guest_bypass.c \
 	hypervisor/guest_disks.c \
+	hypervisor/guest_export.c hypervisor/guest_export.h \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
 	hypervisor/qemu/dh_params.c hypervisor/qemu/dh_params.h \
 	hypervisor/guest_folder.c hypervisor/guest_folder.h \
@@ -35,6 +36,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/conf/guest_conf.c hypervisor/conf/guest_conf.h \
 	hypervisor/conf/guest_define.c hypervisor/conf/guest_define.h \
 	hypervisor/conf/guest_key.c hypervisor/conf/guest_key.h \
+	hypervisor/conf/guest_backend.c hypervisor/conf/guest_backend.h \
 	hypervisor/conf/guest_paths.c hypervisor/conf/guest_paths.h \
 	hypervisor/conf/guest_profile.c hypervisor/conf/guest_profile.h \
 	hypervisor/host/cgroup.c hypervisor/host/cgroup.h \

@@ -19,6 +19,7 @@
 
 #include "base/err.h"
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -52,10 +53,13 @@ struct run_record_state {
 typedef void run_record_done(void *arg, int error, const struct run_record_state *state, const char *why);
 /* 'id' for bypass_make(), or NULL: there can be none, and 'why' is a sentence. */
 typedef void run_record_bypass_done(void *arg, const char *id, unsigned block_bytes, const char *why);
+/* 'result' is valid during the call only. */
+typedef void run_record_answer(void *arg, int error, json_t *result, const char *why);
 
 /* A disk of a guest that mount.botella is to serve to its QEMU past the kernel, over vhost-user. */
 struct run_record_disk {
     const char *file;           /* in VOLUME/vms/GUEST */
+    const char *path;           /* instead, from the root of a volume that is not the guest's; else NULL */
     const char *socket;         /* where, and who may connect there */
     unsigned user;
     const char *serial;
@@ -98,6 +102,10 @@ struct run_record_ops {
     /* Serves 'disk' until the record is given away.  It need not be ours yet: what is written before fails. */
     void (*serve)(void *context, const char *volume, const char *guest, const struct run_record_disk *disk, run_record_done *done,
                   void *arg);
+    /* Makes one of the other "disk." calls of docs/volume-calls.md; 'args' are taken over.  'done' is called only if it returns 0.
+     * May be NULL. */
+    int (*disk_call)(void *context, const char *volume, const char *verb, json_t *args, uint64_t timeout_ms, run_record_answer *done,
+                     void *arg);
     /* Asks for a way past the mount for 'file' in VOLUME/vms/GUEST.  HELD by us only. */
     void (*bypass)(void *context, const char *volume, const char *guest, const char *file, run_record_bypass_done *done, void *arg);
 };

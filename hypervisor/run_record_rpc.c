@@ -252,9 +252,40 @@ static void
 serve(void *context, const char *volume, const char *guest, const struct run_record_disk *disk, run_record_done *done, void *arg)
 {
     send_call(new_call(context, volume, guest, done, arg), "disk.serve",
-              json_pack("{s:s, s:s, s:s, s:I, s:s, s:b, s:b, s:b}", "guest", guest, "file", disk->file, "socket", disk->socket, "user",
+              json_pack("{s:s, s:s, s:s, s:I, s:s, s:b, s:b, s:b}", "guest", guest, disk->path ? "path" : "file",
+                        disk->path ? disk->path : disk->file, "socket", disk->socket, "user",
                         (json_int_t)disk->user, "serial", disk->serial, "read_only", disk->read_only, "discard", disk->discard,
                         "tell_errors", disk->tell_errors));
+}
+
+struct disk_call {
+    run_record_answer *done;
+    void *arg;
+};
+
+static void
+on_disk_call(void *data, const struct rpc_answer *answer)
+{
+    struct disk_call *call = data;
+    call->done(call->arg, answer->error, answer->result, answer->error ? answer->message : "");
+    free(call);
+}
+
+static int
+disk_call(void *context, const char *volume, const char *verb, json_t *args, uint64_t timeout_ms, run_record_answer *done, void *arg)
+{
+    const struct run_record_rpc *rpc = context;
+    struct rpc_conn *conn = rpc->conn(rpc->context, volume);
+    struct disk_call *call = conn && args ? malloc(sizeof *call) : NULL;
+    if (!call) {
+        json_decref(args);
+        return conn ? -ENOMEM : -ENOTCONN;
+    }
+    *call = (struct disk_call){ done, arg };
+    int error = rpc_conn_call(conn, verb, args, timeout_ms, &(struct rpc_callback){ .done = on_disk_call, .data = call });
+    if (error)
+        free(call);
+    return error;
 }
 
 /* --- ways past the mount ------------------------------------------------------------------------------------------------------ */
@@ -300,5 +331,5 @@ const struct run_record_ops run_record_rpc_ops = {
     .prepare = prepare, .take = take, .release = release, .grant = grant, .accept = accept_grant,
         .give_back = give_back,
     .take_back = take_back, .read = read_record, .set_wanted = set_wanted, .write_config = write_config,
-    .publish = publish, .serve = serve, .bypass = bypass,
+    .publish = publish, .serve = serve, .disk_call = disk_call, .bypass = bypass,
 };

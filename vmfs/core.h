@@ -135,6 +135,7 @@ struct vmfs_volume {
     struct vmfs_firsts *firsts;
     struct vmfs_bypasses *bypasses;     /* NULL: there can be none */
     struct relay *relay;        /* for the daemon after this one; NULL: there will be none */
+    _Atomic bool cannot_watch;  /* vmfs_io_can_watch() */
     _Atomic int failed;         /* 0, or the error because of which nothing is written any more */
     _Atomic uint64_t leave_ms;  /* it is being unmounted, and waits for room at the array until then at most; 0: it is not */
     _Atomic unsigned pool_waits;    /* writes that wait for room at the array: pool.h */

@@ -21,6 +21,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/data/gather.c \
 	vmfs/data/merge.c \
 	vmfs/data/slow.c \
+	vmfs/data/watch.c \
 	vmfs/flock/flock.c vmfs/flock/flock.h \
 	vmfs/flock/flock_record.c \
 	vmfs/flock/flock_relay.c \
@@ -130,6 +131,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/tree/snapdiff.c \
 	vmfs/tree/snaptable.c vmfs/tree/snaptable.h \
 	vmfs/vhost/vhost.c vmfs/vhost/vhost.h \
+	vmfs/vhost/vhost_dirty.c vmfs/vhost/vhost_dirty.h \
 	vmfs/vhost/vhost_disk.c vmfs/vhost/vhost_disk.h \
 	vmfs/vhost/vhost_memory.c vmfs/vhost/vhost_memory.h \
 	vmfs/vhost/vhost_message.c vmfs/vhost/vhost_message.h \

@@ -336,6 +336,8 @@ bool vmfs_io_try(struct vmfs_io *io);
 
 /* Has that thread look after 'watch', too. */
 int vmfs_io_watch(struct vmfs_volume *vol, struct lun_watch *watch) BOT_CHECK_RESULT;
+/* False once that has failed with -EOPNOTSUPP. */
+bool vmfs_io_can_watch(struct vmfs_volume *vol);
 
 /* The same, waiting for the result; 'done' and 'arg' are not used. */
 ssize_t vmfs_io_run(struct vmfs_io *io) BOT_CHECK_RESULT;

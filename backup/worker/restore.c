@@ -301,12 +301,14 @@ can_be_live(struct restore *restore, const struct backup_file *file)
         if (guest_disk_is_local(disk) && strcmp(disk->file, file->name) == 0 && !count++)
             found = disk;
     }
-    if (found && found->backend != GUEST_BACKEND_FILE)
+    bool by_qemu = found &&
+                   (found->backend == GUEST_BACKEND_FILE || found->backend == GUEST_BACKEND_AUTO);
+    if (found && !by_qemu)
         json_array_append_new(json_object_get(restore->report, "warnings"),
                               json_sprintf("%s was restored before the start, as it does not have "
-                                           "backend = file",
+                                           "backend = file or auto",
                                            file->name));
-    return count == 1 && found->backend == GUEST_BACKEND_FILE && file->size % 512 == 0 &&
+    return count == 1 && by_qemu && file->size % 512 == 0 &&
            strlen(file->name) < NAME_MAX - 2 * sizeof GUEST_RESTORE_SOURCE;
 }
 

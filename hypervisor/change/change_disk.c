@@ -129,6 +129,16 @@ default_bus(const struct guest_conf *conf, char to[GUEST_TEXT_SIZE])
     return to;
 }
 
+/* Every host that can run the guest knows that value then. */
+static bool
+uses_auto(const struct guest_conf *conf)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (conf->disks[n].present && conf->disks[n].backend == GUEST_BACKEND_AUTO)
+            return true;
+    return false;
+}
+
 static int
 describe_new(struct change *change, unsigned n, json_t *settings)
 {
@@ -147,6 +157,7 @@ describe_new(struct change *change, unsigned n, json_t *settings)
     change_setting(settings, "disk", n, "bus", bus ? bus : default_bus(&change->conf, first_bus));
     change_setting(settings, "disk", n, "serial", rpc_args_text(change->args, "serial"));
     change_setting(settings, "disk", n, "hotplug", "yes");
+    change_setting(settings, "disk", n, "backend", uses_auto(&change->conf) ? "auto" : NULL);
     if (json_is_true(json_object_get(change->args, "readonly")))
         change_setting(settings, "disk", n, "readonly", "yes");
     return change_plan(change, settings, NULL);
@@ -215,6 +226,7 @@ attach(struct change *change, unsigned n, const char *path)
     const char *reason = NULL;
     if (change->live) {
         config->conf.disks[n] = change->conf.disks[n];
+        config->conf.disks[n].backend = GUEST_BACKEND_FILE; /* its memory may not be shared */
         reason = change_conflict(&config->conf, why, sizeof why);
     }
     if (change->live && !reason && !qemu_disk_is_pluggable(config, n))
@@ -275,15 +287,27 @@ change_disk_add(struct change *change)
 
 /* --- growing ---------------------------------------------------------------------------------- */
 
+/* The first call finds out whether mount.botella knows it. */
 static int
-grow_running(struct change *change, unsigned n, uint64_t bytes)
+grow_export(struct change *change, unsigned n, int fd, uint64_t bytes)
+{
+    int error = change_export_call(change, NULL, n, "disk.resize", NULL, NULL);
+    if (!error && (ftruncate(fd, (off_t)bytes) || fsync(fd)))
+        error = change_fail_errno(change, change->running.conf.disks[n].file);
+    return error ? error : change_export_call(change, NULL, n, "disk.resize", NULL, NULL);
+}
+
+static int
+grow_running(struct change *change, unsigned n, int fd, uint64_t bytes)
 {
     const struct guest_disk *disk = &change->running.conf.disks[n];
     char node[CHANGE_ID_SIZE];
-    if (disk->readonly || disk->backend != GUEST_BACKEND_FILE)
+    if (disk->readonly || disk->backend == GUEST_BACKEND_KERNEL)
         return change_fail(change, BOT_EREFUSED,
                            "disk.%u can grow only while the guest is stopped, as it %s", n,
-                           disk->readonly ? "is read-only" : "does not have backend = file");
+                           disk->readonly ? "is read-only" : "has backend = kernel");
+    if (change_is_exported(change, n))
+        return grow_export(change, n, fd, bytes);
     if (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE)
         change_say(change, "warning", "the guest sees the new size after a rescan or reboot");
     int error = change_root_node(change, n, node);
@@ -308,7 +332,7 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
                            text_format_size((uint64_t)st.st_size, text, sizeof text));
     /* The mark vouches for a size, so it must follow. */
     bool is_raw = runs_with(change, n) || !disk_format_detect(path);
-    int error = runs_with(change, n)           ? grow_running(change, n, *bytes)
+    int error = runs_with(change, n)           ? grow_running(change, n, fd, *bytes)
                 : ftruncate(fd, (off_t)*bytes) ? change_fail_errno(change, path)
                                                : 0;
     if (!error && fsync(fd))
@@ -355,8 +379,8 @@ detach(struct change *change, unsigned n, const char **ret_reason)
     char id[CHANGE_ID_SIZE];
     if (!runs_with(change, n))
         return 0;
-    if (disk->backend != GUEST_BACKEND_FILE || disk->lun[0])
-        *ret_reason = "only a file with backend = file can be unplugged";
+    if (disk->backend == GUEST_BACKEND_KERNEL || disk->lun[0])
+        *ret_reason = "a raw LUN or a disk with backend = kernel cannot be unplugged";
     else if (!qemu_disk_is_pluggable(&change->running, n))
         *ret_reason = "the disk is not in a hot-plug slot";
     if (*ret_reason)

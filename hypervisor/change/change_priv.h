@@ -142,6 +142,15 @@ int change_record_read(struct change *change, const char *volume,
 /* Ties the local disks of 'conf' to the run record, and unties all others. */
 int change_record_tie(struct change *change, const struct guest_conf *conf) BOT_CHECK_RESULT;
 
+/* --- change_export.c: disk 'n' of change->running, if it has backend = vhost-user ------------- */
+
+bool change_is_exported(const struct change *change, unsigned n);
+/* Makes a call about its socket to the volume mounted at 'volume', or if that is NULL to the
+ * disk's. 'args' are taken over; they and 'ret_result' may be NULL. */
+int change_export_call(struct change *change, const char *volume, unsigned n, const char *verb,
+                       json_t *args, json_t **ret_result);
+int change_export_serve(struct change *change, unsigned n) BOT_CHECK_RESULT;
+
 /* --- change_conf.c ---------------------------------------------------------------------------- */
 
 /* Applies 'settings' (key: string, or null to remove it) to 'text' at once, and keeps all other

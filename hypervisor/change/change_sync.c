@@ -63,6 +63,19 @@ delete_nodes(struct change *change, unsigned n)
     return gone;
 }
 
+static void
+end_export(struct change *change, unsigned n)
+{
+    char id[CHANGE_ID_SIZE];
+    snprintf(id, sizeof id, QEMU_ID_DISK "-socket", n);
+    for (unsigned turn = 0; turn < NODE_TRIES; turn++) {
+        if (!change_qmp_try(change, "chardev-remove", json_pack("{s:s}", "id", id)))
+            break;
+        clock_sleep_ms(CHANGE_POLL_MS);
+    }
+    (void)change_export_call(change, NULL, n, "disk.end", NULL, NULL);
+}
+
 static bool
 sync_disks(struct change *change, const json_t *devices)
 {
@@ -74,6 +87,8 @@ sync_disks(struct change *change, const json_t *devices)
             continue;
         for (unsigned turn = 0; turn < NODE_TRIES && !delete_nodes(change, n); turn++)
             clock_sleep_ms(CHANGE_POLL_MS);
+        if (change_is_exported(change, n))
+            end_export(change, n);
         snprintf(group, sizeof group, "limit%u", n);
         (void)change_qmp_try(change, "object-del", json_pack("{s:s}", "id", group));
         memset(disk, 0, sizeof *disk);

@@ -7,6 +7,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/change_cdrom.c \
 	hypervisor/change/change_conf.c \
 	hypervisor/change/change_disk.c \
+	hypervisor/change/change_export.c \
 	hypervisor/change/change_files.c \
 	hypervisor/change/change_guest.c \
 	hypervisor/change/change_nic.c \
@@ -20,6 +21,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/move.c hypervisor/change/move.h \
 	hypervisor/change/move_clean.c \
 	hypervisor/change/move_copy.c \
+	hypervisor/change/move_export.c \
 	hypervisor/change/move_files.c \
 	hypervisor/change/move_journal.c hypervisor/change/move_journal.h \
 	hypervisor/change/move_mirror.c \

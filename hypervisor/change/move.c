@@ -35,7 +35,7 @@ move_tell(struct change *change, const struct move *move, struct move_meter *met
 {
     if (change->cancelled)
         return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
-    if (clock_now_ms() - meter->told_ms < TELL_MS)
+    if (meter->told_ms > clock_now_ms() - TELL_MS)
         return 0;
     meter->told_ms = clock_now_ms();
     uint64_t done = MIN_OF(meter->done + more, meter->total);
@@ -88,15 +88,21 @@ make_folder(struct change *change, const struct move *move)
     return error;
 }
 
+static bool
+is_in_use(const struct move_item *item)
+{
+    return item->node[0] || item->exported;
+}
+
 static int
 copy_all(struct change *change, const struct move *move, struct move_meter *meter)
 {
     int error = move->whole ? make_folder(change, move) : 0;
     for (unsigned i = 0; !error && i < move->count; i++) {
         error = move_create(change, move, i);
-        if (!error && !move->items[i].node[0])
+        if (!error && !is_in_use(&move->items[i]))
             error = move_copy(change, move, i, meter);
-        if (!error && !move->items[i].node[0])
+        if (!error && !is_in_use(&move->items[i]))
             error = move_flush(change, move, i);
     }
     if (!error && change->live)
@@ -104,9 +110,11 @@ copy_all(struct change *change, const struct move *move, struct move_meter *mete
     move_reached(change, "move.copy");
     if (!error && change->live)
         error = move_mirror_wait(change, move, meter, false);
+    if (!error)
+        error = move_exports_copy(change, move, meter);
     /* Most of the flush happens here, while the guest still runs. */
     for (unsigned i = 0; !error && i < move->count; i++)
-        if (move->items[i].node[0])
+        if (is_in_use(&move->items[i]))
             error = move_flush(change, move, i);
     return error;
 }
@@ -154,8 +162,10 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
         error = move_pause(change);
     if (!error && change->live)
         error = move_mirror_wait(change, move, meter, true);
+    if (!error)
+        error = move_exports_finish(change, move);
     for (unsigned i = 0; !error && i < move->count; i++)
-        if (move->items[i].node[0])
+        if (is_in_use(&move->items[i]))
             error = move_flush(change, move, i);
     move_reached(change, "move.paused");
     return error ? error : move_commit(change, move);

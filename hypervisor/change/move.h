@@ -9,6 +9,9 @@
  * the original, so the guest is paused from the flush of the copies until it uses them: during the
  * commit both sets are equal and durable, and a crash may leave either one in force.
  *
+ * A vhost-user disk is copied by botellad, then what the guest has written meanwhile, again and
+ * again, and for the last time during the pause.  QEMU reconnects to the export of the copy.
+ *
  * The commit of a disk empties run.json, so that failover reads guest.conf too, and then replaces
  * guest.conf.  The commit of a whole guest holds both run records, marks the old one as not wanted
  * and hides the old guest.conf; only then does the new one appear.  So the guest is never defined
@@ -32,7 +35,7 @@
 struct move_meter {
     uint64_t total, done; /* bytes */
     uint64_t bandwidth;   /* per second; 0: no limit */
-    uint64_t told_ms;
+    uint64_t told_ms;     /* UINT64_MAX: never tell */
 };
 
 /* move.c */
@@ -68,6 +71,9 @@ int move_create(struct change *change, const struct move *move, unsigned i) BOT_
 /* Fills it, and keeps holes. */
 int move_copy(struct change *change, const struct move *move, unsigned i,
               struct move_meter *meter) BOT_CHECK_RESULT;
+/* Copies 'ranges', an array of [offset, length].  'blank': the copy has no data there yet. */
+int move_copy_ranges(struct change *change, const struct move *move, unsigned i,
+                     const json_t *ranges, bool blank, struct move_meter *meter) BOT_CHECK_RESULT;
 /* Gives it the owner and mode of the original, and flushes it. */
 int move_flush(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
 
@@ -79,6 +85,15 @@ int move_mirror_wait(struct change *change, const struct move *move, struct move
                      bool exactly) BOT_CHECK_RESULT;
 /* Ends the mirrors that exist: switches QEMU to the copies, or leaves it on the originals. */
 int move_mirror_end(struct change *change, const struct move *move, bool pivot) BOT_CHECK_RESULT;
+
+/* move_export.c: the items that mount.botella serves */
+/* Copies them while the guest runs, until the rest takes little time. */
+int move_exports_copy(struct change *change, const struct move *move,
+                      struct move_meter *meter) BOT_CHECK_RESULT;
+/* Copies the rest, while it is paused. */
+int move_exports_finish(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* Has the copies served instead of the originals, or leaves these. */
+int move_exports_end(struct change *change, const struct move *move, bool pivot) BOT_CHECK_RESULT;
 
 /* move_settle.c */
 /* Pauses the guest, and keeps it so until move_settle(). */

@@ -19,6 +19,8 @@ struct pair {
     char from[CHANGE_PATH_SIZE], to[CHANGE_PATH_SIZE];
     int in, out;
     struct stat st; /* of the original */
+    bool blank;     /* the copy has no data yet */
+    uint64_t began_ms, copied;
 };
 
 static void
@@ -72,7 +74,16 @@ move_create(struct change *change, const struct move *move, unsigned i)
     if (ftruncate(pair.out, size) || copy_xattrs(&pair) || fsync(pair.out) ||
         file_sync_folder_of(pair.to))
         return change_fail_errno(change, pair.to);
-    return mirrored ? change_let_qemu(change, pair.to, true) : 0;
+    return mirrored || move->items[i].exported ? change_let_qemu(change, pair.to, true) : 0;
+}
+
+static int
+zero(struct change *change, const struct pair *pair, off_t at, off_t size)
+{
+    if (pair->blank || !size ||
+        !fallocate(pair->out, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, at, size))
+        return 0;
+    return change_fail_errno(change, pair->to);
 }
 
 static int
@@ -82,7 +93,7 @@ copy_chunk(struct change *change, const struct pair *pair, char *buffer, off_t a
     if (pread(pair->in, buffer, size, at) != (ssize_t)size)
         return change_fail_errno(change, pair->from);
     if (!buffer[0] && memcmp(buffer, buffer + 1, size - 1) == 0)
-        return 0;
+        return zero(change, pair, at, (off_t)size);
     for (size_t done = 0; done < size;) {
         ssize_t put = pwrite(pair->out, buffer + done, size - done, at + (off_t)done);
         if (put <= 0)
@@ -103,30 +114,69 @@ pace(struct change *change, const struct move *move, struct move_meter *meter, u
     return error;
 }
 
+/* Finds the next data in [at, end) of the original, as [*ret_from, *ret_to). */
+static int
+find_data(const struct pair *pair, off_t at, off_t end, off_t *ret_from, off_t *ret_to)
+{
+    off_t from = lseek(pair->in, at, SEEK_DATA);
+    *ret_from = *ret_to = end;
+    if (from < 0 || from >= end)
+        return from < 0 && errno != ENXIO ? -1 : 0;
+    /* Looking for the hole may read the map of the whole file. */
+    off_t to = end - from <= CHUNK_BYTES ? end : lseek(pair->in, from, SEEK_HOLE);
+    *ret_from = from;
+    *ret_to = MIN_OF(to, end);
+    return to < 0 ? -1 : 0;
+}
+
+static int
+copy_range(struct change *change, const struct move *move, struct pair *pair, off_t at, off_t end,
+           struct move_meter *meter)
+{
+    CLEANUP_FREE char *buffer = aligned_alloc(4096, CHUNK_BYTES);
+    int error = buffer ? 0 : -ENOMEM;
+    for (off_t from, to = at; !error && at < end;) {
+        if (at >= to) {
+            if (find_data(pair, at, end, &from, &to))
+                return change_fail_errno(change, pair->from);
+            error = zero(change, pair, at, from - at);
+            at = from;
+            continue;
+        }
+        size_t size = (size_t)MIN_OF(to - at, (off_t)CHUNK_BYTES);
+        error = copy_chunk(change, pair, buffer, at, size);
+        at += (off_t)size;
+        pair->copied += size;
+        meter->done += size;
+        uint64_t due_ms = meter->bandwidth ? pair->copied * 1000 / meter->bandwidth : 0;
+        if (!error)
+            error = pace(change, move, meter, pair->began_ms + due_ms);
+    }
+    return error;
+}
+
+int
+move_copy_ranges(struct change *change, const struct move *move, unsigned i, const json_t *ranges,
+                 bool blank, struct move_meter *meter)
+{
+    PAIR(pair);
+    pair.blank = blank;
+    pair.began_ms = clock_now_ms();
+    int error = pair_open(change, move, i, false, &pair);
+    for (size_t n = 0; !error && n < json_array_size(ranges); n++) {
+        const json_t *range = json_array_get(ranges, n);
+        off_t at = json_integer_value(json_array_get(range, 0));
+        off_t length = json_integer_value(json_array_get(range, 1));
+        error = copy_range(change, move, &pair, at, MIN_OF(at + length, pair.st.st_size), meter);
+    }
+    return error;
+}
+
 int
 move_copy(struct change *change, const struct move *move, unsigned i, struct move_meter *meter)
 {
-    PAIR(pair);
-    CLEANUP_FREE char *buffer = aligned_alloc(4096, CHUNK_BYTES);
-    uint64_t began_ms = clock_now_ms(), copied = 0;
-    int error = buffer ? pair_open(change, move, i, false, &pair) : -ENOMEM;
-    for (off_t at = 0, end = 0; !error && at < pair.st.st_size;) {
-        if (at == end) {
-            at = lseek(pair.in, at, SEEK_DATA);
-            end = at < 0 ? at : lseek(pair.in, at, SEEK_HOLE);
-        }
-        if (end < 0)
-            return errno == ENXIO ? 0 : change_fail_errno(change, pair.from);
-        size_t size = (size_t)MIN_OF(end - at, (off_t)CHUNK_BYTES);
-        error = size ? copy_chunk(change, &pair, buffer, at, size) : -EIO;
-        at += (off_t)size;
-        copied += size;
-        meter->done += size;
-        if (!error)
-            error = pace(change, move, meter,
-                         meter->bandwidth ? began_ms + copied * 1000 / meter->bandwidth : 0);
-    }
-    return error;
+    CLEANUP_JSON json_t *all = json_pack("[[i, I]]", 0, (json_int_t)INT64_MAX);
+    return all ? move_copy_ranges(change, move, i, all, true, meter) : -ENOMEM;
 }
 
 int

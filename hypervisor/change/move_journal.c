@@ -19,9 +19,10 @@ move_journal_format(const struct move *move)
     bool good = true;
     for (unsigned i = 0; good && i < move->count; i++) {
         const struct move_item *item = &move->items[i];
-        good = !json_array_append_new(items, json_pack("{s:s, s:s, s:s, s:i}", "file", item->file,
-                                                       "volume", item->volume, "node", item->node,
-                                                       "disk", item->disk));
+        good = !json_array_append_new(items,
+                                      json_pack("{s:s, s:s, s:s, s:i, s:b}", "file", item->file,
+                                                "volume", item->volume, "node", item->node, "disk",
+                                                item->disk, "exported", item->exported));
     }
     json_t *json = json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o}", "version",
                              JOURNAL_VERSION, "uuid", move->uuid, "home", move->home, "to",
@@ -46,6 +47,7 @@ parse_item(json_t *json, struct move_item *item)
     text_copy(item->file, file);
     text_copy(item->volume, volume);
     text_copy(item->node, node);
+    item->exported = item->disk >= 0 && json_is_true(json_object_get(json, "exported"));
     return true;
 }
 

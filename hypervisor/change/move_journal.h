@@ -25,6 +25,7 @@ struct move_item {
     char file[GUEST_PATH_SIZE];
     char volume[GUEST_NAME_SIZE]; /* of the original; "": it is in the guest's folder */
     char node[MOVE_NODE_SIZE];    /* QEMU's block node on the original; "": it is not open */
+    bool exported;                /* the guest uses it by vhost-user; it has no node then */
     int disk;                     /* its number; -1: another file of the guest's folder */
 };
 

@@ -46,9 +46,9 @@ add_disk(struct change *change, struct move *move, unsigned n)
     if (error || (move->whole && disk->lun[0]))
         return error;
     error = change_disk_path(change, &change->conf, n, path);
-    if (!error && change->live && running->present && running->backend != GUEST_BACKEND_FILE)
+    if (!error && change->live && running->present && running->backend == GUEST_BACKEND_KERNEL)
         error = change_fail(change, BOT_EREFUSED,
-                            "disk.%u does not have backend = file, so it can move only while "
+                            "disk.%u has backend = kernel, so it can move only while "
                             "the guest is stopped",
                             n);
     return error ? error : add_item(change, move, disk->file, disk->volume, (int)n);
@@ -149,7 +149,8 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
     *bytes += (uint64_t)st.st_blocks * 512;
     if (lstat(copy, &st) == 0)
         return change_fail(change, -EEXIST, "%s exists: remove or rename it", copy);
-    int error = nodes ? find_node(change, nodes, path, item) : 0;
+    item->exported = item->disk >= 0 && change_is_exported(change, (unsigned)item->disk);
+    int error = nodes && !item->exported ? find_node(change, nodes, path, item) : 0;
     const char *volume = move_mount(change, item->volume[0] ? item->volume : move->home);
     return error ? error : change_refuse_snapshots(change, volume, path);
 }

@@ -261,6 +261,8 @@ switch_to(struct change *change, const struct move *move, bool copies)
     move_reached(change, "move.pivot");
     if (!error && change->live && move->phase <= MOVE_SWITCHING)
         error = move_mirror_end(change, move, copies);
+    if (!error && change->live && move->phase <= MOVE_SWITCHING)
+        error = move_exports_end(change, move, copies);
     /* The run record protects local disks, and hands them over in a migration. */
     if (!error && change->live && move->phase == MOVE_SWITCHING)
         error = change_record_tie(change, &change->running.conf);

@@ -187,9 +187,10 @@ check_storage(struct reader *reader, const struct guest_conf *conf, unsigned n)
     if (disk->shared && !disk->lun[0])
         tell(reader, line_of_number(reader, "disk", n, "shared"),
              "disk.%u.shared needs disk.%u.lun: a disk file has one writer", n, n);
-    if ((disk->lun[0] || disk->volume[0]) && disk->backend != GUEST_BACKEND_FILE)
+    if ((disk->lun[0] && disk->backend == GUEST_BACKEND_VHOST_USER) ||
+        ((disk->lun[0] || disk->volume[0]) && disk->backend == GUEST_BACKEND_KERNEL))
         tell(reader, line_of_number(reader, "disk", n, "backend"),
-             "disk.%u.backend must be file for a LUN or a disk on another volume", n);
+             "disk.%u.backend must be file or auto for %s", n, disk->lun[0] ? "a LUN" : "a disk on another volume");
     for (unsigned m = 0; m < n; m++) {
         const struct guest_disk *other = &conf->disks[m];
         if (other->present && !strcmp(other->file, disk->file) && !strcmp(other->lun, disk->lun) &&

@@ -94,7 +94,7 @@ static const struct guest_key disk_keys[] = {
     { "backup", GUEST_KEY_YESNO, FIELD(guest_disk, backup), .words = YESNO, .later = true },
     { "hotplug", GUEST_KEY_YESNO, FIELD(guest_disk, hotplug), .words = YESNO, .later = true },
     { "on-error", GUEST_KEY_WORD, FIELD(guest_disk, on_error), .words = "stop|report" },
-    { "backend", GUEST_KEY_WORD, FIELD(guest_disk, backend), .words = "file|vhost-user|kernel", .later = true },
+    { "backend", GUEST_KEY_WORD, FIELD(guest_disk, backend), .words = "file|vhost-user|kernel|auto", .later = true },
     { "format", GUEST_KEY_WORD, FIELD(guest_disk, format), .words = "check|raw", .later = true },
 };
 

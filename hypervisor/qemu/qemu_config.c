@@ -15,6 +15,7 @@
 #include "base/scope.h"
 #include "base/siphash.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_backend.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_profile.h"
 
@@ -180,6 +181,8 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         if (conf->nics[n].present && !conf->nics[n].mac[0])
             qemu_derive_mac(conf->uuid, n, config->conf.nics[n].mac);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        config->conf.disks[n].backend = resolver->unserved >> n & 1 ? GUEST_BACKEND_FILE : guest_backend_of(conf, n);
     config->controllers = needed_controllers(config);
     if (conf->firmware == GUEST_FIRMWARE_UEFI)
         config->boot_controllers = config->controllers & PVSCSI_CONTROLLERS;

@@ -80,6 +80,7 @@ struct qemu_resolver {
     const char *zone_cpu_model;             /* for cpu.model = zone; NULL: a model that everything has */
     bool bridges;                           /* also for a guest that has nothing on them yet */
     bool vhost_net;
+    uint64_t unserved;                      /* a bit for each disk that auto must leave to QEMU this time */
 };
 
 struct qemu_address qemu_disk_address(const struct qemu_config *config, unsigned n);

@@ -370,7 +370,7 @@ qemu_disk_is_pluggable(const struct qemu_config *config, unsigned n)
 {
     const struct guest_disk *disk = &config->conf.disks[n];
     int bit = qemu_disk_controller(config, n);
-    if (disk->backend != GUEST_BACKEND_FILE || disk->lun[0])
+    if (disk->backend == GUEST_BACKEND_KERNEL || disk->lun[0])
         return false;
     if (bit >= 0)
         return config->controllers & 1u << bit ||

@@ -42,8 +42,9 @@ says() { [[ $(last_line "$1") == "has $2 / "* ]]; }
 sees() { wait_until says "$@"; }
 boot_on() { last_line "$1" | awk '{ print $NF }'; }
 
+# Before 9.0, QEMU loses emulated writes to hot-added memory in a migration: it stays offline.
 expect 0 "" a create web --volume one memory=256M memory.max=1G cpu.max=4 boot.kernel=vmlinuz \
-    boot.initrd=initrd "boot.append=console=ttyS0 quiet memhp_default_state=online" \
+    boot.initrd=initrd "boot.append=console=ttyS0 quiet memhp_default_state=offline" \
     cdrom.0.file=a.iso --disk 1M
 make_guest
 head -c 6K /dev/urandom | tee "$web/a.iso" >"$web/b.iso"
@@ -96,3 +97,25 @@ applies pending a resize web --memory 256M
 kill_host a
 sees b "10240 12288 14336 / 1 / 3 / 640"
 [[ $(boot_on b) != "$boot" ]] || fail "it has not booted"
+
+echo "# backend = auto: without memory hot-add, mount.botella serves the virtio disks"
+asked=b
+is '"file" true' "$(field '.disks[0] | "\(.backend | tojson) \(.backend_reason | test("hot-add"))"')"
+expect 0 "" b stop web
+expect 0 "" b set web memory.max=
+expect 0 "" b start web
+is '["vhost-user","vhost-user","file"] []' "$(field '"\([.disks[].backend]) \(.pending)"')"
+sees b "10240 12288 14336 / 1 / 3 / 256"
+applies live b disk grow web 0 8M
+sees b "12288 14336 16384 / 1 / 3 / 256"
+expect 0 "" b pause web
+applies live b disk grow web 0 9M
+expect 0 "" b resume web
+sees b "12288 14336 18432 / 1 / 3 / 256"
+applies live b disk remove web 1 --delete --timeout 240
+applies live b disk add web 1M
+sees b "2048 12288 18432 / 1 / 3 / 256"
+is '["vhost-user","file","file"]' "$(field '[.disks[].backend]')"
+applies live b disk move web 0 two
+applies live b disk grow web 0 10M
+sees b "2048 12288 20480 / 1 / 3 / 256"

@@ -46,10 +46,11 @@ move_until() {
 
 expect 0 "" a create web --volume one memory=128M boot.kernel=vmlinuz boot.initrd=initrd.gz \
     "boot.append=console=ttyS0 quiet panic=-1 guest.pause_ms=20" failover.limit=0 \
-    nic.0.network=br0 disk.0.iops=100000 --disk 256M
+    nic.0.network=br0 "${DISK_KEY:-disk.0.iops=100000}" --disk 256M
 guest_image_make "$dir/a-one/vms/web"
 expect 0 "" a start web
 verify
+is "${BACKEND:-file}" "$(field '.disks[0].backend')"
 
 echo "# moves and migrations in turn"
 applies live b disk move web 0 two

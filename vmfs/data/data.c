@@ -571,12 +571,6 @@ vmfs_io_try(struct vmfs_io *io)
     return err == 1 && !io->iov && vmfs_first_follow(io);
 }
 
-int
-vmfs_io_watch(struct vmfs_volume *vol, struct lun_watch *watch)
-{
-    return lun_queue_watch(vol->queue, watch);
-}
-
 void
 vmfs_io_submit(struct vmfs_io *io)
 {

@@ -111,9 +111,8 @@ run_prepare(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
 static int
 run_named(struct vmfs_ctl *ctl, const json_t *args, int (*call)(struct vmfs_volume *vol, const char *name))
 {
-    const char *name;
-    int err = arg_name(args, &name);
-    return err ? err : call(ctl->options.vol, name);
+    const char *name = rpc_args_text(args, "name");
+    return name ? call(ctl->options.vol, name) : -EINVAL;
 }
 
 #define NAMED_CALL(function, call)                                                                                      \
@@ -324,6 +323,9 @@ VOLUME_CALL(run_snapshot_rollback, vmfs_ctl_snapshot_rollback)
 #define DISKS ctl->options.vol, ctl->disks
 CALL(run_disk_serve, vmfs_ctl_disk_serve, DISKS)
 CALL(run_disk_list, vmfs_ctl_disk_list, DISKS)
+CALL(run_disk_end, vmfs_ctl_disk_end, ctl->disks)
+CALL(run_disk_resize, vmfs_ctl_disk_resize, ctl->disks)
+CALL(run_disk_changes, vmfs_ctl_disk_changes, ctl->disks)
 CALL(run_release, vmfs_ctl_release, DISKS)
 CALL(run_give_back, vmfs_ctl_give_back, DISKS)
 
@@ -369,6 +371,9 @@ static const struct verb verbs[] = {
     { "snapshot.rollback", run_snapshot_rollback },
     { "disk.serve", run_disk_serve },
     { "disk.list", run_disk_list, .no_io = true },
+    { "disk.end", run_disk_end },
+    { "disk.resize", run_disk_resize },
+    { "disk.changes", run_disk_changes },
     { "network", run_network, .in_order = true },
     { "hint", run_hint },
 };

@@ -98,6 +98,9 @@ int vmfs_ctl_grow(struct vmfs_volume *vol, const json_t *args, json_t **ret_resu
 
 int vmfs_ctl_disk_serve(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
     BOT_CHECK_RESULT;
+int vmfs_ctl_disk_end(struct vhost_server *disks, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_disk_resize(struct vhost_server *disks, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_disk_changes(struct vhost_server *disks, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_disk_list(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
     BOT_CHECK_RESULT;
 /* These end with the run record. */

@@ -7,25 +7,29 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
+
+#define RANGES_MAX 1024u
 
 int
 vmfs_ctl_disk_serve(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
 {
     const char *file = rpc_args_text(args, "file"), *serial = rpc_args_text(args, "serial");
+    const char *foreign = rpc_args_text(args, "path");
     const json_t *user = json_object_get(args, "user");
     char path[PATH_MAX];
     struct vhost_export export = {
         .guest = rpc_args_text(args, "guest"), .socket = rpc_args_text(args, "socket"), .user = (uid_t)json_integer_value(user),
         .read_only = json_is_true(json_object_get(args, "read_only")), .discard = json_is_true(json_object_get(args, "discard")),
-        .tell_errors = json_is_true(json_object_get(args, "tell_errors")), .serial = serial ? serial : "",
+        .tell_errors = json_is_true(json_object_get(args, "tell_errors")), .serial = serial ? serial : "", .foreign = foreign,
     };
     struct vmfs_inode *inode;
     struct stat st;
     (void)ret_result;
-    if (!file || !export.guest || !export.socket || !json_is_integer(user) ||
-        (size_t)snprintf(path, sizeof path, "vms/%s/%s", export.guest, file) >= sizeof path)
+    if (!file == !foreign || !export.guest || !export.socket || !json_is_integer(user) ||
+        (file && (size_t)snprintf(path, sizeof path, "vms/%s/%s", export.guest, file) >= sizeof path))
         return -EINVAL;
-    int err = vmfs_walk(vol, path, &inode);
+    int err = vmfs_walk(vol, file ? path : foreign, &inode);
     if (err)
         return err;
     err = vmfs_stat(inode, &st);
@@ -38,9 +42,50 @@ vmfs_ctl_disk_serve(struct vmfs_volume *vol, struct vhost_server *disks, const j
 int
 vmfs_ctl_disk_list(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
 {
-    (void)vol, (void)args;
+    const char *socket = rpc_args_text(args, "socket");
+    (void)vol;
     *ret_result = vhost_list(disks);
+    for (size_t i = json_array_size(*ret_result); socket && i-- > 0;)
+        if (strcmp(rpc_args_text(json_array_get(*ret_result, i), "socket"), socket))
+            json_array_remove(*ret_result, i);
     return *ret_result ? 0 : -ENOMEM;
+}
+
+int
+vmfs_ctl_disk_end(struct vhost_server *disks, const json_t *args, json_t **ret_result)
+{
+    const char *socket = rpc_args_text(args, "socket");
+    (void)ret_result;
+    if (socket)
+        vhost_end_socket(disks, socket);
+    return socket ? 0 : -EINVAL;
+}
+
+int
+vmfs_ctl_disk_resize(struct vhost_server *disks, const json_t *args, json_t **ret_result)
+{
+    const char *socket = rpc_args_text(args, "socket");
+    (void)ret_result;
+    return socket ? vhost_resize(disks, socket) : -EINVAL;
+}
+
+int
+vmfs_ctl_disk_changes(struct vhost_server *disks, const json_t *args, json_t **ret_result)
+{
+    const char *socket = rpc_args_text(args, "socket");
+    json_int_t offset = json_integer_value(json_object_get(args, "offset"));
+    if (!socket || offset < 0)
+        return -EINVAL;
+    if (json_is_true(json_object_get(args, "stop"))) {
+        vhost_forget_changes(disks, socket);
+        return 0;
+    }
+    json_t *ranges = json_array();
+    int begun = vhost_changes(disks, socket, (uint64_t)offset, RANGES_MAX, ranges);
+    if (begun >= 0)
+        *ret_result = json_pack("{s:O, s:b, s:b}", "ranges", ranges, "begun", begun, "more", json_array_size(ranges) == RANGES_MAX);
+    json_decref(ranges);
+    return begun < 0 ? begun : *ret_result ? 0 : -ENOMEM;
 }
 
 /* First its disks: what is under way there lands before the record is another host's. */

@@ -28,6 +28,7 @@ struct disk {
     struct vhost_disk device;
     char guest[VMFS_GUEST_NAME_MAX + 1], socket[VHOST_SOCKET_MAX + 1];
     uid_t user;
+    bool foreign;
     int listener;
     int wake;                           /* eventfd: something is held back, or it is over */
     atomic_bool over;
@@ -86,14 +87,17 @@ retry(struct disk *disk)
         vhost_queue_retry(&disk->device.queues[n]);
 }
 
-/* Waits until 'fd' can be read.  False: it is over. */
+/* Waits until 'fd' can be read.  False: it is over.  'session' may be NULL. */
 static bool
-wait_for(struct disk *disk, int fd)
+wait_for(struct disk *disk, int fd, struct vhost_session *session)
 {
     struct pollfd fds[] = { { .fd = fd, .events = POLLIN }, { .fd = disk->wake, .events = POLLIN } };
     uint64_t count;
     while (!disk->over) {
-        int got = poll(fds, 2, disk->holds || disk->told ? RETRY_MS : -1);
+        bool reconnect = session && !vhost_session_announce(session);
+        int got = poll(fds, 2, disk->holds || disk->told || reconnect ? RETRY_MS : -1);
+        if (got == 0 && reconnect)
+            return false;
         if (got > 0 && fds[1].revents)
             (void)!read(disk->wake, &count, sizeof count);
         if (got > 0 && fds[0].revents)
@@ -111,7 +115,7 @@ converse(struct disk *disk, int fd)
     struct vhost_message message;
     int result = 0;
     vhost_session_open(&session, &disk->device);
-    while (result >= 0 && wait_for(disk, fd)) {
+    while (result >= 0 && wait_for(disk, fd, &session)) {
         result = vhost_receive(fd, &message);
         if (result == 0)
             result = vhost_session_do(&session, &message);
@@ -131,7 +135,7 @@ serve(void *arg)
 {
     const struct timeval patience = { .tv_sec = PATIENCE_S };
     struct disk *disk = arg;
-    while (wait_for(disk, disk->listener)) {
+    while (wait_for(disk, disk->listener, NULL)) {
         int fd = accept4(disk->listener, NULL, NULL, SOCK_CLOEXEC);
         if (fd < 0)
             continue;
@@ -190,7 +194,7 @@ disk_find(struct disk *disk, const struct vhost_export *export)
     if (err)
         return err;
     err = vmfs_stat(disk->device.inode, &st);
-    disk->device.size_bytes = err ? 0 : (uint64_t)st.st_size;
+    disk->device.size_bytes = disk->device.known_bytes = err ? 0 : (uint64_t)st.st_size;
     return err ? err : S_ISREG(st.st_mode) ? 0 : -EINVAL;
 }
 
@@ -200,7 +204,7 @@ disk_begin(struct vhost_server *server, const struct vhost_export *export, struc
     struct disk *disk = calloc(1, sizeof *disk);
     if (!disk)
         return -ENOMEM;
-    *disk = (struct disk){ .server = server, .user = export->user, .listener = -1, .wake = -1, .device = {
+    *disk = (struct disk){ .server = server, .user = export->user, .foreign = export->foreign, .listener = -1, .wake = -1, .device = {
         .vol = server->options.vol, .pool = server->pool, .read_only = export->read_only, .discards = export->discard,
         .tells_errors = export->tell_errors, .holds = on_hold, .arg = disk } };
     snprintf(disk->guest, sizeof disk->guest, "%s", export->guest);
@@ -228,14 +232,18 @@ disk_begin(struct vhost_server *server, const struct vhost_export *export, struc
 /* --- what is served --------------------------------------------------------------------------------------------------------------------- */
 
 static json_t *
-disk_json(const struct disk *disk)
+disk_json(struct disk *disk)
 {
-    const struct vhost_disk *device = &disk->device;
-    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:s, s:b, s:o}", "guest", disk->guest, "socket", disk->socket, "inode",
+    struct vhost_disk *device = &disk->device;
+    SCOPED_LOCK(&device->mutex);
+    return json_pack("{s:s, s:s, s:I, s:I, s:I, s:b, s:b, s:b, s:s, s:b, s:o, s:b, s:{s:I, s:I, s:I, s:I}}", "guest", disk->guest,
+                     "socket", disk->socket, "inode",
                      (json_int_t)vmfs_inode_number(device->inode), "generation", (json_int_t)vmfs_inode_generation(device->inode),
                      "user", (json_int_t)disk->user, "read_only", device->read_only, "discard", device->discards, "tell_errors",
                      device->tells_errors, "serial", device->serial, "connected", disk->connected, "waits_for",
-                     disk->told ? json_string(bot_strerror(disk->told)) : json_null());
+                     disk->told ? json_string(bot_strerror(disk->told)) : json_null(), "foreign", disk->foreign, "stats",
+                     "rd_operations", (json_int_t)device->reads, "wr_operations", (json_int_t)device->writes,
+                     "rd_bytes", (json_int_t)device->read_bytes, "wr_bytes", (json_int_t)device->written_bytes);
 }
 
 /* Under the mutex. */
@@ -243,7 +251,7 @@ static json_t *
 list(const struct vhost_server *server)
 {
     json_t *array = json_array();
-    const struct disk *disk;
+    struct disk *disk;
     LIST_FOREACH (disk, &server->disks, link)
         (void)json_array_append_new(array, disk_json(disk));
     return array;
@@ -267,7 +275,7 @@ end(struct vhost_server *server, const char *socket, const char *guest)
     bool some = false;
     for (; disk; disk = next) {
         next = LIST_NEXT(disk, link);
-        if ((socket && strcmp(disk->socket, socket)) || (guest && strcmp(disk->guest, guest)))
+        if ((socket && strcmp(disk->socket, socket)) || (guest && (disk->foreign || strcmp(disk->guest, guest))))
             continue;
         LIST_REMOVE(disk, link);
         disk_end(disk);
@@ -307,6 +315,8 @@ begin(struct vhost_server *server, const struct vhost_export *export)
 int
 vhost_serve(struct vhost_server *server, const struct vhost_export *export)
 {
+    if (!vmfs_io_can_watch(server->options.vol))
+        return -EOPNOTSUPP;
     SCOPED_LOCK(&server->mutex);
     end_idle(server);
     int err = begin(server, export);
@@ -318,12 +328,79 @@ vhost_serve(struct vhost_server *server, const struct vhost_export *export)
     return err;
 }
 
+static void
+end_for_good(struct vhost_server *server, const char *socket, const char *guest)
+{
+    SCOPED_LOCK(&server->mutex);
+    if (end(server, socket, guest) && write_down(server))
+        log_warn("%s cannot be written: a later mount.botella may serve disks that are no longer in use", server->options.state);
+}
+
 void
 vhost_end(struct vhost_server *server, const char *guest)
 {
+    end_for_good(server, NULL, guest);
+}
+
+void
+vhost_end_socket(struct vhost_server *server, const char *socket)
+{
+    end_for_good(server, socket, NULL);
+}
+
+/* Under the mutex. */
+static struct disk *
+find(const struct vhost_server *server, const char *socket)
+{
+    struct disk *disk = LIST_FIRST(&server->disks);
+    while (disk && strcmp(disk->socket, socket))
+        disk = LIST_NEXT(disk, link);
+    return disk;
+}
+
+int
+vhost_resize(struct vhost_server *server, const char *socket)
+{
+    struct stat st;
     SCOPED_LOCK(&server->mutex);
-    if (end(server, NULL, guest) && write_down(server))
-        log_warn("%s cannot be written: a later mount.botella may serve disks that are no longer in use", server->options.state);
+    struct disk *disk = find(server, socket);
+    int err = disk ? vmfs_stat(disk->device.inode, &st) : -ENOENT;
+    if (err || (uint64_t)st.st_size <= disk->device.size_bytes)
+        return err;
+    SCOPED_LOCK(&disk->device.mutex);
+    disk->device.size_bytes = (uint64_t)st.st_size;
+    vhost_dirty_stop(&disk->device.dirty);
+    wake(disk);
+    return 0;
+}
+
+int
+vhost_changes(struct vhost_server *server, const char *socket, uint64_t offset, unsigned max, json_t *ranges)
+{
+    SCOPED_LOCK(&server->mutex);
+    struct disk *disk = find(server, socket);
+    if (!disk)
+        return -ENOENT;
+    struct vhost_disk *device = &disk->device;
+    SCOPED_LOCK(&device->mutex);
+    bool begins = !device->dirty.bits;
+    int err = begins ? vhost_dirty_start(&device->dirty, device->size_bytes) : 0;
+    if (begins)
+        offset = 0;
+    for (uint64_t length; !err && json_array_size(ranges) < max && (length = vhost_dirty_take(&device->dirty, &offset)); offset += length)
+        err = json_array_append_new(ranges, json_pack("[I, I]", (json_int_t)offset, (json_int_t)length)) ? -ENOMEM : 0;
+    return err ? err : begins;
+}
+
+void
+vhost_forget_changes(struct vhost_server *server, const char *socket)
+{
+    SCOPED_LOCK(&server->mutex);
+    struct disk *disk = find(server, socket);
+    if (!disk)
+        return;
+    SCOPED_LOCK(&disk->device.mutex);
+    vhost_dirty_stop(&disk->device.dirty);
 }
 
 json_t *
@@ -347,7 +424,8 @@ serve_again(struct vhost_server *server, const json_t *json)
         return BOT_EPROTO;
     const struct vhost_export export = { .guest = guest, .socket = socket, .inode = (uint64_t)inode, .generation = (uint32_t)generation,
                                          .user = (uid_t)user, .read_only = read_only, .discard = discard,
-                                         .tell_errors = tell_errors, .serial = serial };
+                                         .tell_errors = tell_errors, .serial = serial,
+                                         .foreign = json_is_true(json_object_get(json, "foreign")) };
     return begin(server, &export);
 }
 

@@ -32,6 +32,7 @@ struct vhost_export {
     bool read_only;
     bool discard;                   /* what the guest discards is given back to the volume */
     bool tell_errors;               /* to the guest; else what failed is held back and tried again */
+    bool foreign;                   /* the guest's run record is on another volume: vhost_end() leaves it alone */
     const char *serial;             /* at most 20 bytes count */
 };
 
@@ -49,10 +50,19 @@ int vhost_server_open(const struct vhost_server_options *options, struct vhost_s
 /* Ends all; it stays written down, as a daemon that could not begin is followed by another one.  NULL is fine. */
 void vhost_server_close(struct vhost_server *server);
 
-/* Serves 'export' from now on, in the place of what was served there.  -EINVAL: not a plain file, or a socket's path that is too long. */
+/* Serves 'export' from now on, in the place of what was served there.  -EINVAL: not a plain file, or a socket's path that is too long.
+ * -EOPNOTSUPP: the LUN's thread cannot watch queues. */
 int vhost_serve(struct vhost_server *server, const struct vhost_export *export) BOT_CHECK_RESULT;
 /* Ends the disks of 'guest', when what is under way has landed. */
 void vhost_end(struct vhost_server *server, const char *guest);
+/* Ends what is served at 'socket', if anything. */
+void vhost_end_socket(struct vhost_server *server, const char *socket);
+/* Tells the guest that the file served at 'socket' has grown.  -ENOENT: nothing is served there. */
+int vhost_resize(struct vhost_server *server, const char *socket) BOT_CHECK_RESULT;
+/* Appends up to 'max' ranges [offset, length], from 'offset' on, that the guest has written since they were last returned.  Returns 1 if
+ * tracking has only begun, which makes it the whole disk; else 0, -ENOENT or -ENOMEM. */
+int vhost_changes(struct vhost_server *server, const char *socket, uint64_t offset, unsigned max, json_t *ranges) BOT_CHECK_RESULT;
+void vhost_forget_changes(struct vhost_server *server, const char *socket);
 /* An array of what is served. */
 json_t *vhost_list(struct vhost_server *server);
 

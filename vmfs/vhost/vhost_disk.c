@@ -49,6 +49,19 @@ let_go(struct vhost_request *request)
         pthread_cond_broadcast(&queue->disk->changed);
 }
 
+/* Under the mutex. */
+static void
+count(struct vhost_disk *disk, const struct vhost_request *request)
+{
+    if (request->type == VIRTIO_BLK_T_IN) {
+        disk->reads++;
+        disk->read_bytes += request->data_bytes;
+    } else if (request->type == VIRTIO_BLK_T_OUT) {
+        disk->writes++;
+        disk->written_bytes += request->data_bytes;
+    }
+}
+
 void
 vhost_request_end(struct vhost_request *request, uint8_t status, uint32_t bytes)
 {
@@ -59,6 +72,9 @@ vhost_request_end(struct vhost_request *request, uint8_t status, uint32_t bytes)
     for (unsigned i = 0; bytes && disk->memory.log && i < request->data_count; i++)
         vhost_memory_written(&disk->memory, request->data[i].iov_base, request->data[i].iov_len);
     SCOPED_LOCK(&disk->mutex);
+    if (status == VIRTIO_BLK_S_OK)
+        count(disk, request);
+    vhost_dirty_mark(&disk->dirty, request->offset, request->changed_bytes);
     vhost_ring_push(&queue->ring, request->head, bytes + 1);
     if (vhost_ring_wants_call(&queue->ring))
         signal_event(disk, queue->call, RWF_NOWAIT);
@@ -261,6 +277,7 @@ vhost_disk_open(struct vhost_disk *disk)
 void
 vhost_disk_close(struct vhost_disk *disk)
 {
+    vhost_dirty_stop(&disk->dirty);
     io_uring_queue_exit(&disk->caller);
     pthread_mutex_destroy(&disk->mutex);
     pthread_cond_destroy(&disk->changed);

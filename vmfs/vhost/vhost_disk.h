@@ -12,6 +12,7 @@
 #ifndef BOTELLA_VMFS_VHOST_VHOST_DISK_H
 #define BOTELLA_VMFS_VHOST_VHOST_DISK_H
 
+#include "vmfs/vhost/vhost_dirty.h"
 #include "vmfs/vhost/vhost_ring.h"
 #include "vmfs/vmfs.h"
 
@@ -50,13 +51,16 @@ struct vhost_disk {
     bool discards;                  /* what the guest discards is given back to the volume */
     bool tells_errors;
     char serial[VIRTIO_BLK_ID_BYTES + 1];
-    uint64_t size_bytes;
+    _Atomic uint64_t size_bytes;    /* only grows */
     void (*holds)(void *arg, int error);    /* a request is held back; on any thread, must not block */
     void *arg;
 
+    uint64_t known_bytes;           /* the size that QEMU has fetched */
     struct vhost_memory memory;
     pthread_mutex_t mutex;
     pthread_cond_t changed;
+    struct vhost_dirty dirty;       /* under the mutex, like the counters */
+    uint64_t reads, writes, read_bytes, written_bytes;
     struct io_uring caller;         /* interrupts guests: see vhost_disk.c */
     struct vhost_queue queues[VHOST_QUEUES_MAX];
 };

@@ -24,6 +24,7 @@ enum vhost_call {
     VHOST_SET_PROTOCOL_FEATURES = 16,
     VHOST_GET_QUEUE_NUM = 17,
     VHOST_SET_VRING_ENABLE = 18,
+    VHOST_SET_BACKEND_REQ_FD = 21,
     VHOST_GET_CONFIG = 24,
     VHOST_SET_CONFIG = 25,
     VHOST_GET_INFLIGHT_FD = 31,
@@ -35,9 +36,12 @@ enum vhost_protocol {
     VHOST_PROTOCOL_MQ = 0,
     VHOST_PROTOCOL_LOG_FD = 1,
     VHOST_PROTOCOL_REPLY_ACK = 3,
+    VHOST_PROTOCOL_BACKEND_REQ = 5,
     VHOST_PROTOCOL_CONFIG = 9,
     VHOST_PROTOCOL_INFLIGHT_FD = 12,
 };
+
+#define VHOST_BACKEND_CONFIG_CHANGE 2   /* from us, over the descriptor of SET_BACKEND_REQ_FD */
 
 #define VHOST_F_PROTOCOL_FEATURES 30    /* beside the features of virtio */
 

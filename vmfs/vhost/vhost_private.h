@@ -17,6 +17,7 @@ struct vhost_request {
     bool held;
     uint32_t type;                      /* VIRTIO_BLK_T_* */
     uint64_t offset;                    /* bytes */
+    uint64_t changed_bytes;             /* of the file from 'offset' on, which it may change */
     uint8_t *status;
     struct iovec *data;                 /* what is between header and status, in 'chain' */
     unsigned data_count;

@@ -107,6 +107,8 @@ clear(struct vhost_request *request)
         return -EINVAL;
     if (discard && !disk->discards)
         return 0;
+    request->offset = sector * SECTOR;
+    request->changed_bytes = sectors * SECTOR;
     bool punch = discard || (flags & VIRTIO_BLK_WRITE_ZEROES_FLAG_UNMAP && disk->discards);
     return vmfs_fallocate(disk->inode, FALLOC_FL_KEEP_SIZE | (punch ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE), sector * SECTOR,
                           sectors * SECTOR);
@@ -160,6 +162,7 @@ dissect(struct vhost_request *request)
     request->data_count = (unsigned)(last - request->data) + (last->iov_len != 0);
     request->data_bytes = iov_size(request->data, (int)request->data_count);
     request->type = le32toh(header.type);
+    request->changed_bytes = request->type == VIRTIO_BLK_T_OUT ? request->data_bytes : 0;
     return __builtin_mul_overflow(le64toh(header.sector), SECTOR, &request->offset) ? -EPROTO : 0;
 }
 

@@ -13,11 +13,12 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 
 #define BIT(n)   (1ull << (n))
 #define F_LOG    26                     /* of vhost: what is written to memory is marked */
 #define PROTOCOL (BIT(VHOST_PROTOCOL_MQ) | BIT(VHOST_PROTOCOL_LOG_FD) | BIT(VHOST_PROTOCOL_REPLY_ACK) | BIT(VHOST_PROTOCOL_CONFIG) |  \
-                  BIT(VHOST_PROTOCOL_INFLIGHT_FD))
+                  BIT(VHOST_PROTOCOL_INFLIGHT_FD) | BIT(VHOST_PROTOCOL_BACKEND_REQ))
 
 static uint64_t
 features(const struct vhost_session *session)
@@ -146,6 +147,7 @@ answer_config(const struct vhost_session *session, struct vhost_message *m)
     if (offset > VHOST_CONFIG_MAX || size > VHOST_CONFIG_MAX - offset ||
         m->header.size != offsetof(union vhost_payload, config.data) + size)
         return -EPROTO;
+    session->disk->known_bytes = session->disk->size_bytes;
     vhost_disk_config(session->disk, &config);
     uint8_t all[VHOST_CONFIG_MAX] = { 0 };
     memcpy(all, &config, sizeof config);
@@ -203,6 +205,18 @@ set_undone(struct vhost_session *session, const struct vhost_message *m)
 }
 
 static int
+set_requests(struct vhost_session *session, struct vhost_message *m)
+{
+    if (m->fd_count != 1)
+        return -EPROTO;
+    if (session->requests >= 0)
+        close(session->requests);
+    session->requests = m->fds[0];
+    m->fd_count = 0;
+    return 0;
+}
+
+static int
 do_with_all(struct vhost_session *session, struct vhost_message *m)
 {
     switch (m->header.call) {
@@ -216,6 +230,8 @@ do_with_all(struct vhost_session *session, struct vhost_message *m)
         return answer_config(session, m);
     case VHOST_GET_INFLIGHT_FD:
         return make_undone(m);
+    case VHOST_SET_BACKEND_REQ_FD:
+        return set_requests(session, m);
     case VHOST_SET_PROTOCOL_FEATURES:
         session->protocol = m->payload.number;
         return 0;
@@ -382,7 +398,8 @@ dispatch(struct vhost_session *session, struct vhost_message *m)
 int
 vhost_session_do(struct vhost_session *session, struct vhost_message *message)
 {
-    bool asks = session->protocol & BIT(VHOST_PROTOCOL_REPLY_ACK) && message->header.flags & VHOST_NEED_REPLY;
+    /* QEMU before 9.0 misses a disconnect while the device is stopped, and goes on with what it had negotiated before. */
+    bool asks = message->header.flags & VHOST_NEED_REPLY;
     int result = dispatch(session, message);
     if (result != 0 || !asks)
         return result;
@@ -390,10 +407,24 @@ vhost_session_do(struct vhost_session *session, struct vhost_message *message)
     return answer_number(message, 0);
 }
 
+bool
+vhost_session_announce(struct vhost_session *session)
+{
+    const struct vhost_header header = { .call = VHOST_BACKEND_CONFIG_CHANGE, .flags = VHOST_VERSION };
+    uint64_t bytes = session->disk->size_bytes;
+    if (!session->disk->queues[0].runs)
+        session->announced_bytes = 0;
+    if (!session->disk->queues[0].runs || bytes == session->disk->known_bytes || bytes == session->announced_bytes)
+        return true;
+    if (send(session->requests, &header, sizeof header, MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof header)
+        session->announced_bytes = bytes;
+    return session->protocol != 0;
+}
+
 void
 vhost_session_open(struct vhost_session *session, struct vhost_disk *disk)
 {
-    *session = (struct vhost_session){ .disk = disk };
+    *session = (struct vhost_session){ .disk = disk, .requests = -1 };
     for (unsigned n = 0; n < VHOST_QUEUES_MAX; n++)
         session->queues[n].kick = session->queues[n].call = -1;
 }
@@ -411,6 +442,8 @@ vhost_session_close(struct vhost_session *session)
         free(queue->own);
         session->disk->queues[n].ring = (struct vhost_ring){ 0 };
     }
+    if (session->requests >= 0)
+        close(session->requests);
     forget_undone(session);
     vhost_memory_clear(&session->disk->memory);
     vhost_memory_set_log(&session->disk->memory, NULL, 0);

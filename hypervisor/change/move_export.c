@@ -1,0 +1,169 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The vhost-user disks of a move.  mount.botella tells what the guest has written. */
+#include "hypervisor/change/move.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "hypervisor/qemu/qemu_device.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#define PAUSE_MS 300      /* a pass that is no longer than this can be repeated in the pause */
+#define PAUSE_MS_MAX 5000 /* the same for a guest whose passes stop getting shorter */
+#define SLOW_PASSES 5
+#define RECONNECT_MS 30000
+#define RECONNECT_POLL_MS 20
+
+static const char *
+original_volume(struct change *change, const struct move *move, unsigned i)
+{
+    return move_mount(change, move->items[i].volume[0] ? move->items[i].volume : move->home);
+}
+
+static int
+ask(struct change *change, const struct move *move, unsigned i, const char *verb, json_t *args,
+    json_t **ret_result)
+{
+    const char *volume = original_volume(change, move, i);
+    if (volume)
+        return change_export_call(change, volume, (unsigned)move->items[i].disk, verb, args,
+                                  ret_result);
+    json_decref(args);
+    return -ENODEV;
+}
+
+static int
+stop_tracking(struct change *change, const struct move *move, unsigned i)
+{
+    return ask(change, move, i, "disk.changes", json_pack("{s:b}", "stop", true), NULL);
+}
+
+/* Copies what has changed since the last pass: all, if mount.botella was restarted. */
+static int
+copy_changes(struct change *change, const struct move *move, unsigned i, bool blank,
+             struct move_meter *meter)
+{
+    for (json_int_t offset = 0;;) {
+        CLEANUP_JSON json_t *answer = NULL;
+        int error = ask(change, move, i, "disk.changes", json_pack("{s:I}", "offset", offset),
+                        &answer);
+        const json_t *ranges = json_object_get(answer, "ranges");
+        if (!error && meter->told_ms == UINT64_MAX &&
+            json_is_true(json_object_get(answer, "begun")))
+            return change_fail(change, -EAGAIN, "mount.botella was restarted; try again");
+        if (!error)
+            error = move_copy_ranges(change, move, i, ranges, blank, meter);
+        if (error || !json_is_true(json_object_get(answer, "more")))
+            return error;
+        const json_t *last = json_array_get(ranges, json_array_size(ranges) - 1);
+        offset = json_integer_value(json_array_get(last, 0)) +
+                 json_integer_value(json_array_get(last, 1));
+        blank = false;
+    }
+}
+
+static int
+pass(struct change *change, const struct move *move, bool first, struct move_meter *meter)
+{
+    int error = 0;
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        if (!move->items[i].exported)
+            continue;
+        error = first ? stop_tracking(change, move, i) : 0;
+        if (!error)
+            error = copy_changes(change, move, i, first, meter);
+        if (!error)
+            error = move_flush(change, move, i);
+    }
+    return error;
+}
+
+/* Only the first pass is limited in bandwidth: the others must keep up with the guest. */
+int
+move_exports_copy(struct change *change, const struct move *move, struct move_meter *meter)
+{
+    uint64_t shortest_ms = UINT64_MAX;
+    int error = pass(change, move, true, meter);
+    struct move_meter unlimited = *meter;
+    unlimited.bandwidth = 0;
+    for (unsigned slow = 0; !error;) {
+        uint64_t began_ms = clock_now_ms();
+        error = pass(change, move, false, &unlimited);
+        uint64_t took_ms = clock_now_ms() - began_ms;
+        slow += took_ms > shortest_ms - shortest_ms / 10;
+        shortest_ms = MIN_OF(shortest_ms, took_ms);
+        if (error || took_ms <= (slow < SLOW_PASSES ? PAUSE_MS : PAUSE_MS_MAX))
+            break;
+        if (slow >= SLOW_PASSES)
+            error = change_fail(change, -ETIMEDOUT,
+                                "the guest writes faster than its disk can be copied; move it "
+                                "when it is less busy, or paused");
+    }
+    return error;
+}
+
+int
+move_exports_finish(struct change *change, const struct move *move)
+{
+    struct move_meter silent = { .told_ms = UINT64_MAX };
+    int error = 0;
+    for (unsigned i = 0; !error && i < move->count; i++)
+        if (move->items[i].exported)
+            error = copy_changes(change, move, i, false, &silent);
+    return error;
+}
+
+/* QEMU keeps the file open, so that its volume stays in use. */
+static int
+hold_copy(struct change *change, const struct move *move, unsigned i)
+{
+    char path[CHANGE_PATH_SIZE], node[CHANGE_ID_SIZE];
+    if (!move_item_path(change, move, i, true, path))
+        return -ENODEV;
+    snprintf(node, sizeof node, QEMU_ID_DISK CHANGE_FILE_NODE, (unsigned)move->items[i].disk);
+    (void)change_qmp_try(change, "blockdev-del", json_pack("{s:s}", "node-name", node));
+    return change_qmp(change, "blockdev-add",
+                      qemu_raw_node("file", node, path, change->aio, true, false), NULL);
+}
+
+/* QEMU tries once a second.  Before 9.0, its device would not start if the guest were resumed
+ * earlier. */
+static int
+await_qemu(struct change *change, unsigned n)
+{
+    for (uint64_t until_ms = clock_now_ms() + RECONNECT_MS;; clock_sleep_ms(RECONNECT_POLL_MS)) {
+        CLEANUP_JSON json_t *exports = NULL;
+        int error = change_export_call(change, NULL, n, "disk.list", NULL, &exports);
+        if (error || json_is_true(json_object_get(json_array_get(exports, 0), "connected")))
+            return error;
+        if (clock_now_ms() > until_ms)
+            return change_fail(change, -ETIMEDOUT, "QEMU does not connect to disk.%u", n);
+    }
+}
+
+int
+move_exports_end(struct change *change, const struct move *move, bool pivot)
+{
+    int error = 0;
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        unsigned n = (unsigned)move->items[i].disk;
+        /* A guest that was restarted meanwhile may have another backend. */
+        if (!move->items[i].exported || !change_is_exported(change, n))
+            continue;
+        if (!pivot) {
+            (void)stop_tracking(change, move, i);
+            continue;
+        }
+        error = ask(change, move, i, "disk.end", NULL, NULL);
+        if (!error)
+            error = change_export_serve(change, n);
+        if (!error)
+            error = hold_copy(change, move, i);
+    }
+    for (unsigned i = 0; pivot && !error && i < move->count; i++)
+        if (move->items[i].exported && change_is_exported(change, (unsigned)move->items[i].disk))
+            error = await_qemu(change, (unsigned)move->items[i].disk);
+    return error;
+}
