@@ -79,11 +79,12 @@ array_lio_start() {
     fi
     : >"$dir/console.log"
     # maxcpus=2: with one possible CPU, TCG leaves out memory barriers, and the virtio card stands still some day (hypervisor/qemu/qemu.c).
+    # qemu64 and the kernel options: less to emulate for each command.  "max" would copy memory byte by byte.
     # cache=unsafe: data survives the end of this QEMU in the page cache, which is all a lab needs.
-    lab_spawn array "$dir/qemu.log" qemu-system-x86_64 -name lab-array -machine q35 -accel tcg,thread=multi -cpu max \
+    lab_spawn array "$dir/qemu.log" qemu-system-x86_64 -name lab-array -machine q35 -accel tcg,thread=multi -cpu qemu64 \
         -smp 1,maxcpus=2 -m 256 -nodefaults -no-user-config -display none -no-reboot \
         -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$kver" -initrd "$dir/initramfs.gz" \
-        -append "console=ttyS0 quiet panic=-1 mitigations=off array.ip=$ARRAY_ADDRESS/24" \
+        -append "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 hardened_usercopy=off tsc=reliable psi=0 nowatchdog preempt=none nosmp array.ip=$ARRAY_ADDRESS/24" \
         "${drives[@]}" \
         -netdev tap,id=n0,ifname=tap0,script=no,downscript=no -device virtio-net-pci,netdev=n0,romfile= \
         -serial "file:$dir/console.log" -serial "unix:$dir/shell.sock,server=on,wait=off" \

@@ -70,6 +70,7 @@ site_volumes() {
     step "a volume for each zone; the standby mounts all three"
     for zone in "${ZONES[@]}"; do
         lab_on "$(first_host "$zone")" mkfs.botella --quiet --label "$zone" --zone "$zone" \
+            --slots $(($(wc -w <<<"${HOSTS_OF[$zone]}") + 2)) \
             --profile "$1" "$(array_source "${LUN_OF[$zone]}")" || mec_failed "mkfs of $zone"
         for host in ${HOSTS_OF[$zone]} "$STANDBY"; do site_mount "$host" "$zone"; done
     done
