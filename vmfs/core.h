@@ -111,6 +111,7 @@ struct vmfs_metamap;            /* metamap.c */
 struct vmfs_flow;               /* flow.c */
 struct vmfs_flusher;            /* flush.c */
 struct vmfs_firsts;             /* first.c */
+struct vmfs_folds;              /* fold.c */
 struct vmfs_bypasses;           /* bypass.c */
 
 struct vmfs_volume {
@@ -133,6 +134,7 @@ struct vmfs_volume {
     struct vmfs_flow *flow;
     struct vmfs_flusher *flusher;
     struct vmfs_firsts *firsts;
+    struct vmfs_folds *folds;
     struct vmfs_bypasses *bypasses;     /* NULL: there can be none */
     struct relay *relay;        /* for the daemon after this one; NULL: there will be none */
     _Atomic bool cannot_watch;  /* vmfs_io_can_watch() */

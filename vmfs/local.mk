@@ -20,6 +20,9 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/data/flow.c vmfs/data/flow.h \
 	vmfs/data/gather.c \
 	vmfs/data/merge.c \
+	vmfs/data/fold.c vmfs/data/fold.h \
+	vmfs/format/partial.h \
+	vmfs/snapshot/share.c \
 	vmfs/data/slow.c \
 	vmfs/data/watch.c \
 	vmfs/flock/flock.c vmfs/flock/flock.h \
@@ -180,6 +183,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/fuse_statx.c \
 	vmfs/mount/fuse_view.c vmfs/mount/fuse_view.h \
 	vmfs/mount/fuse_batch.c vmfs/mount/fuse_batch.h \
+	vmfs/mount/fuse_copy.c \
 	vmfs/mount/fuse_xattr.c \
 	vmfs/mount/harden.c vmfs/mount/harden.h \
 	vmfs/mount/mount.c \

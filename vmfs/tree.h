@@ -40,7 +40,8 @@ struct vmfs_extent {
     uint64_t length;            /* >= 1; of a hole: up to the next extent or 'length' asked for */
     uint64_t physical;          /* 0: hole */
     uint32_t birth;
-    uint64_t mask;              /* written 4 KiB units, as on disk */
+    uint64_t mask;              /* 4 KiB units that are written at 'physical' */
+    uint64_t base;              /* where the others are (format/partial.h); 0: they are zero */
     bool in_place;              /* no snapshot and no clone's origin shares it: may be overwritten where it is */
 };
 
@@ -56,6 +57,9 @@ int vmfs_extents_lookup(const struct vmfs_tree *tree, uint64_t logical, uint64_t
 int vmfs_extents_insert(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
     BOT_CHECK_RESULT;
 
+/* Maps 'extent' of a clone's origin, with its birth, where a hole is or, for one cluster, where it is mapped already. */
+int vmfs_extents_share(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent) BOT_CHECK_RESULT;
+
 /* Says that the units in 'mask' of each of 'length' clusters from 'logical' on are written now (or'ed); splits and
  * merges as needed.  -EINVAL if one is not mapped or not 'in_place'.  With a mask that is not full: at most 256
  * clusters. */
@@ -63,7 +67,7 @@ int vmfs_extents_written(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint6
                          uint64_t mask) BOT_CHECK_RESULT;
 
 /* Copy-on-write: the range now has its data at 'extent->physical' instead.  The old clusters go to the head's dead
- * list, to the free queue, or (origin's) nowhere.  The range is within one extent (as looked up before), or at most
+ * list, to the free queue, or (origin's) nowhere, but for 'extent->base': the old cluster, or its base.  The range is within one extent (as looked up before), or at most
  * 256 clusters. */
 int vmfs_extents_replace(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
     BOT_CHECK_RESULT;
@@ -75,7 +79,7 @@ int vmfs_extents_punch(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_
     BOT_CHECK_RESULT;
 
 /* Clears the units in 'mask' of mapped cluster 'logical': they read as zero again (partial punch, zero range,
- * truncate), also where the cluster is shared.  -EINVAL: not mapped. */
+ * truncate), also where the cluster is shared.  -EINVAL: not mapped, or it has a base. */
 int vmfs_extents_clear(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t logical, uint64_t mask)
     BOT_CHECK_RESULT;
 
@@ -86,6 +90,10 @@ int vmfs_extents_clear(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_
  * to the head (clone.c closes the gate). */
 int vmfs_snap_take(struct vmfs_tx *tx, const struct vmfs_tree *tree, const char *name, int64_t now_ns,
                    uint32_t *ret_epoch) BOT_CHECK_RESULT;
+/* The snapshot of 'epoch', even if it is deleted; its tree is valid only while it has clones. */
+int vmfs_snap_find_origin(const struct vmfs_tree *tree, uint32_t epoch, struct vmfs_disk_snapshot *ret_snapshot) BOT_CHECK_RESULT;
+/* As vmfs_snap_clone(), but 'clone' stays empty. */
+int vmfs_snap_attach(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch, const struct vmfs_tree *clone) BOT_CHECK_RESULT;
 /* Finds a snapshot by name or (name NULL) by epoch. */
 int vmfs_snap_find(const struct vmfs_tree *tree, const char *name, uint32_t epoch,
                    struct vmfs_disk_snapshot *ret_snapshot) BOT_CHECK_RESULT;

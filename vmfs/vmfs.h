@@ -417,6 +417,10 @@ int vmfs_snapshot_settle(struct vmfs_inode *inode) BOT_CHECK_RESULT;
 int vmfs_clone(struct vmfs_inode *origin, const char *snapshot, struct vmfs_inode *dir, const char *name,
                struct vmfs_inode **ret_inode) BOT_CHECK_RESULT;
 
+/* Gives 'to' what 'from' has at 'offset', up to 'length' bytes, by sharing its clusters (share.c).  Returns how many bytes that has worked
+ * for; the caller copies the rest. */
+size_t vmfs_share(struct vmfs_inode *from, struct vmfs_inode *to, uint64_t offset, uint64_t length) BOT_CHECK_RESULT;
+
 /* --- guests (guest.c) --------------------------------------------------------------------------------------------------------- */
 
 enum vmfs_guest_wanted { VMFS_WANTED_NOTHING = 0, VMFS_WANTED_RUNNING = 1, VMFS_WANTED_STOPPED = 2 };

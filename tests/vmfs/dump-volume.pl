@@ -115,7 +115,8 @@ sub read_super {
     my $incompat = unpack('Q<', substr($data, 224, 8));
     $super{made_as} = $incompat & 8 ? substr($data, 416, 16) : $super{uuid};
     $super{counts_inodes} = $incompat & 16;
-    ($incompat & ~24) == 0 or wrong("the volume has features that are not known");
+    $super{partial} = $incompat & 32;
+    ($incompat & ~56) == 0 or wrong("the volume has features that are not known");
     $super{super2} == $super{size} - $MIB or wrong("superblock copy 2 is not at the end");
     zero($data, $incompat & 8 ? 432 : 408, 'superblock');
     for my $offset (6 * $MIB, $super{super2}) {
@@ -288,8 +289,9 @@ sub file_content {
     my $part = sub {
         my ($physical, $mask) = @_;
         my $data = $mask ? bytes_at($physical * $cluster, $cluster) : "\0" x $cluster;
+        my $base = $super{partial} && $mask >> 32 ? bytes_at(($mask >> 32) * $cluster, $cluster) : "\0" x $cluster;
         for my $unit (grep { !($mask >> $_ & 1) } 0 .. $super{cb} - 1) {
-            substr($data, $unit * $BLOCK, $BLOCK, "\0" x $BLOCK);
+            substr($data, $unit * $BLOCK, $BLOCK, substr($base, $unit * $BLOCK, $BLOCK));
         }
         my $left = $inode->{size} - $at;
         $sha->add($left < $cluster ? substr($data, 0, $left) : $data);
@@ -304,6 +306,10 @@ sub file_content {
                                                                                          $inode->{number}, $logical);
             own_clusters($physical, $length, "inode $inode->{number}");
             $clusters += $length;
+            if ($super{partial} && $mask >> 32) {
+                own_clusters($mask >> 32, 1, "inode $inode->{number}");
+                $clusters++;
+            }
             next if $logical * $cluster >= $inode->{size};
             $logical * $cluster >= $at or wrong("inode %d: extents overlap at %d", $inode->{number}, $logical);
             $zeros->($logical * $cluster - $at);

@@ -4,7 +4,7 @@ vmfs_file_tests = tests/vmfs/test-bypass tests/vmfs/test-clone tests/vmfs/test-d
 	tests/vmfs/test-flock-image tests/vmfs/test-fuse-data \
 	tests/vmfs/test-fuse-flock tests/vmfs/test-fuse-hurry tests/vmfs/test-fuse-relay tests/vmfs/test-grow tests/vmfs/test-guest tests/vmfs/test-io-errors \
 	tests/vmfs/test-many tests/vmfs/test-mode tests/vmfs/test-names tests/vmfs/test-places tests/vmfs/test-punch tests/vmfs/test-readcache \
-	tests/vmfs/test-orphan tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
+	tests/vmfs/test-orphan tests/vmfs/test-partial tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
 vmfs_mount_fixture = tests/vmfs/mount_fixture.c tests/vmfs/mount_fixture.h \
 	tests/vmfs/fake_lockspace.c tests/vmfs/fake_lockspace.h tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h
 check_PROGRAMS += $(vmfs_file_tests) tests/vmfs/exercise tests/vmfs/posix
@@ -30,6 +30,8 @@ tests_vmfs_test_data_SOURCES = tests/vmfs/test-data.c tests/vmfs/fake_core.c tes
 tests_vmfs_test_data_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_first_SOURCES = tests/vmfs/test-first.c $(vmfs_mount_fixture)
 tests_vmfs_test_first_LDADD = $(VMFS_TEST_LIBS)
+tests_vmfs_test_partial_SOURCES = tests/vmfs/test-partial.c $(vmfs_mount_fixture)
+tests_vmfs_test_partial_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_flock_SOURCES = tests/vmfs/test-flock.c $(vmfs_mount_fixture)
 tests_vmfs_test_flock_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_flock_image_SOURCES = tests/vmfs/test-flock-image.c $(vmfs_mount_fixture)
@@ -39,13 +41,13 @@ tests_vmfs_test_fuse_flock_SOURCES = tests/vmfs/test-fuse-flock.c vmfs/mount/fus
 tests_vmfs_test_fuse_flock_LDADD = $(VMFS_TEST_LIBS) $(FUSE_LIBS)
 # The front end with the kernel's part played by a socket.
 tests_vmfs_test_fuse_data_SOURCES = tests/vmfs/test-fuse-data.c $(vmfs_mount_fixture) vmfs/mount/fuse_data.c vmfs/mount/fuse_flock.c \
-	vmfs/mount/fuse_nodes.c vmfs/mount/fuse_op.c vmfs/mount/fuse_request.c vmfs/mount/fuse_statx.c vmfs/mount/fuse_view.c vmfs/mount/fuse_xattr.c
+	vmfs/mount/fuse_nodes.c vmfs/mount/fuse_op.c vmfs/mount/fuse_request.c vmfs/mount/fuse_statx.c vmfs/mount/fuse_view.c vmfs/mount/fuse_batch.c vmfs/mount/fuse_copy.c vmfs/mount/fuse_xattr.c
 tests_vmfs_test_fuse_data_LDADD = $(VMFS_TEST_LIBS) $(FUSE_LIBS)
 tests_vmfs_test_fuse_hurry_SOURCES = tests/vmfs/test-fuse-hurry.c $(vmfs_mount_fixture) vmfs/mount/fuse_data.c vmfs/mount/fuse_flock.c \
-	vmfs/mount/fuse_nodes.c vmfs/mount/fuse_op.c vmfs/mount/fuse_request.c vmfs/mount/fuse_statx.c vmfs/mount/fuse_view.c vmfs/mount/fuse_xattr.c
+	vmfs/mount/fuse_nodes.c vmfs/mount/fuse_op.c vmfs/mount/fuse_request.c vmfs/mount/fuse_statx.c vmfs/mount/fuse_view.c vmfs/mount/fuse_batch.c vmfs/mount/fuse_copy.c vmfs/mount/fuse_xattr.c
 tests_vmfs_test_fuse_hurry_LDADD = $(VMFS_TEST_LIBS) $(FUSE_LIBS)
 tests_vmfs_test_fuse_SOURCES = tests/vmfs/test-fuse.c $(vmfs_mount_fixture) vmfs/mount/fuse.c vmfs/mount/fuse_data.c vmfs/mount/fuse_flock.c \
-	vmfs/mount/fuse_nodes.c vmfs/mount/fuse_op.c vmfs/mount/fuse_request.c vmfs/mount/fuse_statx.c vmfs/mount/fuse_view.c vmfs/mount/fuse_xattr.c
+	vmfs/mount/fuse_nodes.c vmfs/mount/fuse_op.c vmfs/mount/fuse_request.c vmfs/mount/fuse_statx.c vmfs/mount/fuse_view.c vmfs/mount/fuse_batch.c vmfs/mount/fuse_copy.c vmfs/mount/fuse_xattr.c
 tests_vmfs_test_fuse_LDADD = $(VMFS_TEST_LIBS) $(FUSE_LIBS)
 tests_vmfs_test_fuse_relay_SOURCES = tests/vmfs/test-fuse-relay.c tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h vmfs/mount/fuse_nodes.c \
 	vmfs/mount/fuse_request.c
@@ -89,7 +91,7 @@ tests_vmfs_posix_SOURCES = tests/vmfs/posix.c tests/vmfs/posix.h tests/vmfs/posi
 
 # Real mounts, a few seconds each.
 vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-locks.sh tests/vmfs/test-umount.sh \
-	tests/vmfs/test-read-batch.sh
+	tests/vmfs/test-read-batch.sh tests/vmfs/test-copies.sh
 SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 QUICK_SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh
@@ -100,3 +102,8 @@ tests_vmfs_bypass_use_SOURCES = tests/vmfs/bypass-use.c
 tests_vmfs_bypass_use_LDADD = $(LUN_LIBS) $(BASE_LIBS)
 SYSTEM_TESTS += tests/vmfs/bypass-guest.sh
 EXTRA_DIST += tests/vmfs/bypass-guest.sh tests/vmfs/bypass-init.sh
+
+TESTS += tests/vmfs/test-partial-crash.sh
+LONG_TESTS += tests/vmfs/test-partial-crash.sh
+EXTRA_DIST += tests/vmfs/test-partial-crash.sh
+tests/vmfs/test-partial-crash.log: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)

@@ -21,6 +21,7 @@ mount_lun(uint64_t size, bool volatile_cache)
     struct lun_queue *queue;
     char why[256] = "";
     options.uuid[0] = 9;
+    options.partial_cow = getenv("BOTELLA_TEST_PARTIAL_COW");
     assert_int_equal(vmfs_mkfs_plan(&options, &ram->lun.info, &verdict, &super, why, sizeof why), 0);
     assert_int_equal(lun_queue_open(&ram->lun, &(struct lun_queue_options){ .role = "tool" }, &queue), 0);
     assert_int_equal(vmfs_mkfs_write(&ram->lun, queue, &super), 0);

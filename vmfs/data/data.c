@@ -33,6 +33,7 @@
 #include "base/scope.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/flow.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/space/metamap.h"
 #include "vmfs/reads.h"
 #include "vmfs/meta/vlock.h"
@@ -95,6 +96,8 @@ plan_extent(struct vmfs_io *io, const struct vmfs_volume *vol, const struct vmfs
             err = plan_add(io, data, home + from, end - from);
         else if (io->write)
             return 1;
+        else if (extent->base)
+            err = plan_add(io, data, (vmfs_base_cluster(extent->base) << shift) + (from - (extent->logical << shift)), end - from);
         else
             memset(data, 0, end - from);
         if (err)

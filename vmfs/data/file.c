@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/data/fold.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/meta/flush.h"
 #include "vmfs/meta/vlock.h"
@@ -98,7 +99,8 @@ clear_in_cluster(struct vmfs_inode *inode, uint64_t from, uint64_t to)
         return err;
     struct clear clear = { .cluster = from >> shift };
     clear.mask = (~0ull >> (64 - (last - first) / UNIT)) << (first - begin) / UNIT;
-    return vmfs_inode_change_begun(inode, clear_units, &clear);
+    err = vmfs_fold(inode, clear.cluster, true);
+    return err ? err : vmfs_inode_change_begun(inode, clear_units, &clear);
 }
 
 /* Makes [from, to) read as zero and gives its whole clusters back. The gate is closed, the lock begun. */
@@ -312,7 +314,7 @@ static uint64_t
 seek_extent(const struct seek *seek, const struct vmfs_volume *vol, const struct vmfs_extent *extent)
 {
     unsigned shift = vol->super.cluster_shift;
-    uint64_t begin = extent->logical << shift, mask = extent->physical ? extent->mask : 0;
+    uint64_t begin = extent->logical << shift, mask = extent->base ? vmfs_mask_full(vol) : extent->physical ? extent->mask : 0;
     uint64_t from = MAX_OF(begin, seek->offset);
     if (mask == 0 || mask == vmfs_mask_full(vol))
         return (mask != 0) == seek->data ? from : UINT64_MAX;

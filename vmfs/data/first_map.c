@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "vmfs/data/first_private.h"
 
+#include "vmfs/data/fold.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/tx.h"
 
@@ -28,7 +29,8 @@ write_to_old(const struct vmfs_first *first, const struct first_run *run, const 
 static int
 map_run(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_first *first, const struct first_run *run)
 {
-    struct vmfs_extent new = { .logical = run->logical, .length = run->length, .physical = run->place, .mask = run->mask }, old;
+    struct vmfs_extent new = { .logical = run->logical, .length = run->length, .physical = run->place, .mask = run->mask,
+                               .base = run->base }, old;
     if (run->place == run->old)
         return vmfs_extents_written(tx, tree, run->logical, run->length, run->units);
     int err = vmfs_extents_lookup(tree, run->logical, run->length, &old);
@@ -43,6 +45,8 @@ map_run(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_firs
     err = vmfs_alloc_promised(tx, run->place, (uint32_t)run->length);
     if (err)
         return err;
+    if (run->base)
+        vmfs_fold_later(first->io->inode, run->logical);
     return run->old ? vmfs_extents_replace(tx, tree, &new) : vmfs_extents_insert(tx, tree, &new);
 }
 

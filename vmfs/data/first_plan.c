@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "vmfs/data/first_private.h"
 
+#include "vmfs/data/fold.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/space/metamap.h"
 
 #include <endian.h>
@@ -104,6 +106,22 @@ plan_copy(struct vmfs_first *first, struct first_run *run, uint64_t units)
     return run->copy ? 0 : -ENOMEM;
 }
 
+/* A shared cluster becomes the base of a short write, or passes its own base on. */
+static int
+plan_shared(struct vmfs_first *first, struct first_run *run, const struct vmfs_extent *extent)
+{
+    struct vmfs_volume *vol = first->io->inode->vol;
+    uint64_t full = vmfs_mask_full(vol);
+    if (extent->mask == full && 2 * __builtin_popcountll(run->units) <= __builtin_popcountll(full) && vmfs_folds_have_room(vol))
+        run->base = vmfs_base_make(extent->physical, extent->birth);
+    if (run->base) {
+        run->mask = run->units;
+        return 0;
+    }
+    run->base = run->mask == full ? 0 : extent->base;
+    return plan_copy(first, run, extent->mask & ~run->units);
+}
+
 static int
 plan_run(struct vmfs_first *first, const struct vmfs_tree *tree, const struct vmfs_extent *extent, uint64_t length)
 {
@@ -119,7 +137,7 @@ plan_run(struct vmfs_first *first, const struct vmfs_tree *tree, const struct vm
     }
     first->changes = true;
     if (extent->physical)
-        return plan_copy(first, run, extent->mask & ~units);
+        return plan_shared(first, run, extent);
     int err = run->logical ? vmfs_extents_lookup(tree, run->logical - 1, 1, &before) : 0;
     if (!err && run->logical && before.physical)
         run->near = before.physical + 1;

@@ -21,6 +21,7 @@ struct first_run {
     uint64_t near;                      /* where a hole would best be filled; 0: anywhere */
     uint64_t units;                     /* that are written, in each of them */
     uint64_t mask;                      /* what the map says of them then */
+    uint64_t base;                      /* and of their base (format/partial.h) */
     uint8_t *copy;                      /* the cluster, as far as it is copied: bytes of the file [from, to) */
     uint64_t from, to;
     struct lun_io lun;

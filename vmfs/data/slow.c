@@ -76,7 +76,7 @@ copy_shared(const struct vmfs_access *access, const struct vmfs_extent *old)
     struct vmfs_volume *vol = access->inode->vol;
     uint32_t size = vmfs_cluster_bytes(vol), got;
     CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, size);
-    struct vmfs_extent new = { .logical = old->logical, .length = 1, .mask = old->mask };
+    struct vmfs_extent new = { .logical = old->logical, .length = 1, .mask = old->mask, .base = old->base };
     struct vmfs_goal goal = { .inode = access->inode->number, .logical = old->logical };
     struct vmfs_tx *tx;
     int err = data ? 0 : -ENOMEM;
@@ -329,12 +329,15 @@ vmfs_data_zero(struct vmfs_inode *inode, uint64_t from, uint64_t to)
 {
     struct chunk chunk = { .inode = inode, .from = from, .to = to };
     struct vmfs_access access;
+    struct vmfs_extent extent;
     bool written = false;
     assert(from < to && ROUND_DOWN(from, UNIT) == ROUND_DOWN(to - 1, UNIT));
     int err = vmfs_access_map(&access, inode, false);
     if (err)
         return err;
     err = is_written(&access.tree, ROUND_DOWN(from, UNIT), &written);
+    if (!err)
+        err = vmfs_extents_lookup(&access.tree, from >> inode->vol->super.cluster_shift, 1, &extent);
     vmfs_access_unmap(&access);
-    return err || !written ? err : write_chunk(&chunk);
+    return err || !(written || extent.base) ? err : write_chunk(&chunk);
 }

@@ -100,8 +100,9 @@ _Static_assert(sizeof(struct vmfs_disk_header) == 64, "header is 64 bytes");
 #define VMFS_INCOMPAT_RESIGN 0x4ull     /* a copy that is being made a volume of its own, or this was interrupted (resign.c) */
 #define VMFS_INCOMPAT_MADE_AS 0x8ull    /* it has another uuid than when it was made: that one is 'made_as' */
 #define VMFS_INCOMPAT_INODE_COUNT 0x10ull   /* groups say how many inodes they have; volumes that were made before do not */
+#define VMFS_INCOMPAT_PARTIAL_COW 0x20ull   /* extents may have a base: partial.h */
 #define VMFS_INCOMPAT_KNOWN  (VMFS_INCOMPAT_REPAIR | VMFS_INCOMPAT_GROWING | VMFS_INCOMPAT_RESIGN | VMFS_INCOMPAT_MADE_AS | \
-                              VMFS_INCOMPAT_INODE_COUNT)
+                              VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW)
 #define VMFS_RO_COMPAT_KNOWN 0ull
 #define VMFS_COMPAT_KNOWN    0ull
 

@@ -140,8 +140,11 @@ check_leaf(struct walk *walk, const struct vmfs_disk_extent *extents, unsigned c
            uint64_t low, uint64_t high)
 {
     bool good = true;
-    for (unsigned i = 0; i < count; i++)
+    for (unsigned i = 0; i < count; i++) {
+        struct vmfs_disk_extent base = vmfs_base_extent(&walk->fsck->super, &extents[i]);
         good = check_extent(walk, &extents[i], node, low, high) && good;
+        good = (!base.physical || check_extent(walk, &base, node, low, high)) && good;
+    }
     if (!good)
         note_broken(walk, node, parent, 0, birth, low, high);
 }

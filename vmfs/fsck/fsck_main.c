@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* fsck.botella: checks a volume, and repairs it.  Exit codes of fsck(8): 0 nothing wrong, 1 repaired, 4 errors left, 8 could not
  * check, 16 usage, 32 cancelled. */
+#include "vmfs/format/partial.h"
+#include "vmfs/format/super.h"
 #include "vmfs/fsck/fsck.h"
 
 #include "base/scope.h"
@@ -32,6 +34,7 @@ struct settings {
     enum mode mode;
     const char *initiator, *secret;
     bool json, quiet, force, verbose;
+    bool partial_cow;           /* --enable */
     bool progress;              /* on a terminal */
     json_t *findings, *changes;
     unsigned pass;
@@ -49,6 +52,7 @@ static const char usage_text[] =
     "  -q          print the result only\n"
     "  -v          verbose output\n"
     "  --json      print what was found and changed as JSON\n"
+    "  --enable partial-cow   with -p or -y: turn on this feature of a sound volume; older releases cannot mount it then\n"
     "  --initiator NAME   iSCSI initiator name\n"
     "  --secret-file FILE CHAP: file (mode 0600) with user:password\n"
     "  --help, --version\n"
@@ -99,8 +103,10 @@ parse(int argc, char **argv, struct settings *settings)
 {
     static const struct option options[] = {
         { "json", no_argument, NULL, 'j' }, { "help", no_argument, NULL, 'h' }, { "version", no_argument, NULL, 'V' },
-        { "initiator", required_argument, NULL, 'I' }, { "secret-file", required_argument, NULL, 'S' }, { 0 },
+        { "initiator", required_argument, NULL, 'I' }, { "secret-file", required_argument, NULL, 'S' },
+        { "enable", required_argument, NULL, 'E' }, { 0 },
     };
+    const char *feature = NULL;
     for (int c; (c = getopt_long(argc, argv, "napyfqvCTt:", options, NULL)) != -1;) {
         switch (c) {
         case 'n': settings->mode = MODE_CHECK; break;
@@ -111,6 +117,7 @@ parse(int argc, char **argv, struct settings *settings)
         case 'q': settings->quiet = true; break;
         case 'v': settings->verbose = true; break;
         case 'j': settings->json = true; break;
+        case 'E': feature = optarg; break;
         case 'I': settings->initiator = optarg; break;
         case 'S': settings->secret = optarg; break;
         case 'h': fputs(usage_text, stdout); exit(EXIT_CLEAN);
@@ -122,6 +129,11 @@ parse(int argc, char **argv, struct settings *settings)
         fputs(usage_text, stderr);
         return -EINVAL;
     }
+    if (feature && (strcmp(feature, "partial-cow") || settings->mode < MODE_SAFE || settings->force)) {
+        fputs("fsck.botella: --enable takes partial-cow, needs -p or -y, and excludes -f\n", stderr);
+        return -EINVAL;
+    }
+    settings->partial_cow = feature;
     settings->source = argv[optind];
     return 0;
 }
@@ -231,6 +243,24 @@ open_lun(const struct settings *settings, bool writes, struct lun **ret_lun, str
     return error;
 }
 
+/* No host has it mounted: the repair has seen to that. */
+static int
+enable_partial_cow(const struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_result *state)
+{
+    struct vmfs_super super;
+    int error = vmfs_super_find(queue, lun_size(lun), &super, NULL, NULL, 0);
+    if (!error && (state->errors || super.cluster_shift > VMFS_PARTIAL_SHIFT_MAX)) {
+        fprintf(stderr, "fsck.botella: %s: partial-cow needs a volume without errors, and clusters of at most 64K\n", settings->source);
+        return BOT_EREFUSED;
+    }
+    super.incompat |= VMFS_INCOMPAT_PARTIAL_COW;
+    if (!error)
+        error = vmfs_super_write(queue, &super);
+    if (!error && !settings->json)
+        puts("partial-cow is enabled");
+    return error;
+}
+
 static int
 repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_options *check,
        struct repair_result *ret_result)
@@ -251,6 +281,8 @@ repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue
     }
     error = vmfs_repair(lun, queue, &options, ret_result);
     ret_result->done = ret_result->done || (!error && (host.left_out || host.cut_short));
+    if (!error && settings->partial_cow)
+        error = enable_partial_cow(settings, lun, queue, ret_result->done ? &ret_result->after : &ret_result->before);
     fsck_host_leave(&host);
     return error;
 }

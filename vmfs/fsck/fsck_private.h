@@ -4,6 +4,7 @@
 #define BOTELLA_VMFS_FSCK_FSCK_PRIVATE_H
 
 #include "lock/slot.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/fsck/fsck.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/iobatch.h"

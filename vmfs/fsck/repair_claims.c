@@ -67,9 +67,22 @@ open_leaf(struct repair *r, const struct fsck_claim *claim, struct leaf *leaf)
     leaf->count = leaf->is_inline ? &inode->root.count : &node->count;
     leaf->most = leaf->is_inline ? VMFS_INLINE_EXTENTS_MAX : VMFS_EXTENTS_MAX;
     for (unsigned i = 0; i < le16toh(*leaf->count); i++)
-        if (le64toh(leaf->extents[i].logical) == claim->logical && le64toh(leaf->extents[i].physical) == claim->start)
+        if (le64toh(leaf->extents[i].logical) == claim->logical &&
+            (le64toh(leaf->extents[i].physical) == claim->start ||
+             vmfs_base_cluster(vmfs_base_of(&r->fsck->super, &leaf->extents[i])) == claim->start))
             return &leaf->extents[i];
     return NULL;
+}
+
+/* If 'claim' is for the base of 'extent': that is at 'to' from now on, or gone for 0. */
+static bool
+move_base(struct repair *r, const struct fsck_claim *claim, struct vmfs_disk_extent *extent, uint64_t to)
+{
+    uint64_t base = vmfs_base_of(&r->fsck->super, extent);
+    if (vmfs_base_cluster(base) != claim->start)
+        return false;
+    extent->mask = htole64((le64toh(extent->mask) & ~base) | (to ? vmfs_base_make(to, vmfs_base_birth(base)) : 0));
+    return true;
 }
 
 /* Makes two extents of that of 'claim', the first with 'length' clusters: '*ret_first'; 'claim' is the other one then.  False: the volume has no
@@ -108,7 +121,10 @@ copy_claim(struct repair *r, const struct fsck_claim *claim, uint64_t to)
     bool lost = false;
     if (!extent || !copy_clusters(r, claim->start, to, claim->length, &lost))
         return;
-    extent->physical = htole64(to);
+    if (!move_base(r, claim, extent, to))
+        extent->physical = htole64(to);
+    else if (!vmfs_base_of(&r->fsck->super, extent))
+        lost = true;
     repair_put(r, claim->node, leaf.data);
     repair_did(r, lost, "claim", claim->inode, "inode %llu: %llu clusters from %llu on, which are cross-linked, are copied%s",
                (unsigned long long)claim->inode, (unsigned long long)claim->length, (unsigned long long)claim->logical,
@@ -124,7 +140,9 @@ give_up_claim(struct repair *r, const struct fsck_claim *claim, const char *why)
     if (!extent)
         return;
     unsigned count = le16toh(*leaf.count);
-    if (count > 1 || leaf.is_inline) {
+    if (move_base(r, claim, extent, 0)) {
+        ;                       /* its own units stay */
+    } else if (count > 1 || leaf.is_inline) {
         memmove(extent, extent + 1, (size_t)(&leaf.extents[count] - (extent + 1)) * sizeof *extent);
         *leaf.count = htole16((uint16_t)(count - 1));
     } else {

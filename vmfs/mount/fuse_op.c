@@ -684,6 +684,7 @@ const struct fuse_lowlevel_ops vmfs_fuse_ops = {
     .fsync = op_fsync,
     .fallocate = op_fallocate,
     .lseek = op_lseek,
+    .copy_file_range = vmfs_fuse_copy,
     .opendir = op_opendir,
     .readdir = op_readdir,
     .releasedir = op_release,

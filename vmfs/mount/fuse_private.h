@@ -77,6 +77,10 @@ void vmfs_fuse_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t offset, 
 void vmfs_fuse_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t offset,
                      struct fuse_file_info *fi);
 
+/* In fuse_copy.c. */
+void vmfs_fuse_copy(fuse_req_t req, fuse_ino_t from_node, off_t from_offset, struct fuse_file_info *from_fi, fuse_ino_t to_node,
+                    off_t to_offset, struct fuse_file_info *to_fi, size_t length, int flags);
+
 /* Locks, in fuse_flock.c: flock(2), F_SETLK, F_GETLK, the end of a file descriptor, that of an open file. */
 void vmfs_fuse_flock(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, int op);
 void vmfs_fuse_setlk(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi, struct flock *lock, int wait);

@@ -8,16 +8,22 @@
 #include "vmfs/tree/extents.h"
 
 #include "base/scope.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/tree/dead.h"
 #include "vmfs/tree/leaf.h"
 
 #include <endian.h>
 
+/* Lets go of the clusters of 'part' and of its base, but for the one that 'kept' names as a base. */
 static int BOT_CHECK_RESULT
-extents_release(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_disk_extent *part)
+extents_release(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_disk_extent *part, uint64_t kept)
 {
-    return vmfs_dead_release(tx, tree, VMFS_RUN_CLUSTERS, le64toh(part->physical), le32toh(part->length),
-                             le32toh(part->birth));
+    uint64_t base = vmfs_base_of(&tree->vol->super, part);
+    int ret = 0;
+
+    if (vmfs_base_cluster(kept) != le64toh(part->physical))
+        ret = vmfs_dead_release(tx, tree, VMFS_RUN_CLUSTERS, le64toh(part->physical), le32toh(part->length), le32toh(part->birth));
+    return ret < 0 || base == kept ? ret : vmfs_extents_release_base(tx, tree, base);
 }
 
 /* In the path's leaf, lets go of what is in [from, to), at most 'max' extents, from the end on: '*ret_left' is where
@@ -35,8 +41,8 @@ leaf_punch(struct vmfs_tx *tx, const struct vmfs_tree *tree, struct vmfs_path *p
         const struct vmfs_disk_extent *old = &leaf.extent[--first];
         struct vmfs_disk_extent part =
             vmfs_extent_part(old, MAX_OF(from, vmfs_extent_begin(old)), MIN_OF(to, vmfs_extent_end(old)));
-        ret = extents_release(tx, tree, &part);
-        --*max;
+        ret = extents_release(tx, tree, &part, 0);
+        *max -= *max > 1 && vmfs_base_of(&tree->vol->super, &part) ? 2 : 1;
     }
     if (ret < 0)
         return ret;
@@ -122,10 +128,10 @@ extents_replace_within(struct vmfs_tx *tx, const struct vmfs_tree *tree, const s
         struct vmfs_disk_extent old = vmfs_extent_part(&leaf.extent[n - 1], extent->logical, end), new = old;
         new.physical = htole64(extent->physical);
         new.birth = tree->inode->inode->epoch;
-        new.mask = htole64(extent->mask);
+        new.mask = htole64(extent->mask | extent->base);
         ret = vmfs_extents_set(tx, tree, &path, n - 1, &new);
         if (ret == 0)
-            ret = extents_release(tx, tree, &old);
+            ret = extents_release(tx, tree, &old, extent->base);
     }
     vmfs_path_put(tree, &path);
     if (ret < 0 || !*ret_done)

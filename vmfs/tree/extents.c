@@ -14,6 +14,8 @@
 #include "vmfs/tree/extents.h"
 
 #include "base/scope.h"
+#include "vmfs/format/partial.h"
+#include "vmfs/tree/dead.h"
 #include "vmfs/tree/leaf.h"
 
 #include <assert.h>
@@ -35,13 +37,15 @@ extent_fill(const struct vmfs_tree *tree, const struct vmfs_disk_extent *disk, u
             struct vmfs_extent *ret_extent)
 {
     uint32_t birth = le32toh(disk->birth);
+    uint64_t base = vmfs_base_of(&tree->vol->super, disk);
 
     *ret_extent = (struct vmfs_extent){
         .logical = logical,
         .length = MIN_OF(length, vmfs_extent_end(disk) - logical),
         .physical = le64toh(disk->physical) + (logical - vmfs_extent_begin(disk)),
         .birth = birth,
-        .mask = le64toh(disk->mask),
+        .mask = le64toh(disk->mask) & ~base,
+        .base = base,
         .in_place = vmfs_extent_in_place(tree, birth),
     };
 }
@@ -163,8 +167,8 @@ extents_insert_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, const str
             .logical = htole64(extent->logical),
             .physical = htole64(extent->physical),
             .length = htole32((uint32_t)length),
-            .birth = tree->inode->inode->epoch,
-            .mask = htole64(extent->mask),
+            .birth = htole32(extent->birth),
+            .mask = htole64(extent->mask | extent->base),
         };
         ret = vmfs_leaf_change(tx, tree, &path, &edit);
         *ret_done = length;
@@ -173,12 +177,10 @@ extents_insert_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, const str
     return ret;
 }
 
-int
-vmfs_extents_insert(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
+static int BOT_CHECK_RESULT
+extents_insert(struct vmfs_tx *tx, const struct vmfs_tree *tree, struct vmfs_extent left)
 {
-    struct vmfs_extent left = *extent;
-
-    int ret = vmfs_extents_check(tree, extent);
+    int ret = vmfs_extents_check(tree, &left);
     while (ret == 0 && left.length > 0) {
         uint64_t done = 0;
         ret = extents_insert_piece(tx, tree, &left, &done);
@@ -186,11 +188,28 @@ vmfs_extents_insert(struct vmfs_tx *tx, const struct vmfs_tree *tree, const stru
         left.physical += done;
         left.length -= done;
     }
+    return ret;
+}
+
+int
+vmfs_extents_insert(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
+{
+    struct vmfs_extent own = *extent;
+
+    own.birth = le32toh(tree->inode->inode->epoch);
+    own.base = 0;
+    int ret = extents_insert(tx, tree, own);
     if (ret < 0)
         return ret;
     uint64_t clusters = le64toh(tree->inode->inode->clusters) + extent->length;
     vmfs_tx_set(tx, tree->inode, inode->clusters, htole64(clusters));
     return 0;
+}
+
+int
+vmfs_extents_release_base(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t base)
+{
+    return base ? vmfs_dead_release(tx, tree, VMFS_RUN_CLUSTERS, vmfs_base_cluster(base), 1, vmfs_base_birth(base)) : 0;
 }
 
 /* Sets the mask of the mapped clusters from 'logical' on to (mask & keep) | set, for as many of at most 'length' as
@@ -208,12 +227,18 @@ extents_mask_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t lo
     struct vmfs_leaf leaf = vmfs_leaf_of_head(tree, &path);
     unsigned n = vmfs_leaf_upper(&leaf, logical);
     const struct vmfs_disk_extent *old = n ? &leaf.extent[n - 1] : NULL;
-    if (!old || logical >= vmfs_extent_end(old) || (in_place && !vmfs_extent_in_place(tree, le32toh(old->birth)))) {
+    uint64_t base = old ? vmfs_base_of(&tree->vol->super, old) : 0;
+    if (!old || logical >= vmfs_extent_end(old) || (in_place ? !vmfs_extent_in_place(tree, le32toh(old->birth)) : base != 0)) {
         vmfs_path_put(tree, &path);
         return -EINVAL;
     }
     uint64_t mask = (le64toh(old->mask) & keep) | set;
     uint64_t end = MIN_OF(logical + length, vmfs_extent_end(old));
+    bool folded = base && mask == (base | full);
+    if (folded) {
+        mask = full;
+        end = logical + 1;
+    }
     if (mask != le64toh(old->mask)) {
         if (mask != 0 && mask != full)
             end = logical + 1;
@@ -223,7 +248,7 @@ extents_mask_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t lo
     }
     vmfs_path_put(tree, &path);
     *ret_done = end - logical;
-    return ret;
+    return ret == 0 && folded ? vmfs_extents_release_base(tx, tree, base) : ret;
 }
 
 int
@@ -247,4 +272,19 @@ vmfs_extents_clear(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t lo
     uint64_t done;
 
     return extents_mask_piece(tx, tree, logical, 1, ~mask, 0, false, &done);
+}
+
+int
+vmfs_extents_share(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
+{
+    struct vmfs_extent old;
+    uint64_t done;
+
+    assert(extent->birth > 0 && extent->birth <= le32toh(tree->inode->inode->origin_epoch));
+    int ret = vmfs_extents_lookup(tree, extent->logical, 1, &old);
+    if (ret < 0 || !old.physical)
+        return ret < 0 ? ret : extents_insert(tx, tree, *extent);
+    if (old.physical != extent->physical || extent->length != 1 || old.base || extent->base)
+        return -EEXIST;
+    return extents_mask_piece(tx, tree, extent->logical, 1, UINT64_MAX, extent->mask, false, &done);
 }

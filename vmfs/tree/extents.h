@@ -32,6 +32,9 @@ int vmfs_extents_outgrow(struct vmfs_tx *tx, const struct vmfs_tree *tree) BOT_C
 int vmfs_extents_set(struct vmfs_tx *tx, const struct vmfs_tree *tree, struct vmfs_path *path, unsigned i,
                      const struct vmfs_disk_extent *new) BOT_CHECK_RESULT;
 
+/* Lets go of an extent's base (format/partial.h), unless that is 0. */
+int vmfs_extents_release_base(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t base) BOT_CHECK_RESULT;
+
 /* Whether 'extent' can be in the map of a file: 0 or -EFBIG. */
 int vmfs_extents_check(const struct vmfs_tree *tree, const struct vmfs_extent *extent) BOT_CHECK_RESULT;
 

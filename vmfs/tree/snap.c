@@ -100,6 +100,19 @@ vmfs_snap_find(const struct vmfs_tree *tree, const char *name, uint32_t epoch, s
 }
 
 int
+vmfs_snap_find_origin(const struct vmfs_tree *tree, uint32_t epoch, struct vmfs_disk_snapshot *ret_snapshot)
+{
+    struct vmfs_snap_place place;
+
+    int ret = snap_seek(tree, epoch, &place);
+    if (ret < 0)
+        return ret;
+    *ret_snapshot = *vmfs_snap_entry(&place);
+    vmfs_snaptable_put(tree, &place);
+    return 0;
+}
+
+int
 vmfs_snap_nth(const struct vmfs_tree *tree, unsigned n, struct vmfs_disk_snapshot *ret_snapshot)
 {
     struct vmfs_snap_place place;
@@ -180,8 +193,8 @@ vmfs_snap_delete(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoc
     return ret;
 }
 
-int
-vmfs_snap_clone(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch, const struct vmfs_tree *clone)
+static int BOT_CHECK_RESULT
+snap_clone(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch, const struct vmfs_tree *clone, bool whole)
 {
     const struct vmfs_disk_inode *origin = tree->inode->inode, *inode = clone->inode->inode;
     struct vmfs_snap_place place;
@@ -194,12 +207,14 @@ vmfs_snap_clone(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch
     uint32_t clones = le32toh(snapshot->clones);
     if (snap_is_deleted(snapshot) || clones == UINT32_MAX) {
         ret = clones == UINT32_MAX ? -EMLINK : -ENOENT;
-    } else if (!vmfs_nodes_are_home(tree->vol, tree->lock, epoch)) {
+    } else if (whole && !vmfs_nodes_are_home(tree->vol, tree->lock, epoch)) {
         ret = -EAGAIN;
     } else {
         vmfs_tx_set(tx, place.buf, snapshots->entry[place.index].clones, htole32(clones + 1));
-        vmfs_tx_set(tx, clone->inode, inode->root, snapshot->root);
-        vmfs_tx_set(tx, clone->inode, inode->size, snapshot->size);
+        if (whole) {
+            vmfs_tx_set(tx, clone->inode, inode->root, snapshot->root);
+            vmfs_tx_set(tx, clone->inode, inode->size, snapshot->size);
+        }
         vmfs_tx_set(tx, clone->inode, inode->origin_inode, origin->header.owner);
         vmfs_tx_set(tx, clone->inode, inode->origin_generation, origin->generation);
         vmfs_tx_set(tx, clone->inode, inode->origin_epoch, htole32(epoch));
@@ -208,6 +223,18 @@ vmfs_snap_clone(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch
     }
     vmfs_snaptable_put(tree, &place);
     return ret;
+}
+
+int
+vmfs_snap_clone(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch, const struct vmfs_tree *clone)
+{
+    return snap_clone(tx, tree, epoch, clone, true);
+}
+
+int
+vmfs_snap_attach(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint32_t epoch, const struct vmfs_tree *clone)
+{
+    return snap_clone(tx, tree, epoch, clone, false);
 }
 
 int

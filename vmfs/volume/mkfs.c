@@ -19,6 +19,7 @@
 #include "lock/slot.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/space/group_private.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/format/super.h"
 
 #include <assert.h>
@@ -225,7 +226,9 @@ vmfs_mkfs_plan(const struct vmfs_mkfs_options *options, const struct lun_info *i
                struct vmfs_super *ret_super, char *why, size_t why_size)
 {
     struct vmfs_super super = { .slot_count = (uint16_t)(options->slots ? options->slots : MKFS_SLOTS),
-                                .incompat = VMFS_INCOMPAT_INODE_COUNT };
+                                .incompat = VMFS_INCOMPAT_INODE_COUNT | (options->partial_cow ? VMFS_INCOMPAT_PARTIAL_COW : 0) };
+    if (options->partial_cow && options->cluster_bytes > 1u << VMFS_PARTIAL_SHIFT_MAX)
+        return fail(-EINVAL, why, why_size, "partial-cow needs clusters of at most 64K");
     if (options->slots > VMFS_SLOTS_MAX)
         return fail(-EINVAL, why, why_size, "a volume has 1 to %d slots", VMFS_SLOTS_MAX);
     int err = plan_identity(options, info, &super, why, why_size);

@@ -61,6 +61,7 @@ static const char usage[] =
     "  -L, --label NAME        name of the volume\n"
     "  -z, --zone NAME         zone it belongs to; hosts of other zones cannot mount it\n"
     "  -c, --cluster SIZE      unit of allocation and copy-on-write, 16K to 256K (64K)\n"
+    "      --enable partial-cow   faster first writes after a snapshot; older releases cannot mount the volume\n"
     "  -s, --slots N           how many hosts may have it mounted at once, 1 to 64 (16)\n"
     "      --lockop caw|reserve6   how locks change (what the LUN can do best)\n"
     "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
@@ -81,14 +82,14 @@ static const char usage[] =
 
 /* --- arguments ------------------------------------------------------------------------------------------------------------ */
 
-enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_LEASE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE };
+enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_LEASE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE, OPT_ENABLE };
 
 static const struct option long_options[] = {
     { "label", required_argument, NULL, 'L' }, { "zone", required_argument, NULL, 'z' },
     { "cluster", required_argument, NULL, 'c' }, { "slots", required_argument, NULL, 's' },
     { "lockop", required_argument, NULL, OPT_LOCKOP }, { "fence", required_argument, NULL, OPT_FENCE },
     { "profile", required_argument, NULL, OPT_PROFILE }, { "uuid", required_argument, NULL, 'U' },
-    { "lease", required_argument, NULL, OPT_LEASE },
+    { "lease", required_argument, NULL, OPT_LEASE }, { "enable", required_argument, NULL, OPT_ENABLE },
     { "force", no_argument, NULL, 'f' }, { "dry-run", no_argument, NULL, 'n' }, { "json", no_argument, NULL, OPT_JSON },
     { "quiet", no_argument, NULL, 'q' }, { "initiator", required_argument, NULL, OPT_INITIATOR },
     { "secret-file", required_argument, NULL, OPT_SECRET }, { "probe", no_argument, NULL, OPT_PROBE },
@@ -141,6 +142,15 @@ read_lease(const char *value, uint32_t *ret_ms)
 }
 
 static int
+read_feature(const char *value, struct vmfs_mkfs_options *options)
+{
+    options->partial_cow = strcmp(value, "partial-cow") == 0;
+    if (!options->partial_cow)
+        fprintf(stderr, "mkfs.botella: --enable: '%s' is not partial-cow\n", value);
+    return options->partial_cow ? 0 : -EINVAL;
+}
+
+static int
 read_option(int option, const char *value, struct mkfs_arguments *a)
 {
     static const char *const lockops[] = { "caw", "reserve6" }, *const fences[] = { "pr", "time" };
@@ -170,6 +180,8 @@ read_option(int option, const char *value, struct mkfs_arguments *a)
             return 0;
         fprintf(stderr, "mkfs.botella: --profile: '%s' is not safe or fast\n", value);
         return -EINVAL;
+    case OPT_ENABLE:
+        return read_feature(value, &a->options);
     case OPT_LEASE:
         return read_lease(value, &a->options.lease_ms);
     case 'U':

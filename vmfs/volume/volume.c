@@ -20,6 +20,7 @@
 #include "vmfs/flock/flock.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/flow.h"
+#include "vmfs/data/fold.h"
 #include "vmfs/meta/flush.h"
 #include "vmfs/space/freeq.h"
 #include "vmfs/space/group.h"
@@ -411,6 +412,8 @@ open_parts(struct vmfs_mounted *m, const struct vmfs_mount_options *options)
         err = vmfs_flow_open(vol);
     if (!err && !vol->read_only)
         err = vmfs_firsts_open(vol);
+    if (!err && !vol->read_only)
+        err = vmfs_folds_open(vol);
     if (!err)
         err = vmfs_inodes_open(vol, options->lock_timeout_ms ? options->lock_timeout_ms : LOCK_TIMEOUT_MS);
     if (!err)
@@ -512,12 +515,14 @@ vmfs_unmount(struct vmfs_volume *vol)
         give_back_space(vol);
     set_open(m, false);
     keeper_stop(m);
+    vmfs_folds_stop(vol);
     vmfs_bypasses_close(vol);
     if (vol->inodes) {
         vmfs_orphans_close(vol);
         vmfs_inodes_unhold(vol);
     }
     vmfs_firsts_close(vol);
+    vmfs_folds_close(vol);
     vmfs_freeq_close(vol);
     vmfs_groups_close(vol);
     vmfs_flocks_end(vol);

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Partial copy-on-write and shared copies, against a model in memory; fsck judges the space. */
+#include "tests/test.h"
+#include "tests/vmfs/mount_fixture.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "vmfs/data/fold.h"
+#include "vmfs/inode/inode.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#define UNIT 4096UL
+#define CLUSTER 65536UL
+#define USED (24 * CLUSTER) /* the rest of the file is a hole */
+#define SIZE (16UL << 20)
+#define SNAPSHOTS 3
+#define STEPS 600
+
+struct world {
+    struct ram_lun *ram;
+    struct mount_host host;
+    struct vmfs_inode *file;
+    unsigned seed;
+    bool taken[SNAPSHOTS];
+    uint32_t epochs[SNAPSHOTS];
+    uint8_t now[USED], then[SNAPSHOTS][USED];
+};
+
+static _Alignas(4096) uint8_t buffer[USED];
+static const char *const names[SNAPSHOTS] = { "a", "b", "c" };
+
+static uint64_t
+pick(struct world *w, uint64_t below)
+{
+    return (uint64_t)rand_r(&w->seed) % below;
+}
+
+static void
+put(struct world *w, uint64_t at, size_t size)
+{
+    for (size_t i = 0; i < size; i++)
+        buffer[i] = w->now[at + i] = (uint8_t)(w->seed + i / 512);
+    assert_int_equal(vmfs_write(w->file, at, buffer, size), size);
+}
+
+static struct world *
+world_new(unsigned seed)
+{
+    struct world *w = calloc(1, sizeof *w);
+    assert_int_equal(setenv("BOTELLA_TEST_PARTIAL_COW", "1", 1), 0);
+    w->ram = mount_lun(256 << 20, true);
+    w->seed = seed;
+    mount_up(&w->host, w->ram, 0);
+    w->file = mount_make(w->host.root, "disk", S_IFREG | 0600);
+    assert_int_equal(vmfs_truncate(w->file, SIZE), 0);
+    put(w, 0, USED);
+    return w;
+}
+
+static void
+world_free(struct world *w)
+{
+    vmfs_inode_put(w->file);
+    mount_down(&w->host);
+    assert_int_equal(mount_lun_check_and_free(w->ram).leaks, 0);
+    free(w);
+}
+
+static void
+expect(struct vmfs_inode *file, uint32_t epoch, const uint8_t *model)
+{
+    assert_int_equal(vmfs_snapshot_read(file, epoch, 0, buffer, USED), USED);
+    assert_memory_equal(buffer, model, USED);
+}
+
+static int
+read_bases(const struct vmfs_tree *tree, void *count)
+{
+    *(unsigned *)count = 0;
+    for (uint64_t cluster = 0; cluster < USED / CLUSTER; cluster++) {
+        struct vmfs_extent extent;
+        assert_int_equal(vmfs_extents_lookup(tree, cluster, 1, &extent), 0);
+        *(unsigned *)count += extent.base != 0;
+    }
+    return 0;
+}
+
+static unsigned
+bases(struct world *w)
+{
+    unsigned count;
+    assert_int_equal(vmfs_inode_read(w->file, read_bases, &count), 0);
+    return count;
+}
+
+static void
+toggle_snapshot(struct world *w, unsigned n)
+{
+    if (w->taken[n]) {
+        expect(w->file, w->epochs[n], w->then[n]);
+        assert_int_equal(vmfs_snapshot_delete(w->file, names[n]), 0);
+        assert_int_equal(vmfs_snapshot_reap(w->file), 0);
+    } else {
+        assert_int_equal(vmfs_snapshot_take(w->file, names[n], &w->epochs[n]), 0);
+        memcpy(w->then[n], w->now, USED);
+    }
+    w->taken[n] = !w->taken[n];
+}
+
+/* As cp does it: range by range, and what is not shared is copied.  Returns what was shared. */
+static uint64_t
+copy(struct world *w, struct vmfs_inode *to, bool disturb)
+{
+    uint64_t shared = 0;
+    for (uint64_t at = 0, end; vmfs_seek(w->file, at, SEEK_DATA, &at) == 0; at = end) {
+        assert_int_equal(vmfs_seek(w->file, at, SEEK_HOLE, &end), 0);
+        uint64_t done = vmfs_share(w->file, to, at, end - at);
+        shared += done;
+        assert_int_equal(vmfs_read(w->file, at + done, buffer, end - at - done), end - at - done);
+        assert_int_equal(vmfs_write(to, at + done, buffer, end - at - done), end - at - done);
+        if (disturb && end + UNIT <= USED)
+            put(w, end + pick(w, (USED - end) / UNIT) * UNIT, UNIT);
+    }
+    assert_int_equal(vmfs_truncate(to, SIZE), 0);
+    return shared;
+}
+
+/* The copy replaces the file, half of the time. */
+static void
+copy_and_choose(struct world *w)
+{
+    struct vmfs_inode *to = mount_make(w->host.root, "copy", S_IFREG | 0600);
+    copy(w, to, pick(w, 2));
+    expect(to, 0, w->now);
+    if (pick(w, 2)) {
+        vmfs_inode_put(to);
+        assert_int_equal(vmfs_unlink(w->host.root, "copy"), 0);
+        return;
+    }
+    vmfs_inode_put(w->file);
+    w->file = to;
+    memset(w->taken, 0, sizeof w->taken);
+    assert_int_equal(vmfs_rename(w->host.root, "copy", w->host.root, "disk", 0), 0);
+}
+
+static void
+fold(struct world *w, uint64_t cluster)
+{
+    struct vmfs_inode *file = w->file;
+    assert_int_equal(vmfs_lock_begin(file->vol, file->lock, VMFS_LOCK_WRITE, 10000), 0);
+    vmfs_gate_enter(&file->gate);
+    assert_int_equal(vmfs_fold(file, cluster, false), 0);
+    vmfs_gate_leave(&file->gate);
+    vmfs_lock_close(file->vol, file->lock, VMFS_LOCK_WRITE);
+}
+
+static void
+crash(struct world *w)
+{
+    assert_int_equal(vmfs_sync_all(w->host.vol), 0);
+    assert_int_equal(vmfs_fsync(w->file, false), 0);
+    vmfs_inode_put(w->file);
+    mount_crash(&w->host);
+    mount_up(&w->host, w->ram, 0);
+    w->file = mount_walk(&w->host, "disk");
+}
+
+static void
+step(struct world *w)
+{
+    uint64_t what = pick(w, 100), grain = pick(w, 4) ? UNIT : 1;
+    uint64_t at = pick(w, USED / grain) * grain;
+    uint64_t size = MIN_OF(USED - at, (1 + pick(w, (pick(w, 4) ? 3 : 40) * UNIT / grain)) * grain);
+    unsigned n = (unsigned)pick(w, SNAPSHOTS);
+    if (what < 68) {
+        put(w, at, size);
+    } else if (what < 80) {
+        toggle_snapshot(w, n);
+    } else if (what < 84) {
+        assert_int_equal(vmfs_fallocate(w->file, FALLOC_FL_PUNCH_HOLE, at, size), 0);
+        memset(w->now + at, 0, size);
+    } else if (what < 92) {
+        fold(w, at / CLUSTER);
+    } else if (what < 94) {
+        assert_int_equal(vmfs_truncate(w->file, at), 0);
+        assert_int_equal(vmfs_truncate(w->file, SIZE), 0);
+        memset(w->now + at, 0, USED - at);
+        expect(w->file, 0, w->now);
+        put(w, at, USED - at);
+    } else if (what < 96 && w->taken[n]) {
+        assert_int_equal(vmfs_rollback(w->file, names[n]), 0);
+        memcpy(w->now, w->then[n], USED);
+    } else if (what < 99) {
+        copy_and_choose(w);
+    } else {
+        crash(w);
+    }
+}
+
+static void
+test_random_steps(void **state)
+{
+    (void)state;
+    for (unsigned seed = 1; seed <= (getenv("BOTELLA_BRIEF") ? 1U : 4U); seed++) {
+        struct world *w = world_new(seed);
+        unsigned most = 0;
+        for (unsigned i = 0; i < STEPS; i++) {
+            step(w);
+            expect(w->file, 0, w->now);
+            most = MAX_OF(most, bases(w));
+        }
+        assert_true(most >= 3);
+        world_free(w);
+    }
+}
+
+static void
+test_the_copy_comes_later(void **state)
+{
+    struct world *w = world_new(1);
+    struct stat st;
+    (void)state;
+    toggle_snapshot(w, 0);
+    put(w, 5 * UNIT, UNIT);
+    assert_int_equal(bases(w), 1);
+    toggle_snapshot(w, 0);
+    for (unsigned turn = 0; bases(w) && turn < 6000; turn++)
+        clock_sleep_ms(10);
+    assert_int_equal(vmfs_stat(w->file, &st), 0);
+    assert_int_equal(st.st_blocks * 512, USED);
+    expect(w->file, 0, w->now);
+    world_free(w);
+}
+
+static void
+test_only_a_whole_copy_is_shared(void **state)
+{
+    struct world *w = world_new(1);
+    struct vmfs_inode *to = mount_make(w->host.root, "copy", S_IFREG | 0600);
+    (void)state;
+    assert_int_equal(vmfs_share(w->file, to, 0, CLUSTER), 0);
+    assert_int_equal(vmfs_share(w->file, to, CLUSTER, SIZE), 0);
+    assert_int_equal(copy(w, to, false), USED);
+    memcpy(w->then[0], w->now, USED);
+    w->seed++;
+    put(w, 0, USED);
+    expect(to, 0, w->then[0]);
+    assert_int_equal(vmfs_share(w->file, to, 0, SIZE), 0);
+    vmfs_inode_put(to);
+    world_free(w);
+}
+
+int
+main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_copy_comes_later),
+        cmocka_unit_test(test_only_a_whole_copy_is_shared),
+        cmocka_unit_test(test_random_steps),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

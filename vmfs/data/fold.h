@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Folding: the copy that a partial copy-on-write (format/partial.h) has put off.  It frees the base
+ * once no snapshot has it, and makes the cluster one piece on the LUN again.
+ *
+ * A thread folds one cluster at a time.  Its queue is in memory: what is left in it at an unmount,
+ * crash or migration keeps its base until it is overwritten, or written after the next snapshot.
+ */
+#ifndef BOTELLA_VMFS_DATA_FOLD_H
+#define BOTELLA_VMFS_DATA_FOLD_H
+
+#include "vmfs/vmfs.h"
+
+/* Leaves vol->folds NULL on a volume without the feature. */
+int vmfs_folds_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
+/* Ends the thread; the queue stays until vmfs_folds_close(). */
+void vmfs_folds_stop(struct vmfs_volume *vol);
+void vmfs_folds_close(struct vmfs_volume *vol);
+/* Whether another copy may be put off.  Neither waits for I/O. */
+bool vmfs_folds_have_room(struct vmfs_volume *vol);
+void vmfs_fold_later(const struct vmfs_inode *inode, uint64_t cluster);
+
+/* Folds a cluster of the file, if it has a base; a shared one only with 'unshare'.  The gate is
+ * entered or closed, and the lock begun for writing. */
+int vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare) BOT_CHECK_RESULT;
+
+#endif

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * copy_file_range(2) without copying.  cp asks for one range of data after the other, so an empty
+ * file first becomes a clone that has nothing yet, of a hidden snapshot of the source.  Then each
+ * range maps that snapshot's clusters, as long as the source still has them.
+ */
+#include "base/scope.h"
+#include "vmfs/inode/bypass.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/inode/name.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <stdio.h>
+
+#define UNIT VMFS_UNIT_BYTES
+#define SOURCE_BYTES_MIN (16ULL << 20) /* less is not worth a snapshot */
+#define CALL_BYTES_MAX (1ULL << 30)
+
+struct share {
+    struct vmfs_inode *from, *to;
+    uint32_t epoch;   /* of the snapshot; 0: 'to' is not its clone */
+    uint64_t at, end; /* bytes still to do */
+    uint64_t next;    /* where 'piece' ends */
+    uint64_t units;   /* of its clusters that are meant */
+    struct vmfs_extent piece;
+};
+
+/* --- becoming a clone ------------------------------------------------------------------------- */
+
+static bool
+is_blank(const struct vmfs_disk_inode *disk)
+{
+    return S_ISREG(le32toh(disk->mode)) && disk->nlink && !disk->flags && !disk->root.level &&
+           !disk->root.count && !disk->snapshots && !disk->dead.head && !disk->origin_epoch &&
+           !disk->clusters;
+}
+
+static int
+read_target(const struct vmfs_tree *tree, void *arg)
+{
+    const struct vmfs_disk_inode *disk = tree->inode->inode;
+    struct share *share = arg;
+    bool is_clone = le64toh(disk->origin_inode) == share->from->number &&
+                    le32toh(disk->origin_generation) == share->from->generation;
+    share->epoch = is_clone ? le32toh(disk->origin_epoch) : 0;
+    return share->epoch || is_blank(disk) ? 0 : -EOPNOTSUPP;
+}
+
+/* The snapshot keeps all of the source, so this must look like the start of a complete copy. */
+static bool
+is_whole_copy(const struct share *share)
+{
+    struct stat st;
+    uint64_t data, hole;
+    return !vmfs_stat(share->from, &st) && (uint64_t)st.st_size >= SOURCE_BYTES_MIN &&
+           !vmfs_seek(share->from, 0, SEEK_DATA, &data) && share->at <= data &&
+           !vmfs_seek(share->from, data, SEEK_HOLE, &hole) &&
+           share->end >= MIN_OF(hole, share->at + CALL_BYTES_MAX);
+}
+
+static int
+attach_to(const struct share *share, uint32_t epoch)
+{
+    struct vmfs_access access[2] = { { .inode = share->from }, { .inode = share->to } };
+    struct vmfs_tx *tx;
+    int err = vmfs_access_begin_all(access, 2);
+    if (err)
+        return err;
+    err = is_blank(access[1].tree.inode->inode) ? 0 : -EOPNOTSUPP;
+    if (!err)
+        err = vmfs_tx_begin(share->to->vol, VMFS_OP_BLOCKS, &tx);
+    if (!err) {
+        err = vmfs_snap_attach(tx, &access[0].tree, epoch, &access[1].tree);
+        if (err) {
+            vmfs_tx_abort(tx);
+        } else {
+            uint64_t lsn = vmfs_tx_commit(tx);
+            vmfs_inode_changed(share->from, lsn);
+            vmfs_inode_changed(share->to, lsn);
+        }
+    }
+    vmfs_access_end_all(access, 2);
+    return err;
+}
+
+static int
+attach(struct share *share)
+{
+    const struct vmfs_files files = { .count = 1, .inodes = { share->from } };
+    char label[32], name[VMFS_SNAPSHOT_NAME_MAX + 1];
+    struct vmfs_snapshot_info snapshot;
+    snprintf(label, sizeof label, "copy-%llu", (unsigned long long)share->to->number);
+    int err = is_whole_copy(share) ? vmfs_files_take_unseen(&files, label, name) : -EOPNOTSUPP;
+    if (err)
+        return err;
+    err = vmfs_snapshot_find(share->from, name, 0, &snapshot);
+    if (!err)
+        err = attach_to(share, snapshot.epoch);
+    if (!err)
+        share->epoch = snapshot.epoch;
+    int deleted = vmfs_snapshot_delete(share->from, name);
+    return err ? err : deleted;
+}
+
+/* --- one extent ------------------------------------------------------------------------------- */
+
+static uint64_t
+low_bits(uint64_t count)
+{
+    return count >= 64 ? UINT64_MAX : (1ULL << count) - 1;
+}
+
+static int
+read_piece(const struct vmfs_tree *tree, void *arg)
+{
+    struct share *share = arg;
+    struct vmfs_disk_snapshot snapshot;
+    unsigned shift = tree->vol->super.cluster_shift;
+    uint64_t size = le64toh(tree->inode->inode->size), cluster = share->at >> shift;
+    uint64_t end = share->end >= size ? size : ROUND_DOWN(share->end, UNIT);
+    uint64_t begin = cluster << shift, changed = UINT64_MAX, length;
+    int err = vmfs_snap_find_origin(tree, share->epoch, &snapshot);
+    if (!err)
+        err = vmfs_snap_diff(tree, &snapshot, NULL, cluster, &changed, &length);
+    if ((err && err != -ENOENT) || changed == cluster || end <= share->at)
+        return err && err != -ENOENT ? err : -EOPNOTSUPP;
+    length = share->at == begin ? MIN_OF((end - begin) >> shift, changed - cluster) : 0;
+    err = vmfs_snap_lookup(tree, &snapshot, cluster, MAX_OF(length, (uint64_t)1), &share->piece);
+    if (err)
+        return err;
+    share->next = MIN_OF(end, (cluster + share->piece.length) << shift);
+    share->units = length ? vmfs_mask_full(tree->vol)
+                          : low_bits((share->next - begin + UNIT - 1) / UNIT) &
+                                ~low_bits((share->at - begin) / UNIT);
+    share->piece.mask &= share->units;
+    return share->piece.base && !length ? -EOPNOTSUPP : 0;
+}
+
+static int
+map_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
+{
+    struct share *share = arg;
+    const struct vmfs_extent *piece = &share->piece;
+    struct vmfs_extent old;
+    int err = vmfs_extents_lookup(tree, piece->logical, piece->length, &old);
+    if (!err && (old.length != piece->length || old.base || old.mask & share->units))
+        err = -EOPNOTSUPP;
+    if (!err && piece->mask)
+        err = vmfs_extents_share(tx, tree, piece);
+    if (!err && share->next > le64toh(tree->inode->inode->size))
+        vmfs_tx_set(tx, tree->inode, inode->size, htole64(share->next));
+    if (!err)
+        vmfs_inode_touch(tx, tree, true, true);
+    return err;
+}
+
+static int
+share_piece(struct share *share)
+{
+    struct vmfs_inode *to = share->to;
+    int err = vmfs_inode_read(share->from, read_piece, share);
+    if (!err)
+        err = vmfs_lock_begin(to->vol, to->lock, VMFS_LOCK_WRITE,
+                              vmfs_inodes_lock_timeout(to->vol));
+    if (err)
+        return err;
+    vmfs_inode_close_gate(to);
+    err = vmfs_inode_change_begun(to, map_piece, share);
+    vmfs_gate_open(&to->gate);
+    vmfs_lock_close(to->vol, to->lock, VMFS_LOCK_WRITE);
+    return err;
+}
+
+size_t
+vmfs_share(struct vmfs_inode *from, struct vmfs_inode *to, uint64_t offset, uint64_t length)
+{
+    struct share share = { from, to, .at = offset, .end = offset + MIN_OF(length, CALL_BYTES_MAX) };
+    if (to->vol->read_only || from->number == to->number || offset % UNIT || offset > INT64_MAX ||
+        vmfs_inode_read(to, read_target, &share) || (!share.epoch && attach(&share)))
+        return 0;
+    while (share.at < share.end && share.at % UNIT == 0 && share_piece(&share) == 0)
+        share.at = share.next;
+    return share.at - offset;
+}
