@@ -22,6 +22,7 @@ struct peer {
     struct gossip *gossip;
     char name[ROSTER_NAME_SIZE];
     bool up;       /* the channel is, and the peer knows the call */
+    bool old;      /* it did not know the call when it last answered */
     bool greeted;  /* it has answered on this connection */
     bool all;      /* it has not caught up since then */
     bool busy;     /* a push is in flight */
@@ -75,6 +76,13 @@ gossip_is_current(const struct gossip *gossip, const char *host)
 {
     const struct peer *peer = find_peer(gossip, host);
     return peer && peer->up && peer->greeted && !agent_is_silent(gossip->agent, host);
+}
+
+bool
+gossip_is_unknown_to(const struct gossip *gossip, const char *host)
+{
+    const struct peer *peer = find_peer(gossip, host);
+    return peer && peer->old;
 }
 
 json_t *
@@ -166,6 +174,7 @@ pushed(void *data, const struct rpc_answer *answer)
         log_warn("host %s runs an older botellad: its guests and events are not known here",
                  peer->name);
         peer->up = false;
+        peer->old = true;
     } else if (answer->error) {
         peer->retry_ms = reset ? 0 : clock_now_ms() + RETRY_MS;
     } else if (!reset) {
@@ -173,6 +182,7 @@ pushed(void *data, const struct rpc_answer *answer)
         peer->asks_all = false;
         apply(gossip, peer->name, answer->result);
         peer->greeted = true;
+        peer->old = false;
     }
     gossip_changed(gossip);
 }

@@ -51,6 +51,7 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/caller.c daemon/dispatch/caller.h \
 	daemon/dispatch/dispatch.c daemon/dispatch/dispatch.h \
 	daemon/dispatch/gather.c daemon/dispatch/gather.h \
+	daemon/dispatch/protocol.c daemon/dispatch/protocol.h \
 	daemon/dispatch/route.c daemon/dispatch/route.h \
 	daemon/dispatch/shown.c \
 	daemon/inventory/facts.c \

@@ -4,6 +4,7 @@
 
 #include "api/hosts.h"
 #include "base/table.h"
+#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/zone_hardware.h"
 #include "hypervisor/host/ksm.h"
@@ -32,6 +33,8 @@ add_hardware(struct agent *agent, json_t *host)
     const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
                                                               name);
     const json_t *report = known ? known->report : NULL, *offer = json_object_get(report, "offer");
+    unsigned protocol = protocol_of(agent, name);
+    json_object_set_new(host, "protocol", protocol ? json_integer(protocol) : json_null());
     json_object_set(host, "cpu_model", json_array_get(json_object_get(offer, "cpus"), 0));
     json_object_set(host, "ksm_saved_bytes", json_object_get(report, "ksm_saved_bytes"));
     if (strcmp(name, agent->host.name) == 0)
@@ -151,6 +154,7 @@ part_report(void *self, json_t *report)
 {
     const struct agent *agent = self;
     uint64_t saved = ksm_saved_bytes() / KSM_STEP_BYTES * KSM_STEP_BYTES;
+    json_object_set_new(report, "protocol", json_integer(PROTOCOL_VERSION));
     json_object_set(report, "offer", agent->offer);
     json_object_set_new(report, "ksm_saved_bytes", json_integer((json_int_t)saved));
 }

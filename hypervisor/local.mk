@@ -37,6 +37,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/conf/guest_define.c hypervisor/conf/guest_define.h \
 	hypervisor/conf/guest_key.c hypervisor/conf/guest_key.h \
 	hypervisor/conf/guest_backend.c hypervisor/conf/guest_backend.h \
+	hypervisor/conf/guest_protocol.c hypervisor/conf/guest_protocol.h \
 	hypervisor/conf/guest_paths.c hypervisor/conf/guest_paths.h \
 	hypervisor/conf/guest_profile.c hypervisor/conf/guest_profile.h \
 	hypervisor/host/cgroup.c hypervisor/host/cgroup.h \

@@ -71,6 +71,8 @@ show_host(const json_t *host)
         printf("Manages:   %s\n", json_is_true(json_object_get(host, "manager")) ? "all zones" : "its own zones only");
     if (json_is_true(json_object_get(host, "maintenance")))
         printf("Maintenance: it accepts no guests until: botella host maintenance %s off\n", json_text(host, "name"));
+    if (json_number(host, "protocol"))
+        printf("Protocol:  %lld\n", json_number(host, "protocol"));
     if (json_is_string(json_object_get(host, "cpu_model")))
         printf("CPU model: %s\n", json_text(host, "cpu_model"));
     if (json_number(host, "ksm_saved_bytes") > 0)

@@ -10,6 +10,7 @@
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
+#include "daemon/dispatch/protocol.h"
 #include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/tasks/tasks.h"
@@ -357,6 +358,10 @@ run(struct call *call)
     char why[400];
     if (zones_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
         fail(call, BOT_EZONE, why);
+        return;
+    }
+    if (protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
+        fail(call, BOT_EREFUSED, why);
         return;
     }
     if (api_is_task(call->verb, call->args)) {

@@ -18,8 +18,8 @@ moves() {
 
 build_of[h2]=$BOTELLA_RELEASED_BUILD
 make_hosts released 1
-make_guest h1 early cpu.model=qemu64
-make_guest h1 newer-cpu
+make_guest h1 early cpu.model=qemu64 disk.0.backend=file
+make_guest h1 newer-cpu disk.0.backend=file
 add_host h2
 mount_volume h2
 wait_until is_ready h1 2

@@ -99,6 +99,17 @@ upgrade h1
 keeps_writing h1
 [[ $(boots) == 1 ]] || fail "the guest has booted again"
 
+echo "# what the other hosts could not read waits for them"
+has_protocol() { [[ $(on h1 host show "$1" --json | jq .protocol) == "$2" ]]; }
+wait_until has_protocol h2 1
+for setting in apart=data firmware=uefi disk.0.backend=auto; do
+    expect 3 "host h[23] has 1: upgrade it" on h1 set data $setting
+done
+expect 3 "protocol version 2" on h1 disk add web 1M
+expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
+expect 0 "" on h2 start plain
+expect 0 "" on h2 stop plain
+
 echo "# h1 fails, and a host of the release takes over"
 crash h1
 wait_until runs_on h2 web
@@ -118,6 +129,8 @@ settle_locks
 wait_until on h3 migrate web h2
 keeps_writing h2
 [[ $(boots) == 3 ]] || fail "the guest has booted $(boots) times, not 3"
+for host in h2 h3; do wait_until has_protocol $host 2; done
+expect 0 "" on h1 set plain apart=web
 
 echo "# what the release has stored"
 stored h3 | diff - "$dir/stored"

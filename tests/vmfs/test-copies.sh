@@ -21,7 +21,7 @@ cp_makes_a_clone() {
     image "$work/image"
     cp "$work/image" "$work/a/one"
     before=$(free_mib)
-    cp "$work/a/one" "$work/a/two"
+    cp --sparse=never "$work/a/one" "$work/a/two"
     (($(free_mib) > before - 8))
     dd if=/dev/zero of="$work/a/one" bs=1M count=4 conv=notrunc status=none
     rm "$work/a/one"
@@ -46,7 +46,7 @@ fsck_enables_partial_cow() {
     (($(incompat) == 48))
     up a
     cp "$work/a/one" "$work/image"
-    cp "$work/a/one" "$work/a/two"
+    cp --sparse=never "$work/a/one" "$work/a/two"
     for file in "$work/image" "$work/a/two"; do
         dd if=/dev/zero of="$file" bs=4k seek=3 count=1 conv=notrunc status=none
     done

@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/dispatch/protocol.h"
+
+#include "base/conf.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
+#include "hypervisor/conf/guest_protocol.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* What a call needs. */
+struct need {
+    unsigned version;
+    char what[128];
+};
+
+/* These write new keys into guest.conf, whatever their arguments are. */
+static const char *const second_calls[] = {
+    "disk.add", "disk.move", "nic.add", "cdrom.eject", "guest.template", "template.deploy",
+    "guest.import",
+};
+
+unsigned
+protocol_of(struct agent *agent, const char *host)
+{
+    if (strcmp(host, agent->host.name) == 0)
+        return PROTOCOL_VERSION;
+    if (gossip_is_unknown_to(agent->gossip, host))
+        return 1;
+    const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
+                                                              host);
+    return known ? (unsigned)json_number(known->report, "protocol") : 0;
+}
+
+static void
+need_key(struct need *need, const char *key, const char *value)
+{
+    unsigned version = key && value ? guest_protocol_of(key, value) : 1;
+    if (version <= need->version)
+        return;
+    need->version = version;
+    snprintf(need->what, sizeof need->what, "this value of %.64s", key);
+}
+
+static void
+need_text(struct need *need, const json_t *pieces)
+{
+    CLEANUP_FREE char *text = NULL;
+    struct conf *conf = NULL;
+    struct conf_error why;
+    size_t size = 0;
+    FILE *to = open_memstream(&text, &size);
+    for (size_t i = 0; to && i < json_array_size(pieces); i++)
+        if (json_is_string(json_array_get(pieces, i)))
+            (void)fputs(json_string_value(json_array_get(pieces, i)), to);
+    if (!to || fclose(to) || conf_parse("", text, size, &conf, &why))
+        return;
+    for (size_t i = 0; i < conf->count; i++)
+        need_key(need, conf->entries[i].key, conf->entries[i].value);
+    conf_free(conf);
+}
+
+static struct need
+need_of(const struct api_verb *verb, json_t *args)
+{
+    struct need need = { 1, "" };
+    const char *key;
+    json_t *value;
+    for (size_t i = 0; i < ARRAY_SIZE(second_calls); i++)
+        if (strcmp(verb->call, second_calls[i]) == 0)
+            need = (struct need){ 2, "this command" };
+    if (strcmp(verb->call, "guest.create") == 0)
+        json_object_foreach(json_object_get(args, "conf"), key, value)
+            need_key(&need, key, json_string_value(value));
+    if (strcmp(verb->call, "guest.set") == 0)
+        need_key(&need, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
+    if (strcmp(verb->call, "guest.edit") == 0)
+        need_text(&need, json_object_get(args, "text"));
+    return need;
+}
+
+int
+protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
+                    size_t why_size)
+{
+    const struct roster *roster = agent->host.roster;
+    struct need need = need_of(verb, args);
+    for (unsigned i = 0; need.version > 1 && i < roster->host_count; i++) {
+        unsigned has = protocol_of(agent, roster->hosts[i].name);
+        if (has && has < need.version) {
+            snprintf(why, why_size,
+                     "%s needs protocol version %u on every host, but host %s has %u: upgrade it "
+                     "first",
+                     need.what, need.version, roster->hosts[i].name, has);
+            return BOT_EREFUSED;
+        }
+    }
+    return 0;
+}

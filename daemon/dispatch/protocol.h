@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Protocol versions.  Each host announces its own in its report; release 0.1.0, which makes no
+ * reports, is version 1.  A call that would store what some host cannot read is refused until that
+ * host is upgraded.  Raise the version with every such feature.
+ */
+#ifndef BOTELLA_DAEMON_DISPATCH_PROTOCOL_H
+#define BOTELLA_DAEMON_DISPATCH_PROTOCOL_H
+
+#include "api/verb.h"
+#include "daemon/agent.h"
+
+#define PROTOCOL_VERSION 2
+
+/* 0: not known, as this botellad has not reached that host yet. */
+unsigned protocol_of(struct agent *agent, const char *host);
+/* Returns 0, or BOT_EREFUSED with 'why'. */
+int protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
+                        size_t why_size) BOT_CHECK_RESULT;
+
+#endif
