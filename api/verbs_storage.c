@@ -210,7 +210,7 @@ const struct api_verb api_storage_verbs[] = {
         .name = "debug",
         .summary = "show an on-disk structure of a volume",
         .help = "Changes nothing and needs no mount.  Changes that are still in a journal or\n"
-                "in memory are not shown.  docs/format.md explains the fields.",
+                "in memory are not shown.  docs/reference/format.md explains the fields.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_OFFLINE,

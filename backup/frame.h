@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Frames, the unit of compression, encryption and checksums (docs/backup-format.md):
+ * Frames, the unit of compression, encryption and checksums (docs/reference/backup-format.md):
  *
  *      raw bytes -> zstd -> [nonce, AES-256-CTR] -> stored bytes, of which the SHA-256 is kept
  *

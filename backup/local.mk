@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += backup/packages backup/restore.sh bench/backup.sh
-dist_doc_DATA += docs/backup-format.md docs/guide/backup.md
+dist_doc_DATA += docs/reference/backup-format.md docs/guide/backup.md
 AM_CFLAGS += $(ZSTD_CFLAGS) $(NETTLE_CFLAGS)
 
 noinst_LIBRARIES += backup/libbackup.a

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A restore point in memory, and the texts that it is stored as (docs/backup-format.md):
+ * A restore point in memory, and the texts that it is stored as (docs/reference/backup-format.md):
  *
  *      manifest.json -> catalog -> pages, one per GiB of a file -> frames of data
  *

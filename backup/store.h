@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A target that holds restore points (docs/backup-format.md):
+ * A target that holds restore points (docs/reference/backup-format.md):
  *
  *      SESSION/NAME.UUID/                  a guest's "folder"; folders share nothing
  *          POINT/manifest.json, catalog, restore.sh, complete

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Rules that can be broken on purpose, so that the simulator (docs/simulator.md) can show that it would notice.  Only there: it
+ * Rules that can be broken on purpose, so that the simulator (docs/internals/simulator.md) can show that it would notice.  Only there: it
  * compiles the code a second time, with BOTELLA_MUTATIONS.  Everywhere else MUTATE() is false and leaves nothing behind.
  */
 #ifndef BOTELLA_BASE_MUTATE_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Storage outages (docs/outages.md): pauses the guests of a suspended volume and resumes them.
+ * Storage outages (outages.md): pauses the guests of a suspended volume and resumes them.
  *
  * A host without the LUN cannot see that it was fenced, so it asks the others once a second.  One
  * that has seen its slot recovered says so, and the paused guests are stopped: they run elsewhere.

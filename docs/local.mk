@@ -8,14 +8,16 @@ MAN_PODS = \
 	docs/man/guest.conf.5.pod \
 	docs/man/mkfs.botella.8.pod \
 	docs/man/mount.botella.8.pod
-EXTRA_DIST += $(MAN_PODS) docs/design.md docs/faults.md docs/models/README \
+EXTRA_DIST += $(MAN_PODS) docs/design.md docs/reference/faults.md docs/models/README \
 	docs/models/family.pml docs/models/handover.pml docs/models/heir.pml docs/models/outage.pml \
 	docs/models/recovery.pml docs/models/reserve6.pml
-EXTRA_DIST += docs/bench.md docs/bench-data.svg docs/fuzzing.md
+EXTRA_DIST += docs/reference/bench.md docs/reference/bench-data.svg docs/internals/fuzzing.md
 # What the manuals send people to has to be on the host, as the network may be what is broken.
-dist_doc_DATA = docs/control-plane.md docs/glossary.md docs/outages.md docs/runbooks.md docs/locking.md docs/invariants.md docs/guide/install.md docs/guide/lab.md \
-	 docs/format.md \
-	docs/performance.md docs/bypass.md docs/repair.md docs/restart.md docs/volume-calls.md
+dist_doc_DATA = NEWS docs/guide/install.md docs/guide/lab.md docs/guide/outages.md \
+	docs/guide/repair.md docs/guide/runbooks.md \
+	docs/reference/format.md docs/reference/glossary.md docs/reference/volume-calls.md \
+	docs/internals/bypass.md docs/internals/control-plane.md docs/internals/invariants.md \
+	docs/internals/locking.md docs/internals/performance.md docs/internals/restart.md
 
 man_pages = $(MAN_PODS:.pod=)
 nodist_man_MANS = $(man_pages)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A host's history in SQLite, with the outbox for an external database.  docs/history-schema.md
+ * A host's history in SQLite, with the outbox for an external database.  history-schema.md
  * describes the tables.  Everything blocks; one thread at a time.
  *
  * An operation is one transaction.  It takes and returns JSON, so that it can be queued.

@@ -102,7 +102,7 @@ struct run_record_ops {
     /* Serves 'disk' until the record is given away.  It need not be ours yet: what is written before fails. */
     void (*serve)(void *context, const char *volume, const char *guest, const struct run_record_disk *disk, run_record_done *done,
                   void *arg);
-    /* Makes one of the other "disk." calls of docs/volume-calls.md; 'args' are taken over.  'done' is called only if it returns 0.
+    /* Makes one of the other "disk." calls of docs/reference/volume-calls.md; 'args' are taken over.  'done' is called only if it returns 0.
      * May be NULL. */
     int (*disk_call)(void *context, const char *volume, const char *verb, json_t *args, uint64_t timeout_ms, run_record_answer *done,
                      void *arg);

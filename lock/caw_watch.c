@@ -3,7 +3,7 @@
  * Watches over the array's compare-and-write.
  *
  * The Linux target stops to carry out compare-and-writes one after the other, for everybody and without a word, when one meets
- * a preempt or a reset (docs/lun.md).  Everything is done that none does; but if it happens, two hosts can own the same lock.
+ * a preempt or a reset (docs/internals/lun.md).  Everything is done that none does; but if it happens, two hosts can own the same lock.
  * So after each fence that this host has made or seen, it tries in the volume's scratch area whether two of several
  * compare-and-writes sent at once win (lun/probe/caw_check.h):
  *

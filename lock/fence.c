@@ -256,7 +256,7 @@ fence_check_quiet(struct lockspace *ls)
     if (ls->preempted_since_ns == 0 || clock_now_ns() - ls->preempted_since_ns <= LUN_CAW_QUIET_MS * NS_PER_MS)
         return;
     log_warn("lock: ending the sessions of a host and preempting its key took %llu ms, more than %u: if the array is LIO its "
-             "compare-and-writes may not be atomic any more (docs/lun.md); they are tried",
+             "compare-and-writes may not be atomic any more (docs/internals/lun.md); they are tried",
              (unsigned long long)((clock_now_ns() - ls->preempted_since_ns) / NS_PER_MS), LUN_CAW_QUIET_MS);
     ls->fence_was_late = true;
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The network lease: guests' frames leave this host only while its rights on their volume stand (docs/locking.md).
+ * The network lease: guests' frames leave this host only while its rights on their volume stand (docs/internals/locking.md).
  *
  *      botellad (hypervisor/net/netgate.h)            table bridge botella
  *        makes the table                            set volume-UUID { type iface_type; flags timeout; }

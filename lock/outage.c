@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Riding through a storage outage (docs/outages.md).
+ * Riding through a storage outage (docs/guide/outages.md).
  *
  *      lease expires     LUN is back
  *           |                 |-- read STATE -- heartbeats ..............................>

@@ -4,7 +4,7 @@
  *
  * A host that has an iSCSI session of its own is fenced by ending its sessions.  One that goes through the kernel (a block device)
  * can be fenced by PREEMPT AND ABORT and LUN RESET only, and fences others so; these meet whatever is under way, of all hosts, and
- * on LIO a compare-and-write that is met costs everybody the array (docs/lun.md).  So STATE says how its host reaches the LUN, and
+ * on LIO a compare-and-write that is met costs everybody the array (docs/internals/lun.md).  So STATE says how its host reaches the LUN, and
  *
  *      joins, and another that lives reaches it in another way         refused
  *      the same, but that BEAT has stood still for D                   it is dead, and no reason

@@ -135,7 +135,7 @@ ls_settle(struct lockspace *ls, struct lun_queue *queue, uint32_t resets)
 /*
  * A compare-and-write goes out only while our last good renewal is younger than half of what makes others suspect us: whoever
  * fences us has seen our BEAT stand still for the whole of it, so none of ours is under way when our sessions are ended.  (On the
- * Linux target one whose session ends while it reads can stop all others for good, see docs/lun.md.)  0, or why we may not write.
+ * Linux target one whose session ends while it reads can stop all others for good, see docs/internals/lun.md.)  0, or why we may not write.
  */
 static int
 caw_wait_for_beat(struct lockspace *ls)

@@ -2,7 +2,7 @@
 /*
  * Strays: writes that were sent, had no answer for as long as an I/O may take, and may land still.
  *
- * So it is when a path stays away and nothing over the other one ends its session (docs/lun.md, "Two groups").  To say "unknown" would be an
+ * So it is when a path stays away and nothing over the other one ends its session (lun.md, "Two groups").  To say "unknown" would be an
  * error in a guest, though the LUN can be reached; to send them again at once could undo what is written after them.  While the heartbeat goes
  * through, the array can be told to take nothing more of what is still on its way.  Then they are sent again, and nobody hears of it.
  *

@@ -78,7 +78,7 @@
  * 5. What was under way when the fence came down.
  *
  *    PREEMPT AND ABORT should end what the victim has in flight; some arrays return before it has ended (found with LIO, see
- *    docs/lun.md).  Then the probe's verdict says: LUN RESET after it, or wait W.  With fence = time W counts from D and
+ *    docs/internals/lun.md).  Then the probe's verdict says: LUN RESET after it, or wait W.  With fence = time W counts from D and
  *    must be at least the longest I/O of a host: lun/ gives up (and closes the session, so that the target drops what it
  *    had queued) LOCK_IO_TIMEOUT_MS after it was given a request.  With a clock that is turned by
  *    1/12 its last write ends at t0 + L * 11/10 + 5 s * 11/10; by one that is turned the other way D and W seem over after

@@ -50,4 +50,4 @@ lun_liblun_a_SOURCES = \
 	lun/probe/probe_private.h \
 	lun/probe/probe_reserve.c
 LUN_LIBS = lun/liblun.a $(ISCSI_LIBS) $(URING_LIBS) $(DEVMAPPER_LIBS)
-EXTRA_DIST += docs/lun.md
+EXTRA_DIST += docs/internals/lun.md

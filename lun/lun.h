@@ -135,7 +135,7 @@ const char *lun_event_name(enum lun_event event);
 
 #define LUN_ID_MAX 64
 
-/* How a host reaches a LUN; these numbers stand on the disk (docs/format.md, 5.2). */
+/* How a host reaches a LUN; these numbers stand on the disk (docs/reference/format.md, 5.2). */
 enum lun_reach { LUN_REACH_UNKNOWN = 0, LUN_REACH_FILE = 1, LUN_REACH_BLOCK = 2, LUN_REACH_ISCSI = 3 };
 #define LUN_REACH_LAST LUN_REACH_ISCSI
 
@@ -298,7 +298,7 @@ bool lun_has_doubts(struct lun_queue *queue);
  * meets the reservation.  To be called right before its key is preempted and again right after; if the second call has returned
  * within LUN_CAW_QUIET_MS after the first one began, no compare-and-write of the victim has met the preempt, whatever the
  * victim does, and the array's compare-and-writes are sound.  Disturbs nobody else, which LUN_RESET does: on the Linux
- * target a LUN_RESET, or PREEMPT AND ABORT, that meets a COMPARE AND WRITE under way kills the target (docs/lun.md), while
+ * target a LUN_RESET, or PREEMPT AND ABORT, that meets a COMPARE AND WRITE under way kills the target (docs/internals/lun.md), while
  * the end of a session does not.  Blocks for seconds at most.
  * Errors: -EOPNOTSUPP (backend; or initiator names are not ours to derive), -EACCES (it has a portal that we do not name, or one redirects),
  * -ETIMEDOUT and others: some path could not be taken over, use LUN_RESET.

@@ -184,7 +184,7 @@ run_draw_array(struct sim_config *config)
     config->ride_through = config->latency_us % 7 != 0;
     config->tardy = config->latency_us % 9 == 0 ? 6 : 0;
     config->can_expel = config->can_expel && !config->kernel;
-    config->aptpl = config->aptpl || config->kernel;        /* docs/simulator.md, "What is not" */
+    config->aptpl = config->aptpl || config->kernel;        /* docs/internals/simulator.md, "What is not" */
     config->controllers = config->paths > 1 && (config->kernel || config->latency_us % 8 == 7);
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The volumes that are mounted on this host.  A volume is the answer of its mount.botella to
- * "volume.status" (docs/volume-calls.md), plus the path of its control socket as "socket".
+ * "volume.status" (volume-calls.md), plus the path of its control socket as "socket".
  */
 #ifndef BOTELLA_STORAGE_VOLUMES_H
 #define BOTELLA_STORAGE_VOLUMES_H

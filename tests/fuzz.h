@@ -3,7 +3,7 @@
  * What fuzz targets share: a program that runs a target's corpus, its files also cut short and with bytes changed (the same ones
  * every time), so that `make check` runs it.
  *
- * The targets are libFuzzer's: `./setup fuzz` builds them with FUZZER defined and lets it search (docs/fuzzing.md).  What it finds
+ * The targets are libFuzzer's: `./setup fuzz` builds them with FUZZER defined and lets it search (docs/internals/fuzzing.md).  What it finds
  * becomes a file of the corpus, which for tests/FOLDER/fuzz-NOUN.c is tests/FOLDER/corpus/NOUN/.
  */
 #ifndef BOTELLA_TESTS_FUZZ_H

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Lets libFuzzer search with the targets tests/FOLDER/fuzz-NOUN.c, one after the other (docs/fuzzing.md).  Called by ./setup fuzz, which
+# Lets libFuzzer search with the targets tests/FOLDER/fuzz-NOUN.c, one after the other (docs/internals/fuzzing.md).  Called by ./setup fuzz, which
 # has configured build-fuzz/ for clang.
 set -euo pipefail
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Messages use the terms of docs/glossary.md, and tests/wording.pl detects those that do not.
+# Messages use the terms of the glossary, and tests/wording.pl detects those that do not.
 set -eu
 : "${srcdir:?}"
 perl "$srcdir/tests/wording.pl" "$srcdir"

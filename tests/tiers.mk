@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Which tests run when (docs/testing.md).  tests/test-tiers.sh checks these lists.
+# Which tests run when (docs/internals/testing.md).  tests/test-tiers.sh checks these lists.
 
 QUICK_SYSTEM_TESTS += tests/lab/test-demo-quick.sh
 

@@ -1,7 +1,7 @@
 #!/usr/bin/perl
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Usage: wording.pl TREE
-# Fails if a C string literal uses a retired phrase instead of the term in docs/glossary.md.
+# Fails if a C string literal uses a retired phrase instead of the term in the glossary.
 # Comments, identifiers and single lower-case words (JSON keys and values) are not checked.
 use strict;
 use warnings;

@@ -23,7 +23,7 @@ show_damage(const json_t *result)
     if (json_number(result, "damaged") > (long long)json_array_size(list))
         printf("... and %lld more\n", json_number(result, "damaged") - (long long)json_array_size(list));
     printf("What to do: copy what matters while it can be read, look for errors at the array, then unmount volume %s on all\n"
-           "hosts and run fsck.botella -n on its source (docs/runbooks.md, \"Damaged metadata\").\n", json_text(result, "label"));
+           "hosts and run fsck.botella -n on its source (docs/guide/runbooks.md, \"Damaged metadata\").\n", json_text(result, "label"));
 }
 
 static void

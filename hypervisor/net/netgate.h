@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The gate through which guests' frames go: the table of the network lease (lock/netlease.h, docs/locking.md).
+ * The gate through which guests' frames go: the table of the network lease (lock/netlease.h, docs/internals/locking.md).
  *
  *      table bridge botella
  *        set volume-UUID          one for each volume mounted here; mount.botella keeps its element while the rights stand

@@ -504,7 +504,7 @@ probe(struct iscsi_session *session, uint64_t now)
 }
 
 /* How much silence is borne.  The Linux target may stop for good when a session ends with a compare-and-write under way
- * (docs/lun.md): with one, longer, though another path could go on sooner. */
+ * (docs/internals/lun.md): with one, longer, though another path could go on sooner. */
 static uint32_t
 silence_ms(const struct iscsi_session *session)
 {

@@ -526,7 +526,7 @@ echo "# following events; a reader that goes away"
 running[follow]=$!
 
 echo "# another host takes the CA over, and gives it back"
-# ca_moves FROM TO HOST: as docs/runbooks.md says.
+# ca_moves FROM TO HOST: as docs/guide/runbooks.md says.
 ca_moves() {
     local conf generation
     conf=$(find "$dir/$2" -name cluster.conf)

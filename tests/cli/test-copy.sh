@@ -110,7 +110,7 @@ down a
 fsck "LABEL=$label"
 fsck "$lun"
 
-"$(dirname "$0")/../vmfs/dump-volume.pl" "$copy" >/dev/null || fail "it is not what docs/format.md says"
+"$(dirname "$0")/../vmfs/dump-volume.pl" "$copy" >/dev/null || fail "it is not what docs/reference/format.md says"
 
 echo "# a line of fstab"
 if mount -t overlay -o "lowerdir=/usr/sbin,upperdir=$dir/upper,workdir=$dir/work" overlay /usr/sbin 2>/dev/null; then

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# The faults of a cluster, one after the other, while a guest writes: each by name, all, or at random.  docs/faults.md has the table.
+# The faults of a cluster, one after the other, while a guest writes: each by name, all, or at random.  docs/reference/faults.md has the table.
 #
 # Every case injects its fault, waits for what must happen, heals, and waits until all hosts see each other and the volume again and
 # the guest writes.  After each the judge (lab/demo-check) looks at what is there from outside: nothing that was printed is lost,
@@ -9,7 +9,7 @@
 chaos_usage() {
     cat <<'HELP'
 Usage: sudo ./setup chaos [--minutes M] [--seed S] [--case NAME]... [--all] [--list]
-Breaks a cluster on this machine in all the ways that docs/faults.md has a line for, while a guest writes.
+Breaks a cluster on this machine in all the ways that docs/reference/faults.md has a line for, while a guest writes.
 
   --minutes M     at random; none begins when M minutes (5) are over
   --seed S        the same cases in the same order as another run with it; else one is drawn and told

@@ -119,7 +119,7 @@ run_kill() {
     lab down
 }
 
-# What the demo leaves on the LUN is what docs/format.md says: a reader written from that alone finds in the array's file, after
+# What the demo leaves on the LUN is what docs/reference/format.md says: a reader written from that alone finds in the array's file, after
 # everybody has unmounted, what is seen through a mount; the guest's disk among it, with its records.
 is_as_documented() {
     local host names
@@ -137,7 +137,7 @@ is_as_documented() {
     for host in disk0.img guest.conf run.json vmlinuz; do
         [[ " $names" == *" ./vms/$GUEST/$host "* ]] || test_fail "the reader does not find $host: $names"
     done
-    test_say "a reader written from docs/format.md finds the same $(wc -l <"$work/dumped") names, sizes and contents"
+    test_say "a reader written from docs/reference/format.md finds the same $(wc -l <"$work/dumped") names, sizes and contents"
 }
 run_lost() {
     run_demo 1 "demo: FAILED lost: 1 of $N records, the first is $N, printed on h3 $LOGS" --sabotage lost

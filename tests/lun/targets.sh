@@ -127,7 +127,7 @@ target_lio_end() {
 # What the target's kernel said last, behind "# array: ".
 target_lio_said() { tail -40 "$dir/console.log" | tr -d '\r' | sed 's/^/# array: /'; }
 
-# Whether the target's kernel has failed, or its emulated network card: then it is not the initiator's fault (docs/lun.md names some ways).
+# Whether the target's kernel has failed, or its emulated network card: then it is not the initiator's fault (docs/internals/lun.md names some ways).
 target_lio_died() { grep -qE 'BUG:|Oops|general protection|corruption|Kernel panic|transmit queue [0-9]+ timed out' "$dir/console.log"; }
 
 target_tgt() {

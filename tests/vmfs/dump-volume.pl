@@ -3,7 +3,7 @@
 #
 # Lists the files of a volume that no host has mounted: dump-volume.pl IMAGE
 #
-# A reader of the format written from docs/format.md alone, without a line of vmfs/: what the two disagree about is a mistake in
+# A reader of the format written from docs/reference/format.md alone, without a line of vmfs/: what the two disagree about is a mistake in
 # one of the three.  A line per name, fields separated by tabs:
 #
 #       path  type  permissions  uid  gid  links  size  mtime  blocks of 512 bytes  SHA-256 / target / major:minor

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A test of the whole system: wants a quiet machine; `./setup check --no-system` leaves it out.
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
-# What is on the LUN is what docs/format.md says: a reader written from it alone (dump-volume.pl) lists a volume after it was
+# What is on the LUN is what docs/reference/format.md says: a reader written from it alone (dump-volume.pl) lists a volume after it was
 # unmounted, and finds what find(1) and sha256sum(1) saw through the mount.
 set -uo pipefail
 [[ $(id -u) == 0 ]] || { echo "only root can mount"; exit 77; }

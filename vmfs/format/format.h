@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The on-disk format, version 1.  docs/format.md describes it byte by byte; this header is its C form.
+ * The on-disk format, version 1.  docs/reference/format.md describes it byte by byte; this header is its C form.
  *
  *      0        1M    2M      3M     4M     5M        6M     7M       8M                                     size
  *      | unused | SB0 | STATE | BEAT | SLOT | scratch | SB1  | volume | group 0 | group 1 | ...  | rest | SB2 |

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Blocks as JSON: one function for each type, fields named as in docs/format.md. */
+/* Blocks as JSON: one function for each type, fields named as in docs/reference/format.md. */
 #include "vmfs/fsck/debug.h"
 
 #include "base/scope.h"

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The control socket of a mounted volume, /run/botella/volume-LABEL.sock: base/rpc.h's protocol.  docs/volume-calls.md has the
+ * The control socket of a mounted volume, /run/botella/volume-LABEL.sock: base/rpc.h's protocol.  docs/reference/volume-calls.md has the
  * calls and events.
  *
  * Calls that may block run on a thread each and are answered through the loop.  News from the lock layer come on its
@@ -51,7 +51,7 @@ void vmfs_ctl_misled(struct vmfs_ctl *ctl, uint64_t inode);
 /* What events are called in the socket, in logs and timelines: "late", "fenced" ... */
 const char *vmfs_host_event_name(enum lockspace_event event);
 
-/* --- ctl_locks.c: calls that block; each as docs/volume-calls.md says --------------------------------------------------- */
+/* --- ctl_locks.c: calls that block; each as docs/reference/volume-calls.md says --------------------------------------------------- */
 
 int vmfs_ctl_lock_list(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_lock_show(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;

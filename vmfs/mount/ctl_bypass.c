@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Calls about bypasses: docs/volume-calls.md. */
+/* Calls about bypasses: docs/reference/volume-calls.md. */
 #include "vmfs/mount/ctl.h"
 
 #include "base/rpc.h"

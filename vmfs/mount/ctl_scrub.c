@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The call that scrubs: docs/volume-calls.md. */
+/* The call that scrubs: docs/reference/volume-calls.md. */
 #include "vmfs/mount/ctl.h"
 
 #include "base/clock.h"

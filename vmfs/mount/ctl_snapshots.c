@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Calls about snapshots, of all files of a guest ("guest") or of one file ("path"): docs/volume-calls.md.
+ * Calls about snapshots, of all files of a guest ("guest") or of one file ("path"): docs/reference/volume-calls.md.
  *
  * What is answered is durable, and can be read by other hosts.
  */

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The call about space: docs/volume-calls.md. */
+/* The call about space: docs/reference/volume-calls.md. */
 #include "vmfs/mount/ctl.h"
 
 #include "base/scope.h"

@@ -44,7 +44,7 @@ int vmfs_grow_begin(struct lun_queue *queue, uint64_t lun_bytes, uint64_t wanted
 /* The second step: opens the new groups if all hosts know them, else says who does not.  The same holds for who calls it, and when. */
 int vmfs_grow_finish(struct lun_queue *queue, uint64_t lun_bytes, struct vmfs_growth *growth) BOT_CHECK_RESULT;
 
-/* The same as an object: docs/volume-calls.md, volume.grow.  (grow_json.c)  NULL: no memory. */
+/* The same as an object: docs/reference/volume-calls.md, volume.grow.  (grow_json.c)  NULL: no memory. */
 json_t *vmfs_growth_json(const struct vmfs_super *super, const struct vmfs_growth *growth);
 
 /* --- follow.c: on a host that has the volume mounted -------------------------------------------------------------------------- */

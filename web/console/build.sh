@@ -55,5 +55,5 @@ tsc &
 eslint --max-warnings 0 . | sed "s,^$PWD/tests,tests/console,; s,^$PWD,web/console," || status=1
 prettier --log-level warn --check src tests ./*.js || status=1
 wait $! || status=1
-((status == 0)) || echo "console: FAILED (docs/console.md tells how to format the sources)" >&2
+((status == 0)) || echo "console: FAILED (for formatting, see docs/internals/console.md)" >&2
 exit $status

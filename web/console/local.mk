@@ -2,7 +2,7 @@
 console_files = $(addprefix web/console/,build.sh bundle.js eslint.config.js package.json \
 	package-lock.json tsconfig.json .npmrc public/index.html public/icon.svg) \
 	$(patsubst $(srcdir)/%,%,$(wildcard $(srcdir)/web/console/src/*.* $(srcdir)/web/console/src/*/*))
-EXTRA_DIST += web/console/packages $(console_files) bench/console.sh docs/console.md \
+EXTRA_DIST += web/console/packages $(console_files) bench/console.sh docs/internals/console.md \
 	docs/console.png
 dist_doc_DATA += docs/guide/console.md
 AM_DISTCHECK_CONFIGURE_FLAGS = --disable-console
