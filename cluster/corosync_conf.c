@@ -46,6 +46,9 @@ corosync_conf_text(const struct roster *roster)
     /* Every join message can trigger one from each host.  Without pacing, many busy hosts never finish forming a ring. */
     if (roster->host_count > 4)
         fprintf(file, "    join: 200\n    send_join: 40\n");
+    /* Our messages are rare.  By default the token makes 30 idle rounds after each, at a cost to every host. */
+    if (roster->host_count > 4)
+        fprintf(file, "    seqno_unchanged_const: 2\n");
     fprintf(file, "}\n\n");
     fprintf(file, "nodelist {\n");
     for (unsigned i = 0; i < roster->host_count; i++)
