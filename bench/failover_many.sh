@@ -17,7 +17,6 @@ many_hosts=${FAILOVER_HOSTS:-$((quick ? 3 : 9))}
 many_guests=${FAILOVER_GUESTS:-$((quick ? 6 : 64))}
 many_defined=${FAILOVER_DEFINED:-$((quick ? 20 : 640))}
 many_kills=${FAILOVER_KILLS:-$((quick ? 1 : 2))}
-many_append="console=ttyS0 quiet panic=-1 mitigations=off guest.pause_ms=3000"
 many_standby=h$many_hosts many_turn=0
 
 many_botella() { lab_on "$many_standby" botella "$@"; }
@@ -38,11 +37,13 @@ many_setup() {
     local host
     # shellcheck source=/dev/null
     . "$top/lab/lab.sh"
+    many_append="console=ttyS0 quiet panic=-1 $GUEST_FRUGAL guest.pause_ms=3000"
     mapfile -t failover_hosts < <(seq -f 'h%.0f' "$many_hosts")
     say "failover: bringing up $many_hosts hosts (profile $profile)"
     # shellcheck disable=SC2034 # for bench/lib.sh
     bench_at_end=many_down
     lab_up --hosts "$many_hosts" --size 16G --profile "$profile"
+    array_favor
     lab_on h1 mkfs.botella -q --label fast --zone intranet --profile "$profile" "$(array_source)"
     for host in "${failover_hosts[@]}"; do failover_mount "$host"; done
     mkdir -p "$LAB_DIR/guest"

@@ -2,6 +2,11 @@
 # shellcheck shell=bash
 # The demo's guest: Debian's cloud kernel and an initramfs whose init is lab/guest-init.c.  Uses lab/kernel.sh.
 
+# Kernel options that save emulation time, for labs with many guests.
+# shellcheck disable=SC2034
+GUEST_FRUGAL="mitigations=off init_on_alloc=0 tsc=reliable nosmp psi=0 nowatchdog cryptomgr.notests audit=0 lsm=capability"
+GUEST_FRUGAL+=" initcall_blacklist=tracer_init_tracefs,trace_eval_init,init_kprobe_trace,load_system_certificate_list,slab_sysfs_init"
+
 # guest_image_make DIR: puts vmlinuz and initrd.gz into DIR.
 guest_image_make() {
     local dir=$1 kver root=$1/initramfs module
