@@ -135,6 +135,7 @@ struct vmfs_volume {
     struct vmfs_flusher *flusher;
     struct vmfs_firsts *firsts;
     struct vmfs_folds *folds;
+    struct vmfs_watchers *watchers;     /* watch.c */
     struct vmfs_bypasses *bypasses;     /* NULL: there can be none */
     struct relay *relay;        /* for the daemon after this one; NULL: there will be none */
     _Atomic bool cannot_watch;  /* vmfs_io_can_watch() */

@@ -20,6 +20,8 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/data/flow.c vmfs/data/flow.h \
 	vmfs/data/gather.c \
 	vmfs/data/merge.c \
+	vmfs/data/blocking.c \
+	vmfs/inode/hot_map.c vmfs/inode/hot_map.h \
 	vmfs/data/fold.c vmfs/data/fold.h \
 	vmfs/format/partial.h \
 	vmfs/snapshot/share.c \
@@ -152,7 +154,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/volume/recover.c vmfs/volume/recover.h \
 	vmfs/volume/resign.c vmfs/volume/resign.h \
 	vmfs/volume/volume.c vmfs/volume/volume.h
-VMFS_LIBS = vmfs/libvmfs.a
+VMFS_LIBS = vmfs/libvmfs.a $(URCU_LIBS)
 sbin_PROGRAMS += mkfs.botella
 mkfs_botella_SOURCES = vmfs/volume/mkfs_main.c
 mkfs_botella_LDADD = $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-VMFS_TEST_LIBS = vmfs/libvmfs.a $(LOCK_LIBS) tests/lun/libmemory.a $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS) $(TEST_LIBS)
+VMFS_TEST_LIBS = $(VMFS_LIBS) $(LOCK_LIBS) tests/lun/libmemory.a $(LUN_LIBS) $(BASE_LIBS) $(BLKID_LIBS) $(TEST_LIBS)
 vmfs_samples = tests/vmfs/sample.c tests/vmfs/sample.h
 vmfs_format_tests = tests/vmfs/test-format tests/vmfs/fuzz-block
 check_PROGRAMS += $(vmfs_format_tests)

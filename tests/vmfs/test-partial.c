@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Partial copy-on-write and shared copies, against a model in memory; fsck judges the space. */
+/* Partial copy-on-write, shared copies and the hot map against a model; fsck judges the space. */
 #include "tests/test.h"
 #include "tests/vmfs/mount_fixture.h"
 
@@ -9,7 +9,7 @@
 #include "vmfs/inode/inode.h"
 
 #include <fcntl.h>
-#include <stdio.h>
+#include <sched.h>
 #include <string.h>
 
 #define UNIT 4096UL
@@ -253,6 +253,67 @@ test_only_a_whole_copy_is_shared(void **state)
     world_free(w);
 }
 
+static void
+note_read(struct vmfs_io *io, ssize_t result)
+{
+    *(_Atomic ssize_t *)io->arg = result;
+}
+
+/* As the data threads do it, or else by waiting. */
+static void
+transfer(struct world *w, bool write, uint64_t at)
+{
+    _Atomic ssize_t result = 0;
+    struct vmfs_io io = { .write = write,
+                          .inode = w->file,
+                          .offset = at,
+                          .size = UNIT,
+                          .data = buffer,
+                          .done = note_read,
+                          .arg = &result };
+    if (write) {
+        memset(buffer, (int)pick(w, 256), UNIT);
+        memcpy(w->now + at, buffer, UNIT);
+    }
+    if (!vmfs_io_try(&io))
+        vmfs_io_submit(&io);
+    while (!result)
+        sched_yield();
+    assert_int_equal(result, UNIT);
+    assert_memory_equal(buffer, w->now + at, UNIT);
+}
+
+static void
+test_the_hot_map_follows_the_tree(void **state)
+{
+    struct world *w = world_new(5);
+    struct mount_host other;
+    (void)state;
+    for (unsigned round = 0; round < 40; round++) {
+        put(w, 0, UNIT);
+        for (unsigned i = 0; !w->file->hot_map && i < 100000; i++)
+            transfer(w, false, pick(w, USED / UNIT) * UNIT);
+        assert_non_null(w->file->hot_map);
+        step(w);
+        for (unsigned i = 0; i < 50; i++)
+            transfer(w, pick(w, 2), pick(w, USED / UNIT) * UNIT);
+        toggle_snapshot(w, round % SNAPSHOTS);
+    }
+    put(w, 0, USED);
+    while (!w->file->hot_map)
+        transfer(w, false, 0);
+    mount_up(&other, w->ram, 1);
+    struct vmfs_inode *there = mount_walk(&other, "disk");
+    assert_int_equal(vmfs_fallocate(there, FALLOC_FL_PUNCH_HOLE, 0, CLUSTER), 0);
+    memset(w->now, 0, CLUSTER);
+    vmfs_inode_put(there);
+    mount_down(&other);
+    assert_int_equal(vmfs_lock_begin(w->host.vol, w->file->lock, VMFS_LOCK_WRITE, 10000), 0);
+    vmfs_lock_close(w->host.vol, w->file->lock, VMFS_LOCK_WRITE);
+    transfer(w, false, 0);
+    world_free(w);
+}
+
 int
 main(void)
 {
@@ -260,6 +321,7 @@ main(void)
         cmocka_unit_test(test_the_copy_comes_later),
         cmocka_unit_test(test_only_a_whole_copy_is_shared),
         cmocka_unit_test(test_random_steps),
+        cmocka_unit_test(test_the_hot_map_follows_the_tree),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

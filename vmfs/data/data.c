@@ -37,6 +37,7 @@
 #include "vmfs/space/metamap.h"
 #include "vmfs/reads.h"
 #include "vmfs/meta/vlock.h"
+#include "vmfs/inode/hot_map.h"
 #include "vmfs/inode/xattr.h"
 
 #include <assert.h>
@@ -533,7 +534,12 @@ io_init(struct vmfs_io *io)
 static int
 plan_cached(struct vmfs_io *io)
 {
+    const struct iovec *iov = io->iov ? io->iov : &(struct iovec){ io->data, io->size };
     struct vmfs_access access;
+    struct vmfs_extent extent;
+    io->length = io->size;
+    if (vmfs_hot_map_find(io, &extent))
+        return plan_pieces(io, io->inode->vol, &extent, io->offset, io->offset + io->size, &iov, &(size_t){ 0 });
     int err = vmfs_access_map_cached(&access, io->inode);
     if (err)
         return err;
@@ -541,6 +547,8 @@ plan_cached(struct vmfs_io *io)
         err = plan_write(io, &access.tree);
     else
         err = S_ISREG(le32toh(access.tree.inode->inode->mode)) ? plan_read(io, &access.tree) : -EISDIR;
+    if (!err)
+        vmfs_hot_map_missed(&access);
     vmfs_access_unmap(&access);
     return err;
 }
@@ -589,76 +597,6 @@ vmfs_io_submit(struct vmfs_io *io)
         submit_write(io);
     else
         submit_read(io);
-}
-
-/* --- waiting --------------------------------------------------------------------------------------------------------------------- */
-
-struct waiter {
-    sem_t sem;
-    ssize_t result;
-};
-
-static void
-wake(struct vmfs_io *io, ssize_t result)
-{
-    struct waiter *waiter = io->arg;
-    waiter->result = result;
-    sem_post(&waiter->sem);
-}
-
-ssize_t
-vmfs_io_run(struct vmfs_io *io)
-{
-    struct waiter waiter;
-    sem_init(&waiter.sem, 0, 0);
-    io->done = wake;
-    io->arg = &waiter;
-    vmfs_io_submit(io);
-    while (sem_wait(&waiter.sem))
-        ;
-    sem_destroy(&waiter.sem);
-    return waiter.result;
-}
-
-ssize_t
-vmfs_snapshot_read(struct vmfs_inode *inode, uint32_t epoch, uint64_t offset, void *data, size_t size)
-{
-    size_t done = 0;
-    while (done < size) {
-        struct vmfs_io io = { .inode = inode, .offset = offset + done, .size = MIN_OF(size - done, (size_t)VMFS_IO_MAX),
-                              .data = (uint8_t *)data + done, .snapshot = epoch };
-        ssize_t result = vmfs_io_run(&io);
-        if (result < 0)
-            return result;
-        done += (size_t)result;
-        if (result == 0 || (size_t)result < io.size)
-            break;
-    }
-    return (ssize_t)done;
-}
-
-ssize_t
-vmfs_read(struct vmfs_inode *inode, uint64_t offset, void *data, size_t size)
-{
-    return vmfs_snapshot_read(inode, 0, offset, data, size);
-}
-
-ssize_t
-vmfs_write(struct vmfs_inode *inode, uint64_t offset, const void *data, size_t size)
-{
-    size_t done = 0;
-    while (done < size) {
-        struct vmfs_io io = { .write = true, .inode = inode, .offset = offset + done,
-                              .size = MIN_OF(size - done, (size_t)VMFS_IO_MAX),
-                              .data = (uint8_t *)(uintptr_t)data + done };
-        ssize_t result = vmfs_io_run(&io);
-        if (result < 0)
-            return done ? (ssize_t)done : result;
-        done += (size_t)result;
-        if ((size_t)result < io.size)
-            break;
-    }
-    return (ssize_t)done;
 }
 
 /* --- for slow.c ------------------------------------------------------------------------------------------------------------------- */

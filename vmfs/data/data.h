@@ -25,6 +25,9 @@ void vmfs_data_answer(struct vmfs_io *io);
 /* Makes one of segments that are next to each other on the LUN.  Without memory for that (-ENOMEM) they stay as they are, which those of
  * io->iov must not: they may be less than blocks. */
 int vmfs_data_gather(struct vmfs_io *io);
+/* watch.c: starts the data threads beyond that of the LUN's queue; their watches must end before they do. */
+int vmfs_watchers_open(struct vmfs_volume *vol, unsigned threads) BOT_CHECK_RESULT;
+void vmfs_watchers_close(struct vmfs_volume *vol);
 /* For vmfs_flow_leave(). */
 void vmfs_data_send(struct vmfs_io *io);
 

@@ -12,6 +12,7 @@
 #include "vmfs/space/group.h"
 #include "vmfs/space/metamap.h"
 #include "vmfs/meta/vlock.h"
+#include "vmfs/inode/hot_map.h"
 #include "vmfs/inode/name.h"
 #include "vmfs/inode/xattr.h"
 
@@ -55,12 +56,16 @@ static int
 map_lock(struct vmfs_access *access)
 {
     pthread_rwlock_t *map = &access->inode->map;
-    if (vmfs_in_hurry())
-        return (access->exclusive ? pthread_rwlock_trywrlock(map) : pthread_rwlock_tryrdlock(map)) ? -EAGAIN : 0;
-    if (access->exclusive)
+    if (vmfs_in_hurry()) {
+        if (access->exclusive ? pthread_rwlock_trywrlock(map) : pthread_rwlock_tryrdlock(map))
+            return -EAGAIN;
+    } else if (access->exclusive) {
         pthread_rwlock_wrlock(map);
-    else
+    } else {
         pthread_rwlock_rdlock(map);
+    }
+    if (access->exclusive)
+        vmfs_hot_map_drop(access->inode);
     return 0;
 }
 
@@ -333,7 +338,7 @@ read_stat(const struct vmfs_tree *tree, void *arg)
         .st_gid = le32toh(disk->gid),
         .st_rdev = (dev_t)le64toh(disk->rdev),
         .st_size = (off_t)le64toh(disk->size),
-        .st_blksize = (blksize_t)cluster_bytes,
+        .st_blksize = (blksize_t)(S_ISREG(le32toh(disk->mode)) ? VMFS_IO_MAX : cluster_bytes),
         .st_blocks = (blkcnt_t)(le64toh(disk->clusters) * (cluster_bytes / 512)),
         .st_atim = time_of((int64_t)le64toh(disk->atime_ns)),
         .st_mtim = time_of(written_ns ? written_ns : (int64_t)le64toh(disk->mtime_ns)),

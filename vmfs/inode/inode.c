@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
+#include "vmfs/inode/hot_map.h"
 #include "vmfs/meta/flush.h"
 
 #include <assert.h>
@@ -129,6 +130,7 @@ inode_free(struct vmfs_inode *inode)
 {
     assert(inode->magic == VMFS_INODE_MAGIC && inode->refs == 0 && inode->opens == 0);
     vmfs_lock_put(inode->vol, inode->lock);
+    vmfs_hot_map_drop(inode);
     pthread_rwlock_destroy(&inode->map);
     pthread_mutex_destroy(&inode->append);
     vmfs_gate_destroy(&inode->gate);

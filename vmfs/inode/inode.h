@@ -36,6 +36,8 @@ struct vmfs_inode {
     _Atomic uint32_t generation;    /* 0: not read yet */
     struct vmfs_lock *lock;
     pthread_rwlock_t map;
+    struct vmfs_hot_map *_Atomic hot_map;       /* hot_map.h */
+    _Atomic unsigned hot_misses, hot_lookups;
     struct vmfs_gate gate;
     struct vmfs_ranges ranges;
     pthread_mutex_t append;         /* one appender at a time */

@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "vmfs/mount/standalone.h"
+#include "vmfs/vmfs.h"
 #include "vmfs/volume/find.h"
 
 #include <errno.h>
@@ -92,6 +93,12 @@ take_value(struct mount_options *options, const char *name, const char *value)
         if (strcmp(value, "forever") != 0 && text_bool(value, &on))
             return -EINVAL;
         options->suspend_ms = on ? UINT64_MAX : 0;
+        return 0;
+    }
+    if (strcmp(name, "data-threads") == 0) {
+        if (text_u64(value, &number) || number < 1 || number > VMFS_DATA_THREADS_MAX)
+            return -EINVAL;
+        options->data_threads = (unsigned)number;
         return 0;
     }
     if (strcmp(name, "timeout") == 0) {

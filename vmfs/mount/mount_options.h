@@ -34,6 +34,7 @@ struct mount_options {
     char *filter;                           /* of the LUN, for tests */
     char *watchdog;                         /* a device, "off" or NULL */
     uint64_t suspend_ms;                    /* how long to wait for a LUN that is away */
+    unsigned data_threads;                  /* 0: default */
     uint32_t timeout_ms;                    /* of each I/O; 0: default */
     const char *resume;                     /* for supervisor_take(): this daemon goes on after another one; NULL: it mounts */
     char kernel[1024];                      /* options for the kernel: nosuid, noexec ... */

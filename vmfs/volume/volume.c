@@ -18,6 +18,7 @@
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/flock/flock.h"
+#include "vmfs/data/data.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/flow.h"
 #include "vmfs/data/fold.h"
@@ -415,6 +416,8 @@ open_parts(struct vmfs_mounted *m, const struct vmfs_mount_options *options)
     if (!err && !vol->read_only)
         err = vmfs_folds_open(vol);
     if (!err)
+        err = vmfs_watchers_open(vol, options->data_threads);
+    if (!err)
         err = vmfs_inodes_open(vol, options->lock_timeout_ms ? options->lock_timeout_ms : LOCK_TIMEOUT_MS);
     if (!err)
         err = vmfs_flocks_open(vol);
@@ -523,6 +526,7 @@ vmfs_unmount(struct vmfs_volume *vol)
     }
     vmfs_firsts_close(vol);
     vmfs_folds_close(vol);
+    vmfs_watchers_close(vol);
     vmfs_freeq_close(vol);
     vmfs_groups_close(vol);
     vmfs_flocks_end(vol);
