@@ -207,3 +207,4 @@ install-exec-hook:
 	ln -sf mount.botella "$(DESTDIR)$(sbindir)/umount.fuse.botella"
 uninstall-hook:
 	rm -f "$(DESTDIR)$(sbindir)/mount.fuse.botella" "$(DESTDIR)$(sbindir)/umount.fuse.botella"
+EXTRA_DIST += vmfs/packages

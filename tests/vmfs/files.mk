@@ -96,6 +96,9 @@ SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 QUICK_SYSTEM_TESTS += $(vmfs_quick_mount_tests)
 EXTRA_DIST += $(vmfs_quick_mount_tests) tests/vmfs/mounts.sh
 
+SYSTEM_TESTS += tests/vmfs/test-libvirt.sh
+EXTRA_DIST += tests/vmfs/test-libvirt.sh
+
 # The kernel's way past a mount, in a machine of its own.
 check_PROGRAMS += tests/vmfs/bypass-use
 tests_vmfs_bypass_use_SOURCES = tests/vmfs/bypass-use.c
