@@ -5,6 +5,7 @@ base_libbase_a_SOURCES = \
 	base/conf.c base/conf.h \
 	base/crc32c.c base/crc32c.h \
 	base/debug_stop.c base/debug_stop.h \
+	base/deferred.c base/deferred.h \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
 	base/log.c base/log.h \

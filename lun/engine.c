@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * See engine.h.  The thread sleeps in io_uring_enter() only; a read of the eventfd is always in flight there, so that a
+ * See engine.h.  The thread sleeps in io_uring_enter() only, after polling if that pays (busy_poll.h); a read of the eventfd is always in flight there, so that a
  * submission from another thread wakes it, and the caller's file descriptor (engine_watch()) is polled there, too.  Without
  * io_uring (some distributions and containers forbid it) requests are carried out by system calls on the thread, one by one: slow, but
  * the same order of callbacks.  Such a thread watches nothing for others: they would stand still for as long as a LUN does.
@@ -8,7 +8,9 @@
 #include "lun/engine.h"
 
 #include "base/clock.h"
+#include "base/deferred.h"
 #include "base/scope.h"
+#include "lun/busy_poll.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -38,9 +40,11 @@ struct engine {
     struct lun_watch *watches;      /* new ones */
 
     bool has_ring;                  /* since it was opened */
+    bool may_poll;
 
     /* the thread's */
     struct io_uring ring;
+    struct busy_poll poll;
     uint64_t event_value;
     bool armed;                     /* the read of the eventfd is in flight */
     bool again;                     /* the thread itself has submitted something since it last looked */
@@ -217,13 +221,35 @@ ring_reap(struct engine *engine)
     }
 }
 
+/* Submits, and polls for a completion until 'until_ns'.  No sched_yield(): on a busy core it costs a whole time slice. */
+static bool
+ring_poll(struct engine *engine, uint64_t until_ns)
+{
+    struct io_uring_cqe *cqe;
+    io_uring_submit(&engine->ring);
+    while (io_uring_peek_cqe(&engine->ring, &cqe) != 0)
+        if (clock_now_ns() >= until_ns)
+            return false;
+    return true;
+}
+
 static void
-ring_wait(struct engine *engine, uint64_t timeout_ns)
+ring_sleep(struct engine *engine, uint64_t timeout_ns)
 {
     struct io_uring_cqe *cqe;
     struct __kernel_timespec ts = { .tv_sec = (int64_t)(timeout_ns / NS_PER_S), .tv_nsec = (long long)(timeout_ns % NS_PER_S) };
     /* -ETIME and -EINTR are as good as anything else: we look around again */
     (void)io_uring_submit_and_wait_timeout(&engine->ring, &cqe, 1, timeout_ns == UINT64_MAX ? NULL : &ts, NULL);
+}
+
+static void
+ring_wait(struct engine *engine, uint64_t now_ns, uint64_t timeout_ns)
+{
+    uint64_t budget_ns = engine->may_poll ? busy_poll_budget(&engine->poll, timeout_ns) : 0;
+    if (!budget_ns || !ring_poll(engine, now_ns + budget_ns))
+        ring_sleep(engine, timeout_ns == UINT64_MAX ? timeout_ns : timeout_ns - budget_ns);
+    if (timeout_ns)
+        busy_poll_note(&engine->poll, clock_now_ns() - now_ns);
 }
 
 /* --- without io_uring --------------------------------------------------------------------------------------------------- */
@@ -316,14 +342,24 @@ run(void *arg)
             wait_ns = 0;
         if (engine->has_ring) {
             poll_watches(engine);
-            ring_wait(engine, wait_ns);
+            ring_wait(engine, now, wait_ns);
+            deferred_begin();
             ring_reap(engine);
+            deferred_end();
         } else {
             plain_wait(engine, wait_ns);
             plain_reap(engine);
         }
     }
     return NULL;
+}
+
+/* With these flags (Linux 5.19) a completion does not interrupt the thread while it runs or polls. */
+static bool
+open_ring(struct io_uring *ring)
+{
+    return io_uring_queue_init(RING_ENTRIES, ring, IORING_SETUP_COOP_TASKRUN | IORING_SETUP_TASKRUN_FLAG) == 0 ||
+           io_uring_queue_init(RING_ENTRIES, ring, 0) == 0;
 }
 
 int
@@ -342,7 +378,8 @@ engine_open(const struct engine_ops *ops, void *arg, struct engine **ret_engine)
         error = -errno;
         goto fail_free;
     }
-    engine->has_ring = !getenv("BOTELLA_NO_IO_URING") && io_uring_queue_init(RING_ENTRIES, &engine->ring, 0) == 0;
+    engine->has_ring = !getenv("BOTELLA_NO_IO_URING") && open_ring(&engine->ring);
+    engine->may_poll = !getenv("BOTELLA_NO_POLLING") && sysconf(_SC_NPROCESSORS_ONLN) > 1;
 
     *ret_engine = engine;   /* before its thread can call anybody */
     sigset_t all, old;      /* signals are for the program's own threads */

@@ -10,6 +10,7 @@
 #include "lun/iscsi/iscsi_queue.h"
 
 #include "base/clock.h"
+#include "base/deferred.h"
 #include "base/scope.h"
 #include "lun/backend.h"
 #include "lun/iscsi/iscsi_address.h"
@@ -252,12 +253,14 @@ wait_for_something(struct iscsi_queue *q, uint64_t wake, uint64_t now)
     struct timespec ts = { .tv_sec = (time_t)(wait_ns / NS_PER_S), .tv_nsec = (long)(wait_ns % NS_PER_S) };
     if (ppoll(fds, 2 + q->path_count + ISCSI_STANDIN_SESSIONS, &ts, NULL) <= 0)
         return;
+    deferred_begin();
     iscsi_standin_service(&q->standin, standin);
     for (unsigned n = 0; n < q->path_count; n++)
         if (fds[2 + n].fd >= 0 && fds[2 + n].revents)
             iscsi_session_service(&q->paths[n].session, fds[2 + n].revents);
     if (fds[1].revents)
         call_watches(q);
+    deferred_end();
 }
 
 /* Logs out of all sessions; at most as long as a logout may take. */

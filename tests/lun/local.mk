@@ -60,3 +60,7 @@ tests_lun_fuzz_source_SOURCES = tests/lun/fuzz-source.c $(FUZZ_DRIVER)
 tests_lun_fuzz_source_LDADD = $(LUN_LIBS) $(BASE_LIBS)
 tests_lun_paths_SOURCES = tests/lun/paths.c $(LUN_HOSTS)
 tests_lun_paths_LDADD = $(LUN_TEST_LIBS)
+
+check_PROGRAMS += tests/lun/test-busy-poll
+TESTS += tests/lun/test-busy-poll
+tests_lun_test_busy_poll_LDADD = $(BASE_LIBS) $(TEST_LIBS)

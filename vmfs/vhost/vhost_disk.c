@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/uio.h>
 
-#define AT_ONCE      16u            /* requests that are looked at before their I/O goes out */
+#define AT_ONCE      8u             /* requests that are looked at before their I/O goes out */
 #define RING_ENTRIES 64u
 #define AGAIN_MS     10u
 
@@ -39,14 +39,52 @@ signal_event(struct vhost_disk *disk, int fd, int flags)
     io_uring_submit(&disk->caller);
 }
 
+/* Under the mutex. */
+static void
+one_less_under_way(struct vhost_queue *queue)
+{
+    if (--queue->under_way == 0 && queue->stopping)
+        pthread_cond_broadcast(&queue->disk->changed);
+}
+
 /* Under the mutex: 'request' is nobody's any more. */
 static void
 let_go(struct vhost_request *request)
 {
-    struct vhost_queue *queue = request->queue;
     request->busy = false;
-    if (--queue->under_way == 0 && queue->stopping)
-        pthread_cond_broadcast(&queue->disk->changed);
+    one_less_under_way(request->queue);
+}
+
+/* Under the mutex. */
+static void
+call_now(struct vhost_queue *queue)
+{
+    if (vhost_ring_wants_call(&queue->ring))
+        signal_event(queue->disk, queue->call, RWF_NOWAIT);
+}
+
+static void
+call_after_batch(void *arg)
+{
+    struct vhost_queue *queue = arg;
+    SCOPED_LOCK(&queue->disk->mutex);
+    queue->call_deferred = false;
+    call_now(queue);
+    one_less_under_way(queue);
+}
+
+/* Under the mutex: interrupts the guest, once for all that this thread completes in its batch. */
+static void
+call_guest(struct vhost_queue *queue)
+{
+    if (queue->call_deferred)
+        return;
+    queue->call_later = (struct deferred){ .run = call_after_batch, .arg = queue };
+    queue->call_deferred = deferred_add(&queue->call_later);
+    if (queue->call_deferred)
+        queue->under_way++;
+    else
+        call_now(queue);
 }
 
 /* Under the mutex. */
@@ -76,8 +114,7 @@ vhost_request_end(struct vhost_request *request, uint8_t status, uint32_t bytes)
         count(disk, request);
     vhost_dirty_mark(&disk->dirty, request->offset, request->changed_bytes);
     vhost_ring_push(&queue->ring, request->head, bytes + 1);
-    if (vhost_ring_wants_call(&queue->ring))
-        signal_event(disk, queue->call, RWF_NOWAIT);
+    call_guest(queue);
     let_go(request);
 }
 

@@ -12,6 +12,7 @@
 #ifndef BOTELLA_VMFS_VHOST_VHOST_DISK_H
 #define BOTELLA_VMFS_VHOST_VHOST_DISK_H
 
+#include "base/deferred.h"
 #include "vmfs/vhost/vhost_dirty.h"
 #include "vmfs/vhost/vhost_ring.h"
 #include "vmfs/vmfs.h"
@@ -38,6 +39,8 @@ struct vhost_queue {
     bool watched;                   /* the LUN's thread looks after it; this and what follows under the disk's mutex */
     struct vhost_request *requests; /* one for each descriptor */
     unsigned under_way, held;
+    struct deferred call_later;     /* one interrupt for a batch of completions */
+    bool call_deferred;             /* counts in 'under_way' */
     uint16_t *again;                /* heads that are to be done (again), before new ones */
     unsigned again_first, again_count;
 };
