@@ -5,6 +5,7 @@
 # export of a raw file, of a qcow2 file, and of an iSCSI LUN.
 #
 # HEADLINE_ROWS selects among the loads of data.sh, HEADLINE_LUNS among "file" and "iscsi".
+# HEADLINE_OPTIONS are mount options, such as data-threads=2.
 
 # shellcheck source=bench/data.sh
 . "$top/bench/data.sh"
@@ -23,7 +24,7 @@ headline_peer() {
 # headline_volume NAME LUN
 headline_volume() {
     "$BENCH_BUILD/mkfs.botella" -q -L "$1" --slots 4 "$2"
-    volume_up "$1" "$2"
+    volume_up "$1" "$2" "${HEADLINE_OPTIONS:-}"
     headline_pid[$1]=$volume_pid
     data_fill "$work/$1/disk"
     vhost_up "$1" "$work/$1.sock"

@@ -3,7 +3,7 @@
 # Snapshots.  What they cost to have: a fully mapped disk of 1 TiB (on a sparse file), of which snapshots and clones are made and
 # deleted.  What they cost to use: a disk whose snapshots each hold a 32nd of it, beside a chain of qcow2 files of the same depth.
 
-snapshots_depths=(0 1 8 32)
+read -r -a snapshots_depths <<<"${SNAPSHOTS_DEPTHS:-0 1 8 32}"
 snapshots_whats=(read first again)
 declare -A snapshots_title=([read]="4 KiB random read, depth 32" [first]="4 KiB random write, depth 32, each block once"
     [again]="the same blocks again")
@@ -101,6 +101,7 @@ snapshots_measure() {
     done
 }
 
+# snapshots_botella DEPTH ROUND TARGET
 snapshots_botella() {
     local layer answer disk=$work/deep/disk
     snapshots_fill "$disk"
@@ -108,7 +109,7 @@ snapshots_botella() {
         ((layer == 0)) || snapshots_change raw "$disk" "$layer"
         snapshots_call snapshot.create "{\"path\":\"disk\",\"snapshot\":\"layer$layer\"}"
     done
-    snapshots_measure botella "$disk" "$1" "$2"
+    snapshots_measure "$3" "$disk" "$1" "$2"
     rm "$disk"
     snapshots_settle $((snapshots_mib * 4 << 20))
 }
@@ -145,27 +146,35 @@ snapshots_unexport() {
     ! is_mounted "$work/chain" || umount "$work/chain"
 }
 
-bench_snapshots() {
+# snapshots_deep TARGET [MKFS-OPTION...]
+snapshots_deep() {
     local round depth
-    snapshots_mib=$((quick ? 64 : 512))
-    for ((round = 1; round <= rounds; round++)); do
-        say "snapshots: round $round of $rounds, 1 TiB"
-        snapshots_huge "$round"
-    done
+    rm -f "$work/deep.img"*
     truncate -s $((snapshots_mib * 4 + 2048))M "$work/deep.img"
-    "$BENCH_BUILD/mkfs.botella" -q -L deep --slots 4 "$work/deep.img"
+    "$BENCH_BUILD/mkfs.botella" -q -L deep --slots 4 "${@:2}" "$work/deep.img"
     volume_up deep "$work/deep.img"
     snapshots_connect deep
     for ((round = 1; round <= rounds; round++)); do
         for depth in "${snapshots_depths[@]}"; do
-            say "snapshots: round $round of $rounds, depth $depth"
-            snapshots_botella "$depth" "$round"
-            snapshots_qcow2 "$depth" "$round"
+            say "snapshots: $1, round $round of $rounds, depth $depth"
+            snapshots_botella "$depth" "$round" "$1"
+            [[ $1 != botella ]] || snapshots_qcow2 "$depth" "$round"
         done
     done
     reap "$snapshots_ctl_PID"
     volume_down deep "$volume_pid"
     "$BENCH_BUILD/fsck.botella" "$work/deep.img" >"$work/fsck.log" || die "fsck found damage: $(cat "$work/fsck.log")"
+}
+
+bench_snapshots() {
+    local round
+    snapshots_mib=$((quick ? 64 : 512))
+    for ((round = 1; round <= rounds; round++)); do
+        say "snapshots: round $round of $rounds, 1 TiB"
+        snapshots_huge "$round"
+    done
+    snapshots_deep botella
+    snapshots_deep partial-cow --enable partial-cow
     jq -s add <(summary huge - us) <(summary snapshots =0 iops) >"$work/snapshots.json"
 }
 
