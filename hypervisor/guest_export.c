@@ -79,6 +79,21 @@ make_link(const struct guest *guest, unsigned n, const char *volume, char socket
     return symlink(socket, link) ? -errno : 0;
 }
 
+/* QEMU connects as its own user, and would keep trying. */
+static bool
+anyone_reaches(const char *socket)
+{
+    char path[GUEST_PATH_SIZE];
+    struct stat status;
+    snprintf(path, sizeof path, "%s", socket);
+    for (char *slash; (slash = strrchr(path, '/')) && slash != path;) {
+        *slash = '\0';
+        if (stat(path, &status) || !(status.st_mode & S_IXOTH))
+            return false;
+    }
+    return true;
+}
+
 int
 guest_export_serve(const struct guest *guest, const struct guest_conf *conf, unsigned n,
                    run_record_done *done, void *arg)
@@ -98,6 +113,8 @@ guest_export_serve(const struct guest *guest, const struct guest_conf *conf, uns
     int error = find(guest, conf, n, volume, &what.path);
     if (!error)
         error = make_link(guest, n, volume, socket);
+    if (!error && disk->backend == GUEST_BACKEND_AUTO && what.user && !anyone_reaches(socket))
+        error = -EACCES;
     if (!error)
         config->record->serve(config->record_context, volume, guest->name, &what, done, arg);
     return error;

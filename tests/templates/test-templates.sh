@@ -142,6 +142,8 @@ expect 0 "" a snapshot create runner first
 expect 1 "there is no host c" a start runner --on c
 expect 3 "not mounted on host b" a start big --on b
 expect 0 "runner: running on b" a start runner --on b
+# QEMU's user cannot enter $dir, so it cannot reach a vhost-user socket.
+grep -q "runner: disk.0 uses backend file.*ermission denied" "$dir/b.log"
 expect 3 "runs on host b" a rename runner walker
 expect 3 "runs on host b" a template runner
 expect 0 "" a edit runner --file <(grep -v cdrom "$one/runner/guest.conf")
