@@ -172,6 +172,19 @@ share_piece(struct share *share)
     return err;
 }
 
+/* The target has written the beginning of this cluster, so the rest of it is copied. */
+static size_t
+copy_to_boundary(const struct share *share)
+{
+    uint64_t cluster_bytes = vmfs_cluster_bytes(share->to->vol);
+    size_t size = MIN_OF(share->end, ROUND_UP(share->at, cluster_bytes)) - share->at;
+    CLEANUP_FREE void *data = size ? aligned_alloc(UNIT, cluster_bytes) : NULL;
+    ssize_t done = data ? vmfs_read(share->from, share->at, data, size) : 0;
+    if (done > 0)
+        done = vmfs_write(share->to, share->at, data, (size_t)done);
+    return done > 0 ? (size_t)done : 0;
+}
+
 size_t
 vmfs_share(struct vmfs_inode *from, struct vmfs_inode *to, uint64_t offset, uint64_t length)
 {
@@ -181,5 +194,5 @@ vmfs_share(struct vmfs_inode *from, struct vmfs_inode *to, uint64_t offset, uint
         return 0;
     while (share.at < share.end && share.at % UNIT == 0 && share_piece(&share) == 0)
         share.at = share.next;
-    return share.at - offset;
+    return share.at > offset ? share.at - offset : copy_to_boundary(&share);
 }
