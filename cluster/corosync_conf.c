@@ -43,12 +43,6 @@ corosync_conf_text(const struct roster *roster)
     fprintf(file, OURS "totem {\n    version: 2\n    cluster_name: %s\n    transport: knet\n", roster->cluster);
     fprintf(file, "    crypto_cipher: aes256\n    crypto_hash: sha256\n    token: %u\n    token_coefficient: 0\n",
             COROSYNC_TOKEN_MS);
-    /* Every join message can trigger one from each host.  Without pacing, many busy hosts never finish forming a ring. */
-    if (roster->host_count > 4)
-        fprintf(file, "    join: 200\n    send_join: 40\n");
-    /* Our messages are rare.  By default the token makes 30 idle rounds after each, at a cost to every host. */
-    if (roster->host_count > 4)
-        fprintf(file, "    seqno_unchanged_const: 2\n");
     fprintf(file, "}\n\n");
     fprintf(file, "nodelist {\n");
     for (unsigned i = 0; i < roster->host_count; i++)

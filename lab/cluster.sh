@@ -13,16 +13,35 @@ cluster_programs_link() {
 
 cluster_program_path() { find "$LAB_BUILD" -maxdepth 2 -type f -name "$1" -perm -u+x | head -n 1; }
 
+cluster_is_large() { (($(lab_hosts | wc -l) > 4)); }
+
+cluster_start_corosync() {
+    local limits=()
+    # Many corosyncs at real-time priority on few cores would starve everything else while they form a ring.
+    ! cluster_is_large || limits=(prlimit --rtprio=0 setpriv --bounding-set -sys_nice)
+    lab_spawn "$1" "$LAB_DIR/$1/log/corosync.log" "${limits[@]}" corosync -f
+}
+
 # cluster_start HOST: corosync and botellad there, with the configuration it has.
 cluster_start() {
-    local host=$1 dir=$LAB_DIR/$1 limits=()
-    # Many corosyncs at real-time priority on few cores would starve everything else while they form a ring.
-    (($(lab_hosts | wc -l) <= 4)) || limits=(prlimit --rtprio=0 setpriv --bounding-set -sys_nice)
+    cluster_start_corosync "$1"
+    cluster_start_botellad "$1"
+}
+
+# cluster_ring_has HOST COUNT: whether its corosync has that many members.
+cluster_ring_has() {
+    [[ $(lab_on "$1" timeout 5 corosync-cmapctl 2>/dev/null | grep -c '^runtime.members.*status.*joined') == "$2" ]]
+}
+
+# cluster_is_configured HOST COUNT: whether its corosync.conf has that many nodes.
+cluster_is_configured() { [[ $(grep -c nodeid "$LAB_DIR/$1/etc-corosync/corosync.conf") == "$2" ]]; }
+
+cluster_start_botellad() {
+    local host=$1 dir=$LAB_DIR/$1
     # Whether KVM works is the same for all: found out once.
     if [[ -e $LAB_DIR/accel ]]; then
         lab_on "$host" sh -c 'mkdir -p /run/botella && cat >/run/botella/accel' <"$LAB_DIR/accel"
     fi
-    lab_spawn "$host" "$dir/log/corosync.log" "${limits[@]}" corosync -f
     lab_spawn "$host" "$dir/log/botellad.log" env BOTELLA_CGROUP="${LAB_DIR##*/}/$host/guests" botellad --stderr --debug
     lab_wait 20 "botellad on $host (see $dir/log/botellad.log)" cluster_answers "$host"
     lab_on "$host" cat /run/botella/accel >"$LAB_DIR/accel" 2>/dev/null || rm -f "$LAB_DIR/accel"
@@ -38,7 +57,9 @@ cluster_address() { echo "$LAN_PREFIX.$((10 + ${1#h}))"; }
 # The first host makes the cluster, the others join with a token each; the last one of several is the standby
 # if it is in the first one's zone.
 cluster_start_all() {
-    local hosts host token last standby
+    local hosts host token last standby start=cluster_start
+    # Corosyncs with different node lists flood each other with join messages, and many of them on few cores never catch up.
+    ! cluster_is_large || start=cluster_start_botellad
     mapfile -t hosts < <(lab_hosts)
     last=${hosts[-1]}
     lab_say "cluster: ${hosts[*]}"
@@ -46,16 +67,20 @@ cluster_start_all() {
     lab_on "${hosts[0]}" botella init lab --name "${hosts[0]}" --address "$(cluster_address "${hosts[0]}")" \
         --zone "$(cluster_zone "${hosts[0]}")" --profile "$(cat "$LAB_DIR/profile")" >"$LAB_DIR/${hosts[0]}/log/init.log" 2>&1 ||
         lab_die "botella init failed: $(cat "$LAB_DIR/${hosts[0]}/log/init.log")"
-    cluster_start "${hosts[0]}"
+    $start "${hosts[0]}"
     for host in "${hosts[@]:1}"; do
         [[ $host != "$last" || ,$(cluster_zone "$host"), != *,"$(cluster_zone "${hosts[0]}")",* ]] || standby=(--standby)
         token=$(lab_on "${hosts[0]}" botella join --token --zone "$(cluster_zone "$host")" "${standby[@]}" 2>"$LAB_DIR/$host/log/join.log") ||
             lab_die "botella join --token failed: $(cat "$LAB_DIR/$host/log/join.log")"
         lab_on "$host" botella join - --name "$host" --address "$(cluster_address "$host")" <<<"$token" \
             >"$LAB_DIR/$host/log/join.log" 2>&1 || lab_die "botella join failed on $host: $(cat "$LAB_DIR/$host/log/join.log")"
-        cluster_start "$host"
+        $start "$host"
     done
     lab_wait 30 "the hosts to see each other" cluster_is_whole "${hosts[@]}"
+    cluster_is_large || return 0
+    for host in "${hosts[@]}"; do lab_wait 30 "corosync.conf on $host" cluster_is_configured "$host" ${#hosts[@]}; done
+    for host in "${hosts[@]}"; do cluster_start_corosync "$host"; done
+    lab_wait 60 "corosync's ring" cluster_ring_has "$last" ${#hosts[@]}
 }
 
 # Every one of these hosts has a channel to every other one.
