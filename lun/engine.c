@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * See engine.h.  The thread sleeps in io_uring_enter() only, after polling if that pays (busy_poll.h); a read of the eventfd is always in flight there, so that a
+ * See engine.h.  The thread sleeps in io_uring_enter() only, after polling if that pays (busy_poll.h);
+ * a read of the eventfd is always in flight there, so that a
  * submission from another thread wakes it, and the caller's file descriptor (engine_watch()) is polled there, too.  Without
  * io_uring (some distributions and containers forbid it) requests are carried out by system calls on the thread, one by one: slow, but
  * the same order of callbacks.  Such a thread watches nothing for others: they would stand still for as long as a LUN does.

@@ -67,8 +67,8 @@ int vmfs_extents_written(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint6
                          uint64_t mask) BOT_CHECK_RESULT;
 
 /* Copy-on-write: the range now has its data at 'extent->physical' instead.  The old clusters go to the head's dead
- * list, to the free queue, or (origin's) nowhere, but for 'extent->base': the old cluster, or its base.  The range is within one extent (as looked up before), or at most
- * 256 clusters. */
+ * list, to the free queue, or (origin's) nowhere, but for 'extent->base': the old cluster, or its base.
+ * The range is within one extent (as looked up before), or at most 256 clusters. */
 int vmfs_extents_replace(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_extent *extent)
     BOT_CHECK_RESULT;
 

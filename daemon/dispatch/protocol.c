@@ -19,8 +19,8 @@ struct need {
 
 /* These write new keys into guest.conf, whatever their arguments are. */
 static const char *const second_calls[] = {
-    "disk.add", "disk.move", "nic.add", "cdrom.eject", "guest.template", "template.deploy",
-    "guest.import",
+    "disk.add",       "disk.move",       "nic.add",      "cdrom.eject",
+    "guest.template", "template.deploy", "guest.import",
 };
 
 unsigned

@@ -99,8 +99,10 @@ sees b "10240 12288 14336 / 1 / 3 / 640"
 [[ $(boot_on b) != "$boot" ]] || fail "it has not booted"
 
 echo "# backend = auto: without memory hot-add, mount.botella serves the virtio disks"
+# shellcheck disable=SC2034 # for field
 asked=b
-is '"file" true' "$(field '.disks[0] | "\(.backend | tojson) \(.backend_reason | test("hot-add"))"')"
+is '"file" true' \
+    "$(field '.disks[0] | "\(.backend | tojson) \(.backend_reason | test("hot-add"))"')"
 expect 0 "" b stop web
 expect 0 "" b set web memory.max=
 expect 0 "" b start web

@@ -673,8 +673,8 @@ usage(void)
          "  -s                ignore options that are not known\n"
          "  -n, -t TYPE, -N NAMESPACE  accepted from mount(8), without effect\n"
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
-         "  --help, --version\n"
-         "Options: ro, rejoin, range-locks, local-locks, fg, debug, zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE,\n"
+         "  --help, --version\nOptions: ro, rejoin, range-locks, local-locks, fg, debug, data-threads=N,\n"
+         "         zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE,\n"
          "         suspend=TIME, timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
 }
 
