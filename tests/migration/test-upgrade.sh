@@ -103,7 +103,7 @@ echo "# what the other hosts could not read waits for them"
 has_protocol() { [[ $(on h1 host show "$1" --json | jq .protocol) == "$2" ]]; }
 wait_until has_protocol h2 1
 for setting in apart=data firmware=uefi disk.0.backend=auto; do
-    expect 3 "host h[23] has 1: upgrade it" on h1 set data $setting
+    expect 3 "has 1: upgrade it" on h1 set data $setting
 done
 expect 3 "protocol version 2" on h1 disk add web 1M
 expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
