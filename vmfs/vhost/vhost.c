@@ -94,10 +94,9 @@ wait_for(struct disk *disk, int fd, struct vhost_session *session)
     struct pollfd fds[] = { { .fd = fd, .events = POLLIN }, { .fd = disk->wake, .events = POLLIN } };
     uint64_t count;
     while (!disk->over) {
-        bool reconnect = session && !vhost_session_announce(session);
-        int got = poll(fds, 2, disk->holds || disk->told || reconnect ? RETRY_MS : -1);
-        if (got == 0 && reconnect)
-            return false;
+        if (session && !vhost_session_announce(session))
+            log_warn("guest %s sees the new size of its disk only after it is started again (%s)", disk->guest, disk->socket);
+        int got = poll(fds, 2, disk->holds || disk->told ? RETRY_MS : -1);
         if (got > 0 && fds[1].revents)
             (void)!read(disk->wake, &count, sizeof count);
         if (got > 0 && fds[0].revents)

@@ -416,9 +416,8 @@ vhost_session_announce(struct vhost_session *session)
         session->announced_bytes = 0;
     if (!session->disk->queues[0].runs || bytes == session->disk->known_bytes || bytes == session->announced_bytes)
         return true;
-    if (send(session->requests, &header, sizeof header, MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof header)
-        session->announced_bytes = bytes;
-    return session->protocol != 0;
+    session->announced_bytes = bytes;
+    return send(session->requests, &header, sizeof header, MSG_DONTWAIT | MSG_NOSIGNAL) == sizeof header;
 }
 
 void

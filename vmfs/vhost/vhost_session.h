@@ -26,8 +26,9 @@ struct vhost_session {
 void vhost_session_open(struct vhost_session *session, struct vhost_disk *disk);
 /* Does what 'message' says, and makes the answer of it.  1: it is to be sent; 0: none.  -EPROTO: the session had better end. */
 int vhost_session_do(struct vhost_session *session, struct vhost_message *message) BOT_CHECK_RESULT;
-/* Tells QEMU if the disk has grown; QEMU ignores that while the device is stopped.  Call it after each message.  False: QEMU has not
- * negotiated this session, and must connect again to be told. */
+/* Tells QEMU if the disk has grown; QEMU ignores that while the device is stopped.  Call it after each message.
+ * False: it has no channel for that, having reconnected while its device was stopped (before 9.0).
+ * Such a QEMU would not recover from another disconnect. */
 bool vhost_session_announce(struct vhost_session *session);
 void vhost_session_close(struct vhost_session *session);
 
