@@ -5,6 +5,7 @@
  */
 #include "tests/test.h"
 
+#include "base/crc32c.h"
 #include "base/scope.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/qemu/qemu.h"
@@ -151,7 +152,7 @@ has_disks_served(void **state)
     struct result result = wish(GUEST_EV_START);
     assert_int_equal(result.error, -EIO);
     assert_non_null(strstr(result.why, "disk.0 is not served by vhost-user"));
-    snprintf(expected, sizeof expected, "disk.img %s/run/disks/web1.0.sock %d", top, QEMU_USER_ID);
+    snprintf(expected, sizeof expected, "disk.img %s/run/disks/web1.0.%04x %d", top, crc32c(volume, strlen(volume)) & 0xffff, QEMU_USER_ID);
     assert_string_equal(disk.records[0].served, expected);
     assert_true(guest_pid(guest) <= 0);
     assert_string_equal(fake_record_owner(&disk, "web1"), "");

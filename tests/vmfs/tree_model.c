@@ -159,7 +159,7 @@ static int
 model_write_piece(struct model *m, struct model_file *f, uint32_t cluster, uint32_t length, uint64_t mask,
                   uint32_t value, uint32_t *ret_done)
 {
-    struct vmfs_extent old, new;
+    struct vmfs_extent old, new = { 0 };
     uint32_t got;
 
     int ret = vmfs_extents_lookup(&f->tree, cluster, length, &old);
