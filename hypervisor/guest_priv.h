@@ -170,7 +170,6 @@ void guest_eject_and_launch(struct guest *guest, bool incoming);
 void guest_own_and_launch(struct guest *guest, bool incoming);
 /* guest_disks.c: has disks served past QEMU, then launches; LAUNCH_FAILED follows if that fails. */
 void guest_serve_and_launch(struct guest *guest, bool incoming);
-/* Where disk 'n' is served. */
 /* guest.c: what the guest is going to be launched with. */
 const struct guest_conf *guest_conf_of_launch(const struct guest *guest, bool incoming);
 /* guest_bypass.c: makes the ways past the mount that the guest shall have, then launches; LAUNCH_FAILED follows if that fails. */
