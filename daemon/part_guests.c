@@ -27,6 +27,7 @@
 #include "base/scope.h"
 #include "cluster/hint.h"
 #include "hypervisor/guest_files.h"
+#include "hypervisor/guest_outage.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
@@ -409,6 +410,8 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
                    (long long)json_integer_value(json_object_get(body, "damaged")));
     else if (strcmp(name, "disk_waits") == 0)
         disk_waits(guests, volume, body);
+    else if (strcmp(name, "disk_silent") == 0 && rpc_args_text(body, "guest"))
+        guest_host_disk_silent(guests->host, rpc_args_text(body, "guest"));
     else if (strcmp(name, "file_misled") == 0)
         agent_tell(guests->agent, "volume.damage", json_pack("{s:s, s:O}", "volume", volume->label, "found", body),
                    "volume %s: metadata of inode %lld is damaged: operations that need it fail", volume->label,

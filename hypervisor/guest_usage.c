@@ -134,7 +134,7 @@ query_end(struct query *query, int error)
     free(query);
 }
 
-/* The answer of QEMU, or of mount.botella about the exports of all guests. */
+/* The answer of QEMU, or of mount.botella; an older one lists the exports of all guests. */
 static void
 on_statistics(void *arg, int error, json_t *result, const char *why)
 {
@@ -174,8 +174,9 @@ ask_volume(const struct guest *guest, unsigned n, struct query *query)
     char volume[GUEST_PATH_SIZE];
     if (!config->record->disk_call || guest_export_volume(guest, &guest->resolved->conf, n, volume))
         return -ENODEV;
-    return config->record->disk_call(config->record_context, volume, "disk.list", json_object(),
-                                     QUERY_MS, on_statistics, query);
+    return config->record->disk_call(config->record_context, volume, "disk.list",
+                                     json_pack("{s:s}", "guest", guest->name), QUERY_MS,
+                                     on_statistics, query);
 }
 
 static void

@@ -294,7 +294,14 @@ grow_export(struct change *change, unsigned n, int fd, uint64_t bytes)
     int error = change_export_call(change, NULL, n, "disk.resize", NULL, NULL);
     if (!error && (ftruncate(fd, (off_t)bytes) || fsync(fd)))
         error = change_fail_errno(change, change->running.conf.disks[n].file);
-    return error ? error : change_export_call(change, NULL, n, "disk.resize", NULL, NULL);
+    CLEANUP_JSON json_t *answer = NULL;
+    if (!error)
+        error = change_export_call(change, NULL, n, "disk.resize", NULL, &answer);
+    if (json_is_true(json_object_get(answer, "deferred")))
+        change_say(change, "warning",
+                   "the guest sees the new size only at its next start: its "
+                   "QEMU (before 9.0) reconnected to this disk while it was paused");
+    return error;
 }
 
 static int

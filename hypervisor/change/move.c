@@ -158,6 +158,8 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
     move->phase = MOVE_SWITCHING;
     error = move_journal_write(change, move);
     *ret_paused_ms = clock_now_ms();
+    if (!error)
+        error = move_exports_disconnect(change, move);
     if (!error && change->live)
         error = move_pause(change);
     if (!error && change->live)

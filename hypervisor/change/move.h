@@ -90,6 +90,8 @@ int move_mirror_end(struct change *change, const struct move *move, bool pivot) 
 /* Copies them while the guest runs, until the rest takes little time. */
 int move_exports_copy(struct change *change, const struct move *move,
                       struct move_meter *meter) BOT_CHECK_RESULT;
+/* Stops serving the originals, just before the pause. */
+int move_exports_disconnect(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 /* Copies the rest, while it is paused. */
 int move_exports_finish(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 /* Has the copies served instead of the originals, or leaves these. */

@@ -104,6 +104,22 @@ move_exports_copy(struct change *change, const struct move *move, struct move_me
     return error;
 }
 
+/* QEMU before 9.0 stops noticing reconnects if it is disconnected while the guest is paused.  The
+ * query gives its main loop a turn to notice. */
+int
+move_exports_disconnect(struct change *change, const struct move *move)
+{
+    int error = 0;
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        if (!move->items[i].exported)
+            continue;
+        error = ask(change, move, i, "disk.changes", json_pack("{s:b}", "disconnect", true), NULL);
+        if (!error)
+            error = change_qmp(change, "query-status", NULL, NULL);
+    }
+    return error;
+}
+
 int
 move_exports_finish(struct change *change, const struct move *move)
 {
@@ -143,6 +159,18 @@ await_qemu(struct change *change, unsigned n)
     }
 }
 
+static int
+keep_original(struct change *change, const struct move *move, unsigned i)
+{
+    unsigned n = (unsigned)move->items[i].disk;
+    CLEANUP_JSON json_t *exports = NULL;
+    (void)stop_tracking(change, move, i);
+    if (move->phase != MOVE_SWITCHING)
+        return 0;
+    int error = change_export_call(change, NULL, n, "disk.list", NULL, &exports);
+    return error || json_array_size(exports) ? error : change_export_serve(change, n);
+}
+
 int
 move_exports_end(struct change *change, const struct move *move, bool pivot)
 {
@@ -153,7 +181,7 @@ move_exports_end(struct change *change, const struct move *move, bool pivot)
         if (!move->items[i].exported || !change_is_exported(change, n))
             continue;
         if (!pivot) {
-            (void)stop_tracking(change, move, i);
+            error = keep_original(change, move, i);
             continue;
         }
         error = ask(change, move, i, "disk.end", NULL, NULL);
@@ -162,7 +190,7 @@ move_exports_end(struct change *change, const struct move *move, bool pivot)
         if (!error)
             error = hold_copy(change, move, i);
     }
-    for (unsigned i = 0; pivot && !error && i < move->count; i++)
+    for (unsigned i = 0; move->phase == MOVE_SWITCHING && !error && i < move->count; i++)
         if (move->items[i].exported && change_is_exported(change, (unsigned)move->items[i].disk))
             error = await_qemu(change, (unsigned)move->items[i].disk);
     return error;

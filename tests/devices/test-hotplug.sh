@@ -119,6 +119,5 @@ applies live b disk add web 1M
 sees b "2048 12288 18432 / 1 / 3 / 256"
 is '["vhost-user","file","file"]' "$(field '[.disks[].backend]')"
 applies live b disk move web 0 two
-expect 0 "" b migrate web a # QEMU before 9.0 cannot be told a new size after a move
-applies live a disk grow web 0 10M
-sees a "2048 12288 20480 / 1 / 3 / 256"
+applies live b disk grow web 0 10M
+sees b "2048 12288 20480 / 1 / 3 / 256"

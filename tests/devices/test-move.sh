@@ -64,6 +64,17 @@ expect 0 "" b migrate web a
 host=a other=b
 verify
 
+echo "# the disk survives restarts of mount.botella after a move, also one of a paused guest"
+applies live a disk move web 0 one
+expect 0 "" a volume restart one
+verify
+expect 0 "" a pause web
+applies live a disk move web 0 two
+expect 0 "" a resume web
+verify
+expect 0 "" a volume restart two
+verify
+
 for what in ${WHAT:-disk guest}; do
     for place in "${places[@]}"; do
         echo "# botellad is killed at $place of a $what"

@@ -11,10 +11,13 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #define SIZE      (256ull << 20)
@@ -454,7 +457,7 @@ served_after(const struct vhost_server_options *options)
 {
     struct vhost_server *server;
     assert_int_equal(vhost_server_open(options, &server), 0);
-    json_t *list = vhost_list(server);
+    json_t *list = vhost_list(server, NULL, NULL);
     size_t count = json_array_size(list);
     json_decref(list);
     vhost_server_close(server);
@@ -497,6 +500,90 @@ each_daemon_finds_all_disks(void **state)
 }
 
 static void
+count_silence(void *arg, const char *name, json_t *body)
+{
+    if (strcmp(name, "disk_silent") == 0 && strcmp(json_string_value(json_object_get(body, "guest")), "vm") == 0)
+        ++*(atomic_int *)arg;
+    json_decref(body);
+}
+
+static size_t
+listed(struct vhost_server *server, const char *guest)
+{
+    json_t *list = vhost_list(server, NULL, guest);
+    size_t count = json_array_size(list);
+    json_decref(list);
+    return count;
+}
+
+/* As in a move: the changes outlive the export, which no later daemon serves. */
+static void
+silent_client_is_reported_and_disconnected(void **state)
+{
+    (void)state;
+    struct world w;
+    struct vhost_server *server;
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    char folder[] = "/tmp/test-vhost-XXXXXX", file[64], byte;
+    atomic_int silences = 0;
+    up(&w);
+    assert_non_null(mkdtemp(folder));
+    snprintf(file, sizeof file, "%s/disks", folder);
+    snprintf(address.sun_path, sizeof address.sun_path, "%s/a", folder);
+    struct vhost_server_options options = { .vol = w.host.vol, .state = file, .event = count_silence, .arg = &silences };
+    const struct vhost_export export = { .guest = "vm", .socket = address.sun_path, .inode = vmfs_inode_number(w.file), .user = getuid(),
+                                         .generation = vmfs_inode_generation(w.file), .serial = "" };
+    json_t *ranges = json_array();
+    CLEANUP_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM, 0);
+    assert_int_equal(vhost_server_open(&options, &server), 0);
+    assert_int_equal(vhost_serve(server, &export), 0);
+    assert_int_equal(vhost_changes(server, export.socket, 0, 8, ranges), 1);
+    assert_true(listed(server, "vm") == 1 && listed(server, "other") == 0);
+    assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
+    for (unsigned waits = 0; !silences; waits++, clock_sleep_ms(10))
+        assert_true(waits < 6000);
+    assert_int_equal(vmfs_setattr(w.file, &(struct vmfs_setattr){ .set = VMFS_SET_SIZE, .size = 2 * DISK_SIZE }), 0);
+    assert_int_equal(vhost_resize(server, export.socket), 1);
+    assert_int_equal(vhost_changes(server, export.socket, 0, 8, ranges), 1);
+    assert_int_equal(vhost_disconnect(server, export.socket), 0);
+    assert_int_equal(read(fd, &byte, 1), 0);
+    assert_int_equal(access(export.socket, F_OK), -1);
+    assert_int_equal(listed(server, NULL), 0);
+    assert_int_equal(vhost_changes(server, export.socket, 0, 8, ranges), 0);
+    vhost_server_close(server);
+    options.resume = true;
+    assert_int_equal(served_after(&options), 0);
+    json_decref(ranges);
+    assert_true(unlink(file) == 0 && rmdir(folder) == 0);
+    down(&w);
+}
+
+/* Requests that need no I/O complete in the batch that finds them. */
+static void
+one_interrupt_for_a_batch(void **state)
+{
+    (void)state;
+    struct world w;
+    uint64_t calls = 0;
+    up(&w);
+    assert_int_equal(guest_request(&w.guest, VIRTIO_BLK_T_GET_ID, 0, GUEST_DATA, 20), VIRTIO_BLK_S_OK);
+    assert_int_equal(guest_say_state(&w.guest, VHOST_SET_VRING_ENABLE, 0, 0), 0);
+    (void)!read(w.guest.call, &calls, sizeof calls);
+    for (uint16_t i = 0; i < 4; i++) {
+        const struct iovec pieces[] = { { &w.guest.rings->header, sizeof w.guest.rings->header }, { w.guest.memory + GUEST_DATA, 20 },
+                                        { &w.guest.rings->status, 1 } };
+        guest_give(&w.guest, (uint16_t)(3 * i), pieces, 3, 2);
+    }
+    assert_int_equal(guest_say_state(&w.guest, VHOST_SET_VRING_ENABLE, 0, 1), 0);
+    assert_int_equal(poll(&(struct pollfd){ .fd = w.guest.call, .events = POLLIN }, 1, 60000), 1);
+    assert_int_equal(guest_say_state(&w.guest, VHOST_SET_VRING_ENABLE, 0, 0), 0);
+    assert_int_equal(w.guest.rings->used.idx, 5);
+    assert_int_equal(read(w.guest.call, &calls, sizeof calls), sizeof calls);
+    assert_int_equal(calls, 1);
+    down(&w);
+}
+
+static void
 several_data_threads(void **state)
 {
     assert_int_equal(setenv("BOTELLA_TEST_DATA_THREADS", "1", 1), 0);
@@ -514,7 +601,8 @@ main(void)
         cmocka_unit_test(nonsense_breaks_the_queue_alone), cmocka_unit_test(hostile_messages_are_refused),
         cmocka_unit_test(full_eventfd_keeps_no_interrupts), cmocka_unit_test(swallowed_kicks_keep_no_queue),
         cmocka_unit_test(waits_for_space), cmocka_unit_test(tells_errors), cmocka_unit_test(marks_what_it_writes),
-        cmocka_unit_test(each_daemon_finds_all_disks),
+        cmocka_unit_test(each_daemon_finds_all_disks), cmocka_unit_test(silent_client_is_reported_and_disconnected),
+        cmocka_unit_test(one_interrupt_for_a_batch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

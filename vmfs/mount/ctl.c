@@ -582,12 +582,10 @@ vmfs_ctl_space(struct vmfs_ctl *ctl, bool low, uint64_t free_bytes)
     tell(ctl, "space_low", json_pack("{s:b, s:I}", "low", low, "free_bytes", (json_int_t)free_bytes));
 }
 
-/* Of requests to a disk. */
 static void
-on_waits(void *arg, const char *guest, const char *socket, int error)
+on_disk_event(void *arg, const char *name, json_t *body)
 {
-    tell(arg, "disk_waits", json_pack("{s:s, s:s, s:o}", "guest", guest, "socket", socket, "why",
-                                      error ? json_string(bot_strerror(error)) : json_null()));
+    tell(arg, name, body);
 }
 
 void
@@ -678,7 +676,7 @@ vmfs_ctl_open(const struct vmfs_ctl_options *options, struct vmfs_ctl **ret_ctl)
         err = rpc_verbs_add(ctl->verbs, verbs[i].name, job_start, ctl);
     if (!err)
         err = vhost_server_open(&(struct vhost_server_options){ .vol = options->vol, .state = ctl->disks_path, .resume = options->resume,
-                                                                .waits = on_waits, .arg = ctl }, &ctl->disks);
+                                                                .event = on_disk_event, .arg = ctl }, &ctl->disks);
     if (!err)
         err = rpc_server_open(options->loop, options->path, ctl->verbs, &ctl->server);
     if (err) {

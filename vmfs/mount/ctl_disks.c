@@ -42,12 +42,8 @@ vmfs_ctl_disk_serve(struct vmfs_volume *vol, struct vhost_server *disks, const j
 int
 vmfs_ctl_disk_list(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
 {
-    const char *socket = rpc_args_text(args, "socket");
     (void)vol;
-    *ret_result = vhost_list(disks);
-    for (size_t i = json_array_size(*ret_result); socket && i-- > 0;)
-        if (strcmp(rpc_args_text(json_array_get(*ret_result, i), "socket"), socket))
-            json_array_remove(*ret_result, i);
+    *ret_result = vhost_list(disks, rpc_args_text(args, "socket"), rpc_args_text(args, "guest"));
     return *ret_result ? 0 : -ENOMEM;
 }
 
@@ -65,8 +61,10 @@ int
 vmfs_ctl_disk_resize(struct vhost_server *disks, const json_t *args, json_t **ret_result)
 {
     const char *socket = rpc_args_text(args, "socket");
-    (void)ret_result;
-    return socket ? vhost_resize(disks, socket) : -EINVAL;
+    int result = socket ? vhost_resize(disks, socket) : -EINVAL;
+    if (result >= 0)
+        *ret_result = json_pack("{s:b}", "deferred", result);
+    return result < 0 ? result : 0;
 }
 
 int
@@ -80,6 +78,8 @@ vmfs_ctl_disk_changes(struct vhost_server *disks, const json_t *args, json_t **r
         vhost_forget_changes(disks, socket);
         return 0;
     }
+    if (json_is_true(json_object_get(args, "disconnect")))
+        return vhost_disconnect(disks, socket);
     json_t *ranges = json_array();
     int begun = vhost_changes(disks, socket, (uint64_t)offset, RANGES_MAX, ranges);
     if (begun >= 0)

@@ -19,6 +19,8 @@
 
 #define RETRY_MS    1000
 #define PATIENCE_S  5
+#define SILENT_MS   2000                /* a QEMU that has noticed its connection speaks at once */
+#define SILENT_MS_MAX 3600000
 #define IDLE_NS     (600 * NS_PER_S)    /* a disk without a QEMU for so long is another host's guest's by now */
 #define STATE_BYTES (1024u * 1024u)
 
@@ -33,6 +35,9 @@ struct disk {
     int wake;                           /* eventfd: something is held back, or it is over */
     atomic_bool over;
     atomic_bool connected;
+    atomic_bool unreachable;            /* its QEMU has no channel for our requests */
+    bool closed;                        /* it has no thread and no socket; under the server's mutex */
+    int silent_ms;                      /* when to report that its QEMU has said nothing yet; 0: it has */
     _Atomic uint64_t since_ns;          /* it is not */
     _Atomic int holds;                  /* the error because of which requests are held back; 0: none are */
     _Atomic int told;                   /* the same as others were told */
@@ -55,16 +60,34 @@ wake(struct disk *disk)
     (void)!write(disk->wake, &one, sizeof one);
 }
 
+/* Takes 'why'. */
+static void
+send_event(const struct disk *disk, const char *event, json_t *why)
+{
+    const struct vhost_server_options *options = &disk->server->options;
+    json_t *body = json_pack("{s:s, s:s, s:o*}", "guest", disk->guest, "socket", disk->socket, "why", why);
+    if (options->event)
+        options->event(options->arg, event, body);
+    else
+        json_decref(body);
+}
+
 static void
 tell(const struct disk *disk, int error)
 {
-    const struct vhost_server_options *options = &disk->server->options;
     if (error)
         log_warn("guest %s: requests to its disk are on hold: %s (%s)", disk->guest, bot_strerror(error), disk->socket);
     else
         log_note("guest %s: requests to its disk have resumed (%s)", disk->guest, disk->socket);
-    if (options->waits)
-        options->waits(options->arg, disk->guest, disk->socket, error);
+    send_event(disk, "disk_waits", error ? json_string(bot_strerror(error)) : json_null());
+}
+
+/* Less and less often: the guest may be paused, or have no driver for the disk. */
+static void
+tell_silence(struct disk *disk)
+{
+    send_event(disk, "disk_silent", NULL);
+    disk->silent_ms = MIN_OF(disk->silent_ms * 2, SILENT_MS_MAX);
 }
 
 static void
@@ -96,12 +119,14 @@ wait_for(struct disk *disk, int fd, struct vhost_session *session)
     while (!disk->over) {
         if (session && !vhost_session_announce(session))
             log_warn("guest %s sees the new size of its disk only after it is started again (%s)", disk->guest, disk->socket);
-        int got = poll(fds, 2, disk->holds || disk->told ? RETRY_MS : -1);
+        int got = poll(fds, 2, disk->silent_ms ? disk->silent_ms : disk->holds || disk->told ? RETRY_MS : -1);
         if (got > 0 && fds[1].revents)
             (void)!read(disk->wake, &count, sizeof count);
         if (got > 0 && fds[0].revents)
             return !disk->over;
-        if (got == 0)
+        if (got == 0 && disk->silent_ms)
+            tell_silence(disk);
+        else if (got == 0)
             retry(disk);
     }
     return false;
@@ -114,7 +139,10 @@ converse(struct disk *disk, int fd)
     struct vhost_message message;
     int result = 0;
     vhost_session_open(&session, &disk->device);
+    disk->silent_ms = SILENT_MS;
+    disk->unreachable = true;
     while (result >= 0 && wait_for(disk, fd, &session)) {
+        disk->silent_ms = 0;
         result = vhost_receive(fd, &message);
         if (result == 0)
             result = vhost_session_do(&session, &message);
@@ -123,8 +151,11 @@ converse(struct disk *disk, int fd)
         if (result == 1)
             result = vhost_reply(fd, &message);
         vhost_message_clear(&message);
+        disk->unreachable = session.requests < 0;
     }
     vhost_session_close(&session);
+    disk->silent_ms = 0;
+    disk->unreachable = false;
     disk->holds = disk->told = 0;
 }
 
@@ -174,13 +205,24 @@ disk_free(struct disk *disk)
     free(disk);
 }
 
+/* The socket goes first: a QEMU that connects waits for an answer. */
+static void
+disk_close(struct disk *disk)
+{
+    if (disk->closed)
+        return;
+    (void)unlink(disk->socket);
+    disk->closed = disk->over = true;
+    wake(disk);
+    pthread_join(disk->thread, NULL);
+    close(disk->listener);
+    disk->listener = -1;
+}
+
 static void
 disk_end(struct disk *disk)
 {
-    disk->over = true;
-    wake(disk);
-    pthread_join(disk->thread, NULL);
-    (void)unlink(disk->socket);
+    disk_close(disk);
     disk_free(disk);
 }
 
@@ -247,12 +289,13 @@ disk_json(struct disk *disk)
 
 /* Under the mutex. */
 static json_t *
-list(const struct vhost_server *server)
+list(const struct vhost_server *server, const char *socket, const char *guest)
 {
     json_t *array = json_array();
     struct disk *disk;
     LIST_FOREACH (disk, &server->disks, link)
-        (void)json_array_append_new(array, disk_json(disk));
+        if (!disk->closed && (!socket || strcmp(disk->socket, socket) == 0) && (!guest || strcmp(disk->guest, guest) == 0))
+            (void)json_array_append_new(array, disk_json(disk));
     return array;
 }
 
@@ -260,7 +303,7 @@ list(const struct vhost_server *server)
 static int
 write_down(const struct vhost_server *server)
 {
-    json_t *array = list(server);
+    json_t *array = list(server, NULL, NULL);
     CLEANUP_FREE char *text = json_dumps(array, JSON_COMPACT);
     json_decref(array);
     return text ? file_replace(server->options.state, text, strlen(text), 0600) : -ENOMEM;
@@ -370,7 +413,18 @@ vhost_resize(struct vhost_server *server, const char *socket)
     disk->device.size_bytes = (uint64_t)st.st_size;
     vhost_dirty_stop(&disk->device.dirty);
     wake(disk);
-    return 0;
+    return disk->unreachable;
+}
+
+int
+vhost_disconnect(struct vhost_server *server, const char *socket)
+{
+    SCOPED_LOCK(&server->mutex);
+    struct disk *disk = find(server, socket);
+    if (!disk)
+        return -ENOENT;
+    disk_close(disk);
+    return write_down(server);
 }
 
 int
@@ -403,10 +457,10 @@ vhost_forget_changes(struct vhost_server *server, const char *socket)
 }
 
 json_t *
-vhost_list(struct vhost_server *server)
+vhost_list(struct vhost_server *server, const char *socket, const char *guest)
 {
     SCOPED_LOCK(&server->mutex);
-    return list(server);
+    return list(server, socket, guest);
 }
 
 /* --- after another daemon ----------------------------------------------------------------------------------------------------------------- */

@@ -36,14 +36,14 @@ struct vhost_export {
     const char *serial;             /* at most 20 bytes count */
 };
 
-/* Requests of 'guest' are held back because of 'error', or go on (0).  On any thread; must not block. */
-typedef void vhost_waits(void *arg, const char *guest, const char *socket, int error);
+/* An event of docs/reference/volume-calls.md; takes 'body'.  On any thread; must not block. */
+typedef void vhost_event(void *arg, const char *name, json_t *body);
 
 struct vhost_server_options {
     struct vmfs_volume *vol;
     const char *state;              /* the file in which is written down what is served; must stay */
     bool resume;                    /* serve what is there */
-    vhost_waits *waits;             /* may be NULL */
+    vhost_event *event;             /* may be NULL */
     void *arg;
 };
 int vhost_server_open(const struct vhost_server_options *options, struct vhost_server **ret_server) BOT_CHECK_RESULT;
@@ -57,13 +57,15 @@ int vhost_serve(struct vhost_server *server, const struct vhost_export *export) 
 void vhost_end(struct vhost_server *server, const char *guest);
 /* Ends what is served at 'socket', if anything. */
 void vhost_end_socket(struct vhost_server *server, const char *socket);
-/* Tells the guest that the file served at 'socket' has grown.  -ENOENT: nothing is served there. */
+/* Tells the guest that the file served at 'socket' has grown.  1: its QEMU cannot be told.  -ENOENT: nothing is served there. */
 int vhost_resize(struct vhost_server *server, const char *socket) BOT_CHECK_RESULT;
+/* Disconnects QEMU and stops serving, also after a restart; only vhost_changes() still finds the disk. */
+int vhost_disconnect(struct vhost_server *server, const char *socket) BOT_CHECK_RESULT;
 /* Appends up to 'max' ranges [offset, length], from 'offset' on, that the guest has written since they were last returned.  Returns 1 if
  * tracking has only begun, which makes it the whole disk; else 0, -ENOENT or -ENOMEM. */
 int vhost_changes(struct vhost_server *server, const char *socket, uint64_t offset, unsigned max, json_t *ranges) BOT_CHECK_RESULT;
 void vhost_forget_changes(struct vhost_server *server, const char *socket);
-/* An array of what is served. */
-json_t *vhost_list(struct vhost_server *server);
+/* An array of what is served at 'socket' and for 'guest'; NULL: any. */
+json_t *vhost_list(struct vhost_server *server, const char *socket, const char *guest);
 
 #endif

@@ -233,8 +233,6 @@ do_with_all(struct vhost_session *session, struct vhost_message *m)
     case VHOST_SET_BACKEND_REQ_FD:
         return set_requests(session, m);
     case VHOST_SET_PROTOCOL_FEATURES:
-        session->protocol = m->payload.number;
-        return 0;
     case VHOST_SET_OWNER:
     case VHOST_RESET_OWNER:
     case VHOST_SET_CONFIG:                  /* that there is a cache the guest cannot change */

@@ -8,7 +8,7 @@
 
 struct vhost_session {
     struct vhost_disk *disk;
-    uint64_t features, protocol;
+    uint64_t features;
     int requests;                       /* socket for our requests to QEMU; -1: none */
     uint64_t announced_bytes;           /* the disk's size that QEMU was asked to fetch */
     void *undone;                       /* QEMU's area of requests that are not done */
@@ -27,8 +27,7 @@ void vhost_session_open(struct vhost_session *session, struct vhost_disk *disk);
 /* Does what 'message' says, and makes the answer of it.  1: it is to be sent; 0: none.  -EPROTO: the session had better end. */
 int vhost_session_do(struct vhost_session *session, struct vhost_message *message) BOT_CHECK_RESULT;
 /* Tells QEMU if the disk has grown; QEMU ignores that while the device is stopped.  Call it after each message.
- * False: it has no channel for that, having reconnected while its device was stopped (before 9.0).
- * Such a QEMU would not recover from another disconnect. */
+ * False: it has no channel for that, having reconnected while its device was stopped (before 9.0). */
 bool vhost_session_announce(struct vhost_session *session);
 void vhost_session_close(struct vhost_session *session);
 
