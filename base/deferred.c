@@ -13,12 +13,12 @@ deferred_begin(void)
 void
 deferred_end(void)
 {
-    in_batch = false;
     while (pending) {
         struct deferred *work = pending;
         pending = work->next;
         work->run(work->arg);
     }
+    in_batch = false;
 }
 
 bool

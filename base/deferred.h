@@ -16,7 +16,7 @@ struct deferred {
 
 void deferred_begin(void);
 
-/* Runs what was added since deferred_begin(). */
+/* Runs what was added since deferred_begin(), and what that adds. */
 void deferred_end(void);
 
 /* False outside a batch: do it now.  'work' must stay valid, and be added once, until it runs. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/vmfs/ram_lun.h"
 
+#include "base/deferred.h"
 #include "base/scope.h"
 
 #include <assert.h>
@@ -229,7 +230,9 @@ ram_thread(void *arg)
         pthread_mutex_unlock(&queue->mutex);
         if (queue->ram->delay_us)
             nanosleep(&(struct timespec){ .tv_nsec = queue->ram->delay_us * 1000l }, NULL);
+        deferred_begin();
         item->io->done(item->io, ram_perform(queue->ram, item->io));
+        deferred_end();
         free(item);
         pthread_mutex_lock(&queue->mutex);
     }
@@ -311,9 +314,12 @@ ram_look(void *arg)
     struct lun_watch *watch = arg;
     struct pollfd pfd = { .fd = watch->fd, .events = POLLIN };
 
-    do
+    for (bool more = true; more;) {
         (void)poll(&pfd, 1, -1);
-    while (watch->ready(watch));
+        deferred_begin();
+        more = watch->ready(watch);
+        deferred_end();
+    }
     return NULL;
 }
 

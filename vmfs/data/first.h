@@ -5,7 +5,8 @@
  *
  *      LUN's thread   range and place are taken --> the rest of a shared cluster is read --> all of it is written to the new place
  *                                                                                                        |
- *      our thread     answer <-- one transaction changes the maps of all that have come this far <--------'
+ *                     answer <-- one transaction changes the maps of all that have come this far <--------'
+ *                                (on a thread of our own where it would have to wait)
  *
  * The place is promised (alloc.c): until that transaction nothing on the LUN speaks of it, and a crash leaves the file as it was.  Data is
  * there before the map says so; nobody waits meanwhile but who writes to the same clusters.

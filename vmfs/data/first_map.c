@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "vmfs/data/first_private.h"
 
+#include "base/deferred.h"
 #include "vmfs/data/fold.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/tx.h"
@@ -20,6 +21,8 @@ write_to_old(const struct vmfs_first *first, const struct first_run *run, const 
 {
     struct vmfs_volume *vol = first->io->inode->vol;
     uint64_t from, to;
+    if (vmfs_in_hurry())
+        return -EAGAIN;
     const uint8_t *data = first_part_of(first, run, &from, &to);
     uint64_t home = first_home_of(run, extent->physical, from, vol->super.cluster_shift);
     first->io->error = lun_write(vol->queue, home, data, to - from, false);
@@ -108,6 +111,16 @@ give_up(struct vmfs_first *first)
     vmfs_tx_abort(tx);
 }
 
+static void
+finish_until(struct vmfs_first *list, const struct vmfs_first *rest, int err)
+{
+    while (list != rest) {
+        struct vmfs_first *next = list->next;
+        first_finish(list, err);
+        list = next;
+    }
+}
+
 /* Maps the first ones of 'list', all of one file; returns the rest. */
 static struct vmfs_first *
 map(struct vmfs_first *list)
@@ -126,11 +139,7 @@ map(struct vmfs_first *list)
         give_up(list);
         rest = list->next;
     }
-    while (list != rest) {
-        struct vmfs_first *next = list->next;
-        first_finish(list, err);
-        list = next;
-    }
+    finish_until(list, rest, err);
     return rest;
 }
 
@@ -157,8 +166,8 @@ take_alike(struct vmfs_first **list)
 
 /* --- the threads -------------------------------------------------------------------------------------------------------------- */
 
-void
-first_hand_over(struct vmfs_first *first)
+static void
+give_to_mapper(struct vmfs_first *first)
 {
     struct vmfs_firsts *firsts = first->io->inode->vol->firsts;
     SCOPED_LOCK(&firsts->mutex);
@@ -166,6 +175,50 @@ first_hand_over(struct vmfs_first *first)
     *firsts->end = first;
     firsts->end = &first->next;
     pthread_cond_signal(&firsts->work);
+}
+
+/* Of the LUN's thread: those whose data has arrived in its present batch. */
+static _Thread_local struct vmfs_first *arrived;
+static _Thread_local struct deferred after_batch;
+
+/* Returns those of 'list', all of one file, that need a thread that may wait. */
+static struct vmfs_first *
+map_in_hurry(struct vmfs_first *list)
+{
+    for (struct vmfs_first *rest; list && !list->io->error; list = rest) {
+        vmfs_hurry(true);
+        int err = map_some(list, false, &rest);
+        vmfs_hurry(false);
+        if (err)
+            break;
+        finish_until(list, rest, 0);
+    }
+    return list;
+}
+
+static void
+map_arrived(void *arg)
+{
+    struct vmfs_first *list = arrived;
+    (void)arg;
+    arrived = NULL;
+    while (list)
+        for (struct vmfs_first *left = map_in_hurry(take_alike(&list)), *next; left; left = next) {
+            next = left->next;
+            give_to_mapper(left);
+        }
+}
+
+void
+first_hand_over(struct vmfs_first *first)
+{
+    after_batch.run = map_arrived;
+    if (!arrived && !deferred_add(&after_batch)) {
+        give_to_mapper(first);
+        return;
+    }
+    first->next = arrived;
+    arrived = first;
 }
 
 void

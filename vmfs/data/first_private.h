@@ -96,7 +96,7 @@ void first_finish(struct vmfs_first *first, int error);
 
 /* --- first_map.c --- */
 
-/* The data of 'first' is there, or will not be: the rest is done on another thread. */
+/* The data of 'first' is there, or will not be: the rest is done after this batch of completions, or on another thread. */
 void first_hand_over(struct vmfs_first *first);
 /* 'io' has to wait for something: the same. */
 void first_help(struct vmfs_firsts *firsts, struct vmfs_io *io);
