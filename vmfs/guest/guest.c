@@ -26,7 +26,6 @@
 #include <string.h>
 
 #define GUESTS_DIR "vms"
-#define RUN_NAME   "run.json"
 #define CONFIG_MAX (1u << 20)
 #define DRAIN_MS   10000u           /* how long writes under way may take to land before a hand-over is given up */
 #define LIST_MS    1000u            /* how long a list waits for locks, for all guests together: failover waits for it */

@@ -10,6 +10,8 @@
 #include "vmfs/vmfs.h"
 #include "vmfs/meta/vlock.h"
 
+#define RUN_NAME "run.json"     /* the file whose lock is the record */
+
 struct vmfs_guest_app {
     uint8_t uuid[16];
     uint8_t wanted;             /* enum vmfs_guest_wanted */

@@ -2,9 +2,9 @@
 /* From a guest's name to its run record, in few LUN round trips: a migration's pause waits. */
 #include "base/clock.h"
 #include "vmfs/as_of.h"
+#include "vmfs/guest/guest_app.h"
 #include "vmfs/inode/inode.h"
 
-#define RUN_NAME "run.json"
 #define ANY_TIME 1
 
 static int

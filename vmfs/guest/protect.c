@@ -20,7 +20,6 @@
 #include <string.h>
 
 #define GUESTS_DIR "vms"
-#define RUN_NAME "run.json"
 #define CONF_NAME "guest.conf"
 #define SAVED_NAME ".snapshot-%s.json" /* hypervisor/guest_snapshot.h */
 
