@@ -60,6 +60,7 @@ headline_vhost() { load_vhost "$work/$1.sock" "$2" "${headline_pid[$1]}"; }
 headline_row() {
     local peer peers=(raw qcow2)
     [[ $1 == file ]] || peers=(iscsi)
+    [[ $2 != fl1 ]] || sync # the first flush would pay for all writes of the rows before
     result headline "$2" "$1 raw" "$3" "$(headline_raw "$1" "$2")"
     result headline "$2" "$1 mount" "$3" "$(load_fio "$work/$1/disk" "$2" "${headline_pid[$1]}")"
     result headline "$2" "$1 vhost-user" "$3" "$(headline_vhost "$1" "$2")"
@@ -69,18 +70,20 @@ headline_row() {
     result headline "$2" "$1 control" "$3" "$(headline_raw "$1" "$2")"
 }
 
+# One LUN after the other: the write-back of istgt's page cache would disturb the file's rows.
 bench_headline() {
     # shellcheck disable=SC2034 # for the loads of data.sh
-    local round lun row seconds=0.5 size_mib=256 count=${rounds_given:-$((quick ? 1 : 5))}
-    for lun in "${headline_luns[@]}"; do "headline_setup_$lun"; done
-    sync
-    for ((round = 1; round <= count; round++)); do
-        say "headline: round $round of $count"
-        for lun in "${headline_luns[@]}"; do
+    local round lun row seconds=0.3 size_mib count=${rounds_given:-$((quick ? 1 : 5))}
+    for lun in "${headline_luns[@]}"; do
+        [[ $lun == file ]] && size_mib=256 || size_mib=32
+        "headline_setup_$lun"
+        sync
+        for ((round = 1; round <= count; round++)); do
+            say "headline: $lun, round $round of $count"
             for row in "${headline_rows[@]}"; do headline_row "$lun" "$row" "$round"; done
         done
+        volume_down "$lun" "${headline_pid[$lun]}"
     done
-    for lun in "${headline_luns[@]}"; do volume_down "$lun" "${headline_pid[$lun]}"; done
     summary headline =raw iops >"$work/headline.json"
 }
 

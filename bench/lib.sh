@@ -19,7 +19,7 @@ work_begin() {
     trap 'exit 130' INT TERM HUP
     mkdir "$work/run"
     : >"$work/results"
-    [[ $(stat -f -c %T "$work") != tmpfs ]] || die "$work is on tmpfs, which knows no direct I/O: set BENCH_DIR"
+    dd if=/dev/null of="$work/results" oflag=direct status=none || die "$work does not support direct I/O: set BENCH_DIR"
 }
 
 work_end() {
