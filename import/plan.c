@@ -175,6 +175,8 @@ plan_disk(struct plan *plan, const json_t *disk, size_t n, struct why *why)
                      "disks on a controller of type %.32s are now on %s: the guest "
                      "needs that driver at boot",
                      from, bus);
+    if (!strcmp(bus, "virtio-blk"))
+        set_device(plan, "disk", n, "backend", "auto");
     if (strlen(serial) <= SERIAL_MAX)
         set_device(plan, "disk", n, "serial", serial);
     else

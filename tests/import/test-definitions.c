@@ -283,8 +283,8 @@ test_libvirt(void **state)
                 LINES("uuid = 11111111-2222-3333-4444-555555555555", "os = windows-2019",
                       "cpu.count = 2", "memory = 1908M", "machine = q35", "secure-boot = yes",
                       "tpm = yes", "agent = yes", "rtc = utc", "disk.0.bus = scsi",
-                      "disk.1.bus = virtio-blk", "disk.1.serial = data", "nic.0.network = br0",
-                      "nic.0.model = virtio-net"));
+                      "disk.1.bus = virtio-blk", "disk.1.backend = auto", "disk.1.serial = data",
+                      "nic.0.network = br0", "nic.0.model = virtio-net"));
     assert_plan(xen, "", "{}",
                 LINES("memory = 512M", "machine = pc", "disk.0.bus = virtio-blk",
                       "nic.0.mac = 00:16:3e:00:00:01"));
