@@ -306,9 +306,12 @@ full_eventfd_keeps_no_interrupts(void **state)
     guest_give(&w.guest, 0, pieces, 2, 1);
     while (__atomic_load_n(&rings->used.idx, __ATOMIC_ACQUIRE) == w.guest.seen)
         clock_sleep_ms(1);
-    pthread_mutex_lock(&w.disk.mutex);
-    assert_int_equal(io_uring_cq_ready(&w.disk.caller), 1);
-    pthread_mutex_unlock(&w.disk.mutex);
+    unsigned ended = 0;
+    for (unsigned waits = 0; !ended && waits < 60000; waits++, clock_sleep_ms(1)) {
+        SCOPED_LOCK(&w.disk.mutex);
+        ended = io_uring_cq_ready(&w.disk.caller);
+    }
+    assert_int_equal(ended, 1);
     down(&w);
 }
 
@@ -317,8 +320,9 @@ swallow_kicks(void *arg)
 {
     struct world *w = arg;
     uint64_t kicks;
-    while (!w->over)
-        (void)!read(w->guest.kick, &kicks, sizeof kicks);
+    for (unsigned swallowed = 0; !w->over;)
+        if (read(w->guest.kick, &kicks, sizeof kicks) > 0 && ++swallowed % 8 == 0)
+            clock_sleep_ms(20);         /* with a core of its own it could win for minutes */
     return NULL;
 }
 
