@@ -10,6 +10,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#define NAMED_RING (GUEST_RING / 2)     /* as QEMU 10 with its firmware */
 #define FEATURES (1ull << VIRTIO_F_VERSION_1 | 1ull << VIRTIO_RING_F_INDIRECT_DESC | 1ull << VHOST_F_PROTOCOL_FEATURES | 1ull << 26)
 
 int
@@ -41,7 +42,7 @@ connect_to(struct vhost_guest *guest)
 {
     const uint64_t features = FEATURES, zero = 0;
     union vhost_payload memory = { .memory.count = 1 }, undone = { .undone = { .size = guest->undone_bytes, .queues = 1,
-                                                                               .queue_size = GUEST_RING } };
+                                                                               .queue_size = NAMED_RING } };
     memory.memory.regions[0].guest = GUEST_AT;
     memory.memory.regions[0].size = GUEST_MEMORY;
     memory.memory.regions[0].user = GUEST_USER;
@@ -63,7 +64,7 @@ void
 guest_up(struct vhost_guest *guest, struct vhost_disk *disk)
 {
     struct vhost_message answer;
-    const union vhost_payload undone = { .undone = { .queues = 1, .queue_size = GUEST_RING } };
+    const union vhost_payload undone = { .undone = { .queues = 1, .queue_size = NAMED_RING } };
     *guest = (struct vhost_guest){ .disk = disk, .kick = eventfd(0, EFD_NONBLOCK), .call = eventfd(0, EFD_NONBLOCK),
                                    .memory_fd = memfd_create("guest", MFD_ALLOW_SEALING) };
     assert(ftruncate(guest->memory_fd, GUEST_MEMORY) == 0 && fcntl(guest->memory_fd, F_ADD_SEALS, F_SEAL_SHRINK) == 0);

@@ -155,14 +155,15 @@ answer_config(const struct vhost_session *session, struct vhost_message *m)
     return 1;
 }
 
-/* Makes an area in which this session and the ones after it mark what is not done. */
+/* Makes an area in which this session and the ones after it mark what is not done.  It has room for the longest rings: the firmware of
+ * QEMU 10 sets up a longer one than the size that QEMU names here. */
 static int
 make_undone(struct vhost_message *m)
 {
     uint16_t queues = m->payload.undone.queues, size = m->payload.undone.queue_size;
     if (queues == 0 || queues > VHOST_QUEUES_MAX || size == 0 || size > VHOST_RING_MAX)
         return -EPROTO;
-    size_t bytes = queues * vhost_undone_bytes(size);
+    size_t bytes = queues * vhost_undone_bytes(VHOST_RING_MAX);
     vhost_message_clear(m);             /* nobody has asked for what came with it */
     int fd = memfd_create("botella-undone", MFD_CLOEXEC | MFD_ALLOW_SEALING);
     if (fd < 0)
@@ -200,7 +201,7 @@ set_undone(struct vhost_session *session, const struct vhost_message *m)
     session->undone = map;
     session->undone_bytes = bytes;
     session->undone_queues = queues;
-    session->undone_size = size;
+    session->undone_size = bytes < queues * vhost_undone_bytes(VHOST_RING_MAX) ? size : VHOST_RING_MAX;     /* an older daemon's area */
     return 0;
 }
 
