@@ -18,7 +18,10 @@ kernel_fetch() {
     mkdir -p "$LAB_CACHE/kernel.new"
     (cd "$LAB_CACHE/kernel.new" && apt-get -qq -o APT::Sandbox::User=root download "$package" && dpkg-deb -x ./*.deb . && rm ./*.deb)
     kver=${package#linux-image-}
-    depmod -b "$LAB_CACHE/kernel.new" "$kver"
+    # Debian 13 has the modules below /usr, and compressed.
+    [[ -e $LAB_CACHE/kernel.new/lib ]] || ln -s usr/lib "$LAB_CACHE/kernel.new/lib"
+    find "$LAB_CACHE/kernel.new" -name '*.ko.xz' -exec unxz {} +
+    depmod -b "$LAB_CACHE/kernel.new" "$kver" || lab_die "$package has no usable modules"
     echo "$kver" >"$LAB_CACHE/kernel.new/version"
     mv "$LAB_CACHE/kernel.new" "$LAB_CACHE/kernel"
 }

@@ -350,7 +350,7 @@ off_step(int control, const char *id)
 static int
 try_off(const char *id)
 {
-    struct dm_ioctl dm;
+    struct dm_ioctl dm = { 0 };
     CLEANUP_CLOSE int control = open_control();
     int err = control < 0 ? control : run(control, DM_DEV_STATUS, id, 0, &dm);
     if (err)
