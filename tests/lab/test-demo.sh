@@ -72,6 +72,7 @@ run_refusals() {
     # As anybody else, from a place that anybody can read.
     mkdir -p "$work/lab"
     cp "$srcdir"/lab/*.sh "$work/lab"
+    install -D -m 644 "$srcdir/tests/access/accounts.sh" "$work/tests/access/accounts.sh"
     demo_sh=$work/as-nobody
     printf '#!/bin/sh\nexec setpriv --reuid=65534 --regid=65534 --clear-groups %s "$@"\n' "$work/lab/demo.sh" >"$demo_sh"
     chmod 755 "$demo_sh" "$work/lab"/*.sh
