@@ -12,6 +12,7 @@
 #include <sys/xattr.h>
 
 #define CHUNK_BYTES (1U << 20)
+#define GRANULE_BYTES (64U << 10) /* zeros of this length are not written */
 #define SECTOR_BYTES 512
 #define XATTR_BYTES 4096
 
@@ -87,20 +88,40 @@ zero(struct change *change, const struct pair *pair, off_t at, off_t size)
 }
 
 static int
+put(struct change *change, const struct pair *pair, const char *data, off_t at, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        ssize_t written = pwrite(pair->out, data + done, size - done, at + (off_t)done);
+        if (written <= 0)
+            return change_fail_errno(change, pair->to);
+        done += (size_t)written;
+    }
+    return 0;
+}
+
+static bool
+is_zero_granule(const char *data, size_t left)
+{
+    return !data[0] && memcmp(data, data + 1, MIN_OF(left, (size_t)GRANULE_BYTES) - 1) == 0;
+}
+
+/* The chunk may span holes of the original. */
+static int
 copy_chunk(struct change *change, const struct pair *pair, char *buffer, off_t at, size_t size)
 {
+    int error = 0;
     errno = 0;
     if (pread(pair->in, buffer, size, at) != (ssize_t)size)
         return change_fail_errno(change, pair->from);
-    if (!buffer[0] && memcmp(buffer, buffer + 1, size - 1) == 0)
-        return zero(change, pair, at, (off_t)size);
-    for (size_t done = 0; done < size;) {
-        ssize_t put = pwrite(pair->out, buffer + done, size - done, at + (off_t)done);
-        if (put <= 0)
-            return change_fail_errno(change, pair->to);
-        done += (size_t)put;
+    for (size_t from = 0, to = 0; !error && from < size; from = to) {
+        bool is_zero = is_zero_granule(buffer + from, size - from);
+        do
+            to = MIN_OF(to + GRANULE_BYTES, size);
+        while (to < size && is_zero_granule(buffer + to, size - to) == is_zero);
+        error = is_zero ? zero(change, pair, at + (off_t)from, (off_t)(to - from))
+                        : put(change, pair, buffer + from, at + (off_t)from, to - from);
     }
-    return 0;
+    return error;
 }
 
 static int
