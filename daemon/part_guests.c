@@ -26,8 +26,8 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "cluster/hint.h"
+#include "hypervisor/guest_export_events.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/guest_outage.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
@@ -379,6 +379,8 @@ static void
 disk_waits(struct guests *guests, const struct volume *volume, const json_t *body)
 {
     const char *guest = rpc_args_text(body, "guest"), *why = rpc_args_text(body, "why");
+    if (guest && guest_export_waits(guests->host, guest, json_is_true(json_object_get(body, "full"))))
+        return;
     agent_tell(guests->agent, "guest.disk", json_pack("{s:s, s:s, s:b}", "guest", guest ? guest : "", "volume", volume->label, "waits",
                                                       why != NULL),
                "guest %s: requests to its disk %s%s", guest ? guest : "?", why ? "are on hold: " : "have resumed", why ? why : "");
@@ -411,7 +413,7 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
     else if (strcmp(name, "disk_waits") == 0)
         disk_waits(guests, volume, body);
     else if (strcmp(name, "disk_silent") == 0 && rpc_args_text(body, "guest"))
-        guest_host_disk_silent(guests->host, rpc_args_text(body, "guest"));
+        guest_export_silent(guests->host, rpc_args_text(body, "guest"));
     else if (strcmp(name, "file_misled") == 0)
         agent_tell(guests->agent, "volume.damage", json_pack("{s:s, s:O}", "volume", volume->label, "found", body),
                    "volume %s: metadata of inode %lld is damaged: operations that need it fail", volume->label,

@@ -283,26 +283,6 @@ guest_host_suspend(struct guest_host *host, bool (*is_suspended)(void *arg, cons
     }
 }
 
-static void
-restart_devices(struct guest *guest)
-{
-    if (guest->machine.state != GUEST_RUNNING || guest->machine.suspended)
-        return;
-    log_note("guest %s: pausing it briefly, as its QEMU has not resumed using a disk", guest->name);
-    guest_feed(guest, GUEST_EV_VOLUME_SUSPENDED);
-    guest_feed(guest, GUEST_EV_VOLUME_RESUMED);
-}
-
-void
-guest_host_disk_silent(struct guest_host *host, const char *name)
-{
-    for (struct guest *guest = host->guests; guest; guest = guest->next)
-        if (strcmp(guest->name, name) == 0) {
-            restart_devices(guest);
-            return;
-        }
-}
-
 void
 guest_host_space_back(struct guest_host *host, const char *mountpoint)
 {

@@ -9,8 +9,5 @@
  * a mount point or a label. */
 void guest_host_suspend(struct guest_host *host,
                         bool (*is_suspended)(void *arg, const char *volume), void *arg);
-/* QEMU before 9.0 can miss its own reconnect to a vhost-user disk, and then blocks that disk until
- * its devices are stopped and started.  Does that, as for a very short outage. */
-void guest_host_disk_silent(struct guest_host *host, const char *name);
 
 #endif

@@ -6,6 +6,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_bypass.c \
 	hypervisor/guest_disks.c \
 	hypervisor/guest_export.c hypervisor/guest_export.h \
+	hypervisor/guest_export_events.c hypervisor/guest_export_events.h \
 	hypervisor/guest_files.c hypervisor/guest_files.h \
 	hypervisor/qemu/dh_params.c hypervisor/qemu/dh_params.h \
 	hypervisor/guest_folder.c hypervisor/guest_folder.h \

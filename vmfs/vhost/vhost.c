@@ -60,12 +60,13 @@ wake(struct disk *disk)
     (void)!write(disk->wake, &one, sizeof one);
 }
 
-/* Takes 'why'. */
+/* Takes 'body'. */
 static void
-send_event(const struct disk *disk, const char *event, json_t *why)
+send_event(const struct disk *disk, const char *event, json_t *body)
 {
     const struct vhost_server_options *options = &disk->server->options;
-    json_t *body = json_pack("{s:s, s:s, s:o*}", "guest", disk->guest, "socket", disk->socket, "why", why);
+    json_object_set_new(body, "guest", json_string(disk->guest));
+    json_object_set_new(body, "socket", json_string(disk->socket));
     if (options->event)
         options->event(options->arg, event, body);
     else
@@ -79,14 +80,14 @@ tell(const struct disk *disk, int error)
         log_warn("guest %s: requests to its disk are on hold: %s (%s)", disk->guest, bot_strerror(error), disk->socket);
     else
         log_note("guest %s: requests to its disk have resumed (%s)", disk->guest, disk->socket);
-    send_event(disk, "disk_waits", error ? json_string(bot_strerror(error)) : json_null());
+    send_event(disk, "disk_waits", json_pack("{s:s?, s:b}", "why", error ? bot_strerror(error) : NULL, "full", error == -ENOSPC));
 }
 
 /* Less and less often: the guest may be paused, or have no driver for the disk. */
 static void
 tell_silence(struct disk *disk)
 {
-    send_event(disk, "disk_silent", NULL);
+    send_event(disk, "disk_silent", json_object());
     disk->silent_ms = MIN_OF(disk->silent_ms * 2, SILENT_MS_MAX);
 }
 
