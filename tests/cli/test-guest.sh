@@ -48,7 +48,7 @@ expect 1 "did not power off in time" a shutdown web
 expect 0 "web: stopped" a shutdown web --force
 expect 0 "" a set web migrate=
 expect 0 "web: running" a start web
-expect 0 "web would be migrated from alpha to beta" a migrate web beta --dry-run
+expect 1 "host beta cannot be reached" a migrate web beta --dry-run     # it runs no botellad
 
 echo "# another mount.botella goes on below it"
 expect 0 "a new mount.botella took over" a volume restart here
