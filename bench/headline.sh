@@ -4,7 +4,7 @@
 # row; the second, "control", shows the noise.  The peer is qemu-storage-daemon's vhost-user-blk
 # export of a raw file, of a qcow2 file, and of an iSCSI LUN.
 #
-# HEADLINE_ROWS selects among the loads of data.sh, HEADLINE_LUNS among "file" and "iscsi".
+# HEADLINE_ROWS selects among the rows below, HEADLINE_LUNS among "file" and "iscsi".
 # HEADLINE_OPTIONS are mount options, such as data-threads=2.
 
 # shellcheck source=bench/data.sh
@@ -48,10 +48,22 @@ headline_setup_iscsi() {
     headline_volume iscsi "$target/0"
     headline_peer peer-iscsi "driver=iscsi,transport=tcp,portal=$portal,target=$iqn,lun=2"
     cat "$work"/iscsi{0,1,2}.img >/dev/null # istgt serves from the page cache
+    coproc headline_lun { exec "$BENCH_BUILD/bench/lun-load" -i -t "$seconds" "$target/1"; }
+    bench_pids+=("$headline_lun_PID")
 }
 
 headline_raw() {
-    if [[ $1 == file ]]; then load_fio "$work/raw.img" "$2"; else load_lun "$target/1" "$2"; fi
+    # shellcheck disable=SC2034 # set by data_load
+    local rw bytes depth flush title
+    if [[ $1 == file ]]; then
+        load_fio "$work/raw.img" "$2"
+        return
+    fi
+    data_load "$2"
+    [[ $rw == randread ]] && rw=100 || rw=0
+    [[ $flush == flush ]] && flush=1 || flush=0
+    echo "$rw $depth $flush" >&"${headline_lun[1]}"
+    head -n 1 <&"${headline_lun[0]}"
 }
 
 headline_vhost() { load_vhost "$work/$1.sock" "$2" "${headline_pid[$1]}"; }

@@ -2,12 +2,13 @@
 /*
  * Load on a raw LUN through lun/: what a mounted volume is compared with where the kernel has no device to give to fio.
  *
- *      lun-load [-w | -m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-s SPAN] SOURCE
+ *      lun-load [-i] [-w | -m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-s SPAN] SOURCE
  *
  *          -w  write (else read)      -b  size of an I/O (4096)      -t  seconds (3)
  *          -m  so many are reads      -d  so many under way (1)      -s  within the first SPAN bytes (all)
  *          -q  one after the other    -f  a flush after each write, which is done with it
  *                (else at random)
+ *          -i  one run for each line "PERCENT DEPTH FLUSH" of the input, in one session: a login can take seconds
  *
  * Prints one JSON object: iops, mean_us, p99_us, cpu_s_per_million.  WRITES OVER WHAT IS THERE with -w.
  */
@@ -29,7 +30,7 @@
 struct load {
     struct lun *lun;
     struct lun_queue *queue;
-    bool sequential, flush;
+    bool sequential, flush, lines;
     unsigned long reads_percent, bytes, depth, span;
     double seconds;
     uint64_t end_ns;
@@ -161,12 +162,27 @@ run(struct load *load)
     return load->error;
 }
 
+static int
+run_lines(struct load *load)
+{
+    int r = 0;
+    for (char line[64], *next; r == 0 && fgets(line, sizeof line, stdin); fflush(stdout)) {
+        load->reads_percent = strtoul(line, &next, 10);
+        load->depth = strtoul(next, &next, 10);
+        load->flush = strtoul(next, NULL, 10);
+        load->done = load->sum_ns = 0;
+        r = load->reads_percent <= 100 && load->depth >= 1 && load->depth <= DEPTH_MAX ? run(load) : -EINVAL;
+    }
+    return r;
+}
+
 static bool
 options(struct load *load, int argc, char **argv)
 {
     int option;
-    while ((option = getopt(argc, argv, "wm:fqb:d:t:s:")) != -1) {
+    while ((option = getopt(argc, argv, "iwm:fqb:d:t:s:")) != -1) {
         switch (option) {
+        case 'i': load->lines = true; break;
         case 'w': load->reads_percent = 0; break;
         case 'm': load->reads_percent = strtoul(optarg, NULL, 10); break;
         case 'f': load->flush = true; break;
@@ -188,7 +204,7 @@ main(int argc, char **argv)
     struct load load = { .reads_percent = 100, .bytes = 4096, .depth = 1, .seconds = 3, .random = 0x9e3779b97f4a7c15 };
     char why[256] = "";
     if (!options(&load, argc, argv)) {
-        fprintf(stderr, "usage: lun-load [-w | -m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-s SPAN] SOURCE\n");
+        fprintf(stderr, "usage: lun-load [-i] [-w | -m PERCENT] [-f] [-q] [-b BYTES] [-d DEPTH] [-t SECONDS] [-s SPAN] SOURCE\n");
         return 2;
     }
     sem_init(&load.idle, 0, 0);
@@ -200,7 +216,7 @@ main(int argc, char **argv)
         if (!load.span || load.span > load.lun->info.size_bytes)
             load.span = load.lun->info.size_bytes;
         load.places = load.span / load.bytes;
-        r = load.places ? run(&load) : -EINVAL;
+        r = !load.places ? -EINVAL : load.lines ? run_lines(&load) : run(&load);
     }
     lun_queue_close(load.queue);
     lun_close(load.lun);
