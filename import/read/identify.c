@@ -70,7 +70,13 @@ looks_like_xml(const char head[SECTOR])
     while (i < SECTOR - 1 &&
            (head[i] ? strchr(" \t\r\n\xef\xbb\xbf\xff\xfe", head[i]) != NULL : i < 4))
         i++;
-    return head[i] == '<';
+    if (head[i] != '<')
+        return false;
+    /* A raw disk may begin with that byte too.  UTF-16 has one zero byte in each ASCII letter. */
+    bool is_wide = !head[i + 1 < SECTOR ? i + 1 : i];
+    while (!is_wide && i < SECTOR && ((unsigned char)head[i] >= ' ' || strchr("\t\r\n", head[i])))
+        i++;
+    return is_wide || i == SECTOR;
 }
 
 static json_t *

@@ -8,6 +8,7 @@ source "$(dirname "$0")/common.sh"
 need tar gzip split
 host_up 1G
 raw_disk data.raw 4
+printf '<x\1' | dd of=data.raw conv=notrunc status=none # it only begins like XML
 count=0
 
 # imports ARGUMENT...: its first disk has the data of data.raw.
