@@ -34,8 +34,8 @@ sync "$dir/b/here/vms/edited/guest.conf"
 kill -9 $volume $pids
 wait_until runs_on b edited beta
 wait_until runs_on b front beta
-same '["app gamma","db gamma","edited beta","front beta","proxy gamma"]' \
-    'map(select(.state == "running") | "\(.name) \(.host)")' c list
+wait_until holds 'map(select(.state == "running") | "\(.name) \(.host)") ==
+    ["app gamma", "db gamma", "edited beta", "front beta", "proxy gamma"]' c list
 grep -q "guests need a host, as planned" "$dir"/[bc].log || fail "the plan was not used"
 (($(when c app taking) >= $(when c db running) + 1900)) || fail "app did not wait for db and 2 s"
 (($(when b front taking) >= $(when c app running))) || fail "front did not wait for app"
