@@ -69,7 +69,7 @@ serve_next(struct serving *serving, struct guest *guest)
     const struct guest_conf *conf = guest_conf_of_launch(guest, incoming);
     while (serving->next < GUEST_DISKS_MAX) {
         unsigned n = serving->next++;
-        if (!conf->disks[n].present || guest_backend_of(conf, n) != GUEST_BACKEND_VHOST_USER)
+        if (!conf->disks[n].present || guest_backend_of(conf, n, guest->host->config.accel == ACCEL_TCG) != GUEST_BACKEND_VHOST_USER)
             continue;
         bool restoring = guest->restoring >> n & 1;
         int error = restoring ? -EBUSY : guest_export_serve(guest, conf, n, on_served, serving);

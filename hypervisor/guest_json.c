@@ -29,13 +29,13 @@ paused_by(unsigned reasons)
 
 /* 'conf' is what it runs with, or 'defined'. */
 static const char *
-backend_reason(const struct guest_conf *conf, const struct guest_conf *defined, unsigned n)
+backend_reason(const struct guest_conf *conf, const struct guest_conf *defined, unsigned n, bool emulated)
 {
     if (defined->disks[n].backend != GUEST_BACKEND_AUTO)
         return NULL;
-    if (guest_backend_of(conf, n) == GUEST_BACKEND_VHOST_USER)
+    if (guest_backend_of(conf, n, emulated) == GUEST_BACKEND_VHOST_USER)
         return "auto: the disk's options allow it";
-    const char *obstacle = guest_backend_obstacle(conf, n);
+    const char *obstacle = guest_backend_obstacle(conf, n, emulated);
     return obstacle ? obstacle : "until the next start: it was hot-added or restored live, or vhost-user failed (see botellad's log)";
 }
 
@@ -48,13 +48,14 @@ disks_to_json(const struct guest *guest, const struct guest_conf *conf)
     const struct guest_look *seen = guest_files_see(guest->host, guest->volume, guest->name);
     if (seen && (seen->error || seen->conf_error))
         seen = NULL;
+    bool emulated = guest->host->config.accel == ACCEL_TCG;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         if (!conf->disks[n].present)
             continue;
         json_t *disk = json_pack("{s:i, s:s, s:s, s:b}", "number", (int)n, "file", conf->disks[n].file, "bus",
                                  buses[conf->disks[n].bus], "readonly", conf->disks[n].readonly);
-        const char *reason = backend_reason(conf, seen ? &seen->conf : &guest->conf, n);
-        (void)json_object_set_new(disk, "backend", json_string(guest_backend_name(guest_backend_of(conf, n))));
+        const char *reason = backend_reason(conf, seen ? &seen->conf : &guest->conf, n, emulated);
+        (void)json_object_set_new(disk, "backend", json_string(guest_backend_name(guest_backend_of(conf, n, emulated))));
         if (reason)
             (void)json_object_set_new(disk, "backend_reason", json_string(reason));
         if (conf->disks[n].volume[0])

@@ -4,7 +4,7 @@
 #include "hypervisor/conf/guest_profile.h"
 
 const char *
-guest_backend_obstacle(const struct guest_conf *conf, unsigned n)
+guest_backend_obstacle(const struct guest_conf *conf, unsigned n, bool emulated)
 {
     const struct guest_disk *disk = &conf->disks[n];
     if (disk->lun[0])
@@ -20,16 +20,20 @@ guest_backend_obstacle(const struct guest_conf *conf, unsigned n)
     if (conf->memory_max_bytes > conf->memory_bytes)
         return "vhost-user would limit memory hot-add";
     if (!guest_profile(conf->os)->linux_kernel && disk->on_error == GUEST_ON_ERROR_STOP)
-        return "on a full volume vhost-user lets requests wait, which only Linux tolerates";
+        return "after an I/O error vhost-user lets requests wait, which only Linux tolerates";
+    /* TCG keeps its translation of code that another process overwrites, such as a boot sector. */
+    if (emulated && !conf->boot_kernel[0])
+        return "without KVM, a guest cannot boot from a vhost-user disk";
     return NULL;
 }
 
 enum guest_backend
-guest_backend_of(const struct guest_conf *conf, unsigned n)
+guest_backend_of(const struct guest_conf *conf, unsigned n, bool emulated)
 {
     if (conf->disks[n].backend != GUEST_BACKEND_AUTO)
         return conf->disks[n].backend;
-    return guest_backend_obstacle(conf, n) ? GUEST_BACKEND_FILE : GUEST_BACKEND_VHOST_USER;
+    return guest_backend_obstacle(conf, n, emulated) ? GUEST_BACKEND_FILE
+                                                     : GUEST_BACKEND_VHOST_USER;
 }
 
 const char *

@@ -182,7 +182,8 @@ qemu_resolve(const struct guest_conf *conf, const struct qemu_resolver *resolver
         if (conf->nics[n].present && !conf->nics[n].mac[0])
             qemu_derive_mac(conf->uuid, n, config->conf.nics[n].mac);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        config->conf.disks[n].backend = resolver->unserved >> n & 1 ? GUEST_BACKEND_FILE : guest_backend_of(conf, n);
+        config->conf.disks[n].backend = resolver->unserved >> n & 1 ? GUEST_BACKEND_FILE
+                                                                    : guest_backend_of(conf, n, resolver->accel == ACCEL_TCG);
     config->controllers = needed_controllers(config);
     if (conf->firmware == GUEST_FIRMWARE_UEFI)
         config->boot_controllers = config->controllers & PVSCSI_CONTROLLERS;

@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "base/scope.h"
+#include "hypervisor/conf/guest_backend.h"
 #include "hypervisor/qemu/qemu.h"
 
 #include <errno.h>
@@ -178,6 +179,19 @@ has_argument(const struct qemu_command *command, const char *text)
     return false;
 }
 
+static void
+auto_avoids_vhost_user_for_emulated_boot_loaders(void **state)
+{
+    (void)state;
+    CLEANUP_FREE struct qemu_config *config = malloc(sizeof *config);
+    resolve(HEAD "disk.0.file = a.img\ndisk.0.backend = auto\nboot.kernel = vmlinuz\n", config);
+    assert_int_equal(config->conf.disks[0].backend, GUEST_BACKEND_VHOST_USER);
+    resolve(HEAD "disk.0.file = a.img\ndisk.0.backend = auto\n", config);
+    assert_int_equal(config->conf.disks[0].backend, GUEST_BACKEND_FILE);
+    config->conf.disks[0].backend = GUEST_BACKEND_AUTO;
+    assert_int_equal(guest_backend_of(&config->conf, 0, false), GUEST_BACKEND_VHOST_USER);
+}
+
 /* A disk that mount.botella serves: it sees the guest's memory, and QEMU has the file open so that the mount is in use. */
 static void
 disks_past_the_kernel(void **state)
@@ -322,7 +336,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_is_decided), cmocka_unit_test(survives_being_text),
         cmocka_unit_test(damaged_json_is_refused), cmocka_unit_test(the_command_line),
-        cmocka_unit_test(disks_past_the_kernel), cmocka_unit_test(a_disk_of_the_kernel),
+        cmocka_unit_test(disks_past_the_kernel),
+        cmocka_unit_test(auto_avoids_vhost_user_for_emulated_boot_loaders), cmocka_unit_test(a_disk_of_the_kernel),
         cmocka_unit_test(emulated_guests_are_kept_from_losing_writes), cmocka_unit_test(source_and_destination_are_equal),
         cmocka_unit_test(what_qemu_cannot_take_is_refused), cmocka_unit_test(machine_types_are_exact),
     };

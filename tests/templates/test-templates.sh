@@ -138,6 +138,8 @@ expect 0 "" a set big cdrom.0.file=
 echo "# start --on, and what a running guest forbids"
 expect 0 "" a create runner memory=32M display=none "cdrom.0.file=$dir/b-one/iso/cd.iso" \
     --disk 4M --volume one
+head -c 8K /dev/zero >"$one/runner/kernel" # without KVM, only a direct boot tries vhost-user
+expect 0 "" a set runner boot.kernel=kernel
 expect 0 "" a snapshot create runner first
 expect 1 "there is no host c" a start runner --on c
 expect 3 "not mounted on host b" a start big --on b
