@@ -19,7 +19,13 @@ configure
 a alarm set delay=3s >/dev/null
 wait_until told 1 raised "no corosync"
 
-echo "# the sender dies"
+echo "# the sender dies, after the others have learnt what it has sent"
+knows_it_was_sent() {
+    jq -e '[.. | objects | select(.raised_ms and .raised == 15)] | length > 0' \
+        "$dir/$1/var/lib/botella/settings.json"
+}
+wait_until knows_it_was_sent b
+wait_until knows_it_was_sent c
 kill_hard a
 wait_until told 1 raised "host a is silent"
 start_daemon a
