@@ -50,7 +50,11 @@ equal actor '["h1","root@h4"]' \
 equal audit "root@h4 h4 done" "$(jq -r 'select(.call == "guest.pause") |
     "\(.actor) \(.via) \(.outcome)"' "$LAB_DIR/h1/var-lib-botella/audit.jsonl")"
 b h3 resume web
-until_true 10 "the same events" same_everywhere . events --limit 1000 >/dev/null
+until_true 10 "the same events of the zone" \
+    same_everywhere '.events | map(select(.host != "h4"))' events --limit 1000 >/dev/null
+equal "events of another zone" "true false" "$(for host in h1 h2; do
+    b $host events --limit 1000 --json | jq 'any(.events[]; .host == "h4")'
+done | xargs)"
 equal "sequence numbers" true "$(b h4 events --host h1 --limit 1000 --json |
     jq '.events | map(.seq) | . == [range(1; length + 1)]')"
 
@@ -82,7 +86,7 @@ refused 3 "is not running" b h1 migrate web h2 --volume outer
 refused 1 "no volume nix is mounted" b h1 stop web --volume nix
 b h4 migrate web h2 --volume "$VOLUME/"
 equal QEMUs "db2 h1 web h2" "$(qemus | xargs)"
-b h2 delete web --volume outer --yes
+b h1 delete web --volume outer --yes
 
 test_say "a task outlives its caller, and can be cancelled from any host"
 b h4 migrate db2 h2 >/dev/null 2>&1 &
