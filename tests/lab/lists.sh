@@ -29,11 +29,11 @@ list_cgroups() {
         find "$root" -mindepth 1 -name 'botella-*' ! -name "$LAB_NAME" -prune -o -type d -path '*botella*' -print 2>/dev/null || :
     done
 }
-# A lab's tgtd has /run/tgtd to itself, on a mount of its own; what is in the machine's is other tests'.
+# A lab's tgtd has /run/tgtd to itself, on a mount of its own; what is in the machine's is other tests'.  /run/mount is mount(8)'s.
 list_files() {
     find /run /etc /var/lib /var/log /dev/shm /usr/sbin -xdev -path '/run/botella-*' ! -path "$LAB_DIR" ! -path "$LAB_DIR/*" -prune -o \
         \( -path /etc/botella -o -path /etc/corosync -o -path /var/lib/corosync -o -path /var/lib/botella -o -path /var/log/corosync \
-        -o -path /run/tgtd \) -prune -o -print 2>/dev/null || :
+        -o -path /run/tgtd -o -path /run/mount \) -prune -o -print 2>/dev/null || :
     find /tmp /var/tmp -maxdepth 1 \( -name "$LAB_NAME" -o -name 'botella-demo.*' -o -name 'vl.*' \) 2>/dev/null || :
 }
 # What labs mount on, on every host; the last lab takes it away.
