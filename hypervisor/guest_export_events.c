@@ -4,21 +4,10 @@
 #include "base/log.h"
 #include "hypervisor/guest_priv.h"
 
-#include <string.h>
-
-static struct guest *
-find(const struct guest_host *host, const char *name)
-{
-    struct guest *guest = host->guests;
-    while (guest && strcmp(guest->name, name) != 0)
-        guest = guest->next;
-    return guest;
-}
-
 void
 guest_export_silent(struct guest_host *host, const char *name)
 {
-    struct guest *guest = find(host, name);
+    struct guest *guest = guest_find(host, name);
     if (!guest || guest->machine.state != GUEST_RUNNING || guest->machine.suspended)
         return;
     log_note("guest %s: pausing it briefly, as its QEMU has not resumed using a disk", name);
@@ -38,7 +27,7 @@ has_auto_disk(const struct guest *guest)
 bool
 guest_export_waits(struct guest_host *host, const char *name, bool full)
 {
-    struct guest *guest = find(host, name);
+    struct guest *guest = guest_find(host, name);
     if (!guest || !has_auto_disk(guest))
         return false;
     if (!full || guest->machine.state != GUEST_RUNNING || !guest->machine.qmp)
