@@ -22,7 +22,8 @@ written_after() {
     return 0
 }
 # replayed HOST OFFSET LENGTH CRC: another host wrote the same bytes there, as it does when it replays HOST's journal.
-replayed() { cat "$LAB_DIR"/h*/writes | grep -v " $1 " | grep " write $2 $3 $4 ok$" >&2; }
+# Not for blocks with their own CRC: any two of these look the same.
+replayed() { [[ $4 != "$OWN_CRC" ]] && cat "$LAB_DIR"/h*/writes | grep -v " $1 " | grep " write $2 $3 $4 ok$" >&2; }
 # landed OFFSET LENGTH CRC: the array's disk has what was written.  A block that ends in its own CRC32C (BEAT, STATE, locks) always
 # has the same one over all of it: then its place must have changed since the thaw, too.
 readonly OWN_CRC=48674bc7 KEPT_MIB=8
