@@ -587,6 +587,21 @@ one_interrupt_for_a_batch(void **state)
     down(&w);
 }
 
+/* QEMU keeps the area across an upgrade of the daemon: a request marked in it must not get lost. */
+static void
+area_of_an_older_daemon_keeps_its_layout(void **state)
+{
+    (void)state;
+    struct world w;
+    const size_t stride = vhost_undone_bytes(GUEST_RING);
+    const union vhost_payload old = { .undone = { .size = 2 * stride, .queues = 2, .queue_size = GUEST_RING } };
+    up(&w);
+    assert_int_equal(guest_say(&w.guest, VHOST_SET_INFLIGHT_FD, &old, sizeof old.undone, w.guest.undone_fd, NULL), 0);
+    assert_int_equal(vhost_undone_bytes(w.guest.session.undone_size), stride);
+    assert_int_equal(guest_request(&w.guest, VIRTIO_BLK_T_OUT, 0, GUEST_DATA, 4096), VIRTIO_BLK_S_OK);
+    down(&w);
+}
+
 static void
 several_data_threads(void **state)
 {
@@ -606,7 +621,7 @@ main(void)
         cmocka_unit_test(full_eventfd_keeps_no_interrupts), cmocka_unit_test(swallowed_kicks_keep_no_queue),
         cmocka_unit_test(waits_for_space), cmocka_unit_test(tells_errors), cmocka_unit_test(marks_what_it_writes),
         cmocka_unit_test(each_daemon_finds_all_disks), cmocka_unit_test(silent_client_is_reported_and_disconnected),
-        cmocka_unit_test(one_interrupt_for_a_batch),
+        cmocka_unit_test(one_interrupt_for_a_batch), cmocka_unit_test(area_of_an_older_daemon_keeps_its_layout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
