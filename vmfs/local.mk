@@ -26,6 +26,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/format/partial.h \
 	vmfs/snapshot/share.c \
 	vmfs/data/slow.c \
+	vmfs/data/unheld.c vmfs/data/unheld.h \
 	vmfs/data/watch.c \
 	vmfs/flock/flock.c vmfs/flock/flock.h \
 	vmfs/flock/flock_record.c \

@@ -25,7 +25,7 @@
  *
  * vmfs_io_try() is the fast way for a thread that must not wait: the same steps, each given up where it would have to.
  *
- * A file of which we hold nothing is read on the caller's thread, between two looks at its lock.
+ * A file of which we hold nothing is read on the caller's thread, between two looks at its lock: unheld.h.
  */
 #include "vmfs/data/data.h"
 
@@ -33,6 +33,7 @@
 #include "base/scope.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/flow.h"
+#include "vmfs/data/unheld.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/space/metamap.h"
 #include "vmfs/reads.h"
@@ -154,16 +155,23 @@ plan(struct vmfs_io *io, const struct vmfs_tree *tree, uint64_t from, uint64_t t
 
 /* --- moving the data ---------------------------------------------------------------------------------------------------------- */
 
-static void
-io_release(struct vmfs_io *io)
+void
+vmfs_data_unplan(struct vmfs_io *io)
 {
     free(io->segments);
     free(io->gathered);
-    free(io->bounce);
     io->segments = NULL;
     io->gathered = NULL;
-    io->bounce = NULL;
     io->segment_count = io->segment_room = 0;
+    io->wait = NULL;
+}
+
+static void
+io_release(struct vmfs_io *io)
+{
+    vmfs_data_unplan(io);
+    free(io->bounce);
+    io->bounce = NULL;
 }
 
 /* Before the lock's use ends: who gives it away writes the time home and flushes what a cache may still hold.  Of a write that has failed
@@ -283,12 +291,7 @@ io_send_wait(struct vmfs_io *io)
     while (sem_wait(&sem))
         ;
     sem_destroy(&sem);
-    io->wait = NULL;
-    free(io->segments);
-    free(io->gathered);
-    io->segments = NULL;
-    io->gathered = NULL;
-    io->segment_count = io->segment_room = 0;
+    vmfs_data_unplan(io);
     return io->error;
 }
 
@@ -327,35 +330,15 @@ plan_read(struct vmfs_io *io, const struct vmfs_tree *tree)
     return err;
 }
 
-static int
-read_here(const struct vmfs_tree *tree, void *arg)
+int
+vmfs_data_read_start(struct vmfs_io *io, const struct vmfs_tree *tree, sem_t *finished)
 {
-    struct vmfs_disk_snapshot snapshot;
-    struct vmfs_io *io = arg;
-    if (!S_ISREG(le32toh(tree->inode->inode->mode)))
-        return -EISDIR;
-    int err = io->snapshot ? vmfs_snap_find(tree, NULL, io->snapshot, &snapshot) : 0;
+    int err = plan_read(io, tree);
     if (err)
         return err;
-    io->from = io->snapshot ? &snapshot : NULL;
-    err = plan_read(io, tree);
-    io->from = NULL;
-    vmfs_lock_loaded(tree->vol, tree->lock);
-    if (!err)
-        err = io_send_wait(io);
-    if (!err && io->bounce)
-        memcpy(io->data, io->bounce + io->bounce_skip, io->length);
-    return err;
-}
-
-/* Reads on this thread what other hosts may be changing, or a snapshot, whose clusters stay as long as nobody can give them back; under
- * the map lock, so it needs no gate. */
-static void
-read_unheld(struct vmfs_io *io)
-{
-    int err = vmfs_inode_read(io->inode, read_here, io);
-    io_release(io);
-    io->done(io, err ? err : (ssize_t)io->length);
+    io->wait = finished;
+    io_send(io);
+    return 0;
 }
 
 static void
@@ -372,7 +355,7 @@ submit_read(struct vmfs_io *io)
         err = BOT_ESTALE;
     }
     if (err == BOT_ELOCKED || err == BOT_ESTALE) {
-        read_unheld(io);
+        vmfs_unheld_read(io);
         return;
     }
     if (err) {

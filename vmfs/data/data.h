@@ -5,6 +5,8 @@
 
 #include "vmfs/inode/inode.h"
 
+#include <semaphore.h>
+
 /* A piece of an I/O: contiguous on the LUN, and in memory until it is sent. */
 struct vmfs_segment {
     struct vmfs_io *parent;
@@ -25,6 +27,11 @@ void vmfs_data_answer(struct vmfs_io *io);
 /* Makes one of segments that are next to each other on the LUN.  Without memory for that (-ENOMEM) they stay as they are, which those of
  * io->iov must not: they may be less than blocks. */
 int vmfs_data_gather(struct vmfs_io *io);
+/* Plans the read 'io' under the map lock and sends it.  Unless that fails, 'finished' is posted once io->error is set; the data is in
+ * io->bounce if there is one. */
+int vmfs_data_read_start(struct vmfs_io *io, const struct vmfs_tree *tree, sem_t *finished) BOT_CHECK_RESULT;
+/* Frees what was planned for 'io', which is not in flight; io->bounce stays. */
+void vmfs_data_unplan(struct vmfs_io *io);
 /* watch.c: starts the data threads beyond that of the LUN's queue; their watches must end before they do. */
 int vmfs_watchers_open(struct vmfs_volume *vol, unsigned threads) BOT_CHECK_RESULT;
 void vmfs_watchers_close(struct vmfs_volume *vol);

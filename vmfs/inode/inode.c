@@ -133,6 +133,7 @@ inode_free(struct vmfs_inode *inode)
     vmfs_hot_map_drop(inode);
     pthread_rwlock_destroy(&inode->map);
     pthread_mutex_destroy(&inode->append);
+    pthread_mutex_destroy(&inode->unheld.mutex);
     vmfs_gate_destroy(&inode->gate);
     vmfs_ranges_destroy(&inode->ranges);
     inode->magic = 0;
@@ -161,6 +162,7 @@ inode_new(struct vmfs_volume *vol, uint64_t number, uint32_t generation, struct 
     pthread_rwlock_init(&inode->map, &attr);
     pthread_rwlockattr_destroy(&attr);
     pthread_mutex_init(&inode->append, NULL);
+    pthread_mutex_init(&inode->unheld.mutex, NULL);
     vmfs_gate_init(&inode->gate);
     vmfs_ranges_init(&inode->ranges);
     *ret_inode = inode;

@@ -41,6 +41,11 @@ struct vmfs_inode {
     struct vmfs_gate gate;
     struct vmfs_ranges ranges;
     pthread_mutex_t append;         /* one appender at a time */
+    struct {                        /* vmfs/data/unheld.h */
+        pthread_mutex_t mutex;
+        struct vmfs_unheld *waiting;
+        bool has_leader;
+    } unheld;
     _Atomic uint64_t lsn;           /* of the last transaction that changed it; UINT64_MAX: not known */
     _Atomic int64_t written_ns;     /* time of the last write, when it is not in the inode yet and counts instead of mtime there;
                                      * else 0: always so when the lock is not held */

@@ -1,0 +1,185 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* See unheld.h.  One of the threads that wait in a batch leads it, and appoints the next leader. */
+#include "vmfs/data/unheld.h"
+
+#include "base/scope.h"
+#include "vmfs/data/data.h"
+#include "vmfs/meta/vlock.h"
+
+#include <endian.h>
+#include <errno.h>
+#include <semaphore.h>
+#include <string.h>
+
+enum outcome {
+    OUTCOME_DONE,  /* 'error' is the result */
+    OUTCOME_ALONE, /* a read of the batch failed: each is repeated for its own result */
+    OUTCOME_LEAD,
+};
+
+/* On the stack of the thread that waits for it. */
+struct vmfs_unheld {
+    struct vmfs_io *io;
+    struct vmfs_unheld *next;
+    sem_t woken;
+    enum outcome outcome;
+    int error;
+};
+
+struct batch {
+    struct vmfs_unheld *reads;
+    int read_error; /* of the last attempt */
+};
+
+static void
+wait_for(sem_t *sem)
+{
+    while (sem_wait(sem))
+        ;
+}
+
+static int
+start_read(const struct vmfs_tree *tree, struct vmfs_io *io, sem_t *finished)
+{
+    struct vmfs_disk_snapshot snapshot;
+    int err = io->snapshot ? vmfs_snap_find(tree, NULL, io->snapshot, &snapshot) : 0;
+    if (err)
+        return err;
+    io->from = io->snapshot ? &snapshot : NULL;
+    err = vmfs_data_read_start(io, tree, finished);
+    io->from = NULL;
+    return err;
+}
+
+static void
+end_read(struct vmfs_io *io, bool succeeded)
+{
+    if (succeeded && io->bounce)
+        memcpy(io->data, io->bounce + io->bounce_skip, io->length);
+    free(io->bounce);
+    io->bounce = NULL;
+    vmfs_data_unplan(io);
+}
+
+/* A vmfs_reader: it is called again if the lock has changed hands meanwhile. */
+static int
+read_batch(const struct vmfs_tree *tree, void *arg)
+{
+    struct batch *batch = arg;
+    struct vmfs_unheld *read;
+    unsigned started = 0;
+    sem_t finished;
+    int err = S_ISREG(le32toh(tree->inode->inode->mode)) ? 0 : -EISDIR;
+
+    sem_init(&finished, 0, 0);
+    for (read = batch->reads; read && !err; read = read->next) {
+        err = start_read(tree, read->io, &finished);
+        started += !err;
+    }
+    for (unsigned i = 0; i < started; i++)
+        wait_for(&finished);
+    sem_destroy(&finished);
+    vmfs_lock_loaded(tree->vol, tree->lock);
+    for (read = batch->reads; read; read = read->next) {
+        if (!err)
+            err = read->io->error;
+        end_read(read->io, !err);
+    }
+    batch->read_error = err;
+    return err;
+}
+
+static int
+read_alone(struct vmfs_io *io)
+{
+    struct vmfs_unheld read = { .io = io };
+    return vmfs_inode_read(io->inode, read_batch, &(struct batch){ .reads = &read });
+}
+
+/* Returns whether 'read' leads the next batch at once. */
+static bool
+enqueue(struct vmfs_inode *inode, struct vmfs_unheld *read)
+{
+    SCOPED_LOCK(&inode->unheld.mutex);
+    bool was_idle = !inode->unheld.has_leader;
+    read->next = inode->unheld.waiting;
+    inode->unheld.waiting = read;
+    inode->unheld.has_leader = true;
+    return was_idle;
+}
+
+/* In the order of arrival, which keeps sequential reads sequential. */
+static struct vmfs_unheld *
+take_waiting(struct vmfs_inode *inode)
+{
+    struct vmfs_unheld *reads = NULL;
+    SCOPED_LOCK(&inode->unheld.mutex);
+    while (inode->unheld.waiting) {
+        struct vmfs_unheld *read = inode->unheld.waiting;
+        inode->unheld.waiting = read->next;
+        read->next = reads;
+        reads = read;
+    }
+    return reads;
+}
+
+static void
+appoint_leader(struct vmfs_inode *inode)
+{
+    SCOPED_LOCK(&inode->unheld.mutex);
+    struct vmfs_unheld *next = inode->unheld.waiting;
+    inode->unheld.has_leader = next != NULL;
+    if (next) {
+        next->outcome = OUTCOME_LEAD;
+        sem_post(&next->woken);
+    }
+}
+
+static void
+lead(struct vmfs_inode *inode, const struct vmfs_unheld *own)
+{
+    struct batch batch = { .reads = take_waiting(inode) };
+    int err = vmfs_inode_read(inode, read_batch, &batch);
+    bool repeat = err && err == batch.read_error && batch.reads->next;
+
+    for (struct vmfs_unheld *read = batch.reads, *next; read; read = next) {
+        next = read->next; /* once woken, it may be gone */
+        read->outcome = repeat ? OUTCOME_ALONE : OUTCOME_DONE;
+        read->error = err;
+        if (read != own)
+            sem_post(&read->woken);
+    }
+    appoint_leader(inode);
+}
+
+static int
+read_together(struct vmfs_io *io)
+{
+    struct vmfs_unheld read = { .io = io, .outcome = OUTCOME_LEAD };
+
+    sem_init(&read.woken, 0, 0);
+    if (!enqueue(io->inode, &read))
+        wait_for(&read.woken);
+    if (read.outcome == OUTCOME_LEAD)
+        lead(io->inode, &read);
+    sem_destroy(&read.woken);
+    return read.outcome == OUTCOME_ALONE ? read_alone(io) : read.error;
+}
+
+void
+vmfs_unheld_read(struct vmfs_io *io)
+{
+    bool alone = vmfs_in_hurry() || vmfs_lock_is_held(io->inode->vol, io->inode->lock);
+    int err = alone ? read_alone(io) : read_together(io);
+    io->done(io, err ? err : (ssize_t)io->length);
+}
+
+unsigned
+vmfs_unheld_waiting(struct vmfs_inode *inode)
+{
+    unsigned count = 0;
+    SCOPED_LOCK(&inode->unheld.mutex);
+    for (const struct vmfs_unheld *read = inode->unheld.waiting; read; read = read->next)
+        count++;
+    return count;
+}
