@@ -289,7 +289,7 @@ change_disk_add(struct change *change)
 
 /* The first call finds out whether mount.botella knows it. */
 static int
-grow_export(struct change *change, unsigned n, int fd, uint64_t bytes)
+grow_export(struct change *change, unsigned n, int fd, uint64_t bytes, const char **ret_reason)
 {
     int error = change_export_call(change, NULL, n, "disk.resize", NULL, NULL);
     if (!error && (ftruncate(fd, (off_t)bytes) || fsync(fd)))
@@ -298,14 +298,12 @@ grow_export(struct change *change, unsigned n, int fd, uint64_t bytes)
     if (!error)
         error = change_export_call(change, NULL, n, "disk.resize", NULL, &answer);
     if (json_is_true(json_object_get(answer, "deferred")))
-        change_say(change, "warning",
-                   "the guest sees the new size only at its next start: its "
-                   "QEMU (before 9.0) reconnected to this disk while it was paused");
+        *ret_reason = "QEMU (before 9.0) reconnected to this disk while the guest was paused";
     return error;
 }
 
 static int
-grow_running(struct change *change, unsigned n, int fd, uint64_t bytes)
+grow_running(struct change *change, unsigned n, int fd, uint64_t bytes, const char **ret_reason)
 {
     const struct guest_disk *disk = &change->running.conf.disks[n];
     char node[CHANGE_ID_SIZE];
@@ -314,7 +312,7 @@ grow_running(struct change *change, unsigned n, int fd, uint64_t bytes)
                            "disk.%u can grow only while the guest is stopped, as it %s", n,
                            disk->readonly ? "is read-only" : "has backend = kernel");
     if (change_is_exported(change, n))
-        return grow_export(change, n, fd, bytes);
+        return grow_export(change, n, fd, bytes, ret_reason);
     if (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE)
         change_say(change, "warning", "the guest sees the new size after a rescan or reboot");
     int error = change_root_node(change, n, node);
@@ -325,7 +323,8 @@ grow_running(struct change *change, unsigned n, int fd, uint64_t bytes)
 }
 
 static int
-grow(struct change *change, unsigned n, const char *path, bool relative, uint64_t *bytes)
+grow(struct change *change, unsigned n, const char *path, bool relative, uint64_t *bytes,
+     const char **ret_reason)
 {
     char text[32];
     struct stat st;
@@ -339,7 +338,7 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
                            text_format_size((uint64_t)st.st_size, text, sizeof text));
     /* The mark vouches for a size, so it must follow. */
     bool is_raw = runs_with(change, n) || !disk_format_detect(path);
-    int error = runs_with(change, n)           ? grow_running(change, n, fd, *bytes)
+    int error = runs_with(change, n)           ? grow_running(change, n, fd, *bytes, ret_reason)
                 : ftruncate(fd, (off_t)*bytes) ? change_fail_errno(change, path)
                                                : 0;
     if (!error && fsync(fd))
@@ -352,7 +351,7 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
 int
 change_disk_grow(struct change *change)
 {
-    const char *size = json_text(change->args, "size");
+    const char *size = json_text(change->args, "size"), *reason = NULL;
     char path[CHANGE_PATH_SIZE], text[32];
     uint64_t bytes = 0;
     unsigned n = 0;
@@ -366,10 +365,10 @@ change_disk_grow(struct change *change)
     if (!error)
         error = change_disk_path(change, &change->conf, n, path);
     if (!error)
-        error = grow(change, n, path, *size == '+', &bytes);
+        error = grow(change, n, path, *size == '+', &bytes, &reason);
     if (error)
         return error;
-    change_applied(change, runs_with(change, n) ? NULL : "the disk is not attached yet");
+    change_applied(change, runs_with(change, n) ? reason : "the disk is not attached yet");
     change_say(change, "device", "disk.%u", n);
     change_say(change, "summary", "disk.%u has grown to %s", n,
                text_format_size(bytes, text, sizeof text));

@@ -128,3 +128,13 @@ is "" "$(find "/proc/$(field .process.pid)/fd" -lname "$dir/$host-$(beside guest
 expect 0 "" on "$host" resume web
 wait_until knows_both "$host"
 expect 0 "" on "$host" migrate web "$other"
+
+echo "# after a paused move, QEMU before 9.0 cannot be told that a vhost-user disk has grown"
+read -r host other <<<"$other $host"
+asked=$host growth=live
+major=$(qemu-system-x86_64 --version | sed -nE '1s/.* version ([0-9]+).*/\1/p')
+[[ ${BACKEND:-} != vhost-user ]] || ((major >= 9)) || growth=pending
+expect 0 "" on "$host" pause web
+applies live on "$host" disk move web 0 "$(beside disk0.img)"
+expect 0 "" on "$host" resume web
+applies $growth on "$host" disk grow web 0 +1M
