@@ -9,7 +9,7 @@
 # Exit status: 0 passed, 1 failed, 2 usage.
 set -euo pipefail
 
-declare -A known alone
+declare -A known alone in_lane
 tests=() parallel=() serial=() programs=() results=()
 passed=0 failed=0 skipped=0
 
@@ -28,7 +28,9 @@ select_test() {
     [[ " ${tests[*]} " != *" $test "* ]] || return 0
     tests+=("$test")
     [[ $test == *.sh ]] || programs+=("$test")
-    if [[ ${alone[$test]:-} ]]; then
+    if [[ ${in_lane[$test]:-} ]]; then
+        in_lane[$test]=selected
+    elif [[ ${alone[$test]:-} ]]; then
         serial+=("$(log_of "$test")")
     else
         parallel+=("$(log_of "$test")")
@@ -38,6 +40,20 @@ select_test() {
 # run_tests JOBS LOG...: a test that make could not run leaves no result, and count_test fails it.
 run_tests() {
     (($# == 1)) || make -s -k --no-print-directory "-j$1" "${@:2}" || true
+}
+
+# run_lane LIST: the selected tests of that list, in its order.
+run_lane() {
+    local test logs=()
+    for test in $(list "$1"); do
+        [[ ${in_lane[$test]} != selected ]] || logs+=("$(log_of "$test")")
+    done
+    run_tests 1 "${logs[@]}"
+}
+
+# run_stage STAGE: both of its lanes at once.  In a pipeline, unlike with &, Ctrl-C reaches both.
+run_stage() {
+    { run_lane "$1_LANE1" >&3 3>&- | run_lane "$1_LANE2" </dev/null 3>&-; } 3>&1
 }
 
 # Adds the test's cases to the totals, and "RESULT SECONDS TEST" to the results.
@@ -92,6 +108,7 @@ print_summary() {
 make -s --no-print-directory Makefile
 for test in $(list TESTS); do known[$test]=1; done
 for test in $(list SERIAL_TESTS); do alone[$test]=1; done
+for test in $(list LANE_TESTS); do in_lane[$test]=known; done
 for test; do select_test "$test"; done
 
 cores=$(nproc)
@@ -104,6 +121,8 @@ SECONDS=0
 for test in "${tests[@]}"; do rm -f "$(log_of "$test")" "$(trs_of "$test")"; done
 run_tests $((cores > 4 ? 4 : cores)) "${parallel[@]}"
 run_tests 1 "${serial[@]}"
+run_stage STAGE1
+run_stage STAGE2
 for test in "${tests[@]}"; do count_test "$test"; done
 print_summary
 ((failed == 0))

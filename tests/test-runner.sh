@@ -19,11 +19,20 @@ make_test fail.sh 'echo the cause; exit 1'
 make_test skip.sh 'echo SKIP: needs a LUN; exit 77'
 make_test cases 'printf "1..3\nok 1\nok 2\nnot ok 3\n"'
 make_test crash 'printf "1..1\nok 1\n"; exit 66'
+# Each passes only while the other one runs.
+make_test left.sh 'timeout 60 sh -c "echo >meeting"'
+make_test right.sh 'timeout 60 cat meeting'
+mkfifo meeting
 cat >Makefile <<'MAKEFILE'
 run = $(srcdir)/tests/driver.sh $(srcdir)/build-aux/$(1) --test-name $< --log-file $@ \
     --trs-file $*.trs -- ./$<
 all: ; @:
-list-TESTS: ; @echo pass.sh fail.sh skip.sh cases crash absent.sh
+list-TESTS: ; @echo pass.sh fail.sh skip.sh cases crash absent.sh left.sh right.sh
+list-LANE_TESTS: ; @echo left.sh right.sh skip.sh
+list-STAGE1_LANE1: ; @echo left.sh
+list-STAGE1_LANE2: ; @echo right.sh
+list-STAGE2_LANE1: ; @:
+list-STAGE2_LANE2: ; @echo skip.sh
 list-SERIAL_TESTS: ; @echo fail.sh
 list-TEST_HELPERS: ; @:
 %.log: %.sh ; @$(call run,test-driver)
@@ -47,6 +56,7 @@ expect 1 'FAILED: fail.sh.*the cause.*1 passed, 1 failed, 0 skipped' "$run" fail
 expect 1 '2 passed, 1 failed, 0 skipped' "$run" cases
 expect 1 '1 passed, 1 failed, 0 skipped' "$run" crash
 expect 1 '0 passed, 1 failed, 0 skipped' "$run" absent.sh
+expect 0 '2 passed, 0 failed, 0 skipped' "$run" left.sh right.sh
 expect 2 "unknown test 'other'.*" "$run" other
 make_test pass.sh 'exit 1'
 touch -d yesterday pass.sh

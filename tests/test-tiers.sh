@@ -28,6 +28,7 @@ faults() {
     missing_from "$all" "$(tests_in_tree)" "not in TESTS or SYSTEM_TESTS"
     missing_from "$tiers" "$all" "in no tier"
     missing_from "$all" "$(list NAMED_TESTS "$@")" "listed, but not a test"
+    missing_from "$(list LANE_TESTS "$@")" "$(list SYSTEM_TESTS "$@")" "in no lane"
     uniq -d <<<"$tiers" | sed 's/$/: registered twice, or in both tiers/'
 }
 
@@ -43,5 +44,6 @@ grep -qx $lab <(list QUICK_TIER) || { echo "FAILED: the quick tier has no lab ru
 
 notices "tests/base/test-conf: not in TESTS" TESTS=tests/test-style.sh
 notices "tests/test-style.sh: in no tier" QUICK_TIER=
+notices "$lab: in no lane" LANE_TESTS=
 notices "tests/absent: listed, but not a test" LONG_TESTS=tests/absent
 notices "$lab: registered twice, or in both tiers" LONG_TESTS=$lab

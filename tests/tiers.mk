@@ -36,10 +36,24 @@ QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TEST
 
 SERIAL_TESTS = $(filter $(ALONE) $(SYSTEM_TESTS),$(TESTS))
 PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
+# Most system tests spend their time waiting, so they run in two lanes, in two stages.  First the
+# one that is nearly idle, beside those that need all cores, compare the machine before and after,
+# or are in the quick tier.
+STAGE1_LANE1 = tests/lab/test-lab-outage.sh
+STAGE1_LANE2 = tests/lab/test-demo.sh tests/hosts/test-hosts.sh tests/lab/test-lab-clean.sh \
+	$(QUICK_SYSTEM_TESTS)
+# Then those that use the lab or only storage, beside those that start guests outside of the lab.
+stage2_tests = $(filter-out $(STAGE1_LANE1) $(STAGE1_LANE2),$(SYSTEM_TESTS))
+STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% tests/vmfs/% \
+	tests/console/test-story.sh tests/monitor/test-lab-vmware.sh \
+	tests/daemon/test-cluster-view.sh tests/daemon/test-random-verbs.sh,$(stage2_tests))
+STAGE2_LANE2 = $(filter-out $(STAGE2_LANE1),$(stage2_tests))
+LANE_TESTS = $(STAGE1_LANE1) $(STAGE1_LANE2) $(STAGE2_LANE1) $(STAGE2_LANE2)
+
 # What tests call.  The simulator is built only for its own tests.
 TEST_HELPERS = $(filter-out $(TESTS) sim/botella-sim,$(check_PROGRAMS))
 NAMED_TESTS = $(LONG_TESTS) $(QUICK_SYSTEM_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
-	$(SLOW_UNDER_TSAN)
+	$(SLOW_UNDER_TSAN) $(STAGE1_LANE1) $(STAGE1_LANE2)
 
 # `make list-VARIABLE` prints one word per line.
 list-%:

@@ -4,6 +4,7 @@
 # on a volume of each profile keeps its boot and its records, and no host is fenced.
 # BOTELLA_OUTAGES: their lengths in seconds.
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+LAB_TEST_NAME=${LAB_TEST_NAME:-o} # it runs beside other lab tests (tests/tiers.mk)
 # shellcheck source=tests/lab/common.sh
 . "$(dirname "$0")/common.sh"
 test_requires
