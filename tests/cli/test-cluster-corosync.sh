@@ -50,7 +50,7 @@ JSON
     running[volume-$host]=$!
     wait_until mounted "$host"
 }
-mounted() { on "$1" events | grep -q 'volume.mounted'; }
+mounted() { on "$1" events --host "$1" | grep -q 'volume.mounted'; }
 
 hosts_make
 for host in "${hosts[@]}"; do
