@@ -26,7 +26,8 @@ targets_begin() {
 }
 
 targets_end() {
-    local pid
+    local status=$? pid
+    [[ $status == 0 || $status == 77 || ! -s $dir/console.log ]] || target_lio_said
     for pid in "${target_pids[@]}"; do kill -9 "$pid" 2>/dev/null || true; done
     for pid in "${target_pids[@]}"; do wait "$pid" 2>/dev/null || true; done
     rm -rf "$dir"
