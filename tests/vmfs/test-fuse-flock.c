@@ -249,6 +249,32 @@ test_bytes(void **state)
     down(&w);
 }
 
+/* The result of a request whose caller gets a signal meanwhile. */
+static int
+answer_despite_signal(struct world *w, uint64_t unique)
+{
+    const struct fuse_interrupt_in interrupt = { .unique = unique };
+    ask(w, FUSE_INTERRUPT, &interrupt, sizeof interrupt);
+    return answer(w, unique);
+}
+
+/* As on a local filesystem, only a blocking request ends with EINTR.  QEMU does not repeat F_OFD_GETLK. */
+static void
+test_signal_during_nonblocking_request(void **state)
+{
+    struct world w;
+    (void)state;
+    up(&w);
+    w.nodes.keeps_spans = true;
+    assert_int_equal(answer(&w, lock(&w, 1, F_WRLCK, false)), 0);
+    assert_int_equal(answer(&w, ask_bytes(&w, FUSE_SETLK, 1, 1, F_WRLCK, 10, 19)), 0);
+    assert_int_equal(answer_despite_signal(&w, lock(&w, 2, F_WRLCK, false)), -EWOULDBLOCK);
+    assert_int_equal(answer_despite_signal(&w, ask_bytes(&w, FUSE_SETLK, 2, 2, F_WRLCK, 10, 10)), -EAGAIN);
+    assert_int_equal(answer_despite_signal(&w, ask_bytes(&w, FUSE_GETLK, 2, 2, F_WRLCK, 10, 10)), 0);
+    assert_int_equal(w.lock.lk.type, F_WRLCK);
+    down(&w);
+}
+
 int
 main(void)
 {
@@ -256,6 +282,7 @@ main(void)
         cmocka_unit_test(test_locks_and_close),
         cmocka_unit_test(test_waiting),
         cmocka_unit_test(test_bytes),
+        cmocka_unit_test(test_signal_during_nonblocking_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

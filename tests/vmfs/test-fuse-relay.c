@@ -105,22 +105,26 @@ requests_come_again(void **state)
     struct fuse_request *late = ask(dead, fds[0], 8, FUSE_GETATTR), *early = ask(dead, fds[0], 2, FUSE_MKDIR);
     struct fuse_request *put = ask(dead, fds[0], 4, FUSE_GETATTR), *answered = ask(dead, fds[0], 6, FUSE_UNLINK);
     struct fuse_request *appends = ask(dead, fds[0], 10, FUSE_WRITE), *waits = ask(dead, fds[0], 12, FUSE_SETLKW);
+    struct fuse_request *nonblocking = ask(dead, fds[0], 14, FUSE_GETLK);
     struct fuse_request *none, *twice = copy(late);
     assert_int_equal(fuse_request_next(dead, &none), -EAGAIN);
     fuse_request_put(put);
     fuse_request_left(appends)->append_at = 1;
     assert_int_equal(fuse_request_wait(waits), 0);
     fuse_request_interrupted(dead, 12);
+    assert_int_equal(fuse_request_wait(nonblocking), 0);
+    fuse_request_interrupted(dead, 14);
     assert_int_equal(fuse_request_reply(dead, answered, &iov, 1), sizeof done);
     assert_int_equal(hear(fds[0]).unique, 6);
 
     fuse_requests_open(&next, relay);
     next.fd = fds[1];
     assert_int_equal(fuse_requests_resume(&next, 0, see, &seen), 0);
-    assert_int_equal(seen.count, 3);
+    assert_int_equal(seen.count, 4);
     assert_int_equal(seen.uniques[0], 10);      /* its place in the file is taken */
     assert_int_equal(seen.uniques[1], 2);
     assert_int_equal(seen.uniques[2], 8);
+    assert_int_equal(seen.uniques[3], 14);      /* a signal does not end it */
     assert_int_equal(hear(fds[0]).unique, 6);   /* the kernel may not have had it */
     struct fuse_out_header interrupted = hear(fds[0]);
     assert_int_equal(interrupted.unique, 12);
@@ -128,7 +132,8 @@ requests_come_again(void **state)
     for (unsigned i = 0; i < seen.count; i++)
         fuse_request_put(seen.requests[i]);
     fuse_requests_close(&next);
-    free(late), free(early), free(put), free(answered), free(appends), free(waits), free(twice), free(dead->landing), free(dead);
+    free(late), free(early), free(put), free(answered), free(appends), free(waits), free(twice), free(nonblocking);
+    free(dead->landing), free(dead);
     close(fds[0]);
     close(fds[1]);
     relay_close(relay);

@@ -73,7 +73,8 @@ submit(fuse_req_t req, fuse_ino_t node, const struct fuse_file_info *fi, const s
     wish->flock.owner = fi->lock_owner;
     wish->flock.done = on_done;
     wish->flock.arg = wish;
-    fuse_req_interrupt_func(req, on_interrupt, wish);
+    if (flock->wait)        /* programs do not expect EINTR from a non-blocking request */
+        fuse_req_interrupt_func(req, on_interrupt, wish);
     vmfs_flock_submit(&wish->flock);
 }
 

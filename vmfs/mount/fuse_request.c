@@ -574,7 +574,9 @@ void
 fuse_request_interrupted(struct fuse_requests *all, uint64_t unique)
 {
     SCOPED_LOCK(&all->mutex);
-    for (struct fuse_request *request = all->waiting; request; request = request->next)
-        if (request->unique == unique)
+    for (struct fuse_request *request = all->waiting; request; request = request->next) {
+        const struct fuse_in_header *header = fuse_request_header(request);
+        if (request->unique == unique && header->opcode == FUSE_SETLKW)
             fuse_request_left(request)->interrupted = true;
+    }
 }

@@ -164,7 +164,7 @@ void fuse_request_refuse(struct fuse_request *request, int error);
 int fuse_request_wait(struct fuse_request *request) BOT_CHECK_RESULT;
 /* ... until it is answered: whose it is then.  NULL: no such one waits. */
 struct fuse_request *fuse_request_waited(struct fuse_requests *all, uint64_t unique);
-/* Who had asked for it was interrupted. */
+/* Who had asked for it was interrupted.  That ends only a blocking request. */
 void fuse_request_interrupted(struct fuse_requests *all, uint64_t unique);
 
 #endif
