@@ -7,7 +7,7 @@ for program in qemu-io qemu-img qemu-system-x86_64 socat; do
 done
 
 both_up() {
-    trap 'jobs -p | xargs -r kill -9' EXIT
+    trap 'jobs -p | xargs -r kill -9 2>/dev/null || true' EXIT # also lists jobs that have ended
     up a "$@"
     up b "$@"
     qemu-img create -q -f qcow2 "$work/a/image" 64M

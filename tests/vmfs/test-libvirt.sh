@@ -64,7 +64,7 @@ guest_io() {
 
 pool_on_two_hosts() {
     hosts=()
-    trap 'kill -9 "${hosts[@]}"; wait' EXIT
+    trap 'kill -9 "${hosts[@]}" || true; wait' EXIT
     chmod 755 "$work"
     host_up a
     host_up b
