@@ -14,8 +14,16 @@ echo /bin/true >/proc/sys/kernel/modprobe
 for word in $(cat /proc/cmdline); do
     case $word in
     array.ip=*) ip=${word#*=} ;;
+    array.run_to_block) run_to_block=yes ;;
     esac
 done
+# A thread keeps the CPU until it blocks, so that no PREEMPT runs in the middle of a REGISTER (docs/internals/lun.md).
+if [ -n "$run_to_block" ]; then
+    mount -t debugfs debug /sys/kernel/debug
+    sched=/sys/kernel/debug/sched
+    echo NO_WAKEUP_PREEMPTION >$sched/features && echo 1000000000 >$sched/latency_ns && echo 1000000000 >$sched/min_granularity_ns ||
+        echo "cannot configure the scheduler"
+fi
 ip link set lo up
 ip addr add "$ip" dev eth0
 ip link set eth0 up

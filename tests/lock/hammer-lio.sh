@@ -7,7 +7,10 @@
 set -euo pipefail
 . "$(dirname "$0")/../lun/targets.sh"
 targets_begin
+# With type 5, hosts preempt the key of a leaving holder, whose REGISTER may still be in progress.  LIO hangs if the two overlap.
+lio_options=array.run_to_block
 target_lio 64M
+trap 'wait_for 30 target_lio_died || true' ERR # the kernel reports a soft lockup after about 22 s
 "$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-600}" -k "${BOTELLA_HAMMER_KILLS:-4}" -r "$source"
 # The same with the one reservation that has a single holder, who leaves or is killed like the others.
 "$builddir/tests/lock/hammer" -t "${BOTELLA_HAMMER_TAKES:-300}" -k "${BOTELLA_HAMMER_KILLS:-4}" -r -y 5 "$source"

@@ -4,7 +4,7 @@
 #
 #   targets_begin               a temporary folder in $dir; everything started is killed and removed at exit
 #   target_lio SIZE [SIZE]      the Linux target in a guest (software emulation), two portals; sets $source (two paths); a second size:
-#                               unit 1 in $dir/lio1.img
+#                               unit 1 in $dir/lio1.img; $lio_options: added to its kernel command line
 #   target_lio_slow WRITES      its disk does so many in a second from now on
 #   target_lio_end              ends it; _said: tells what its kernel said last; _died: whether that has failed
 #   target_tgt SIZE [NUMBER]    tgtd; sets $source and $tgt_port; NUMBER (1): of the target, from which the unit's identity is made
@@ -97,7 +97,7 @@ target_lio() {
     # maxcpus=2: see lab/array.sh
     qemu-system-x86_64 -name test-array -machine q35 -accel tcg,thread=multi -cpu max -smp 1,maxcpus=2 -m 256 -nodefaults \
         -no-user-config -display none -no-reboot -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$kver" -initrd "$dir/initramfs.gz" \
-        -append "console=ttyS0 quiet panic=-1 mitigations=off array.ip=10.0.2.15/24" \
+        -append "console=ttyS0 quiet panic=-1 mitigations=off array.ip=10.0.2.15/24 ${lio_options-}" \
         -drive "file=$dir/lio.img,format=raw,if=virtio,cache=unsafe,discard=unmap" "${more[@]}" \
         -netdev "user,id=n0,restrict=on,hostfwd=tcp:127.0.0.1:$port-:3260,hostfwd=tcp:127.0.0.1:$((port + 1))-:3261" \
         -device virtio-net-pci,netdev=n0,romfile= -serial "file:$dir/console.log" \
