@@ -42,9 +42,9 @@ PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
 STAGE1_LANE1 = tests/lab/test-lab-outage.sh
 STAGE1_LANE2 = tests/lab/test-demo.sh tests/hosts/test-hosts.sh tests/lab/test-lab-clean.sh \
 	$(QUICK_SYSTEM_TESTS)
-# Then those that use the lab or only a LUN, beside the rest.
+# Then those that use the lab or only storage, beside those that start guests outside of the lab.
 stage2_tests = $(filter-out $(STAGE1_LANE1) $(STAGE1_LANE2),$(SYSTEM_TESTS))
-STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% \
+STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% tests/vmfs/% \
 	tests/console/test-story.sh tests/monitor/test-lab-vmware.sh \
 	tests/daemon/test-cluster-view.sh tests/daemon/test-random-verbs.sh,$(stage2_tests))
 STAGE2_LANE2 = $(filter-out $(STAGE2_LANE1),$(stage2_tests))
