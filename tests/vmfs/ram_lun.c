@@ -240,12 +240,21 @@ ram_thread(void *arg)
     return NULL;
 }
 
+static _Thread_local uint64_t thread_reads;
+
+uint64_t
+ram_lun_thread_reads(void)
+{
+    return thread_reads;
+}
+
 static void
 ram_submit(struct lun_queue *base, struct lun_io *io)
 {
     struct ram_queue *queue = (struct ram_queue *)base;
     struct ram_item *item;
 
+    thread_reads += io->op == LUN_READ;
     if (io->op == LUN_READ || io->op == LUN_WRITE) {
         io->length = 0;
         for (int i = 0; i < io->iovcnt; i++)

@@ -60,6 +60,8 @@ struct ram_lun *ram_lun_new(uint64_t size, bool volatile_cache);
 void ram_lun_free(struct ram_lun *ram);
 /* The array makes it larger, while hosts use it. */
 void ram_lun_grow(struct ram_lun *ram, uint64_t size);
+/* Reads that the calling thread has submitted.  'reads' also counts those of a mount's background threads. */
+uint64_t ram_lun_thread_reads(void);
 
 /* Starts recording with an empty log, or stops it (the log stays). */
 void ram_lun_record(struct ram_lun *ram, bool on);

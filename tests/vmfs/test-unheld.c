@@ -27,6 +27,7 @@ struct reader {
     pthread_t thread;
     ssize_t result;
     unsigned rounds;
+    uint64_t lun_reads;
 };
 
 static struct reader readers[READERS];
@@ -88,6 +89,7 @@ static void *
 run_reader(void *arg)
 {
     struct reader *r = arg;
+    uint64_t before = ram_lun_thread_reads();
     for (unsigned round = 0; round < r->rounds && r->result >= 0; round++) {
         memset(r->data, 0, sizeof r->data);
         r->result = vmfs_io_run(&r->io);
@@ -95,6 +97,7 @@ run_reader(void *arg)
             if (r->data[i] != byte_at(r->io.offset + (uint64_t)i))
                 r->result = -EILSEQ;
     }
+    r->lun_reads = ram_lun_thread_reads() - before;
     return NULL;
 }
 
@@ -139,17 +142,16 @@ read_in_two_batches(struct world *w)
 static void
 test_batch_reads_the_metadata_once(void **state)
 {
-    struct world *w = *state;
-    uint64_t before = w->ram->reads;
     run_reader(&readers[0]);
-    uint64_t metadata_reads = w->ram->reads - before - 1;
-    assert_true(metadata_reads > 0);
+    assert_true(readers[0].lun_reads > 1);
+    uint64_t metadata_reads = readers[0].lun_reads - 1, total = 0;
 
-    before = w->ram->reads;
-    read_in_two_batches(w);
-    assert_int_equal(w->ram->reads - before, 2 * metadata_reads + READERS);
-    for (unsigned i = 0; i < READERS; i++)
+    read_in_two_batches(*state);
+    for (unsigned i = 0; i < READERS; i++) {
         assert_int_equal(readers[i].result, BLOCK);
+        total += readers[i].lun_reads;
+    }
+    assert_int_equal(total, 2 * metadata_reads + READERS);
 }
 
 static void
