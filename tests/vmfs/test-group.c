@@ -776,10 +776,51 @@ test_two_hosts_fill(void **state)
     world_down(&world);
 }
 
+struct second_caller {
+    struct vmfs_volume *vol;
+    struct vmfs_space space;
+    int error;
+};
+
+static void
+count_space(void *arg)
+{
+    struct second_caller *second = arg;
+    second->error = vmfs_groups_space(second->vol, &second->space);
+}
+
+/* A statfs during the first one after mounting includes the group that the first is still reading. */
+static void
+test_space_during_the_first_scan(void **state)
+{
+    (void)state;
+    struct world world;
+    struct volume_host host;
+    struct vmfs_space space;
+    world_up(&world, false);
+    host_up(&host, &world.array, 0, true);
+    assert_int_equal(vmfs_space_wait(&host.vol), 0);
+    host_down(&host);
+    host_up(&host, &world.array, 1, false);
+    host_close(&host);      /* host_up() has scanned already */
+    assert_int_equal(vmfs_groups_open(&host.vol), 0);
+    assert_int_equal(vmfs_freeq_open(&host.vol, true), 0);
+    struct second_caller second = { .vol = &host.vol, .error = 1 };
+    assert_true(host.vol.groups->begun > 0);
+    world.array.ram->direct = true;
+    ram_lun_call_at(world.array.ram, host.vol.groups->begun, count_space, &second);
+    assert_int_equal(vmfs_groups_space(&host.vol, &space), 0);
+    assert_int_equal(second.error, 0);
+    assert_int_equal(second.space.clusters_free, space.clusters_free);
+    host_down(&host);
+    world_down(&world);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_space_during_the_first_scan),
         cmocka_unit_test(test_random_against_model),
         cmocka_unit_test(test_quarantine),
         cmocka_unit_test(test_quarantine_of_what_was_lost),

@@ -394,6 +394,8 @@ vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
     uint64_t begun = groups->begun;
     pthread_mutex_unlock(&groups->mutex);
     int err = all ? 0 : vmfs_groups_look(groups, (unsigned)MIN_OF(begun, (uint64_t)4096));
+    if (!err)
+        err = vmfs_groups_look_unseen(groups, 4096);        /* 'looked' also counts reads in progress */
     if (err)
         return err;
     SCOPED_LOCK(&groups->mutex);

@@ -158,6 +158,8 @@ bool vmfs_groups_are_left(struct vmfs_groups *groups);
 int vmfs_groups_gain(struct vmfs_groups *groups, bool ask) BOT_CHECK_RESULT;
 /* Looks at up to 'count' groups without locking them, going round. */
 int vmfs_groups_look(struct vmfs_groups *groups, unsigned count) BOT_CHECK_RESULT;
+/* The same for groups whose counters are unknown, even if another thread is reading them. */
+int vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count) BOT_CHECK_RESULT;
 /* Fills in the first cluster of group 'number' at 'to' (VMFS_GROUP_HEAD_BYTES, zeroed): lock place, bitmap, summary, chunk map of
  * a group that was never used. */
 #define VMFS_GROUP_HEAD_BYTES (4u * VMFS_BLOCK_BYTES)

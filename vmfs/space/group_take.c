@@ -88,6 +88,25 @@ vmfs_groups_look(struct vmfs_groups *groups, unsigned count)
     return err;
 }
 
+int
+vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count)
+{
+    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, LOOK_BYTES);
+    int err = data ? 0 : -ENOMEM;
+    pthread_mutex_lock(&groups->mutex);
+    for (uint64_t n = 0; n < groups->begun && count && !err; n++) {
+        const struct vmfs_group *group = groups->table[n];
+        if (group && (group->owned || group->seen))
+            continue;
+        count--;
+        pthread_mutex_unlock(&groups->mutex);
+        err = look_at(groups, n, data);
+        pthread_mutex_lock(&groups->mutex);
+    }
+    pthread_mutex_unlock(&groups->mutex);
+    return err;
+}
+
 /* --- choosing ----------------------------------------------------------------------------------------------------------------- */
 
 enum choice { CHOOSE_ROOMY, CHOOSE_FREE, CHOOSE_HELD, CHOOSE_HELD_FULL };
