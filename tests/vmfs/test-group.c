@@ -789,6 +789,41 @@ count_space(void *arg)
     second->error = vmfs_groups_space(second->vol, &second->space);
 }
 
+/* A host that has read no group yet, on a volume that has some. */
+static void
+unscanned_host_up(struct world *world, struct volume_host *host)
+{
+    world_up(world, false);
+    host_up(host, &world->array, 0, true);
+    assert_int_equal(vmfs_space_wait(&host->vol), 0);
+    host_down(host);
+    host_up(host, &world->array, 1, false);
+    host_close(host);       /* host_up() has scanned already */
+    assert_int_equal(vmfs_groups_open(&host->vol), 0);
+    assert_int_equal(vmfs_freeq_open(&host->vol, true), 0);
+    assert_true(host->vol.groups->begun > 0);
+}
+
+/* An unreadable group fails statfs only during the first scan; then it counts as full. */
+static void
+test_space_with_an_unreadable_group(void **state)
+{
+    (void)state;
+    struct world world;
+    struct volume_host host;
+    struct vmfs_space space;
+    unscanned_host_up(&world, &host);
+    world.array.ram->unreadable = vmfs_group_lock_address(&host.vol.super, 0);
+    assert_int_equal(vmfs_groups_space(&host.vol, &space), BOT_EMEDIUM);
+    while (host.vol.groups->looked < host.vol.groups->begun)
+        assert_int_equal(vmfs_groups_space(&host.vol, &space), BOT_EMEDIUM);
+    assert_int_equal(vmfs_groups_space(&host.vol, &space), 0);
+    assert_in_range(space.clusters_free, 1, space.clusters - (host.vol.super.group_clusters - 1));
+    world.array.ram->unreadable = 0;
+    host_down(&host);
+    world_down(&world);
+}
+
 /* A statfs during the first one after mounting includes the group that the first is still reading. */
 static void
 test_space_during_the_first_scan(void **state)
@@ -797,16 +832,8 @@ test_space_during_the_first_scan(void **state)
     struct world world;
     struct volume_host host;
     struct vmfs_space space;
-    world_up(&world, false);
-    host_up(&host, &world.array, 0, true);
-    assert_int_equal(vmfs_space_wait(&host.vol), 0);
-    host_down(&host);
-    host_up(&host, &world.array, 1, false);
-    host_close(&host);      /* host_up() has scanned already */
-    assert_int_equal(vmfs_groups_open(&host.vol), 0);
-    assert_int_equal(vmfs_freeq_open(&host.vol, true), 0);
+    unscanned_host_up(&world, &host);
     struct second_caller second = { .vol = &host.vol, .error = 1 };
-    assert_true(host.vol.groups->begun > 0);
     world.array.ram->direct = true;
     ram_lun_call_at(world.array.ram, host.vol.groups->begun, count_space, &second);
     assert_int_equal(vmfs_groups_space(&host.vol, &space), 0);
@@ -820,6 +847,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_space_with_an_unreadable_group),
         cmocka_unit_test(test_space_during_the_first_scan),
         cmocka_unit_test(test_random_against_model),
         cmocka_unit_test(test_quarantine),

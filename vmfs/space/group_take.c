@@ -55,8 +55,11 @@ look_at(struct vmfs_groups *groups, uint64_t number, uint8_t *data)
     if (group->owned)
         return 0;
     int err = lun_read(vol->queue, address, data, LOOK_BYTES);
-    if (err)
+    if (err) {
+        SCOPED_LOCK(&groups->mutex);
+        group->seen = true;     /* its counters stay, zero at first: statfs must not fail on it for ever */
         return err;
+    }
     bool taken = is_taken(vol, data, address);
     bool valid = !vmfs_block_check(&vol->super, summary, vmfs_group_block(&vol->super, number, VMFS_GROUP_SUMMARY),
                                    VMFS_BLOCK_SUMMARY, NULL);
