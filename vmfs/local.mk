@@ -65,6 +65,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/repair_private.h \
 	vmfs/fsck/repair_space.c \
 	vmfs/fsck/repair_split.c \
+	vmfs/fsck/repair_safe.c vmfs/fsck/repair_safe.h \
 	vmfs/fsck/scrub.c vmfs/fsck/scrub.h \
 	vmfs/fsck/scrub_group.c \
 	vmfs/fsck/scrub_judge.c \

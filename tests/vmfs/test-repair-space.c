@@ -395,27 +395,100 @@ test_an_extent_over_many_is_mended_at_once(void **state)
     ram_lun_free(ram);
 }
 
+/* Repairs a copy of 'ram', and returns that with a log of the writes. */
+static struct ram_lun *
+recorded_repair(const struct ram_lun *ram)
+{
+    struct report report = { .tell = getenv("VERBOSE") != NULL };
+    struct ram_lun *whole = ram_lun_copy(ram);
+    whole->direct = true;
+    ram_lun_record(whole, true);
+    assert_true(repair(whole, &report, true).done);
+    return whole;
+}
+
+/* A copy of 'ram' after the power failed at write 'at' of 'whole'. */
+static struct ram_lun *
+cut_at(const struct ram_lun *ram, const struct ram_lun *whole, size_t at)
+{
+    struct ram_lun *cut = ram_lun_copy(ram);
+    cut->direct = true;
+    ram_lun_cut(whole, at, at, false, cut->image);
+    return cut;
+}
+
+/* Repairs and frees 'cut', whose files must be those of 'before'. */
+static void
+expect_no_loss(struct ram_lun *cut, const struct listing *before)
+{
+    struct report report = { .tell = getenv("VERBOSE") != NULL };
+    (void)repair(cut, &report, true);
+    assert_int_equal(findings(cut), 0);
+    struct listing *after = list_volume(cut);
+    assert_int_equal(compare(before, after, &(struct report){ 0 }), 0);
+    free(after);
+    ram_lun_free(cut);
+}
+
 /* The power fails while that is written: nothing else is lost, at no write. */
 static void
 test_a_leaf_can_be_split_halfway(void **state)
 {
-    struct report report = { .tell = getenv("VERBOSE") != NULL };
     struct listing *before;
     uint64_t number;
-    struct ram_lun *ram = grown_volume(2 * VMFS_EXTENTS_MAX, true, &number, &before), *whole = ram_lun_copy(ram);
+    struct ram_lun *ram = grown_volume(2 * VMFS_EXTENTS_MAX, true, &number, &before), *whole = recorded_repair(ram);
     (void)state;
-    whole->direct = true;
-    ram_lun_record(whole, true);
-    assert_true(repair(whole, &report, true).done);
-    for (size_t at = 0; at < ram_lun_log_count(whole); at++) {
-        struct ram_lun *cut = ram_lun_copy(ram);
-        cut->direct = true;
-        ram_lun_cut(whole, at, at, false, cut->image);
-        (void)repair(cut, &report, true);
-        assert_int_equal(findings(cut), 0);
+    for (size_t at = 0; at < ram_lun_log_count(whole); at++)
+        expect_no_loss(cut_at(ram, whole, at), before);
+    free(before);
+    ram_lun_free(whole);
+    ram_lun_free(ram);
+}
+
+/* The leaf is cut in place, and only the first sector of it arrives.  The next repair is interrupted, too. */
+static void
+test_a_torn_leaf_is_restored(void **state)
+{
+    struct listing *before;
+    uint64_t number;
+    struct ram_lun *ram = grown_volume(VMFS_EXTENTS_MAX / 2 + VMFS_INLINE_EXTENTS_MAX / 2, false, &number, &before);
+    struct ram_lun *whole = recorded_repair(ram);
+    uint64_t leaf = (uint64_t)((const uint8_t *)find_run(ram, number) - ram->image) / VMFS_BLOCK_BYTES * VMFS_BLOCK_BYTES;
+    size_t at = 0;
+    (void)state;
+    while (at < ram_lun_log_count(whole) && whole->log[at].offset != leaf)
+        at++;
+    assert_true(at < ram_lun_log_count(whole));
+    struct ram_lun *torn = cut_at(ram, whole, at);
+    memcpy(torn->image + leaf, ram->image + leaf, VMFS_BLOCK_BYTES);
+    memcpy(torn->image + leaf, whole->image + leaf, 512);
+    assert_memory_not_equal(torn->image + leaf, whole->image + leaf, VMFS_BLOCK_BYTES);
+    struct ram_lun *second = recorded_repair(torn);
+    for (at = 0; at < ram_lun_log_count(second); at++)
+        expect_no_loss(cut_at(torn, second, at), before);
+    free(before);
+    ram_lun_free(second);
+    ram_lun_free(torn);
+    ram_lun_free(whole);
+    ram_lun_free(ram);
+}
+
+/* A copy that an earlier repair left may be out of date: it never replaces a block that was damaged later. */
+static void
+test_an_old_copy_is_not_restored(void **state)
+{
+    struct listing *before;
+    uint64_t number;
+    struct ram_lun *ram = grown_volume(VMFS_INLINE_EXTENTS_MAX / 2, false, &number, &before);
+    (void)state;
+    memcpy(ram->image + VMFS_REPAIR_OFFSET, ram_block(ram, number + 1), VMFS_BLOCK_BYTES);
+    memset(ram->image + ((number + 1) << VMFS_BLOCK_SHIFT), 0x5a, VMFS_BLOCK_BYTES);
+    struct ram_lun *whole = recorded_repair(ram);
+    for (size_t at = 0; at < ram_lun_log_count(whole) && whole->log[at].offset != VMFS_SUPER1_OFFSET; at++) {
+        struct ram_lun *cut = cut_at(ram, whole, at + 1);
+        assert_true(repair(cut, &(struct report){ 0 }, true).done);
         struct listing *after = list_volume(cut);
-        if (compare(before, after, &(struct report){ 0 }))
-            fail_msg("cut at %zu of %zu", at, ram_lun_log_count(whole));
+        assert_null(find_file(after, "/grown", 0));
         free(after);
         ram_lun_free(cut);
     }
@@ -472,6 +545,8 @@ main(void)
         cmocka_unit_test(test_a_full_leaf_has_room_for_a_cut),
         cmocka_unit_test(test_an_extent_over_many_is_mended_at_once),
         cmocka_unit_test(test_a_leaf_can_be_split_halfway),
+        cmocka_unit_test(test_a_torn_leaf_is_restored),
+        cmocka_unit_test(test_an_old_copy_is_not_restored),
         cmocka_unit_test(test_many_files_are_mended_together),
     };
     cmocka_set_test_filter(getenv("VMFS_TEST_FILTER"));

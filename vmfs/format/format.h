@@ -47,6 +47,8 @@
 #define VMFS_SCRATCH_OFFSET     (5ull * VMFS_MIB)       /* for probes; never holds anything */
 #define VMFS_SUPER1_OFFSET      (6ull * VMFS_MIB)
 #define VMFS_VOLUME_OFFSET      (7ull * VMFS_MIB)       /* lock place of the volume; the volume block is the next one */
+#define VMFS_REPAIR_OFFSET      (VMFS_VOLUME_OFFSET + VMFS_MIB / 2)    /* copies of the blocks that a repair is writing */
+#define VMFS_REPAIR_BLOCKS      32u
 #define VMFS_GROUPS_OFFSET      (8ull * VMFS_MIB)
 #define VMFS_SIZE_MIN           (256ull * VMFS_MIB)
 

@@ -27,12 +27,14 @@
  * Carrying out.  All copies of the superblock get the feature bit VMFS_INCOMPAT_REPAIR first, so that nobody mounts half a repair;
  * it goes last.  New places are taken only where the volume had none before the repair, and blocks are written in the order data,
  * nodes from the leaves up, inodes, marks: an interrupted repair leaves damage of the same kind as before, and the next one mends it.
+ * Metadata is written twice, so that a torn write loses nothing (repair_safe.c).
  */
 #include "vmfs/fsck/repair.h"
 
 #include "base/scope.h"
 #include "vmfs/fsck/fsck_overlay.h"
 #include "vmfs/fsck/repair_private.h"
+#include "vmfs/fsck/repair_safe.h"
 #include "vmfs/format/super.h"
 
 #include <endian.h>
@@ -279,6 +281,7 @@ turn_of(const struct vmfs_super *super, uint64_t block, const void *data)
 
 struct write_out {
     struct repair *r;
+    struct repair_batch *batch;
     unsigned turn;
     uint32_t turns;             /* there is something for these: a bit each */
 };
@@ -295,14 +298,16 @@ write_block(void *arg, uint64_t block, const void *data)
     out->turns |= 1u << turn;
     if (turn != out->turn)
         return 0;
+    if (!vmfs_block_check(super, data, block, 0, NULL))
+        return repair_batch_add(out->batch, data);
     return lun_write(out->r->lower, block << VMFS_BLOCK_SHIFT, data, VMFS_BLOCK_BYTES, false);
 }
 
 static int
-carry_out(struct repair *r)
+write_plan(struct repair *r, struct repair_batch *batch)
 {
     struct vmfs_super super = r->fsck->super;
-    struct write_out out = { .r = r, .turns = 1u << TURN_DATA };
+    struct write_out out = { .r = r, .batch = batch, .turns = 1u << TURN_DATA };
     super.incompat |= VMFS_INCOMPAT_REPAIR;
     int error = vmfs_super_write(r->lower, &super);
     for (; out.turn < TURN_LAST && !error; out.turn++) {
@@ -310,10 +315,28 @@ carry_out(struct repair *r)
             continue;
         error = overlay_each(r->fsck->queue, write_block, &out);
         if (!error)
-            error = lun_flush(r->lower);
+            error = repair_batch_flush(batch);
     }
     super.incompat &= ~VMFS_INCOMPAT_REPAIR;
     return error ? error : vmfs_super_write(r->lower, &super);
+}
+
+static int
+carry_out(struct repair *r)
+{
+    struct repair_batch *batch = aligned_alloc(VMFS_BLOCK_BYTES, sizeof *batch);
+    int error = batch ? 0 : -ENOMEM;
+    /* Torn blocks are restored on the LUN before their copies are cleared. */
+    if (!error && r->unfinished)
+        error = repair_restore_torn(r, &r->fsck->super, r->lower);
+    if (!error && r->unfinished)
+        error = lun_flush(r->lower);
+    if (!error)
+        error = repair_batch_begin(batch, r->lower);
+    if (!error)
+        error = write_plan(r, batch);
+    free(batch);
+    return error;
 }
 
 int

@@ -7,6 +7,7 @@
 #include "vmfs/format/bits.h"
 #include "vmfs/meta/journal_format.h"
 #include "vmfs/format/super.h"
+#include "vmfs/fsck/repair_safe.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -80,7 +81,8 @@ repair_super(struct repair *r, struct lun *lun, struct lun_queue *queue)
         repair_did(r, false, "unfinished", 0, "an interrupted repair is completed");
     else
         repair_did(r, false, "superblock", 0, "all copies of the superblock are made equal: what %u of them say", best->votes);
-    return 0;
+    r->unfinished = unfinished;
+    return unfinished ? repair_restore_torn(r, &super, queue) : 0;
 }
 
 /* --- volume block ----------------------------------------------------------------------------------------------------------- */
