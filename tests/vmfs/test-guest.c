@@ -5,12 +5,16 @@
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/inode/inode.h"
+#include "vmfs/mount/ctl.h"
+#include "vmfs/vhost/vhost.h"
 
 #include <errno.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define SIZE (512ull << 20)
 
@@ -33,6 +37,7 @@ up(struct world *w)
     memset(w->uuid_a, 1, 16);
     memset(w->uuid_b, 2, 16);
     w->ram = mount_lun(SIZE, true);
+    w->ram->watches = true;
     mount_up(&w->a, w->ram, 0);
     mount_up(&w->b, w->ram, 1);
     assert_int_equal(vmfs_guest_take(w->a.vol, "vm1"), -ENOENT);
@@ -171,6 +176,51 @@ test_given_back(void **state)
     assert_int_equal(write_byte(w.disk_a, 0, 'h'), 4096);
     assert_int_equal(vmfs_guest_take(w.b.vol, "vm1"), BOT_ELOCKED);
     assert_int_equal(vmfs_guest_release(w.a.vol, "vm1"), 0);
+    down(&w);
+}
+
+/* A restarted source can have the destination return a guest that it has just accepted. */
+static void
+test_late_give_back_keeps_the_disks(void **state)
+{
+    struct world w;
+    struct vhost_server *server;
+    char folder[] = "/tmp/test-guest-XXXXXX", file[64], socket[64];
+    (void)state;
+    up(&w);
+    assert_non_null(mkdtemp(folder));
+    snprintf(file, sizeof file, "%s/disks", folder);
+    snprintf(socket, sizeof socket, "%s/socket", folder);
+    const struct vhost_server_options options = { .vol = w.b.vol, .state = file };
+    const struct vhost_export export = { .guest = "vm1", .socket = socket, .inode = vmfs_inode_number(w.disk_b), .user = getuid(),
+                                         .generation = vmfs_inode_generation(w.disk_b), .serial = "" };
+    json_t *args = json_pack("{s:s}", "name", "vm1"), *result = NULL;
+    assert_int_equal(vhost_server_open(&options, &server), 0);
+    assert_int_equal(vmfs_guest_take(w.a.vol, "vm1"), 0);
+
+    assert_int_equal(vhost_serve(server, &export), 0);      /* aborted before the grant */
+    assert_true(vmfs_ctl_give_back(w.b.vol, server, args, &result) < 0);
+    assert_int_equal(access(socket, F_OK), -1);
+
+    assert_int_equal(vhost_serve(server, &export), 0);      /* returned in time */
+    assert_int_equal(vmfs_guest_grant(w.a.vol, "vm1", w.uuid_b), 0);
+    assert_int_equal(vmfs_ctl_give_back(w.b.vol, server, args, &result), 0);
+    assert_int_equal(access(socket, F_OK), -1);
+    assert_int_equal(vmfs_guest_take_back(w.a.vol, "vm1"), 0);
+
+    assert_int_equal(vhost_serve(server, &export), 0);      /* too late */
+    assert_int_equal(vmfs_guest_grant(w.a.vol, "vm1", w.uuid_b), 0);
+    assert_int_equal(vmfs_guest_accept(w.b.vol, "vm1"), 0);
+    assert_true(vmfs_ctl_give_back(w.b.vol, server, args, &result) < 0);
+    assert_int_equal(access(socket, F_OK), 0);
+    assert_int_equal(write_byte(w.disk_b, 0, 'b'), 4096);
+
+    assert_int_equal(vmfs_ctl_release(w.b.vol, server, args, &result), 0);
+    assert_int_equal(access(socket, F_OK), -1);
+    json_decref(args);
+    vhost_server_close(server);
+    assert_int_equal(unlink(file), 0);
+    assert_int_equal(rmdir(folder), 0);
     down(&w);
 }
 
@@ -535,6 +585,7 @@ main(void)
         cmocka_unit_test(test_taken_guest_is_refused_elsewhere),
         cmocka_unit_test(test_hand_over),
         cmocka_unit_test(test_given_back),
+        cmocka_unit_test(test_late_give_back_keeps_the_disks),
         cmocka_unit_test(test_source_dies),
         cmocka_unit_test(test_recovered_a_moment_ago),
         cmocka_unit_test(test_prepared_a_moment_after),

@@ -89,26 +89,35 @@ vmfs_ctl_disk_changes(struct vhost_server *disks, const json_t *args, json_t **r
 }
 
 /* First its disks: what is under way there lands before the record is another host's. */
-static int
-part(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, int (*call)(struct vmfs_volume *vol, const char *name))
-{
-    const char *name = rpc_args_text(args, "name");
-    if (!name)
-        return -EINVAL;
-    vhost_end(disks, name);
-    return call(vol, name);
-}
-
 int
 vmfs_ctl_release(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
 {
+    const char *name = rpc_args_text(args, "name");
     (void)ret_result;
-    return part(vol, disks, args, vmfs_guest_release);
+    if (!name)
+        return -EINVAL;
+    vhost_end(disks, name);
+    return vmfs_guest_release(vol, name);
 }
 
+static bool
+may_run_here(struct vmfs_volume *vol, const char *name)
+{
+    struct vmfs_guest_info info;
+    int err = vmfs_guest_show(vol, name, &info);
+    return err ? err != -ENOENT : info.mine || info.held;
+}
+
+/* First the record: if guest.accept came earlier, the guest runs here and needs its disks.  Nothing is written before that call. */
 int
 vmfs_ctl_give_back(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
 {
+    const char *name = rpc_args_text(args, "name");
     (void)ret_result;
-    return part(vol, disks, args, vmfs_guest_give_back);
+    if (!name)
+        return -EINVAL;
+    int err = vmfs_guest_give_back(vol, name);
+    if (!err || !may_run_here(vol, name))
+        vhost_end(disks, name);
+    return err;
 }
