@@ -11,7 +11,7 @@
  *      reads, flushes                      never fail
  *      writes                              done, or BOT_EUNKNOWN if the path that had them stayed away too long; then the same
  *                                          content is written again, after that path has come back (nothing can land late then)
- *      compare-and-writes                  done, or BOT_EUNKNOWN; then the block tells
+ *      compare-and-writes                  done, or BOT_EUNKNOWN; then the block tells, and if it has not landed it may still
  *      what is on the LUN                  the number that was reported last, at each look and at the end
  */
 #include "tests/test.h"
@@ -94,6 +94,8 @@ write_on(void *arg)
                 break;
             unknown_writes++;
             wait_both_back(was);
+            for (uint64_t until = clock_now_ms() + 30000; lun_has_doubts(host.data) && clock_now_ms() < until;)
+                clock_sleep_ms(10);         /* the path that came back need not be the one that had the write */
         }
         writes++;
         written[me]++;
@@ -130,7 +132,7 @@ count_on(void *arg)
 {
     (void)arg;
     uint32_t block = host.lun->info.block_bytes;
-    uint64_t number = 1;
+    uint64_t number = 1, in_doubt = 0;      /* the number that a compare-and-write with an unknown outcome may still write */
     while (!stopping) {
         uint8_t old[BLOCK] = { 0 }, new[BLOCK] = { 0 };
         uint64_t next = number + 1;
@@ -143,12 +145,18 @@ count_on(void *arg)
         caws++;
         if (error == BOT_EUNKNOWN || error == BOT_EATTENTION) {
             unknown_caws += error == BOT_EUNKNOWN;
-            if (error == BOT_EUNKNOWN)
+            if (error == BOT_EUNKNOWN) {
+                in_doubt = next;
                 wait_both_back(was);
+            }
             error = lun_read(host.data, CAW_AT, old, block);
             memcpy(&next, old, sizeof next);
             if (error < 0 || next < number || next > number + 1)
                 failed("compare-and-write", error, number);
+        } else if (error == BOT_EMISCOMPARE && in_doubt == next) {
+            error = lun_read(host.data, CAW_AT, old, block);
+            if (error < 0 || memcmp(old, new, block) != 0)
+                failed("compare-and-write that landed late", error < 0 ? error : 0, number);
         } else if (error < 0) {
             failed("compare-and-write", error, number);
         }
