@@ -8,6 +8,7 @@
  */
 #include "cli/cmd/cmd_operations.h"
 
+#include "api/args.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
@@ -21,6 +22,9 @@
 #define POLL_MS 500
 #define CALL_MS 60000
 #define PAGE 500
+#define EVACUATIONS 3
+#define RETRY_PAUSE_MS 5000
+#define RETRY_WITHIN_MS (3 * 60000ULL) /* SHUTDOWN_MS must still fit into the unit's timeout */
 #define SHUTDOWN_MS (20 * 60000ULL)
 #define VOLUMES_MS (60 * 60000ULL) /* after a power failure, the array may come up last */
 
@@ -96,6 +100,48 @@ call(const struct drain *drain, const char *verb, json_t *args)
 
 /* --- drain ------------------------------------------------------------------------------------ */
 
+/* Whether a guest that is still here has a destination. */
+static bool
+can_migrate_more(const struct drain *drain)
+{
+    json_t *plan = NULL, *move;
+    size_t i;
+    bool can = false;
+    (void)command_call(drain->command, "host.evacuate",
+                       json_pack("{s:s, s:b}", "host", drain->host.name, "dry_run", true), &plan);
+    json_array_foreach(plan, i, move)
+        can = can || json_is_string(json_object_get(move, "to"));
+    json_decref(plan);
+    return can;
+}
+
+/* Adds to '*migrated'.  Returns false if no evacuation has returned a result. */
+static bool
+evacuate(const struct drain *drain, size_t *migrated)
+{
+    uint64_t until_ms = clock_now_ms() + RETRY_WITHIN_MS;
+    for (unsigned round = 1;; round++) {
+        json_t *result = NULL;
+        const char *why;
+        if (command_call(drain->command, "host.evacuate",
+                         json_pack("{s:s}", "host", drain->host.name), &result))
+            return round > 1;
+        *migrated += json_array_size(json_object_get(result, "moved"));
+        bool failed = api_incomplete(result, &why) == BOT_EPEER; /* not: cancelled */
+        json_t *left;
+        size_t i;
+        json_array_foreach(json_object_get(result, "left"), i, left)
+            fprintf(stderr, "%s: not migrated: %s\n", json_text(left, "guest"),
+                    json_text(left, "why"));
+        json_decref(result);
+        if (!failed || round == EVACUATIONS || clock_now_ms() > until_ms ||
+            !can_migrate_more(drain))
+            return true;
+        fprintf(stderr, "Retrying the evacuation (attempt %u of %d)\n", round + 1, EVACUATIONS);
+        clock_sleep_ms(RETRY_PAUSE_MS);
+    }
+}
+
 /* All at once.  Each is stopped after its shutdown.timeout. */
 static int
 shut_down(struct drain *drain, const json_t *guests)
@@ -151,7 +197,7 @@ static int
 drain_host(struct drain *drain)
 {
     char mark[HOST_PATH_SIZE + 32];
-    json_t *evacuated = NULL;
+    size_t migrated = 0;
     host_path(drain->host.state_dir, "maintenance", mark, sizeof mark);
     if (!drain->record)
         drain->record = json_pack("{s:b, s:[]}", "was_in_maintenance", access(mark, F_OK) == 0,
@@ -160,14 +206,11 @@ drain_host(struct drain *drain)
     if (code)
         return code;
     /* Whatever goes wrong here, the guests that stay are shut down. */
-    (void)command_call(drain->command, "host.evacuate",
-                       json_pack("{s:s}", "host", drain->host.name), &evacuated);
+    bool evacuated = evacuate(drain, &migrated);
     json_t *left = guests_here(drain);
     json_t *result = json_pack("{s:s, s:i, s:o}", "host", drain->host.name, "migrated",
-                               (int)json_array_size(json_object_get(evacuated, "moved")),
-                               "shut_down", left);
+                               (int)migrated, "shut_down", left);
     code = evacuated || json_array_size(left) ? shut_down(drain, left) : EXIT_FAILED;
-    json_decref(evacuated);
     if (!code && command_has(drain->command, "unmount"))
         code = unmount_all(drain);
     if (!code)
