@@ -19,6 +19,9 @@ test_logs() {
         tail -n 15 "$LAB_DIR/$name.console.log" || :
         ! machine_is_up $name ||
             at $name 'journalctl -n 60 --no-pager -t botella -t botellad -t mount.botella' || :
+        # The events also cover the time before a reboot.
+        ! machine_is_up $name ||
+            at $name "grep '\"migrate\\.' /var/lib/botella/events.jsonl | tail -n 10" || :
     done
 }
 trap test_ended EXIT
@@ -42,7 +45,8 @@ holds() {
 runs_on() { holds "$1" list "any(.[]; [.name, .state, .host] == [\"$2\", \"running\", \"$1\"])"; }
 is_protected() { holds "$1" "failover plan $1" '[.hosts[].guests[].to] | length > 0 and all'; }
 boot_id_of() { at "$1" 'cat /proc/sys/kernel/random/boot_id' 2>/dev/null; }
-has_rebooted() { machine_is_up "$1" && [[ $(boot_id_of "$1") != "$2" ]]; }
+# Each poll costs an emulated machine CPU time that its evacuation needs.
+has_rebooted() { sleep 5 && machine_is_up "$1" && [[ $(boot_id_of "$1") != "$2" ]]; }
 both() {
     "$@" m1 &
     local first=$!
