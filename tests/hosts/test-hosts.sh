@@ -22,6 +22,7 @@ test_logs() {
         # The events also cover the time before a reboot.
         ! machine_is_up $name ||
             at $name "grep '\"migrate\\.' /var/lib/botella/events.jsonl | tail -n 10" || :
+        machine_hang_up $name
     done
 }
 trap test_ended EXIT
@@ -132,4 +133,5 @@ done
 array_restart
 array_favor
 until_true 600 "both guests" holds m1 list 'map(.state) == ["running", "running"]'
+both machine_hang_up # ssh's master processes are not the lab's, and would outlive it
 test_say passed
