@@ -98,5 +98,18 @@ make_guest() {
 runs_on() { jq -e '.state == "running"' "$dir/$1/run/botella/guests/$2/state.json" &>/dev/null; }
 must_run_on() { runs_on "$@" || fail "guest $2 does not run on $1"; }
 
+# block HOST drop|reject: its migration ports.
+block() {
+    nft -f - <<RULES
+table ip blocked {
+    chain input {
+        type filter hook input priority 0
+        ip daddr $(address "$1") tcp dport 7422-7453 $2
+    }
+}
+RULES
+}
+unblock() { nft delete table ip blocked; }
+
 # result FILTER: holds for the JSON that the last `expect` has printed.
 result() { jq -e "$1" "$dir/last.out" >/dev/null || fail "not true of the result: $1"; }

@@ -5,18 +5,6 @@ set -euo pipefail
 # shellcheck source=tests/migration/hosts.sh
 source "$(dirname "$0")/hosts.sh"
 
-# block HOST drop|reject: its migration ports.
-block() {
-    nft -f - <<RULES
-table ip blocked {
-    chain input {
-        type filter hook input priority 0
-        ip daddr $(address "$1") tcp dport 7422-7453 $2
-    }
-}
-RULES
-}
-unblock() { nft delete table ip blocked; }
 copying() {
     on "$1" tasks --running --json |
         jq -e --argjson n "$2" '[.tasks[] | select(.call == "guest.migrate" and .progress)] |

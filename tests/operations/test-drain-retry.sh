@@ -5,21 +5,15 @@ set -euo pipefail
 # shellcheck source=tests/migration/hosts.sh
 source "$(dirname "$0")/../migration/hosts.sh"
 
-# block HOST: its migration ports.
-block() {
-    nft "add table ip blocked; add chain ip blocked input { type filter hook input priority 0; };
-        add rule ip blocked input ip daddr $(address "$1") tcp dport 7422-7453 reject"
-}
-
 make_hosts drain-retry 2
 make_guest h1 a shutdown.timeout=1s
 
 echo "# the destination is unreachable at first"
-block h2
+block h2 reject
 on h1 host drain --json >"$dir/last.out" 2>"$dir/drain.err" &
 drain=$!
 wait_until grep -q "attempt 2 of 3" "$dir/drain.err"
-nft delete table ip blocked
+unblock
 wait $drain || fail "drain: $(<"$dir/drain.err")"
 grep -q "^a: not migrated: .*firewall" "$dir/drain.err" || fail "no reason: $(<"$dir/drain.err")"
 result '.migrated == 1 and .shut_down == []'
@@ -27,7 +21,7 @@ must_run_on h2 a
 
 echo "# it stays unreachable"
 expect 0 "" on h1 host undrain
-block h1
+block h1 reject
 on h2 host drain --json >"$dir/last.out" 2>"$dir/drain.err" || fail "drain: $(<"$dir/drain.err")"
 result '.migrated == 0 and (.shut_down | map(.guest)) == ["a"]'
 [[ $(grep -c "^a: not migrated" "$dir/drain.err") == 3 ]] || fail "attempts: $(<"$dir/drain.err")"
