@@ -35,6 +35,19 @@ protocol_of(struct agent *agent, const char *host)
     return known ? (unsigned)json_number(known->report, "protocol") : 0;
 }
 
+unsigned
+protocol_of_cluster(struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    unsigned lowest = PROTOCOL_VERSION;
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        unsigned has = protocol_of(agent, roster->hosts[i].name);
+        if (has < lowest)
+            lowest = has ? has : 1;
+    }
+    return lowest;
+}
+
 static void
 need_key(struct need *need, const char *key, const char *value)
 {

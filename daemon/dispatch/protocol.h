@@ -10,10 +10,12 @@
 #include "api/verb.h"
 #include "daemon/agent.h"
 
-#define PROTOCOL_VERSION 2
+#define PROTOCOL_VERSION 3
 
 /* 0: not known, as this botellad has not reached that host yet. */
 unsigned protocol_of(struct agent *agent, const char *host);
+/* The lowest version of any host; a host whose version is unknown counts as 1. */
+unsigned protocol_of_cluster(struct agent *agent);
 /* Returns 0, or BOT_EREFUSED with 'why'. */
 int protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
                         size_t why_size) BOT_CHECK_RESULT;
