@@ -10,8 +10,10 @@
 #include <string.h>
 #include <sys/stat.h>
 
-int
-file_read(const char *path, size_t max, char **ret_text, size_t *ret_size)
+#define STALE_TRIES 100
+
+static int
+read_once(const char *path, size_t max, char **ret_text, size_t *ret_size)
 {
     /* O_NONBLOCK: a FIFO in the file's place must not hang us. */
     CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -49,6 +51,18 @@ file_read(const char *path, size_t max, char **ret_text, size_t *ret_size)
     *ret_size = size;
     text = NULL;
     return 0;
+}
+
+/* On a volume, a file that another host replaces is gone even for those who have it open. */
+int
+file_read(const char *path, size_t max, char **ret_text, size_t *ret_size)
+{
+    int error = read_once(path, max, ret_text, ret_size);
+    for (unsigned i = 0; error == -ESTALE && i < STALE_TRIES; i++) {
+        usleep(i * 200);
+        error = read_once(path, max, ret_text, ret_size);
+    }
+    return error;
 }
 
 int
@@ -90,7 +104,10 @@ int
 file_replace_for(const char *path, const void *text, size_t size, mode_t mode, uid_t uid, gid_t gid)
 {
     char temporary[PATH_MAX];
-    if (snprintf(temporary, sizeof temporary, "%s.XXXXXX", path) >= (int)sizeof temporary)
+    /* Hidden, or a snapshot of a guest's folder would include it. */
+    const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path;
+    if (snprintf(temporary, sizeof temporary, "%.*s.%s.XXXXXX", (int)(name - path), path,
+                 name + (*name == '.')) >= (int)sizeof temporary)
         return -ENAMETOOLONG;
     CLEANUP_CLOSE int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)

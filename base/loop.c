@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/eventfd.h>
 
@@ -21,6 +22,7 @@ struct loop_inbox {
     pthread_mutex_t mutex;      /* over first, last; a leaf: nothing is locked while it is held */
     struct letter *first;
     struct letter *last;
+    bool running, closed;       /* a letter may close its own inbox */
 };
 
 int
@@ -51,14 +53,27 @@ inbox_run(struct loop_inbox *inbox)
     }
 }
 
+static void
+inbox_free(struct loop_inbox *inbox)
+{
+    close(inbox->fd);
+    pthread_mutex_destroy(&inbox->mutex);
+    free(inbox);
+}
+
 static int32_t
 on_inbox(int32_t fd, int32_t events, void *data)
 {
+    struct loop_inbox *inbox = data;
     uint64_t count;
     (void)events;
     if (read(fd, &count, sizeof count) < 0 && errno != EAGAIN && errno != EINTR)
         return 0;
-    inbox_run(data);
+    inbox->running = true;
+    inbox_run(inbox);
+    inbox->running = false;
+    if (inbox->closed)
+        inbox_free(inbox);
     return 0;
 }
 
@@ -113,7 +128,7 @@ loop_inbox_close(struct loop_inbox *inbox)
         return;
     (void)qb_loop_poll_del(inbox->loop, inbox->fd);
     inbox_run(inbox);
-    close(inbox->fd);
-    pthread_mutex_destroy(&inbox->mutex);
-    free(inbox);
+    inbox->closed = true;
+    if (!inbox->running)
+        inbox_free(inbox);
 }

@@ -58,6 +58,7 @@ struct files_work {
     struct guest_host *host;
     char volume[GUEST_PATH_SIZE];
     bool ordered;                       /* later work must see its result */
+    struct worker *alone;               /* its own thread, if it has one */
     void (*work)(void *arg), (*done)(void *arg, int error), (*drop)(void *arg);
     void *arg;
 };
@@ -388,8 +389,10 @@ work_end(struct files_work *work, int error)
 static void
 work_done(void *arg)
 {
-    work_end(arg, 0);
-    work_drop(arg);
+    struct files_work *work = arg;
+    work_end(work, 0);
+    worker_close(work->alone);
+    work_drop(work);
 }
 
 int
@@ -399,10 +402,9 @@ guest_host_work(struct guest_host *host, const char *volume, void (*work)(void *
     return guest_host_work_for(host, volume, NULL, work, done, drop, arg);
 }
 
-int
-guest_host_work_for(struct guest_host *host, const char *volume, const char *name,
-                    void (*work)(void *arg), void (*done)(void *arg, int error),
-                    void (*drop)(void *arg), void *arg)
+static int
+submit_work(struct guest_host *host, const char *volume, const char *name, bool alone,
+            void (*work)(void *arg), void (*done)(void *arg, int error), void (*drop)(void *arg), void *arg)
 {
     struct guest_volume *v = host->volumes;
     while (v && strcmp(v->mountpoint, volume))
@@ -412,10 +414,13 @@ guest_host_work_for(struct guest_host *host, const char *volume, const char *nam
         return v ? -ENOMEM : -ENODEV;
     *new = (struct files_work){ .host = host, .work = work, .done = done, .drop = drop, .arg = arg };
     text_copy(new->volume, v->mountpoint);
-    new->ordered = !name;
-    struct worker *worker = name ? worker_for(host, v, name) : v->worker;
-    int error = worker_submit(worker, work_run, work_done, work_drop, new);
+    new->ordered = !name && !alone;
+    int error = alone ? worker_open(host->loop, &new->alone) : 0;
+    struct worker *worker = alone ? new->alone : name ? worker_for(host, v, name) : v->worker;
+    if (!error)
+        error = worker_submit(worker, work_run, work_done, work_drop, new);
     if (error) {
+        worker_close(new->alone);
         free(new);
         return error;
     }
@@ -424,14 +429,31 @@ guest_host_work_for(struct guest_host *host, const char *volume, const char *nam
     return 0;
 }
 
+int
+guest_host_work_for(struct guest_host *host, const char *volume, const char *name,
+                    void (*work)(void *arg), void (*done)(void *arg, int error),
+                    void (*drop)(void *arg), void *arg)
+{
+    return submit_work(host, volume, name, false, work, done, drop, arg);
+}
+
+int
+guest_host_work_alone(struct guest_host *host, const char *volume, void (*work)(void *arg),
+                      void (*done)(void *arg, int error), void (*drop)(void *arg), void *arg)
+{
+    return submit_work(host, volume, NULL, true, work, done, drop, arg);
+}
+
 /* Tells those who wait for work on 'mountpoint' (NULL: on any) that it is not for them to see the end. */
 static void
 works_cancel(struct guest_host *host, const char *mountpoint)
 {
     for (struct files_work *work = host->works, *next; work; work = next) {
         next = work->next;
-        if (!mountpoint || !strcmp(work->volume, mountpoint))
+        if (!mountpoint || !strcmp(work->volume, mountpoint)) {
             work_end(work, -ECANCELED);
+            worker_close(work->alone);
+        }
     }
 }
 

@@ -62,5 +62,8 @@ int guest_host_work(struct guest_host *host, const char *volume, void (*work)(vo
 int guest_host_work_for(struct guest_host *host, const char *volume, const char *name,
                         void (*work)(void *arg), void (*done)(void *arg, int error),
                         void (*drop)(void *arg), void *arg) BOT_CHECK_RESULT;
+/* The same on a thread of its own, for work that may wait for guest_lock(). */
+int guest_host_work_alone(struct guest_host *host, const char *volume, void (*work)(void *arg),
+                          void (*done)(void *arg, int error), void (*drop)(void *arg), void *arg) BOT_CHECK_RESULT;
 
 #endif

@@ -37,6 +37,9 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/conf/guest_conf.c hypervisor/conf/guest_conf.h \
 	hypervisor/conf/guest_define.c hypervisor/conf/guest_define.h \
 	hypervisor/conf/guest_key.c hypervisor/conf/guest_key.h \
+	hypervisor/conf/guest_lock.c hypervisor/conf/guest_lock.h \
+	hypervisor/conf/guest_text.c hypervisor/conf/guest_text.h \
+	hypervisor/conf/guest_update.c hypervisor/conf/guest_update.h \
 	hypervisor/conf/guest_backend.c hypervisor/conf/guest_backend.h \
 	hypervisor/conf/guest_protocol.c hypervisor/conf/guest_protocol.h \
 	hypervisor/conf/guest_paths.c hypervisor/conf/guest_paths.h \

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_profile.h"
+#include "hypervisor/conf/guest_text.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -508,37 +509,6 @@ guest_conf_format(const struct guest_conf *conf)
     return text;
 }
 
-/* Whether the line at 'start' sets 'key'. */
-static bool
-line_sets(const char *start, const char *end, const char *key)
-{
-    size_t length = strlen(key);
-    start = text_skip_blanks(start, end);
-    if ((size_t)(end - start) < length || strncmp(start, key, length))
-        return false;
-    start = text_skip_blanks(start + length, end);
-    return start < end && *start == '=';
-}
-
-/* Copies 'text' to 'to' with the line of 'key' replaced, left out if 'value' is NULL, or added.  Returns 0, -ENOENT
- * if there is none to leave out, -ENOMEM. */
-static int
-copy_edited(FILE *to, const char *text, const char *key, const char *value)
-{
-    bool found = false, good = true;
-    for (const char *start = text, *end; *start; start = *end ? end + 1 : end) {
-        end = strchrnul(start, '\n');
-        if (!line_sets(start, end, key))
-            good = fprintf(to, "%.*s\n", (int)(end - start), start) > 0 && good;
-        else if (value && !found)
-            good = write_line(to, key, value) && good;
-        found = found || line_sets(start, end, key);
-    }
-    if (!found && value)
-        good = write_line(to, key, value) && good;
-    return !found && !value ? -ENOENT : good ? 0 : -ENOMEM;
-}
-
 int
 guest_conf_edit(const char *text, const char *key, const char *value, const char *file,
                 const struct guest_conf_report *report, char **ret_text)
@@ -551,22 +521,19 @@ guest_conf_edit(const char *text, const char *key, const char *value, const char
             report->say(report->arg, why);
         return error;
     }
-    if (value && strchr(value, '\n'))
-        return -EINVAL;
     CLEANUP_FREE char *edited = NULL;
-    size_t size;
-    FILE *to = open_memstream(&edited, &size);
-    if (!to)
-        return -ENOMEM;
-    error = copy_edited(to, text, key, value);
-    if (fclose(to))
-        error = -ENOMEM;
+    json_t *settings = json_pack("{s:s?}", key, value), *values = value ? NULL : guest_text_values(text);
+    error = !settings                                ? -EINVAL
+            : values && !json_object_get(values, key) ? -ENOENT
+                                                      : guest_text_apply(text, settings, &edited, why, sizeof why);
+    json_decref(settings);
+    json_decref(values);
     if (error)
         return error;
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
     if (!conf)
         return -ENOMEM;
-    error = guest_conf_parse(edited, size, file, report, conf);
+    error = guest_conf_parse(edited, strlen(edited), file, report, conf);
     if (error)
         return error;
     *ret_text = edited;

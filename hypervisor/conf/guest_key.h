@@ -33,6 +33,12 @@ enum guest_key_kind {
 
 enum guest_key_group { GUEST_KEYS_GENERAL, GUEST_KEYS_DISK, GUEST_KEYS_CDROM, GUEST_KEYS_NIC, GUEST_KEY_GROUPS };
 
+/* A rollback or restore brings back the machine, and keeps its present administration. */
+enum guest_key_class {
+    GUEST_CLASS_MACHINE,
+    GUEST_CLASS_ADMIN,
+};
+
 struct guest_key {
     const char *name;       /* within its group: "memory", or "bus" of disk.N.bus */
     enum guest_key_kind kind;
@@ -41,6 +47,8 @@ struct guest_key {
     const char *words;      /* separated by | */
     const char *reason;     /* UNSUPPORTED: what is missing */
     bool later;             /* older hosts do not know it: they are sent it only if it is not at its default */
+    enum guest_key_class class;
+    bool at_once;           /* a running guest needs no restart for it */
 };
 
 /* A key as found in a file: which one and, for disks and so on, which number. */

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 
 #define GUESTS_DIR "vms"
+#define STALE_TRIES 16
 #define CONF_NAME "guest.conf"
 #define CONF_BYTES_MAX (256 * 1024)
 #define NAMES_MAX 4096
@@ -126,10 +127,13 @@ add_conf(struct vmfs_inode *dir, json_t *result)
 {
     struct vmfs_inode *file;
     json_t *hex = NULL;
-    int err = vmfs_lookup(dir, CONF_NAME, &file);
-    if (!err) {
-        err = read_hex(file, &hex);
-        vmfs_inode_put(file);
+    int err = -ESTALE; /* another host has just replaced it */
+    for (unsigned i = 0; err == -ESTALE && i < STALE_TRIES; i++) {
+        err = vmfs_lookup(dir, CONF_NAME, &file);
+        if (!err) {
+            err = read_hex(file, &hex);
+            vmfs_inode_put(file);
+        }
     }
     if (!err)
         json_object_set_new(result, "conf_hex", hex);

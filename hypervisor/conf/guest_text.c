@@ -1,0 +1,259 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Each line is handled on its own, so that a file with a wrong line can still be repaired. */
+#include "hypervisor/conf/guest_text.h"
+
+#include "base/conf.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define KEY_SIZE 128
+#define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
+struct line {
+    const char *start;
+    int length;         /* without the newline */
+    char key[KEY_SIZE]; /* "": it sets none */
+    bool is_comment;    /* or blank */
+};
+
+/* Reads the line at '*text' and advances that; false at the end. */
+static bool
+next_line(const char **text, struct line *line)
+{
+    const char *start = *text, *end = strchrnul(start, '\n');
+    const char *key = text_skip_blanks(start, end);
+    size_t length = strspn(key, KEY_CHARACTERS);
+    *line = (struct line){ start, (int)(end - start), "", key == end || strchr("#\r", *key) };
+    if (length < KEY_SIZE && *text_skip_blanks(key + length, end) == '=')
+        memcpy(line->key, key, length);
+    *text = *end ? end + 1 : end;
+    return *start != '\0';
+}
+
+static bool
+find_line(const char *text, const char *key, struct line *line)
+{
+    while (next_line(&text, line))
+        if (strcmp(line->key, key) == 0)
+            return true;
+    return false;
+}
+
+static bool
+copy_line(FILE *to, const struct line *line)
+{
+    return fprintf(to, "%.*s\n", line->length, line->start) > 0;
+}
+
+/* Closes the stream of '*text' and hands that over if all is 'good'. */
+static int
+finish(FILE *to, bool good, char **text, char **ret_text, char *why, size_t why_size)
+{
+    if (to && !fclose(to) && good) {
+        *ret_text = *text;
+        return 0;
+    }
+    free(*text);
+    snprintf(why, why_size, "out of memory");
+    return -ENOMEM;
+}
+
+int
+guest_text_parse(const char *text, size_t size, const char *path, struct guest_conf *ret_conf,
+                 char *why, size_t why_size)
+{
+    struct guest_conf_text collected = { why, why_size, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    CLEANUP_FREE struct guest_conf *own = ret_conf ? NULL : malloc(sizeof *own);
+    struct guest_conf *conf = ret_conf ? ret_conf : own;
+    int error = conf ? guest_conf_parse(text, size, path, &report, conf) : -ENOMEM;
+    if (error && !collected.used)
+        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
+    return error;
+}
+
+json_t *
+guest_text_values(const char *text)
+{
+    json_t *values = json_object();
+    for (struct line line; next_line(&text, &line);) {
+        struct conf *parsed = NULL;
+        struct conf_error why;
+        if (line.key[0] && !json_object_get(values, line.key) &&
+            !conf_parse("", line.start, (size_t)line.length, &parsed, &why) && parsed->count)
+            json_object_set_new(values, line.key, json_string(parsed->entries[0].value));
+        conf_free(parsed);
+    }
+    return values;
+}
+
+json_t *
+guest_text_changes(const char *from, const char *to)
+{
+    json_t *before = guest_text_values(from), *after = guest_text_values(to), *value;
+    json_t *list = before && after ? json_array() : NULL;
+    const char *key;
+    json_object_foreach(before, key, value)
+        if (!json_equal(value, json_object_get(after, key)))
+            json_array_append_new(list, json_pack("{s:s, s:O, s:O?}", "key", key, "from", value,
+                                                  "to", json_object_get(after, key)));
+    json_object_foreach(after, key, value)
+        if (!json_object_get(before, key))
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:n, s:O}", "key", key, "from", "to", value));
+    json_decref(before);
+    json_decref(after);
+    return list;
+}
+
+/* --- applying settings ------------------------------------------------------------------------ */
+
+static bool
+write_setting(FILE *to, const char *key, const json_t *value)
+{
+    if (!json_is_string(value))
+        return true;
+    CLEANUP_FREE char *quoted = conf_quote(json_string_value(value));
+    return quoted && fprintf(to, "%s = %s\n", key, quoted) > 0;
+}
+
+static bool
+is_removed_by_prefix(json_t *settings, const char *key)
+{
+    const char *name;
+    json_t *value;
+    json_object_foreach(settings, name, value)
+        if (name[strlen(name) - 1] == '.' && json_is_null(value) &&
+            strncmp(name, key, strlen(name)) == 0)
+            return true;
+    return false;
+}
+
+static bool
+write_applied(FILE *to, const char *text, json_t *settings)
+{
+    json_t *open = json_copy(settings), *value;
+    const char *key;
+    bool good = open != NULL;
+    for (struct line line; good && next_line(&text, &line);) {
+        if (json_object_get(settings, line.key))
+            good = write_setting(to, line.key, json_object_get(open, line.key));
+        else if (!is_removed_by_prefix(settings, line.key))
+            good = copy_line(to, &line);
+        json_object_del(open, line.key);
+    }
+    json_object_foreach(open, key, value)
+        good = good && write_setting(to, key, value);
+    json_decref(open);
+    return good;
+}
+
+int
+guest_text_apply(const char *text, const json_t *settings, char **ret_text, char *why,
+                 size_t why_size)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach((json_t *)settings, key, value) {
+        bool is_line = json_is_string(value) && !strpbrk(json_string_value(value), "\r\n");
+        if (*key && !key[strspn(key, KEY_CHARACTERS)] && (is_line || json_is_null(value)))
+            continue;
+        snprintf(why, why_size, "\"%.64s\" must be a key of guest.conf with a single-line value",
+                 key);
+        return -EINVAL;
+    }
+    char *edited = NULL;
+    size_t size;
+    FILE *to = open_memstream(&edited, &size);
+    bool good = to && write_applied(to, text, (json_t *)settings);
+    return finish(to, good, &edited, ret_text, why, why_size);
+}
+
+/* --- merging ---------------------------------------------------------------------------------- */
+
+struct merge {
+    const char *old, *present;
+    json_t *old_values, *present_values;
+};
+
+static bool
+is_same_device(const struct merge *merge, const struct guest_key_ref *ref)
+{
+    char key[KEY_SIZE];
+    if (ref->group == GUEST_KEYS_NIC) {
+        snprintf(key, sizeof key, "nic.%u.network", ref->number);
+        return json_object_get(merge->old_values, key) &&
+               json_object_get(merge->present_values, key);
+    }
+    snprintf(key, sizeof key, "disk.%u.file", ref->number);
+    if (!json_object_get(merge->old_values, key))
+        snprintf(key, sizeof key, "disk.%u.lun", ref->number);
+    return json_equal(json_object_get(merge->old_values, key),
+                      json_object_get(merge->present_values, key));
+}
+
+/* Whether the present text decides on 'key', also by not having it. */
+static bool
+is_kept(const struct merge *merge, const char *key)
+{
+    struct guest_key_ref ref;
+    char why[1];
+    if (guest_key_find(key, &ref, why, sizeof why) || ref.key->class == GUEST_CLASS_MACHINE)
+        return false;
+    if (ref.group != GUEST_KEYS_GENERAL && !is_same_device(merge, &ref))
+        return false;
+    return json_object_get(merge->present_values, key) ||
+           (json_object_get(merge->present_values, "uuid") && strcmp(key, "name") != 0);
+}
+
+static bool
+write_merged(FILE *to, const struct merge *merge)
+{
+    struct line line, other;
+    bool good = merge->old_values && merge->present_values;
+    for (const char *text = merge->present; good && next_line(&text, &line);) {
+        if (line.is_comment || is_kept(merge, line.key)) {
+            good = copy_line(to, &line);
+            continue;
+        }
+        const json_t *value = json_object_get(merge->old_values, line.key);
+        if (!value || (find_line(merge->present, line.key, &other) && other.start != line.start))
+            continue;
+        if (json_equal(value, json_object_get(merge->present_values, line.key)))
+            good = copy_line(to, &line);
+        else if (find_line(merge->old, line.key, &other))
+            good = copy_line(to, &other);
+    }
+    for (const char *text = merge->old; good && next_line(&text, &line);)
+        if (line.key[0] && !is_kept(merge, line.key) &&
+            !find_line(merge->present, line.key, &other))
+            good = copy_line(to, &line);
+    return good;
+}
+
+int
+guest_text_merge(const char *old, const char *present, char **ret_text, char *why, size_t why_size)
+{
+    char *buffer = NULL, *merged = NULL;
+    size_t size;
+    int error = guest_text_parse(old, strlen(old), "the saved definition", NULL, why, why_size);
+    if (error)
+        return error;
+    const struct merge merge = { old, present, guest_text_values(old), guest_text_values(present) };
+    FILE *to = open_memstream(&buffer, &size);
+    error = finish(to, to && write_merged(to, &merge), &buffer, &merged, why, why_size);
+    json_decref(merge.old_values);
+    json_decref(merge.present_values);
+    if (!error)
+        error = guest_text_parse(merged, size, GUEST_CONF_NAME, NULL, why, why_size);
+    if (error)
+        free(merged);
+    else
+        *ret_text = merged;
+    return error;
+}

@@ -1,0 +1,77 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/conf/guest_update.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PATH_SIZE (GUEST_PATH_SIZE + GUEST_NAME_SIZE + 32)
+
+static int
+complain(int error, const char *path, char *why, size_t why_size)
+{
+    snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
+    return error;
+}
+
+static int
+store(const char *path, const char *text, char *why, size_t why_size)
+{
+    int error = guest_text_parse(text, strlen(text), path, NULL, why, why_size);
+    if (error)
+        return error;
+    error = file_replace(path, text, strlen(text), 0640);
+    return error ? complain(error, path, why, why_size) : 0;
+}
+
+int
+guest_conf_update(const struct guest_lock *lock, guest_conf_editor *editor, void *arg, char *why,
+                  size_t why_size)
+{
+    char path[PATH_SIZE], unused[1];
+    CLEANUP_FREE char *text = NULL;
+    CLEANUP_FREE char *edited = NULL;
+    size_t size;
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, guest_lock_folder(lock));
+    int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
+    if (error == -ENOENT) {
+        snprintf(why, why_size, "%s is missing: the guest was renamed, moved or deleted", path);
+        return error;
+    }
+    if (error)
+        return complain(error, path, why, why_size);
+    error = editor(arg, text, size, &edited, why, why_size);
+    if (error || !edited)
+        return error;
+    error = store(path, edited, why, why_size);
+    if (error == BOT_ECONFIG && !guest_text_parse(text, size, path, NULL, unused, sizeof unused))
+        return -EINVAL;
+    return error;
+}
+
+static int
+apply(void *settings, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
+{
+    if (strlen(text) != size) /* what follows a NUL would be lost */
+        return guest_text_parse(text, size, GUEST_CONF_NAME, NULL, why, why_size);
+    return guest_text_apply(text, settings, ret_text, why, why_size);
+}
+
+int
+guest_conf_set(const struct guest_lock *lock, const json_t *settings, char *why, size_t why_size)
+{
+    return guest_conf_update(lock, apply, (void *)settings, why, why_size);
+}
+
+int
+guest_conf_create(const struct guest_lock *lock, const char *text, char *why, size_t why_size)
+{
+    char path[PATH_SIZE];
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, guest_lock_folder(lock));
+    int error = access(path, F_OK) ? -errno : -EEXIST;
+    return error == -ENOENT ? store(path, text, why, why_size)
+                            : complain(error, path, why, why_size);
+}

@@ -1,0 +1,28 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The only writer of a published guest.conf; tests/style.pl enforces that.  File I/O on a volume:
+ * not for the thread of a loop.  All functions return 0, or a negative error with 'why'.
+ */
+#ifndef BOTELLA_HYPERVISOR_CONF_GUEST_UPDATE_H
+#define BOTELLA_HYPERVISOR_CONF_GUEST_UPDATE_H
+
+#include "hypervisor/conf/guest_lock.h"
+#include "hypervisor/conf/guest_text.h"
+
+/* Given the present 'text', which may be invalid, sets '*ret_text' to a malloc()ed new one; or
+ * leaves it NULL, to change nothing. */
+typedef int guest_conf_editor(void *arg, const char *text, size_t size, char **ret_text, char *why,
+                              size_t why_size);
+
+/* Rereads the guest.conf that 'lock' protects, has 'editor' change it, validates the result and
+ * replaces the file durably.  -EINVAL: the change is invalid; BOT_ECONFIG: the file already was. */
+int guest_conf_update(const struct guest_lock *lock, guest_conf_editor *editor, void *arg,
+                      char *why, size_t why_size) BOT_CHECK_RESULT;
+/* The same with guest_text_apply() as the editor. */
+int guest_conf_set(const struct guest_lock *lock, const json_t *settings, char *why,
+                   size_t why_size) BOT_CHECK_RESULT;
+/* Writes the first guest.conf into the guest's folder; -EEXIST if it has one. */
+int guest_conf_create(const struct guest_lock *lock, const char *text, char *why,
+                      size_t why_size) BOT_CHECK_RESULT;
+
+#endif
