@@ -57,7 +57,7 @@ agent_alarm(json_t *status, const char *format, ...)
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
-    json_array_append_new(json_object_get(status, "alarms"), rpc_json_text(text));
+    alarm_add(status, subject_host(rpc_args_text(status, "host")), "%s", text);
 }
 
 int

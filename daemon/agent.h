@@ -21,6 +21,7 @@
 #ifndef BOTELLA_DAEMON_AGENT_H
 #define BOTELLA_DAEMON_AGENT_H
 
+#include "api/subject.h"
 #include "base/loop.h"
 #include "base/rpc.h"
 #include "cluster/channel.h"
@@ -50,7 +51,7 @@ struct agent_part {
     void (*hint)(void *self, const struct roster_host *from, const json_t *hint);
     /* Our channel to 'host' is up (calls go), or down. */
     void (*channel)(void *self, const char *host, bool up);
-    /* Adds its members to the answer of "status", and texts to its array "alarms". */
+    /* Adds its members to the answer of "status", and its alarms (api/subject.h). */
     void (*status)(void *self, json_t *status);
     /* Adds its members to what this host reports to the inventory (daemon/inventory/table.h). */
     void (*report)(void *self, json_t *report);
@@ -125,7 +126,7 @@ void agent_timer_stop(struct agent *agent, qb_loop_timer_handle *timer);
 /* Sends a hint (an object, taken over) to the agents of the other hosts through corosync.  Lost when there is none. */
 void agent_hint(struct agent *agent, json_t *hint);
 
-/* Adds a text to the alarms of a status that is being built. */
+/* Adds an alarm about this host to a status that is being built.  One that names a guest, volume or zone needs alarm_add(). */
 void agent_alarm(json_t *status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Makes 'roster' (taken over) ours: written, in force, corosync told, parts told.  Returns 0 or a negative error;

@@ -86,12 +86,13 @@ json_t *
 agent_host_status(struct agent *agent)
 {
     const struct roster *roster = agent->host.roster;
-    json_t *status = json_pack("{s:s,s:s,s:s,s:s,s:I,s:s,s:b,s:b,s:I,s:s,s:[]}", "host", agent->host.name, "cluster",
+    json_t *status = json_pack("{s:s,s:s,s:s,s:s,s:I,s:s,s:b,s:b,s:I,s:s,s:[],s:[]}", "host", agent->host.name, "cluster",
                                roster->cluster, "cluster_uuid", roster->uuid, "profile",
                                roster_profile_name(roster->profile), "generation", (json_int_t)roster->generation,
                                "ca_host", roster->ca_host, "corosync", membership_up(agent->membership), "listening",
                                agent->channel && channel_listening(agent->channel), "up_ms",
-                               (json_int_t)(clock_now_ms() - agent->started_ms), "version", PACKAGE_VERSION, "alarms");
+                               (json_int_t)(clock_now_ms() - agent->started_ms), "version", PACKAGE_VERSION, "alarms",
+                               "alarm_subjects");
     if (!status)
         return NULL;
     for (unsigned i = 0; i < agent->alarm_count; i++)

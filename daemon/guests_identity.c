@@ -157,8 +157,13 @@ guests_identity_alarms(struct guests *guests, json_t *status)
     }
     json_decref(seen);
     for (size_t i = 0; i < count; i++) {
-        agent_alarm(status, "guests %s and %s have the same UUID; " REMEDY,
-                    describe(table, pairs[i][0], one), describe(table, pairs[i][1], other));
+        json_t *subjects = json_array();
+        for (size_t n = 0; n < 2; n++)
+            json_array_append_new(subjects,
+                                  inventory_subject(table, pairs[i][n]->volume, pairs[i][n]->name));
+        alarm_add(status, subjects,
+                  "guests %s and %s have the same UUID; " REMEDY,
+                  describe(table, pairs[i][0], one), describe(table, pairs[i][1], other));
         inventory_refresh(inventory, pairs[i][0]->volume, pairs[i][0]->name);
         inventory_refresh(inventory, pairs[i][1]->volume, pairs[i][1]->name);
     }

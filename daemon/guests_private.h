@@ -65,6 +65,8 @@ int guests_add_verbs(struct guests *guests) BOT_CHECK_RESULT;
 
 /* Why 'guest' stands still though nobody has paused it; "" if that is not so. */
 const char *guests_pause_reason(const struct guest *guest);
+/* Returns a guest of this host as the subject of an alarm. */
+json_t *guests_subject(const struct agent *agent, const struct guest *guest);
 
 /* Adds guests, migrations, failover and what is wrong with them to `botella status`. */
 void guests_add_status(void *guests, json_t *status);

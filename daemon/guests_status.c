@@ -4,6 +4,7 @@
 
 #include "daemon/guests_identity.h"
 #include "daemon/guests_watch.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
 #include "daemon/plan/plan.h"
 #include "api/news.h"
@@ -12,6 +13,8 @@
 #include "base/clock.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
+
+#define UNSEEN_SUBJECTS_MAX 16
 
 const char *
 guests_pause_reason(const struct guest *guest)
@@ -24,15 +27,29 @@ guests_pause_reason(const struct guest *guest)
     return machine->paused_by & GUEST_PAUSED_SPACE ? "its volume is full; it resumes automatically when space is available" : "";
 }
 
+json_t *
+guests_subject(const struct agent *agent, const struct guest *guest)
+{
+    return inventory_subject(inventory_known(agent->inventory), guest_volume(guest), guest_name(guest));
+}
+
+struct walk {
+    const struct agent *agent;
+    json_t *status;
+};
+
 static void
 alarm_guest(void *arg, struct guest *guest)
 {
+    const struct walk *walk = arg;
     const char *reason = guests_pause_reason(guest);
     if (reason[0])
-        agent_alarm(arg, "guest %s is paused: %s", guest_name(guest), reason);
+        alarm_add(walk->status, guests_subject(walk->agent, guest),
+                  "guest %s is paused: %s", guest_name(guest), reason);
     if (guest_machine(guest)->state == GUEST_CRASHED)
-        agent_alarm(arg, "guest %s is down, as its QEMU crashed repeatedly: see %s.qemu.log in /var/lib/botella/log, then botella start %s",
-                    guest_name(guest), guest_name(guest), guest_name(guest));
+        alarm_add(walk->status, guests_subject(walk->agent, guest),
+                  "guest %s is down, as its QEMU crashed repeatedly: see %s.qemu.log in /var/lib/botella/log, then botella start %s",
+                  guest_name(guest), guest_name(guest), guest_name(guest));
 }
 
 /* What is wrong, since when, and the way back. */
@@ -45,9 +62,10 @@ add_alarms(struct guests *guests, json_t *status)
     size_t i;
     for (const struct volume *volume = volumes_first(guests->agent->volumes); volume; volume = volume->next)
         if (volume->known && volume->lost)
-            agent_alarm(status, "this host has lost volume %s %s ago: %s; to recover: umount %s, then mount it again",
-                        volume->label, text_duration((now_ns - volume->lost_ns) / NS_PER_MS, age, sizeof age),
-                        volume->lost_why, volume->mount_point);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "this host has lost volume %s %s ago: %s; to recover: umount %s, then mount it again",
+                      volume->label, text_duration((now_ns - volume->lost_ns) / NS_PER_MS, age, sizeof age),
+                      volume->lost_why, volume->mount_point);
     json_array_foreach(json_object_get(json_object_get(status, "failover"), "hosts"), i, host)
         if (json_is_true(json_object_get(host, "quarantined")))
             agent_alarm(status, "host %s is in quarantine for %s, as it died three times in an hour: it accepts no guests until "
@@ -58,26 +76,43 @@ add_alarms(struct guests *guests, json_t *status)
 
 /* Guests that stay down though they are wanted. */
 static void
-alarm_orphans(json_t *status, const json_t *orphans)
+alarm_orphans(const struct inventory_table *table, json_t *status, const json_t *orphans)
 {
     const json_t *orphan;
     size_t i;
     json_array_foreach(orphans, i, orphan) {
         const char *reason = rpc_args_text(orphan, "reason");
         if (reason && reason[0] && !json_is_true(json_object_get(orphan, "starting")))
-            agent_alarm(status, "guest %s is down (desired state: running): %s", rpc_args_text(orphan, "guest"), reason);
+            alarm_add(status, inventory_subject(table, json_text(orphan, "volume"), json_text(orphan, "guest")),
+                      "guest %s is down (desired state: running): %s", rpc_args_text(orphan, "guest"), reason);
     }
+}
+
+static json_t *
+unseen_subjects(const struct inventory_table *table, const json_t *unseen)
+{
+    const json_t *names = json_object_get(unseen, "guests"), *name;
+    const char *label = json_text(unseen, "volume");
+    char uuid[37], why[200];
+    size_t i;
+    if (!json_array_size(names) || json_array_size(names) > UNSEEN_SUBJECTS_MAX)
+        return subject_volume(inventory_find_volume(table, label, uuid, why, sizeof why) ? NULL : uuid);
+    json_t *subjects = json_array();
+    json_array_foreach(names, i, name)
+        json_array_append_new(subjects, inventory_subject(table, label, json_is_string(name) ? json_string_value(name) : ""));
+    return subjects;
 }
 
 /* Guests that failover cannot see. */
 static void
-alarm_unseen(json_t *status, const json_t *unseen)
+alarm_unseen(const struct inventory_table *table, json_t *status, const json_t *unseen)
 {
     const json_t *of_volume;
     char text[280];
     size_t i;
     json_array_foreach(unseen, i, of_volume)
-        agent_alarm(status, "%s", news_text("failover.unseen", of_volume, text, sizeof text));
+        alarm_add(status, unseen_subjects(table, of_volume),
+                  "%s", news_text("failover.unseen", of_volume, text, sizeof text));
 }
 
 /* What `botella host ls` shows of this host as the others show it of theirs. */
@@ -104,14 +139,15 @@ guests_add_status(void *self, json_t *status)
     json_t *orphans = failover_orphans(guests->failover), *unseen = failover_unseen(guests->failover);
     json_object_set_new(status, "failover", json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",
                                                       failover_status(guests->failover), "orphans", orphans, "unseen", unseen));
-    alarm_orphans(status, orphans);
-    alarm_unseen(status, unseen);
+    const struct inventory_table *table = inventory_known(guests->agent->inventory);
+    alarm_orphans(table, status, orphans);
+    alarm_unseen(table, status, unseen);
     plan_add_alarms(guests->plan, status);
     net_lease_status(guests->net_lease, status);
     if (!failover_is_armed(guests->failover))
         agent_alarm(status, "failover is disarmed on this host");
-    guest_host_each(guests->host, alarm_guest, status);
-    guests_watch_alarms(guests->watch, status);
+    guest_host_each(guests->host, alarm_guest, &(struct walk){ guests->agent, status });
+    guests_watch_alarms(guests->watch, guests->agent, status);
     guests_identity_alarms(guests, status);
     add_maintenance(guests, status);
     add_alarms(guests, status);

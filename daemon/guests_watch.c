@@ -5,7 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/worker.h"
-#include "daemon/agent.h"
+#include "daemon/guests_private.h"
 #include "hypervisor/guest_folder.h"
 
 #include <errno.h>
@@ -177,29 +177,29 @@ guests_watch_tick(struct guests_watch *watch, size_t running_in_cluster)
 }
 
 void
-guests_watch_alarms(const struct guests_watch *watch, json_t *status)
+guests_watch_alarms(const struct guests_watch *watch, const struct agent *agent, json_t *status)
 {
     for (const struct watched *g = watch->last ? watch->last->guests : NULL; g; g = g->next) {
         const struct guest *guest = guest_find(watch->host, g->name);
         if (!guest || guest_is_down(guest))
             continue;
         if (g->fault[0])
-            agent_alarm(status,
-                        "guest %s has an invalid guest.conf (%s): once stopped it cannot be "
-                        "started; failover uses the definition it runs with",
-                        g->name, g->fault);
+            alarm_add(status, guests_subject(agent, guest),
+                      "guest %s has an invalid guest.conf (%s): once stopped it cannot be "
+                      "started; failover uses the definition it runs with",
+                      g->name, g->fault);
         for (size_t n = 0; n < ARRAY_SIZE(g->images); n++)
             if (g->image_missing[n])
-                agent_alarm(status,
-                            "guest %s: CD image %s is missing: it cannot be migrated; failover "
-                            "starts it with an empty drive",
-                            g->name, g->images[n]);
+                alarm_add(status, guests_subject(agent, guest),
+                          "guest %s: CD image %s is missing: it cannot be migrated; failover "
+                          "starts it with an empty drive",
+                          g->name, g->images[n]);
         for (size_t n = 0; n < ARRAY_SIZE(g->boot); n++)
             if (g->boot_missing[n])
-                agent_alarm(status,
-                            "guest %s: boot file %s is missing: restore it, or migration and "
-                            "failover may fail",
-                            g->name, g->boot[n]);
+                alarm_add(status, guests_subject(agent, guest),
+                          "guest %s: boot file %s is missing: restore it, or migration and "
+                          "failover may fail",
+                          g->name, g->boot[n]);
     }
 }
 

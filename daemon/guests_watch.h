@@ -8,6 +8,7 @@
 
 #include "hypervisor/guest.h"
 
+struct agent;
 struct guests_watch;
 
 int guests_watch_open(qb_loop_t *loop, struct guest_host *host,
@@ -18,6 +19,7 @@ void guests_watch_close(struct guests_watch *watch);
  * each is checked, so that the load on the LUNs does not depend on their number. */
 void guests_watch_tick(struct guests_watch *watch, size_t running_in_cluster);
 /* Adds what the last round has found to the alarms of a status. */
-void guests_watch_alarms(const struct guests_watch *watch, json_t *status);
+void guests_watch_alarms(const struct guests_watch *watch, const struct agent *agent,
+                         json_t *status);
 
 #endif

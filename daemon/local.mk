@@ -56,6 +56,7 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/shown.c \
 	daemon/inventory/facts.c \
 	daemon/inventory/find.c \
+	daemon/inventory/identity.c daemon/inventory/identity.h \
 	daemon/inventory/inventory.c daemon/inventory/inventory.h \
 	daemon/inventory/private.h \
 	daemon/inventory/reader.c daemon/inventory/reader.h \

@@ -141,5 +141,6 @@ net_lease_status(struct net_lease *lease, json_t *status)
         agent_alarm(status, "no network lease: %s; " CONSEQUENCE, why);
     for (const struct volume *volume = volumes_first(lease->agent->volumes); lease->gate && volume; volume = volume->next)
         if (volume->known && !volume->lost && !strcmp(volume->net_lease, "failed"))
-            agent_alarm(status, "no network lease on volume %s: %s; " CONSEQUENCE, volume->label, volume->net_lease_why);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "no network lease on volume %s: %s; " CONSEQUENCE, volume->label, volume->net_lease_why);
 }

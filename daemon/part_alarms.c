@@ -24,10 +24,10 @@ add_watchdog_alarms(struct volumes *volumes, json_t *status)
     for (const struct volume *volume = volumes ? volumes_first(volumes) : NULL; volume;
          volume = volume->next)
         if (!volume->lost && strcmp(volume->watchdog, "missing") == 0)
-            agent_alarm(status,
-                        "volume %s is fenced by time, and this host has no watchdog for it: mount "
-                        "it with -o watchdog=/dev/watchdog, or accept the risk with watchdog=off",
-                        volume->label);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "volume %s is fenced by time, and this host has no watchdog for it: mount "
+                      "it with -o watchdog=/dev/watchdog, or accept the risk with watchdog=off",
+                      volume->label);
 }
 
 static void

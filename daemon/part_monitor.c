@@ -68,14 +68,20 @@ open_part(struct agent *agent, void **ret_self)
     return 0;
 }
 
+struct walk {
+    const struct agent *agent;
+    json_t *status;
+};
+
 static void
-add_alarm(void *status, struct guest *guest)
+add_alarm(void *arg, struct guest *guest)
 {
+    const struct walk *walk = arg;
     if (guest_thaw_is_overdue(guest))
-        agent_alarm(status,
-                    "guest %s: its file systems may be frozen, as its agent has not confirmed the "
-                    "thaw; if this lasts, check its console or reset it",
-                    guest_name(guest));
+        alarm_add(walk->status, guests_subject(walk->agent, guest),
+                  "guest %s: its file systems may be frozen, as its agent has not confirmed the "
+                  "thaw; if this lasts, check its console or reset it",
+                  guest_name(guest));
 }
 
 static void
@@ -83,7 +89,7 @@ on_status(void *self, json_t *status)
 {
     const struct monitor *monitor = self;
     if (monitor->host)
-        guest_host_each(monitor->host, add_alarm, status);
+        guest_host_each(monitor->host, add_alarm, &(struct walk){ monitor->agent, status });
 }
 
 const struct agent_part part_monitor = {

@@ -106,13 +106,13 @@ add_status(void *self, json_t *status)
     char age[32];
     for (const struct volume *v = volumes_first(agent->volumes); v; v = v->next)
         if (is_suspended(v))
-            agent_alarm(status,
-                        "volume %s has been suspended for %s: all paths to its LUN are down. Its "
-                        "guests resume when the LUN is back; `umount -f %s` stops them instead",
-                        v->label,
-                        text_duration((clock_now_ns() - v->suspended_ns) / NS_PER_MS, age,
-                                      sizeof age),
-                        v->mount_point);
+            alarm_add(status, subject_volume(v->uuid),
+                      "volume %s has been suspended for %s: all paths to its LUN are down. Its "
+                      "guests resume when the LUN is back; `umount -f %s` stops them instead",
+                      v->label,
+                      text_duration((clock_now_ns() - v->suspended_ns) / NS_PER_MS, age,
+                      sizeof age),
+                      v->mount_point);
 }
 
 static int

@@ -178,12 +178,14 @@ add_status(void *self, json_t *status)
     for (const struct volume *volume = volumes_first(space->agent->volumes); volume; volume = volume->next) {
         const struct watched *watched = is_known(volume) ? find(space, volume) : NULL;
         if (watched && volume->pool_full)
-            agent_alarm(status, "the array has no space left for volume %s: its guests are paused until the array's pool is extended",
-                        volume->label);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "the array has no space left for volume %s: its guests are paused until the array's pool is extended",
+                      volume->label);
         if (watched && (watched->level >= ALARM_PERCENT || (watched->has_forecast && watched->days < ALARM_DAYS)))
-            agent_alarm(status, "volume %s is %u %% full: %s are free%s; guests pause when it is full: botella volume df %s",
-                        volume->label, watched->percent, text_format_size(volume->free_bytes, left, sizeof left),
-                        forecast_text(watched, soon, sizeof soon), volume->label);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "volume %s is %u %% full: %s are free%s; guests pause when it is full: botella volume df %s",
+                      volume->label, watched->percent, text_format_size(volume->free_bytes, left, sizeof left),
+                      forecast_text(watched, soon, sizeof soon), volume->label);
     }
 }
 

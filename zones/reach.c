@@ -1,13 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "zones/reach.h"
 
+#include "api/subject.h"
 #include "base/scope.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define UUID_LENGTH 36
+
+/* These calls concern one host and its own guests. */
+static const char *const of_host[] = { "host.maintenance", "host.evacuate", "host.plan",
+                                       "host.capacity",    "host.release",  NULL };
 
 static const char *
 text_of(const json_t *object, const char *key)
@@ -94,6 +98,7 @@ reach_zone_of(const struct reach *reach, const json_t *item)
         bool is_volume;
     } keys[] = { { "volume_uuid", true },
                  { "volume", true },
+                 { "guest_uuid", false },
                  { "guest", false },
                  { "target", false },
                  { "target", true } };
@@ -108,40 +113,49 @@ reach_zone_of(const struct reach *reach, const json_t *item)
         if (zone && strcmp(zone, REACH_SEVERAL) != 0)
             return zone;
         several = several ? several : zone;
+        if (name && strcmp(keys[i].key, "guest_uuid") == 0)
+            return several; /* its name may be another guest's by now */
     }
     const json_t *args = json_object_get(item, "args");
     return several || !args ? several : reach_zone_of(reach, args);
 }
 
-/* Whether a word of 'text' is the name of a guest or volume beyond the peer's reach. */
+/* What a standby says about itself is for all of its zones. */
 static bool
-text_mentions(const struct reach *reach, const char *text)
+sees_host(const struct reach *reach, const struct roster_host *host)
 {
-    char word[ROSTER_NAME_SIZE];
-    while (*(text += strcspn(text, NAME_CHARACTERS))) {
-        size_t length = strspn(text, NAME_CHARACTERS);
-        snprintf(word, sizeof word, "%.*s", (int)(length - (text[length - 1] == '.')), text);
-        text += length;
-        if (is_foreign(reach, reach->lookup->guest(reach->data, word)) ||
-            is_foreign(reach, reach->lookup->volume(reach->data, word)))
-            return true;
-    }
-    return false;
+    return reach_covers(reach, host) || (host == reach->self && shares_a_zone(reach));
 }
 
 static bool
-mentions(const struct reach *reach, const json_t *json)
+sees_subjects(const void *arg, const json_t *subjects)
 {
-    const char *key;
-    json_t *value;
+    const struct reach *reach = arg;
+    const json_t *subject;
     size_t i;
-    json_array_foreach(json, i, value)
-        if (mentions(reach, value))
+    json_array_foreach(subjects, i, subject) {
+        const char *host = text_of(subject, "host");
+        if (host ? !sees_host(reach, roster_find(reach->roster, host))
+                 : !reach_has(reach, reach->peer, reach_zone_of(reach, subject)))
+            return false;
+    }
+    return json_array_size(subjects) > 0;
+}
+
+/* Whether events of this kind name no guest and no volume, unless they do so as data. */
+static bool
+is_host_event(const struct reach *reach, const json_t *event)
+{
+    static const char *const prefixes[] = {
+        "botellad.", "corosync.", "failover.", "host.", "link.", "net_lease.", "roster.", "zone.",
+    };
+    const char *kind = text_of(event, "event"), *which = text_of(event, "which");
+    if (strcmp(kind, "host.rolling") == 0)
+        return which && reach_covers(reach, roster_find(reach->roster, which));
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (strncmp(kind, prefixes[i], strlen(prefixes[i])) == 0)
             return true;
-    json_object_foreach((json_t *)json, key, value)
-        if (mentions(reach, value))
-            return true;
-    return json_is_string(json) && text_mentions(reach, json_string_value(json));
+    return false;
 }
 
 bool
@@ -149,16 +163,23 @@ reach_sees(const struct reach *reach, const json_t *item)
 {
     if (reach_is_equal(reach))
         return true;
+    if (json_object_get(item, "subjects"))
+        return sees_subjects(reach, json_object_get(item, "subjects"));
     const char *zone = reach_zone_of(reach, item), *name = text_of(item, "host");
     if (zone)
         return !is_foreign(reach, zone);
     const struct roster_host *host = name ? roster_find(reach->roster, name) : NULL;
     host = host ? host : reach->self;
-    if (reach_covers(reach, host))
-        return !mentions(reach, item);
-    /* What a standby says about itself is for all of its zones; a deleted guest is for none. */
-    bool names_one = text_of(item, "guest") || text_of(item, "volume") || text_of(item, "target");
-    return host == reach->self && shares_a_zone(reach) && !names_one && !mentions(reach, item);
+    /* Such a host knows nothing that is beyond the peer's reach. */
+    if (reach_covers(reach, host) && !reach_is_manager(reach, host))
+        return true;
+    if (!sees_host(reach, host) || text_of(item, "guest") || text_of(item, "volume"))
+        return false;
+    if (text_of(item, "event"))
+        return is_host_event(reach, item);
+    if (text_of(item, "call"))
+        return reach_covers(reach, host) && is_listed(of_host, text_of(item, "call"));
+    return !text_of(item, "target");
 }
 
 /* Whether 'key' is "VOLUME UUID", "VOLUME UUID/..." or "ZONE/..." of another zone. */
@@ -223,10 +244,14 @@ reach_report(const struct reach *reach, json_t *json, bool incoming)
 {
     if (reach_is_manager(reach, reach->peer) || (!incoming && reach_is_equal(reach)))
         return json_incref(json);
-    json_t *report = filter(reach, json, false);
+    json_t *copy = json_copy(json);
+    if (!incoming)
+        alarm_keep_if(copy, sees_subjects, reach);
+    json_t *report = filter(reach, copy, false);
+    /* An alarm that lost one of its subjects would be shown to more users. */
+    json_object_set(report, "alarm_subjects", json_object_get(copy, "alarm_subjects"));
+    json_decref(copy);
     drop_orphans(report);
-    if (!incoming && json_is_object(report))
-        json_object_set_new(report, "alarms", filter(reach, json_object_get(json, "alarms"), true));
     return report;
 }
 
@@ -323,9 +348,6 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
     /* These name a volume, unless the caller has lost it. */
     static const char *const optional[] = { "migrate.status", "migrate.accept", "migrate.abort",
                                             "guest.fit", NULL };
-    /* These concern one host and its own guests. */
-    static const char *const of_host[] = { "host.maintenance", "host.evacuate", "host.plan",
-                                           "host.capacity",    "host.release",  NULL };
     if (strncmp(call, "roster.", 7) == 0 || reach_is_equal(reach))
         return REACH_ALLOWED;
     if (!reach->peer)

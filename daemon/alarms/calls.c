@@ -32,9 +32,10 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     json_object_foreach(alarms->seen, id, alarm) {
         json_t *hosts = json_object_get(alarm, "hosts");
         if (json_array_size(hosts) && json_array_size(list) < LIST_MAX)
-            json_array_append_new(list, json_pack("{s:s, s:s, s:O, s:I}", "id", id, "text",
+            json_array_append_new(list, json_pack("{s:s, s:s, s:O, s:I, s:O*}", "id", id, "text",
                                                   json_text(alarm, "text"), "hosts", hosts,
-                                                  "since_ms", json_number(alarm, "since_ms")));
+                                                  "since_ms", json_number(alarm, "since_ms"),
+                                                  "subjects", json_object_get(alarm, "subjects")));
     }
     rpc_request_result(request, json_pack("{s:o, s:o}", "alarms", list, "unreachable",
                                           gossip_unreachable(alarms->agent->gossip)));

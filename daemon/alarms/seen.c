@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/alarms/seen.h"
 
+#include "api/subject.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/siphash.h"
@@ -66,7 +67,8 @@ alarm_id(const char *host, const char *text, char ret_id[ALARM_ID_SIZE])
 }
 
 static void
-observe(json_t *seen, const char *host, const char *text, const struct alarm_time *time)
+observe(json_t *seen, const char *host, const char *text, json_t *subjects,
+        const struct alarm_time *time)
 {
     char id[ALARM_ID_SIZE], shown[TEXT_SIZE];
     alarm_id(host, text, id);
@@ -80,7 +82,9 @@ observe(json_t *seen, const char *host, const char *text, const struct alarm_tim
     }
     json_t *hosts = json_object_get(alarm, "hosts");
     const char *last = json_string_value(json_array_get(hosts, json_array_size(hosts) - 1));
-    if (!last) {
+    /* The text and its subjects come from one host; an older one has no subjects. */
+    if (!last || (subjects && !json_array_size(json_object_get(alarm, "subjects")))) {
+        json_object_set_new(alarm, "subjects", subjects ? json_incref(subjects) : json_array());
         if (is_local(text))
             snprintf(shown, sizeof shown, "host %s: %s", host, text);
         else
@@ -95,16 +99,16 @@ observe(json_t *seen, const char *host, const char *text, const struct alarm_tim
 void
 alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time)
 {
-    json_t *alarm, *texts, *text;
+    json_t *alarm, *report, *text;
     const char *id, *host;
     void *next;
     size_t i;
     json_object_foreach(seen, id, alarm)
         json_object_set_new(alarm, "hosts", json_array());
-    json_object_foreach((json_t *)reports, host, texts)
-        json_array_foreach(texts, i, text)
+    json_object_foreach((json_t *)reports, host, report)
+        json_array_foreach(json_object_get(report, "alarms"), i, text)
             if (json_is_string(text))
-                observe(seen, host, json_string_value(text), time);
+                observe(seen, host, json_string_value(text), alarm_subjects(report, i), time);
     json_object_foreach_safe(seen, next, id, alarm)
         if (!json_array_size(json_object_get(alarm, "hosts")) &&
             time->now_ms - json_number(alarm, "last_ms") >= time->delay_ms)

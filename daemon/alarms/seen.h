@@ -6,7 +6,7 @@
  * its first clause of at least four words, without quantities; one that says "this host" also by
  * its host.  The set is an object
  *
- *      ID: { id, text, hosts: [HOST], host?, since_ms, first_ms, last_ms }
+ *      ID: { id, text, subjects, hosts: [HOST], host?, since_ms, first_ms, last_ms }
  *
  * 'host' is that of "this host".  'hosts' is empty while nobody reports it.  'since_ms' is on the
  * wall clock, 'first_ms' and 'last_ms' are on the monotonic one.
@@ -26,7 +26,7 @@ struct alarm_time {
 
 void alarm_id(const char *host, const char *text, char ret_id[ALARM_ID_SIZE]);
 
-/* 'reports' is { HOST: [TEXT] }.  Alarms that have been absent for the delay are dropped. */
+/* 'reports' is { HOST: REPORT }, see api/subject.h.  Drops alarms that were absent for the delay. */
 void alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time);
 
 #endif

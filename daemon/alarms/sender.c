@@ -252,7 +252,7 @@ observe(struct alarms *alarms, const struct inventory_table *table, json_t *away
         const struct inventory_host *host = inventory_table_host(table, name);
         json_t *texts = host && host->reachable ? json_object_get(host->report, "alarms") : NULL;
         if (texts)
-            json_object_set(reports, name, texts);
+            json_object_set(reports, name, host->report);
         else
             json_object_set_new(away, name, json_true());
     }

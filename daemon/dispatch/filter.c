@@ -12,7 +12,6 @@
 #include <string.h>
 
 #define STATUS_GUESTS_MAX 500
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 
 struct filter {
     const struct call *call;
@@ -116,32 +115,16 @@ sees_task(const struct filter *filter, json_t *task)
 }
 
 static bool
-has_word(const char *text, const char *word)
+sees_subjects(const void *arg, const json_t *subjects)
 {
-    size_t length = strlen(word);
-    for (const char *at = text; (at = strstr(at, word)); at++)
-        if ((at == text || !strchr(NAME_CHARACTERS, at[-1])) &&
-            !strspn(at + length, NAME_CHARACTERS))
-            return true;
-    return false;
+    const struct filter *filter = arg;
+    return viewer_sees_subjects(filter->viewer, filter->table, subjects);
 }
 
-/* An alarm is a sentence.  It must name a guest, and only guests that the caller sees. */
 static bool
 sees_alarm(const struct filter *filter, json_t *alarm)
 {
-    const char *text = json_is_string(alarm) ? json_string_value(alarm)
-                                             : rpc_args_text(alarm, "text");
-    bool is_about_one = false;
-    for (size_t i = 0; text && i < filter->table->count; i++) {
-        const struct inventory_entry *entry = filter->table->entries[i];
-        if (!entry->facts || !has_word(text, entry->name))
-            continue;
-        if (!viewer_role(filter->viewer, filter->table, entry->volume, entry->name))
-            return false;
-        is_about_one = true;
-    }
-    return is_about_one && strstr(text, "guest");
+    return sees_subjects(filter, json_object_get(alarm, "subjects"));
 }
 
 /* --- results ---------------------------------------------------------------------------------- */
@@ -175,7 +158,7 @@ filter_status(const struct filter *filter, json_t *status)
 {
     static const char *const keys[] = {
         "host",  "cluster", "cluster_uuid", "profile",    "up_ms",           "version",
-        "hosts", "alarms",  "failover",     "migrations", "cluster_volumes",
+        "hosts", "alarms",  "failover",     "migrations", "cluster_volumes", "alarm_subjects",
     };
     static const char *const failover_keys[] = { "armed", "hosts" };
     json_t *guests = inventory_list(filter->table, NULL, 0, SIZE_MAX, NULL);
@@ -184,7 +167,7 @@ filter_status(const struct filter *filter, json_t *status)
     keep_keys(failover, failover_keys, ARRAY_SIZE(failover_keys));
     keep_if(filter, json_object_get(failover, "hosts"), sees_host);
     keep_if(filter, json_object_get(status, "hosts"), sees_host);
-    keep_if(filter, json_object_get(status, "alarms"), sees_alarm);
+    alarm_keep_if(status, sees_subjects, filter);
     keep_if(filter, json_object_get(status, "migrations"), sees_named_guest);
     keep_if(filter, json_object_get(status, "cluster_volumes"), sees_volume);
     keep_if(filter, guests, sees_guest);

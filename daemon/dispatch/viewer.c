@@ -119,6 +119,40 @@ viewer_is(const struct viewer *viewer, const char *actor)
            strncmp(user, actor, strlen(user)) == 0;
 }
 
+/* The role on the guest of a record or subject; if there is none, on its volume or zone. */
+static enum api_right
+role_on_record(const struct viewer *viewer, const struct inventory_table *table,
+               const json_t *record)
+{
+    const struct inventory_entry *entry = inventory_identify(table, record);
+    const char *volume = rpc_args_text(record, "volume_uuid");
+    if (entry)
+        return role_on(viewer, table, entry);
+    if (!volume)
+        volume = rpc_args_text(record, "volume");
+    /* A mount point of another host means nothing here. */
+    if (volume && volume[0] != '/')
+        return viewer_role(viewer, table, volume, NULL);
+    return access_on_zone(&viewer->rights, rpc_args_text(record, "zone"));
+}
+
+bool
+viewer_sees_subjects(const struct viewer *viewer, const struct inventory_table *table,
+                     const json_t *subjects)
+{
+    const json_t *subject;
+    bool sees = viewer->rights.cluster;
+    size_t i;
+    json_array_foreach(subjects, i, subject) {
+        if (rpc_args_text(subject, "host"))
+            continue;
+        if (!role_on_record(viewer, table, subject))
+            return false;
+        sees = true;
+    }
+    return sees;
+}
+
 /* A deployment names guests that the viewers of its template need not see. */
 static bool
 is_deployment(const json_t *object, const char *key)
@@ -134,11 +168,7 @@ viewer_sees_event(const struct viewer *viewer, const struct inventory_table *tab
     if (access_on_zone(&viewer->rights, rpc_args_text(event, "zone")) ||
         viewer_is(viewer, rpc_args_text(event, "actor")))
         return true;
-    if (!guest || is_deployment(event, "event"))
-        return false;
-    /* "volume" may be a mount point of another host, which means nothing here. */
-    const char *volume = rpc_args_text(event, "volume");
-    return viewer_role(viewer, table, volume && volume[0] != '/' ? volume : NULL, guest);
+    return guest && !is_deployment(event, "event") && role_on_record(viewer, table, event);
 }
 
 enum api_right
@@ -147,6 +177,7 @@ viewer_task_role(const struct viewer *viewer, const struct inventory_table *tabl
 {
     if (viewer_is(viewer, rpc_args_text(task, "owner")))
         return API_RIGHT_ADMIN;
-    const char *guest = is_deployment(task, "call") ? NULL : rpc_args_text(task, "guest");
-    return viewer_role(viewer, table, rpc_args_text(task, "volume"), guest);
+    if (is_deployment(task, "call"))
+        return viewer_role(viewer, table, rpc_args_text(task, "volume"), NULL);
+    return role_on_record(viewer, table, task);
 }

@@ -5,7 +5,7 @@
 
 #include "access/rights.h"
 #include "daemon/agent.h"
-#include "daemon/inventory/view.h"
+#include "daemon/inventory/identity.h"
 
 struct viewer {
     struct agent *agent;
@@ -34,6 +34,10 @@ json_t *viewer_zones(const struct viewer *viewer, const struct inventory_table *
 
 /* Whether 'actor' ("alice@h1"; may be NULL) is this user, on any host. */
 bool viewer_is(const struct viewer *viewer, const char *actor);
+/* Whether the user has a role on every guest, volume and zone among the subjects of an alarm.  An
+ * alarm that has none of these needs a role on the cluster. */
+bool viewer_sees_subjects(const struct viewer *viewer, const struct inventory_table *table,
+                          const json_t *subjects);
 bool viewer_sees_event(const struct viewer *viewer, const struct inventory_table *table,
                        const json_t *event);
 /* Returns the role on a task, given its summary: that on its guest, else that on the cluster.  The

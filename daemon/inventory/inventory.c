@@ -56,9 +56,9 @@ static void
 update_report(struct inventory *inventory)
 {
     struct agent *agent = inventory->agent;
-    json_t *report = json_pack("{s:o, s:O?, s:b}", "volumes", report_volumes(inventory), "alarms",
-                               inventory->alarms, "standby",
-                               agent->host.self && agent->host.self->standby);
+    json_t *report = json_pack("{s:o, s:n, s:b}", "volumes", report_volumes(inventory), "alarms",
+                               "standby", agent->host.self && agent->host.self->standby);
+    json_object_update(report, inventory->alarms);
     if (report)
         AGENT_FOR_PARTS(agent, report, report);
     if (!report || json_equal(report, inventory->report)) {
@@ -80,7 +80,8 @@ inventory_take_alarms(struct inventory *inventory)
 {
     json_t *status = agent_host_status(inventory->agent);
     json_decref(inventory->alarms);
-    inventory->alarms = json_incref(json_object_get(status, "alarms"));
+    inventory->alarms = json_pack("{s:[]}", "alarms");
+    alarm_add_all(inventory->alarms, status);
     json_decref(status);
     update_report(inventory);
 }
@@ -278,13 +279,14 @@ inventory_add_alarms(const struct inventory *inventory, json_t *status)
         struct volumes *volumes = inventory->agent->volumes;
         const struct volume *volume = volumes ? volumes_find(volumes, reader->volume) : NULL;
         if (volume && reader->old_daemon)
-            agent_alarm(status,
-                        "volume %s is served by an older mount.botella, so its guests are listed "
-                        "incompletely; run: botella volume restart %s",
-                        volume->label, volume->label);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "volume %s is served by an older mount.botella, so its guests are listed "
+                      "incompletely; run: botella volume restart %s",
+                      volume->label, volume->label);
         if (volume && reader->too_many)
-            agent_alarm(status, "volume %s exceeds the limit of 4096 guests: some are not listed",
-                        volume->label);
+            alarm_add(status, subject_volume(volume->uuid),
+                      "volume %s exceeds the limit of 4096 guests: some are not listed",
+                      volume->label);
     }
 }
 
@@ -315,8 +317,8 @@ inventory_add_status(struct inventory *inventory, json_t *status)
             if (!text || (json_object_get(told, text) && !strstr(text, "this host")))
                 continue;
             json_object_set(told, text, alarm);
-            json_array_append_new(json_object_get(status, "alarms"),
-                                  json_sprintf("host %s: %s", host->name, text));
+            alarm_add(status, json_incref(alarm_subjects(host->report, n)), "host %s: %s",
+                      host->name, text);
         }
     }
     json_decref(told);

@@ -12,7 +12,7 @@
 #ifndef BOTELLA_DAEMON_INVENTORY_INVENTORY_H
 #define BOTELLA_DAEMON_INVENTORY_INVENTORY_H
 
-#include "daemon/inventory/view.h"
+#include "daemon/inventory/identity.h"
 
 struct agent;
 struct inventory;

@@ -437,6 +437,8 @@ plan_add_alarms(const struct plan *plan, json_t *status)
     const json_t *spec, *first = NULL;
     if (!count || self->roster->host_count < 2 || clock_now_ms() - plan->gap_ms < ALARM_MS)
         return;
+    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
+    json_t *subjects = json_pack("[o]", subject_host(self->name));
     json_array_foreach(plan->placed, i, spec) {
         size_t length = strlen(names);
         if (!stays_down(spec) || named++ > ALARM_GUESTS)
@@ -444,12 +446,15 @@ plan_add_alarms(const struct plan *plan, json_t *status)
         snprintf(names + length, sizeof names - length, "%s%s", length ? ", " : "",
                  named > ALARM_GUESTS ? "..." : json_text(spec, "guest"));
         first = first ? first : spec;
+        if (named <= ALARM_GUESTS)
+            json_array_append_new(subjects, inventory_subject(table, json_text(spec, "volume"),
+                                                              json_text(spec, "guest")));
     }
-    agent_alarm(status,
-                "failover plan: if host %s failed, %zu guest%s could not be restarted: %s "
-                "(%.150s); see botella failover plan %s",
-                self->name, count, count == 1 ? "" : "s", names, json_text(first, "why"),
-                self->name);
+    alarm_add(status, subjects,
+              "failover plan: if host %s failed, %zu guest%s could not be restarted: %s "
+              "(%.150s); see botella failover plan %s",
+              self->name, count, count == 1 ? "" : "s", names, json_text(first, "why"),
+              self->name);
 }
 
 /* --- what the other hosts have told ----------------------------------------------------------- */

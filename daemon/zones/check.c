@@ -50,6 +50,8 @@ on_found(void *arg, const char *source, const struct vmfs_super *super, const st
                "it can read volume %s of zone %s at %.300s: mask "
                "the LUN at the array",
                super->label, super->zone, source);
+    json_object_set_new(json_array_get(scan->findings, json_array_size(scan->findings) - 1),
+                        "subjects", json_pack("[o]", subject_zone(super->zone)));
 }
 
 static void

@@ -116,7 +116,7 @@ tick(struct world *world, json_t *texts, unsigned working)
                                       (1u << CHANNELS) - 1,
                                       true,
                                       { world->now_ms, world->now_ms, DELAY_MS } };
-    json_t *reports = json_pack("{s:O, s:O}", "a", texts, "b", texts);
+    json_t *reports = json_pack("{s:{s:O}, s:{s:O}}", "a", "alarms", texts, "b", "alarms", texts);
     alarms_observe(world->seen, reports, &input.time);
     json_decref(reports);
     told_step(world->state, &input);

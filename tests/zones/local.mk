@@ -7,7 +7,7 @@ zones_tests = tests/zones/test-reach tests/zones/test-network tests/zones/test-n
 	tests/zones/fuzz-zones
 check_PROGRAMS += $(zones_tests)
 TESTS += $(zones_tests)
-zones_test_libs = zones/libzones.a $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(BASE_LIBS)
+zones_test_libs = $(ZONES_LIBS) $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(BASE_LIBS)
 tests_zones_test_reach_LDADD = $(zones_test_libs) $(TEST_LIBS)
 tests_zones_test_network_LDADD = $(zones_test_libs) $(TEST_LIBS)
 tests_zones_test_nic_LDADD = $(zones_test_libs) $(TEST_LIBS)

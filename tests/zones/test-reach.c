@@ -147,15 +147,60 @@ reports_lose_other_zones(void **state)
     json_t *report = parse("{'serial':7,'volumes':{'" INNER "':{'zone':'dmz'},'" OUTER "':{}},"
                            "'guests':{'" INNER "/a':{},'" OUTER "/b':{},'unknown/c':{}},"
                            "'macs':{'intranet/n/m':'x','dmz/n/m':'y'},"
-                           "'alarms':['no corosync','guest payroll.','volume inner: lost']}");
+                           "'alarms':['guest payroll.','no corosync','volume inner: lost'],"
+                           "'alarm_subjects':[[{'guest':'payroll','volume_uuid':'" INNER "'}],"
+                           "[{'host':'spare'}],[{'volume_uuid':'" INNER "'}]]}");
     (void)state;
     assert_json(reach_report(&reach, report, false),
                 "{'serial':7,'volumes':{'" OUTER "':{}},'guests':{'" OUTER "/b':{}},"
-                "'macs':{'dmz/n/m':'y'},'alarms':['no corosync']}");
+                "'macs':{'dmz/n/m':'y'},'alarms':['no corosync'],"
+                "'alarm_subjects':[[{'host':'spare'}]]}");
     json_t *taken = reach_report(&reach, report, true);
     assert_json(json_incref(json_object_get(taken, "guests")), "{'" OUTER "/b':{}}");
     json_decref(taken);
     json_decref(report);
+}
+
+static void
+only_subjects_decide_on_alarms(void **state)
+{
+    const struct reach reach = between("spare", "edge");
+    json_t *report = parse("{'alarms':['dns is down','both','unknown','lab','dmz','none','old'],"
+                           "'alarm_subjects':[[{'guest':'dns','volume_uuid':'" OUTER "'}],"
+                           "[{'volume_uuid':'" OUTER "'},{'volume_uuid':'" INNER "'}],"
+                           "[{'volume_uuid':null}],[{'zone':'lab'}],[{'zone':'dmz'}],[]]}");
+    json_t *sent = reach_report(&reach, report, false);
+    (void)state;
+    assert_json(json_incref(json_object_get(sent, "alarms")), "['dns is down','dmz']");
+    assert_int_equal(json_array_size(json_object_get(report, "alarms")), 7);
+    json_decref(sent);
+    json_decref(report);
+}
+
+static void
+words_do_not_decide_on_events(void **state)
+{
+    static const struct {
+        const char *self, *peer, *item;
+        bool sees;
+    } cases[] = {
+        { "spare", "edge", "{'event':'host.silent','text':'host payroll is silent'}", true },
+        { "spare", "edge", "{'event':'job.failed','text':'a deleted guest failed'}", false },
+        { "ca", "core", "{'event':'job.failed','text':'a deleted guest failed'}", false },
+        { "ca", "core", "{'event':'job.failed','subjects':[{'zone':'intranet'}]}", true },
+        { "ca", "core", "{'event':'host.rolling','which':'edge'}", false },
+        { "ca", "core", "{'call':'host.evacuate','target':'ca'}", true },
+        { "ca", "core", "{'call':'job.run','target':'nightly'}", false },
+        { "spare", "edge", "{'guest':'www','guest_uuid':'" INNER "'}", false },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const struct reach reach = between(cases[i].self, cases[i].peer);
+        json_t *item = parse(cases[i].item);
+        if (reach_sees(&reach, item) != cases[i].sees)
+            fail_msg("%s to %s: %s", cases[i].self, cases[i].peer, cases[i].item);
+        json_decref(item);
+    }
 }
 
 static void
@@ -211,6 +256,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls),
         cmocka_unit_test(reports_lose_other_zones),
+        cmocka_unit_test(only_subjects_decide_on_alarms),
+        cmocka_unit_test(words_do_not_decide_on_events),
         cmocka_unit_test(facts_events_and_answers),
         cmocka_unit_test(only_managers_define_jobs),
         cmocka_unit_test(trust_is_transitive),
