@@ -165,7 +165,7 @@ check_args(const struct access_change *change, const struct api_verb *verb, cons
     int error = check_paths(change, verb, args, target);
     if (!error)
         error = check_conf(change, json_object_get(args, "conf"));
-    if (!error && is_call(verb, "guest.set"))
+    if (!error && is_call(verb, "guest.set") && rpc_args_text(args, "key"))
         error = access_check_key(change, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
     if (error || !target->definition || !access_needs_definition(verb, args))
         return error;

@@ -71,8 +71,8 @@ const struct api_verb api_guest_verbs[] = {
         .name = "set",
         .call = "guest.set",
         .summary = "change a guest's guest.conf",
-        .help = "An empty VALUE removes the key.  For a running guest, changes take effect at\n"
-                "its next start.",
+        .help = "An empty VALUE removes the key.  Either all keys are changed or none.  For a\n"
+                "running guest, changes to its hardware take effect at its next start.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
@@ -81,8 +81,9 @@ const struct api_verb api_guest_verbs[] = {
             GUEST_ARG,
             { "settings", API_SETTINGS, API_ARG | API_REQUIRED | API_CLIENT, "KEY=VALUE",
               "the keys to change" },
-            { "key", API_TEXT, API_REQUIRED, .help = "a key of guest.conf" },
+            { "key", API_TEXT, .help = "a key of guest.conf" },
             { "value", API_TEXT, API_PRIVATE, .help = "its value; null removes the key" },
+            { "conf", API_SETTINGS, API_PRIVATE, .help = "several keys to change at once" },
             VOLUME_OPTION,
         },
     },

@@ -4,6 +4,7 @@
  *
  *      dispatcher -> snapshot.list of the volume -> its snapshot.create, delete, diff, clone or rollback
  *
+ * All but list and diff hold the guest's lock (guest_lock.h), so its disks and its definition change together.
  * A guest with an agent has its file systems frozen around snapshot.create.
  *
  * The volume's daemon decides, by its locks; what is said here before is for people.
@@ -25,6 +26,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <time.h>
 
 #define LIST_MS 10000
@@ -37,7 +39,7 @@ static const char *const verbs[] = {
 
 struct snapshots {
     struct agent *agent;
-    struct worker *worker;              /* reads and writes definitions */
+    LIST_HEAD(, ask) working;           /* those that have a worker */
 };
 
 struct ask {
@@ -59,6 +61,10 @@ struct ask {
     bool is_restoring;                  /* the reason of 'error' */
     bool was_active, wants_freeze;      /* create */
     struct freeze freeze;
+    LIST_ENTRY(ask) link;
+    struct worker *worker;              /* waits for the lock, reads and writes definitions */
+    struct guest_lock *lock;
+    json_t *effects;                    /* rollback: see guest_snapshot_load() */
 };
 
 static void
@@ -66,6 +72,11 @@ ask_free(void *data)
 {
     struct ask *ask = data;
     freeze_abandon(&ask->freeze);
+    if (ask->worker)
+        LIST_REMOVE(ask, link);
+    worker_close(ask->worker);
+    guest_unlock_soon(ask->lock);
+    json_decref(ask->effects);
     json_decref(ask->args);
     json_decref(ask->list);
     json_decref(ask->result);
@@ -83,6 +94,15 @@ static bool
 is(const struct ask *ask, const char *verb)
 {
     return strcmp(ask->verb, verb) == 0;
+}
+
+static void
+submit(struct ask *ask, void (*work)(void *data), void (*done)(void *data))
+{
+    if (!ask->worker)
+        REFUSE(ask, BOT_EUNKNOWN, "botellad is stopping");
+    else if (worker_submit(ask->worker, work, done, ask_free, ask))
+        REFUSE(ask, -ENOMEM, "out of memory");
 }
 
 /* --- doing it ------------------------------------------------------------------------------------------------------------------ */
@@ -132,6 +152,7 @@ finish(struct ask *ask)
         json_object_set_new(result, "definition", json_boolean(ask->has_definition));
     if (is(ask, "snapshot.create"))
         add_consistency(ask, result);
+    json_object_update(result, ask->effects);
     tell(ask);
     rpc_request_result(ask->request, result);
     ask_free(ask);
@@ -165,6 +186,8 @@ define(void *data)
     struct ask *ask = data;
     const struct guest_snapshot snapshot = snapshot_of(ask);
     if (is(ask, "snapshot.clone")) {
+        guest_unlock(ask->lock);        /* before that of the clone is taken */
+        ask->lock = NULL;
         ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
     } else if (is(ask, "snapshot.delete")) {
         guest_snapshot_forget(&snapshot);
@@ -175,11 +198,12 @@ define(void *data)
             log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s", ask->guest, ask->snapshot,
                      bot_strerror(error));
     } else if (ask->text) {
-        ask->error = guest_snapshot_restore(&snapshot, ask->text);
+        char why[512] = "";
+        ask->error = guest_snapshot_restore(ask->lock, ask->text, why, sizeof why);
         ask->has_definition = !ask->error;
         if (ask->error)
             snprintf(ask->why, sizeof ask->why, "guest %s: its disks were rolled back, but not its guest.conf: %s; repeat the rollback",
-                     ask->guest, bot_strerror(ask->error));
+                     ask->guest, why);
     }
 }
 
@@ -207,8 +231,8 @@ static void
 submit_define(void *data)
 {
     struct ask *ask = data;
-    if (!refuse_stopping(ask, BOT_EUNKNOWN) && worker_submit(ask->part->worker, define, defined, ask_free, ask))
-        REFUSE(ask, -ENOMEM, "out of memory");
+    if (!refuse_stopping(ask, BOT_EUNKNOWN))
+        submit(ask, define, defined);
 }
 
 static void
@@ -223,7 +247,7 @@ done(void *data, const struct rpc_answer *answer)
         return;
     if (answer->error == BOT_ERUNNING)
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, ask->agent->host.name);
-    else if (answer->error == -EBUSY)
+    else if (answer->error == -EBUSY && !strstr(answer->message, "in use on host"))
         REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted", ask->guest);
     else if (answer->error == -E2BIG)
         REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest, ask->mount_point, ask->guest);
@@ -308,9 +332,11 @@ prepare(void *data)
         ask->error = guest_snapshot_check_whole(&snapshot, ask->why, sizeof ask->why);
         return;
     }
+    if (is(ask, "snapshot.rollback"))
+        ask->effects = json_object();
     if (ask->snapshot[0])
-        ask->error = guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->why,
-                                         sizeof ask->why);
+        ask->error = guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->effects,
+                                         ask->why, sizeof ask->why);
     if (ask->error || !is(ask, "snapshot.clone"))
         return;
     CLEANUP_FREE char *saved = ask->text;
@@ -331,8 +357,10 @@ act_or_tell(struct ask *ask)
             act(ask);
         return;
     }
-    rpc_request_result(ask->request, json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot",
-                                               ask->snapshot, "dry_run", true));
+    json_t *result = json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot", ask->snapshot,
+                               "dry_run", true);
+    json_object_update(result, ask->effects);
+    rpc_request_result(ask->request, result);
     ask_free(ask);
 }
 
@@ -422,8 +450,8 @@ proceed(struct ask *ask)
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, table->self);
     } else if (!whole && !is(ask, "snapshot.clone") && !is(ask, "snapshot.rollback")) {
         act_or_tell(ask);
-    } else if (worker_submit(ask->part->worker, prepare, prepared, ask_free, ask)) {
-        REFUSE(ask, -ENOMEM, "out of memory");
+    } else {
+        submit(ask, prepare, prepared);
     }
 }
 
@@ -453,6 +481,46 @@ looked(void *data, const struct rpc_answer *answer)
     look(ask);
 }
 
+/* On the worker. */
+static void
+take_lock(void *data)
+{
+    struct ask *ask = data;
+    ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why, sizeof ask->why);
+    if (ask->error == -ENOSPC && is(ask, "snapshot.delete"))
+        ask->error = 0;
+}
+
+/* Its snapshots are listed again, as they may have changed during the wait. */
+static void
+locked(void *data)
+{
+    struct ask *ask = data;
+    if (ask->error) {
+        REFUSE(ask, ask->error, "%s", ask->why);
+        return;
+    }
+    json_object_set_new(ask->args, "volume", json_string(ask->uuid));
+    json_decref(ask->list);
+    ask->list = NULL;
+    ask->uuid[0] = '\0';
+    ask->next = 0;
+    look(ask);
+}
+
+static void
+lock_and_proceed(struct ask *ask)
+{
+    if (ask->worker || is(ask, "snapshot.list") || is(ask, "snapshot.diff")) {
+        proceed(ask);
+    } else if (worker_open(ask->agent->loop, &ask->worker)) {
+        REFUSE(ask, -ENOMEM, "no thread can be started");
+    } else {
+        LIST_INSERT_HEAD(&ask->part->working, ask, link);
+        submit(ask, take_lock, locked);
+    }
+}
+
 /* Asks the next volume, until all were. */
 static void
 look(struct ask *ask)
@@ -471,7 +539,7 @@ look(struct ask *ask)
         return;
     }
     if (ask->uuid[0])
-        proceed(ask);
+        lock_and_proceed(ask);
     else
         REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest, only ? "that volume" : "any volume");
 }
@@ -516,7 +584,12 @@ static void
 close_part(void *self)
 {
     struct snapshots *part = self;
-    worker_close(part->worker);
+    for (struct ask *ask; (ask = LIST_FIRST(&part->working));) {
+        struct worker *worker = ask->worker;
+        LIST_REMOVE(ask, link);
+        ask->worker = NULL;
+        worker_close(worker);
+    }
     free(part);
 }
 
@@ -527,7 +600,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!part)
         return -ENOMEM;
     part->agent = agent;
-    int error = worker_open(agent->loop, &part->worker);
+    int error = 0;
     for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
         error = rpc_verbs_add(agent->verbs, verbs[i], on_call, part);
     if (error) {

@@ -115,6 +115,19 @@ pending_to_json(const struct guest *guest)
     return seen && !seen->error && !seen->conf_error ? guest_pending(&running->conf, &seen->conf) : json_array();
 }
 
+/* What the guest runs with, but with the keys that apply at once as guest.conf has them now. */
+static struct guest_conf *
+effective_conf(const struct guest *guest, const struct guest_conf *conf)
+{
+    const struct guest_look *seen = guest_files_see(guest->host, guest->volume, guest->name);
+    struct guest_conf *effective = seen && !seen->error && !seen->conf_error ? malloc(sizeof *effective) : NULL;
+    if (effective) {
+        *effective = *conf;
+        guest_conf_take_placement(effective, &seen->conf);
+    }
+    return effective;
+}
+
 json_t *
 guest_to_json(const struct guest *guest, bool full)
 {
@@ -134,6 +147,8 @@ guest_to_json(const struct guest *guest, bool full)
         (void)json_object_set_new(json, "why", rpc_json_text(guest->why));
     if (!full)
         return json;
+    CLEANUP_FREE struct guest_conf *effective = effective_conf(guest, conf);
+    conf = effective ? effective : conf;
     (void)json_object_set_new(json, "description", rpc_json_text(conf->description));
     (void)json_object_set_new(json, "tags", rpc_json_text(conf->tags));
     if (conf->owner[0])
@@ -147,6 +162,10 @@ guest_to_json(const struct guest *guest, bool full)
                                                           conf->failover == GUEST_FAILOVER_RESTART,
                                                           "priority", (json_int_t)conf->failover_priority, "limit",
                                                           (json_int_t)conf->failover_limit, "hosts", conf->failover_hosts));
+    if (conf->together[0])
+        (void)json_object_set_new(json, "together", json_string(conf->together));
+    if (conf->apart[0])
+        (void)json_object_set_new(json, "apart", json_string(conf->apart));
     (void)json_object_set_new(json, "migrate", json_boolean(conf->migrate == GUEST_MIGRATE_LIVE));
     (void)json_object_set_new(json, "start", json_string(conf->start == GUEST_START_AUTO ? "auto" : "manual"));
     (void)json_object_set_new(json, "console", json_pack("{s:s, s:s, s:s}", "serial",

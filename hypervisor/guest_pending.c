@@ -34,26 +34,13 @@ device_of(const struct guest_conf *conf, const struct guest_key_ref *ref)
     return ref->group == GUEST_KEYS_NIC && conf->nics[n].present ? conf->nics[n].network : "";
 }
 
-/* These are read from guest.conf whenever they are needed. */
-static bool
-needs_no_restart(const char *name)
-{
-    static const char *const prefixes[] = {
-        "failover", "start", "tags", "owner", "backup", "format", "together", "apart",
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-        if (strncmp(name, prefixes[i], strlen(prefixes[i])) == 0)
-            return true;
-    return false;
-}
-
 static void
 compare_key(void *arg, const struct guest_key_ref *ref)
 {
     const struct comparison *both = arg;
     char key[64], current[GUEST_TEXT_SIZE], next[GUEST_TEXT_SIZE];
     const char *has = device_of(both->running, ref), *gets = device_of(both->defined, ref);
-    if (ref->key->kind == GUEST_KEY_UNSUPPORTED || needs_no_restart(ref->key->name))
+    if (ref->key->kind == GUEST_KEY_UNSUPPORTED || ref->key->at_once)
         return;
     guest_key_name(ref, key, sizeof key);
     if (ref->group != GUEST_KEYS_GENERAL && (!*has || !*gets)) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Calls that make, change and remove definitions.  Their file access is done on the volume's thread (guest_files.h): each has
+ * Calls that make, change and remove definitions.  Their file access is done on a thread (guest_files.h): each has
  * a 'struct edit', whose first part belongs to the loop, and whose second part to the thread until it is done.
  */
 #include "base/file.h"
@@ -8,6 +8,8 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_define.h"
+#include "hypervisor/conf/guest_key.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_priv.h"
@@ -22,9 +24,8 @@ struct edit {
     struct guest_host *host;
     char name[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE];
 
-    json_t *conf, *disks;                       /* create: copies of our own */
-    char path[GUEST_PATH_SIZE * 2];             /* set */
-    char *key, *value;
+    json_t *conf, *disks;                       /* create, set: copies of our own */
+    struct guest_lock *lock;
     struct guest_conf old;                      /* delete */
     enum guest_undefine_what what;
     bool dry_run;                               /* else the run record is taken */
@@ -55,8 +56,7 @@ edit_free(void *arg)
     json_decref(edit->conf);
     json_decref(edit->disks);
     json_decref(edit->files);
-    free(edit->key);
-    free(edit->value);
+    guest_unlock_soon(edit->lock);
     free(edit);
 }
 
@@ -64,7 +64,7 @@ edit_free(void *arg)
 static void
 begin(struct edit *edit, void (*work)(void *arg), void (*done)(void *arg, int error))
 {
-    int error = guest_host_work(edit->host, edit->volume, work, done, edit_free, edit);
+    int error = guest_host_work_alone(edit->host, edit->volume, work, done, edit_free, edit);
     if (!error)
         return;
     done(edit, error);
@@ -90,6 +90,7 @@ struct showing {
     struct rpc_request *request;
     struct guest_host *host;
     char name[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE];
+    struct guest_lock *lock;                    /* until then, nobody renames or deletes it */
 };
 
 static void
@@ -106,11 +107,12 @@ show_looked(void *arg)
         rpc_request_error(showing->request, error, "%s", *why ? why : bot_strerror(error));
     else
         guest_rpc_show(showing->request, guest);
+    guest_unlock_soon(showing->lock);
     free(showing);
 }
 
 static void
-show_edited(const struct edit *edit)
+show_edited(struct edit *edit)
 {
     const char *const names[] = { edit->name };
     struct showing *showing = calloc(1, sizeof *showing);
@@ -119,8 +121,11 @@ show_edited(const struct edit *edit)
         showing->host = edit->host;
         text_copy(showing->name, edit->name);
         text_copy(showing->volume, edit->volume);
-        if (!guest_host_look(edit->host, edit->volume, names, 1, show_looked, showing))
+        if (!guest_host_look(edit->host, edit->volume, names, 1, show_looked, showing)) {
+            showing->lock = edit->lock;
+            edit->lock = NULL;
             return;
+        }
     }
     free(showing);
     rpc_request_error(edit->request, -ENOMEM, "out of memory");
@@ -240,77 +245,87 @@ guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
 
 /* --- changing ---------------------------------------------------------------------------------------------------------------- */
 
-static bool
-was_good(const char *text, size_t size)
-{
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    return conf && !guest_conf_parse(text, size, GUEST_CONF_NAME, NULL, conf);
-}
-
 /* Refuses to attach a file that is not a raw image.  'text' is the definition with it. */
 static int
-check_attached(struct edit *edit, const char *text)
+check_attached(const struct edit *edit, const char *text, char *why, size_t why_size)
 {
-    char folder[GUEST_PATH_SIZE * 2], key[32];
+    char key[32];
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    int error = conf ? guest_conf_parse(text, strlen(text), edit->path, NULL, conf) : -ENOMEM;
-    snprintf(folder, sizeof folder, "%s/vms/%s", edit->volume, edit->name);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
+    if (!conf)
+        return -ENOMEM;
+    if (guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, conf))
+        return 0;       /* guest_conf_update() refuses it */
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         snprintf(key, sizeof key, "disk.%u.file", n);
-        if (!strcmp(key, edit->key) && guest_folder_check_disk(folder, conf, n, edit->why, sizeof edit->why))
-            error = -EINVAL;
+        if (json_object_get(edit->conf, key) && guest_folder_check_disk(guest_lock_folder(edit->lock), conf, n, why, why_size))
+            return -EINVAL;
     }
-    return error;
+    return 0;
+}
+
+static int
+set_keys(void *arg, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
+{
+    const struct edit *edit = arg;
+    const char *key;
+    json_t *value;
+    if (strlen(text) != size)   /* what follows a NUL would be lost */
+        return guest_text_parse(text, size, GUEST_CONF_NAME, NULL, why, why_size);
+    json_object_foreach(edit->conf, key, value) {
+        if (json_is_null(value) && !guest_text_has(text, key)) {
+            snprintf(why, why_size, "guest %s: %s is not set; nothing was changed", edit->name, key);
+            return -ENOENT;
+        }
+    }
+    int error = guest_text_apply(text, edit->conf, ret_text, why, why_size);
+    return error ? error : check_attached(edit, *ret_text, why, why_size);
 }
 
 static void
 set_work(void *arg)
 {
     struct edit *edit = arg;
-    CLEANUP_FREE char *text = NULL, *changed = NULL;
-    size_t size;
-    struct guest_conf_text collected = { edit->why, sizeof edit->why, 0 };
-    struct guest_conf_report report = { guest_conf_collect, &collected };
-    edit->error = file_read(edit->path, GUEST_CONF_BYTES_MAX, &text, &size);
-    if (!edit->error) {
-        edit->error = guest_conf_edit(text, edit->key, edit->value, edit->path, &report, &changed);
-        if (edit->error == BOT_ECONFIG && was_good(text, size))
-            edit->error = -EINVAL;              /* what the caller gave is wrong, not the file */
+    edit->error = guest_lock(edit->volume, edit->name, &edit->lock, edit->why, sizeof edit->why);
+    if (!edit->error)
+        edit->error = guest_conf_update(edit->lock, set_keys, edit, edit->why, sizeof edit->why);
+}
+
+static int
+add_setting(struct edit *edit, const char *key, const json_t *value)
+{
+    struct guest_key_ref ref;
+    if (!key || (!json_is_string(value) && !json_is_null(value))) {
+        text_copy(edit->why, "\"key\" must be a string, and \"value\" a string or null");
+        return -EINVAL;
     }
-    if (!edit->error)
-        edit->error = check_attached(edit, changed);
-    if (!edit->error)
-        edit->error = file_replace(edit->path, changed, strlen(changed), 0640);
+    if (!strcmp(key, "name") || !strcmp(key, "uuid")) {
+        text_copy(edit->why, "a guest's name and uuid cannot be changed");
+        return BOT_EREFUSED;
+    }
+    if (guest_key_find(key, &ref, edit->why, sizeof edit->why))
+        return -EINVAL;
+    return json_object_set_new(edit->conf, key, json_deep_copy(value)) ? -ENOMEM : 0;
 }
 
 void
 guest_rpc_set(struct rpc_request *request, json_t *args, void *host)
 {
     struct guest *guest = guest_rpc_guest(request, args, host);
-    if (!guest)
-        return;
+    struct edit *edit = guest ? new_edit(request, host, guest_name(guest), guest_volume(guest)) : NULL;
+    json_t *conf = json_object_get(args, "conf"), *value;
     const char *key = rpc_args_text(args, "key");
-    const json_t *value = json_object_get(args, "value");
-    if (!key || (!json_is_string(value) && !json_is_null(value))) {
-        rpc_request_error(request, -EINVAL, "\"key\" must be a string, and \"value\" a string or null");
-        return;
-    }
-    if (!strcmp(key, "name") || !strcmp(key, "uuid")) {
-        rpc_request_error(request, BOT_EREFUSED, "a guest's name and uuid cannot be changed");
-        return;
-    }
-    struct edit *edit = new_edit(request, host, guest_name(guest), guest_volume(guest));
     if (!edit)
         return;
-    snprintf(edit->path, sizeof edit->path, "%s/" GUEST_CONF_NAME, guest_directory(guest));
-    edit->key = strdup(key);
-    edit->value = json_is_string(value) ? strdup(json_string_value(value)) : NULL;
-    if (!edit->key || (json_is_string(value) && !edit->value)) {
-        rpc_request_error(request, -ENOMEM, "out of memory");
+    edit->conf = json_object();
+    if (key || !json_object_size(conf))
+        edit->error = add_setting(edit, key, json_object_get(args, "value"));
+    json_object_foreach(conf, key, value)
+        if (!edit->error)
+            edit->error = add_setting(edit, key, json_is_string(value) && !json_string_length(value) ? json_null() : value);
+    if (went_wrong(edit, 0))
         edit_free(edit);
-        return;
-    }
-    begin(edit, set_work, edited);
+    else
+        begin(edit, set_work, edited);
 }
 
 /* --- removing: the run record is taken, so that nobody starts the guest meanwhile; then the files go; then it is given back ---- */

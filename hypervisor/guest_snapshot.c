@@ -3,10 +3,11 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_restore.h"
 
@@ -172,63 +173,185 @@ missing_disk(const struct paths *paths, const struct guest_conf *conf)
     return NULL;
 }
 
-/* The guest may have been renamed since, or be a copy with a UUID of its own ('now'; NULL: not
- * known).  A copy does not get the original's MAC addresses. */
-static int
-adapt(const char *text, const char *name, const struct guest_conf *now, char **ret_text)
+/* --- the definition after a rollback ---------------------------------------------------------- */
+
+struct loading {
+    struct paths paths;
+    const json_t *files;
+    const char *present;          /* the text of guest.conf; "" if it is missing */
+    const struct guest_conf *now; /* NULL: that is invalid */
+    struct guest_conf parsed, then;
+};
+
+static bool
+is_covered(const struct loading *loading, const struct guest_disk *disk)
 {
-    CLEANUP_FREE struct guest_conf *then = malloc(sizeof *then);
-    CLEANUP_FREE char *copy = NULL;
-    char why[256];
-    uint8_t unused[16];
-    int error = then ? guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, then) : -ENOMEM;
-    if (error)
-        return error;
-    if (now && strcasecmp(now->uuid, then->uuid)) {
-        error = guest_clone_conf(text, name, GUEST_CONF_NAME, &copy, unused, why, sizeof why);
-        return error ? error
-                     : guest_conf_edit(copy, "uuid", now->uuid, GUEST_CONF_NAME, NULL, ret_text);
-    }
-    if (strcmp(then->name, name))
-        return guest_conf_edit(text, "name", name, GUEST_CONF_NAME, NULL, ret_text);
-    *ret_text = strdup(text);
-    return *ret_text ? 0 : -ENOMEM;
+    return guest_disk_is_local(disk) && has_file(loading->files, disk->file);
 }
 
-int
-guest_snapshot_load(const struct guest_snapshot *snapshot, const json_t *files, char **ret_text,
-                    char *why, size_t why_size)
+/* Returns the disk of 'conf' with the same image or LUN; with 'anywhere', on any volume. */
+static const struct guest_disk *
+find_disk(const struct guest_conf *conf, const struct guest_disk *disk, bool anywhere)
 {
-    struct paths paths = paths_of(snapshot);
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    for (const struct guest_disk *at = conf->disks; at < conf->disks + GUEST_DISKS_MAX; at++)
+        if (at->present && !strcmp(at->file, disk->file) && !strcmp(at->lun, disk->lun) &&
+            (anywhere || !strcmp(at->volume, disk->volume)))
+            return at;
+    return NULL;
+}
+
+/* A disk that the snapshot does not hold may have been moved or removed since.  A LUN that was
+ * removed may be another guest's by now. */
+static void
+follow_disk(const struct loading *loading, unsigned n, json_t *settings)
+{
+    const struct guest_disk *disk = &loading->then.disks[n];
+    char key[32];
+    if (!disk->present || is_covered(loading, disk) || find_disk(loading->now, disk, false))
+        return;
+    const struct guest_disk *moved = find_disk(loading->now, disk, true);
+    if (moved && find_disk(&loading->then, moved, false))
+        moved = NULL; /* another disk of the same name */
+    if (disk->file[0] && !moved &&
+        !guest_folder_lacks_disk(loading->paths.folder, &loading->then, n))
+        return;
+    snprintf(key, sizeof key, "disk.%u.%s", n, moved ? "volume" : "");
+    json_object_set_new(settings, key,
+                        moved && moved->volume[0] ? json_string(moved->volume) : json_null());
+}
+
+/* A copy with a UUID of its own does not get the original's MAC addresses. */
+static void
+follow_identity(const struct loading *loading, json_t *settings)
+{
+    char key[32];
+    if (!strcasecmp(loading->now->uuid, loading->then.uuid))
+        return;
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        snprintf(key, sizeof key, "nic.%u.mac", n);
+        json_object_set_new(settings, key, json_null());
+    }
+}
+
+/* Leaves the result in loading->then, too. */
+static int
+adapt(struct loading *loading, const char *saved, const char *name, bool for_clone, char **ret_text,
+      char *why, size_t why_size)
+{
+    CLEANUP_FREE char *merged = NULL;
+    int error = guest_text_merge(saved, loading->present, &merged, why, why_size);
+    if (error)
+        return error;
+    json_t *settings = json_pack("{s:s}", "name", name);
+    if (loading->now && !strcmp(loading->now->name, name))
+        json_object_clear(settings);
+    if (for_clone && !loading->then.is_template)
+        json_object_set_new(settings, "template", json_null());
+    if (loading->now)
+        follow_identity(loading, settings);
+    for (unsigned n = 0; loading->now && !for_clone && n < GUEST_DISKS_MAX; n++)
+        follow_disk(loading, n, settings);
+    error = guest_text_apply(merged, settings, ret_text, why, why_size);
+    json_decref(settings);
+    return error ? error
+                 : guest_text_parse(*ret_text, strlen(*ret_text), GUEST_CONF_NAME, &loading->then,
+                                    why, why_size);
+}
+
+static json_t *
+describe_disk(const struct guest_disk *disk, unsigned n)
+{
+    return json_pack("{s:o, s:o, s:s*}", "device", json_sprintf("disk.%u", n),
+                     disk->lun[0] ? "lun" : "file",
+                     rpc_json_text(disk->lun[0] ? disk->lun : disk->file), "volume",
+                     disk->volume[0] ? disk->volume : NULL);
+}
+
+static void
+add_effects(const struct loading *loading, const char *text, json_t *effects)
+{
+    const struct guest_conf *now = loading->now, *next = text ? &loading->then : now;
+    json_t *detached = json_array(), *unchanged = json_array();
+    for (unsigned n = 0; next && n < GUEST_DISKS_MAX; n++) {
+        if (now && now->disks[n].present && !find_disk(next, &now->disks[n], false))
+            json_array_append_new(detached, describe_disk(&now->disks[n], n));
+        if (next->disks[n].present && !is_covered(loading, &next->disks[n]))
+            json_array_append_new(unchanged, describe_disk(&next->disks[n], n));
+    }
+    json_object_set_new(effects, "changes",
+                        text ? guest_text_changes(loading->present, text) : json_array());
+    json_object_set_new(effects, "detached", detached);
+    json_object_set_new(effects, "unchanged", unchanged);
+}
+
+static int
+load_saved(const struct guest_snapshot *snapshot, struct loading *loading, bool for_clone,
+           char **ret_text, char *why, size_t why_size)
+{
+    const struct paths *paths = &loading->paths;
     CLEANUP_FREE char *text = NULL;
     size_t size;
-    const struct guest_conf *now = conf && !guest_conf_read(paths.conf, NULL, conf) ? conf : NULL;
-    int error = file_read(paths.saved, SAVED_BYTES_MAX, &text, &size);
+    int error = file_read(paths->saved, SAVED_BYTES_MAX, &text, &size);
     json_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
-    const char *then = json_string_value(json_object_get(saved, "conf"));
-    const char *lost = error == -ENOENT ? missing_disk(&paths, now) : lost_file(saved, files);
-    *ret_text = NULL;
+    const char *then = json_text(saved, "conf");
+    const char *lost = error == -ENOENT ? missing_disk(paths, loading->now)
+                                        : lost_file(saved, loading->files);
+    if (!error)
+        error = guest_conf_parse(then, strlen(then), GUEST_CONF_NAME, NULL, &loading->then);
     if (lost) {
         snprintf(why, why_size, "snapshot %s is incomplete: %s is missing from it", snapshot->name,
                  lost);
         error = BOT_EREFUSED;
     } else if (error == -ENOENT) {
         error = 0;
+    } else if (error) {
+        snprintf(why, why_size, "%s: %s; remove it to keep the present " GUEST_CONF_NAME,
+                 paths->saved, bot_strerror(error));
     } else {
-        if (!error)
-            error = then ? adapt(then, snapshot->guest, now, ret_text) : BOT_ECONFIG;
-        if (error)
-            snprintf(why, why_size, "%s: %s; remove it to keep the present " GUEST_CONF_NAME,
-                     paths.saved, bot_strerror(error));
+        error = adapt(loading, then, snapshot->guest, for_clone, ret_text, why, why_size);
     }
     json_decref(saved);
     return error;
 }
 
 int
-guest_snapshot_restore(const struct guest_snapshot *snapshot, const char *text)
+guest_snapshot_load(const struct guest_snapshot *snapshot, const json_t *files, char **ret_text,
+                    json_t *effects, char *why, size_t why_size)
 {
-    struct paths paths = paths_of(snapshot);
-    return file_replace(paths.conf, text, strlen(text), 0640);
+    const struct paths paths = paths_of(snapshot);
+    CLEANUP_FREE struct loading *loading = calloc(1, sizeof *loading);
+    CLEANUP_FREE char *present = NULL;
+    size_t size = 0;
+    *ret_text = NULL;
+    int error = loading ? file_read(paths.conf, GUEST_CONF_BYTES_MAX, &present, &size) : -ENOMEM;
+    if (error && error != -ENOENT) {
+        snprintf(why, why_size, "%s: %s", paths.conf, bot_strerror(error));
+        return error;
+    }
+    loading->paths = paths;
+    loading->files = files;
+    loading->present = present ? present : "";
+    if (!guest_conf_parse(loading->present, size, paths.conf, NULL, &loading->parsed))
+        loading->now = &loading->parsed;
+    error = load_saved(snapshot, loading, !effects, ret_text, why, why_size);
+    if (!error && effects)
+        add_effects(loading, *ret_text, effects);
+    return error;
+}
+
+static int
+put_back(void *restored, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
+{
+    (void)text, (void)size;
+    *ret_text = strdup(restored);
+    if (!*ret_text)
+        snprintf(why, why_size, "out of memory");
+    return *ret_text ? 0 : -ENOMEM;
+}
+
+int
+guest_snapshot_restore(const struct guest_lock *lock, const char *text, char *why, size_t why_size)
+{
+    int error = guest_conf_update(lock, put_back, (void *)text, why, why_size);
+    return error == -ENOENT ? guest_conf_create(lock, text, why, why_size) : error;
 }

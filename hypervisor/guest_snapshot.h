@@ -12,6 +12,7 @@
 #define BOTELLA_HYPERVISOR_GUEST_SNAPSHOT_H
 
 #include "base/err.h"
+#include "hypervisor/conf/guest_lock.h"
 
 #include <jansson.h>
 #include <stdbool.h>
@@ -41,13 +42,22 @@ int guest_snapshot_save(const struct guest_snapshot *snapshot, json_t *files) BO
 /* Removes what was saved, if anything. */
 void guest_snapshot_forget(const struct guest_snapshot *snapshot);
 
-/* Checks that the snapshot is complete, given the 'files' that have it now ([{"file": NAME}]).
- * '*ret_text' (to be freed) is the guest.conf to go with it, with the guest's present name and
- * UUID; NULL if none was saved.  Returns 0, or a negative error with 'why'. */
+/*
+ * Checks that the snapshot is complete, given the 'files' that have it now ([{"file": NAME}]).
+ * '*ret_text' (to be freed) is the guest.conf to go with it: the saved machine with the present
+ * administration (guest_text_merge()); NULL if none was saved.  Returns 0, or a negative error with
+ * 'why'.
+ *
+ * 'effects' is NULL for a clone.  For a rollback it is an object that gets:
+ *
+ *      changes: [{key, from, to}]              of guest.conf
+ *      detached: [{device, file, volume, lun}] disks added since; their images are kept
+ *      unchanged: [the same]                   disks that are attached, but not in the snapshot
+ */
 int guest_snapshot_load(const struct guest_snapshot *snapshot, const json_t *files, char **ret_text,
-                        char *why, size_t why_size) BOT_CHECK_RESULT;
-/* Makes 'text' the guest's guest.conf. */
-int guest_snapshot_restore(const struct guest_snapshot *snapshot,
-                           const char *text) BOT_CHECK_RESULT;
+                        json_t *effects, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Makes 'text', which guest_snapshot_load() has returned under the same lock, its guest.conf. */
+int guest_snapshot_restore(const struct guest_lock *lock, const char *text, char *why,
+                           size_t why_size) BOT_CHECK_RESULT;
 
 #endif

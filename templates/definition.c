@@ -8,10 +8,10 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/pieces.h"
-#include "templates/rewrite.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,11 +26,18 @@ struct change {
     char *old_text, *new_text;
     size_t old_size;
     struct guest_conf old, new;
+    struct guest_lock *lock;
 };
 
-/* Runs 'step' with the present guest.conf read. */
 static int
-with_definition(struct work *work, int (*step)(struct change *change))
+lock_name(struct work *work, const char *name, struct guest_lock **ret_lock)
+{
+    return guest_lock(work->volume->mount_point, name, ret_lock, work->why, sizeof work->why);
+}
+
+/* Runs 'step' with the present guest.conf read; if it 'writes', under the guest's lock. */
+static int
+with_definition(struct work *work, bool writes, int (*step)(struct change *change))
 {
     CLEANUP_FREE struct change *change = calloc(1, sizeof *change);
     if (!change)
@@ -39,11 +46,16 @@ with_definition(struct work *work, int (*step)(struct change *change))
     change->name = json_text(work->args, "guest");
     snprintf(change->folder, sizeof change->folder, "%s/vms/%s", work->volume->mount_point,
              change->name);
-    work->result = json_pack("{s:s, s:s}", "guest", change->name, "volume", work->volume->label);
-    int error = work_read_conf(work, change->name, change->path, &change->old_text,
+    if (!work->result)
+        work->result = json_pack("{s:s, s:s}", "guest", change->name, "volume",
+                                 work->volume->label);
+    int error = writes ? lock_name(work, change->name, &change->lock) : 0;
+    if (!error)
+        error = work_read_conf(work, change->name, change->path, &change->old_text,
                                &change->old_size);
     if (!error)
         error = step(change);
+    guest_unlock(change->lock);
     free(change->old_text);
     free(change->new_text);
     return error;
@@ -53,29 +65,50 @@ static int
 change_key(struct change *change, const char *key, const char *value)
 {
     struct work *work = change->work;
-    int error = rewrite_parse(change->old_text, change->old_size, change->path, &change->old,
+    int error = guest_text_parse(change->old_text, change->old_size, change->path, &change->old,
                               work->why, sizeof work->why);
     if (error)
         return error;
-    json_t *settings = json_pack("{s:s}", key, value);
-    error = rewrite_conf(change->old_text, settings, &change->new_text, &change->new, work->why,
+    json_t *settings = json_pack("{s:s?}", key, value);
+    error = guest_text_apply(change->old_text, settings, &change->new_text, work->why,
                          sizeof work->why);
     json_decref(settings);
     return error;
 }
 
+struct replacement {
+    const char *from, *to;
+};
+
+/* An editor by hand, or a host of an earlier release, does not take the lock. */
+static int
+replace(void *arg, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
+{
+    const struct replacement *replacement = arg;
+    (void)size;
+    if (strcmp(text, replacement->from) != 0) {
+        snprintf(why, why_size, "its guest.conf was changed in the meantime; try again");
+        return BOT_ESTALE;
+    }
+    *ret_text = strdup(replacement->to);
+    return *ret_text ? 0 : -ENOMEM;
+}
+
 static int
 save(struct change *change)
 {
-    int error = file_replace(change->path, change->new_text, strlen(change->new_text), 0640);
-    return error ? work_fail_at(change->work, error, change->path) : 0;
+    struct replacement forward = { change->old_text, change->new_text };
+    return guest_conf_update(change->lock, replace, &forward, change->work->why,
+                             sizeof change->work->why);
 }
 
 /* Takes save() back after 'error', which it returns. */
 static int
 restore(struct change *change, int error)
 {
-    if (file_replace(change->path, change->old_text, change->old_size, 0640))
+    struct replacement back = { change->new_text, change->old_text };
+    char unused[1];
+    if (guest_conf_update(change->lock, replace, &back, unused, sizeof unused))
         work_fail(change->work, error, "%s; %s was changed and could not be restored",
                   change->work->why, change->path);
     return error;
@@ -102,7 +135,7 @@ mark(struct change *change)
     struct work *work = change->work;
     bool wanted = !work_has(work, "undo");
     char why[512];
-    int error = change_key(change, "template", wanted ? "yes" : "");
+    int error = change_key(change, "template", wanted ? "yes" : NULL);
     json_object_set_new(work->result, "template", json_boolean(wanted));
     if (error || change->old.is_template == wanted)
         return error;
@@ -117,7 +150,7 @@ mark(struct change *change)
 int
 definition_template(struct work *work)
 {
-    return with_definition(work, mark);
+    return with_definition(work, true, mark);
 }
 
 /* --- rename ----------------------------------------------------------------------------------- */
@@ -138,11 +171,10 @@ absolute_own_file(const struct change *change)
 }
 
 static int
-move(struct change *change)
+check_move(struct change *change)
 {
     struct work *work = change->work;
     const char *to = json_text(work->args, "to"), *own;
-    char folder[WORK_PATH_SIZE];
     int error = guest_stage_check_name(work->volume->mount_point, to, work->why, sizeof work->why);
     if (!error)
         error = change_key(change, "name", to);
@@ -150,6 +182,22 @@ move(struct change *change)
         error = work_fail(work, BOT_EREFUSED,
                           "guest %s names %s by its absolute path; make that relative first",
                           change->name, own);
+    return error ? error : work_check_stopped(work, change->name);
+}
+
+/* The new name is locked only once it is known to be free, so two renames cannot deadlock. */
+static int
+move(struct change *change)
+{
+    struct work *work = change->work;
+    const char *to = json_text(work->args, "to");
+    CLEANUP_GUEST_UNLOCK struct guest_lock *target = NULL;
+    char folder[WORK_PATH_SIZE];
+    int error = check_move(change);
+    if (!error)
+        error = lock_name(work, to, &target);
+    if (!error)
+        error = guest_stage_check_name(work->volume->mount_point, to, work->why, sizeof work->why);
     if (!error)
         error = save_stopped(change);
     if (error)
@@ -170,7 +218,7 @@ move(struct change *change)
 int
 definition_rename(struct work *work)
 {
-    return with_definition(work, move);
+    return with_definition(work, true, move);
 }
 
 /* --- edit ------------------------------------------------------------------------------------- */
@@ -195,7 +243,7 @@ check_edited(struct change *change)
     struct work *work = change->work;
     bool was_valid = !guest_conf_parse(change->old_text, change->old_size, change->path, NULL,
                                        &change->old);
-    if (rewrite_parse(change->new_text, strlen(change->new_text), GUEST_CONF_NAME, &change->new,
+    if (guest_text_parse(change->new_text, strlen(change->new_text), GUEST_CONF_NAME, &change->new,
                       work->why, sizeof work->why))
         return -EINVAL;
     if (strcmp(change->new.name, change->name))
@@ -249,5 +297,5 @@ edit(struct change *change)
 int
 definition_edit(struct work *work)
 {
-    return with_definition(work, edit);
+    return with_definition(work, !work_has(work, "dry_run"), edit);
 }

@@ -7,10 +7,10 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_text.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/copy.h"
 #include "templates/plan.h"
-#include "templates/rewrite.h"
 #include "templates/seed_image.h"
 
 #include <dirent.h>
@@ -82,7 +82,7 @@ read_template(struct deployment *job)
              job->template);
     int error = work_read_conf(work, job->template, path, &job->text, &size);
     if (!error)
-        error = rewrite_parse(job->text, size, path, &job->source, work->why, sizeof work->why);
+        error = guest_text_parse(job->text, size, path, &job->source, work->why, sizeof work->why);
     if (!error && !job->source.is_template)
         error = work_fail(work, BOT_EREFUSED,
                           "guest %s is not a template; make it one with botella template, or "

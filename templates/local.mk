@@ -12,7 +12,6 @@ templates_libtemplates_a_SOURCES = \
 	templates/iso_users.c templates/iso_users.h \
 	templates/pieces.c templates/pieces.h \
 	templates/plan.c templates/plan.h \
-	templates/rewrite.c templates/rewrite.h \
 	templates/seed.c templates/seed.h \
 	templates/seed_image.c templates/seed_image.h \
 	templates/series.c templates/series.h \

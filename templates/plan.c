@@ -5,9 +5,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_text.h"
 #include "hypervisor/qemu/qemu_config.h"
 #include "templates/pieces.h"
-#include "templates/rewrite.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -151,6 +151,23 @@ plan_seeds(const struct plan *plan, struct plan_guest *guest, char *why, size_t 
     return error;
 }
 
+/* An empty value among the 'settings' removes its key. */
+static int
+define(const struct plan *plan, json_t *settings, struct plan_guest *guest, char *why,
+       size_t why_size)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(settings, key, value)
+        if (json_is_string(value) && !json_string_length(value))
+            json_object_set_new(settings, key, json_null());
+    int error = guest_text_apply(plan->text, settings, &guest->text, why, why_size);
+    if (!error)
+        error = guest_text_parse(guest->text, strlen(guest->text), GUEST_CONF_NAME, &guest->conf,
+                                 why, why_size);
+    return error == BOT_ECONFIG ? -EINVAL : error;
+}
+
 int
 plan_guest(const struct plan *plan, unsigned index, struct plan_guest *guest, char *why,
            size_t why_size)
@@ -170,7 +187,7 @@ plan_guest(const struct plan *plan, unsigned index, struct plan_guest *guest, ch
     json_t *settings = json_copy(plan->settings);
     json_object_set_new(settings, "name", json_string(guest->name));
     json_object_set_new(settings, "uuid", json_string(uuid));
-    int error = rewrite_conf(plan->text, settings, &guest->text, &guest->conf, why, why_size);
+    int error = define(plan, settings, guest, why, why_size);
     json_decref(settings);
     return error ? error : plan_seeds(plan, guest, why, why_size);
 }

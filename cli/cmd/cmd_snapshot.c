@@ -149,6 +149,40 @@ cmd_snapshot_diff(struct command *command)
 
 /* --- going back, cloning ------------------------------------------------------------------------------------------------------------ */
 
+static void
+print_disk(const json_t *disk)
+{
+    const char *volume = rpc_args_text(disk, "volume"), *file = rpc_args_text(disk, "file");
+    printf("%s (%s%s%s)", json_text(disk, "device"), file ? file : json_text(disk, "lun"),
+           volume ? " on volume " : "", volume ? volume : "");
+}
+
+static void
+show_rollback_effects(const json_t *result)
+{
+    const char *verb = json_object_get(result, "dry_run") ? "would be" : "is";
+    const json_t *item;
+    size_t i;
+    json_array_foreach(json_object_get(result, "changes"), i, item) {
+        const char *from = rpc_args_text(item, "from"), *to = rpc_args_text(item, "to");
+        if (i == 0)
+            printf("guest.conf %s changed:\n", verb);
+        printf("  %s: %s -> %s\n", json_text(item, "key"), from ? from : "(not set)", to ? to : "(not set)");
+    }
+    json_array_foreach(json_object_get(result, "detached"), i, item) {
+        const char *volume = rpc_args_text(item, "volume"), *file = rpc_args_text(item, "file");
+        print_disk(item);
+        printf(" was added after the snapshot: it %s detached, but not deleted\n", verb);
+        if (file)
+            printf("  to attach it again: botella disk add %s --file %s%s%s\n", json_text(result, "guest"), file,
+                   volume ? " --on " : "", volume ? volume : "");
+    }
+    json_array_foreach(json_object_get(result, "unchanged"), i, item) {
+        print_disk(item);
+        printf(" is not in the snapshot and keeps its present content\n");
+    }
+}
+
 void
 show_rolled_back(const json_t *result)
 {
@@ -156,6 +190,7 @@ show_rolled_back(const json_t *result)
     printf("%s: %s %s what %s in snapshot %s\n", subject(result), is_guest ? "its disks" : "it",
            json_object_get(result, "dry_run") ? "would be" : is_guest ? "are" : "is", is_guest ? "they were" : "it was",
            json_text(result, "snapshot"));
+    show_rollback_effects(result);
 }
 
 void

@@ -42,6 +42,7 @@ args_of(const struct call *call)
     size_t room = is_refused(call) ? REFUSED_ARGS_BYTES_MAX : ARGS_BYTES_MAX;
     json_t *args = api_known_args(call->verb, call->args, API_PRIVATE), *value;
     const char *key;
+    json_object_set(args, "keys", json_object_get(call->result, "stored"));
     json_object_foreach(args, key, value) {
         size_t size = json_dumpb(value, NULL, 0, JSON_COMPACT | JSON_ENCODE_ANY);
         if (size > room)

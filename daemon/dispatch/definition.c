@@ -5,7 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_text.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -52,8 +52,13 @@ read_saved(void *data)
     size_t size;
     int error = file_read(reading->path, SAVED_BYTES_MAX, &text, &size);
     json_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
-    if (!error &&
-        json_object_set_new(reading->result, "saved", json_string(rpc_args_text(saved, "conf"))))
+    /* Rights are needed only for what a rollback or clone would bring back. */
+    const char *conf = rpc_args_text(saved, "conf"), *present = json_text(reading->result, "text");
+    CLEANUP_FREE char *merged = NULL;
+    char unused[1];
+    if (conf && !guest_text_merge(conf, present, &merged, unused, sizeof unused))
+        conf = merged;
+    if (!error && json_object_set_new(reading->result, "saved", json_string(conf)))
         error = BOT_ECONFIG;
     reading->error = error == -ENOENT ? 0 : error;
     json_decref(saved);

@@ -24,6 +24,20 @@ copy_keys(json_t *to, const json_t *from, const char *const *keys, size_t count)
             json_object_set(to, keys[i], json_object_get(from, keys[i]));
 }
 
+/* An older botellad ignores "conf"; this tells the caller that it was not ignored. */
+static void
+add_stored(struct call *call)
+{
+    json_t *conf = json_object_get(call->args, "conf"), *value;
+    const char *key;
+    if (strcmp(call->verb->call, "guest.set") != 0 || call->route.host[0] || !conf)
+        return;
+    json_t *keys = json_array();
+    json_object_foreach(conf, key, value)
+        json_array_append_new(keys, json_string(key));
+    json_object_set_new(call->result, "stored", keys);
+}
+
 void
 shown_complete(struct agent *agent, struct call *call)
 {
@@ -32,6 +46,7 @@ shown_complete(struct agent *agent, struct call *call)
     static const char *const running[] = { "state", "wanted", "paused_by" };
     static const char *const relative[] = { "held", "volume" };
     json_t *view = cached(agent, &call->route), *result = call->result;
+    add_stored(call);
     if (!view || !json_is_object(result)) {
         json_decref(view);
         return;

@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/plan/island.h"
 
-#include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_update.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -64,14 +64,13 @@ island_close(void)
         log_warn("bridge " ISLAND_BRIDGE " cannot be removed: %m");
 }
 
-int
-island_confine(const char *path, char *why, size_t why_size)
+static int
+confine(void *arg, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
 {
-    struct guest_conf_text collected = { why, why_size, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    (void)arg;
     snprintf(why, why_size, "out of memory");
-    int error = conf ? guest_conf_read(path, &report, conf) : -ENOMEM;
+    int error = conf ? guest_text_parse(text, size, GUEST_CONF_NAME, conf, why, why_size) : -ENOMEM;
     if (error)
         return error;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
@@ -84,9 +83,14 @@ island_confine(const char *path, char *why, size_t why_size)
     conf->tags[0] = conf->together[0] = conf->apart[0] = '\0';
     conf->passthrough[0] = conf->qemu_args[0] = '\0';
     text_copy(conf->description, "temporary clone of botella failover rehearse");
-    CLEANUP_FREE char *text = guest_conf_format(conf);
-    error = text ? file_replace(path, text, strlen(text), 0640) : -ENOMEM;
-    if (error)
-        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
-    return error;
+    *ret_text = guest_conf_format(conf);
+    return *ret_text ? 0 : -ENOMEM;
+}
+
+int
+island_confine(const char *volume, const char *name, char *why, size_t why_size)
+{
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    int error = guest_lock(volume, name, &lock, why, why_size);
+    return error ? error : guest_conf_update(lock, confine, NULL, why, why_size);
 }

@@ -15,8 +15,9 @@ int island_open(char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Removes it, if it is there. */
 void island_close(void);
 
-/* Rewrites the guest.conf at 'path': every NIC is on that bridge, the guest never starts by itself,
+/* Rewrites the guest.conf of 'name': every NIC is on that bridge, the guest never starts by itself,
  * and it uses no device of a host.  File I/O.  Returns 0, or an error with 'why'. */
-int island_confine(const char *path, char *why, size_t why_size) BOT_CHECK_RESULT;
+int island_confine(const char *volume, const char *name, char *why,
+                   size_t why_size) BOT_CHECK_RESULT;
 
 #endif

@@ -54,7 +54,7 @@ struct rehearsal {
 
 struct confining {
     struct rehearsal *rehearsal;
-    char path[GUEST_PATH_SIZE * 2], why[GUEST_WHY_SIZE];
+    char volume[VOLUME_PATH_SIZE], name[GUEST_NAME_SIZE], why[GUEST_WHY_SIZE];
     int error;
 };
 
@@ -134,7 +134,8 @@ static void
 confine(void *arg)
 {
     struct confining *confining = arg;
-    confining->error = island_confine(confining->path, confining->why, sizeof confining->why);
+    confining->error = island_confine(confining->volume, confining->name, confining->why,
+                                      sizeof confining->why);
 }
 
 static void
@@ -161,10 +162,10 @@ on_cloned(void *data, const struct rpc_answer *answer)
     struct confining *confining = volume && !answer->error ? calloc(1, sizeof *confining) : NULL;
     if (confining) {
         confining->rehearsal = rehearsal;
-        snprintf(confining->path, sizeof confining->path, "%s/vms/%s/" GUEST_CONF_NAME,
-                 volume->mount_point, json_text(trial, "clone"));
-        rehearsal->calling = !guest_host_work(guests->host, volume->mount_point, confine,
-                                              on_confined, free, confining);
+        text_copy(confining->volume, volume->mount_point);
+        snprintf(confining->name, sizeof confining->name, "%s", json_text(trial, "clone"));
+        rehearsal->calling = !guest_host_work_alone(guests->host, volume->mount_point, confine,
+                                                    on_confined, free, confining);
     }
     if (rehearsal->calling)
         return;

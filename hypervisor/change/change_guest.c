@@ -160,10 +160,18 @@ change_acquire(struct change *change)
     if (volume && !change->volume[0])
         snprintf(change->volume, sizeof change->volume, "%s", json_text(volume, "mount_point"));
     uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+    bool locks = change->request && !change->pid;
     for (;;) {
-        int error = change_call(change, acquire_step, NULL);
+        /* Before the run record, so that changes from several hosts wait for each other. */
+        int error = locks && change->volume[0] ? change_lock(change) : 0;
+        if (!error)
+            error = change_call(change, acquire_step, NULL);
+        if (!error && locks)
+            error = change_lock(change);
         if (error != -EAGAIN || clock_now_ms() > until_ms)
             return error == -EAGAIN ? -EBUSY : error;
+        if (locks)
+            change_unlock(change); /* a recovery that we wait for may need it */
         change->why[0] = '\0';
         (void)change_call(change, step_aside, NULL);
         clock_sleep_ms(CHANGE_POLL_MS);
@@ -202,6 +210,7 @@ void
 change_release(struct change *change)
 {
     (void)change_call(change, release_step, NULL);
+    change_unlock(change);
     change->taken = change->live = false;
     change->pid = 0;
 }

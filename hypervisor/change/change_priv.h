@@ -12,6 +12,7 @@
 #include "base/loop.h"
 #include "hypervisor/change/change.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/host/file_rights.h"
 
@@ -69,6 +70,7 @@ struct change {
     bool unfinished;              /* QEMU may be left half changed: migration stays barred */
     char volume[GUEST_PATH_SIZE]; /* mount point */
     char folder[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
+    struct guest_lock *lock;
     pid_t pid;
     struct file_user user; /* QEMU's; uid 0: ours */
     enum qemu_aio aio;
@@ -153,16 +155,16 @@ int change_export_serve(struct change *change, unsigned n) BOT_CHECK_RESULT;
 
 /* --- change_conf.c ---------------------------------------------------------------------------- */
 
-/* Applies 'settings' (key: string, or null to remove it) to 'text' at once, and keeps all other
- * lines.  A key that ends with a dot removes all keys that begin with it.  The result is not
- * validated.  Returns 0, BOT_ECONFIG ('text' has no valid syntax) or -ENOMEM.  No I/O. */
-int change_conf_edit(const char *text, const json_t *settings, char **ret_text) BOT_CHECK_RESULT;
+/* Takes the lock of the guest's definition, unless the change has it.  change_acquire() does that
+ * for a change that was requested; a move gives it up while it copies. */
+int change_lock(struct change *change) BOT_CHECK_RESULT;
+void change_unlock(struct change *change);
 /* Adds "GROUP.N.KEY" to 'settings'; 'value' NULL removes it. */
 void change_setting(json_t *settings, const char *group, unsigned n, const char *key,
                     const char *value);
 /* Reads guest.conf into change->conf. */
 int change_read(struct change *change) BOT_CHECK_RESULT;
-/* The same with 'settings' applied; nothing is written.  'ret_text' may be NULL. */
+/* The same with 'settings' (guest_text_apply()); nothing is written.  'ret_text' may be NULL. */
 int change_plan(struct change *change, const json_t *settings, char **ret_text) BOT_CHECK_RESULT;
 /* The same, and replaces guest.conf. */
 int change_write(struct change *change, const json_t *settings) BOT_CHECK_RESULT;

@@ -148,7 +148,9 @@ static int
 switch_over(struct change *change, struct move *move, struct move_meter *meter,
             uint64_t *ret_paused_ms)
 {
-    int error = check_snapshots(change, move);
+    int error = change_lock(change);
+    if (!error)
+        error = check_snapshots(change, move);
     if (!error)
         error = move_tell(change, move, meter, meter->total);
     if (!error)
@@ -185,6 +187,7 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
         return error;
     change_progress(change, json_pack("{s:{s:s}}", "begun", "guest", change->name));
     mark_disks(change);
+    change_unlock(change);
     error = copy_all(change, move, meter);
     if (!error)
         error = switch_over(change, move, meter, &paused_ms);

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_update.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -90,13 +91,12 @@ guest_clone_text(const char *volume, const char *from, const char *to, char **re
 int
 guest_clone_define(const char *volume, const char *to, const char *text, char *why, size_t why_size)
 {
-    char path[PATH_SIZE];
-    snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, volume, to);
-    int error = file_replace(path, text, strlen(text), 0640);
-    if (error) {
-        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    int error = guest_lock(volume, to, &lock, why, why_size);
+    if (!error)
+        error = guest_conf_create(lock, text, why, why_size);
+    if (error && error != -EEXIST)
         guest_clone_undo(volume, to);
-    }
     return error;
 }
 

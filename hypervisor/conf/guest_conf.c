@@ -522,12 +522,11 @@ guest_conf_edit(const char *text, const char *key, const char *value, const char
         return error;
     }
     CLEANUP_FREE char *edited = NULL;
-    json_t *settings = json_pack("{s:s?}", key, value), *values = value ? NULL : guest_text_values(text);
-    error = !settings                                ? -EINVAL
-            : values && !json_object_get(values, key) ? -ENOENT
-                                                      : guest_text_apply(text, settings, &edited, why, sizeof why);
+    if (!value && !guest_text_has(text, key))
+        return -ENOENT;
+    json_t *settings = json_pack("{s:s?}", key, value);
+    error = settings ? guest_text_apply(text, settings, &edited, why, sizeof why) : -EINVAL;
     json_decref(settings);
-    json_decref(values);
     if (error)
         return error;
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
@@ -541,15 +540,22 @@ guest_conf_edit(const char *text, const char *key, const char *value, const char
     return 0;
 }
 
+struct taking {
+    struct guest_conf *to;
+    const struct guest_conf *from;
+};
+
+static void
+take_key(void *arg, const struct guest_key_ref *ref)
+{
+    const struct taking *taking = arg;
+    const struct guest_key *key = ref->key;
+    if (ref->group == GUEST_KEYS_GENERAL && key->at_once)
+        memcpy((char *)taking->to + key->offset, (const char *)taking->from + key->offset, key->size);
+}
+
 void
 guest_conf_take_placement(struct guest_conf *conf, const struct guest_conf *from)
 {
-    conf->failover = from->failover;
-    conf->failover_priority = from->failover_priority;
-    conf->failover_limit = from->failover_limit;
-    conf->start_order = from->start_order;
-    conf->start_delay_ms = from->start_delay_ms;
-    memcpy(conf->failover_hosts, from->failover_hosts, sizeof conf->failover_hosts);
-    memcpy(conf->together, from->together, sizeof conf->together);
-    memcpy(conf->apart, from->apart, sizeof conf->apart);
+    guest_key_walk(take_key, &(struct taking){ conf, from });
 }

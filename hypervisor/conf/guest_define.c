@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_update.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -197,19 +198,18 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
     error = file_make_folder(path, 0755);
     if (error)
         return complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    error = guest_lock(volume, name, &lock, why, why_size);
+    if (error)
+        return error;
     snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
     if (mkdir(directory, 0750))
         return errno == EEXIST ? complain_taken(directory, name, volume, why, why_size)
                                : complain(-errno, why, why_size, "%s: %s", directory, strerror(errno));
     unsigned made = 0;
     error = make_disks(directory, parsed, disks, &made, why, why_size);
-    if (!error) {
-        /* Last: a directory without it is not a guest. */
-        snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
-        error = file_replace(path, text, strlen(text), 0640);
-        if (error)
-            (void)complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
-    }
+    if (!error)     /* last: a directory without it is not a guest */
+        error = guest_conf_create(lock, text, why, why_size);
     if (error)
         undo(directory, parsed, made);
     return error;

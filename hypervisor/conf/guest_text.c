@@ -77,6 +77,13 @@ guest_text_parse(const char *text, size_t size, const char *path, struct guest_c
     return error;
 }
 
+bool
+guest_text_has(const char *text, const char *key)
+{
+    struct line line;
+    return find_line(text, key, &line);
+}
+
 json_t *
 guest_text_values(const char *text)
 {

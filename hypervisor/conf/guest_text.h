@@ -22,7 +22,7 @@ int guest_text_apply(const char *text, const json_t *settings, char **ret_text, 
 /*
  * The definition after a rollback or restore: the machine keys of 'old' with the administrative
  * keys (guest_key.h; they include name and uuid) and the comments of 'present'.  A device keeps its
- * present limits and filters if both texts have it.  'present' may be invalid; if it even lacks a
+ * administrative keys if both texts have it.  'present' may be invalid; if it even lacks a
  * uuid, 'old' supplies the keys that it does not have.  The result is validated.
  */
 int guest_text_merge(const char *old, const char *present, char **ret_text, char *why,
@@ -31,6 +31,9 @@ int guest_text_merge(const char *old, const char *present, char **ret_text, char
 /* Returns [{"key", "from", "to"}] for the keys whose lines differ in value; null stands for a
  * missing key.  NULL without memory. */
 json_t *guest_text_changes(const char *from, const char *to);
+
+/* Whether a line sets 'key'. */
+bool guest_text_has(const char *text, const char *key);
 
 /* Returns {key: value} of all lines that can be read, even if others cannot. */
 json_t *guest_text_values(const char *text);

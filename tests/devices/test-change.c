@@ -31,7 +31,7 @@ edits(const char *text, const char *settings_text, const char *expected)
 {
     CLEANUP_JSON json_t *settings = json_loads(settings_text, 0, NULL);
     CLEANUP_FREE char *edited = NULL;
-    assert_int_equal(change_conf_edit(text, settings, &edited), 0);
+    assert_int_equal(guest_text_apply(text, settings, &edited, NULL, 0), 0);
     assert_string_equal(edited, expected);
 }
 
@@ -63,7 +63,7 @@ edits_match_a_model(void **state)
         if (!present[n])
             change_setting(settings, "disk", n, "serial", "x");
         present[n] = !present[n];
-        assert_int_equal(change_conf_edit(before, settings, &text), 0);
+        assert_int_equal(guest_text_apply(before, settings, &text, NULL, 0), 0);
         parse(text, &one);
         for (n = 0; n < GUEST_DISKS_MAX; n++)
             assert_int_equal(one.disks[n].present, present[n]);
