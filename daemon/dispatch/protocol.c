@@ -51,7 +51,7 @@ protocol_of_cluster(struct agent *agent)
 static void
 need_key(struct need *need, const char *key, const char *value)
 {
-    unsigned version = key && value ? guest_protocol_of(key, value) : 1;
+    unsigned version = key && value && *value ? guest_protocol_of(key, value) : 1;
     if (version <= need->version)
         return;
     need->version = version;
@@ -85,7 +85,7 @@ need_of(const struct api_verb *verb, json_t *args)
     for (size_t i = 0; i < ARRAY_SIZE(second_calls); i++)
         if (strcmp(verb->call, second_calls[i]) == 0)
             need = (struct need){ 2, "this command" };
-    if (strcmp(verb->call, "guest.create") == 0)
+    if (strcmp(verb->call, "guest.create") == 0 || strcmp(verb->call, "guest.set") == 0)
         json_object_foreach(json_object_get(args, "conf"), key, value)
             need_key(&need, key, json_string_value(value));
     if (strcmp(verb->call, "guest.set") == 0)
