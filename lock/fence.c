@@ -575,6 +575,7 @@ ls_fence_count_own(struct lockspace *ls, ls_runner *run)
     uint64_t keys[LUN_PR_KEYS_MAX];
     int count = ls_fence_keys(ls, keys, run);
     unsigned own = count > 0 ? fence_count(keys, (unsigned)count, ls->key) : 0;
+    ls->listed_keys = own;
     ls->own_keys = MAX_OF(own, 1u) + fence_paths_down(ls) + ls->key_missed;
 }
 

@@ -120,6 +120,7 @@ struct lockspace {
     struct guard *guard;
     unsigned block_bytes;
     _Atomic unsigned own_keys;          /* registrations of ours at the array */
+    unsigned listed_keys;               /* ours in the array's list, when own_keys was counted */
     bool key_missed;                    /* ls_fence_count_all(): one of them was not there when they had just been made */
     _Atomic bool caw_doubted, caw_broken;
     unsigned caw_left;                  /* recovery thread only: rounds of the test that are still to be made */

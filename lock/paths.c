@@ -179,6 +179,36 @@ path_is_settled(struct lockspace *ls, unsigned which, unsigned path)
         ls->paths_again_ns[which] = 0;
 }
 
+/* Whether the array confirms our key on each path of a queue that is in use, other than 'except'. */
+static bool
+paths_have_key(struct lockspace *ls, unsigned which, uint32_t except)
+{
+    struct lun_queue *queue = which == 0 ? ls->data : ls->beat_queue;
+    for (unsigned path = 0; path < MAX_OF(ls->lun->info.path_count, 1u); path++) {
+        int r = (ls->paths_down[which] | except) & 1u << path ? 0 : ls_fence_keep_path(ls, queue, path);
+        if (r < 0 && r != -ENODEV)
+            return false;
+    }
+    return true;
+}
+
+/* The new count becomes the baseline of ls_fence_check(), and must not hide that paths which stayed up have lost their registrations, as
+ * after an unfinished fence.  That is possible if there are fewer than before, or only that of the path which has just been 'added'. */
+static void
+paths_count_keys(struct lockspace *ls, unsigned which, uint32_t added)
+{
+    if (ls->self.slot == LOCK_SLOT_NONE || ls->geometry.fence != LOCK_FENCE_PR)
+        return;
+    unsigned before = ls->listed_keys;
+    ls_fence_count_own(ls, ls_beat_run);
+    bool suspect = added ? ls->listed_keys < MAX_OF(before, 2u) : ls->listed_keys > 0 && ls->listed_keys < before;
+    bool renewing = ls->registering && !ls->held_for_paths && !ls->late_only;
+    if (!suspect || renewing || (paths_have_key(ls, which, added) && paths_have_key(ls, !which, 0)))
+        return;
+    log_warn("lock: our key is not confirmed on a path that is in use; registering again");
+    ls_fence_stop_writes(ls);
+}
+
 /* Whether it is in use now.  'kept': not if that would let writes in (paths_open_at_once()); then it is left as it is. */
 static bool
 path_let_in(struct lockspace *ls, unsigned which, unsigned path, bool kept)
@@ -212,8 +242,8 @@ path_let_in(struct lockspace *ls, unsigned which, unsigned path, bool kept)
         log_warn("lock: path %u: %s", path, bot_strerror(allowed));
     else if (r == 0)
         log_note("lock: path %u of the source is in use again for %s", path, which == 0 ? "data" : "heartbeats");
-    if (r == 0 && ls->self.slot != LOCK_SLOT_NONE && ls->geometry.fence == LOCK_FENCE_PR)
-        ls_fence_count_own(ls, ls_beat_run);
+    if (r == 0)
+        paths_count_keys(ls, which, 1u << path);
     if (r == 0 && ls_power_tell(ls) < 0)
         log_note("lock: other hosts are told of the array's loss of power with the next heartbeat");
     return r == 0;
@@ -243,8 +273,7 @@ paths_forget(struct lockspace *ls, unsigned which)
     if (!removed)
         return;
     atomic_fetch_and(&ls->paths_down[which], ~removed);
-    if (ls->self.slot != LOCK_SLOT_NONE && ls->geometry.fence == LOCK_FENCE_PR)
-        ls_fence_count_own(ls, ls_beat_run);
+    paths_count_keys(ls, which, 0);
 }
 
 /* Those that are back and to be looked at now. */
