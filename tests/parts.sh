@@ -5,7 +5,8 @@
 
 parts_passed=0 parts_failed=0 parts_skipped=0 parts_table='' parts_causes=''
 parts_log=$(mktemp "${TMPDIR:-/tmp}/botella-parts.XXXXXX")
-trap 'rm -f "$parts_log"' EXIT
+parts_idle=''
+trap 'rm -f "$parts_log" "$parts_log.idle"; [[ -z $parts_idle ]] || kill -- "-$parts_idle"' EXIT
 
 # part COMMAND...: a command that prints no totals (a linter, a broken build) counts as one test.
 part() {
@@ -25,6 +26,26 @@ part() {
     parts_failed=$((parts_failed + failed))
     parts_skipped=$((parts_skipped + skipped))
     parts_table+=$(printf '%-6s %5d s  %s' $result $((SECONDS - begin)) "$*")$'\n'
+}
+
+# idle_begin SCRIPT: runs it beside the next parts, on the CPU time that they leave.  It gets a
+# session of its own, because the kernel may share CPU time by session (sched(7), autogroup).
+idle_begin() {
+    setsid chrt --idle 0 bash -c "{ echo 19 >/proc/self/autogroup; } 2>/dev/null; $1" \
+        </dev/null >"$parts_log.idle" 2>&1 &
+    parts_idle=$!
+}
+
+# idle_end NAME: waits for that script, and counts it as a part.
+idle_end() {
+    parts_idle_status=0
+    wait "$parts_idle" || parts_idle_status=$?
+    parts_idle=''
+    part background "$1"
+}
+background() {
+    cat "$parts_log.idle"
+    return "$parts_idle_status"
 }
 
 # Repeats the failures, lists the parts and ends with the totals.  Fails if a part did.

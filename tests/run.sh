@@ -3,7 +3,7 @@
 # Builds and runs the named tests in the current build directory, then prints a summary.
 # `./setup check` calls it.
 #
-#     run.sh TEST...
+#     run.sh [--build-only] TEST...
 #
 # The last line is "N passed, N failed, N skipped" and counts test cases.
 # Exit status: 0 passed, 1 failed, 2 usage.
@@ -104,7 +104,9 @@ print_summary() {
     echo "$passed passed, $failed failed, $skipped skipped"
 }
 
-(($#)) || { echo "usage: run.sh TEST..." >&2; exit 2; }
+build_only=
+[[ ${1:-} != --build-only ]] || { build_only=1 && shift; }
+(($#)) || { echo "usage: run.sh [--build-only] TEST..." >&2; exit 2; }
 make -s --no-print-directory Makefile
 for test in $(list TESTS); do known[$test]=1; done
 for test in $(list SERIAL_TESTS); do alone[$test]=1; done
@@ -116,6 +118,7 @@ mapfile -t helpers < <(list TEST_HELPERS)
 echo "check: building in $PWD"
 make -s "-j$cores" all >/dev/null || exit 1
 make -s "-j$cores" all "${helpers[@]}" "${programs[@]}" >/dev/null || exit 1
+[[ -z $build_only ]] || exit 0
 
 SECONDS=0
 for test in "${tests[@]}"; do rm -f "$(log_of "$test")" "$(trs_of "$test")"; done

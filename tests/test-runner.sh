@@ -75,3 +75,15 @@ parts() {
 expect 0 '1 passed, 0 failed, 1 skipped' parts true "'$run' skip.sh"
 expect 1 '3 passed, 2 failed, 0 skipped' parts false "'$run' cases" true
 expect 1 '5 passed, 1 failed, 0 skipped' parts 'echo 5 passed, 0 failed, 0 skipped; exit 1'
+
+# idle SCRIPT: beside a part that passes.
+idle() {
+    # shellcheck source=tests/parts.sh
+    . "$srcdir/tests/parts.sh"
+    idle_begin "$1"
+    part true
+    idle_end script
+    parts_summary
+}
+expect 0 '2 passed, 0 failed, 0 skipped' idle true
+expect 1 'the cause.*1 passed, 1 failed, 0 skipped' idle 'sleep 0.2; echo the cause; exit 1'

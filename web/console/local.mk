@@ -13,8 +13,9 @@ console_installed = $(DESTDIR)$(pkgdatadir)/console
 $(console_work)/dist/index.html: $(console_files)
 	$(AM_V_GEN)$(srcdir)/web/console/build.sh build $(srcdir) $(console_work)
 console: $(console_work)/dist/index.html
+# In a folder of its own, as CI lints while the tests use the other.
 lint-console:
-	@$(srcdir)/web/console/build.sh lint $(srcdir) $(console_work)
+	@$(srcdir)/web/console/build.sh lint $(srcdir) $(console_work)-lint
 
 # build.sh has already said why if there is nothing to install.
 install-console: console
@@ -26,7 +27,7 @@ install-console: console
 uninstall-console:
 	rm -rf '$(console_installed)'
 clean-console:
-	rm -rf $(console_work)
+	rm -rf $(console_work) $(console_work)-lint
 .PHONY: console lint-console install-console uninstall-console clean-console
 
 if CONSOLE
