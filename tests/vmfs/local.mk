@@ -102,3 +102,7 @@ tests_vmfs_fuzz_vhost_SOURCES = tests/vmfs/fuzz-vhost.c tests/vmfs/vhost_guest.c
 tests_vmfs_fuzz_vhost_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_fuzz_super_SOURCES = tests/vmfs/fuzz-super.c $(FUZZ_DRIVER) $(vmfs_samples)
 tests_vmfs_fuzz_super_LDADD = $(VMFS_TEST_LIBS)
+
+SYSTEM_TESTS += tests/vmfs/test-repair-mounted.sh
+QUICK_SYSTEM_TESTS += tests/vmfs/test-repair-mounted.sh
+EXTRA_DIST += tests/vmfs/test-repair-mounted.sh

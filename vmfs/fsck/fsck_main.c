@@ -209,7 +209,10 @@ static void
 print_error(const struct settings *settings, int error, const struct repair_result *result)
 {
     const char *why = *result->after.why ? result->after.why : result->before.why;
-    if (error == -EBUSY && !*why)
+    if (result->outdated && !result->broken_off)
+        fprintf(stderr, "fsck.botella: %s: the volume was mounted or changed during the check, so nothing was repaired: unmount it on all "
+                "hosts and run the check again\n", settings->source);
+    else if (error == -EBUSY && !*why)
         fprintf(stderr, "fsck.botella: %s: the volume is mounted by a host: unmount it there, or check it read-only with -f\n", settings->source);
     else if (result->broken_off)
         fprintf(stderr, "fsck.botella: %s: the repair was aborted: %s.  The volume cannot be mounted until fsck.botella has been run "

@@ -233,6 +233,8 @@ look(struct repair *r, unsigned round)
     int error = fsck_check(fsck);
     if (round == 0)
         r->result->before = r->result->after;
+    for (unsigned i = 0; !error && round == 0 && i < fsck->super.slot_count; i++)
+        r->tokens[i] = fsck->state_valid[i] ? fsck->states[i].token : 0;
     if (!error && round == 0 && !all_slots_free(fsck))
         error = -EBUSY;
     return error;
@@ -303,6 +305,36 @@ write_block(void *arg, uint64_t block, const void *data)
     return lun_write(out->r->lower, block << VMFS_BLOCK_SHIFT, data, VMFS_BLOCK_BYTES, false);
 }
 
+/* -EBUSY if a host has mounted the volume since the first check began, even if it has left again: the plan is out of date. */
+static int
+check_no_mount(struct repair *r)
+{
+    uint8_t place[LOCK_PLACE_BYTES] __attribute__((aligned(4096)));
+    const struct fsck_options *check = &r->options->check;
+    for (unsigned slot = 0; slot < r->fsck->super.slot_count; slot++) {
+        struct slot_state state;
+        int error = lun_read(r->lower, VMFS_STATE_OFFSET + slot * (uint64_t)LOCK_PLACE_BYTES, place, sizeof place);
+        if (error && error != BOT_EMEDIUM)
+            return error;
+        uint64_t token = error || fsck_decode_state(r->fsck, slot, place, &state) ? 0 : state.token;
+        r->result->outdated = token != r->tokens[slot] && !(check->joined && check->slot == slot);
+        if (r->result->outdated)
+            return -EBUSY;
+    }
+    return 0;
+}
+
+/* The same for tools that take no slot: another repair, growth, mkfs. */
+static int
+check_same_super(struct repair *r)
+{
+    const struct vmfs_super *planned = &r->fsck->super;
+    struct vmfs_super now;
+    int error = vmfs_super_find(r->lower, r->fsck->lun->info.size_bytes, &now, NULL, NULL, 0);
+    r->result->outdated = !error && (now.sequence > planned->sequence || memcmp(now.uuid, planned->uuid, sizeof now.uuid) != 0);
+    return r->result->outdated ? -EBUSY : error;
+}
+
 static int
 write_plan(struct repair *r, struct repair_batch *batch)
 {
@@ -310,6 +342,9 @@ write_plan(struct repair *r, struct repair_batch *batch)
     struct write_out out = { .r = r, .batch = batch, .turns = 1u << TURN_DATA };
     super.incompat |= VMFS_INCOMPAT_REPAIR;
     int error = vmfs_super_write(r->lower, &super);
+    /* A mount takes its slot and then reads the superblock, so at least one of the two sees the other. */
+    if (!error && !r->unfinished)
+        error = check_no_mount(r);
     for (; out.turn < TURN_LAST && !error; out.turn++) {
         if (!(out.turns >> out.turn & 1))
             continue;
@@ -318,14 +353,21 @@ write_plan(struct repair *r, struct repair_batch *batch)
             error = repair_batch_flush(batch);
     }
     super.incompat &= ~VMFS_INCOMPAT_REPAIR;
-    return error ? error : vmfs_super_write(r->lower, &super);
+    if (error && !r->result->outdated)
+        return error;
+    int cleared = vmfs_super_write(r->lower, &super);
+    r->result->broken_off = cleared;
+    return cleared ? cleared : error;
 }
 
 static int
 carry_out(struct repair *r)
 {
     struct repair_batch *batch = aligned_alloc(VMFS_BLOCK_BYTES, sizeof *batch);
-    int error = batch ? 0 : -ENOMEM;
+    int error = batch ? check_same_super(r) : -ENOMEM;
+    if (!error)
+        error = check_no_mount(r);
+    r->result->broken_off = !error;
     /* Torn blocks are restored on the LUN before their copies are cleared. */
     if (!error && r->unfinished)
         error = repair_restore_torn(r, &r->fsck->super, r->lower);
@@ -356,7 +398,6 @@ vmfs_repair(struct lun *lun, struct lun_queue *queue, const struct repair_option
     if (!error && ret_result->changes && options->agree(options->check.arg, ret_result)) {
         error = carry_out(&r);
         ret_result->done = !error;
-        ret_result->broken_off = error;
     }
     fsck_release(&fsck);
     repair_forget_nodes(&r);

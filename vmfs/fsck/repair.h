@@ -17,6 +17,7 @@ struct repair_result {
     uint64_t changes, losses;   /* planned; losses are those that lose something */
     bool done;                  /* carried out */
     bool broken_off;            /* in the midst of that: the volume cannot be mounted until it is repaired again */
+    bool outdated;              /* not carried out: the volume was used after the first check began */
     struct fsck_result before;  /* of the first check */
     struct fsck_result after;   /* of the volume as the changes leave it, or would */
 };
@@ -33,7 +34,7 @@ struct repair_options {
  * caller has had the journals replayed.  May be interrupted: the volume cannot be mounted then until it is repaired again.
  *
  * Returns 0 when it came to its end, also if 'agree' said no or errors are left (ret_result->after).  Errors: those of vmfs_fsck();
- * -EBUSY: a slot is not free; -ENOSPC: no room for what has to be copied; I/O.
+ * -EBUSY: a slot is not free, or 'outdated'; -ENOSPC: no room for what has to be copied; I/O.
  */
 int vmfs_repair(struct lun *lun, struct lun_queue *queue, const struct repair_options *options,
                 struct repair_result *ret_result) BOT_CHECK_RESULT;

@@ -17,6 +17,7 @@ struct repair {
     struct fsck_array nodes;    /* struct repair_node, by owner; of this round: repair_nodes_of() */
     bool nodes_known;
     bool unfinished;            /* the previous repair was interrupted */
+    uint64_t tokens[VMFS_SLOTS_MAX];    /* of the slots' STATEs before the first check; 0: damaged */
     uint64_t cluster_hint;      /* group that the last clusters were taken from */
     struct { uint64_t group; uint32_t cluster; } item_hint[2];      /* chunk that the last item of each kind was taken from */
     int error;                  /* sticky */
