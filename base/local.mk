@@ -8,6 +8,7 @@ base_libbase_a_SOURCES = \
 	base/deferred.c base/deferred.h \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
+	base/file_use.c base/file_use.h \
 	base/log.c base/log.h \
 	base/loop.c base/loop.h \
 	base/read_batch.h \

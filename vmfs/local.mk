@@ -90,6 +90,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/inode/orphan_private.h \
 	vmfs/inode/reclaim.c \
 	vmfs/inode/rename.c \
+	vmfs/inode/writers.c vmfs/inode/writers.h \
 	vmfs/inode/xattr.c vmfs/inode/xattr.h \
 	vmfs/meta/buf.c vmfs/meta/buf.h \
 	vmfs/meta/flush.c vmfs/meta/flush.h \
@@ -110,6 +111,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/meta/writeback.c vmfs/meta/writeback.h \
 	vmfs/snapshot/clone.c \
 	vmfs/snapshot/rollback.c \
+	vmfs/snapshot/unused.c vmfs/snapshot/unused.h \
 	vmfs/snapshot/snapset.c \
 	vmfs/snapshot/snapview.c \
 	vmfs/space/alloc.c \

@@ -4,6 +4,7 @@
 #include "base/table.h"
 #include "cli/cmd/volumes_here.h"
 
+#include "base/file_use.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -103,6 +104,10 @@ explain(struct command *command, const char *verb, const json_t *args, int error
         return command_fail(command, error, "%s has no snapshot %s", file, snapshot);
     if (error == -EINVAL && is_diff)
         return command_fail(command, error, "%s: snapshot %s is not newer than %s", file, json_text(args, "to"), snapshot);
+    char real[PATH_MAX], why[PATH_MAX + 200];
+    if (error == -EBUSY && strcmp(verb, "snapshot.rollback") == 0 && realpath(file, real) &&
+        file_check_unused(real, why, sizeof why) == -EBUSY)
+        return command_fail(command, error, "%s", why);
     if (error == -EBUSY)
         return command_fail(command, error, "%s is open, or its rollback did not finish", file);
     return command_fail(command, error, "%s: %s", file, bot_strerror(error));

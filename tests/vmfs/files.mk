@@ -91,6 +91,9 @@ tests_vmfs_posix_SOURCES = tests/vmfs/posix.c tests/vmfs/posix.h tests/vmfs/posi
 	tests/vmfs/posix_locks.c tests/vmfs/posix_maps.c tests/vmfs/posix_modes.c tests/vmfs/posix_names.c \
 	tests/vmfs/posix_renames.c tests/vmfs/posix_space.c tests/vmfs/posix_times.c tests/vmfs/posix_xattrs.c
 
+SYSTEM_TESTS += tests/vmfs/test-in-use.sh
+EXTRA_DIST += tests/vmfs/test-in-use.sh
+
 # Real mounts, a few seconds each.
 vmfs_quick_mount_tests = tests/vmfs/test-file-data.sh tests/vmfs/test-image-locks.sh tests/vmfs/test-umount.sh \
 	tests/vmfs/test-read-batch.sh tests/vmfs/test-copies.sh

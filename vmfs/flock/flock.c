@@ -165,6 +165,23 @@ read_others(struct vmfs_flocks *flocks, const struct flock_file *file, struct vm
         ret_others->hosts[i].image = 0;
 }
 
+uint64_t
+vmfs_flock_image_slots(struct vmfs_inode *inode)
+{
+    struct vmfs_flocks *flocks = inode->vol->flocks;
+    struct vmfs_flock_record others;
+    uint8_t app[VMFS_LOCK_APP_BYTES];
+    uint64_t slots = 0;
+    vmfs_lock_get_app(inode->vol, inode->lock, app);
+    vmfs_flock_others(flocks, &(struct flock_file){ .generation = inode->generation }, app, &others);
+    for (unsigned i = 0; i < others.count; i++)
+        if (others.hosts[i].image)
+            slots |= 1ull << (others.hosts[i].life >> 40);
+    SCOPED_LOCK(&flocks->mutex);
+    const struct flock_file *file = file_find(flocks, inode->number, inode->generation);
+    return file && vmfs_image_held(&file->spans, NULL) ? slots | 1ull << lockspace_self(inode->vol->ls).slot : slots;
+}
+
 /* Whether only the image locks among those of 'kind' concern other hosts. */
 static bool
 is_local(const struct vmfs_flocks *flocks, enum vmfs_flock_kind kind)

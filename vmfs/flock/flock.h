@@ -122,6 +122,8 @@ int vmfs_flocks_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 void vmfs_flocks_close(struct vmfs_volume *vol);
 /* Before the cluster lock 'lock', held and used by nobody, goes to another host: says in its record who here has the file. */
 int vmfs_flocks_tell(struct vmfs_volume *vol, struct vmfs_lock *lock) BOT_CHECK_RESULT;
+/* A bit for the slot of each host that has an image lock on 'inode', whose cluster lock is begun for WRITE. */
+uint64_t vmfs_flock_image_slots(struct vmfs_inode *inode);
 
 /* --- between flock*.c ----------------------------------------------------------------------------------------------------- */
 

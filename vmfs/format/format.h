@@ -284,6 +284,12 @@ _Static_assert(sizeof(struct vmfs_disk_xattr) == 4, "attribute is 4 bytes before
 #define VMFS_INODE_GUEST_DISK   0x2u    /* its lock has a run record as parent */
 #define VMFS_INODE_HIDDEN       0x4u    /* deleted, but clones still need its snapshots */
 
+/* The hosts that have a file open for writing: vmfs/inode/writers.h. */
+struct vmfs_disk_writers {
+    __le64 slots;               /* a bit for each */
+    __le16 mounts[4];           /* of up to four of them: the slot, and a hash that identifies its mount; 0: unused */
+};
+
 struct vmfs_disk_inode {
     struct vmfs_disk_header header;     /* owner = inode number; block = inode number + 1 */
     __le32 generation;          /* grows each time the place is used for a new inode */
@@ -297,7 +303,10 @@ struct vmfs_disk_inode {
     __le64 rdev;
     __le64 parent;              /* directory it was linked into first; a hint for fsck */
     __le64 orphan_prev, orphan_next;    /* inode numbers; when unlinked but not freed */
-    __u8 dir_seed[16];          /* directories: SipHash key */
+    union {
+        __u8 dir_seed[16];      /* directories: SipHash key */
+        struct vmfs_disk_writers writers;       /* regular files */
+    };
     __le64 dir_entries;         /* directories: how many */
     __le64 overflow_block;       /* symlinks longer than 'inline_area': rest; else 0 */
     __le64 xattr_block;         /* extended attributes that do not fit; else 0 */

@@ -167,8 +167,8 @@ vmfs_guest_rollback(struct vmfs_volume *vol, const char *guest, const char *snap
     int taken = err ? err : vmfs_guest_take_for(vol, guest, true);
     if (taken && taken != -ENOENT)                          /* that: it never ran */
         err = taken;
-    for (unsigned i = 0; !err && i < files.count; i++)
-        err = vmfs_rollback(files.inodes[i], snapshot);
+    if (!err)
+        err = vmfs_rollback_all(files.inodes, files.count, snapshot);
     if (!taken) {
         int released = vmfs_guest_release_from(vol, guest, true);
         err = err ? err : released;

@@ -16,6 +16,7 @@
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/inode/hot_map.h"
+#include "vmfs/inode/writers.h"
 #include "vmfs/meta/flush.h"
 
 #include <assert.h>
@@ -477,6 +478,8 @@ vmfs_inodes_release_hook(void *arg, struct vmfs_lock *lock)
     vmfs_bypass_off(inode);
     if (inode->written_ns)
         err = vmfs_inode_store_times(inode);
+    if (!err && inode->has_writer)
+        err = vmfs_writers_record(inode);
     if (!err && vol->lun->info.volatile_cache)
         err = vmfs_flush_rest(vol, &inode->unflushed);
     vmfs_inode_put(inode);
@@ -508,6 +511,25 @@ vmfs_inode_hold(struct vmfs_inode *inode)
     return 0;
 }
 
+static int
+open_for_writing(struct vmfs_inode *inode)
+{
+    struct vmfs_access access;
+    int err = vmfs_access_begin(&access, inode, VMFS_LOCK_WRITE, false);
+    if (err)
+        return err;
+    err = check_type(&access.tree, NULL);
+    vmfs_access_unmap(&access);
+    if (!err) {
+        vmfs_writers_add(inode);
+        err = vmfs_writers_record(inode);
+        if (err == -EAGAIN && vmfs_in_hurry())
+            err = 0;                    /* the release hook makes up for it */
+    }
+    int end = vmfs_lock_end(inode->vol, inode->lock, VMFS_LOCK_WRITE);
+    return err ? err : end;
+}
+
 int
 vmfs_open(struct vmfs_inode *inode, bool write)
 {
@@ -518,13 +540,7 @@ vmfs_open(struct vmfs_inode *inode, bool write)
     if (err)
         return err;
     if (write) {
-        struct vmfs_access access;
-        err = vmfs_access_begin(&access, inode, VMFS_LOCK_WRITE, false);
-        if (!err) {
-            err = check_type(&access.tree, NULL);
-            int end = vmfs_access_end(&access);
-            err = err ? err : end;
-        }
+        err = open_for_writing(inode);
     } else {
         err = vmfs_inode_read(inode, check_type, NULL);
         if (err == -EISDIR)
@@ -542,6 +558,8 @@ vmfs_reopen(struct vmfs_inode *inode, unsigned count, bool writes)
     inode->refs += count;
     inode->opens += count;
     inode->unlinked = true;             /* it may be; if it is not, nobody waits to hear of its last close */
+    if (writes)
+        inode->has_writer = inode->is_recorded = true;
     if (writes && !inode->written_ns)
         inode->written_ns = clock_wall_ns();        /* the daemon that knew better had not stored it */
 }
@@ -560,7 +578,12 @@ vmfs_close(struct vmfs_inode *inode)
     assert(inode->opens > 0);
     inode->opens--;
     bool destroy = inode->unlinked && !is_wanted(inode);
+    if (!inode->opens)
+        inode->has_writer = false;
+    bool was_recorded = !inode->opens && atomic_exchange(&inode->is_recorded, false);
     pthread_mutex_unlock(&inodes->mutex);
+    if (was_recorded)
+        vmfs_writers_remove(inode);
     if (destroy)
         vmfs_orphan_ready(vol, inode->number);
     vmfs_inode_put(inode);

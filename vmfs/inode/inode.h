@@ -53,6 +53,8 @@ struct vmfs_inode {
     _Atomic bool bypassed;          /* there is a bypass for it, or will be; bypass.c */
     _Atomic uint64_t bypass_stops;
     _Atomic uint64_t bypass_confirmed;  /* lockspace_confirmed() when it was switched on; 0: it is off, and was seen to be */
+    _Atomic bool has_writer;        /* opened for writing since 'opens' was last 0; writers.h */
+    _Atomic bool is_recorded;       /* the inode may name this host as a writer */
     /* under the table's mutex: */
     unsigned refs;
     unsigned opens;

@@ -26,6 +26,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
+#include "vmfs/inode/writers.h"
 #include "vmfs/meta/vlock.h"
 
 #include <assert.h>
@@ -364,6 +365,12 @@ run(void *arg)
     struct vmfs_orphans *orphans = arg;
     pthread_mutex_lock(&orphans->mutex);
     while (!orphans->quit) {
+        if (orphans->closed && orphans->closed_not_before_ms <= clock_now_ms()) {
+            pthread_mutex_unlock(&orphans->mutex);
+            vmfs_writers_retry(orphans->vol);
+            pthread_mutex_lock(&orphans->mutex);
+            continue;
+        }
         uint64_t wait_ms = ORPHAN_RETRY_MS;
         struct orphan *orphan = vmfs_check(orphans->vol) ? NULL : next_ready(orphans, &wait_ms);
         if (!orphan && can_read_on(orphans, &wait_ms)) {
@@ -378,7 +385,7 @@ run(void *arg)
         if (!orphan) {
             orphans->busy = false;
             pthread_cond_broadcast(&orphans->changed);
-            wait_for_work(orphans, wait_ms);
+            wait_for_work(orphans, orphans->closed ? MIN_OF(wait_ms, (uint64_t)VMFS_WRITERS_RETRY_MS) : wait_ms);
             continue;
         }
         uint64_t number = orphan->number;
@@ -463,6 +470,7 @@ vmfs_orphans_close(struct vmfs_volume *vol)
     pthread_cond_broadcast(&orphans->changed);
     pthread_mutex_unlock(&orphans->mutex);
     pthread_join(orphans->thread, NULL);
+    vmfs_writers_retry(vol);            /* only frees the list now */
     *vmfs_inodes_orphans(vol) = NULL;
     orphans_free(orphans);
 }

@@ -16,6 +16,13 @@ struct orphan {
     struct orphan *prev, *next;     /* as in the chain */
 };
 
+/* A file whose inode still names this host as a writer (writers.c). */
+struct closed_file {
+    uint64_t number;
+    uint32_t generation;
+    struct closed_file *next;
+};
+
 struct vmfs_orphans {
     struct vmfs_volume *vol;
     pthread_mutex_t mutex;
@@ -24,6 +31,8 @@ struct vmfs_orphans {
     uint64_t rest;                  /* the chain goes on with this one, of an earlier life or another host, not read yet; 0: it ends */
     uint64_t rest_turn;             /* becomes another number whenever that changes */
     uint64_t rest_not_before_ms;
+    struct closed_file *closed;
+    uint64_t closed_not_before_ms;
     bool busy;
     _Atomic bool quit;
     pthread_t thread;

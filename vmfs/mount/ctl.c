@@ -385,13 +385,14 @@ job_done(void *data)
 {
     struct vmfs_ctl_job *job = data;
     struct vmfs_ctl *ctl = job->ctl;
-    if (job->err) {
+    if (job->err && json_is_string(job->result))        /* the call has its own message */
+        rpc_request_error(job->request, job->err, "%s", json_string_value(job->result));
+    else if (job->err)
         rpc_request_error(job->request, job->err, "volume %s: %s: %s", vmfs_super(ctl->options.vol)->label,
                           job->verb->name, bot_strerror(job->err));
-        json_decref(job->result);
-    } else {
-        rpc_request_result(job->request, job->result);
-    }
+    else
+        rpc_request_result(job->request, json_incref(job->result));
+    json_decref(job->result);
     free(job);
 }
 

@@ -6,9 +6,11 @@
  */
 #include "vmfs/mount/ctl.h"
 
+#include "base/file_use.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/snapshot/unused.h"
 
 #include <errno.h>
 #include <string.h>
@@ -306,19 +308,32 @@ vmfs_ctl_snapshot_clone(struct vmfs_volume *vol, const json_t *args, json_t **re
     return err ? err : vmfs_sync_all(vol);
 }
 
+/* A message that names a file that is in use, and the host; NULL if there is none. */
+static json_t *
+describe_use(struct vmfs_files *files, const char *snapshot)
+{
+    struct vmfs_user user;
+    if (vmfs_files_with(files, snapshot))
+        return NULL;
+    for (unsigned i = 0; i < files->count; i++)
+        if (vmfs_check_unused(files->inodes[i], &user) && user.host[0])
+            return json_sprintf(FILE_USE_MESSAGE, files->names[i], user.host);
+    return NULL;
+}
+
 int
 vmfs_ctl_snapshot_rollback(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
     const char *guest = rpc_args_text(args, "guest"), *name;
     struct vmfs_files files;
-    (void)ret_result;
     int err = arg_snapshot(args, &name);
-    if (err || guest)
-        return err ? err : vmfs_guest_rollback(vol, guest, name);
-    err = files_of(vol, args, &files);
+    if (!err)
+        err = guest ? vmfs_guest_files(vol, guest, &files) : files_of(vol, args, &files);
     if (err)
         return err;
-    err = vmfs_rollback(files.inodes[0], name);
+    err = guest ? vmfs_guest_rollback(vol, guest, name) : vmfs_rollback(files.inodes[0], name);
+    if (err == -EBUSY)
+        *ret_result = describe_use(&files, name);
     vmfs_files_put(&files);
     return err;
 }

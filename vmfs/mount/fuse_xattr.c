@@ -4,9 +4,11 @@
 #include "vmfs/mount/fuse_view.h"
 
 #include "base/clock.h"
+#include "base/file_use.h"
 #include "base/read_batch.h"
 #include "base/scope.h"
 #include "vmfs/core.h"
+#include "vmfs/snapshot/unused.h"
 
 #include <errno.h>
 #include <string.h>
@@ -141,11 +143,32 @@ reply_to_batch(fuse_req_t req, const char *name, size_t size)
     return true;
 }
 
+/* base/file_use.h */
+static void
+reply_with_user(fuse_req_t req, fuse_ino_t node, size_t size)
+{
+    struct vmfs_user user = { 0 };
+    struct vmfs_inode *inode;
+    int err = vmfs_in_hurry() ? -EAGAIN : vmfs_fuse_inode(req, node, NULL, &inode);
+    if (!err) {
+        err = vmfs_await_unused(inode, &user);
+        vmfs_inode_put(inode);
+    }
+    size_t length = strlen(user.host);
+    if (length)
+        err = size && size < length ? -ERANGE : 0;
+    reply_data(req, err, user.host, size, length);
+}
+
 void
 vmfs_fuse_getxattr(fuse_req_t req, fuse_ino_t node, const char *name, size_t size)
 {
     if (node == FUSE_ROOT_ID && (reply_to_helper(req, name, size) || reply_to_batch(req, name, size)))
         return;
+    if (!vmfs_view_is(node) && strcmp(name, FILE_USE_XATTR) == 0) {
+        reply_with_user(req, node, size);
+        return;
+    }
     CLEANUP_FREE char *data = malloc(size + 1);
     struct vmfs_inode *inode;
     size_t length = 0;

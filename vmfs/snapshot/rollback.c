@@ -15,6 +15,7 @@
 #include "vmfs/inode/xattr.h"
 
 #include "base/scope.h"
+#include "vmfs/snapshot/unused.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -50,7 +51,6 @@ static int
 unmark(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
 {
     vmfs_tx_set(tx, tree->inode, inode->rollback_epoch, *(__le32 *)arg);
-    vmfs_inode_touch(tx, tree, true, true);
     return 0;
 }
 
@@ -60,6 +60,8 @@ finish(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
     __le32 done = 0;
     (void)arg;
     int err = vmfs_rights_take(tx, tree, true);         /* they were given to what was in the file before */
+    if (!err)
+        vmfs_inode_touch(tx, tree, true, true);
     return err ? err : unmark(tx, tree, &done);
 }
 
@@ -117,29 +119,78 @@ restore(struct back *back)
     return err;
 }
 
+/* Marks all files, or none if one is in use.  Marked first: who opens it from now on is refused, who did before is seen. */
+static int
+mark_all(struct back *backs, unsigned count)
+{
+    struct vmfs_user user;
+    unsigned marked = 0;
+    int err = 0;
+    for (unsigned i = 0; !err && i < count; i++)
+        err = vmfs_await_unused(backs[i].inode, &user);
+    while (!err && marked < count) {
+        struct back *back = &backs[marked];
+        err = vmfs_inode_change(back->inode, mark, back);
+        if (err)
+            break;
+        marked++;
+        err = vmfs_inode_is_open(back->inode) ? -EBUSY : vmfs_check_unused(back->inode, &user);
+    }
+    for (unsigned i = 0; err && i < marked; i++) {
+        int undone = vmfs_inode_change(backs[i].inode, unmark, &backs[i].before);
+        err = undone ? undone : err;
+    }
+    return err;
+}
+
+static int
+roll_back(struct back *back)
+{
+    /* What is written in place must not be there before the mark is. */
+    int err = vmfs_sync(back->inode->vol, 0);
+    if (!err)
+        err = restore(back);
+    if (!err)
+        err = vmfs_fsync(back->inode, false);
+    if (!err)
+        err = vmfs_inode_change(back->inode, finish, NULL);
+    return err ? err : vmfs_sync(back->inode->vol, 0);
+}
+
+/* The inode with the lowest number above 'after', or NULL. */
+static struct vmfs_inode *
+next_inode(struct vmfs_inode *const *inodes, unsigned count, uint64_t after)
+{
+    struct vmfs_inode *next = NULL;
+    for (unsigned i = 0; i < count; i++)
+        if (inodes[i]->number > after && (!next || inodes[i]->number < next->number))
+            next = inodes[i];
+    return next;
+}
+
+int
+vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot)
+{
+    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, COPY_BYTES);
+    CLEANUP_FREE struct back *backs = calloc(count + 1, sizeof *backs);
+    unsigned locked = 0;
+    if (!data || !backs)
+        return -ENOMEM;
+    /* One rollback at a time.  In ascending order, and once for all hard links. */
+    for (struct vmfs_inode *inode = next_inode(inodes, count, 0); inode; inode = next_inode(inodes, count, inode->number)) {
+        pthread_mutex_lock(&inode->append);
+        backs[locked++] = (struct back){ .inode = inode, .name = snapshot, .data = data };
+    }
+    int err = mark_all(backs, locked);
+    for (unsigned i = 0; !err && i < locked; i++)
+        err = roll_back(&backs[i]);
+    while (locked)
+        pthread_mutex_unlock(&backs[--locked].inode->append);
+    return err;
+}
+
 int
 vmfs_rollback(struct vmfs_inode *inode, const char *snapshot)
 {
-    CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, COPY_BYTES);
-    struct back back = { .inode = inode, .name = snapshot, .data = data };
-    if (!data)
-        return -ENOMEM;
-    SCOPED_LOCK(&inode->append);        /* one at a time */
-    /* Marked first: who opens it from now on is refused, who did before is seen. */
-    int err = vmfs_inode_change(inode, mark, &back);
-    if (err)
-        return err;
-    if (vmfs_inode_is_open(inode)) {
-        err = vmfs_inode_change(inode, unmark, &back.before);
-        return err ? err : -EBUSY;
-    }
-    /* What is written in place must not be there before the mark is. */
-    err = vmfs_sync(inode->vol, 0);
-    if (!err)
-        err = restore(&back);
-    if (!err)
-        err = vmfs_fsync(inode, false);
-    if (!err)
-        err = vmfs_inode_change(inode, finish, NULL);
-    return err ? err : vmfs_sync(inode->vol, 0);
+    return vmfs_rollback_all(&inode, 1, snapshot);
 }

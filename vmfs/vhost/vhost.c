@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "vmfs/inode/writers.h"
 #include "vmfs/vhost/vhost_session.h"
 
 #include <errno.h>
@@ -18,6 +19,7 @@
 #include <sys/un.h>
 
 #define RETRY_MS    1000
+#define RECONNECT_MS 2000               /* QEMU reconnects every second */
 #define PATIENCE_S  5
 #define SILENT_MS   2000                /* a QEMU that has noticed its connection speaks at once */
 #define SILENT_MS_MAX 3600000
@@ -30,7 +32,8 @@ struct disk {
     struct vhost_disk device;
     char guest[VMFS_GUEST_NAME_MAX + 1], socket[VHOST_SOCKET_MAX + 1];
     uid_t user;
-    bool foreign;
+    bool foreign, resumed;
+    bool is_open;                       /* the file counts as open; only its thread uses this */
     int listener;
     int wake;                           /* eventfd: something is held back, or it is over */
     atomic_bool over;
@@ -160,24 +163,63 @@ converse(struct disk *disk, int fd)
     disk->holds = disk->told = 0;
 }
 
+/* The file is open while a QEMU is connected.  False: it is being rolled back.  A disk in the guest's own folder is opened without
+ * its lock, which the destination of a migration does not have yet. */
+static bool
+open_file(struct disk *disk)
+{
+    struct vmfs_inode *inode = disk->device.inode;
+    if (disk->is_open || disk->device.read_only)
+        return true;
+    int err = disk->foreign ? vmfs_open(inode, true) : BOT_ELOCKED;
+    if (err == -EBUSY)
+        return false;
+    disk->is_open = !err || !vmfs_inode_hold(inode);
+    if (disk->is_open)
+        vmfs_writers_add(inode);
+    return true;
+}
+
+static void
+close_file(struct disk *disk)
+{
+    if (disk->is_open)
+        vmfs_close(disk->device.inode);
+    disk->is_open = false;
+}
+
+/* After a restart of the daemon, the file stays open until its QEMU has had time to reconnect. */
+static void
+await_reconnection(struct disk *disk)
+{
+    struct pollfd fds[] = { { .fd = disk->listener, .events = POLLIN }, { .fd = disk->wake, .events = POLLIN } };
+    if (open_file(disk) && (poll(fds, 2, RECONNECT_MS) <= 0 || !fds[0].revents))
+        close_file(disk);
+}
+
 /* Who begins with a message, or an answer, must not keep us for ever. */
 static void *
 serve(void *arg)
 {
     const struct timeval patience = { .tv_sec = PATIENCE_S };
     struct disk *disk = arg;
+    if (disk->resumed)
+        await_reconnection(disk);
     while (wait_for(disk, disk->listener, NULL)) {
         int fd = accept4(disk->listener, NULL, NULL, SOCK_CLOEXEC);
         if (fd < 0)
             continue;
         (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
         (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
-        disk->connected = true;
-        converse(disk, fd);
+        disk->connected = open_file(disk);
+        if (disk->connected)
+            converse(disk, fd);
         disk->since_ns = clock_now_ns();
         disk->connected = false;
         close(fd);
+        close_file(disk);
     }
+    close_file(disk);
     return NULL;
 }
 
@@ -249,6 +291,7 @@ disk_begin(struct vhost_server *server, const struct vhost_export *export, struc
     *disk = (struct disk){ .server = server, .user = export->user, .foreign = export->foreign, .listener = -1, .wake = -1, .device = {
         .vol = server->options.vol, .pool = server->pool, .read_only = export->read_only, .discards = export->discard,
         .tells_errors = export->tell_errors, .holds = on_hold, .arg = disk } };
+    disk->resumed = export->resumed;
     snprintf(disk->guest, sizeof disk->guest, "%s", export->guest);
     snprintf(disk->socket, sizeof disk->socket, "%s", export->socket);
     snprintf(disk->device.serial, sizeof disk->device.serial, "%s", export->serial);
@@ -478,7 +521,7 @@ serve_again(struct vhost_server *server, const json_t *json)
         return BOT_EPROTO;
     const struct vhost_export export = { .guest = guest, .socket = socket, .inode = (uint64_t)inode, .generation = (uint32_t)generation,
                                          .user = (uid_t)user, .read_only = read_only, .discard = discard,
-                                         .tell_errors = tell_errors, .serial = serial,
+                                         .tell_errors = tell_errors, .serial = serial, .resumed = true,
                                          .foreign = json_is_true(json_object_get(json, "foreign")) };
     return begin(server, &export);
 }

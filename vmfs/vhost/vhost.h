@@ -33,6 +33,7 @@ struct vhost_export {
     bool discard;                   /* what the guest discards is given back to the volume */
     bool tell_errors;               /* to the guest; else what failed is held back and tried again */
     bool foreign;                   /* the guest's run record is on another volume: vhost_end() leaves it alone */
+    bool resumed;                   /* the previous daemon has served it */
     const char *serial;             /* at most 20 bytes count */
 };
 
