@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "access/audit.h"
 
+#include "api/subject.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -23,6 +24,18 @@ starts_with(const char *text, const char *wanted, char separator)
                        (!text[length] || text[length] == separator));
 }
 
+static bool
+has_guest(const json_t *record, const json_t *query)
+{
+    const json_t *selected = json_object_get(query, "selected");
+    if (selected && subject_selects(selected, record))
+        return true;
+    if (rpc_args_text(selected, "guest_uuid") && json_object_get(record, "guest_uuid"))
+        return false;
+    return starts_with(rpc_args_text(json_object_get(record, "args"), "guest"),
+                       rpc_args_text(query, "guest"), '\0');
+}
+
 bool
 audit_matches(const json_t *record, const json_t *query, json_int_t since_ms)
 {
@@ -36,7 +49,7 @@ audit_matches(const json_t *record, const json_t *query, json_int_t since_ms)
             (is_login && starts_with(rpc_args_text(args, "user"), user, '@'))) &&
            starts_with(rpc_args_text(record, "call"), rpc_args_text(query, "call"), '.') &&
            starts_with(rpc_args_text(record, "outcome"), rpc_args_text(query, "outcome"), '\0') &&
-           starts_with(rpc_args_text(args, "guest"), rpc_args_text(query, "guest"), '\0');
+           has_guest(record, query);
 }
 
 void

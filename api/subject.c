@@ -5,6 +5,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #define TEXT_SIZE 700
 #define WITH_SUBJECTS_MAX 1000 /* alarms; a message holds 1 MiB */
@@ -32,6 +33,27 @@ subject_guest(const char *uuid, const char *volume_uuid, const char *name)
 {
     return json_pack("{s:o, s:s?, s:s?}", "guest", rpc_json_text(name), "guest_uuid", uuid,
                      "volume_uuid", volume_uuid);
+}
+
+static bool
+is_same(const json_t *a, const json_t *b, const char *key)
+{
+    return json_equal(json_object_get(a, key), json_object_get(b, key));
+}
+
+bool
+subject_selects(const json_t *subject, const json_t *record)
+{
+    const char *uuid = rpc_args_text(subject, "guest_uuid");
+    const char *wanted = uuid ? uuid : rpc_args_text(subject, "guest");
+    const char *recorded = rpc_args_text(record, "guest_uuid");
+    bool has_uuid = wanted && recorded && strcasecmp(wanted, recorded) == 0;
+    if (!uuid || !json_object_get(record, "guest_uuid"))
+        return has_uuid || is_same(subject, record, "guest");
+    if (!json_object_get(subject, "uuid_shared") && !json_object_get(record, "uuid_shared"))
+        return has_uuid;
+    return has_uuid && is_same(subject, record, "guest") &&
+           (!rpc_args_text(record, "volume_uuid") || is_same(subject, record, "volume_uuid"));
 }
 
 static json_t *

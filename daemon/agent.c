@@ -41,6 +41,8 @@ agent_tell(struct agent *agent, const char *event, json_t *body, const char *for
     json_object_set_new(full, "text", rpc_json_text(text));
     json_object_set_new(full, "host", rpc_json_text(agent->host.name));
     json_object_set_new(full, "time_ms", json_integer(clock_wall_ns() / (json_int_t)NS_PER_MS));
+    if (agent->inventory)
+        inventory_stamp_event(inventory_known(agent->inventory), full, dispatch_subject(agent->dispatcher, rpc_args_text(full, "guest")));
     zones_mark_event(agent, full);
     agent_events_add(agent->events, full);
     AGENT_FOR_PARTS(agent, event, full);

@@ -12,6 +12,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
 #include "daemon/logfile.h"
 #include "daemon/sequence.h"
 
@@ -162,12 +163,17 @@ static void
 apply(void *self, const char *from, json_t *list, bool all)
 {
     struct agent_events *events = self;
+    const struct inventory_table *table = inventory_known(events->agent->inventory);
     json_t *event;
     size_t i;
-    (void)from, (void)all;
-    json_array_foreach(list, i, event)
+    (void)from;
+    json_array_foreach(list, i, event) {
+        /* An older host sends only the name, which is unambiguous while the event is new. */
+        if (!all && !json_object_get(event, "guest_uuid") && inventory_identify(table, event))
+            inventory_stamp_event(table, event, NULL);
         if (keep(events, event) && events->agent->server)
             rpc_server_event(events->agent->server, "cluster.event", json_incref(event));
+    }
 }
 
 static const struct gossip_source source = { "events", changes, collect, apply, false };
@@ -227,15 +233,16 @@ agent_events_add(struct agent_events *events, json_t *event)
 
 json_t *
 agent_events_last(const struct agent_events *events, size_t limit, const char *host,
-                  const char *guest)
+                  const json_t *guest)
 {
     json_t *list = json_array();
     for (size_t i = events->count; list && i-- > 0 && json_array_size(list) < limit;) {
         if ((host && strcmp(events->kept[i]->host, host) != 0) ||
-            (guest && !strstr(events->kept[i]->line, guest)))
+            (guest && !strstr(events->kept[i]->line, "\"guest\":")))
             continue;
         json_t *event = json_loads(events->kept[i]->line, 0, NULL);
-        if (!guest || strcmp(json_text(event, "guest"), guest) == 0)
+        inventory_upgrade_record(inventory_known(events->agent->inventory), event);
+        if (!guest || subject_selects(guest, event))
             json_array_insert(list, 0, event);
         json_decref(event);
     }

@@ -132,8 +132,11 @@ handle_events_list(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     json_int_t limit = json_integer_value(json_object_get(args, "limit"));
-    json_t *events = agent_events_last(agent->events, limit ? (size_t)limit : 50, rpc_args_text(args, "host"), rpc_args_text(args, "guest"));
-    rpc_request_result(request, json_pack("{s:o, s:o}", "events", events, "unreachable", gossip_unreachable(agent->gossip)));
+    const char *name = rpc_args_text(args, "guest");
+    json_t *guest = name ? inventory_selection(inventory_table(agent->inventory), NULL, name) : NULL;
+    json_t *events = agent_events_last(agent->events, limit ? (size_t)limit : 50, rpc_args_text(args, "host"), guest);
+    rpc_request_result(request, json_pack("{s:o, s:o, s:o*}", "events", events, "unreachable", gossip_unreachable(agent->gossip),
+                                          "selected", guest));
 }
 
 int

@@ -52,10 +52,12 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/dispatch.c daemon/dispatch/dispatch.h \
 	daemon/dispatch/gather.c daemon/dispatch/gather.h \
 	daemon/dispatch/protocol.c daemon/dispatch/protocol.h \
+	daemon/dispatch/names.c \
 	daemon/dispatch/route.c daemon/dispatch/route.h \
 	daemon/dispatch/shown.c \
 	daemon/inventory/facts.c \
 	daemon/inventory/find.c \
+	daemon/inventory/first_names.c \
 	daemon/inventory/identity.c daemon/inventory/identity.h \
 	daemon/inventory/inventory.c daemon/inventory/inventory.h \
 	daemon/inventory/private.h \

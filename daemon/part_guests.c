@@ -122,6 +122,13 @@ is_busy_elsewhere(void *context, const char *volume)
     return plan_is_busy_elsewhere(guests->plan, volume);
 }
 
+static json_t *
+identify(void *context, const char *volume, const char *guest)
+{
+    const struct guests *guests = context;
+    return inventory_selection(inventory_known(guests->agent->inventory), volume, guest);
+}
+
 /* "host" of an event is who tells it; the host that it is about is "which". */
 static void
 tell(void *context, const char *event, const json_t *body)
@@ -194,7 +201,8 @@ changed(void *context, struct guest *guest, enum guest_state before)
     bool starts = machine->state == GUEST_TAKING || before == GUEST_TAKING || before == GUEST_LAUNCHING || before == GUEST_STARTING;
     const char *actor = starts && !machine->crashes && guest_by(guest)[0] ? guest_by(guest) : NULL;
     agent_tell(guests->agent, "guest.state",
-               json_pack("{s:s*, s:s, s:s, s:s, s:s, s:I}", "actor", actor, "guest", guest_name(guest), "volume", guest_volume(guest), "before",
+               json_pack("{s:s*, s:s, s:s, s:s, s:s, s:s, s:I}", "actor", actor, "guest", guest_name(guest), "guest_uuid",
+                         guest_conf(guest)->uuid, "volume", guest_volume(guest), "before",
                          guest_state_name(before), "state", guest_state_name(machine->state), "now_ns", (json_int_t)clock_now_ns()),
                "guest %s: %s%s%s", guest_name(guest), guest_state_name(machine->state), reason[0] ? ": " : "", reason);
 }
@@ -204,7 +212,8 @@ crashed(void *context, struct guest *guest, bool again, const char *how)
 {
     struct guests *guests = context;
     agent_tell(guests->agent, "guest.crashed",
-               json_pack("{s:s, s:b, s:s}", "guest", guest_name(guest), "again", again, "how", how),
+               json_pack("{s:s, s:s, s:b, s:s}", "guest", guest_name(guest), "guest_uuid", guest_conf(guest)->uuid,
+                         "again", again, "how", how),
                "guest %s: its QEMU died (%s)%s", guest_name(guest), how, again ? "; restarting it" : "");
 }
 
@@ -216,7 +225,8 @@ vm_event_seen(void *context, struct guest *guest, const struct vm_event *event)
     bool stopped = event->kind == VM_EVENT_CPUS_STOPPED;
     if (stopped || event->kind == VM_EVENT_CPUS_RESUMED)
         agent_tell(guests->agent, "guest.cpus",
-                   json_pack("{s:s, s:s, s:I}", "guest", guest_name(guest), "what", stopped ? "STOP" : "RESUME", "now_ns",
+                   json_pack("{s:s, s:s, s:s, s:I}", "guest", guest_name(guest), "guest_uuid", guest_conf(guest)->uuid,
+                             "what", stopped ? "STOP" : "RESUME", "now_ns",
                              (json_int_t)event->seen_ns),
                    "guest %s: CPUs %s", guest_name(guest), stopped ? "stopped" : "running");
 }
@@ -516,7 +526,7 @@ open_migrate(struct guests *guests)
         .tell_context = guests, .reached = reached,
     };
     struct failover_config failover = {
-        .loop = agent->loop, .self = agent->host.name, .state_dir = agent->host.state_dir,
+        .loop = agent->loop, .self = agent->host.name, .state_dir = agent->host.state_dir, .identify = identify,
         .standby = agent->host.self && agent->host.self->standby, .guests = guests->host, .volumes = agent->volumes,
         .net = &net, .net_context = guests, .is_standby = is_standby,
         .in_maintenance = in_maintenance, .is_quiet = is_quiet, .zones = zones_of, .tell = tell, .context = guests,

@@ -64,11 +64,13 @@ detach(struct transfer *transfer)
 }
 
 static void
-tell(const struct transfer *transfer, const char *event, const char *guest, const char *what)
+tell(const struct transfer *transfer, const char *event, const char *guest, const char *uuid,
+     const char *what)
 {
     agent_tell(transfer->part->agent, event,
-               json_pack("{s:s, s:s}", "guest", guest, "volume", transfer->label), "guest %s: %s",
-               guest, what);
+               json_pack("{s:s, s:s*, s:s}", "guest", guest, "guest_uuid", uuid, "volume",
+                         transfer->label),
+               "guest %s: %s", guest, what);
 }
 
 static void
@@ -88,13 +90,14 @@ reap(void *data)
     detach(transfer);
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
-        tell(transfer, "guest.exported", member_text(transfer->result, "guest"), "exported");
+        tell(transfer, "guest.exported", member_text(transfer->result, "guest"), NULL, "exported");
     if (!transfer->is_import || member_flag(transfer->result, "dry_run")) {
         answer(transfer);
         return;
     }
     json_array_foreach(json_object_get(transfer->result, "guests"), i, guest)
-        tell(transfer, "guest.imported", member_text(guest, "name"), "imported");
+        tell(transfer, "guest.imported", member_text(guest, "name"), member_text(guest, "uuid"),
+             "imported");
     inventory_settle(agent->inventory, NULL, answer, transfer);
 }
 

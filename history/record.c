@@ -79,6 +79,7 @@ history_row(const char *kind, const json_t *original)
     json_object_set_new(row, "kind", json_string(kind));
     json_object_set_new(row, "time_ms", json_integer(time_ms));
     json_object_set_new(row, "host", json_string(rpc_args_text(original, "host")));
+    json_object_set_new(row, "guest_uuid", json_string(rpc_args_text(original, "guest_uuid")));
     json_object_set_new(row, "detail", detail_of(record));
     json_decref(record);
     return row;

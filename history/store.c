@@ -112,6 +112,19 @@ history_usage(struct history_store *store, const json_t *input)
     return usage;
 }
 
+/* Older versions stored the guest's UUID only in its column. */
+static json_t *
+record_of(sqlite3_stmt *row)
+{
+    json_t *record = sql_json(row, 0);
+    const char *name = (const char *)sqlite3_column_text(row, 2);
+    if (name)
+        json_object_update_missing_new(record,
+                                       json_pack("{s:s, s:s?}", "guest", name, "guest_uuid",
+                                                 (const char *)sqlite3_column_text(row, 3)));
+    return record;
+}
+
 json_t *
 history_records(struct history_store *store, const json_t *input)
 {
@@ -119,7 +132,7 @@ history_records(struct history_store *store, const json_t *input)
     size_t limit = (size_t)json_number(input, "limit"), bytes = 0;
     sqlite3_stmt *row = sql_start(
         store,
-        "SELECT detail, time_ms FROM records WHERE kind = :kind"
+        "SELECT detail, time_ms, guest, guest_uuid FROM records WHERE kind = :kind"
         " AND time_ms >= coalesce(:since_ms, 0) AND time_ms < coalesce(:before_ms, 1 << 62)"
         " AND (:host IS NULL OR host = :host)"
         " AND (:user IS NULL OR actor = :user OR instr(actor, :user || '@') = 1)"
@@ -134,7 +147,7 @@ history_records(struct history_store *store, const json_t *input)
             json_object_set_new(result, "horizon_ms", json_integer(sqlite3_column_int64(row, 1)));
             break;
         }
-        json_array_append_new(records, sql_json(row, 0));
+        json_array_append_new(records, record_of(row));
         bytes += (size_t)sqlite3_column_bytes(row, 0);
     }
     return result;
@@ -152,7 +165,8 @@ history_points(struct history_store *store, const json_t *input)
                   " (SELECT :from_s UNION ALL SELECT start_s + :step_s FROM steps LIMIT 400)"
                   " SELECT time_s, metric, total, samples, peak FROM steps CROSS JOIN samples"
                   " WHERE step_s = :step_s AND time_s = start_s"
-                  " AND object = (SELECT id FROM objects WHERE uuid = :uuid)",
+                  " AND object = (SELECT id FROM objects WHERE uuid = :uuid"
+                  "               AND name = coalesce(:name, name))",
                   input);
     while (sql_next(store, row))
         json_array_append_new(points,

@@ -11,6 +11,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/guest_restore.h"
+#include "hypervisor/host/logs.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -552,6 +553,9 @@ guest_vnc_path(const struct guest *guest, char *to, size_t size)
 const char *
 guest_console_log_path(const struct guest *guest, char *to, size_t size)
 {
+    const struct guest_look *look = guest_is_down(guest) ? guest_host_looked(guest->host, guest->volume, guest->name) : NULL;
+    if (look && !look->error && !look->conf_error)
+        return logs_console_path(guest->host->log_directory, guest->name, look->conf.uuid, to, size);
     snprintf(to, size, "%s/%s.console.log", guest->host->log_directory, guest->name);
     return to;
 }

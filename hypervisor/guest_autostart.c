@@ -4,7 +4,8 @@
  * were ended with their volume when it is back.  What fails for a reason that may pass is tried again for a minute.
  *
  * RUNDIR/started.json says what is left to start for the present mount of each volume: {"/vmfs/fast": {"mount": "...", "left": ["web"]}}.  So the
- * next botellad goes on with that, and starts nothing again that was shut down since.
+ * next botellad goes on with that, and starts nothing again that was shut down since.  "uuids" beside "left" maps those names
+ * to the guests that are meant; an older botellad has not written it.
  */
 #include "hypervisor/guest_priv.h"
 
@@ -47,7 +48,7 @@ read_notes(const struct guest_host *host, char path[GUEST_PATH_SIZE])
     return json_object();
 }
 
-/* What was left to start for 'mount', or for 'lost' (new); NULL: nothing is known of them. */
+/* The note of what was left to start for 'mount', or for 'lost' (new); NULL: nothing is known of them. */
 static json_t *
 read_left(const struct guest_host *host, const char *mountpoint, const char *mount, const char *lost)
 {
@@ -55,7 +56,7 @@ read_left(const struct guest_host *host, const char *mountpoint, const char *mou
     json_t *notes = read_notes(host, path), *note = json_object_get(notes, mountpoint);
     const char *noted = rpc_args_text(note, "mount");
     bool ours = noted && (!strcmp(noted, mount) || (lost && !strcmp(noted, lost)));
-    json_t *left = ours ? json_incref(json_object_get(note, "left")) : NULL;
+    json_t *left = ours && json_object_get(note, "left") ? json_incref(note) : NULL;
     json_decref(notes);
     return left;
 }
@@ -63,11 +64,15 @@ read_left(const struct guest_host *host, const char *mountpoint, const char *mou
 static int
 write_note(const struct guest_host *host, const struct guest_volume *volume, char path[GUEST_PATH_SIZE])
 {
-    json_t *notes = read_notes(host, path), *left = json_array();
-    for (const struct guest *guest = host->guests; guest; guest = guest->next)
-        if (guest->autostarting && !guest->autostart_again && !strcmp(guest->volume, volume->mountpoint))
-            (void)json_array_append_new(left, json_string(guest->name));
-    int error = json_object_set_new(notes, volume->mountpoint, json_pack("{s:s, s:o}", "mount", volume->mount, "left", left)) ? -EINVAL : 0;
+    json_t *notes = read_notes(host, path), *left = json_array(), *uuids = json_object();
+    for (const struct guest *guest = host->guests; guest; guest = guest->next) {
+        if (!guest->autostarting || guest->autostart_again || strcmp(guest->volume, volume->mountpoint))
+            continue;
+        (void)json_array_append_new(left, json_string(guest->name));
+        (void)json_object_set_new(uuids, guest->name, json_string(guest->autostart_uuid));
+    }
+    json_t *note = json_pack("{s:s, s:o, s:o}", "mount", volume->mount, "left", left, "uuids", uuids);
+    int error = json_object_set_new(notes, volume->mountpoint, note) ? -EINVAL : 0;
     CLEANUP_FREE char *text = error ? NULL : json_dumps(notes, JSON_INDENT(2));
     if (!error)
         error = text ? file_replace(path, text, strlen(text), 0644) : -ENOMEM;
@@ -141,6 +146,73 @@ struct automatic_start {
     char name[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE];
 };
 
+static bool
+has_uuid(const struct guest_look *look, const char *uuid)
+{
+    return look && !look->error && !look->conf_error && !strcasecmp(look->conf.uuid, uuid);
+}
+
+/* After a scan of 'volume': the present name of the guest that was called 'name'; NULL if it is gone or cannot be told from a copy. */
+static const char *
+present_name(const struct guest_host *host, const char *volume, const char *name, const char *uuid)
+{
+    const char *found = NULL;
+    if (!uuid || !*uuid || has_uuid(guest_host_looked(host, volume, name), uuid))
+        return name;
+    for (const struct guest_look *look = guest_host_looked(host, volume, NULL); look; look = look->next) {
+        if (strcmp(look->volume, volume) || !has_uuid(look, uuid))
+            continue;
+        if (found)
+            return NULL;
+        found = look->name;
+    }
+    return found;
+}
+
+/* Passes the pending start of 'from' to 'to'.  A start that is pending under the name of 'to' means another guest, and goes to 'from'. */
+static void
+swap_pending(struct guest *from, struct guest *to)
+{
+    char uuid[sizeof to->autostart_uuid];
+    uint64_t at_ms = to->autostart_ms;
+    bool again = to->autostart_again;
+    text_copy(uuid, to->autostart_uuid);
+    set_autostarting(from, false);
+    guest_autostart_at(to, clock_now_ms(), from->autostart_again);
+    text_copy(to->autostart_uuid, from->autostart_uuid);
+    if (at_ms && strcasecmp(uuid, to->autostart_uuid)) {
+        guest_autostart_at(from, at_ms, again);
+        text_copy(from->autostart_uuid, uuid);
+    }
+}
+
+static void
+follow_rename(void *arg)
+{
+    CLEANUP_FREE struct automatic_start *start = arg;
+    char why[GUEST_WHY_SIZE] = "its folder is changing or cannot be read";
+    struct guest *guest = guest_find(start->host, start->name), *renamed;
+    if (!guest || strcmp(guest->volume, start->volume) || start->host->closing)
+        return;
+    const char *name = present_name(start->host, start->volume, start->name, guest->autostart_uuid);
+    if (!name && !guest_host_looked(start->host, start->volume, ""))
+        autostart_failed(guest, -ENOENT, "it is no longer on its volume, or cannot be told from a copy");
+    else if (!name || guest_get(start->host, name, start->volume, &renamed, why, sizeof why) ||
+             (renamed->autostarting && !renamed->autostart_ms))
+        autostart_failed(guest, -EAGAIN, why);
+    else
+        swap_pending(guest, renamed);
+}
+
+static bool
+has_lost_name(const struct guest *guest)
+{
+    const struct guest_look *look = guest_host_looked(guest->host, guest->volume, guest->name);
+    if (!look || !guest->autostart_uuid[0])
+        return false;
+    return look->error == -ENOENT || (!look->error && !look->conf_error && !has_uuid(look, guest->autostart_uuid));
+}
+
 static void
 autostart_looked(void *arg)
 {
@@ -148,7 +220,10 @@ autostart_looked(void *arg)
     char why[GUEST_WHY_SIZE] = "";
     struct guest *guest = guest_find(start->host, start->name);
     if (guest && !strcmp(guest->volume, start->volume) && !start->host->closing) {
-        int error = start_now(guest, why, sizeof why);
+        bool lost = has_lost_name(guest);
+        int error = lost ? guest_host_look(start->host, start->volume, NULL, 0, follow_rename, start) : start_now(guest, why, sizeof why);
+        if (lost && !error)
+            return;
         if (error)
             autostart_failed(guest, error, *why ? why : bot_strerror(error));
     }
@@ -217,6 +292,7 @@ void
 guest_autostart_at(struct guest *guest, uint64_t at_ms, bool again)
 {
     set_autostarting(guest, true);
+    text_copy(guest->autostart_uuid, guest->conf.uuid);
     guest->autostart_ms = at_ms;
     guest->autostart_tries = 0;
     guest->autostart_again = again;
@@ -283,7 +359,7 @@ compare_order(const void *a, const void *b)
 struct automatic_volume {
     struct guest_host *host;
     char mountpoint[GUEST_PATH_SIZE], mount[GUEST_MOUNT_SIZE];
-    json_t *left;                       /* names; NULL: all */
+    json_t *left;                       /* the note; NULL: all */
 };
 
 static void
@@ -294,15 +370,20 @@ automatic_volume_free(struct automatic_volume *volume)
     free(volume);
 }
 
-static bool
-is_left(const struct automatic_volume *volume, const char *name)
+/* Returns { PRESENT NAME: true } for the guests of the note; NULL without a note. */
+static json_t *
+names_left(const struct automatic_volume *volume)
 {
-    const json_t *entry;
+    json_t *names = volume->left ? json_object() : NULL, *entry;
     size_t i;
-    json_array_foreach(volume->left, i, entry)
-        if (!strcmp(json_string_value(entry), name))
-            return true;
-    return !volume->left;
+    json_array_foreach(json_object_get(volume->left, "left"), i, entry) {
+        const char *name = json_string_value(entry);
+        if (name)
+            name = present_name(volume->host, volume->mountpoint, name, rpc_args_text(json_object_get(volume->left, "uuids"), name));
+        if (name)
+            (void)json_object_set_new(names, name, json_true());
+    }
+    return names;
 }
 
 /* All that shall start for 'mount' is known. */
@@ -323,11 +404,13 @@ autostart_volume_looked(void *arg)
     struct guest_host *host = volume->host;
     char why[GUEST_WHY_SIZE];
     struct automatic list[1024];
+    json_t *left = names_left(volume);
     size_t count = 0;
     for (const struct guest_look *look = guest_host_looked(host, volume->mountpoint, NULL); look && count < ARRAY_SIZE(list);
          look = look->next) {
         struct guest *guest;
-        if (strcmp(look->volume, volume->mountpoint) || look->error || look->conf_error == -ENOENT || !is_left(volume, look->name) ||
+        if (strcmp(look->volume, volume->mountpoint) || look->error || look->conf_error == -ENOENT ||
+            (volume->left && !json_object_get(left, look->name)) ||
             guest_get(host, look->name, volume->mountpoint, &guest, why, sizeof why) || guest->machine.state != GUEST_STOPPED)
             continue;
         why[0] = '\0';
@@ -336,6 +419,7 @@ autostart_volume_looked(void *arg)
         else if (guest->conf.start == GUEST_START_AUTO)
             list[count++] = (struct automatic){ guest, guest->conf.start_order };
     }
+    json_decref(left);
     qsort(list, count, sizeof list[0], compare_order);
     uint64_t at_ms = clock_now_ms();
     for (size_t i = 0; i < count; i++)
@@ -350,7 +434,7 @@ bool
 guest_host_autostart(struct guest_host *host, const char *mountpoint, const char *mount, const char *lost)
 {
     json_t *left = read_left(host, mountpoint, mount, lost);
-    bool any = !left || json_array_size(left);
+    bool any = !left || json_array_size(json_object_get(left, "left"));
     struct automatic_volume *volume = any ? calloc(1, sizeof *volume) : NULL;
     if (volume) {
         *volume = (struct automatic_volume){ .host = host, .left = json_incref(left) };

@@ -19,6 +19,7 @@
 #include "hypervisor/guest_export.h"
 #include "hypervisor/guest_nic.h"
 #include "hypervisor/host/console.h"
+#include "hypervisor/host/logs.h"
 #include "hypervisor/qemu/dh_params.h"
 
 #include <assert.h>
@@ -234,6 +235,9 @@ static int
 open_logs(struct guest *guest, struct start *start)
 {
     char path[GUEST_PATH_SIZE * 2];
+    int error = logs_claim(guest->host->log_directory, guest->name, guest->resolved->conf.uuid);
+    if (error)
+        log_warn("guest %s: its logs may include those of an earlier guest of that name: %s", guest->name, bot_strerror(error));
     start->place.console_log_fd = open_log(guest_console_log_path(guest, path, sizeof path));
     if (start->place.console_log_fd < 0)
         return start->place.console_log_fd;

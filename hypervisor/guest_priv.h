@@ -92,6 +92,7 @@ struct guest {
     int error;                          /* what went wrong last, and a sentence about it */
     char why[GUEST_WHY_SIZE];
     bool autostarting;                  /* it is left to start by itself */
+    char autostart_uuid[37];            /* of the guest that is meant, which may be renamed meanwhile */
     uint64_t autostart_ms;              /* start it then; 0: no */
     unsigned autostart_tries;
     bool autostart_again;               /* only if it is still wanted: its volume was lost and is back */

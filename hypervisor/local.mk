@@ -54,6 +54,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/host/lun_nbd.c hypervisor/host/lun_nbd.h \
 	hypervisor/host/sysfs.c hypervisor/host/sysfs.h \
 	hypervisor/host/vfio.c hypervisor/host/vfio.h \
+	hypervisor/host/logs.c hypervisor/host/logs.h \
 	hypervisor/host/process.c hypervisor/host/process.h \
 	hypervisor/net/netgate.c hypervisor/net/netgate.h \
 	hypervisor/net/netgate_nft.c \

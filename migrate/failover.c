@@ -107,15 +107,16 @@ remember(struct failover *failover, const char *host, const struct judge *judge)
 /* --- guests of the dead ----------------------------------------------------------------------------------------------- */
 
 static json_t *
-guest_times(void *context, const char *host, const char *guest)
+guest_times(void *context, const char *host, const char *volume, const char *guest)
 {
     struct failover *failover = context;
+    const struct failover_config *config = &failover->config;
     const struct peer *peer = failover_peer(failover, host);
     json_t *guests = peer && peer->entry ? json_object_get(peer->entry, "guests") : NULL;
     if (!guests)
         return NULL;
     if (!json_object_get(guests, guest))
-        json_object_set_new(guests, guest, json_object());
+        json_object_set_new(guests, guest, config->identify ? config->identify(config->context, volume, guest) : json_object());
     failover->changed = true;
     return json_object_get(guests, guest);
 }
@@ -350,7 +351,8 @@ failover_guest_changed(struct failover *failover, struct guest *guest)
     for (struct peer *peer = failover->peers; peer; peer = peer->next) {
         json_t *guests = peer->entry ? json_object_get(peer->entry, "guests") : NULL;
         json_t *times = guests ? json_object_get(guests, guest_name(guest)) : NULL;
-        if (!times)
+        const char *uuid = rpc_args_text(times, "guest_uuid");
+        if (!times || (uuid && strcasecmp(uuid, guest_conf(guest)->uuid) != 0))
             continue;
         if (machine->held)
             timeline_stamp(times, "taken", clock_now_ns());

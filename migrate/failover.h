@@ -31,6 +31,8 @@ struct failover_config {
     qb_loop_t *loop;
     const char *self;
     const char *state_dir;
+    /* Returns the members that identify a guest in a timeline, "guest_uuid" among them.  May be NULL. */
+    json_t *(*identify)(void *context, const char *volume, const char *guest);
     bool standby;                               /* this host is the standby */
     struct guest_host *guests;
     struct volumes *volumes;

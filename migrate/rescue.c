@@ -116,7 +116,8 @@ stays_down(struct rescue *rescue, struct orphan *orphan, const char *reason)
     if (strncmp(orphan->reason, reason, sizeof orphan->reason - 1) != 0) {
         log_err("failover: guest %s stays down: %s", orphan->step.guest, reason);
         rescue->config.tell(rescue->config.context, "failover.guest",
-                            json_pack("{s:s, s:b, s:s}", "guest", orphan->step.guest, "started", false, "why", reason));
+                            json_pack("{s:s, s:s, s:b, s:s}", "guest", orphan->step.guest, "volume_uuid", orphan->step.volume,
+                                      "started", false, "why", reason));
     }
     snprintf(orphan->reason, sizeof orphan->reason, "%s", reason);
     rescue_failed(&orphan->step, NULL, clock_now_ns());

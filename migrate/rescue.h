@@ -45,7 +45,7 @@ struct rescue_config {
     /* Whether another host that responds has starts of guests of 'volume' in its queue. */
     bool (*is_busy_elsewhere)(void *context, const char *volume);
     /* Where the times of guest 'guest', which ran on 'host', belong; NULL: nowhere.  Borrowed. */
-    json_t *(*times)(void *context, const char *host, const char *guest);
+    json_t *(*times)(void *context, const char *host, const char *volume, const char *guest);
     /* Whether the periodic listing of the volume with this UUID would find nothing.  It reads every run record, so it is skipped then. */
     bool (*is_quiet)(void *context, const char *volume);
     /* News for people; 'body' is taken over. */

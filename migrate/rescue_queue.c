@@ -197,7 +197,7 @@ start_ended(void *arg, int error, const char *why)
     bool taken = error == BOT_ELOCKED || error == BOT_ERUNNING || error == -EBUSY;
     log_end(guest, to, error, why);
     if (!error)
-        timeline_stamp(config->times(config->context, start->from, guest), "running",
+        timeline_stamp(config->times(config->context, start->from, start->volume, guest), "running",
                        clock_now_ns());
     if (orphan) {
         if (error)
@@ -208,8 +208,9 @@ start_ended(void *arg, int error, const char *why)
         orphan->settled = !error;
     }
     config->tell(config->context, "failover.guest",
-                 json_pack("{s:s, s:s, s:b, s:o}", "guest", guest, "to", to, "started", error == 0,
-                           "why", rpc_json_text(error ? why : "")));
+                 json_pack("{s:s, s:s, s:s, s:b, s:o}", "guest", guest, "volume_uuid",
+                           start->volume, "to", to, "started", error == 0, "why",
+                           rpc_json_text(error ? why : "")));
     rescue_pump(rescue);
 }
 
@@ -224,7 +225,7 @@ order(struct start *start)
 {
     const struct rescue_config *config = &start->rescue->config;
     const char *guest = start->pace.name, *to = start->pace.host;
-    json_t *times = config->times(config->context, start->from, guest);
+    json_t *times = config->times(config->context, start->from, start->volume, guest);
     if (times)
         json_object_set_new(times, "to", json_string(to));
     timeline_stamp(times, "start", clock_now_ns());

@@ -4,7 +4,9 @@
  *
  * The drain notes in the state directory what it has changed, before it changes it:
  *
- *      {"was_in_maintenance": false, "guests": [{"guest": NAME, "volume": UUID}, ...]}
+ *      {"was_in_maintenance": false, "guests": [{"guest": NAME, "volume": UUID, "uuid": UUID}]}
+ *
+ * An older version's record has no "uuid", and is matched by name.
  */
 #include "cli/cmd/cmd_operations.h"
 
@@ -27,12 +29,14 @@
 #define RETRY_WITHIN_MS (3 * 60000ULL) /* SHUTDOWN_MS must still fit into the unit's timeout */
 #define SHUTDOWN_MS (20 * 60000ULL)
 #define VOLUMES_MS (60 * 60000ULL) /* after a power failure, the array may come up last */
+#define MISSING_POLLS 60           /* until a guest that is not on its volume counts as deleted */
 
 struct drain {
     struct command *command;
     struct host host;
     char path[HOST_PATH_SIZE + 32], socket[HOST_PATH_SIZE + 32];
     json_t *record; /* NULL: the host is not drained */
+    json_t *status; /* for its volumes; older than the list of guests */
 };
 
 static int
@@ -62,11 +66,24 @@ list_guests(const struct drain *drain)
     return guests;
 }
 
+static const char *
+uuid_of(const json_t *guest)
+{
+    const char *uuid = rpc_args_text(guest, "uuid");
+    return uuid && *uuid ? uuid : NULL;
+}
+
+static bool
+has_same_uuid(const json_t *a, const json_t *b)
+{
+    return uuid_of(a) && uuid_of(b) && strcasecmp(uuid_of(a), uuid_of(b)) == 0;
+}
+
 static json_t *
 reference_to(const json_t *guest)
 {
-    return json_pack("{s:s, s:s}", "guest", json_text(guest, "name"), "volume",
-                     json_text(guest, "volume_uuid"));
+    return json_pack("{s:s, s:s, s:s*}", "guest", json_text(guest, "name"), "volume",
+                     json_text(guest, "volume_uuid"), "uuid", uuid_of(guest));
 }
 
 static bool
@@ -221,27 +238,90 @@ drain_host(struct drain *drain)
 
 /* --- undrain ---------------------------------------------------------------------------------- */
 
+static bool
+is_readable(const json_t *status, const char *uuid)
+{
+    const json_t *volume;
+    size_t i;
+    bool found = false;
+    json_array_foreach(json_object_get(status, "cluster_volumes"), i, volume)
+        found |= strcmp(json_text(volume, "uuid"), uuid) == 0 &&
+                 !json_is_true(json_object_get(volume, "stale"));
+    return found;
+}
+
+/* Finds the guest of a record's entry, which may have been renamed or moved.  Returns 0, -EAGAIN,
+ * -ENOENT if it was deleted, or -ENOTUNIQ if it cannot be told from a copy. */
+static int
+find_noted(const struct drain *drain, const json_t *guests, json_t *noted, const json_t **ret_guest)
+{
+    const json_t *guest, *by_name = NULL;
+    size_t i, by_uuid = 0;
+    bool unread = false;
+    json_array_foreach(guests, i, guest) {
+        bool on_volume = !strcmp(json_text(guest, "volume_uuid"), json_text(noted, "volume"));
+        if (on_volume && strcmp(json_text(guest, "name"), json_text(noted, "guest")) == 0)
+            by_name = guest;
+        unread |= on_volume && !uuid_of(guest) && !json_object_get(guest, "errors");
+        if (has_same_uuid(guest, noted)) {
+            *ret_guest = guest;
+            by_uuid++;
+        }
+    }
+    /* The start of a guest with an invalid definition says what is wrong. */
+    if (by_name &&
+        (!uuid_of(noted) || has_same_uuid(by_name, noted) || (!uuid_of(by_name) && !by_uuid))) {
+        *ret_guest = by_name;
+        return 0;
+    }
+    if (unread || !is_readable(drain->status, json_text(noted, "volume")))
+        return -EAGAIN;
+    if (by_uuid)
+        return by_uuid == 1 ? 0 : -ENOTUNIQ;
+    json_object_set_new(noted, "missed", json_integer(json_number(noted, "missed") + 1));
+    return by_name || json_number(noted, "missed") > MISSING_POLLS ? -ENOENT : -EAGAIN;
+}
+
+/* Returns an exit code, or -EAGAIN if the guest's state is not known yet. */
+static int
+start_noted(const struct drain *drain, const json_t *guests, json_t *noted, json_t *started)
+{
+    const json_t *guest = NULL;
+    int error = find_noted(drain, guests, noted, &guest);
+    if (error == -ENOENT) {
+        fprintf(stderr, "%s: not started, as it no longer exists\n", json_text(noted, "guest"));
+        return 0;
+    }
+    if (error == -ENOTUNIQ)
+        return command_fail(drain->command, BOT_EREFUSED,
+                            "guest %s is not started: several guests have its UUID %s",
+                            json_text(noted, "guest"), json_text(noted, "uuid"));
+    if (error || strcmp(json_text(guest, "state"), "unknown") == 0 ||
+        json_is_true(json_object_get(guest, "stale")))
+        return -EAGAIN;
+    for (size_t i = 0; i < json_array_size(started); i++)
+        if (has_same_uuid(json_array_get(started, i), guest))
+            return 0; /* a repeated drain has noted it twice */
+    int code = is_off(guest) ? call(drain, "guest.start", reference_to(guest)) : 0;
+    if (is_off(guest) && !code)
+        json_array_append_new(started, reference_to(guest));
+    return code;
+}
+
 /* Starts those of the record whose state is known by now, and takes them off it. */
 static int
 start_known(struct drain *drain, const json_t *guests, json_t *started)
 {
-    json_t *pending = json_object_get(drain->record, "guests"), *guest;
-    size_t i;
+    json_t *pending = json_object_get(drain->record, "guests");
     int code = 0;
-    json_array_foreach(guests, i, guest) {
-        json_t *reference = reference_to(guest);
-        size_t at = 0;
-        while (at < json_array_size(pending) && !json_equal(json_array_get(pending, at), reference))
+    for (size_t at = 0; guests && at < json_array_size(pending);) {
+        int failed = start_noted(drain, guests, json_array_get(pending, at), started);
+        if (failed == -EAGAIN) {
             at++;
-        if (at < json_array_size(pending) && strcmp(json_text(guest, "state"), "unknown") != 0 &&
-            !json_is_true(json_object_get(guest, "stale"))) {
-            int failed = is_off(guest) ? call(drain, "guest.start", json_incref(reference)) : 0;
-            if (is_off(guest) && !failed)
-                json_array_append(started, reference);
-            json_array_remove(pending, at);
-            code = save(drain) ? EXIT_FAILED : failed ? failed : code;
+            continue;
         }
-        json_decref(reference);
+        json_array_remove(pending, at);
+        code = save(drain) ? EXIT_FAILED : failed ? failed : code;
     }
     return code;
 }
@@ -263,6 +343,9 @@ undrain_host(struct drain *drain)
     json_t *started = json_array();
     int code = 0;
     while ((!in_service || json_array_size(pending)) && clock_now_ms() < until_ms) {
+        if (command_ask_socket(drain->command, drain->socket, "status", json_object(), CALL_MS,
+                               &drain->status))
+            drain->status = NULL;
         json_t *guests = list_guests(drain);
         if (guests && !in_service)
             in_service = !call(drain, "host.maintenance",
@@ -270,6 +353,7 @@ undrain_host(struct drain *drain)
         int failed = in_service ? start_known(drain, guests, started) : 0;
         code = failed ? failed : code;
         json_decref(guests);
+        json_decref(drain->status);
         clock_sleep_ms(POLL_MS);
     }
     if (!in_service || json_array_size(pending))

@@ -2,6 +2,7 @@
 /* botella events. */
 #include "cli/cmd/cmd.h"
 
+#include "api/subject.h"
 #include "base/table.h"
 #include "cli/fields.h"
 #include "cli/run.h"
@@ -14,6 +15,7 @@ struct follower {
     struct command *command;
     const char *host;     /* --host, as a name; NULL: all */
     const json_t *listed; /* the events that were printed before */
+    const json_t *guest;  /* --guest, as botellad has resolved it; may be NULL */
     bool ended;           /* the session has */
 };
 
@@ -27,8 +29,11 @@ show_event(const json_t *event)
                  json_number(event, "seq"));
     else
         snprintf(origin, sizeof origin, "%s", json_text(event, "host"));
-    printf("%s.%03lld  %-12s %-10s %-18s %s\n", fields_date(ms, date), ms % 1000, origin,
+    printf("%s.%03lld  %-12s %-10s %-18s %s", fields_date(ms, date), ms % 1000, origin,
            json_text(event, "actor"), json_text(event, "event"), json_text(event, "text"));
+    if (json_object_get(event, "guest_was"))
+        printf(" (now %s)", json_text(event, "guest"));
+    printf("\n");
 }
 
 static void
@@ -59,7 +64,8 @@ is_selected(const struct follower *follower, const json_t *event)
 {
     const char *guest = command_option(follower->command, "guest");
     return (!follower->host || strcmp(json_text(event, "host"), follower->host) == 0) &&
-           (!guest || strcmp(json_text(event, "guest"), guest) == 0);
+           (follower->guest ? subject_selects(follower->guest, event)
+                            : !guest || strcmp(json_text(event, "guest"), guest) == 0);
 }
 
 static void
@@ -95,14 +101,15 @@ host_name(const struct roster *roster, const char *host)
 
 /* Prints events until botellad or the reader of the output has gone. */
 static int
-follow(struct command *command, struct rpc_client *subscription, const json_t *listed)
+follow(struct command *command, struct rpc_client *subscription, const json_t *result)
 {
     struct host host;
     int code = command_host(command, &host);
     if (code)
         return code;
     struct follower follower = { command, host_name(host.roster, command_option(command, "host")),
-                                 listed };
+                                 command->json ? NULL : json_object_get(result, "events"),
+                                 json_object_get(result, "selected") };
     const struct rpc_client_hooks hooks = { .event = on_event, .data = &follower };
     while (!ferror(stdout) && !follower.ended && rpc_client_wait(subscription, 0, &hooks) == 0)
         continue;
@@ -130,8 +137,7 @@ list_and_follow(struct command *command)
         if (!command->json)
             show_events(result);
         fflush(stdout);
-        code = follow(command, subscription,
-                      command->json ? NULL : json_object_get(result, "events"));
+        code = follow(command, subscription, result);
         json_decref(result);
     }
     rpc_client_close(subscription);

@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/inventory/inventory.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -90,6 +91,10 @@ submit(struct audit_reader *reader, struct rpc_request *request, const json_t *a
         return error ? error : -ENOMEM;
     query->request = &reader->requests[place];
     query->args = json_deep_copy(args);
+    if (rpc_args_text(args, "guest"))
+        json_object_set_new(query->args, "selected",
+                            inventory_selection(inventory_table(reader->agent->inventory), NULL,
+                                                rpc_args_text(args, "guest")));
     query->records = json_array();
     query->since_ms = since_ms;
     text_copy(query->folder, reader->agent->host.state_dir);

@@ -82,6 +82,7 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
                                outcome_of(call, error), "duration_ms",
                                (json_int_t)(clock_now_ms() - call->began_ms));
     json_object_set_new(record, "id", json_string(call->id));
+    json_object_update(record, call->subject);
     if (call->caller.uid == CALLER_NO_UID)
         json_object_del(record, "uid");
     if (call->verb->flags & API_NO_LOGIN && rpc_args_text(call->result, "user"))

@@ -26,6 +26,7 @@ struct call {
     bool yields; /* to a failover, until 'timer' */
     qb_loop_timer_handle timer;
     struct route route;
+    json_t *subject;           /* the guest that it names (daemon/inventory/identity.h), or NULL */
     bool running;              /* its handler, on this host */
     bool no_wait;              /* it is a task, and is answered as soon as that has begun */
     struct rpc_request *query; /* the handler's request while it runs, if nothing is changed */
@@ -58,6 +59,11 @@ bool filter_covers(const struct api_verb *verb);
 void filter_prepare(struct call *call);
 /* Removes what the caller may not see, and adds the caller's role to each guest. */
 void filter_result(struct call *call);
+
+/* names.c: sets call->subject, unless its UUID is known already. */
+void names_identify(struct agent *agent, struct call *call);
+/* Puts the guests' present names into a result that consists of events, tasks or other history. */
+void names_update(struct agent *agent, struct call *call);
 
 /* audit.c */
 struct audit {

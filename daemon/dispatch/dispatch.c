@@ -79,6 +79,7 @@ free_call(struct call *call)
     viewer_clear(&call->viewer);
     json_decref(call->result);
     json_decref(call->args);
+    json_decref(call->subject);
     free(call);
 }
 
@@ -106,6 +107,10 @@ answer(void *arg)
         dispatcher->current = NULL;
     if (call->verb->flags & API_SHOWS && !call->error)
         shown_complete(dispatcher->agent, call);
+    if (!call->subject || !call->error) /* it may have created the guest */
+        names_identify(dispatcher->agent, call);
+    if (call->task)
+        task_set_guest(call->task, call->verb, call->subject);
     if (call->task)
         task_end(call->task, &(struct rpc_answer){ call->error, call->message, call->result });
     json_t *record = audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
@@ -114,8 +119,10 @@ answer(void *arg)
     json_decref(record);
     if (!call->error && api_mutates(call->verb, call->args))
         dispatcher->subscribers.changed = true;
-    if (call->request && !call->error)
+    if (call->request && !call->error) {
         filter_result(call);
+        names_update(dispatcher->agent, call);
+    }
     if (call->request && call->error)
         rpc_request_error(call->request, call->error, "%s", call->message);
     else if (call->request)
@@ -365,8 +372,8 @@ run(struct call *call)
         return;
     }
     if (api_is_task(call->verb, call->args)) {
-        int error = task_begin(call->dispatcher->tasks, call->verb, call->args, &call->caller,
-                               &call->task, why, sizeof why);
+        int error = task_begin(call->dispatcher->tasks, call->verb, call->args, call->subject,
+                               &call->caller, &call->task, why, sizeof why);
         if (error) {
             fail(call, error, why);
             return;
@@ -424,6 +431,7 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
 {
     struct call *call = arg;
     call->route = *route;
+    names_identify(call->dispatcher->agent, call);
     if (!authorize(call, NULL))
         return;
     filter_prepare(call);
@@ -546,14 +554,28 @@ dispatch_add_merged(struct dispatcher *dispatcher, const char *call, rpc_handler
     return rpc_verbs_add(dispatcher->agent->verbs, call, handler, data);
 }
 
-const char *
-dispatch_actor(const struct dispatcher *dispatcher, const char *guest)
+static const struct call *
+call_changing(const struct dispatcher *dispatcher, const char *guest)
 {
     for (const struct call *call = dispatcher->calls; guest && call; call = call->next)
         if (call->running && api_mutates(call->verb, call->args) &&
             strcmp(json_text(call->args, "guest"), guest) == 0)
-            return call->actor;
-    return dispatcher->current ? dispatcher->current->actor : NULL;
+            return call;
+    return NULL;
+}
+
+const char *
+dispatch_actor(const struct dispatcher *dispatcher, const char *guest)
+{
+    const struct call *call = call_changing(dispatcher, guest);
+    return call ? call->actor : dispatcher->current ? dispatcher->current->actor : NULL;
+}
+
+json_t *
+dispatch_subject(const struct dispatcher *dispatcher, const char *guest)
+{
+    const struct call *call = call_changing(dispatcher, guest);
+    return call ? call->subject : NULL;
 }
 
 const struct viewer *

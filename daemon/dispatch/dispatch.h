@@ -44,6 +44,8 @@ int dispatch_add_merged(struct dispatcher *dispatcher, const char *call, rpc_han
 /* Returns the user ("root@h1") whose call is changing 'guest' on this host (may be
  * NULL), or whose handler is running just now; NULL if there is none. */
 const char *dispatch_actor(const struct dispatcher *dispatcher, const char *guest);
+/* Returns the guest as it was when that call began (daemon/inventory/identity.h), or NULL. */
+json_t *dispatch_subject(const struct dispatcher *dispatcher, const char *guest);
 
 /* For the handler of a verb with API_FILTERS.  'caller' is the peer of its unanswered request.
  * 'volume' may be NULL; 'guest' is a name or UUID. */

@@ -189,6 +189,9 @@ static void
 filter_events(const struct filter *filter, json_t *result)
 {
     json_t *events = json_object_get(result, "events");
+    const json_t *selected = json_object_get(result, "selected");
+    if (selected && !viewer_sees_event(filter->viewer, filter->table, selected))
+        json_object_del(result, "selected");
     keep_if(filter, events, sees_event);
     while (json_array_size(events) > limit_of(filter, 50))
         json_array_remove(events, 0);

@@ -119,10 +119,9 @@ viewer_is(const struct viewer *viewer, const char *actor)
            strncmp(user, actor, strlen(user)) == 0;
 }
 
-/* The role on the guest of a record or subject; if there is none, on its volume or zone. */
-static enum api_right
-role_on_record(const struct viewer *viewer, const struct inventory_table *table,
-               const json_t *record)
+enum api_right
+viewer_record_role(const struct viewer *viewer, const struct inventory_table *table,
+                   const json_t *record)
 {
     const struct inventory_entry *entry = inventory_identify(table, record);
     const char *volume = rpc_args_text(record, "volume_uuid");
@@ -146,7 +145,7 @@ viewer_sees_subjects(const struct viewer *viewer, const struct inventory_table *
     json_array_foreach(subjects, i, subject) {
         if (rpc_args_text(subject, "host"))
             continue;
-        if (!role_on_record(viewer, table, subject))
+        if (!viewer_record_role(viewer, table, subject))
             return false;
         sees = true;
     }
@@ -168,7 +167,7 @@ viewer_sees_event(const struct viewer *viewer, const struct inventory_table *tab
     if (access_on_zone(&viewer->rights, rpc_args_text(event, "zone")) ||
         viewer_is(viewer, rpc_args_text(event, "actor")))
         return true;
-    return guest && !is_deployment(event, "event") && role_on_record(viewer, table, event);
+    return guest && !is_deployment(event, "event") && viewer_record_role(viewer, table, event);
 }
 
 enum api_right
@@ -177,7 +176,7 @@ viewer_task_role(const struct viewer *viewer, const struct inventory_table *tabl
 {
     if (viewer_is(viewer, rpc_args_text(task, "owner")))
         return API_RIGHT_ADMIN;
-    if (is_deployment(task, "call"))
+    if (is_deployment(task, "call") || !rpc_args_text(task, "guest"))
         return viewer_role(viewer, table, rpc_args_text(task, "volume"), NULL);
-    return role_on_record(viewer, table, task);
+    return viewer_record_role(viewer, table, task);
 }

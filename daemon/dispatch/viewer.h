@@ -34,6 +34,9 @@ json_t *viewer_zones(const struct viewer *viewer, const struct inventory_table *
 
 /* Whether 'actor' ("alice@h1"; may be NULL) is this user, on any host. */
 bool viewer_is(const struct viewer *viewer, const char *actor);
+/* Returns the role on the guest of a record or subject; if there is none, on its volume or zone. */
+enum api_right viewer_record_role(const struct viewer *viewer, const struct inventory_table *table,
+                                  const json_t *record);
 /* Whether the user has a role on every guest, volume and zone among the subjects of an alarm.  An
  * alarm that has none of these needs a role on the cluster. */
 bool viewer_sees_subjects(const struct viewer *viewer, const struct inventory_table *table,

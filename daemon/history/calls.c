@@ -23,6 +23,8 @@
 #define WHY_SIZE 300
 
 struct query {
+    const struct history *history;
+    json_t *selected; /* the subject of --guest, or NULL */
     struct rpc_request *request;
     json_t *item; /* the result is added to it, and it is the only item of "items"; may be NULL */
 };
@@ -46,10 +48,27 @@ sees_guest(const struct history *history, const struct rpc_request *request, con
     return dispatch_sees_guest(history->agent->dispatcher, rpc_request_peer(request), volume, name);
 }
 
+/* The database selects by UUID, which a copy shares with its original. */
+static void
+drop_copies(const struct query *query, json_t *records)
+{
+    const struct history *history = query->history;
+    const struct inventory_table *table = inventory_known(history->agent->inventory);
+    const struct viewer *viewer = dispatch_viewer(history->agent->dispatcher,
+                                                  rpc_request_peer(query->request));
+    for (size_t i = json_array_size(records); i-- > 0;) {
+        const json_t *record = json_array_get(records, i);
+        if ((query->selected && !subject_selects(query->selected, record)) ||
+            (!viewer->rights.cluster && !viewer_record_role(viewer, table, record)))
+            json_array_remove(records, i);
+    }
+}
+
 static void
 on_result(void *data, json_t *result)
 {
     struct query *query = data;
+    drop_copies(query, json_object_get(result, "records"));
     if (rpc_args_text(result, "error"))
         rpc_request_error(query->request, -EIO, "cannot read this host's history: %s",
                           json_text(result, "error"));
@@ -58,6 +77,7 @@ on_result(void *data, json_t *result)
     else
         rpc_request_result(query->request, json_incref(result));
     json_decref(query->item);
+    json_decref(query->selected);
     free(query);
 }
 
@@ -74,7 +94,8 @@ run_query(struct history *history, struct rpc_request *request, history_op *op, 
         rpc_request_error(request, -EBUSY, "too many history queries are waiting; try again");
         return;
     }
-    *query = (struct query){ request, item };
+    *query = (struct query){ history, json_deep_copy(json_object_get(input, "selected")), request,
+                             item };
     history_flush(history, NULL);
     history_queue_run(history->queue, op, input, on_result, query);
 }
@@ -147,16 +168,20 @@ on_records(struct rpc_request *request, json_t *args, void *data)
         refuse(history, request, error, why);
         return;
     }
-    bool by_name = !entry || !rpc_args_text(args, "volume");
+    const struct inventory_table *table = inventory_known(history->agent->inventory);
+    const char *uuid = entry ? inventory_uuid(table, entry) : NULL;
     json_int_t since_ms = since ? now_ms() - (int64_t)MIN_OF(age_ms, (uint64_t)now_ms()) : 0;
-    json_t *input =
-        json_pack("{s:s, s:I, s:I, s:O*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}", "kind",
-                  strchr(rpc_request_verb(request), '.') + 1, "limit", (json_int_t)limit_of(args),
-                  "since_ms", since_ms, "before_ms", json_object_get(args, "before_ms"), "host",
-                  rpc_args_text(args, "host"), "user", rpc_args_text(args, "user"), "type",
-                  rpc_args_text(args, "type"), "guest", by_name ? guest : NULL, "guest_uuid",
-                  entry ? json_text(entry->facts, "uuid") : guest, "visible",
-                  sees_all(history, request) ? NULL : visible_guests(history, request));
+    json_t *input = json_pack("{s:s, s:I, s:I, s:O*, s:s*, s:s*, s:s*, s:s*, s:s*, s:o*}", "kind",
+                              strchr(rpc_request_verb(request), '.') + 1, "limit",
+                              (json_int_t)limit_of(args), "since_ms", since_ms, "before_ms",
+                              json_object_get(args, "before_ms"), "host",
+                              rpc_args_text(args, "host"), "user", rpc_args_text(args, "user"),
+                              "type", rpc_args_text(args, "type"), "guest", uuid ? NULL : guest,
+                              "guest_uuid", uuid ? uuid : guest, "visible",
+                              sees_all(history, request) ? NULL : visible_guests(history, request));
+    if (uuid)
+        json_object_set_new(input, "selected",
+                            inventory_selection(table, entry->volume, entry->name));
     run_query(history, request, history_records, input, NULL);
 }
 
@@ -225,6 +250,11 @@ on_metrics(struct rpc_request *request, json_t *args, void *data)
     int64_t from_s = history_range_start(range, now_ms() / 1000) - range->step_s;
     json_t *input = json_pack("{s:s, s:I, s:I}", "uuid", json_text(item, "uuid"), "step_s",
                               (json_int_t)range->step_s, "from_s", (json_int_t)from_s);
+    json_t *guest = subject_guest(json_text(item, "uuid"), NULL, json_text(item, "name"));
+    inventory_mark_shared(inventory_known(history->agent->inventory), guest);
+    if (json_object_get(guest, "uuid_shared"))
+        json_object_set_new(input, "name", json_string(json_text(item, "name")));
+    json_decref(guest);
     run_query(history, request, history_points, input, item);
 }
 

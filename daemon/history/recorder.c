@@ -5,7 +5,6 @@
 #include "base/clock.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/inventory/inventory.h"
 #include "history/record.h"
 
 #include <stdio.h>
@@ -24,24 +23,8 @@ history_record(struct history *history, const char *kind, const json_t *original
         history->lost++;
         return;
     }
-    const json_t *args = json_object_get(original, "args");
     json_t *row = history_row(kind, original);
-    json_object_set(row, "volume", json_object_get(args ? args : original, "volume"));
     json_object_set_new(history->pending, json_text(row, "id"), row);
-}
-
-/* Rights and filters go by the UUID, as a name may be used again. */
-static void
-identify_guest(const struct inventory_table *table, json_t *row)
-{
-    const char *name = rpc_args_text(row, "guest"), *volume = rpc_args_text(row, "volume");
-    const struct inventory_entry *entry;
-    char uuid[37], why[200];
-    if (!name || json_object_get(row, "guest_uuid"))
-        return;
-    bool has_volume = volume && !inventory_find_volume(table, volume, uuid, why, sizeof why);
-    if (!inventory_find_guest(table, name, has_volume ? uuid : NULL, &entry, why, sizeof why))
-        json_object_set(row, "guest_uuid", json_object_get(entry->facts, "uuid"));
 }
 
 static json_t *
@@ -89,12 +72,9 @@ history_flush(struct history *history, json_t *sample)
         json_decref(sample);
         return;
     }
-    const struct inventory_table *table = inventory_table(history->agent->inventory);
     *write = (struct write){ history, json_array() };
-    json_object_foreach(history->pending, id, row) {
-        identify_guest(table, row);
+    json_object_foreach(history->pending, id, row)
         json_array_append(write->rows, row);
-    }
     json_object_update(history->writing, history->pending);
     json_object_clear(history->pending);
     history->dirty = false;
@@ -105,15 +85,12 @@ history_flush(struct history *history, json_t *sample)
 json_t *
 history_last_write(const struct history *history)
 {
-    const struct inventory_table *table = inventory_table(history->agent->inventory);
     json_t *rows = json_array(), *row;
     const char *id;
     json_object_foreach(history->writing, id, row)
         json_array_append(rows, row);
-    json_object_foreach(history->pending, id, row) {
-        identify_guest(table, row);
+    json_object_foreach(history->pending, id, row)
         json_array_append(rows, row);
-    }
     json_t *input = json_array_size(rows) ? write_input(history, rows, NULL) : NULL;
     json_decref(rows);
     return input;

@@ -81,10 +81,79 @@ inventory_mark_shared(const struct inventory_table *table, json_t *subject)
     return subject;
 }
 
+json_t *
+inventory_selection(const struct inventory_table *table, const char *volume, const char *name)
+{
+    const struct inventory_entry *entry = find_by_name(table, volume, name);
+    if (!entry)
+        return subject_guest(NULL, NULL, name);
+    return inventory_mark_shared(table, inventory_subject(table, entry->volume, entry->name));
+}
+
+static const char *
+either(const json_t *object, const char *key, const char *other)
+{
+    const char *text = rpc_args_text(object, key);
+    if (!text || !*text)
+        text = rpc_args_text(object, other);
+    return text && *text ? text : NULL;
+}
+
+void
+inventory_stamp_event(const struct inventory_table *table, json_t *event, json_t *of_call)
+{
+    const char *name = rpc_args_text(event, "guest"), *uuid = either(event, "guest_uuid", "uuid");
+    const char *volume = either(event, "volume_uuid", "volume");
+    if (!name)
+        return;
+    json_t *subject = inventory_subject(table, volume, name);
+    /* The call knew the guest before it renamed, moved or deleted it. */
+    if (rpc_args_text(of_call, "guest_uuid") &&
+        (uuid ? strcasecmp(uuid, json_text(of_call, "guest_uuid")) == 0
+              : !volume || json_equal(json_object_get(subject, "volume_uuid"),
+                                      json_object_get(of_call, "volume_uuid")))) {
+        json_object_update(subject, of_call);
+    } else {
+        if (uuid)
+            json_object_set_new(subject, "guest_uuid", json_string(uuid));
+        inventory_mark_shared(table, subject);
+    }
+    json_object_del(event, "guest_uuid");
+    json_object_update_missing_new(event, subject);
+}
+
+static json_t *
+recorded_uuid(const struct inventory_table *table, const json_t *record)
+{
+    json_t *uuid = json_object_get(record, "guest_uuid");
+    long long time_ms = json_number(record,
+                                    json_object_get(record, "time_ms") ? "time_ms" : "started_ms");
+    if (uuid || !time_ms || time_ms > json_number(table->first_names, "since_ms"))
+        return uuid;
+    uuid = json_object_get(json_object_get(table->first_names, "guests"),
+                           json_text(record, "guest"));
+    return json_is_string(uuid) ? uuid : NULL;
+}
+
+void
+inventory_upgrade_record(const struct inventory_table *table, json_t *record)
+{
+    json_object_set(record, "guest_uuid", recorded_uuid(table, record));
+}
+
+/* A task that does not run on the guest's host has its name only as "target". */
+static json_t *
+recorded_name(const json_t *record)
+{
+    bool is_target = !json_object_get(record, "guest") && rpc_args_text(record, "guest_uuid");
+    return json_object_get(record, is_target ? "target" : "guest");
+}
+
 const struct inventory_entry *
 inventory_identify(const struct inventory_table *table, const json_t *record)
 {
-    const char *uuid = rpc_args_text(record, "guest_uuid"), *name = rpc_args_text(record, "guest");
+    const char *uuid = json_string_value(recorded_uuid(table, record));
+    const char *name = json_string_value(recorded_name(record));
     const char *volume = rpc_args_text(record, "volume_uuid");
     if (!name || json_is_null(json_object_get(record, "guest_uuid")))
         return NULL;
@@ -107,8 +176,9 @@ void
 inventory_update_name(const struct inventory_table *table, json_t *record)
 {
     const struct inventory_entry *entry = inventory_identify(table, record);
-    json_t *recorded = json_object_get(record, "guest");
-    if (!entry || strcmp(entry->name, json_text(record, "guest")) == 0)
+    json_t *recorded = recorded_name(record);
+    inventory_upgrade_record(table, record);
+    if (!entry || strcmp(entry->name, json_string_value(recorded)) == 0)
         return;
     json_object_set(record, "guest_was", recorded);
     if (json_equal(json_object_get(record, "target"), recorded))

@@ -4,7 +4,7 @@
  *
  *      guest         its name when the record was made
  *      guest_uuid    null: there was no such guest.  Missing in the records of older versions,
- *                    which are matched by name
+ *                    where first_names.c or else the name decides
  *      volume_uuid   its volume at that time
  *      uuid_shared   true if a copy with the same UUID existed
  *
@@ -25,6 +25,14 @@ json_t *inventory_subject(const struct inventory_table *table, const char *volum
                           const char *name);
 /* Marks 'subject' if its UUID is shared, for a record that is kept.  Returns 'subject'. */
 json_t *inventory_mark_shared(const struct inventory_table *table, json_t *subject);
+/* Returns the subject that a user's --guest stands for; see subject_selects(). */
+json_t *inventory_selection(const struct inventory_table *table, const char *volume,
+                            const char *name);
+/* Adds the above to a new event that has "guest".  A "guest_uuid" or "uuid" in it is believed.
+ * 'of_call' (may be NULL) is the subject of a call that is changing a guest of that name. */
+void inventory_stamp_event(const struct inventory_table *table, json_t *event, json_t *of_call);
+/* Adds "guest_uuid" to the record of an older version, if it is known. */
+void inventory_upgrade_record(const struct inventory_table *table, json_t *record);
 
 /* Returns the guest that 'record' is about; NULL if it is gone, or if that is in doubt. */
 const struct inventory_entry *inventory_identify(const struct inventory_table *table,

@@ -184,6 +184,7 @@ on_soon(void *data)
     inventory->soon = 0;
     readers_work(&inventory->readers);
     (void)inventory_table(inventory);
+    first_names_learn(inventory);
     inventory_check_waits(inventory);
     gossip_changed(inventory->agent->gossip);
     if (inventory->waits && !inventory->soon)
@@ -210,6 +211,7 @@ on_tick(void *data)
     inventory->tick = 0;
     if (++inventory->ticks % AGE_EVERY_TICKS == 0)
         inventory_table_age(&inventory->table, AGE_LIMIT);
+    first_names_save(inventory);
     inventory_take_alarms(inventory);
     AGENT_FOR_PARTS(inventory->agent, inventory, inventory_table(inventory));
     inventory_kick(inventory);
@@ -375,6 +377,7 @@ inventory_open(struct agent *agent, struct inventory **ret_inventory)
     }
     inventory->agent = agent;
     inventory_table_init(&inventory->table, agent->host.name);
+    first_names_load(inventory);
     inventory->readers = (struct readers){
         .agent = agent, .table = &inventory->table, .progress = on_progress, .arg = inventory
     };
@@ -392,6 +395,7 @@ inventory_stop(struct inventory *inventory)
     if (!inventory)
         return;
     inventory->readers.stopped = true;
+    first_names_save(inventory);
     agent_timer_stop(inventory->agent, &inventory->tick);
     agent_timer_stop(inventory->agent, &inventory->soon);
     inventory_check_waits(inventory);
@@ -403,6 +407,7 @@ inventory_close(struct inventory *inventory)
     if (!inventory)
         return;
     readers_clear(&inventory->readers);
+    json_decref(inventory->table.first_names);
     inventory_table_clear(&inventory->table);
     json_decref(inventory->report);
     json_decref(inventory->alarms);

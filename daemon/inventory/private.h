@@ -16,12 +16,19 @@ struct inventory {
     uint64_t serial; /* of the report */
     qb_loop_timer_handle tick, soon;
     unsigned ticks;
+    uint64_t names_changes; /* of the table, when first_names_learn() last read it */
+    bool names_dirty;
 };
 
 /* inventory.c: has reads started, waits checked and changes sent, from the loop. */
 void inventory_kick(struct inventory *inventory);
 /* Takes this host's alarms into its report. */
 void inventory_take_alarms(struct inventory *inventory);
+
+/* first_names.c */
+void first_names_load(struct inventory *inventory);
+void first_names_learn(struct inventory *inventory);
+void first_names_save(struct inventory *inventory);
 
 /* waits.c: ends the waits that are over; all of them once the inventory has stopped. */
 void inventory_check_waits(struct inventory *inventory);

@@ -6,6 +6,7 @@
  * A *report* is what a host says about itself.  Only that host changes it.
  *
  *      { epoch, serial, maintenance, standby, used_bytes, quarantined: [HOST], alarms: [TEXT],
+ *        alarm_subjects: [[SUBJECT]],
  *        volumes: { UUID: { label, zone, mount_point, read_only, lost, ok, old, unheard } },
  *        guests: { "UUID/NAME": { uuid, state, held, wanted, paused_by, memory_bytes, cpus } } }
  *
@@ -67,6 +68,7 @@ struct inventory_table {
     struct inventory_host hosts[ROSTER_HOSTS_MAX]; /* sorted by name */
     size_t host_count;
     uint64_t changes, tickets;
+    json_t *first_names; /* see first_names.c; may be NULL */
 };
 
 void inventory_table_init(struct inventory_table *table, const char *self);

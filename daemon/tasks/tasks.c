@@ -83,6 +83,17 @@ add_object(json_t *summary, const struct api_verb *verb, const json_t *args)
         json_object_set_new(summary, "volume", json_string(volume));
 }
 
+void
+task_set_guest(struct task *task, const struct api_verb *verb, json_t *guest)
+{
+    if (rpc_args_text(task->summary, "guest_uuid"))
+        return;
+    if (rpc_args_text(task->summary, "guest"))
+        json_object_update(task->summary, guest);
+    else if (verb->object == API_OBJECT_GUEST)
+        json_object_set(task->summary, "guest_uuid", json_object_get(guest, "guest_uuid"));
+}
+
 const json_t *
 tasks_find(const struct tasks *tasks, const char *id)
 {
@@ -93,7 +104,7 @@ tasks_find(const struct tasks *tasks, const char *id)
 }
 
 int
-task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
+task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args, json_t *guest,
            const struct rpc_peer *caller, struct task **ret_task, char *why, size_t why_size)
 {
     const char *self = tasks->agent->host.name;
@@ -129,6 +140,7 @@ task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
     task->next = tasks->newest;
     tasks->newest = task;
     add_object(task->summary, verb, args);
+    task_set_guest(task, verb, guest);
     store(task, NULL);
     dispatch_notify(tasks->agent->dispatcher, "task", task->summary);
     *ret_task = task;

@@ -36,10 +36,12 @@ void tasks_resume(struct tasks *tasks,
 /* Returns the summary of the task 'id', borrowed, or NULL. */
 const json_t *tasks_find(const struct tasks *tasks, const char *id);
 
-/* Returns 0, or a negative error with 'why'. */
-int task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args,
+/* 'guest' is the subject of the call, or NULL.  Returns 0, or a negative error with 'why'. */
+int task_begin(struct tasks *tasks, const struct api_verb *verb, const json_t *args, json_t *guest,
                const struct rpc_peer *caller, struct task **ret_task, char *why,
                size_t why_size) BOT_CHECK_RESULT;
+/* For a guest whose UUID was not known when the task began. */
+void task_set_guest(struct task *task, const struct api_verb *verb, json_t *guest);
 const char *task_id(const struct task *task);
 /* Where the handler's request is kept while it is unanswered, for cancelling. */
 struct rpc_request **task_request(struct task *task);
