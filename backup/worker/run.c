@@ -22,6 +22,7 @@ struct run {
     const char *pre_hook, *post_hook;
     uint64_t hook_ms;
     json_t *reports;
+    json_t *postponed; /* [{guest, report}] of the failures that get a second attempt */
 };
 
 static int
@@ -99,14 +100,59 @@ add_report(struct run *run, json_t *report, int error)
     json_array_append_new(run->reports, report);
 }
 
-static void
-run_guest(struct run *run, const json_t *guest)
+/* Whether the cause may have passed by the end of the run. */
+static bool
+may_pass(int error)
 {
-    json_t *report = new_report(run, json_text(guest, "name"), guest);
+    static const int lasting[] = { 0,       -ECANCELED, -EINVAL,     -ENOSPC,      -EROFS,
+                                   -EACCES, BOT_EAUTH,  BOT_ECONFIG, BOT_EREFUSED, BOT_EVERSION };
+    for (size_t i = 0; i < ARRAY_SIZE(lasting); i++)
+        if (error == lasting[i])
+            return false;
+    return true;
+}
+
+static int
+attempt(struct run *run, const json_t *guest, json_t *report)
+{
     uint64_t began_ms = clock_now_ms();
     int error = back_up(run, guest, report);
     json_object_set_new(report, "duration_ms",
                         json_integer((json_int_t)(clock_now_ms() - began_ms)));
+    return error;
+}
+
+static void
+run_guest(struct run *run, const json_t *guest)
+{
+    json_t *report = new_report(run, json_text(guest, "name"), guest);
+    int error = attempt(run, guest, report);
+    if (run->relayed || !may_pass(error)) {
+        add_report(run, report, error);
+        return;
+    }
+    backup_job_outcome(run->job, report, error);
+    backup_job_activity(run->job, "%s will be retried: %.120s", json_text(guest, "name"),
+                        run->job->why.text);
+    json_array_append_new(run->postponed,
+                          json_pack("{s:O, s:o}", "guest", guest, "report", report));
+}
+
+static void
+retry_guest(struct run *run, const json_t *guest, json_t *first)
+{
+    if (backup_job_cancelled()) {
+        add_report(run, json_incref(first),
+                   backup_fail(&run->job->why, (int)json_number(first, "error_number"), "%s",
+                               json_text(first, "error")));
+        return;
+    }
+    json_t *report = new_report(run, json_text(guest, "name"), guest);
+    int error = attempt(run, guest, report);
+    if (!error || strcmp(run->job->why.text, json_text(first, "error")))
+        json_array_append_new(json_object_get(report, "warnings"),
+                              json_sprintf("the first attempt failed: %s",
+                                           json_text(first, "error")));
     add_report(run, report, error);
 }
 
@@ -245,6 +291,8 @@ run_selected(struct run *run, const json_t *selected)
     json_array_foreach(selected, i, guest)
         if (!error && !backup_job_cancelled())
             run_guest(run, guest);
+    json_array_foreach(run->postponed, i, guest)
+        retry_guest(run, json_object_get(guest, "guest"), json_object_get(guest, "report"));
     backup_store_close(run->order.store);
     backup_job_summarize(job, "guests", json_incref(run->reports), "backups failed");
     note_failure(job, error);
@@ -254,7 +302,9 @@ run_selected(struct run *run, const json_t *selected)
 static int
 run_all(struct backup_job *job, bool relayed)
 {
-    struct run run = { .job = job, .relayed = relayed, .reports = json_array() };
+    struct run run = {
+        .job = job, .relayed = relayed, .reports = json_array(), .postponed = json_array()
+    };
     json_t *selected = json_array();
     int error = read_order(&run);
     if (!error && !relayed)
@@ -265,6 +315,7 @@ run_all(struct backup_job *job, bool relayed)
         run_selected(&run, selected);
     json_decref(selected);
     json_decref(run.reports);
+    json_decref(run.postponed);
     return error;
 }
 
