@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/dispatch/rules.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/streams/stream.h"
 #include "hypervisor/guest_stage.h"
@@ -23,6 +24,8 @@
 #include <string.h>
 
 #define JOBS_MAX 64
+#define LAG_POLL_MS 200
+#define LAG_POLLS 75
 #define PROGRESS_MS 500
 #define SWEEP_MS ((uint64_t)3600 * 1000)
 
@@ -63,6 +66,7 @@ struct job {
     bool working; /* the worker has it, and frees it if it is closed */
     qb_loop_timer_handle timer;
     int error;
+    unsigned published, polls; /* of work.referrers */
     char stream[STREAM_ID_SIZE]; /* that feeds work.input; "": none */
     struct work work;
 };
@@ -75,6 +79,8 @@ job_free(void *data)
         close(job->work.input);
     json_decref(job->work.args);
     json_decref(job->work.running);
+    json_decref(job->work.rule_map);
+    json_decref(job->work.referrers);
     json_decref(job->work.result);
     free(job->work.volumes);
     free(job);
@@ -98,6 +104,39 @@ answer(void *data)
     job_free(job);
 }
 
+/* Hosts of protocol 2 learn the rules of a running guest only from its host's failover plan. */
+static void
+await_plans(void *data)
+{
+    struct job *job = data;
+    struct agent *agent = job->part->agent;
+    const json_t *referrer;
+    bool lags = false;
+    size_t i;
+    job->timer = 0;
+    json_array_foreach(job->work.referrers, i, referrer)
+        lags = lags || (json_is_true(json_object_get(referrer, "by_name")) &&
+                        rules_lag(agent, json_text(referrer, "volume"),
+                                  json_text(referrer, "guest"), json_text(job->work.args, "to")));
+    if (lags && job->polls++ < LAG_POLLS)
+        agent_timer(agent, &job->timer, LAG_POLL_MS, await_plans, job);
+    else
+        answer(job);
+}
+
+static void
+publish_referrers(void *data)
+{
+    struct job *job = data;
+    const json_t *referrer = json_array_get(job->work.referrers, job->published++);
+    if (referrer)
+        inventory_publish(job->part->agent->inventory, json_text(referrer, "volume"),
+                          (const char *const[]){ json_text(referrer, "guest"), NULL },
+                          publish_referrers, job);
+    else
+        await_plans(job);
+}
+
 static void
 finish(void *data)
 {
@@ -114,7 +153,7 @@ finish(void *data)
                              json_text(work->result, "volume")),
                    "%s", work->news);
     if (changed && job->operation->adds_names)
-        inventory_settle(agent->inventory, NULL, answer, job);
+        inventory_settle(agent->inventory, NULL, publish_referrers, job);
     else
         answer(job);
 }
@@ -127,7 +166,6 @@ run(void *data)
     job->error = job->operation->run(&job->work);
 }
 
-/* A worker cannot be closed from its own callback. */
 static void
 on_worked(void *data)
 {
@@ -285,6 +323,19 @@ prepare_upload(struct job *job)
 }
 
 static int
+prepare_rules(struct job *job)
+{
+    struct work *work = &job->work;
+    bool renames = job->operation->run == definition_rename;
+    if (renames || json_object_get(work->args, "text"))
+        work->rule_map = rules_map_for_storing(job->part->agent, work->volume->uuid);
+    return renames ? rules_check_rename(job->part->agent, work->volume->uuid,
+                                        json_text(work->args, "guest"), &work->has_namesake,
+                                        work->why, sizeof work->why)
+                   : 0;
+}
+
+static int
 prepare(struct job *job, const json_t *args)
 {
     const struct agent *agent = job->part->agent;
@@ -320,6 +371,8 @@ begin(struct templates *part, const struct operation *operation, struct rpc_requ
     part->jobs = job;
     part->job_count++;
     int error = prepare(job, args);
+    if (!error && operation->of_guest)
+        error = prepare_rules(job);
     if (!error && operation->run == iso_upload)
         error = prepare_upload(job);
     if (!error)

@@ -25,23 +25,36 @@ listed(const char *const *list, const char *name)
     return false;
 }
 
-bool
-place_names_have(const char *names, const char *name)
+static bool
+has_word(const char *names, const char *name, int (*compare)(const char *, const char *, size_t))
 {
     size_t length = strlen(name);
     for (const char *at = names; at && length && *at; at += strspn(at, ", ")) {
         size_t word = strcspn(at, ", ");
-        if (word == length && memcmp(at, name, length) == 0)
+        if (word == length && compare(at, name, length) == 0)
             return true;
         at += word;
     }
     return false;
 }
 
+bool
+place_names_have(const char *names, const char *name)
+{
+    return has_word(names, name, strncmp);
+}
+
+bool
+place_rule_has(const char *rule, const char *name, const char *uuid)
+{
+    return has_word(rule, name, strncmp) || (uuid && has_word(rule, uuid, strncasecmp));
+}
+
 static bool
 are_related(const struct place_guest *a, const char *a_names, const struct place_guest *b, const char *b_names)
 {
-    return (place_names_have(a_names, b->name) || place_names_have(b_names, a->name)) && a != b && strcmp(a->zone, b->zone) == 0;
+    return (place_rule_has(a_names, b->name, b->uuid) || place_rule_has(b_names, a->name, a->uuid)) && a != b &&
+           strcmp(a->zone, b->zone) == 0;
 }
 
 /* The later, the nearer the miss: that one is reported. */

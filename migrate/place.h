@@ -32,6 +32,7 @@ struct place_host {
 
 struct place_guest {
     char name[PLACE_NAME_MAX];
+    const char *uuid;           /* NULL: not known */
     const char *zone;           /* "": its volume is for every host */
     int priority;               /* higher first */
     uint64_t memory_bytes;
@@ -39,7 +40,7 @@ struct place_guest {
     bool failover;              /* failover = restart */
     bool moves;                 /* while it runs: then failover does not matter */
     const char *avoid;          /* a host where it would not start: only if there is no other; NULL: none */
-    const char *together, *apart;   /* names of guests of its zone, separated by commas; NULL: none */
+    const char *together, *apart;   /* names or UUIDs of guests of its zone, separated by commas; NULL: none */
     uint64_t lacking;           /* hosts that do not have its volume, as PLACE_BIT() */
     uint64_t unfit;             /* hosts that have said that they cannot run it */
     uint64_t barred, near;      /* in and out: hosts with a guest that it is to be apart from, or together with */
@@ -52,6 +53,8 @@ struct place_guest {
 
 /* Whether 'name' is in 'names', which are separated by commas or blanks; NULL has none. */
 bool place_names_have(const char *names, const char *name);
+/* Whether 'rule' has the guest with this name or UUID; 'rule' and 'uuid' may be NULL. */
+bool place_rule_has(const char *rule, const char *name, const char *uuid);
 
 /* Fills in 'host' and 'reason' of 'guest_count' guests, which it also sorts; counts memory in 'hosts'. */
 void place_guests(struct place_guest *guests, size_t guest_count, struct place_host *hosts, size_t host_count);

@@ -17,16 +17,40 @@ unless_empty(const char *text)
 }
 
 json_t *
-placing_spec(const struct guest_conf *conf, const char *volume, const char *zone)
+placing_policy(const struct guest_conf *conf)
 {
-    return json_pack("{s:s, s:s, s:s, s:I, s:b, s:I, s:I, s:I, s:I, s:s*, s:s*, s:s*}", "guest",
-                     conf->name, "volume", volume, "zone", zone, "memory_bytes",
-                     (json_int_t)conf->memory_bytes, "restart",
+    return json_pack("{s:b, s:I, s:I, s:I, s:I, s:s*, s:s*, s:s*}", "restart",
                      conf->failover == GUEST_FAILOVER_RESTART, "priority",
                      (json_int_t)conf->failover_priority, "order", (json_int_t)conf->start_order,
                      "delay_ms", (json_int_t)conf->start_delay_ms, "limit",
                      (json_int_t)conf->failover_limit, "hosts", unless_empty(conf->failover_hosts),
                      "together", unless_empty(conf->together), "apart", unless_empty(conf->apart));
+}
+
+void
+placing_set_policy(json_t *spec, const json_t *policy)
+{
+    static const char *const keys[] = { "restart", "priority", "order",    "delay_ms",
+                                        "limit",   "hosts",    "together", "apart" };
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        json_t *value = json_object_get(policy, keys[i]);
+        if (value)
+            json_object_set(spec, keys[i], value);
+        else
+            json_object_del(spec, keys[i]);
+    }
+}
+
+json_t *
+placing_spec(const struct guest_conf *conf, const char *volume, const char *zone)
+{
+    json_t *spec = json_pack("{s:s, s:s, s:s, s:s, s:I}", "guest", conf->name, "uuid", conf->uuid,
+                             "volume", volume, "zone", zone, "memory_bytes",
+                             (json_int_t)conf->memory_bytes);
+    if (!json_object_update_new(spec, placing_policy(conf)))
+        return spec;
+    json_decref(spec);
+    return NULL;
 }
 
 const char *
@@ -48,11 +72,18 @@ placing_is_same(const json_t *a, const json_t *b)
     return is_equal(a, b, "guest") && is_equal(a, b, "volume");
 }
 
+static bool
+refers_to(const json_t *spec, const char *rule, const json_t *other)
+{
+    const char *members = rpc_args_text(spec, rule);
+    return members &&
+           place_rule_has(members, placing_text(other, "guest"), rpc_args_text(other, "uuid"));
+}
+
 bool
 placing_are_related(const json_t *a, const json_t *b, const char *rule)
 {
-    return (place_names_have(placing_text(a, rule), placing_text(b, "guest")) ||
-            place_names_have(placing_text(b, rule), placing_text(a, "guest"))) &&
+    return (refers_to(a, rule, b) || refers_to(b, rule, a)) &&
            is_equal(a, b, "zone") && !is_equal(a, b, "guest");
 }
 
@@ -109,6 +140,7 @@ describe(json_t *spec, const struct placing_input *input, struct place_names *na
          struct place_guest *ret_guest)
 {
     *ret_guest = (struct place_guest){
+        .uuid = rpc_args_text(spec, "uuid"),
         .zone = placing_text(spec, "zone"),
         .priority = (int)json_number(spec, "priority"),
         .memory_bytes = (uint64_t)json_number(spec, "memory_bytes"),

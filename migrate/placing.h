@@ -2,8 +2,8 @@
 /*
  * place.h for guests that are described in JSON, as hosts exchange them.  No I/O.  A *spec* is
  *
- *      { guest, volume: UUID, zone, memory_bytes, restart, priority, order, delay_ms, limit,
- *        hosts, together, apart,       names separated by commas; absent if empty
+ *      { guest, uuid, volume: UUID, zone, memory_bytes, restart, priority, order, delay_ms, limit,
+ *        hosts, together, apart,       lists separated by commas; absent if empty
  *        avoid: HOST,                  optional: only if there is no other host
  *        unfit: { HOST: [{ text }] } } optional: what hosts have said against it
  *
@@ -31,6 +31,10 @@ struct placing_input {
 
 /* Returns the spec of a guest, or NULL without memory. */
 json_t *placing_spec(const struct guest_conf *conf, const char *volume, const char *zone);
+/* Returns the part of a spec that `set` changes while the guest runs: "restart" to "apart". */
+json_t *placing_policy(const struct guest_conf *conf);
+/* Replaces that part of 'spec'. */
+void placing_set_policy(json_t *spec, const json_t *policy);
 /* Returns a text of a spec; "" if it is absent. */
 const char *placing_text(const json_t *spec, const char *key);
 /* Whether two specs are of one guest. */

@@ -8,10 +8,12 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_rules.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/pieces.h"
+#include "templates/referrers.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -215,10 +217,25 @@ move(struct change *change)
     return 0;
 }
 
+/* Waits for a change in progress, which may hold the run record; then lets go of the lock. */
+static int
+prepare_move(struct change *change)
+{
+    int error = check_move(change);
+    guest_unlock(change->lock);
+    change->lock = NULL;
+    return error ? error : referrers_prepare(change->work, change->old.uuid);
+}
+
 int
 definition_rename(struct work *work)
 {
-    return with_definition(work, true, move);
+    int error = with_definition(work, true, prepare_move);
+    if (!error)
+        error = with_definition(work, true, move);
+    if (error != BOT_EUNKNOWN)
+        referrers_finish(work, !error);
+    return error;
 }
 
 /* --- edit ------------------------------------------------------------------------------------- */
@@ -261,6 +278,19 @@ check_edited(struct change *change)
     return 0;
 }
 
+/* Rules that are too long for UUIDs keep their names. */
+static void
+store_rules(struct change *change)
+{
+    char *text = NULL, unused[1];
+    if (guest_rules_edit(change->work->rule_map, change->new_text, strlen(change->new_text), &text,
+                         unused, sizeof unused) ||
+        !text)
+        return;
+    free(change->new_text);
+    change->new_text = text;
+}
+
 static int
 edit(struct change *change)
 {
@@ -285,6 +315,8 @@ edit(struct change *change)
         return work_fail(work, BOT_ESTALE, "the guest.conf of %s was changed in the meantime",
                          change->name);
     int error = check_edited(change);
+    if (!error && strcmp(change->new_text, change->old_text) != 0)
+        store_rules(change);
     bool differs = strlen(change->new_text) != change->old_size ||
                    strcmp(change->new_text, change->old_text);
     json_object_set_new(work->result, "changed", json_boolean(differs));

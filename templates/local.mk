@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += templates/packages
 hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_stage.c hypervisor/guest_stage.h
+hypervisor_libhypervisor_a_SOURCES += hypervisor/conf/guest_rules.c hypervisor/conf/guest_rules.h
+daemon_botellad_SOURCES += daemon/dispatch/rules.c daemon/dispatch/rules.h
 
 AM_CFLAGS += $(SEED_CFLAGS)
 noinst_LIBRARIES += templates/libtemplates.a
@@ -12,6 +14,7 @@ templates_libtemplates_a_SOURCES = \
 	templates/iso_users.c templates/iso_users.h \
 	templates/pieces.c templates/pieces.h \
 	templates/plan.c templates/plan.h \
+	templates/referrers.c templates/referrers.h \
 	templates/seed.c templates/seed.h \
 	templates/seed_image.c templates/seed_image.h \
 	templates/series.c templates/series.h \

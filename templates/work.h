@@ -28,12 +28,15 @@ struct work {
     json_t *running;                       /* has a member "VOLUME-UUID/NAME" for each such guest */
     char unseen[64]; /* label of a volume that is not mounted here, but beside one that is */
     int input;       /* of an upload: the socket that its bytes come from */
+    json_t *rule_map;  /* edit, rename: how placement rules are stored (guest_rules.h) */
+    bool has_namesake; /* rename: another guest of the zone has the old name */
 
     atomic_bool cancelled;
     atomic_uint_fast64_t done_bytes, total_bytes;
     atomic_uint done_steps, total_steps; /* progress, if no bytes are copied */
 
     json_t *result;
+    json_t *referrers; /* rename: [{guest, volume, by_name}], whose rules had the old name */
     char news[256]; /* text of the event about what was changed; "": nothing was */
     char why[1024];
 };

@@ -109,12 +109,24 @@ sub check_guard {
         if $text !~ /^#ifndef BOTELLA_$guard\n#define BOTELLA_$guard$/m;
 }
 
+# Outside guest_update.c, a function that handles the path or the text of a guest.conf replaces no file.
+sub check_single_writer {
+    my ($file, $text) = @_;
+    while ($text =~ /^\{\n.*?^\}$/gms) {
+        my ($body, $line) = ($&, 1 + ($` =~ tr/\n//));
+        tell_wrong($file, $line, "guest.conf is written only by guest_conf_update()")
+            if $body =~ /\bfile_replace\w*\(/ && ($body =~ /GUEST_CONF_(NAME|BYTES_MAX)|guest\.conf"|guest_conf_(edit|format)|guest_text_/
+            || $body =~ /\bfile_replace\w*\([^,]*\bconf(_path)?,/);
+    }
+}
+
 sub check_c {
     my ($file, $text, $lines) = @_;
     my $test = $file =~ m{^tests/};
     my @code = split /\n/, code_of($text), -1;
     check_functions($file, @code);
     check_includes($file, @$lines);
+    check_single_writer($file, $text) if !$test && $file ne 'hypervisor/conf/guest_update.c';
     check_guard($file, $text) if $file =~ /\.h$/;
     my $most = $budget{$test ? 'testfile' : 'file'};
     tell_wrong($file, scalar @$lines, @$lines . " lines; $most are the limit") if @$lines > $most;

@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_rules.h"
 #include "hypervisor/run_record.h"
 #include "vmfs/volume/inuse.h"
 #include "vmfs/volume/resign.h"
@@ -34,6 +35,7 @@ struct copy {
     bool begun;                     /* an earlier try was interrupted */
     bool complete;                  /* it is no copy: only copies of the superblock are to be made equal, or the label is to be changed */
     json_t *guests;
+    json_t *uuids;                  /* { OLD: [NEW] } of the guests */
 };
 
 /* --- looking ---------------------------------------------------------------------------------------------------------------------- */
@@ -116,14 +118,29 @@ renew_guest(void *arg, const char *guest, const char *text, char **ret_text, uin
         return error;
     uuid_unparse_lower(ret_uuid, uuid);
     (void)json_array_append_new(copy->guests, json_pack("{s:s, s:s}", "name", guest, "uuid", uuid));
-    return 0;
+    json_t *values = guest_text_values(text);
+    char old[UUID_STR_LEN];
+    snprintf(old, sizeof old, "%s", json_text(values, "uuid"));
+    text_lower(old);
+    json_decref(values);
+    return json_object_set_new(copy->uuids, old, json_pack("[s]", uuid)) ? -ENOMEM : 0;
+}
+
+/* Placement rules among the guests of the copy stay among them. */
+static int
+relink_guest(void *arg, const char *text, char **ret_text)
+{
+    struct copy *copy = arg;
+    char unused[1];
+    int error = guest_rules_edit(copy->uuids, text, strlen(text), ret_text, unused, sizeof unused);
+    return error == BOT_ECONFIG || error == BOT_EVERSION ? 0 : error;
 }
 
 static int
 resign(struct copy *copy, bool replace)
 {
     const struct vmfs_resign_options options = { .label = command_option(copy->command, "label"), .by = RUN_RECORD_COPIED,
-                                                 .renew = renew_guest, .arg = copy };
+                                                 .renew = renew_guest, .relink = relink_guest, .arg = copy };
     char why[WHY_SIZE] = "";
     if (!replace)
         fprintf(stderr, "Journals are replayed; if hosts had it mounted when it was copied this takes about %u seconds.\n",
@@ -200,11 +217,12 @@ resign_checked(struct copy *copy)
 int
 cmd_volume_resign(struct command *command)
 {
-    struct copy copy = { .command = command, .guests = json_array() };
+    struct copy copy = { .command = command, .guests = json_array(), .uuids = json_object() };
     const char *label = command_option(command, "label");
     int code = label && text_check_name(label)
                    ? command_fail(command, -EINVAL, "'%s' cannot be a label: 1 to 63 of A-Z a-z 0-9 . _ -", label) : resign_checked(&copy);
     lun_close(copy.lun);
+    json_decref(copy.uuids);
     json_decref(copy.guests);
     return code;
 }

@@ -11,6 +11,7 @@
 #include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
 #include "daemon/dispatch/protocol.h"
+#include "daemon/dispatch/rules.h"
 #include "daemon/dispatch/subscribers.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/tasks/tasks.h"
@@ -360,6 +361,12 @@ run_handler(struct call *call, bool resumed)
 }
 
 static void
+run_now(struct call *call)
+{
+    run_handler(call, false);
+}
+
+static void
 run(struct call *call)
 {
     char why[400];
@@ -381,7 +388,7 @@ run(struct call *call)
         snprintf(call->task_id, sizeof call->task_id, "%s", task_id(call->task));
         rpc_request_progress(call->request, json_pack("{s:s}", "task", call->task_id));
     }
-    run_handler(call, false);
+    rules_before_call(call->dispatcher->agent, &call->dispatcher->reader, call, run_now);
 }
 
 /* --- rights ----------------------------------------------------------------------------------- */

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/dispatch/rules.h"
 #include "daemon/inventory/inventory.h"
 
 #include <string.h>
@@ -47,6 +48,7 @@ shown_complete(struct agent *agent, struct call *call)
     static const char *const relative[] = { "held", "volume" };
     json_t *view = cached(agent, &call->route), *result = call->result;
     add_stored(call);
+    rules_show(agent, result, call->route.volume);
     if (!view || !json_is_object(result)) {
         json_decref(view);
         return;

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "migrate/placing.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -57,6 +58,7 @@ add_definition(json_t *facts, const char *name, const char *hex, const char *rea
         json_object_set_new(facts, "memory_bytes", json_integer((json_int_t)conf->memory_bytes));
         json_object_set_new(facts, "cpus", json_integer((json_int_t)conf->cpu_count));
         json_object_set_new(facts, "tags", rpc_json_text(conf->tags));
+        json_object_set_new(facts, "placement", placing_policy(conf));
         if (conf->owner[0])
             json_object_set_new(facts, "owner", rpc_json_text(conf->owner));
         if (conf->is_template)

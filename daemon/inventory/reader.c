@@ -73,6 +73,18 @@ facts_of(const struct reading *reading, const struct rpc_answer *answer)
     return facts;
 }
 
+/* Such a host reads other facts from the same file, so each would keep correcting the other. */
+static bool
+has_older_reader(const struct inventory_table *table, const char *volume)
+{
+    for (size_t i = 0; i < table->host_count; i++) {
+        const struct inventory_host *host = &table->hosts[i];
+        if (json_number(host->report, "protocol") == 2 && inventory_host_volume(host, volume))
+            return true;
+    }
+    return false;
+}
+
 static void
 on_read(void *data, const struct rpc_answer *answer)
 {
@@ -90,6 +102,8 @@ on_read(void *data, const struct rpc_answer *answer)
         entry->unread = true; /* the next round tries again */
     } else {
         json_t *facts = facts_of(&reading, answer);
+        if (has_older_reader(readers->table, entry->volume))
+            json_object_del(facts, "placement");
         if (!inventory_table_read(readers->table, entry, reading.ticket, facts, reading.assertive))
             entry->due = INVENTORY_DUE_NOW;
         json_decref(facts);

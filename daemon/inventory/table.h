@@ -13,7 +13,7 @@
  * The *facts* of an entry are what a volume stores about a guest.  Any host that has the volume
  * mounted may read and publish them.
  *
- *      { defined, uuid, memory_bytes, cpus, tags, owner, errors,
+ *      { defined, uuid, memory_bytes, cpus, tags, owner, errors, placement (placing_policy()),
  *        record: { phase, owner, alive, wanted } or { error } }
  *
  * Facts carry a version that grows with each published change; the highest (version, origin) wins.

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/dispatch/rules.h"
 #include "daemon/guests_private.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/fit_private.h"
@@ -42,12 +43,31 @@ struct refresh {
     struct plan *plan;
     char name[GUEST_NAME_SIZE]; /* for moves; "": all */
     json_t *avoid;              /* for moves */
+    json_t *versions;           /* { GUEST: version of its facts before it was read } */
     unsigned looks;
     plan_done *done;
     void *arg;
 };
 
 /* --- this host's guests ----------------------------------------------------------------------- */
+
+/*
+ * A `set` reaches every inventory before it is answered, but the plan of the guest's host only
+ * seconds later.  So the facts override a spec whose "as_of" is an earlier version of them.
+ */
+static json_t *
+freshen(const struct plan *plan, json_t *spec)
+{
+    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
+    const struct inventory_entry *entry = inventory_table_find(table, placing_text(spec, "volume"),
+                                                               placing_text(spec, "guest"));
+    const json_t *policy = entry ? json_object_get(entry->facts, "placement") : NULL;
+    if (entry && !json_object_get(spec, "uuid"))
+        json_object_set(spec, "uuid", json_object_get(entry->facts, "uuid"));
+    if (policy && (json_int_t)entry->version > json_number(spec, "as_of"))
+        placing_set_policy(spec, policy);
+    return spec;
+}
 
 /* Returns the spec of a guest that is not down, or NULL. */
 static json_t *
@@ -62,7 +82,7 @@ spec_of(const struct plan *plan, const struct guest *guest)
                           : placing_spec(guest_conf(guest), volume->uuid, volume->zone);
     uint64_t bytes = running ? running->conf.memory_bytes : guest_conf(guest)->memory_bytes;
     json_object_set_new(spec, "memory_bytes", json_integer((json_int_t)bytes));
-    return spec;
+    return freshen(plan, spec);
 }
 
 json_t *
@@ -70,13 +90,14 @@ plan_question(struct plan *plan, const struct guest *guest, enum fit_purpose pur
 {
     const struct volume *volume = guests_volume_of(plan->guests, guest);
     const struct qemu_config *running = guest_resolved(guest);
-    const json_t *edited = json_object_get(plan->edited, guest_name(guest));
     CLEANUP_FREE struct guest_conf *conf = volume && running ? malloc(sizeof *conf) : NULL;
     if (!conf)
         return NULL;
     *conf = running->conf;
-    if (edited)
-        snprintf(conf->apart, sizeof conf->apart, "%s", placing_text(edited, "apart"));
+    json_t *spec = spec_of(plan, guest);
+    if (spec)
+        snprintf(conf->apart, sizeof conf->apart, "%s", placing_text(spec, "apart"));
+    json_decref(spec);
     return fit_question(volume, conf, purpose == FIT_MIGRATE ? running : NULL);
 }
 
@@ -195,13 +216,29 @@ place(struct plan *plan)
 
 /* --- refreshing ------------------------------------------------------------------------------- */
 
+/* The plan for people. */
+static json_t *
+shown(const struct plan *plan)
+{
+    json_t *specs = json_deep_copy(plan->placed), *spec;
+    size_t i;
+    json_array_foreach(specs, i, spec) {
+        json_object_del(spec, "as_of");
+        rules_show(plan->guests->agent, spec, placing_text(spec, "volume"));
+    }
+    return specs;
+}
+
 static void
 end_refresh(struct refresh *refresh, bool complete)
 {
     struct plan *plan = refresh->plan;
     plan->refreshing--;
+    json_t *specs = refresh->done && complete ? shown(plan) : NULL;
     if (refresh->done)
-        refresh->done(refresh->arg, complete ? plan->placed : NULL);
+        refresh->done(refresh->arg, specs);
+    json_decref(specs);
+    json_decref(refresh->versions);
     free(refresh);
 }
 
@@ -236,9 +273,11 @@ on_look(void *arg)
          look = look->next) {
         const struct guest *guest = guest_find(host, look->name);
         const struct volume *volume = guest ? guests_volume_of(plan->guests, guest) : NULL;
-        if (volume && !look->error && !look->conf_error && strcmp(look->conf.name, look->name) == 0)
-            json_object_set_new(plan->edited, look->name,
-                                placing_spec(&look->conf, volume->uuid, volume->zone));
+        if (!volume || look->error || look->conf_error || strcmp(look->conf.name, look->name) != 0)
+            continue;
+        json_t *spec = placing_spec(&look->conf, volume->uuid, volume->zone);
+        json_object_set(spec, "as_of", json_object_get(refresh->versions, look->name));
+        json_object_set_new(plan->edited, look->name, spec);
     }
     close_look(refresh);
 }
@@ -266,6 +305,8 @@ look_at(void *arg, struct guest *guest)
         guest_host_look(plan->guests->host, guest_volume(guest), names, 1, on_look, refresh))
         return;
     json_object_set(plan->read, names[0], version);
+    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
+    json_object_set_new(refresh->versions, names[0], json_integer(version_of(plan, table, guest)));
     refresh->looks++;
 }
 
@@ -275,7 +316,7 @@ plan_refresh(struct plan *plan, plan_done *done, void *arg)
     struct refresh *refresh = fit_is_stopped(plan->guests->fit) ? NULL : malloc(sizeof *refresh);
     if (!refresh)
         return -ENOMEM;
-    *refresh = (struct refresh){ plan, .looks = 1, .done = done, .arg = arg };
+    *refresh = (struct refresh){ plan, .versions = json_object(), .looks = 1, .done = done, .arg = arg };
     plan->refreshing++;
     plan->changed_ms = 0;
     plan->asked_ms = clock_now_ms();
@@ -487,7 +528,7 @@ plan_residents(struct plan *plan)
             continue;
         json_object_foreach(json_object_get(host->report, "guests"), key, told)
             if (json_is_object(json_object_get(told, "plan")))
-                add_resident(walk.list, json_copy(json_object_get(told, "plan")), host->name);
+                add_resident(walk.list, freshen(plan, json_copy(json_object_get(told, "plan"))), host->name);
     }
     return walk.list;
 }
@@ -530,7 +571,7 @@ plan_of_host(struct plan *plan, const char *name, const char *uuid)
         json_object_set_new(spec, "guest", json_string(key + length + 1));
         json_object_set_new(spec, "volume", json_string(uuid));
         json_object_set_new(spec, "zone", json_string(volume->zone));
-        json_array_append_new(specs, spec);
+        json_array_append_new(specs, freshen(plan, spec));
     }
     return specs;
 }

@@ -84,18 +84,25 @@ guest_text_has(const char *text, const char *key)
     return find_line(text, key, &line);
 }
 
+/* Returns the value that the first 'length' bytes of 'line' set, or NULL. */
+static json_t *
+value_of(const struct line *line, int length)
+{
+    struct conf *parsed = NULL;
+    struct conf_error why;
+    bool good = !conf_parse("", line->start, (size_t)length, &parsed, &why) && parsed->count;
+    json_t *value = good ? json_string(parsed->entries[0].value) : NULL;
+    conf_free(parsed);
+    return value;
+}
+
 json_t *
 guest_text_values(const char *text)
 {
     json_t *values = json_object();
-    for (struct line line; next_line(&text, &line);) {
-        struct conf *parsed = NULL;
-        struct conf_error why;
-        if (line.key[0] && !json_object_get(values, line.key) &&
-            !conf_parse("", line.start, (size_t)line.length, &parsed, &why) && parsed->count)
-            json_object_set_new(values, line.key, json_string(parsed->entries[0].value));
-        conf_free(parsed);
-    }
+    for (struct line line; next_line(&text, &line);)
+        if (line.key[0] && !json_object_get(values, line.key))
+            json_object_set_new(values, line.key, value_of(&line, line.length));
     return values;
 }
 
@@ -120,13 +127,33 @@ guest_text_changes(const char *from, const char *to)
 
 /* --- applying settings ------------------------------------------------------------------------ */
 
+/* A comment begins at the first "#" at which the line can be cut without changing its value. */
+static int
+comment_of(const struct line *line)
+{
+    json_t *whole = value_of(line, line->length);
+    int at = whole && json_string_length(whole) < GUEST_TEXT_SIZE ? 0 : line->length;
+    for (; at < line->length; at++) {
+        json_t *cut = line->start[at] == '#' ? value_of(line, at) : NULL;
+        bool found = json_equal(cut, whole);
+        json_decref(cut);
+        if (found)
+            break;
+    }
+    json_decref(whole);
+    return at;
+}
+
+/* 'replaced' may be NULL. */
 static bool
-write_setting(FILE *to, const char *key, const json_t *value)
+write_setting(FILE *to, const char *key, const json_t *value, const struct line *replaced)
 {
     if (!json_is_string(value))
         return true;
     CLEANUP_FREE char *quoted = conf_quote(json_string_value(value));
-    return quoted && fprintf(to, "%s = %s\n", key, quoted) > 0;
+    int at = replaced ? comment_of(replaced) : 0, length = replaced ? replaced->length - at : 0;
+    return quoted && fprintf(to, "%s = %s%s%.*s\n", key, quoted, length ? " " : "", length,
+                             length ? replaced->start + at : "") > 0;
 }
 
 static bool
@@ -149,13 +176,13 @@ write_applied(FILE *to, const char *text, json_t *settings)
     bool good = open != NULL;
     for (struct line line; good && next_line(&text, &line);) {
         if (json_object_get(settings, line.key))
-            good = write_setting(to, line.key, json_object_get(open, line.key));
+            good = write_setting(to, line.key, json_object_get(open, line.key), &line);
         else if (!is_removed_by_prefix(settings, line.key))
             good = copy_line(to, &line);
         json_object_del(open, line.key);
     }
     json_object_foreach(open, key, value)
-        good = good && write_setting(to, key, value);
+        good = good && write_setting(to, key, value, NULL);
     json_decref(open);
     return good;
 }

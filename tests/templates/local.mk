@@ -15,3 +15,13 @@ templates_system_tests = tests/templates/test-templates.sh tests/templates/test-
 dist_check_SCRIPTS += $(templates_system_tests)
 SYSTEM_TESTS += $(templates_system_tests)
 QUICK_SYSTEM_TESTS += tests/templates/test-templates.sh
+
+check_PROGRAMS += tests/templates/test-text
+TESTS += tests/templates/test-text
+tests_templates_test_text_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+
+definition_tests = tests/templates/test-concurrent.sh tests/templates/test-rollback.sh \
+	tests/templates/test-rules.sh tests/templates/test-rules-upgrade.sh
+dist_check_SCRIPTS += $(definition_tests)
+SYSTEM_TESTS += $(definition_tests)
+EXTRA_DIST += tests/templates/definitions.sh

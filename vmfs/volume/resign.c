@@ -158,7 +158,7 @@ struct renewing {
     struct vmfs_volume *vol;
     const struct vmfs_resign_options *options;
     uint64_t cookie;
-    bool more;
+    bool more, relinking;
     int err;
     char *why;
     size_t why_size;
@@ -213,7 +213,8 @@ renew_conf(const struct renewing *r, struct vmfs_inode *dir, const char *name, u
         err = S_ISREG(st.st_mode) ? read_text(conf, &st, &text) : -ENOENT;
     vmfs_inode_put(conf);
     if (!err)
-        err = r->options->renew(r->options->arg, name, text, &new, ret_uuid);
+        err = r->relinking ? r->options->relink(r->options->arg, text, &new)
+                           : r->options->renew(r->options->arg, name, text, &new, ret_uuid);
     return err || !new ? err : write_conf(dir, &st, new);
 }
 
@@ -236,7 +237,7 @@ renew_guest(void *arg, const char *name, uint64_t number, uint32_t generation, u
         r->err = 0;
         return true;
     }
-    if (!r->err)
+    if (!r->err && !r->relinking)
         r->err = vmfs_guest_renew(r->vol, name, uuid, r->options->by);
     if (r->err)
         snprintf(r->why, r->why_size, "guest %s of the copy cannot be changed: %s", name, bot_strerror(r->err));
@@ -277,6 +278,10 @@ vmfs_resign(struct lun *lun, const struct vmfs_resign_options *options, struct v
     if (!err && unused_copy)
         lockspace_forget_fenced(vmfs_lockspace(renewing.vol));
     if (!err)
+        err = renew_guests(&renewing);
+    renewing.cookie = 0;
+    renewing.relinking = true;
+    if (!err && options->relink)
         err = renew_guests(&renewing);
     if (!err)
         err = finish(renewing.vol, options, ret_super);

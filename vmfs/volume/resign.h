@@ -18,6 +18,8 @@ struct vmfs_resign_options {
      * into 'ret_uuid', too.  NULL there: it stays as it is.  Returns 0 or a negative error, with which all ends.
      */
     int (*renew)(void *arg, const char *guest, const char *text, char **ret_text, uint8_t ret_uuid[16]);
+    /* If not NULL: called likewise for each guest once all have their UUIDs, for its references to the others. */
+    int (*relink)(void *arg, const char *text, char **ret_text);
     void *arg;
 };
 

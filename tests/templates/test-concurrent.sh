@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Changes of one definition from three hosts at once: they wait for each other, and none is lost.
+set -euo pipefail
+# shellcheck source=tests/templates/definitions.sh
+source "$(dirname "$0")/definitions.sh"
+hosts=(a b c)
+
+# at_once COUNT FUNCTION: runs "FUNCTION HOST N" in parallel, and counts the successes in "passed".
+at_once() {
+    local n pids=()
+    : >"$dir/parallel.log"
+    for ((n = 0; n < $1; n++)); do
+        "$2" "${hosts[n % 3]}" $n >/dev/null 2>>"$dir/parallel.log" &
+        pids+=($!)
+    done
+    passed=0
+    for n in "${pids[@]}"; do ! wait "$n" || passed=$((passed + 1)); done
+}
+all_pass() { at_once "$@" && is $passed "$1" "successes ($(<"$dir/parallel.log"))"; }
+count() { grep -c "$2" "$(conf "$1")" || :; }
+
+set_and_read() {
+    "$1" set s "nic.$2.network=lan" && holds '.errors == null and .uuid != ""' "$1" show s &&
+        holds 'any(.[]; .name == "s")' "$1" list
+}
+case_set() {
+    new s
+    all_pass 12 set_and_read
+    is "$(count s '^nic')" 12 "stored keys"
+}
+
+add_disk() { "$1" disk add d 1M; }
+case_disk_add() {
+    new d
+    all_pass 9 add_disk
+    is "$(count d '^disk.*file')" 10 "attached disks"
+    is "$(find "$dir/a/here/vms/d" -name '*.img' | wc -l)" 10 images
+}
+
+any_change() {
+    case $(($2 % 4)) in
+    0) "$1" disk add m 1M ;;
+    1) "$1" nic add m lan ;;
+    2) "$1" set m "cdrom.$(($2 / 4)).file=cd.iso" ;;
+    3) "$1" snapshot create m "s$2" ;;
+    esac
+}
+case_mixed() {
+    local name
+    new m
+    all_pass 8 any_change
+    is "$(count m '^disk.*file') $(count m '^nic.*network') $(count m ^cdrom)" "3 2 2" devices
+    for name in s3 s7; do # each has exactly the disks of its definition
+        same '[]' .unchanged a rollback m $name --dry-run
+    done
+}
+
+create_one() { "$1" create one memory=32M "description=$2" --disk 1M --volume here; }
+rename_one() { "$1" rename one "renamed$2"; }
+case_one_name() {
+    local name
+    at_once 3 create_one
+    is $passed 1 "creations of one name"
+    at_once 3 rename_one
+    is $passed 1 "renames of one guest"
+    name=$(basename "$dir"/a/here/vms/renamed?)
+    is "$(value "$name" name)" "$name" "the name in guest.conf"
+}
+
+case_all_or_nothing() {
+    new atom
+    cp "$(conf atom)" "$dir/before"
+    expect 2 cpu.count b set atom memory=64M cpu.count=many
+    expect 2 "unknown key" b set atom memory=64M disk.=
+    cmp "$(conf atom)" "$dir/before" || fail "a refused set has changed guest.conf"
+    expect 0 "" b set atom cpu.sockets=2 cpu.count=4 display= tags=
+    is "$(value atom cpu.sockets)/$(value atom cpu.count)/$(value atom display)" 2/4/ keys
+}
+
+# Last, as it ends a host.
+case_z_dead_holder() {
+    local setter
+    new held
+    new other
+    (exec 9<"$dir/c/here/.locks/held" && flock 9 && touch "$dir/locked" && exec sleep 600) &
+    running[holder]=$!
+    wait_until test -e "$dir/locked"
+    a set held memory=64M &
+    setter=$!
+    expect 0 "" a set other memory=64M
+    same $((32 << 20)) .memory_bytes a show held
+    kill_host c
+    wait $setter || fail "the lock of a dead host blocks"
+    is "$(value held memory)" 64M memory
+    kill_hard holder
+}
+
+run_cases concurrent
