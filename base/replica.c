@@ -5,10 +5,13 @@
 #include "base/table.h"
 #include "base/text.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define BATCH_BYTES ((size_t)128 << 10)
 #define VERSION_MAX (1LL << 53)
+#define VERSIONS "@versions"
+#define MEMBER_SIZE 64
 
 void
 replica_init(struct replica *replica, const char *self)
@@ -50,6 +53,155 @@ replica_write(struct replica *replica, const char *key, json_t *value, int64_t n
     store(replica, key, MAX_OF(version + 1, now_ms), replica->self, value);
 }
 
+/* --- fields ----------------------------------------------------------------------------------- */
+
+static json_int_t
+stamp_number(const json_t *stamp, size_t index)
+{
+    return json_integer_value(json_array_get(stamp, index));
+}
+
+static const char *
+stamp_origin(const json_t *stamp)
+{
+    const char *origin = json_string_value(json_array_get(stamp, 1));
+    return origin ? origin : "";
+}
+
+static bool
+supersedes(const json_t *a, const json_t *b)
+{
+    int origins = strcmp(stamp_origin(a), stamp_origin(b));
+    if (stamp_number(a, 0) != stamp_number(b, 0))
+        return stamp_number(a, 0) > stamp_number(b, 0);
+    if (origins)
+        return origins > 0;
+    if (stamp_number(a, 2) != stamp_number(b, 2))
+        return stamp_number(a, 2) > stamp_number(b, 2);
+    return stamp_number(a, 3) < stamp_number(b, 3);
+}
+
+static json_t *
+stamp_of(const json_t *entry)
+{
+    return json_pack("[I, s]", json_number(entry, "version"), json_text(entry, "origin"));
+}
+
+static json_t *
+versions_in(const json_t *value, const char *which)
+{
+    return json_object_get(json_object_get(value, VERSIONS), which);
+}
+
+static json_t *
+field_stamp(const json_t *value, const char *field)
+{
+    json_t *stamp = json_object_get(versions_in(value, "fields"), field);
+    return stamp ? stamp : versions_in(value, "whole");
+}
+
+/* Returns a copy of the entry's value (an empty object if it has none) with valid versions. */
+static json_t *
+versioned_copy(const json_t *entry)
+{
+    const json_t *old = json_object_get(entry, "value");
+    json_t *value = json_is_object(old) ? json_deep_copy(old) : json_object();
+    json_auto_t *stamp = stamp_of(entry);
+    if (!json_equal(versions_in(value, "of"), stamp) || !versions_in(value, "whole") ||
+        !json_is_object(versions_in(value, "fields")))
+        json_object_set_new(value, VERSIONS, json_pack("{s:O, s:{}}", "whole", stamp, "fields"));
+    json_object_del(json_object_get(value, VERSIONS), "of");
+    return value;
+}
+
+/* Returns the object within 'value' that holds the field, and makes '*field' its key there. */
+static json_t *
+holder_of(json_t *value, const char **field)
+{
+    const char *slash = strchr(*field, '/');
+    char member[MEMBER_SIZE];
+    if (**field == VERSIONS[0])
+        return NULL;
+    if (!slash)
+        return value;
+    snprintf(member, sizeof member, "%.*s", (int)(slash - *field), *field);
+    *field = slash + 1;
+    return json_object_get(value, member);
+}
+
+static void
+set_field(json_t *value, const char *field, const json_t *content, json_t *stamp)
+{
+    json_object_set(versions_in(value, "fields"), field, stamp);
+    json_t *holder = holder_of(value, &field);
+    if (content && !json_is_null(content))
+        json_object_set_new(holder, field, json_deep_copy(content));
+    else
+        json_object_del(holder, field);
+}
+
+static void
+store_versioned(struct replica *replica, const char *key, json_int_t version, json_t *value)
+{
+    json_object_set_new(json_object_get(value, VERSIONS), "of",
+                        json_pack("[I, s]", version, replica->self));
+    store(replica, key, version, replica->self, value);
+}
+
+void
+replica_change(struct replica *replica, const char *key, json_t *fields, int64_t now_ms)
+{
+    const json_t *entry = json_object_get(replica->entries, key);
+    json_int_t version = MAX_OF(json_number(entry, "version") + 1, now_ms);
+    json_auto_t *stamp = json_pack("[I, s]", version, replica->self);
+    json_t *value = versioned_copy(entry), *content;
+    const char *field;
+    json_object_foreach(fields, field, content)
+        set_field(value, field, content, stamp);
+    store_versioned(replica, key, version, value);
+}
+
+void
+replica_amend(struct replica *replica, const char *key, json_t *fields, int64_t now_ms)
+{
+    const json_t *entry = json_object_get(replica->entries, key);
+    json_t *value = versioned_copy(entry), *content;
+    const char *field;
+    json_object_foreach(fields, field, content) {
+        const json_t *old = field_stamp(value, field);
+        json_auto_t *stamp = json_pack("[I, s, I, I]", stamp_number(old, 0), stamp_origin(old),
+                                       MIN_OF(stamp_number(old, 2), VERSION_MAX) + 1,
+                                       (json_int_t)now_ms);
+        set_field(value, field, content, stamp);
+    }
+    store_versioned(replica, key, json_number(entry, "version") + 1, value);
+}
+
+/* Returns the value with the latest change of each field, or NULL if that is the winner's. */
+static json_t *
+join(const json_t *winner, const json_t *loser)
+{
+    const json_t *won = json_object_get(winner, "value"), *lost = json_object_get(loser, "value");
+    if (!json_is_object(won) || !json_is_object(lost) ||
+        (!json_object_get(won, VERSIONS) && !json_object_get(lost, VERSIONS)))
+        return NULL;
+    json_auto_t *first = versioned_copy(winner), *second = versioned_copy(loser);
+    bool differs = supersedes(versions_in(second, "whole"), versions_in(first, "whole"));
+    json_t *base = differs ? second : first, *other = differs ? first : second, *stamp;
+    const char *field;
+    json_object_foreach(versions_in(other, "fields"), field, stamp) {
+        const char *member = field;
+        const json_t *holder = holder_of(other, &member);
+        if (!supersedes(stamp, field_stamp(base, field)))
+            continue;
+        set_field(base, field, json_object_get(holder, member), stamp);
+        differs = true;
+    }
+    return differs ? json_incref(base) : NULL;
+}
+
+/* --- replication ------------------------------------------------------------------------------ */
+
 bool
 replica_merge(struct replica *replica, const json_t *entry)
 {
@@ -60,10 +212,14 @@ replica_merge(struct replica *replica, const json_t *entry)
         return false;
     const json_t *ours = json_object_get(replica->entries, key);
     json_int_t known = json_number(ours, "version");
-    if (version < known || (version == known && strcmp(origin, json_text(ours, "origin")) <= 0))
-        return false;
-    store(replica, key, version, origin, json_incref(json_object_get(entry, "value")));
-    return true;
+    bool wins = version > known ||
+                (version == known && strcmp(origin, json_text(ours, "origin")) > 0);
+    json_t *joined = wins ? join(entry, ours) : join(ours, entry);
+    if (joined)
+        store_versioned(replica, key, MAX_OF(version, known) + 1, joined);
+    else if (wins)
+        store(replica, key, version, origin, json_incref(json_object_get(entry, "value")));
+    return joined || wins;
 }
 
 void

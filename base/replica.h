@@ -5,6 +5,16 @@
  * An entry is { key, version, origin, value, change }; a deleted key keeps its entry, with the
  * value null.  Of two entries of a key the higher (version, origin) wins, so copies converge in any
  * order.  'change' numbers the changes of this copy, for the cursors of its peers.
+ *
+ * The fields of an object can be changed on their own, so that concurrent changes of different
+ * fields all survive.  The value then has a member
+ *
+ *      "@versions": { of: STAMP, whole: STAMP, fields: { FIELD: STAMP } }
+ *
+ * A STAMP is [version, origin], or [version, origin, amendments, ms].  "whole" is that of the last
+ * replica_write(), which supersedes all earlier changes.  A copy that merges two such values stores
+ * the result above both.  Hosts of protocol 2 know none of this and still read the whole value.
+ * When they rewrite it, "of" no longer matches the entry, and it counts as a replica_write().
  */
 #ifndef BOTELLA_BASE_REPLICA_H
 #define BOTELLA_BASE_REPLICA_H
@@ -27,7 +37,14 @@ json_t *replica_get(const struct replica *replica, const char *key);
 /* 'value' is taken over; NULL deletes the key.  The write supersedes all that this copy has seen,
  * even if 'now_ms' is behind. */
 void replica_write(struct replica *replica, const char *key, json_t *value, int64_t now_ms);
-/* Stores an entry of another copy if it is well-formed and wins.  Returns whether it did. */
+/* Changes fields of an object.  'fields' (borrowed) maps "MEMBER" or "MEMBER/MEMBER" to the new
+ * value; JSON null removes it. */
+void replica_change(struct replica *replica, const char *key, json_t *fields, int64_t now_ms);
+/* The same for values that were derived from the present ones: any change that this copy has not
+ * seen yet wins, and so does an earlier amendment. */
+void replica_amend(struct replica *replica, const char *key, json_t *fields, int64_t now_ms);
+/* Stores an entry of another copy as far as it is well-formed and wins.  Returns whether anything
+ * has changed. */
 bool replica_merge(struct replica *replica, const json_t *entry);
 /* Counts every entry as changed. */
 void replica_touch(struct replica *replica);

@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/dispatch/caller.h"
+#include "daemon/settings/confirm.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -116,7 +117,10 @@ on_create(struct rpc_request *request, json_t *args, void *data)
     json_t *result = describe(agent, name, record);
     json_object_set_new(result, "token", json_string(secret));
     json_decref(record);
-    access_answer(request, error, result);
+    if (error)
+        access_answer(request, error, result);
+    else
+        confirm_setting(agent, request, SETTINGS_TOKENS, name, "token", result);
 }
 
 static void

@@ -10,6 +10,7 @@
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/migration/rolling_step.h"
+#include "daemon/settings/confirm.h"
 #include "daemon/settings/settings.h"
 
 #include <errno.h>
@@ -354,6 +355,21 @@ on_cancel(void *data)
     wake(rolling, 0);
 }
 
+/* Of two hosts that have begun at once, one now sees the other's record, and has done nothing. */
+static void
+on_exchanged(void *arg)
+{
+    struct rolling *rolling = arg;
+    rolling->calling = false;
+    if (!rolling->part) {
+        release(rolling);
+        return;
+    }
+    if (!rolling_record_rival(rolling->part->agent))
+        rpc_request_progress(rolling->request, json_pack("{s:{}}", "begun"));
+    wake(rolling, 0);
+}
+
 void
 rolling_on_call(struct rpc_request *request, json_t *args, void *data)
 {
@@ -388,6 +404,9 @@ rolling_on_call(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     rpc_request_on_gone(request, on_cancel, rolling);
-    rpc_request_progress(request, json_pack("{s:{}}", "begun"));
-    wake(rolling, restarted ? RESTART_MS : 0);
+    rolling->calling = !restarted;
+    if (restarted)
+        wake(rolling, RESTART_MS);
+    else
+        confirm_exchange(part->agent, on_exchanged, rolling);
 }

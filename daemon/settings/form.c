@@ -64,7 +64,7 @@ change_one(const struct form *form, const struct agent *agent, json_t *values, c
     if (!field)
         return target_fail(why, BOT_ECONFIG, "%.64s is not a setting; --help lists them", key);
     if (!text || !*text) {
-        json_object_del(values, key);
+        json_object_set_new(values, key, json_null());
         return 0;
     }
     if (field->check(key, text, why) || (!strcmp(key, "hosts") && check_hosts(agent, text, why)))
@@ -77,17 +77,16 @@ int
 form_change(const struct form *form, struct agent *agent, const json_t *changes,
             struct target_error *why)
 {
-    json_t *old = settings_get(agent->settings, form->section, KEY), *value;
-    json_t *values = json_is_object(old) ? json_copy(old) : json_object();
+    json_auto_t *values = json_object();
+    json_t *value;
     const char *key;
     json_object_foreach((json_t *)changes, key, value) {
         if (!json_is_string(value) && !json_is_null(value))
             target_fail(why, BOT_ECONFIG, "the value of %.64s must be a text", key);
         else if (!change_one(form, agent, values, key, json_string_value(value), why))
             continue;
-        json_decref(values);
         return -EINVAL;
     }
-    int error = settings_set(agent->settings, form->section, KEY, values);
+    int error = settings_change(agent->settings, form->section, KEY, values);
     return error ? target_fail(why, error, "nothing was changed: %s", settings_strerror(error)) : 0;
 }

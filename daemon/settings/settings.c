@@ -219,10 +219,9 @@ settings_may_receive(const struct settings *settings, const char *host, const ch
  */
 static int
 check_room(const struct settings *settings, const char *section, const char *full,
-           const json_t *value)
+           const json_t *old)
 {
-    const json_t *old = replica_get(&settings->map, full);
-    size_t bytes = value_bytes(value), count = 0;
+    size_t bytes = value_bytes(replica_get(&settings->map, full)), count = 0;
     const char *key;
     json_t *entry;
     if (bytes > SETTINGS_VALUE_MAX)
@@ -238,14 +237,28 @@ check_room(const struct settings *settings, const char *section, const char *ful
 }
 
 static int
-write_and_save(struct settings *settings, const char *full, const json_t *value)
+write_and_save(struct settings *settings, const char *section, const char *key, json_t *value,
+               bool whole)
 {
+    char full[FULL_KEY_SIZE];
+    if (!join_key(section, key, full))
+        return -EINVAL;
+    if (!may_write(settings, settings->map.self, section, key))
+        return -EACCES;
     json_t *before = json_copy(settings->map.entries);
     if (!before)
         return -ENOMEM;
-    replica_write(&settings->map, full, json_deep_copy(value),
-                  settings->config.now_ms(settings->config.data));
-    int error = json_object_get(settings->map.entries, full) ? save(settings) : -EINVAL;
+    const json_t *old = replica_get(&settings->map, full);
+    int64_t now_ms = settings->config.now_ms(settings->config.data);
+    if (whole)
+        replica_write(&settings->map, full, json_deep_copy(value), now_ms);
+    else
+        replica_change(&settings->map, full, value, now_ms);
+    int error = json_object_get(settings->map.entries, full)
+                    ? check_room(settings, section, full, old)
+                    : -EINVAL;
+    if (!error)
+        error = save(settings);
     if (error) {
         json_decref(settings->map.entries);
         settings->map.entries = before;
@@ -261,17 +274,15 @@ write_and_save(struct settings *settings, const char *full, const json_t *value)
 int
 settings_set(struct settings *settings, const char *section, const char *key, json_t *value)
 {
-    char full[FULL_KEY_SIZE];
-    const json_t *wanted = json_is_null(value) ? NULL : value;
-    int error = join_key(section, key, full) ? 0 : -EINVAL;
-    if (!error && !may_write(settings, settings->map.self, section, key))
-        error = -EACCES;
-    if (!error)
-        error = check_room(settings, section, full, wanted);
-    if (!error)
-        error = write_and_save(settings, full, wanted);
+    int error = write_and_save(settings, section, key, value, true);
     json_decref(value);
     return error;
+}
+
+int
+settings_change(struct settings *settings, const char *section, const char *key, json_t *fields)
+{
+    return write_and_save(settings, section, key, fields, false);
 }
 
 const char *

@@ -4,8 +4,8 @@
  *
  * A change is on this host's disk when settings_set() returns, and gossip sends it to the others;
  * a host that was down gets it when it reconnects.  Of two concurrent writes of one key the later
- * wins as a whole, so give independent things their own keys.  A deletion is kept for ever (about
- * 100 bytes): do not store what changes every minute.
+ * wins as a whole, so give independent things their own keys, or use settings_change().  A deletion
+ * is kept for ever (about 100 bytes): do not store what changes every minute.
  *
  * The file is settings.json in the state directory, mode 0600: { "version": 1, "entries": [...] }
  * with the entries of base/replica.h, whose keys are SECTION/KEY.
@@ -39,6 +39,9 @@ json_t *settings_list(const struct settings *settings, const char *section);
  * or an error of the disk.  After an error nothing has changed. */
 int settings_set(struct settings *settings, const char *section, const char *key,
                  json_t *value) BOT_CHECK_RESULT;
+/* The same for some fields of an object, as replica_change(); 'fields' is borrowed. */
+int settings_change(struct settings *settings, const char *section, const char *key,
+                    json_t *fields) BOT_CHECK_RESULT;
 /* Returns a message for an error of settings_set(). */
 const char *settings_strerror(int error);
 

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/settings/confirm.h"
 #include "daemon/settings/settings.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/net/links.h"
@@ -195,7 +196,10 @@ commit(struct agent *agent, struct rpc_request *request, json_t *network, bool a
     }
     agent_tell(agent, adds ? "network.added" : "network.removed", json_copy(network),
                "network %s of zone %s was %s", name, zone, adds ? "added" : "removed");
-    rpc_request_result(request, json_incref(network));
+    if (adds)
+        confirm_setting(agent, request, ZONES_NETWORKS, key, "network", json_incref(network));
+    else
+        rpc_request_result(request, json_incref(network));
 }
 
 /* The zone may be left out if this host is in only one. */
