@@ -40,6 +40,7 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("zone", "ZONE", "the guests of this zone"),
             SWITCH("all", "all guests of the cluster"),
             RUN_OPTIONS,
+            { "for_job", API_TEXT, .help = "select as this job's run in progress does" },
             OPTION("pre_hook", "PROGRAM", "runs first; if it fails, nothing is backed up"),
             OPTION("post_hook", "PROGRAM", "runs last, also after a failure"),
             OPTION("hook_timeout", "TIME", "how long each may take (default: 10min)"),

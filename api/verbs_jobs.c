@@ -37,7 +37,7 @@ const struct api_verb api_jobs_verbs[] = {
         .summary = "create a scheduled backup job",
         .help = "Required:  schedule, to, and one of guests, tag, zone and all\n"
                 "Backup:    credentials, key-file, session, keep, full, bwlimit\n"
-                "Running:   enabled, hosts, takeover-delay, max-age\n"
+                "Running:   enabled, hosts, takeover-delay, retries, retry-delay, max-age\n"
                 "Hooks:     pre-hook, post-hook, hook-timeout\n"
                 "Report:    mail-to, mail-from, mail-on, mail-server, mail-credentials\n"
                 "\n"
@@ -118,6 +118,21 @@ const struct api_verb api_jobs_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES,
         .params = { JOB_ARG, YES_SWITCH },
+    },
+    {
+        .call = "guest.select",
+        .summary = "find the guests of a selection, and what cannot be evaluated",
+        .right = API_RIGHT_ADMIN,
+        .params = {
+            { "guests", API_LIST, .help = "names or UUIDs" },
+            { "volume_uuid", API_TEXT, .help = "look for them only on this volume" },
+            { "places", API_SETTINGS, .help = "{ UUID: VOLUME/NAME } of guests that have existed" },
+            { "tag", API_TEXT, .help = "the guests with this tag" },
+            { "zone", API_TEXT, .help = "the guests of this zone" },
+            { "all", API_BOOL, .help = "all guests of the cluster" },
+            { "for_job", API_TEXT, .help = "the guests of this job's run in progress" },
+            { "more", API_TEXT, .help = "from the last answer: the next guests" },
+        },
     },
     { 0 },
 };

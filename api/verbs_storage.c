@@ -109,6 +109,20 @@ const struct api_verb api_storage_verbs[] = {
     },
     {
         .noun = "volume",
+        .name = "forget",
+        .call = "volume.forget",
+        .summary = "retire a volume that is gone for good",
+        .help = "Backups of many guests fail while a known volume is mounted nowhere.  Nothing\n"
+                "on the volume changes, and mounting it again undoes this.",
+        .confirm = "Stop expecting backups of the guests on this volume?",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .flags = API_MUTATES,
+        .params = { ARG("name", "VOLUME", "label or UUID"), YES_SWITCH },
+    },
+    {
+        .noun = "volume",
         .name = "reservations",
         .call = "volume.reservations",
         .summary = "show the registrations and the reservation at the array",

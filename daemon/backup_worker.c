@@ -109,6 +109,26 @@ answer_settled(struct agent *agent, struct rpc_request *request, json_t *result)
 }
 
 static void
+ignore_answer(void *data, const struct rpc_answer *answer)
+{
+    (void)data, (void)answer;
+}
+
+/* A job raises an alarm if its newest backup of a guest is damaged. */
+static void
+tell_jobs(const struct child *child, const struct rpc_request *request, const json_t *result)
+{
+    bool verified = strcmp(rpc_request_verb(request), "backup.verify") == 0;
+    if (!verified && strcmp(rpc_request_verb(request), "backup.list") != 0)
+        return;
+    rpc_verbs_call(child->workers->agent->verbs, "job.points",
+                   json_pack("{s:O*, s:O*, s:b}", "from", json_object_get(child->args, "from"),
+                             "points", json_object_get(result, "points"), "verified", verified),
+                   rpc_request_peer(request), &(struct rpc_callback){ .done = ignore_answer },
+                   NULL);
+}
+
+static void
 on_answer(void *data, const struct rpc_answer *answer)
 {
     struct child *child = data;
@@ -117,6 +137,8 @@ on_answer(void *data, const struct rpc_answer *answer)
     bool died = answer->error == BOT_EUNKNOWN;
     child->request = NULL;
     rpc_request_on_gone(request, NULL, NULL);
+    if (!workers->closing && !answer->error)
+        tell_jobs(child, request, answer->result);
     if (workers->closing)
         rpc_request_error(request, -ECANCELED, "botellad is stopping");
     else if (died && child->cancelled)

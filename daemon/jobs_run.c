@@ -7,6 +7,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/inventory/catalog.h"
+#include "daemon/inventory/selection.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -23,6 +25,7 @@ struct job_run {
     json_int_t created_ms; /* of the job */
     json_t *record;        /* RUN of ledger.h; NULL for a test */
     struct rpc_request *request, *work;
+    json_t *selector;
 };
 
 static void
@@ -110,6 +113,7 @@ on_done(void *data, const struct rpc_answer *answer)
     else
         rpc_request_result(run->request, json_incref(answer->result));
     json_decref(run->record);
+    json_decref(run->selector);
     free(run);
 }
 
@@ -125,10 +129,26 @@ on_cancel(void *data)
     (void)rpc_request_cancel(((struct job_run *)data)->work);
 }
 
-/* 'record' is taken over. */
-static void
-begin(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *record)
+/* Returns "done" of a selector: the guests that were backed up since the run 'failed' began. */
+static json_t *
+done_since(const struct jobs *jobs, const char *name, const json_t *failed)
 {
+    json_auto_t *good = ledger_good(&jobs->ledger, name);
+    json_t *done = json_object(), *last;
+    const char *uuid;
+    json_object_foreach(good, uuid, last)
+        if (json_number(last, "ms") >= json_number(failed, "started_ms") &&
+            !json_is_true(json_object_get(last, "damaged")))
+            json_object_set_new(done, uuid, json_string(json_text(last, "place")));
+    return done;
+}
+
+/* 'record' is taken over.  'failed' is the run that it retries, or NULL. */
+static void
+begin(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *record,
+      const json_t *failed)
+{
+    json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
     const json_t *job = ledger_job(&jobs->ledger, name);
     struct job_run *run = malloc(sizeof *run);
     if (!run) {
@@ -140,10 +160,16 @@ begin(struct jobs *jobs, struct rpc_request *request, const char *name, json_t *
         (struct job_run){ jobs->runs, jobs, "", json_number(job, "created_ms"), record, request };
     text_copy(run->name, name);
     jobs->runs = run;
+    run->selector = jobs_selector(job);
+    if (failed) {
+        json_object_set_new(run->selector, "done", done_since(jobs, name, failed));
+        json_object_set_new(record, "retry", json_true());
+        json_object_set(record, "session", json_object_get(failed, "session"));
+    }
     if (record)
         store_record(run, NULL);
-    json_t *args = json_pack("{s:s, s:O?, s:o*, s:o}", "job", name, "settings",
-                             json_object_get(job, "settings"), "run", json_copy(record), "logs",
+    json_t *args = json_pack("{s:s, s:o?, s:o*, s:o}", "job", name, "settings",
+                             jobs_shown_settings(job, view), "run", json_copy(record), "logs",
                              json_sprintf("%s/jobs", jobs->agent->host.state_dir));
     rpc_request_on_gone(request, on_cancel, run);
     rpc_verbs_call(jobs->agent->verbs, "job.work", args, rpc_request_peer(request),
@@ -177,7 +203,8 @@ jobs_on_run(struct rpc_request *request, json_t *args, void *data)
     else if (!record)
         rpc_request_error(request, -ENOMEM, "out of memory");
     else
-        begin(jobs, request, name, json_incref(record));
+        begin(jobs, request, name, json_incref(record),
+              plan_failed_run(runs, jobs->starting.slot_ms));
     json_decref(record);
     json_decref(runs);
 }
@@ -186,7 +213,21 @@ void
 jobs_on_test(struct rpc_request *request, json_t *args, void *data)
 {
     if (jobs_find(data, request, args))
-        begin(data, request, json_text(args, "job"), NULL);
+        begin(data, request, json_text(args, "job"), NULL, NULL);
+}
+
+void
+jobs_on_select(struct rpc_request *request, json_t *args, void *data)
+{
+    const struct jobs *jobs = data;
+    const char *name = rpc_args_text(args, "for_job");
+    const struct job_run *run = name ? jobs->runs : NULL;
+    while (run && (!run->record || strcmp(run->name, name) != 0))
+        run = run->next;
+    if (name && !run)
+        rpc_request_error(request, -ENOENT, "job %.64s is not running on this host", name);
+    else
+        selection_answer(jobs->agent->inventory, request, run ? run->selector : args);
 }
 
 /* The outcome is in the ledger, the task and the audit log. */

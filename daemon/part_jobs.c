@@ -9,6 +9,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/gossip.h"
+#include "daemon/inventory/catalog.h"
 #include "daemon/jobs_private.h"
 #include "daemon/zones/zones.h"
 
@@ -116,6 +117,7 @@ source_apply(void *self, const char *from, json_t *changes, bool all)
         return;
     jobs_mark_interrupted(jobs); /* if our file was lost, the others remember our runs */
     jobs_changed(jobs);
+    jobs_bind_names(jobs, NULL);
 }
 
 static const struct gossip_source source = { "jobs", source_changes, .apply = source_apply,
@@ -188,11 +190,16 @@ update_alarms(struct jobs *jobs, const json_t *names, bool speaks)
     if (speaks && jobs->checked_changes == jobs->ledger.map.changes &&
         clock_now_ms() < jobs->checked_ms + ALARM_PERIOD_MS)
         return;
-    json_array_clear(jobs->alarms);
+    json_object_clear(jobs->alarms);
     jobs->checked_ms = clock_now_ms();
     jobs->checked_changes = jobs->ledger.map.changes;
-    json_array_foreach(speaks ? names : NULL, i, name)
-        jobs_add_alarms(jobs, json_string_value(name), jobs->alarms);
+    if (!speaks || !json_array_size(names))
+        return;
+    json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
+    json_array_foreach(names, i, name) {
+        jobs_update_guests(jobs, json_string_value(name), view);
+        jobs_add_alarms(jobs, json_string_value(name), view, jobs->alarms);
+    }
 }
 
 static void
@@ -219,7 +226,7 @@ static void
 add_status(void *self, json_t *status)
 {
     const struct jobs *jobs = self;
-    json_array_extend(json_object_get(status, "alarms"), jobs->alarms);
+    alarm_add_all(status, jobs->alarms);
     if (jobs->store_error)
         agent_alarm(status, "cannot store the backup jobs in %.200s: %s", jobs->path,
                     bot_strerror(jobs->store_error));
@@ -233,6 +240,7 @@ static void
 close_part(void *self)
 {
     struct jobs *jobs = self;
+    catalog_watch(jobs->agent->inventory, NULL, NULL);
     jobs_detach_runs(jobs);
     ledger_clear(&jobs->ledger);
     json_decref(jobs->seen);
@@ -246,7 +254,7 @@ open_part(struct agent *agent, void **ret_self)
     struct jobs *jobs = calloc(1, sizeof *jobs);
     if (!jobs)
         return -ENOMEM;
-    *jobs = (struct jobs){ .agent = agent, .seen = json_object(), .alarms = json_array() };
+    *jobs = (struct jobs){ .agent = agent, .seen = json_object(), .alarms = json_object() };
     ledger_init(&jobs->ledger, agent->host.name);
     host_path(agent->host.state_dir, "jobs.json", jobs->path, sizeof jobs->path);
     int error = jobs_add_verbs(jobs);
@@ -256,6 +264,7 @@ open_part(struct agent *agent, void **ret_self)
     }
     load(jobs);
     jobs_mark_interrupted(jobs);
+    catalog_watch(agent->inventory, jobs_bind_names, jobs);
     gossip_add(agent->gossip, &source, jobs);
     *ret_self = jobs;
     return 0;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define KEY_SIZE 130
+#define ABSENT_KEPT_MS (35 * 86400000LL)
 
 void
 ledger_init(struct ledger *ledger, const char *self)
@@ -147,17 +148,38 @@ ledger_runs(const struct ledger *ledger, const char *name)
     return runs;
 }
 
+/* The latest check of a guest's last backup counts. */
+static void
+add_checks(json_t *good, json_t *checks)
+{
+    const char *uuid;
+    json_t *check;
+    json_object_foreach(checks, uuid, check) {
+        json_t *last = json_object_get(good, uuid);
+        if (json_number(check, "good_ms") != json_number(last, "ms") ||
+            json_number(check, "ms") <= json_number(last, "checked_ms"))
+            continue;
+        json_object_set(last, "checked_ms", json_object_get(check, "ms"));
+        json_object_set(last, "damaged", json_object_get(check, "damaged"));
+    }
+}
+
 json_t *
 ledger_good(const struct ledger *ledger, const char *name)
 {
     json_t *good = json_object(), *entry, *time;
     const char *key, *uuid;
     json_object_foreach(ledger->map.entries, key, entry) {
-        json_t *own = json_object_get(history_at(ledger, key, name), "good");
-        json_object_foreach(own, uuid, time)
-            if (json_integer_value(time) > json_number(good, uuid))
-                json_object_set(good, uuid, time);
+        const json_t *history = history_at(ledger, key, name);
+        const json_t *places = json_object_get(history, "places");
+        json_object_foreach(json_object_get(history, "good"), uuid, time)
+            if (json_integer_value(time) > json_number(json_object_get(good, uuid), "ms"))
+                json_object_set_new(good, uuid,
+                                    json_pack("{s:O, s:O*}", "ms", time, "place",
+                                              json_object_get(places, uuid)));
     }
+    json_object_foreach(ledger->map.entries, key, entry)
+        add_checks(good, json_object_get(history_at(ledger, key, name), "checks"));
     return good;
 }
 
@@ -173,17 +195,55 @@ trim_runs(json_t *runs)
     json_array_remove(runs, !later_scheduled && json_number(json_array_get(runs, 0), "slot_ms"));
 }
 
-/* After a complete run, guests that the job no longer covers are forgotten. */
+/* Returns a copy of this host's history with all its members; NULL if there is no such job. */
 static json_t *
-updated_good(json_t *old, const json_t *run, const json_t *guests)
+own_history(const struct ledger *ledger, const char *name, char ret_key[KEY_SIZE])
 {
-    json_t *good = json_is_object(old) && !run_is(run, "ok") ? json_copy(old) : json_object();
-    const json_t *guest;
+    const json_t *job = ledger_job(ledger, name);
+    const char *member;
+    json_t *empty;
+    if (!job)
+        return NULL;
+    snprintf(ret_key, KEY_SIZE, "%s/%s", name, ledger->map.self);
+    json_t *history = json_pack("{s:I, s:[], s:{}, s:{}, s:{}}", "created_ms",
+                                json_number(job, "created_ms"), "runs", "good", "places", "checks");
+    json_object_foreach(history, member, empty) {
+        json_t *old = json_object_get(history_at(ledger, ret_key, name), member);
+        if (json_is_array(empty))
+            json_array_extend(empty, old);
+        else
+            json_object_update(empty, old);
+    }
+    return history;
+}
+
+/* Guests that a complete run did not cover are kept for a while, as they may be undeleted. */
+static void
+update_good(json_t *history, const json_t *run, const json_t *guests)
+{
+    json_t *good = json_object_get(history, "good"), *places = json_object_get(history, "places");
+    json_t *checks = json_object_get(history, "checks"), *value;
+    const char *key;
+    void *next;
     size_t i;
-    json_array_foreach(guests, i, guest)
-        if (json_is_true(json_object_get(guest, "ok")))
-            json_object_set(good, json_text(guest, "uuid"), json_object_get(run, "started_ms"));
-    return good;
+    json_array_foreach(guests, i, value) {
+        if (!json_is_true(json_object_get(value, "ok")))
+            continue;
+        const char *uuid = json_text(value, "uuid");
+        json_object_set(good, uuid, json_object_get(run, "started_ms"));
+        json_object_set_new(places, uuid,
+                            json_sprintf("%s/%s", json_text(value, "volume"),
+                                         json_text(value, "guest")));
+        json_object_del(checks, uuid);
+    }
+    json_object_foreach_safe(good, next, key, value) {
+        if (!run_is(run, "ok") ||
+            json_integer_value(value) >= json_number(run, "started_ms") - ABSENT_KEPT_MS)
+            continue;
+        json_object_del(places, key);
+        json_object_del(checks, key);
+        json_object_del(good, key);
+    }
 }
 
 void
@@ -191,22 +251,32 @@ ledger_record(struct ledger *ledger, const char *name, const json_t *run, const 
               int64_t now_ms)
 {
     char key[KEY_SIZE];
-    const json_t *job = ledger_job(ledger, name);
-    json_t *other;
-    size_t i;
-    if (!job)
+    json_t *history = own_history(ledger, name, key), *runs = json_object_get(history, "runs");
+    if (!history)
         return;
-    snprintf(key, sizeof key, "%s/%s", name, ledger->map.self);
-    const json_t *history = history_at(ledger, key, name);
-    json_t *runs = json_array();
-    json_array_foreach(json_object_get(history, "runs"), i, other)
-        if (json_number(other, "started_ms") != json_number(run, "started_ms"))
-            json_array_append(runs, other);
+    for (size_t i = json_array_size(runs); i-- > 0;)
+        if (json_number(json_array_get(runs, i), "started_ms") == json_number(run, "started_ms"))
+            json_array_remove(runs, i);
     json_array_append_new(runs, json_deep_copy(run));
     trim_runs(runs);
-    replica_write(&ledger->map, key,
-                  json_pack("{s:I, s:o, s:o}", "created_ms", json_number(job, "created_ms"), "runs",
-                            runs, "good",
-                            updated_good(json_object_get(history, "good"), run, guests)),
-                  now_ms);
+    update_good(history, run, guests);
+    replica_write(&ledger->map, key, history, now_ms);
+}
+
+void
+ledger_record_damage(struct ledger *ledger, const char *name, json_t *news, int64_t now_ms)
+{
+    char key[KEY_SIZE];
+    json_auto_t *good = ledger_good(ledger, name);
+    json_t *history = own_history(ledger, name, key), *damaged;
+    const char *uuid;
+    if (!history)
+        return;
+    json_object_foreach(news, uuid, damaged) {
+        const json_t *last = json_object_get(good, uuid);
+        json_object_set_new(json_object_get(history, "checks"), uuid,
+                            json_pack("{s:I, s:I, s:O}", "good_ms", json_number(last, "ms"), "ms",
+                                      (json_int_t)now_ms, "damaged", damaged));
+    }
+    replica_write(&ledger->map, key, history, now_ms);
 }

@@ -2,11 +2,13 @@
 /*
  * The jobs of a cluster and their runs: a map of which every host has a copy.  No I/O, no clock.
  *
- *      NAME        { settings, created_ms, since_ms }; null once the job is deleted
- *      NAME/HOST   { created_ms, runs: [RUN], good: { GUEST UUID: ms } }, written by HOST alone
+ *      NAME        { settings, places, created_ms, created_on, since_ms }; null once deleted
+ *      NAME/HOST   { created_ms, runs: [RUN], good: { GUEST UUID: ms }, places,
+ *                    checks: { GUEST UUID: { good_ms, ms, damaged } } }, written by HOST alone
  *      RUN         { host, session, slot_ms, attempt, state, started_ms, ended_ms, ok, failed,
- *                    written_bytes, message, failures: [TEXT], warnings: [TEXT] }
+ *                    written_bytes, message, failures: [TEXT], warnings: [TEXT], retry }
  *
+ * 'places' maps a guest's UUID to "VOLUME LABEL/NAME": where it was last seen, or last backed up.
  * base/replica.h has the rule by which copies converge.
  * 'created_ms' tells a job from an earlier one of that name.  The schedule counts from 'since_ms'.
  * 'slot_ms' is the scheduled time, or 0 for a run started by hand.  'state' is running, ok, failed,
@@ -42,12 +44,15 @@ void ledger_set_job(struct ledger *ledger, const char *name, json_t *job, int64_
 
 /* Returns the job's runs on all hosts, oldest first. */
 json_t *ledger_runs(const struct ledger *ledger, const char *name);
-/* Returns { GUEST UUID: when the last good backup began }. */
+/* Returns { GUEST UUID: { ms, place?, damaged? } } for each guest's last successful backup. */
 json_t *ledger_good(const struct ledger *ledger, const char *name);
 /* Adds a run of this host, or replaces the one with the same "started_ms".  'guests' is the array
  * of backup.run's result, or NULL.  Both are borrowed. */
 void ledger_record(struct ledger *ledger, const char *name, const json_t *run, const json_t *guests,
                    int64_t now_ms);
+
+/* Records the result of damage_news(), which is borrowed. */
+void ledger_record_damage(struct ledger *ledger, const char *name, json_t *news, int64_t now_ms);
 
 bool run_is(const json_t *run, const char *state);
 

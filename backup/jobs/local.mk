@@ -5,6 +5,7 @@ dist_doc_DATA += docs/guide/backup-jobs.md
 # The rules of jobs, without I/O.
 noinst_LIBRARIES += backup/jobs/libjobs.a
 backup_jobs_libjobs_a_SOURCES = \
+	backup/jobs/damage.c backup/jobs/damage.h \
 	backup/jobs/ledger.c backup/jobs/ledger.h \
 	backup/jobs/plan.c backup/jobs/plan.h \
 	backup/jobs/report.c backup/jobs/report.h \
@@ -17,10 +18,14 @@ backup_botella_backup_SOURCES += \
 	backup/jobs/claim.c backup/jobs/claim.h \
 	backup/jobs/hook.c backup/jobs/hook.h \
 	backup/jobs/mail.c backup/jobs/mail.h \
-	backup/jobs/work.c backup/jobs/work.h
+	backup/jobs/work.c backup/jobs/work.h \
+	backup/worker/select.c backup/worker/select.h
 backup_botella_backup_LDADD += $(JOBS_LIBS)
 daemon_botellad_SOURCES += daemon/jobs_calls.c daemon/jobs_private.h daemon/jobs_run.c \
-	daemon/jobs_view.c
+	daemon/jobs_guests.c daemon/jobs_view.c \
+	daemon/inventory/catalog.c daemon/inventory/catalog.h daemon/inventory/catalog_view.c \
+	daemon/inventory/select.c daemon/inventory/select.h \
+	daemon/inventory/selection.c daemon/inventory/selection.h
 daemon_botellad_LDADD += $(JOBS_LIBS)
 cli_botella_SOURCES += cli/cmd/nbd_export.c cli/cmd/nbd_export.h
 cli_botella_LDADD += $(JOBS_LIBS)

@@ -11,7 +11,8 @@
 
 #include "backup/jobs/ledger.h"
 
-#define PLAN_ATTEMPTS_MAX 3
+#define PLAN_ATTEMPTS_MAX 3 /* that may be interrupted; retries come on top */
+#define PLAN_BACKOFF_FACTOR 5
 
 struct job_plan {
     int64_t slot_ms; /* 0: nothing is to start */
@@ -22,8 +23,10 @@ struct job_plan {
  * has been absent for the job's takeover-delay counts as interrupted. */
 bool plan_is_active(const json_t *job, const json_t *run, const json_t *absent);
 /* Only the latest slot is made up for.  It waits while another run is active, and is repeated if
- * it was interrupted. */
+ * it was interrupted, or after a growing delay if guests were not backed up. */
 struct job_plan plan_job(const json_t *job, const json_t *runs, const json_t *absent,
                          int64_t now_ms);
+/* Returns the slot's first failed run (borrowed), or NULL.  A retry continues it. */
+const json_t *plan_failed_run(const json_t *runs, int64_t slot_ms);
 
 #endif

@@ -103,10 +103,17 @@ report_write(FILE *out, const json_t *outcome)
     strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S %Z", &local);
     write_line(out, "Started:  ", text);
     if (json_number(outcome, "attempt") > 1)
-        fprintf(out, "Attempt:  %lld; the one before was interrupted\n",
-                json_number(outcome, "attempt"));
+        fprintf(out, "Attempt:  %lld; %s\n", json_number(outcome, "attempt"),
+                json_is_true(json_object_get(outcome, "retry"))
+                    ? "only the guests that were not backed up before"
+                    : "the one before was interrupted");
     write_line(out, "Duration: ", text_duration(ms > 0 ? (uint64_t)ms : 0, text, sizeof text));
     write_line(out, "Written:  ", size_of(outcome, "written_bytes", text));
+    json_array_foreach(json_object_get(outcome, "deleted"), i, guest) {
+        snprintf(text, sizeof text, "%s (%s) no longer exists", json_text(guest, "name"),
+                 json_text(guest, "uuid"));
+        write_line(out, "Deleted:  ", text);
+    }
     for (int ok = 0; ok <= 1; ok++) /* failures first */
         json_array_foreach(guests, i, guest)
             if (json_is_true(json_object_get(guest, "ok")) == ok)

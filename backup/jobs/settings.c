@@ -98,6 +98,12 @@ is_age(const char *text)
 }
 
 static bool
+is_retries(const char *text)
+{
+    return *text >= '0' && *text <= '0' + JOB_RETRIES_MAX && !text[1];
+}
+
+static bool
 is_schedule(const char *text)
 {
     return schedule_parse(text, &(struct schedule){ 0 }) == 0;
@@ -135,6 +141,8 @@ static const struct key {
     { "max-age", is_age, "a duration with its unit, such as 36h, or off" },
     { "hosts", is_names, "names of hosts, separated by commas" },
     { "takeover-delay", is_duration, "a duration with its unit, such as 2min", "2min" },
+    { "retries", is_retries, "a number from 0 to 9", "3" },
+    { "retry-delay", is_duration, "a duration with its unit, such as 1min", "1min" },
     { "pre-hook", is_path, PATH },
     { "post-hook", is_path, PATH },
     { "hook-timeout", is_duration, "a duration with its unit, such as 10min", "10min" },
@@ -260,14 +268,11 @@ job_max_age_ms(const json_t *settings)
     return (gap + MIN_OF(gap, 86400)) * 1000;
 }
 
-bool
-job_selects(const json_t *settings, const char *name, const char *uuid, const char *tags,
-            const char *zone)
+int
+job_retries(const json_t *settings)
 {
-    const char *guests = job_text(settings, "guests");
-    return job_flag(settings, "all") || job_has_word(guests, name) || job_has_word(guests, uuid) ||
-           job_has_word(tags, job_text(settings, "tag")) ||
-           job_has_word(job_text(settings, "zone"), zone);
+    const char *text = job_text(settings, "retries");
+    return is_retries(text) ? *text - '0' : 0;
 }
 
 json_t *

@@ -8,6 +8,8 @@
 
 #include <jansson.h>
 
+#define JOB_RETRIES_MAX 9
+
 /* Returns 0, or BOT_ECONFIG with '*why'. */
 int job_settings_check(const json_t *settings, struct target_error *why) BOT_CHECK_RESULT;
 /* The same for the value of one key. */
@@ -26,9 +28,8 @@ struct schedule job_schedule(const json_t *settings);
 /* The age at which a guest's last good backup raises an alarm; 0: never. */
 int64_t job_max_age_ms(const json_t *settings);
 
-/* Whether the job covers a guest; 'tags' and 'zone' may be NULL. */
-bool job_selects(const json_t *settings, const char *name, const char *uuid, const char *tags,
-                 const char *zone);
+int job_retries(const json_t *settings);
+
 /* Returns the session that follows 'previous' (may be NULL) as a new string; NULL if none is set.
  */
 json_t *job_next_session(const json_t *settings, const char *previous);

@@ -82,7 +82,7 @@ run_hook(struct backup_job *job, const char *key)
 static int
 run_backup(struct backup_job *job)
 {
-    static const char *const keys[] = { "ok", "failed", "guests" };
+    static const char *const keys[] = { "ok", "failed", "guests", "deleted" };
     json_t *result = NULL, *guest;
     const char *message;
     json_int_t written = 0;
@@ -90,6 +90,7 @@ run_backup(struct backup_job *job)
     if (backup_job_cancelled())
         return backup_fail(&job->why, -ECANCELED, "cancelled");
     json_t *args = job_backup_args(settings_of(job), json_text(job->result, "session"));
+    json_object_set(args, "for_job", json_object_get(job->args, "job"));
     int error = backup_job_call(job, "backup.run", args, &result);
     if (error)
         return error;

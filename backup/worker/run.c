@@ -3,6 +3,7 @@
 #include "backup/worker/capture.h"
 
 #include "api/args.h"
+#include "backup/worker/select.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -18,7 +19,8 @@ struct run {
     struct backup_job *job;
     struct backup_order order;
     struct backup_keep keep;
-    bool relayed; /* another host has passed the guest on to this one */
+    bool relayed;    /* another host has passed the guest on to this one */
+    bool needs_each; /* the user has named the guests, so a deleted one fails */
     const char *pre_hook, *post_hook;
     uint64_t hook_ms;
     json_t *reports;
@@ -73,10 +75,6 @@ back_up(struct run *run, const json_t *guest, json_t *report)
         return relay(run, guest, report);
     if (!volume)
         return backup_fail(&job->why, -ENODEV, "its volume is not mounted");
-    if (strlen(json_text(guest, "uuid")) != 36)
-        return backup_fail(&job->why, BOT_ECONFIG,
-                           "its guest.conf is invalid; see: botella check %s",
-                           json_text(guest, "name"));
     int error = run->order.store ? 0
                                  : backup_job_store(job, "to", "credentials", &run->order.store);
     return error ? error : backup_capture(job, &run->order, volume, report);
@@ -122,9 +120,32 @@ attempt(struct run *run, const json_t *guest, json_t *report)
     return error;
 }
 
-static void
-run_guest(struct run *run, const json_t *guest)
+/* A guest may have been renamed, moved or deleted since it was selected.  Returns false if it was
+ * deleted.  In doubt it stays as it is, and its backup tells what is wrong. */
+static bool
+follow(struct run *run, json_t *guest)
 {
+    const char *uuid = json_text(guest, "uuid");
+    json_auto_t *selection = NULL;
+    json_auto_t *selector = json_pack("{s:[s], s:{s:o}}", "guests", uuid, "places", uuid,
+                                      json_sprintf("%s/%s", json_text(guest, "volume_label"),
+                                                   json_text(guest, "name")));
+    if (run->relayed || json_object_get(guest, "shared") ||
+        backup_select(run->job, selector, &selection))
+        return true;
+    json_t *now = json_array_get(json_object_get(selection, "guests"), 0);
+    if (!json_object_get(now, "error"))
+        json_object_update(guest, now);
+    json_array_extend(json_object_get(run->job->result, "deleted"),
+                      json_object_get(selection, "deleted"));
+    return now != NULL;
+}
+
+static void
+run_guest(struct run *run, json_t *guest)
+{
+    if (!follow(run, guest) && !run->needs_each)
+        return;
     json_t *report = new_report(run, json_text(guest, "name"), guest);
     int error = attempt(run, guest, report);
     if (run->relayed || !may_pass(error)) {
@@ -139,7 +160,7 @@ run_guest(struct run *run, const json_t *guest)
 }
 
 static void
-retry_guest(struct run *run, const json_t *guest, json_t *first)
+retry_guest(struct run *run, json_t *guest, json_t *first)
 {
     if (backup_job_cancelled()) {
         add_report(run, json_incref(first),
@@ -147,6 +168,8 @@ retry_guest(struct run *run, const json_t *guest, json_t *first)
                                json_text(first, "error")));
         return;
     }
+    if (!follow(run, guest) && !run->needs_each)
+        return;
     json_t *report = new_report(run, json_text(guest, "name"), guest);
     int error = attempt(run, guest, report);
     if (!error || strcmp(run->job->why.text, json_text(first, "error")))
@@ -158,80 +181,42 @@ retry_guest(struct run *run, const json_t *guest, json_t *first)
 
 /* --- the selection ---------------------------------------------------------------------------- */
 
-static bool
-has_tag(const json_t *guest, const char *tag)
+static json_t *
+selector_of(const struct run *run)
 {
-    for (const char *at = json_text(guest, "tags"); *(at += strspn(at, ", "));) {
-        size_t length = strcspn(at, ", ");
-        if (length == strlen(tag) && strncmp(at, tag, length) == 0)
-            return true;
-        at += length;
-    }
-    return false;
+    static const char *const keys[] = { "guests", "tag", "zone", "all", "for_job" };
+    const json_t *args = run->job->args;
+    if (run->relayed)
+        return json_pack("{s:[s], s:s*}", "guests", json_text(args, "guest"), "volume_uuid",
+                         rpc_args_text(args, "volume"));
+    json_t *selector = json_object();
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        json_object_set(selector, keys[i], json_object_get(args, keys[i]));
+    return selector;
 }
 
-static bool
-is_in_zone(const struct backup_job *job, const json_t *guest, const char *zone)
-{
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(job->context, "cluster_volumes"), i, volume)
-        if (strcmp(json_text(volume, "uuid"), json_text(guest, "volume_uuid")) == 0)
-            return strcmp(json_text(volume, "zone"), zone) == 0;
-    return false;
-}
-
-/* A name that is wrong fails like a guest: it must not keep the others from being backed up. */
-static void
-select_named(struct run *run, json_t *guests, const char *name, json_t *selected)
-{
-    const char *volume = run->relayed ? backup_job_text(run->job, "volume") : NULL;
-    json_t *guest, *found = NULL;
-    size_t i, count = 0;
-    json_array_foreach(guests, i, guest) {
-        if ((strcmp(json_text(guest, "name"), name) &&
-             strcasecmp(json_text(guest, "uuid"), name)) ||
-            (volume && strcmp(json_text(guest, "volume_uuid"), volume)))
-            continue;
-        found = guest;
-        count++;
-    }
-    if (count != 1) {
-        int error = backup_fail(&run->job->why, count ? BOT_EREFUSED : -ENOENT, "%s",
-                                count ? "several guests have this name: use the UUID"
-                                      : "there is no such guest");
-        add_report(run, new_report(run, name, NULL), error);
-        return;
-    }
-    json_array_foreach(selected, i, guest)
-        if (guest == found)
-            return;
-    json_array_append(selected, found);
-}
-
+/* What cannot be evaluated fails like a guest: it must not keep the others from being backed up. */
 static int
 select_guests(struct run *run, json_t *selected)
 {
     struct backup_job *job = run->job;
-    const char *tag = backup_job_text(job, "tag"), *zone = backup_job_text(job, "zone");
-    const json_t *names = json_object_get(job->args, "guests"), *name;
-    bool by_name = run->relayed || json_array_size(names);
-    json_t *guests, *guest;
+    json_auto_t *selector = selector_of(run), *selection = NULL;
+    bool by_name = json_array_size(json_object_get(selector, "guests"));
+    json_t *guest;
     size_t i;
-    if (by_name + backup_job_flag(job, "all") + (tag || zone) != 1)
-        return backup_fail(&job->why, -EINVAL, "name the guests, or use --tag, --zone or --all");
-    int error = backup_job_guests(job, &guests);
+    int error = backup_select(job, selector, &selection);
     if (error)
         return error;
-    if (run->relayed)
-        select_named(run, guests, json_text(job->args, "guest"), selected);
-    json_array_foreach(names, i, name)
-        select_named(run, guests, json_is_string(name) ? json_string_value(name) : "", selected);
-    json_array_foreach(guests, i, guest)
-        if (!by_name && (!tag || has_tag(guest, tag)) && (!zone || is_in_zone(job, guest, zone)))
+    run->needs_each = by_name && !backup_job_text(job, "for_job");
+    json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
+    json_array_foreach(json_object_get(selection, "guests"), i, guest) {
+        error = backup_selected_error(job, guest);
+        if (error)
+            add_report(run, new_report(run, json_text(guest, "name"), guest), error);
+        else
             json_array_append(selected, guest);
-    json_decref(guests);
-    if (!by_name && !json_array_size(selected))
+    }
+    if (!by_name && !json_number(selection, "matched") && !json_array_size(run->reports))
         return backup_fail(&job->why, -ENOENT, "no guest matches, so nothing was backed up");
     return 0;
 }
@@ -279,7 +264,7 @@ static void
 run_selected(struct run *run, const json_t *selected)
 {
     struct backup_job *job = run->job;
-    const json_t *guest;
+    json_t *guest;
     size_t i;
     json_object_update_new(job->result,
                            json_pack("{s:s, s:s, s:I, s:{}, s:[]}", "target",

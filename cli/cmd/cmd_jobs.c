@@ -47,6 +47,34 @@ show_list(const json_t *result)
 }
 
 static void
+show_texts(const char *label, const json_t *texts)
+{
+    const json_t *text;
+    size_t i;
+    json_array_foreach(texts, i, text)
+        printf("%s%s\n", label, json_is_string(text) ? json_string_value(text) : "");
+}
+
+static void
+show_guests(const json_t *guests)
+{
+    struct table *table = table_new("GUEST|LAST GOOD BACKUP|");
+    char date[FIELDS_DATE_SIZE];
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest) {
+        const char *error = rpc_args_text(guest, "error");
+        const char *state = json_is_true(json_object_get(guest, "damaged"))   ? "damaged"
+                            : json_is_true(json_object_get(guest, "too_old")) ? "too old"
+                                                                              : "";
+        table_row(table, "%s|%s|%s%s%s", json_text(guest, "guest"),
+                  date_or(guest, "last_good_ms", "never", date), state, *state && error ? "; " : "",
+                  error ? error : "");
+    }
+    table_print(table);
+}
+
+static void
 show_job(const json_t *job)
 {
     const json_t *run = json_object_get(job, "last_run"), *guest;
@@ -67,25 +95,13 @@ show_job(const json_t *job)
     json_object_foreach(json_object_get(job, "settings"), key, value)
         printf("%s = %s\n", key, json_is_string(value) ? json_string_value(value) : "");
     printf("\n");
-    if (!json_number(job, "guests_total")) {
+    if (json_number(job, "guests_total"))
+        show_guests(json_object_get(job, "guests"));
+    else
         printf("No guest matches this job at present.\n");
-        return;
-    }
-    struct table *table = table_new("GUEST|LAST GOOD BACKUP|");
-    json_array_foreach(json_object_get(job, "guests"), i, guest)
-        table_row(table, "%s|%s|%s", json_text(guest, "guest"),
-                  date_or(guest, "last_good_ms", "never", text),
-                  json_is_true(json_object_get(guest, "too_old")) ? "too old" : "");
-    table_print(table);
-}
-
-static void
-show_texts(const char *label, const json_t *texts)
-{
-    const json_t *text;
-    size_t i;
-    json_array_foreach(texts, i, text)
-        printf("    %s%s\n", label, json_is_string(text) ? json_string_value(text) : "");
+    json_array_foreach(json_object_get(job, "deleted"), i, guest)
+        printf("Deleted:   %s (%s)\n", json_text(guest, "name"), json_text(guest, "uuid"));
+    show_texts("Error:     ", json_object_get(job, "errors"));
 }
 
 static void
@@ -108,8 +124,8 @@ show_log(const json_t *result)
         printf("\n");
         if (rpc_args_text(run, "message"))
             printf("    %s\n", json_text(run, "message"));
-        show_texts("", json_object_get(run, "failures"));
-        show_texts("warning: ", json_object_get(run, "warnings"));
+        show_texts("    ", json_object_get(run, "failures"));
+        show_texts("    warning: ", json_object_get(run, "warnings"));
     }
 }
 
@@ -131,6 +147,14 @@ static void
 show_deleted(const json_t *result)
 {
     printf("Job %s deleted; its restore points are kept.\n", json_text(result, "job"));
+}
+
+static void
+show_forgotten(const json_t *result)
+{
+    printf("Volume %s is retired: backups no longer expect it or its guests.\n",
+           json_text(result, "volume"));
+    show_texts("    ", json_object_get(result, "guests"));
 }
 
 /* The call names a host; by default the one that has the job's files and runs its schedule. */
@@ -167,5 +191,6 @@ const struct verb_code jobs_codes[] = {
     { "job", "run", run_on_its_host, show_run },
     { "job", "test", run_on_its_host, show_test },
     { "job", "delete", NULL, show_deleted },
+    { "volume", "forget", NULL, show_forgotten },
     { 0 },
 };

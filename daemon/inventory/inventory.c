@@ -6,6 +6,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/gossip.h"
+#include "daemon/inventory/catalog.h"
+#include "daemon/inventory/selection.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -184,6 +186,7 @@ on_soon(void *data)
     inventory->soon = 0;
     readers_work(&inventory->readers);
     (void)inventory_table(inventory);
+    catalog_follow(inventory);
     first_names_learn(inventory);
     inventory_check_waits(inventory);
     gossip_changed(inventory->agent->gossip);
@@ -214,6 +217,7 @@ on_tick(void *data)
     first_names_save(inventory);
     inventory_take_alarms(inventory);
     AGENT_FOR_PARTS(inventory->agent, inventory, inventory_table(inventory));
+    catalog_tick(inventory);
     inventory_kick(inventory);
     agent_timer(inventory->agent, &inventory->tick, TICK_MS, on_tick, inventory);
 }
@@ -381,6 +385,15 @@ inventory_open(struct agent *agent, struct inventory **ret_inventory)
     inventory->readers = (struct readers){
         .agent = agent, .table = &inventory->table, .progress = on_progress, .arg = inventory
     };
+    inventory->pages = json_object();
+    error = catalog_open(inventory);
+    if (!error)
+        error = rpc_verbs_add(agent->peer_verbs, "inventory.reread", selection_on_reread,
+                              inventory);
+    if (error) {
+        inventory_close(inventory);
+        return error;
+    }
     gossip_add(agent->gossip, &reports, inventory);
     gossip_add(agent->gossip, &facts, inventory);
     agent_timer(agent, &inventory->tick, TICK_MS, on_tick, inventory);
@@ -406,6 +419,8 @@ inventory_close(struct inventory *inventory)
 {
     if (!inventory)
         return;
+    catalog_close(inventory->catalog);
+    json_decref(inventory->pages);
     readers_clear(&inventory->readers);
     json_decref(inventory->table.first_names);
     inventory_table_clear(&inventory->table);

@@ -14,6 +14,8 @@ struct inventory {
     json_t *report;  /* this host's, without epoch and serial */
     json_t *alarms;  /* this host's, as of the last tick or published change */
     uint64_t serial; /* of the report */
+    struct catalog *catalog;
+    json_t *pages; /* selection.c: the rest of long answers */
     qb_loop_timer_handle tick, soon;
     unsigned ticks;
     uint64_t names_changes; /* of the table, when first_names_learn() last read it */
@@ -34,5 +36,8 @@ void first_names_save(struct inventory *inventory);
 void inventory_check_waits(struct inventory *inventory);
 /* Reads every guest of this host's volumes; those that were not reached in time are stale. */
 void inventory_reread(struct inventory *inventory, void (*done)(void *arg), void *arg);
+
+/* catalog.c: returns { UUID: { label?, zone, guests? } } of the volumes that are not retired. */
+json_t *catalog_volumes(struct inventory *inventory);
 
 #endif

@@ -8,7 +8,7 @@
 #include "base/table.h"
 #include "daemon/dispatch/identity.h"
 #include "daemon/gossip.h"
-#include "daemon/inventory/inventory.h"
+#include "daemon/inventory/catalog.h"
 #include "daemon/settings/settings.h"
 #include "hypervisor/guest.h"
 
@@ -249,7 +249,7 @@ may_write(void *agent, const char *host, const char *section, const char *key)
     return zones_reaches_all(agent, host);
 }
 
-/* Alarms and the grants on single guests name guests. */
+/* Alarms and the grants on single guests name guests, and the catalog names volumes. */
 static bool
 may_receive(void *data, const char *host, const char *section, const char *key)
 {
@@ -259,6 +259,9 @@ may_receive(void *data, const char *host, const char *section, const char *key)
                             : NULL;
     if (guest)
         return zones_reaches(agent, host, zone_of_guest(agent, guest));
+    if (strcmp(section, CATALOG_SECTION) == 0)
+        return zones_reaches(agent, host,
+                             rpc_args_text(settings_get(agent->settings, section, key), "zone"));
     return strcmp(section, "alarm-state") != 0 || zones_reaches_all(agent, host);
 }
 

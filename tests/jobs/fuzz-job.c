@@ -23,7 +23,8 @@ use_job(struct ledger *ledger, const char *name)
         assert(job_max_age_ms(settings) >= 0);
     json_t *runs = ledger_runs(ledger, name);
     struct job_plan plan = plan_job(job, runs, NULL, NOW * 1000LL);
-    assert(plan.attempt <= PLAN_ATTEMPTS_MAX && (!plan.slot_ms || plan.attempt >= 1));
+    assert(plan.attempt <= PLAN_ATTEMPTS_MAX + JOB_RETRIES_MAX &&
+           (!plan.slot_ms || plan.attempt >= 1));
     json_decref(ledger_good(ledger, name));
     json_decref(runs);
 }

@@ -29,3 +29,11 @@ SYSTEM_TESTS += $(jobs_system_tests)
 dist_check_SCRIPTS += $(jobs_system_tests)
 EXTRA_DIST += tests/jobs/hosts.sh tests/jobs/corpus
 QUICK_SYSTEM_TESTS += tests/jobs/test-target-directory.sh tests/jobs/test-job-run.sh
+
+check_PROGRAMS += tests/jobs/test-select tests/jobs/test-replica
+TESTS += tests/jobs/test-select tests/jobs/test-replica
+tests_jobs_test_select_SOURCES = tests/jobs/test-select.c daemon/inventory/select.c
+tests_jobs_test_select_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+tests_jobs_test_replica_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+SYSTEM_TESTS += tests/jobs/test-job-trust.sh
+dist_check_SCRIPTS += tests/jobs/test-job-trust.sh

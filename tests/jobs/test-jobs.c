@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Schedules, settings, the ledger, and the decision to start a job. */
+#include "backup/jobs/damage.h"
 #include "backup/jobs/plan.h"
 #include "backup/jobs/report.h"
 #include "backup/jobs/settings.h"
@@ -102,6 +103,8 @@ test_bad_settings_are_refused(void **state)
         { "keep", "many" },
         { "bwlimit", "5" },
         { "max-age", "36" },
+        { "retries", "10" },
+        { "retry-delay", "5" },
         { "session", "a/b" },
         { "pre-hook", "freeze.sh" },
         { "mail-to", "a@b\r\nBcc: c@d" },
@@ -154,6 +157,7 @@ record(struct ledger *ledger, struct job_plan plan, const char *state, int64_t n
     json_t *run = json_pack("{s:s, s:s, s:I, s:i, s:I}", "host", ledger->map.self, "state", state,
                             "slot_ms", (json_int_t)plan.slot_ms, "attempt", plan.attempt,
                             "started_ms", (json_int_t)now_ms);
+    json_object_set(run, "ended_ms", json_object_get(run, "started_ms"));
     ledger_record(ledger, "job", run, NULL, now_ms);
     json_decref(run);
 }
@@ -191,7 +195,7 @@ test_plan(void **state)
         assert_int_equal(plan_at(&ledger, 5 * HOUR_MS, 0).attempt, attempt < 3 ? attempt + 1 : 0);
     }
 
-    static const char *const final[] = { "ok", "failed", "cancelled", "skipped" };
+    static const char *const final[] = { "ok", "cancelled", "skipped", "ok" };
     for (int i = 0; i < (int)ARRAY_SIZE(final); i++) {
         plan = plan_at(&ledger, (6 + i) * HOUR_MS, 0);
         assert_int_equal(plan.attempt, 1);
@@ -202,6 +206,69 @@ test_plan(void **state)
         record(&ledger, (struct job_plan){ 0 }, "ok", 100 + i);
     assert_int_equal(plan_at(&ledger, 9 * HOUR_MS, 0).slot_ms, 0);
     assert_int_equal(plan_at(&ledger, 8 * HOUR_MS + 5000, 0).slot_ms, 0); /* the clock went back */
+    ledger_clear(&ledger);
+}
+
+static void
+test_failed_runs_are_retried(void **state)
+{
+    static const int64_t minutes[] = { 1, 5, 25 };
+    struct ledger ledger;
+    int64_t now_ms = 2 * HOUR_MS;
+    (void)state;
+    ledger_init(&ledger, "a");
+    ledger_set_job(&ledger, "job", new_job(HOUR_MS), 1);
+    record(&ledger, plan_at(&ledger, now_ms, 0), "failed", now_ms);
+    for (size_t i = 0; i < ARRAY_SIZE(minutes); i++) {
+        now_ms += minutes[i] * 60000;
+        assert_int_equal(plan_at(&ledger, now_ms - 1, 0).slot_ms, 0);
+        assert_int_equal(plan_at(&ledger, now_ms, 0).attempt, i + 2);
+        record(&ledger, plan_at(&ledger, now_ms, 0), "failed", now_ms);
+    }
+    json_t *settings = json_object_get(ledger_job(&ledger, "job"), "settings");
+    json_object_set_new(settings, "retry-delay", json_string("1s"));
+    assert_int_equal(plan_at(&ledger, 3 * HOUR_MS - 1, 0).slot_ms, 0);
+    json_object_set_new(settings, "retries", json_string("4"));
+    assert_int_equal(plan_at(&ledger, 3 * HOUR_MS - 1, 0).attempt, 5);
+    record(&ledger, (struct job_plan){ 0 }, "ok", now_ms + 1); /* by hand */
+    assert_int_equal(plan_at(&ledger, 3 * HOUR_MS - 1, 0).slot_ms, 0);
+    ledger_clear(&ledger);
+}
+
+static void
+test_damage_concerns_the_last_backup(void **state)
+{
+    static const struct {
+        const char *target, *session, *point, *state;
+        bool verified, damaged;
+    } steps[] = {
+        { "/b2", "default", "1970-01-01T010000Z-0", "damaged", true, false },
+        { "/b", "other", "1970-01-01T010000Z-0", "damaged", true, false },
+        { "/b", "default", "1970-01-01T005959Z-0", "damaged", true, false },
+        { "//b/", "default", "1970-01-01T010000Z-0", "damaged", false, true },
+        { "/b", "default", "1970-01-01T010000Z-0", "ok", false, true },
+        { "/b", "default", "1970-01-01T005959Z-0", "ok", true, true },
+        { "/b", "default", "1970-01-01T010000Z-0", "ok", true, false },
+    };
+    json_auto_t *run = json_pack("{s:s, s:I}", "state", "ok", "started_ms", HOUR_MS + 500);
+    json_auto_t *guests = json_pack("[{s:s, s:b}]", "uuid", "u", "ok", true);
+    json_auto_t *settings = settings_with("tag", "t");
+    struct ledger ledger;
+    (void)state;
+    ledger_init(&ledger, "a");
+    ledger_set_job(&ledger, "job", new_job(1), 1);
+    ledger_record(&ledger, "job", run, guests, 2);
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++) {
+        json_auto_t *good = ledger_good(&ledger, "job");
+        json_auto_t *points = json_pack("[{s:s, s:s, s:s, s:s}]", "uuid", "u", "session",
+                                        steps[i].session, "point", steps[i].point, "state",
+                                        steps[i].state);
+        json_auto_t *news = damage_news(settings, good, steps[i].target, points, steps[i].verified);
+        ledger_record_damage(&ledger, "job", news, 2 * HOUR_MS + (int64_t)i);
+        json_auto_t *after = ledger_good(&ledger, "job");
+        assert_int_equal(json_is_true(json_object_get(json_object_get(after, "u"), "damaged")),
+                         steps[i].damaged);
+    }
     ledger_clear(&ledger);
 }
 
@@ -275,6 +342,8 @@ main(void)
         cmocka_unit_test(test_bad_settings_are_refused),
         cmocka_unit_test(test_default_max_age),
         cmocka_unit_test(test_plan),
+        cmocka_unit_test(test_failed_runs_are_retried),
+        cmocka_unit_test(test_damage_concerns_the_last_backup),
         cmocka_unit_test(test_ledgers_converge),
         cmocka_unit_test(test_report_keeps_foreign_text_in_its_place),
     };

@@ -1,0 +1,27 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/worker/select.h"
+
+int
+backup_select(struct backup_job *job, json_t *selector, json_t **ret_selection)
+{
+    json_auto_t *selection = NULL;
+    int error = backup_job_call(job, "guest.select", json_incref(selector), &selection);
+    while (!error && rpc_args_text(selection, "more")) {
+        json_auto_t *page = NULL;
+        error = backup_job_call(job, "guest.select",
+                                json_pack("{s:s}", "more", json_text(selection, "more")), &page);
+        json_array_extend(json_object_get(selection, "guests"), json_object_get(page, "guests"));
+        json_object_del(selection, "more");
+        json_object_set(selection, "more", json_object_get(page, "more"));
+    }
+    if (!error)
+        *ret_selection = json_incref(selection);
+    return error;
+}
+
+int
+backup_selected_error(struct backup_job *job, const json_t *item)
+{
+    int error = (int)json_number(item, "error_number");
+    return error ? backup_fail(&job->why, error, "%s", json_text(item, "error")) : 0;
+}

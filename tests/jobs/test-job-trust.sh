@@ -1,0 +1,266 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# A job follows its guests, and succeeds only if it has backed up all of them.  Both hosts mount the
+# volume "here"; only b mounts "slow".  CASES selects some of the cases.
+# shellcheck disable=SC2154,SC2034,SC2016 # variables of hosts.sh and of jq
+set -euo pipefail
+# shellcheck source=/dev/null
+. "$(dirname "$0")/hosts.sh"
+need jq nft
+own_network
+begin job-trust
+first_host
+second_host
+vms=$dir/a/volume/vms
+
+mounts_of_slow() {
+    [[ $(a status --json | jq '[.cluster_volumes[] | select(.label == "slow")] | length') == "$1" ]]
+}
+mount_slow() {
+    local id
+    id=$(sed -n 's/^uuid = //p' "$dir/b/etc/botella/botella.conf")
+    "$builddir/mount.botella" "$dir/lun2" "$dir/b/slow" -F \
+        -o "host=b,hostid=$id,zone=here,run-dir=$dir/b/run/botella" 2>"$dir/mount-slow.log" &
+    running[slow]=$!
+    wait_until mountpoint -q "$dir/b/slow"
+    wait_until mounts_of_slow 1
+}
+unmount_slow() {
+    wait_until umount "$dir/b/slow"
+    wait "${running[slow]}"
+    unset 'running[slow]'
+    wait_until mounts_of_slow 0
+}
+truncate -s 1G "$dir/lun2"
+mkdir "$dir/b/slow"
+"$builddir/mkfs.botella" -q -L slow --zone here "$dir/lun2"
+mount_slow
+
+# guest NAME VOLUME [KEY=VALUE...]
+guest() { a create "$1" memory=64M "${@:3}" --disk 4M --volume "$2" >/dev/null; }
+job() { a job create "$1" schedule=manual hosts=a "to=$dir/target" "${@:2}" >/dev/null; }
+shown() { a job show "$1" --json | jq -r "$2"; }
+guests_of() { shown "$1" '[.guests[].guest] | sort | join(" ")'; }
+# runs JOB CODE GUESTS [TEXT]: its exit code, the guests that it backs up, and a part of its result.
+runs() {
+    expect "$2" "${4-}" a job run "$1" --json
+    is "$3" "$(jq -r '[.. | select(.ok? == true).guest] | sort | join(" ")' "$dir/last.out")"
+}
+stop_daemon() { kill "${running[$1]}" && wait "${running[$1]}"; }
+sees_both() {
+    on "$1" status --json | jq -e '.cluster_volumes[] | select(.label == "here").hosts == ["a", "b"]'
+}
+connected() { wait_until sees_both a && wait_until sees_both b; }
+
+case_rename() {
+    guest j here
+    job follow guests=j
+    b rename j j2 >/dev/null
+    runs follow 0 j2
+    guest j here
+    runs follow 0 j2
+    is j2 "$(shown follow .settings.guests)"
+    b move j2 slow >/dev/null
+    runs follow 0 j2
+}
+
+case_during_run() {
+    guest m1 here tags=m && guest m2 slow tags=m && guest m3 here tags=m
+    write_hook change <<HOOK
+a() { "$builddir/cli/botella" "\$@" --root "$dir/a"; }
+a rename m1 n1 && a rename m2 n2 && a create m2 memory=64M --volume slow && a delete m3 --yes
+HOOK
+    expect 0 "" a backup run --tag m --to "$dir/target" --pre-hook "$dir/change" --json
+    is "n1 n2" "$(jq -r '[.guests[].guest] | join(" ")' "$dir/last.out")"
+}
+
+case_deleted() {
+    guest d1 here && guest d2 here && guest d3 here
+    job some guests=d1,d2,d3
+    a delete d2 --yes >/dev/null
+    a delete d3 --yes --keep-disks >/dev/null
+    runs some 0 d1
+    guest d2 here
+    a job set some "guests=$(shown some .settings.guests)" >/dev/null
+    runs some 0 d1
+    expect 0 "Deleted:   d2" a job show some
+    a job set some guests=d1,later,00000000-1111-4222-8333-444444444444 >/dev/null
+    runs some 1 d1 "2 of 3 backups failed; later: there is no such guest"
+    guest later here
+    a rename later at-last >/dev/null
+    runs some 1 "at-last d1"
+}
+
+# The ledger as release 0.2.0 has stored it.
+case_stored_names() {
+    local host
+    guest old here
+    for host in a b; do
+        stop_daemon $host
+        jq -n --arg to "$dir/target" '{version: 1, entries: [{key: "stored", version: 1000,
+            origin: "a", change: 1, value: {created_ms: 1000, since_ms: 1000,
+            settings: {schedule: "manual", guests: "old", to: $to}}}]}' \
+            >"$dir/$host/var/lib/botella/jobs.json"
+    done
+    start_daemon a
+    wait_until a rename old new
+    guest old here
+    start_daemon b
+    connected
+    runs stored 0 new
+    is new "$(b job show stored --json | jq -r .settings.guests)"
+}
+
+case_copy() {
+    guest c here tags=c
+    job original "guests=$(a show c --json | jq -r .uuid)"
+    job tagged tag=c
+    runs tagged 0 c
+    cp -a "$vms/c" "$vms/b-copy"
+    sed -i 's/^name = .*/name = b-copy/' "$vms/b-copy/guest.conf"
+    a list --refresh >/dev/null
+    runs original 0 c
+    is c "$(shown tagged '.guests[] | select(.last_good_ms).guest')"
+    rm -r "$vms/b-copy"
+}
+
+case_unmounted() {
+    guest u1 here tags=u && guest u2 slow tags=u
+    job u tag=u && job named guests=u1,u2 && job near guests=u1
+    runs u 0 "u1 u2"
+    unmount_slow
+    runs u 1 u1 "u2: volume slow is not mounted"
+    runs named 1 u1 "u2: volume slow is not mounted"
+    runs near 0 u1
+    expect 1 "volume slow" a backup run --zone here --to "$dir/target"
+    stop_daemon a && stop_daemon b
+    rm "$dir/b/var/lib/botella/catalog.json" # like a host that has joined since
+    start_daemon a && start_daemon b && connected
+    is "u1 u2" "$(guests_of u)"
+    runs u 1 u1 "u2: volume slow"
+    expect 1 "volume slow" b backup run --tag u --to "$dir/target"
+    a job set u max-age=1s >/dev/null
+    wait_until has_alarm a "backup job u: no good backup in the last 1.0 s of u1, u2"
+
+    expect 3 "is mounted on host" a volume forget here --yes
+    expect 1 "knows no volume" a volume forget nothing --yes
+    expect 0 "slow is retired" b volume forget slow --yes
+    runs u 0 u1
+    runs named 0 u1
+    mount_slow
+    runs named 0 "u1 u2"
+    unmount_slow
+    expect 1 "volume slow" a backup run --all --to "$dir/target"
+    mount_slow
+}
+
+case_host_down() {
+    guest h1 here tags=h && guest h2 slow tags=h
+    job h tag=h
+    kill_hard b
+    runs h 1 h1 "h2: "
+    stop_daemon a && start_daemon a
+    wait_until has_volume a
+    runs h 1 h1 "h2: volume slow"
+    start_daemon b && connected
+    wait_until mounts_of_slow 1
+    runs h 0 "h1 h2"
+}
+
+case_invalid() {
+    guest i1 here tags=i && guest i2 here tags=i
+    job i tag=i && job both guests=i1,i2
+    echo 'memroy = 1G' >>"$vms/i2/guest.conf"
+    a list --refresh >/dev/null
+    runs i 1 i1 "i2: its guest.conf is invalid"
+    runs both 1 i1 "i2: its guest.conf is invalid"
+    is "i1 i2" "$(guests_of i)"
+    sed -i /memroy/d "$vms/i2/guest.conf"
+    runs i 0 "i1 i2"
+}
+
+case_edited() {
+    guest e1 here tags=e && guest e2 here && guest e3 slow && guest e4 slow
+    job e tag=e
+    echo 'tags = e' | tee -a "$vms/e2/guest.conf" "$dir"/b/slow/vms/e[34]/guest.conf >/dev/null
+    runs e 0 "e1 e2 e3 e4"
+}
+
+case_damage() {
+    local pack
+    guest f here
+    head -c 1M /dev/urandom | dd of="$vms/f/disk0.img" conv=notrunc,fsync status=none
+    job f guests=f session=f
+    runs f 0 f
+    pack=$(find "$dir/target/f" -type f -size +500k)
+    printf damaged | dd of="$pack" bs=1 seek=300000 conv=notrunc status=none
+    expect 1 "" b backup verify f --from "$dir/target/"
+    is true "$(shown f '.guests[0].damaged')"
+    wait_until has_alarm a "backup job f: damage was found in the newest backup of f;"
+    runs f 0 f
+    expect 1 "" b backup verify f --from "$dir/target"
+    is false "$(shown f '.guests[0].damaged')"
+    wait_until no_alarm a "backup job f:"
+}
+
+# With the default delay of a minute.
+case_retry() {
+    guest r1 here
+    job again guests=r1,r2 session=x,y "schedule=$(date -d '+65 seconds' +%H:%M)"
+    wait_until log_has a again 'any(.state == "failed")'
+    guest r2 here
+    wait_until log_has a again 'any(.state == "ok")'
+    is '["x r1","x r2"]' "$(a backup ls --from "$dir/target" --json |
+        jq -c '[.points[] | select(.guest | test("^r")) | "\(.session) \(.guest)"] | sort')"
+    wait_until no_alarm a "backup job again"
+}
+
+# Each host makes its changes while the other one is down.
+change_apart() {
+    stop_daemon b
+    a "${@:3}" "$1" >/dev/null
+    stop_daemon a && start_daemon b
+    b "${@:3}" "$2" >/dev/null
+    start_daemon a && connected
+}
+
+case_job_settings() {
+    job s all=yes
+    change_apart keep=5 bwlimit=1M job set s
+    job barrier-a all=yes
+    is "5 1M" "$(shown s '.settings | "\(.keep) \(.bwlimit)"')"
+    is "$(shown s .settings | jq -S .)" "$(b job show s --json | jq -S .settings)"
+}
+
+case_forms() {
+    change_apart mail-from=botella@example.org mail-server=smtp://127.0.0.1:2525 alarm set
+    job barrier-b all=yes
+    expect 0 botella@example.org b alarm show
+    expect 0 127.0.0.1:2525 a alarm show
+}
+
+# race ARGUMENT...: both hosts get the command before they hear of each other.  One must succeed.
+race() {
+    local host pid pids=() won=0
+    nft 'table ip cut { chain input { type filter hook input priority 0; ip protocol tcp drop; }; }'
+    for host in a b; do
+        on $host "${@/HOST/$host}" >"$dir/race-$host.log" 2>&1 &
+        pids+=($!)
+    done
+    sleep 0.3
+    nft delete table ip cut
+    for pid in "${pids[@]}"; do ! wait "$pid" || ((++won)); done
+    is 1 "$won"
+}
+
+case_create_job() { race job create twice schedule=manual tag=HOST "to=$dir/target"; }
+case_create_token() { race token create twice --role viewer; }
+case_create_network() { race network add twice --bridge br-HOST; }
+
+case_rolling() { race host rolling HOST --no-wait; }
+
+for name in ${CASES:-rename deleted stored_names copy unmounted host_down invalid edited damage \
+    during_run retry job_settings forms create_job create_token create_network rolling}; do
+    echo "# $name"
+    "case_$name"
+done
