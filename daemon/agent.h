@@ -91,6 +91,7 @@ struct agent {
     struct zones *zones;                /* daemon/zones/zones.h; set by the part "zones" */
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
     json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
+    json_t *protocols;                  /* dispatch/protocol.h; freed by the part "hosts" */
     uint64_t started_ms;
     qb_loop_timer_handle trim_timer;
     char alarms[8][400];                /* from starting */

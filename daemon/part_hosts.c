@@ -146,7 +146,8 @@ part_close(void *self)
     struct agent *agent = self;
     json_decref(agent->offer);
     json_decref(agent->offers);
-    agent->offer = agent->offers = NULL;
+    json_decref(agent->protocols);
+    agent->offer = agent->offers = agent->protocols = NULL;
 }
 
 static void
@@ -163,6 +164,7 @@ static void
 part_inventory(void *self, const struct inventory_table *table)
 {
     zone_hardware_keep(self, table);
+    protocol_remember(self);
 }
 
 const struct agent_part part_hosts = {

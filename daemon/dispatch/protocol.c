@@ -2,6 +2,8 @@
 #include "daemon/dispatch/protocol.h"
 
 #include "base/conf.h"
+#include "base/file.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/gossip.h"
@@ -10,6 +12,8 @@
 
 #include <stdio.h>
 #include <string.h>
+
+#define VERSIONS_NAME "protocols.json"
 
 /* What a call needs. */
 struct need {
@@ -23,6 +27,18 @@ static const char *const second_calls[] = {
     "guest.template", "template.deploy", "guest.import",
 };
 
+/* Returns { HOST UUID: version }, or NULL. */
+static const json_t *
+stored_versions(struct agent *agent)
+{
+    char path[HOST_PATH_SIZE * 2];
+    if (!agent->protocols)
+        agent->protocols =
+            json_load_file(host_path(agent->host.state_dir, VERSIONS_NAME, path, sizeof path), 0,
+                           NULL);
+    return agent->protocols;
+}
+
 unsigned
 protocol_of(struct agent *agent, const char *host)
 {
@@ -32,7 +48,30 @@ protocol_of(struct agent *agent, const char *host)
         return 1;
     const struct inventory_host *known = inventory_table_host(inventory_table(agent->inventory),
                                                               host);
-    return known ? (unsigned)json_number(known->report, "protocol") : 0;
+    unsigned version = known ? (unsigned)json_number(known->report, "protocol") : 0;
+    const struct roster_host *member = roster_find(agent->host.roster, host);
+    if (!version && member)
+        version = (unsigned)json_number(stored_versions(agent), member->uuid);
+    return version;
+}
+
+void
+protocol_remember(struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    char path[HOST_PATH_SIZE * 2];
+    json_t *versions = json_object();
+    for (unsigned i = 0; i < roster->host_count; i++)
+        json_object_set_new(versions, roster->hosts[i].uuid,
+                            json_integer(protocol_of(agent, roster->hosts[i].name)));
+    bool same = json_equal(versions, stored_versions(agent));
+    CLEANUP_FREE char *text = same ? NULL : json_dumps(versions, 0);
+    json_decref(agent->protocols);
+    agent->protocols = versions;
+    host_path(agent->host.state_dir, VERSIONS_NAME, path, sizeof path);
+    int error = text ? file_replace(path, text, strlen(text), 0644) : 0;
+    if (error)
+        log_warn("%s cannot be written: %s", path, bot_strerror(error));
 }
 
 unsigned
@@ -103,13 +142,19 @@ protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *ar
     struct need need = need_of(verb, args);
     for (unsigned i = 0; need.version > 1 && i < roster->host_count; i++) {
         unsigned has = protocol_of(agent, roster->hosts[i].name);
-        if (has && has < need.version) {
+        if (has >= need.version)
+            continue;
+        if (has)
             snprintf(why, why_size,
                      "%s needs protocol version %u on every host, but host %s has %u: upgrade it "
                      "first",
                      need.what, need.version, roster->hosts[i].name, has);
-            return BOT_EREFUSED;
-        }
+        else
+            snprintf(why, why_size,
+                     "%s needs protocol version %u on every host, but the version of host %s is "
+                     "unknown: start its botellad, or remove it with botella host remove",
+                     need.what, need.version, roster->hosts[i].name);
+        return BOT_EREFUSED;
     }
     return 0;
 }

@@ -12,8 +12,10 @@
 
 #define PROTOCOL_VERSION 3
 
-/* 0: not known, as this botellad has not reached that host yet. */
+/* The version that 'host' last announced; 0 if none is known. */
 unsigned protocol_of(struct agent *agent, const char *host);
+/* Stores the hosts' versions if they have changed, so that they survive a restart of botellad. */
+void protocol_remember(struct agent *agent);
 /* The lowest version of any host; a host whose version is unknown counts as 1. */
 unsigned protocol_of_cluster(struct agent *agent);
 /* Returns 0, or BOT_EREFUSED with 'why'. */
