@@ -11,6 +11,7 @@
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/plan/capacity.h"
 #include "daemon/zones/zones.h"
 
 #include <assert.h>
@@ -387,6 +388,7 @@ start_core(struct agent *agent)
         error = dispatch_open(agent, &agent->dispatcher);
     if (error)
         return error;
+    capacity_upgrade(&agent->host);
     agent->events = agent_events_open(agent);
     if (!agent->events)
         return -ENOMEM;

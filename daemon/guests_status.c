@@ -6,6 +6,7 @@
 #include "daemon/guests_watch.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
+#include "daemon/plan/capacity.h"
 #include "daemon/plan/plan.h"
 #include "api/news.h"
 #include "base/table.h"
@@ -143,6 +144,9 @@ guests_add_status(void *self, json_t *status)
     alarm_orphans(table, status, orphans);
     alarm_unseen(table, status, unseen);
     plan_add_alarms(guests->plan, status);
+    char overcommitted[400];
+    if (capacity_warn(guests, 0, overcommitted, sizeof overcommitted))
+        agent_alarm(status, "%s", overcommitted);
     net_lease_status(guests->net_lease, status);
     if (!failover_is_armed(guests->failover))
         agent_alarm(status, "failover is disarmed on this host");

@@ -59,6 +59,8 @@ cmd_guest_start(struct command *command)
 {
     json_t *result;
     int code = run_request(command, &result);
+    if (!code && rpc_args_text(result, "warning"))
+        fprintf(stderr, "botella: warning: %s\n", json_text(result, "warning"));
     return code ? code : run_report_with(command, result, is_elsewhere(command, result, NULL, 0) ? show_state_and_host : show_guest_state);
 }
 

@@ -96,6 +96,8 @@ show_capacity(const json_t *result)
            text_format_size((uint64_t)json_number(result, "memory_bytes"), all, sizeof all),
            json_is_true(json_object_get(result, "automatic")) ? "auto" : "set",
            text_format_size((uint64_t)json_number(result, "used_bytes"), used, sizeof used));
+    if (json_is_false(json_object_get(result, "enforced")))
+        puts("This limit is not enforced until you set a size or auto.");
 }
 
 const struct verb_code plan_codes[] = {

@@ -2,14 +2,13 @@
 /* The verbs that use the feasibility check and the plan. */
 #include "daemon/plan/plan.h"
 
-#include "base/file.h"
-#include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/guests_private.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/plan/capacity.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
@@ -19,10 +18,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MEMORY_NAME "guest-memory"
-#define MEMORY_MIN (16ull << 20)
-#define MEMORY_MAX (1ull << 50)
-
 /* --- guest.start and guest.check -------------------------------------------------------------- */
 
 struct vetting {
@@ -31,6 +26,7 @@ struct vetting {
     json_t *args, *questions;
     json_t *hosts; /* { HOST: [reason] } */
     bool check;
+    char warning[GUEST_WHY_SIZE]; /* for the result of a start */
 };
 
 static void
@@ -84,6 +80,26 @@ on_checked(void *data, const struct rpc_answer *answer)
     release(vetting);
 }
 
+static void
+on_started(void *data, const struct rpc_answer *answer)
+{
+    struct vetting *vetting = data;
+    json_t *result = answer->error ? NULL : json_deep_copy(answer->result);
+    json_object_set_new(result, "warning", rpc_json_text(vetting->warning));
+    if (answer->error)
+        rpc_request_error(vetting->request, answer->error, "%s", answer->message);
+    else
+        rpc_request_result(vetting->request, result);
+    release(vetting);
+}
+
+static void
+on_progress(void *data, json_t *progress)
+{
+    const struct vetting *vetting = data;
+    rpc_request_progress(vetting->request, json_incref(progress));
+}
+
 /* Has the call's own handler do the rest. */
 static void
 pass_on(struct vetting *vetting)
@@ -96,9 +112,11 @@ pass_on(struct vetting *vetting)
         release(vetting);
         return;
     }
-    if (vetting->check)
-        request = rpc_request_new("guest.check", json_incref(args), rpc_request_peer(request),
-                                  &(struct rpc_callback){ .done = on_checked, .data = vetting });
+    const struct rpc_callback amend = { vetting->check ? on_checked : on_started, on_progress,
+                                        vetting };
+    if (vetting->check || vetting->warning[0])
+        request = rpc_request_new(rpc_request_verb(request), json_incref(args),
+                                  rpc_request_peer(request), &amend);
     else
         release(vetting);
     if (request)
@@ -167,6 +185,7 @@ on_look(void *arg)
         pass_on(vetting);
         return;
     }
+    capacity_warn(guests, look->conf.memory_bytes, vetting->warning, sizeof vetting->warning);
     json_t *self = json_pack("[s]", guests->agent->host.name);
     json_array_append_new(vetting->questions, fit_question(volume, &look->conf, NULL));
     if (fit_ask(guests->fit, FIT_START, vetting->questions, self, on_own, vetting))
@@ -250,78 +269,15 @@ merge_plans(json_t *parts, json_t *unreachable, const json_t *args)
     return json_pack("{s:b, s:o, s:o}", "ok", all_ok, "hosts", hosts, "unreachable", silent);
 }
 
-/* --- host.capacity ---------------------------------------------------------------------------- */
-
-static const char *
-memory_path(const struct guests *guests, char to[HOST_PATH_SIZE + 16])
-{
-    return host_path(guests->agent->host.state_dir, MEMORY_NAME, to, HOST_PATH_SIZE + 16);
-}
-
-static bool
-parse_memory(const char *text, uint64_t *ret_bytes)
-{
-    return text_size(text, ret_bytes) == 0 && *ret_bytes >= MEMORY_MIN && *ret_bytes <= MEMORY_MAX;
-}
-
-/* Returns whether it is set. */
-static bool
-load_memory(struct guests *guests)
-{
-    char path[HOST_PATH_SIZE + 16];
-    CLEANUP_FREE char *text = NULL;
-    uint64_t bytes = 0;
-    size_t size;
-    if (file_read(memory_path(guests, path), 64, &text, &size) == 0) {
-        text[strcspn(text, "\n")] = '\0';
-        if (!parse_memory(text, &bytes)) {
-            log_warn("%s is ignored: it does not hold a size", path);
-            bytes = 0;
-        }
-    }
-    failover_set_memory(guests->failover, bytes);
-    return bytes;
-}
-
-static void
-on_capacity(struct rpc_request *request, json_t *args, void *data)
-{
-    struct guests *guests = data;
-    const char *size = rpc_args_text(args, "size");
-    char path[HOST_PATH_SIZE + 16], text[32];
-    uint64_t bytes = 0;
-    int error = 0;
-    if (size && strcmp(size, "auto") != 0 && !parse_memory(size, &bytes)) {
-        rpc_request_error(request, -EINVAL,
-                          "\"%.64s\" is neither auto nor a size from 16M to 1024T, such as 256G",
-                          size);
-        return;
-    }
-    snprintf(text, sizeof text, "%llu\n", (unsigned long long)bytes);
-    memory_path(guests, path);
-    if (size)
-        error = bytes ? file_replace(path, text, strlen(text), 0644) : file_remove(path);
-    if (error && (bytes || error != -ENOENT)) {
-        rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
-        return;
-    }
-    bool automatic = !load_memory(guests);
-    json_t *result = failover_capacity(guests->failover);
-    json_object_set_new(result, "host", json_string(guests->agent->host.name));
-    json_object_set_new(result, "automatic", json_boolean(automatic));
-    rpc_request_result(request, result);
-}
-
 int
 plan_add_verbs(struct guests *guests)
 {
     struct agent *agent = guests->agent;
-    (void)load_memory(guests);
     int error = rpc_verbs_add(agent->verbs, "guest.start", on_start_or_check, guests);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "guest.check", on_start_or_check, guests);
     if (!error)
-        error = rpc_verbs_add(agent->verbs, "host.capacity", on_capacity, guests);
+        error = capacity_open(guests);
     return error ? error
                  : dispatch_add_merged(agent->dispatcher, "failover.plan", on_plan, guests,
                                        merge_plans);

@@ -9,6 +9,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/plan/capacity.h"
 #include "daemon/plan/plan.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -64,22 +65,9 @@ check_memory(struct guests *guests, const struct volume *volume, const struct gu
              char *why, size_t why_size)
 {
     const struct guest *known = guest_find(guests->host, conf->name);
-    json_t *capacity = failover_capacity(guests->failover);
-    uint64_t all = (uint64_t)json_number(capacity, "memory_bytes");
-    uint64_t used = (uint64_t)json_number(capacity, "used_bytes");
-    char sizes[3][32];
-    json_decref(capacity);
     if (known && !guest_is_down(known) && strcmp(guest_volume(known), volume->mount_point) == 0)
         return 0; /* it has its memory already */
-    uint64_t left = all > used ? all - used : 0;
-    if (conf->memory_bytes <= left)
-        return 0;
-    snprintf(why, why_size,
-             "not enough memory: it needs %s, and %s of %s are free (see botella host capacity %s)",
-             text_format_size(conf->memory_bytes, sizes[0], sizeof sizes[0]),
-             text_format_size(left, sizes[1], sizeof sizes[1]),
-             text_format_size(all, sizes[2], sizeof sizes[2]), guests->agent->host.name);
-    return BOT_EREFUSED;
+    return capacity_check(guests, conf->memory_bytes, why, why_size);
 }
 
 /* 'placed': whoever chose this host has seen to 'together', or moves the guests one by one. */

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 daemon_botellad_SOURCES += \
 	daemon/plan/calls.c \
+	daemon/plan/capacity.c daemon/plan/capacity.h \
 	daemon/plan/fit.c daemon/plan/fit.h daemon/plan/fit_private.h \
 	daemon/plan/fit_here.c daemon/plan/fit_probe.c \
 	daemon/plan/island.c daemon/plan/island.h \

@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/plan/capacity.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/guests_private.h"
+#include "migrate/failover.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#define MEMORY_NAME "guest-memory"
+#define MEMORY_MIN (16ull << 20)
+#define MEMORY_MAX (1ull << 50)
+#define UNSET "unset" /* in that file, instead of a size */
+
+static const char *
+memory_path(const struct host *host, char to[HOST_PATH_SIZE + 16])
+{
+    return host_path(host->state_dir, MEMORY_NAME, to, HOST_PATH_SIZE + 16);
+}
+
+static bool
+parse_memory(const char *text, uint64_t *ret_bytes)
+{
+    return text_size(text, ret_bytes) == 0 && *ret_bytes >= MEMORY_MIN && *ret_bytes <= MEMORY_MAX;
+}
+
+/* Returns whether it is set. */
+static bool
+load_memory(struct guests *guests)
+{
+    char path[HOST_PATH_SIZE + 16];
+    CLEANUP_FREE char *text = NULL;
+    uint64_t bytes = 0;
+    size_t size;
+    guests->may_overcommit = false;
+    if (file_read(memory_path(&guests->agent->host, path), 64, &text, &size) == 0) {
+        text[strcspn(text, "\n")] = '\0';
+        guests->may_overcommit = strcmp(text, UNSET) == 0;
+        if (!guests->may_overcommit && !parse_memory(text, &bytes)) {
+            log_warn("%s is ignored: it does not hold a size", path);
+            bytes = 0;
+        }
+    }
+    failover_set_memory(guests->failover, bytes);
+    return bytes;
+}
+
+static void
+on_capacity(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    const char *size = rpc_args_text(args, "size");
+    char path[HOST_PATH_SIZE + 16], text[32];
+    uint64_t bytes = 0;
+    int error = 0;
+    if (size && strcmp(size, "auto") != 0 && !parse_memory(size, &bytes)) {
+        rpc_request_error(request, -EINVAL,
+                          "\"%.64s\" is neither auto nor a size from 16M to 1024T, such as 256G",
+                          size);
+        return;
+    }
+    snprintf(text, sizeof text, "%llu\n", (unsigned long long)bytes);
+    memory_path(&guests->agent->host, path);
+    if (size)
+        error = bytes ? file_replace(path, text, strlen(text), 0644) : file_remove(path);
+    if (error && (bytes || error != -ENOENT)) {
+        rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
+        return;
+    }
+    bool automatic = !load_memory(guests);
+    json_t *result = failover_capacity(guests->failover);
+    json_object_set_new(result, "host", json_string(guests->agent->host.name));
+    json_object_set_new(result, "automatic", json_boolean(automatic));
+    json_object_set_new(result, "enforced", json_boolean(!guests->may_overcommit));
+    rpc_request_result(request, result);
+}
+
+int
+capacity_open(struct guests *guests)
+{
+    (void)load_memory(guests);
+    return rpc_verbs_add(guests->agent->verbs, "host.capacity", on_capacity, guests);
+}
+
+static bool
+has_state_file(const struct host *host, const char *name)
+{
+    char path[HOST_PATH_SIZE + 16];
+    return access(host_path(host->state_dir, name, path, sizeof path), F_OK) == 0;
+}
+
+/* Every botellad logs its start as an event, and only release 0.1.0 does not number them. */
+void
+capacity_upgrade(const struct host *host)
+{
+    char path[HOST_PATH_SIZE + 16];
+    if (!has_state_file(host, "events.jsonl") || has_state_file(host, "events.seq") ||
+        has_state_file(host, MEMORY_NAME))
+        return;
+    int error = file_replace(memory_path(host, path), UNSET "\n", strlen(UNSET "\n"), 0644);
+    if (error)
+        log_warn("cannot write %s: %s; this host does not overcommit memory", path,
+                 bot_strerror(error));
+}
+
+static void
+measure(struct guests *guests, uint64_t *ret_all, uint64_t *ret_used)
+{
+    json_t *capacity = failover_capacity(guests->failover);
+    *ret_all = (uint64_t)json_number(capacity, "memory_bytes");
+    *ret_used = (uint64_t)json_number(capacity, "used_bytes");
+    json_decref(capacity);
+}
+
+int
+capacity_check(struct guests *guests, uint64_t bytes, char *why, size_t why_size)
+{
+    uint64_t all, used;
+    char sizes[3][32];
+    measure(guests, &all, &used);
+    uint64_t left = all > used ? all - used : 0;
+    if (bytes <= left || guests->may_overcommit)
+        return 0;
+    snprintf(why, why_size,
+             "not enough memory: it needs %s, and %s of %s are free (see botella host capacity %s)",
+             text_format_size(bytes, sizes[0], sizeof sizes[0]),
+             text_format_size(left, sizes[1], sizeof sizes[1]),
+             text_format_size(all, sizes[2], sizeof sizes[2]), guests->agent->host.name);
+    return BOT_EREFUSED;
+}
+
+bool
+capacity_warn(struct guests *guests, uint64_t bytes, char *text, size_t text_size)
+{
+    const char *name = guests->agent->host.name;
+    uint64_t all, used;
+    char size[32];
+    if (!guests->may_overcommit)
+        return false;
+    measure(guests, &all, &used);
+    if (used + bytes <= all)
+        return false;
+    snprintf(text, text_size,
+             "memory is overcommitted on host %s, which has %s for guests and no limit; set one "
+             "with botella host capacity %s SIZE|auto",
+             name, text_format_size(all, size, sizeof size), name);
+    return true;
+}
