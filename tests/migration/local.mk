@@ -10,12 +10,13 @@ tests_migration_test_rolling_step_SOURCES = tests/migration/test-rolling-step.c 
 tests_migration_test_rolling_step_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
 migration_scripts = tests/migration/test-evacuate.sh tests/migration/test-released.sh \
-	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh
+	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh \
+	tests/migration/test-compatibility.sh tests/migration/test-unknown-version.sh
 EXTRA_DIST += tests/migration/hosts.sh tests/migration/released.sh
 dist_check_SCRIPTS += $(migration_scripts)
 SYSTEM_TESTS += $(migration_scripts)
 
-# released.sh keeps its build of the release there.
+# released.sh keeps its builds of the releases there.
 distclean-local: distclean-released
 .PHONY: distclean-released
 distclean-released:

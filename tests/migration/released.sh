@@ -1,26 +1,37 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-# shellcheck shell=bash disable=SC2154 # tests/cli/common.sh sets builddir
-# Builds the last release from git history into BUILDDIR/released, unless BOTELLA_RELEASED_BUILD
-# names a build of it.
-release=dc0ca66
+# shellcheck shell=bash disable=SC2154,SC2034 # builddir comes from the test, which uses the results
+# Runs the test that sources it once for each release, or only for the commit in BOTELLA_RELEASE.
+# Sets release_protocol, and release_build to a build from git history below BUILDDIR/released.
+declare -A protocol_of_release=([dc0ca66]=1 [b048a8a]=2)
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
+if [[ -z ${BOTELLA_RELEASE:-} ]]; then
+    for release in "${!protocol_of_release[@]}"; do
+        echo "### release $release"
+        BOTELLA_RELEASE=$release "$0" || exit
+    done
+    exit 0
+fi
+release=$BOTELLA_RELEASE
+release_protocol=${protocol_of_release[$release]:?is no release}
+release_build=$builddir/released/$release/build
+
 build_release() {
-    local tree=$builddir/released
+    local tree=${release_build%/build} programs=(cli/botella cli/botellad {mount,mkfs}.botella)
+    ((release_protocol == 1)) || programs=(all)
     need git autoreconf make
     git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null || skip "no git history with $release"
-    BOTELLA_RELEASED_BUILD=$tree/build
-    [[ ! -e $tree/built-$release ]] || return 0
     rm -rf "$tree"
-    mkdir -p "$tree/build"
+    mkdir -p "$release_build"
     git -C "$top" archive "$release" | tar -x -C "$tree"
     (
         unset MAKEFLAGS MAKELEVEL srcdir builddir
-        cd "$tree/build" && autoreconf -i .. &&
-            ../configure --prefix=/usr --sysconfdir=/etc --localstatedir=/var --runstatedir=/run &&
-            make -j "$(nproc)" cli/botella cli/botellad mount.botella mkfs.botella
+        cd "$release_build" && autoreconf -i .. &&
+            ../configure --prefix=/usr --sysconfdir=/etc --localstatedir=/var --runstatedir=/run \
+                --disable-console &&
+            make -j "$(nproc)" "${programs[@]}"
     ) >"$tree/build.log" 2>&1 || fail "$release does not build: $(tail -n 20 "$tree/build.log")"
-    touch "$tree/built-$release"
+    touch "$release_build/complete"
 }
 
-[[ -n ${BOTELLA_RELEASED_BUILD:-} ]] || build_release
+[[ -e $release_build/complete ]] || build_release

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Guests migrate in both directions between this build and the last release, as during an upgrade.
+# Guests migrate in both directions between this build and each release, as during an upgrade.
 set -euo pipefail
 # shellcheck source=tests/migration/hosts.sh
 source "$(dirname "$0")/hosts.sh"
@@ -16,7 +16,7 @@ moves() {
     wait_until test ! -e "$dir/$1/run/botella/guests/$3/state.json"
 }
 
-build_of[h2]=$BOTELLA_RELEASED_BUILD
+build_of[h2]=$release_build
 make_hosts released 1
 make_guest h1 early cpu.model=qemu64 disk.0.backend=file
 make_guest h1 newer-cpu disk.0.backend=file
@@ -26,11 +26,13 @@ wait_until is_ready h1 2
 wait_until is_ready h2 2
 settle_locks
 
-echo "guests from before the release has joined need more than it has; they are never paused"
-expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2 --dry-run
-expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2
-expect 1 "upgrade that host" on h1 migrate newer-cpu h2
-! grep "CPUs stopped" "$dir/h1.log" || fail "a guest was paused in vain"
+if ((release_protocol == 1)); then
+    echo "guests from before the release has joined need more than it has; they are never paused"
+    expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2 --dry-run
+    expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2
+    expect 1 "upgrade that host" on h1 migrate newer-cpu h2
+    ! grep "CPUs stopped" "$dir/h1.log" || fail "a guest was paused in vain"
+fi
 expect 0 "" on h1 stop newer-cpu
 expect 0 "" on h1 stop early
 
@@ -44,8 +46,9 @@ expect 0 "" on h1 start early
 moves h1 h2 early
 moves h2 h1 early
 
-echo "the release listens on a random port, which the documented firewall blocks"
-nft -f - <<RULES
+if ((release_protocol == 1)); then
+    echo "the release listens on a random port, which the documented firewall blocks"
+    nft -f - <<RULES
 table ip blocked {
     chain input {
         type filter hook input priority 0
@@ -53,9 +56,10 @@ table ip blocked {
     }
 }
 RULES
-expect 1 "older botellad uses a random port" on h1 migrate early h2
-nft delete table ip blocked
-wait_until test ! -e "$dir/h2/run/botella/guests/early/state.json"
+    expect 1 "older botellad uses a random port" on h1 migrate early h2
+    nft delete table ip blocked
+    wait_until test ! -e "$dir/h2/run/botella/guests/early/state.json"
+fi
 
 echo "an evacuation to the release"
 expect 0 "early: migrated from h1 to h2" on h1 evacuate h1

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# A cluster of the last release is upgraded host by host under a writing guest, with a failover in
+# A cluster of each release is upgraded host by host under a writing guest, with a failover in
 # each direction while the versions are mixed.  What the release has stored opens whole.
 set -euo pipefail
 # shellcheck source=tests/migration/hosts.sh
@@ -9,7 +9,7 @@ source "$(dirname "$0")/hosts.sh"
 source "$(dirname "$0")/released.sh"
 need busybox cpio
 
-old=$BOTELLA_RELEASED_BUILD
+old=$release_build
 for host in h1 h2 h3; do build_of[$host]=$old; done
 
 # install_mount HOST: as a package does, by a rename.  The supervisor starts what is at that path.
@@ -101,11 +101,13 @@ keeps_writing h1
 
 echo "# what the other hosts could not read waits for them"
 has_protocol() { [[ $(on h1 host show "$1" --json | jq .protocol) == "$2" ]]; }
-wait_until has_protocol h2 1
-for setting in apart=data firmware=uefi disk.0.backend=auto; do
-    expect 3 "has 1: upgrade it" on h1 set data $setting
-done
-expect 3 "protocol version 2" on h1 disk add web 1M
+for host in h2 h3; do wait_until has_protocol $host "$release_protocol"; done
+if ((release_protocol == 1)); then
+    for setting in apart=data firmware=uefi disk.0.backend=auto; do
+        expect 3 "has 1: upgrade it" on h1 set data $setting
+    done
+    expect 3 "protocol version 2" on h1 disk add web 1M
+fi
 expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
 expect 0 "" on h2 start plain
 expect 0 "" on h2 stop plain

@@ -1,0 +1,228 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Scripts and data of each release.  One script runs before and after a host's upgrade: no verb,
+# option, socket call, event name, route, metric or JSON key may vanish, and no type or exit code
+# may change.  What the release has stored must read the same.
+set -euo pipefail
+# shellcheck source=tests/migration/hosts.sh
+source "$(dirname "$0")/hosts.sh"
+# shellcheck source=tests/migration/released.sh
+source "$(dirname "$0")/released.sh"
+# shellcheck source=tests/web/lib.sh
+source "$(dirname "$0")/../web/lib.sh"
+need socat curl
+
+# step ARGUMENT...: prints the command's exit code, and the path and type of each member.
+step() {
+    local status=0
+    on h1 "$@" --json >"$dir/last.out" 2>"$dir/last.err" </dev/null || status=$?
+    echo "$*: exit $status"
+    jq -r --arg step "$*" 'paths(. != null) as $path |
+        "\($step): \($path | map(strings // "[]") | join(".")) \(getpath($path) | type)"' \
+        "$dir/last.out"
+    ((status == 0)) || [[ ${may_fail:-} ]] || fail "exit code $status: $*" >&2
+}
+
+verbs_and_options() {
+    local verb
+    on h1 --help | sed -nE 's/^  ([a-z][a-z-]*( [a-z]+)?)( .*)?$/\1/p' | while read -r verb; do
+        # shellcheck disable=SC2086 # one or two words
+        on h1 $verb --help | sed -nE "s/^ +(--[a-z0-9-]+).*/option: $verb \1/p"
+        echo "verb: $verb"
+    done
+}
+
+socket_calls() {
+    local socket
+    for socket in "$dir"/h1/run/botella/*.sock; do
+        echo '{"id": 1, "call": "rpc.verbs"}' | socat -t 60 - "UNIX-CONNECT:$socket" |
+            jq -r --arg socket "${socket##*/}" '"call: \($socket) \(.result[]?)"'
+    done
+}
+
+routes_and_metrics() {
+    builddir=${build_of[h1]:-$builddir} web_start "$dir/h1"
+    running[web]=$web_pid
+    local get=(curl -fsS --noproxy '*' --cacert "$web_certificate" -H "@$dir/authorization")
+    "${get[@]}" "$web_url/api/v1/openapi.json" |
+        jq -r '.paths | to_entries[] | "route: \(.key) \(.value | keys[])"'
+    "${get[@]}" "$web_url/metrics" | sed -n 's/^# TYPE/metric:/p'
+    kill_hard web
+}
+
+script_of_protocol_2() {
+    rm -rf "$dir/scratch"
+    mkdir "$dir/scratch"
+    step disk add one 1M
+    step disk grow one 1 2M
+    step disk remove one 1 --delete --yes
+    step set one tags=script apart=two
+    step show one
+    step rename two three
+    step rename three two
+    step template two
+    step create three --from two
+    step delete three --yes
+    step backup run one --to "$dir/scratch"
+    step backup ls --from "$dir/scratch"
+    step backup verify --from "$dir/scratch"
+    step backup prune --from "$dir/scratch" --keep 1 --yes
+    step restore one --from "$dir/scratch" --as three
+    step delete three --yes
+    step restore one --from "$dir/scratch" --replace --yes
+    step job create script schedule=manual guests=one "to=$dir/scratch"
+    step job run script
+    step job show script
+    step job log script
+    step job ls
+    step job delete script
+    step host capacity h1
+    step zone report
+    routes_and_metrics
+}
+
+script() {
+    local verb since_ms=$((${EPOCHREALTIME//[!0-9]/} / 1000))
+    verbs_and_options
+    socket_calls
+    step create one memory=32M display=none --disk 4M
+    step set one description=text
+    step snapshot create one first
+    step snapshot ls one
+    step snapshot diff one first
+    for verb in check start show pause resume; do step $verb one; done
+    may_fail=1 step delete one --yes
+    may_fail=1 step rollback one first --yes
+    may_fail=1 step create one
+    may_fail=1 step set one memroy=1G
+    may_fail=1 step start missing
+    step list
+    step stop one
+    step rollback one first --yes
+    step snapshot delete one first
+    step clone one two
+    for verb in host zone volume; do step $verb ls; done
+    step volume df here
+    step failover status
+    ((release_protocol < 2)) || script_of_protocol_2
+    step delete two --dry-run
+    step delete two --yes
+    step delete one --all --yes
+    on h1 events --limit 500 --json |
+        jq -r --argjson since "$since_ms" '.. | objects | select(.time_ms >= $since) | .event |
+            select(test("^(guest|snapshot|backup|job)")) | "event: \(.)"'
+}
+
+scribble() {
+    dd if=/dev/urandom of="$dir/h1/here/vms/kept/disk0.img" bs=4k conv=notrunc,fsync status=none \
+        "$@"
+}
+
+store() {
+    expect 0 "" on h1 create kept memory=32M display=none --disk 4M
+    scribble count=300
+    expect 0 "" on h1 snapshot create kept first
+    scribble seek=17 count=1
+    ((release_protocol >= 2)) || return 0
+    mkdir "$dir/backups"
+    expect 0 "" on h1 create rival memory=32M display=none apart=kept --disk 1M
+    expect 0 "" on h1 job create nightly schedule=manual guests=kept keep=5 "to=$dir/backups"
+    expect 0 "" on h1 job run nightly
+    scribble seek=500 count=3
+    expect 0 "" on h1 job run nightly
+    expect 0 "" on h1 grant add staff owner --guest kept
+    expect 0 "" on h1 network add office --zone here --bridge br0 --vlan 10
+    expect 0 "" on h1 alarm set hook=/bin/true
+    on h1 token create metrics --role viewer --json |
+        jq -r '"Authorization: Bearer \(.token)"' >"$dir/authorization"
+}
+
+# values ARGUMENT...: prints each value of the result with its path.
+values() {
+    on h1 "$@" --json | jq -r --arg step "$*" 'paths(scalars) as $path |
+        "\($step): \($path | map(strings // "[]") | join(".")) = \(getpath($path))"'
+}
+
+stored() {
+    sha256sum "$dir"/h1/here/vms/kept/{guest.conf,disk0.img,.snapshots/first/disk0.img}
+    ((release_protocol >= 2)) || return 0
+    values backup ls --from "$dir/backups"
+    values job log nightly
+    values job show nightly | grep settings
+    values grant ls
+    values network ls
+    values alarm show | grep hook
+    values history audit
+    values history events --guest kept
+    values history tasks
+}
+
+# nothing_lost NAME: each line of NAME.before is in NAME.after.
+nothing_lost() {
+    echo "# $1: $(sort -u "$dir/$1.before" | wc -l) lines compared"
+    ! grep -vxFf "$dir/$1.after" "$dir/$1.before" || fail "$1: these lines are gone"
+}
+
+unmount() {
+    wait_until umount "$dir/h1/here"
+    wait "${running["h1-mount"]}"
+}
+mount_again() {
+    mount_volume h1
+    wait_until is_ready h1 1
+}
+
+build_of[h1]=$release_build
+make_hosts compatibility 1
+if ((release_protocol >= 2)); then
+    unmount
+    "$release_build/fsck.botella" -p --enable partial-cow "$dir/lun"
+    mount_again
+fi
+store
+script >"$dir/script.before"
+stored >"$dir/stored.before"
+for kind in verb option call event; do
+    grep -q "^$kind: " "$dir/script.before" || fail "no $kind was recorded"
+done
+
+unmount
+kill_hard h1
+unset 'build_of[h1]'
+start_daemon h1
+mount_again
+stored >"$dir/stored.after"
+nothing_lost stored
+script >"$dir/script.after"
+nothing_lost script
+
+echo "# a host of 0.1.0 keeps overcommitting until its capacity is set; one of 0.2.0 never did"
+half_mib=$(awk '$1 == "MemTotal:" { print int($2 / 2048) }' /proc/meminfo)
+for guest in big1 big2; do
+    expect 0 "" on h1 create $guest "memory=${half_mib}M" display=none --disk 1M
+done
+kill_hard h1
+start_daemon h1
+wait_until is_ready h1 1
+expect 0 "" on h1 start big1
+[[ ! -s $dir/last.err ]] || fail "a warning without overcommitment"
+if ((release_protocol == 1)); then
+    expect 0 "memory is overcommitted" on h1 start big2
+    expect 0 "not enforced" on h1 host capacity h1
+    grep -q "memory is overcommitted" < <(on h1 status) || fail "no alarm"
+    expect 0 "" on h1 stop big2
+    expect 0 "" on h1 host capacity h1 auto
+    kill_hard h1
+    start_daemon h1
+    wait_until is_ready h1 1
+fi
+expect 3 "not enough memory" on h1 start big2
+((release_protocol >= 2)) || exit 0
+
+echo "# the release's job, rule and restore points name the guest, and follow its rename"
+expect 0 "" on h1 rename kept renamed
+expect 0 "" on h1 restore renamed --from "$dir/backups" --as restored
+cmp "$dir"/h1/here/vms/{renamed,restored}/disk0.img
+expect 0 "renamed" on h1 job run nightly
+expect 0 "" on h1 start renamed
+expect 3 "apart from guest renamed" on h1 start rival
