@@ -14,6 +14,7 @@
 #include "daemon/plan/plan.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/guest_files.h"
+#include "hypervisor/host/logs.h"
 #include "migrate/placing.h"
 
 #include <errno.h>
@@ -30,10 +31,11 @@
 #define LEFTOVERS_AGAIN_MS 60000
 #define CONSOLE_BYTES (256 * 1024) /* at its end, that are searched */
 
-enum phase { IDLE, CLONE, START, WATCH, STOP, DELETE };
+enum phase { IDLE, CLONE, START, WATCH, VERIFY, STOP, DELETE };
 
-/* A *trial* is { guest, volume, host, clone, outcome, why, sign, boot_ms }.  While it has "exists",
- * its clone may exist; "began_ms" says that it was started. */
+/* A *trial* is { guest, guest_uuid, volume, host, clone, clone_uuid, outcome, why, sign, boot_ms }.
+ * While it has "exists", its clone may exist; "began_ms" says that it was started, and "unverified"
+ * that the guest of the clone's name may be another one. */
 struct rehearsal {
     struct guests *guests;
     char journal[HOST_PATH_SIZE + 32];
@@ -151,12 +153,25 @@ on_confined(void *arg, int error)
 }
 
 static void
+note_clone(struct rehearsal *rehearsal, json_t *trial)
+{
+    json_t *clone = inventory_subject(inventory_table(rehearsal->guests->agent->inventory),
+                                      json_text(trial, "volume"), json_text(trial, "clone"));
+    json_object_set(trial, "clone_uuid", json_object_get(clone, "guest_uuid"));
+    json_decref(clone);
+    if (write_journal(rehearsal))
+        log_warn("rehearsal: %s cannot be written", rehearsal->journal);
+}
+
+static void
 on_cloned(void *data, const struct rpc_answer *answer)
 {
     struct rehearsal *rehearsal = data;
-    const json_t *trial = end_call(rehearsal);
+    json_t *trial = end_call(rehearsal);
     if (!trial)
         return;
+    if (!answer->error)
+        note_clone(rehearsal, trial);
     struct guests *guests = rehearsal->guests;
     const struct volume *volume = volumes_find(guests->agent->volumes, json_text(trial, "volume"));
     struct confining *confining = volume && !answer->error ? calloc(1, sizeof *confining) : NULL;
@@ -175,11 +190,23 @@ on_cloned(void *data, const struct rpc_answer *answer)
     advance(rehearsal);
 }
 
+/* A guest may be renamed, moved or deleted while it waits for its turn. */
+static bool
+follow_guest(const struct rehearsal *rehearsal, json_t *trial)
+{
+    const struct inventory_entry *entry =
+        inventory_identify(inventory_table(rehearsal->guests->agent->inventory), trial);
+    return entry && !json_object_update_new(trial, json_pack("{s:s, s:s}", "guest", entry->name,
+                                                             "volume", entry->volume));
+}
+
 static void
 begin_clone(struct rehearsal *rehearsal, json_t *trial)
 {
     int error = 0;
-    if (!volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
+    if (!follow_guest(rehearsal, trial)) {
+        conclude(rehearsal, "failed", "it no longer exists");
+    } else if (!volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
         conclude(rehearsal, "failed", "its volume is not mounted on this host");
     } else if (json_object_set_new(trial, "exists", json_true()) ||
                (error = write_journal(rehearsal))) {
@@ -249,6 +276,26 @@ on_shown(void *data, const struct rpc_answer *answer)
     advance(rehearsal);
 }
 
+/* Only the clone itself is deleted, and only under its own name: whoever renames it keeps it. */
+static void
+on_verified(void *data, const struct rpc_answer *answer)
+{
+    json_t *trial = end_call(data);
+    const char *uuid = rpc_args_text(answer->result, "uuid");
+    if (!trial)
+        return;
+    json_object_del(trial, "unverified");
+    if (answer->error != -ENOENT && (!uuid || !*uuid)) {
+        json_object_set_new(trial, "unverified", json_true());
+        log_warn("rehearsal: clone %s is kept until its guest.conf can be read",
+                 json_text(trial, "clone"));
+    } else if (uuid && strcasecmp(uuid, json_text(trial, "clone_uuid")) != 0) {
+        json_object_del(trial, "exists");
+        log_note("rehearsal: guest %s is not its clone, and is kept", json_text(trial, "clone"));
+    }
+    advance(data);
+}
+
 static void
 on_stopped(void *data, const struct rpc_answer *answer)
 {
@@ -261,14 +308,10 @@ on_stopped(void *data, const struct rpc_answer *answer)
 static void
 remove_logs(const struct rehearsal *rehearsal, const json_t *trial)
 {
-    static const char *const kinds[] = { "console", "qemu" };
-    char path[HOST_PATH_SIZE + 128];
-    for (size_t i = 0; i < ARRAY_SIZE(kinds) && strcmp(json_text(trial, "outcome"), "failed");
-         i++) {
-        snprintf(path, sizeof path, "%s/log/%s.%s.log", rehearsal->guests->agent->host.state_dir,
-                 json_text(trial, "clone"), kinds[i]);
-        (void)unlink(path);
-    }
+    char path[HOST_PATH_SIZE + 16];
+    if (strcmp(json_text(trial, "outcome"), "failed") != 0)
+        logs_remove(host_path(rehearsal->guests->agent->host.state_dir, "log", path, sizeof path),
+                    json_text(trial, "clone"));
 }
 
 static void
@@ -296,6 +339,7 @@ work_on(struct rehearsal *rehearsal, json_t *trial)
 {
     bool open = !rpc_args_text(trial, "outcome") && !rehearsal->stop_why[0];
     bool exists = json_object_get(trial, "exists");
+    bool is_ours = exists && !json_object_get(trial, "unverified");
     if (rehearsal->phase == CLONE && open)
         begin_clone(rehearsal, trial);
     else if (rehearsal->phase == START && open)
@@ -303,10 +347,13 @@ work_on(struct rehearsal *rehearsal, json_t *trial)
              json_pack("{s:s}", "on", rehearsal->guests->agent->host.name), on_started);
     else if (rehearsal->phase == WATCH && open)
         call(rehearsal, "guest.show", "clone", json_object(), on_shown);
-    else if (rehearsal->phase == STOP && exists)
+    else if (rehearsal->phase == VERIFY && exists && rpc_args_text(trial, "clone_uuid"))
+        call(rehearsal, "guest.show", "clone", json_object(), on_verified);
+    else if (rehearsal->phase == STOP && is_ours)
         call(rehearsal, "guest.stop", "clone", json_object(), on_stopped);
-    else if (rehearsal->phase == DELETE && exists)
-        call(rehearsal, "guest.delete", "clone", json_pack("{s:b}", "all", true), on_deleted);
+    else if (rehearsal->phase == DELETE && is_ours)
+        call(rehearsal, "guest.delete", "clone",
+             json_pack("{s:b, s:b}", "all", true, "purge", true), on_deleted);
     else
         return false;
     return true;
@@ -328,9 +375,10 @@ begin_round(struct rehearsal *rehearsal)
         json_t *clone = json_sprintf("rehearsal-%.20s-%.6s%zu", json_text(spec, "guest"), suffix,
                                      json_array_size(rehearsal->trials));
         json_array_append_new(rehearsal->trials,
-                              json_pack("{s:s, s:s, s:s, s:o}", "guest", json_text(spec, "guest"),
-                                        "volume", json_text(spec, "volume"), "host", host, "clone",
-                                        clone));
+                              json_pack("{s:s, s:s*, s:s, s:s, s:o}", "guest",
+                                        json_text(spec, "guest"), "guest_uuid",
+                                        rpc_args_text(spec, "guest_uuid"), "volume",
+                                        json_text(spec, "volume"), "host", host, "clone", clone));
         json_array_remove(rehearsal->waiting, 0);
     }
     rehearsal->was_spare = zones_is_spare(rehearsal->guests->agent);
@@ -385,7 +433,7 @@ end_round(struct rehearsal *rehearsal)
         later(rehearsal, 0);
         return;
     }
-    rehearsal->phase = json_array_size(left) ? STOP : IDLE;
+    rehearsal->phase = json_array_size(left) ? VERIFY : IDLE;
     if (rehearsal->phase == IDLE) {
         island_close();
         (void)!file_remove(rehearsal->journal);
@@ -456,8 +504,12 @@ choose_guests(struct guests *guests, const json_t *args, const struct roster_hos
     }
     if (count)
         qsort(sorted, count, sizeof(json_t *), by_host_and_order);
-    for (i = 0; i < count; i++)
-        json_array_append(chosen, sorted[i]);
+    for (i = 0; i < count; i++) {
+        spec = inventory_subject(inventory_known(guests->agent->inventory),
+                                 json_text(sorted[i], "volume"), json_text(sorted[i], "guest"));
+        json_object_update_missing(spec, sorted[i]);
+        json_array_append_new(chosen, spec);
+    }
     json_decref(residents);
     return chosen;
 }
@@ -643,7 +695,7 @@ rehearsal_open(struct guests *guests, struct rehearsal **ret_rehearsal)
     if (journal) {
         json_array_extend(rehearsal->trials, json_object_get(journal, "trials"));
         rehearsal->was_spare = json_is_true(json_object_get(journal, "was_spare"));
-        rehearsal->phase = STOP;
+        rehearsal->phase = VERIFY;
         later(rehearsal, LEFTOVERS_MS);
     }
     json_decref(journal);

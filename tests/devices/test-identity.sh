@@ -1,0 +1,247 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# What is stored about a guest follows a rename, and passes neither to the next guest of its name
+# nor to a copy.  CASES selects some.
+# shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
+# shellcheck source=/dev/null
+source "$(dirname "$0")/common.sh"
+begin_cluster identity a b
+vms=$dir/a-one/vms state=$dir/a/var/lib/botella
+
+create() { expect 0 "" a create "$@" --volume one memory=32M display=none --disk 4M; }
+# get FILTER COMMAND...
+get() { "${@:2}" --json | jq -cr "$1"; }
+gives() { [[ $(get "${@:2}") == "$1" ]]; }
+token() { get .token a token create "$1" --groups "$1"; }
+as() { BOTELLA_TOKEN=$1 "${@:2}"; }
+run_once() { expect 0 "" a start "$1" && expect 0 "" a stop "$1"; }
+# replace OLD NEW [KEY=VALUE...]: renames a guest, and gives its name to another.
+replace() { expect 0 "" a rename "$1" "$2" && create "$1" "${@:3}"; }
+# copy GUEST NAME OWNER
+copy() {
+    cp -a "$vms/$1" "$dir/a-one/copy"
+    sed -i "s/^name = .*/name = $2/; s/^owner = .*/owner = $3/" "$dir/a-one/copy/guest.conf"
+    mv "$dir/a-one/copy" "$vms/$2"
+    expect 0 "" a list --refresh
+    expect 0 "" b list --refresh
+}
+restart() {
+    start_daemon a
+    wait_until knows_both a
+    wait_until knows_both b
+    expect 0 "" a list --refresh
+}
+# The guests of the records about a start or a move.
+named='[(.events // .tasks // .records)[] | select(.event == "guest.state" or
+    (.call // "" | test("start|move"))) | .guest // .args.guest] | unique | join(" ")'
+
+case_alarms() {
+    local ours theirs count='[.alarms[] | tostring | select(test("same UUID"))] | length'
+    ours=$(token twins) theirs=$(token others)
+    create twin owner=twins
+    copy twin twin2 twins
+    wait_until gives 1 "$count" as "$ours" b alarm ls
+    create volume owner=others
+    is 1 "$(get "$count" as "$ours" b alarm ls)"
+    is 1 "$(get "$count" as "$ours" b status)"
+    is "$(get .uuid a show twin)" "$(get '.alarms[0].subjects[1].guest_uuid' as "$ours" a alarm ls)"
+    create maintenance owner=others
+    expect 0 "" a host maintenance a on
+    is "[] []" "$(get '"\(.alarms) \(.alarm_subjects)"' as "$theirs" b status)"
+    expect 0 "" a host maintenance a off
+    rm -r "$vms/twin2"
+}
+
+# follows GUEST COMMAND...: checks a list that takes --guest.
+follows() {
+    is "$1-2" "$(get "$named" b "${@:2}" --guest "$1-2")"
+    is "" "$(get "$named" b "${@:2}" --guest "$1")"
+}
+# with_past GUEST: makes GUEST-2, which was GUEST, and a new GUEST; sets their owners' tokens.
+with_past() {
+    first=$(token "$1-first") second=$(token "$1-second")
+    create "$1" "owner=$1-first"
+    run_once "$1"
+    expect 0 "" a disk move "$1" 0 two
+    "${2:-:}"
+    replace "$1" "$1-2" "owner=$1-second"
+}
+# is_private GUEST COMMAND...
+is_private() {
+    is "" "$(get "$named" as "$second" "${@:2}")"
+    is "$1-2" "$(get "$named" as "$first" "${@:2}")"
+}
+
+case_events() {
+    with_past ev
+    is_private ev b events
+    follows ev events
+    expect 0 "guest ev: running (now ev-2)" a events --guest ev-2
+    expect 0 "renamed to ev-2" a events --guest ev-2
+}
+
+case_tasks() {
+    local id
+    with_past ta
+    is_private ta b tasks
+    id=$(get '.tasks[-1].id' as "$first" b tasks)
+    is ta-2 "$(get .target as "$first" b task show "$id")"
+    expect 3 "permission denied" as "$second" b task show "$id"
+}
+
+case_history() {
+    local kind
+    with_past hi
+    for kind in events tasks audit; do follows hi history "$kind"; done
+    is_private hi b history events
+    expect 0 "" a delete hi --yes
+    create hi
+    is '["guest.create"]' "$(get '[.records[].call]' b history audit --guest hi)"
+}
+
+case_audit() {
+    with_past au
+    follows au audit
+}
+
+# Makes the files of host a those of a version that stored only names.
+strip_uuids() {
+    local file
+    kill_hard a
+    for file in "$state"/{events.jsonl,tasks/*.json}; do
+        jq -c 'del(.guest_uuid, .volume_uuid)' "$file" >"$dir/stripped"
+        cp "$dir/stripped" "$file"
+    done
+    rm -f "$state/first-names.json"
+    restart
+    is ol "$(get "$named" as "$first" a events)"
+}
+case_old_files() {
+    with_past ol strip_uuids
+    is_private ol a events
+    wait_until grep -q '"ol"' "$state/first-names.json"
+    kill_hard a
+    restart
+    is_private ol a tasks
+    is ol-2 "$(get "$named" a events --guest ol-2)"
+}
+
+case_copy() {
+    local theirs
+    theirs=$(token copier)
+    create co owner=maker
+    run_once co
+    expect 0 "" a history events
+    copy co co2 copier
+    is "" "$(get "$named" as "$theirs" b history events)"
+    is "" "$(get "$named" as "$theirs" b events)"
+    is "" "$(get "$named" b history events --guest co2)"
+    is co "$(get "$named" b history events --guest co)"
+    expect 3 "same UUID" a start co2
+    rm -r "$vms/co2"
+    expect 0 "" a list --refresh
+    is "[]" "$(get '[.records[] | select(.outcome == "failed")]' a history audit --guest co)"
+}
+
+case_logs() {
+    local kind
+    create lo
+    run_once lo
+    for kind in console qemu; do echo private >>"$state/log/lo.$kind.log"; done
+    replace lo lo-2
+    run_once lo
+    ! grep private "$state"/log/lo.*.log || fail "the new guest has the old one's logs"
+    run_once lo-2
+    expect 0 "" a rename lo-2 lo-3
+    run_once lo-3
+    is 2 "$(grep -l private "$state"/log/lo-3.*.log | wc -l)"
+}
+
+states() { for name; do get .state a show "$name"; done | xargs; }
+
+case_drain() {
+    local name
+    for name in dr gone older; do
+        create "$name" migrate=off shutdown.timeout=1s
+        expect 0 "" a start "$name"
+    done
+    expect 0 "3 shut down" a host drain
+    jq 'del(.guests[] | select(.guest == "older") | .uuid)' "$state/drained.json" >"$dir/stripped"
+    cp "$dir/stripped" "$state/drained.json"
+    replace dr dr-2
+    expect 0 "" a delete gone --yes
+    create gone
+    expect 0 "" a host undrain
+    is "running stopped stopped running" "$(states dr-2 dr gone older)"
+    for name in dr-2 older; do expect 0 "" a stop "$name"; done
+}
+
+either_runs() { [[ $(states "$@") == *running* ]]; }
+# pending GUEST DELAY: host a is about to start it, and its botellad is frozen.
+pending() {
+    create "$1" start=auto "start.delay=$2"
+    kill_hard a
+    rm "$dir/a/run/botella/started.json" # as after a new mount
+    start_daemon a
+    wait_until grep -q "\"$1\"" "$dir/a/run/botella/started.json"
+    kill -STOP "${running[a]}"
+    cp -a "$vms/$1" "$dir/a-one/copy"
+    sed -i "s/^uuid = .*/uuid = $(</proc/sys/kernel/random/uuid)/" "$dir/a-one/copy/guest.conf"
+    sed -i "s/^name = .*/name = $1-2/" "$vms/$1/guest.conf"
+    mv "$vms/$1" "$vms/$1-2"
+    mv "$dir/a-one/copy" "$vms/$1"
+}
+starts_renamed() {
+    wait_until either_runs "$1" "$1-2"
+    is "stopped running" "$(states "$1" "$1-2")"
+    expect 0 "" a stop "$1-2"
+    expect 0 "" a set "$1" start=manual
+    expect 0 "" a set "$1-2" start=manual
+}
+case_autostart() {
+    pending st 5s
+    kill -CONT "${running[a]}"
+    starts_renamed st
+}
+case_autostart_file() {
+    pending sf 5s
+    kill_hard a
+    restart
+    starts_renamed sf
+}
+
+case_rehearsal() {
+    local clone runs='map(select(.state == "running" and (.name | test("^rehearsal-"))).name)'
+    create re
+    expect 0 "" b start re
+    wait_until a failover rehearse --on a --guest re --expect never --timeout 1h --no-wait
+    wait_until gives 1 "$runs | length" a list
+    clone=$(get "${runs}[0]" a list)
+    kill_hard a
+    mv "$state/rehearsal.json" "$dir" # its clean-up waits until the name is taken
+    restart
+    wait_until a stop "$clone"
+    replace "$clone" kept
+    kill_hard a
+    mv "$dir/rehearsal.json" "$state"
+    restart
+    wait_until test ! -e "$state/rehearsal.json"
+    is "stopped stopped" "$(states "$clone" kept)"
+    expect 0 "" b stop re
+}
+
+case_timeline() {
+    create ti
+    expect 0 "" b start ti
+    kill_host b
+    wait_until gives "a running" '"\(.host) \(.state)"' a show ti
+    expect 0 "" a stop ti
+    replace ti ti-2
+    is '["ti-2"]' "$(get '[.[].guests | keys[]]' a failover history)"
+}
+
+for one in ${CASES:-alarms events tasks history audit old_files copy logs drain autostart \
+    autostart_file rehearsal timeline}; do
+    echo "# $one"
+    "case_$one"
+done
