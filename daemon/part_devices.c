@@ -94,8 +94,23 @@ close_part(void *self)
     changes_close(self);
 }
 
+static void
+add_status(void *self, json_t *status)
+{
+    json_t *stuck = changes_stuck(self), *move;
+    size_t i;
+    json_array_foreach(stuck, i, move)
+        alarm_add(status,
+                  subject_guest(rpc_args_text(move, "guest_uuid"),
+                                rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
+                  "guest %s has an unfinished move, so both copies are kept: %s",
+                  json_text(move, "guest"), json_text(move, "why"));
+    json_decref(stuck);
+}
+
 const struct agent_part part_devices = {
     .name = "devices",
     .open = open_part,
     .close = close_part,
+    .status = add_status,
 };

@@ -33,6 +33,8 @@ struct changes_ops {
  * that were interrupted. */
 int changes_open(struct guest_host *host, struct rpc_verbs *verbs, const struct changes_ops *ops,
                  void *context, struct changes **ret_changes) BOT_CHECK_RESULT;
+/* Returns the interrupted moves that cannot be settled: [{guest, guest_uuid, volume_uuid, why}]. */
+json_t *changes_stuck(struct changes *changes);
 /* Abandons the changes in progress, which the next botellad completes or undoes.  Call it before
  * guest_host_close().  Accepts NULL. */
 void changes_close(struct changes *changes);

@@ -20,8 +20,11 @@
 #define TICK_MS 250
 #define RETRY_TICKS 4 /* between two tries for a guest */
 #define SCAN_TICKS 20 /* between two looks for journals */
+#define STUCK_TRIES 2 /* one failure may only mean that another host is at work */
+#define STUCK_PAUSE_SCANS_MAX 6
 
 struct change_watch {
+    json_t *journals; /* NAME: as in changes_stuck(), with volume, seen_tick, tries, next_tick */
     qb_loop_timer_handle timer;
     unsigned ticks;
     struct scan *scans;
@@ -58,10 +61,26 @@ settle(struct change *change, struct move *move)
 {
     uint64_t resumed_ms;
     int error = move_settle(change, move, &resumed_ms);
-    if (!error)
+    if (!error && !json_object_get(change->result, "kept"))
         log_note("guest %s: its interrupted move to volume %s was %s", change->name, move->to,
                  move->phase == MOVE_DONE ? "completed" : "undone");
     return error;
+}
+
+static int
+read_journal(struct change *change, const char *volume, struct move *move)
+{
+    int error = move_journal_read(change, volume, move);
+    if (!error)
+        change_say(change, "guest_uuid", "%s", move->uuid);
+    return error;
+}
+
+static int
+abandon(struct change *change, const struct move *move)
+{
+    snprintf(change->why, sizeof change->why, "it was renamed, replaced or deleted meanwhile");
+    return move_keep_both(change, move);
 }
 
 /* For a guest that runs here. */
@@ -76,10 +95,13 @@ recover_running(struct change *change)
         return error;
     change->unfinished = true;
     json_array_foreach(change->volumes, i, volume) {
-        error = move_journal_read(change, json_text(volume, "mount_point"), move);
+        const char *mount = json_text(volume, "mount_point");
+        error = read_journal(change, mount, move);
         if (!error && is_of(change, move))
             return settle(change, move);
-        if (error && error != -ENOENT)
+        if (!error && strcmp(mount, change->volume) == 0)
+            error = abandon(change, move);
+        if (error && error != -ENOENT && error != -EXDEV)
             return error;
     }
     /* A volume that has not appeared yet may have the journal. */
@@ -101,23 +123,53 @@ recover_stopped(struct change *change)
     if (error || state.phase != RUN_RECORD_FREE || state.wanted)
         return error; /* the host that runs it, or is going to, settles it */
     error = change_acquire(change);
-    if (error == -ENOENT) /* its folder is gone */
-        return move_journal_remove(change, home);
-    if (!error && !change->live)
-        error = move_journal_read(change, home, move);
-    if (error || change->live)
+    bool is_gone = error == -ENOENT;
+    if ((error && !is_gone) || change->live)
+        return error;
+    change->why[0] = '\0';
+    error = read_journal(change, home, move);
+    if (error)
         return error == -ENOENT ? 0 : error;
-    /* The folder may hold another guest by now. */
-    if (!change_read(change) && strcasecmp(change->conf.uuid, move->uuid) != 0)
-        return move_journal_remove(change, home);
+    if (is_gone && move->whole && move->phase == MOVE_DONE)
+        return move_journal_remove(change, home); /* only this step was left */
+    if (is_gone || (!change_read(change) && strcasecmp(change->conf.uuid, move->uuid) != 0))
+        return abandon(change, move);
     change->why[0] = '\0';
     return settle(change, move);
 }
 
+/* A recovery holds the guest, so one that keeps failing is tried less often. */
+static int
+note_outcome_step(struct change *change, void *arg)
+{
+    struct change_watch *watch = change->changes->watch;
+    json_t *journal = json_object_get(watch->journals, change->name);
+    int error = *(const int *)arg;
+    if (error == BOT_ELOCKED)
+        return error;
+    json_int_t tries = error ? json_number(journal, "tries") + 1 : 0;
+    json_int_t pause = MIN_OF(tries - 1, (json_int_t)STUCK_PAUSE_SCANS_MAX) * SCAN_TICKS;
+    json_object_set(journal, "volume_uuid",
+                    json_object_get(change_volume(change, json_text(journal, "volume")), "uuid"));
+    json_object_update_new(
+        journal,
+        json_pack("{s:I, s:I, s:o, s:O?}", "tries", tries, "next_tick", watch->ticks + pause, "why",
+                  rpc_json_text(change->why[0] ? change->why : bot_strerror(error)), "guest_uuid",
+                  json_object_get(change->result, "guest_uuid")));
+    return error;
+}
+
+static int
+recover(struct change *change)
+{
+    int error = json_object_get(change->args, "volume") ? recover_stopped(change)
+                                                        : recover_running(change);
+    return change_call(change, note_outcome_step, &error);
+}
+
 static const struct change_kind checking = { .run = check, .is_check = true };
 static const struct change_kind restoring = { .run = change_follow_restore };
-static const struct change_kind recovering_running = { .run = recover_running };
-static const struct change_kind recovering_stopped = { .run = recover_stopped };
+static const struct change_kind recovering = { .run = recover };
 
 /* --- on the loop ------------------------------------------------------------------------------ */
 
@@ -148,7 +200,7 @@ watch_guest(void *arg, struct guest *guest)
         return;
     bool restores = strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0;
     if (guest->change[0] && changes->watch->ticks % RETRY_TICKS == 0)
-        begin(changes, restores ? &restoring : &recovering_running, guest->name, NULL);
+        begin(changes, restores ? &restoring : &recovering, guest->name, NULL);
     else if (!guest->change[0] && guest->devices_changed)
         begin(changes, &checking, guest->name, NULL);
 }
@@ -188,6 +240,34 @@ list_journals(void *arg)
         closedir(folder);
 }
 
+/* Returns whether it is time to try. */
+static bool
+note_journal(struct change_watch *watch, const char *name, const char *volume)
+{
+    if (!json_object_get(watch->journals, name))
+        json_object_set_new(watch->journals, name, json_pack("{s:s}", "guest", name));
+    json_t *journal = json_object_get(watch->journals, name);
+    json_object_update_new(journal, json_pack("{s:s, s:I}", "volume", volume, "seen_tick",
+                                              (json_int_t)watch->ticks));
+    return json_number(journal, "next_tick") <= watch->ticks;
+}
+
+json_t *
+changes_stuck(struct changes *changes)
+{
+    struct change_watch *watch = changes->watch;
+    json_t *stuck = json_array(), *journal;
+    const char *name;
+    void *next;
+    json_object_foreach_safe(watch->journals, next, name, journal) {
+        if (watch->ticks - json_number(journal, "seen_tick") > 2LL * SCAN_TICKS)
+            json_object_del(watch->journals, name);
+        else if (json_number(journal, "tries") >= STUCK_TRIES)
+            json_array_append(stuck, journal);
+    }
+    return stuck;
+}
+
 static void
 on_listed(void *arg, int error)
 {
@@ -200,12 +280,12 @@ on_listed(void *arg, int error)
     json_array_foreach(scan->names, i, entry) {
         const char *name = json_string_value(entry);
         const struct guest *guest = guest_find(scan->changes->host, name);
-        if (text_check_name(name))
+        if (text_check_name(name) || !note_journal(scan->changes->watch, name, scan->volume))
             continue;
         if (guest && is_ready(guest))
-            begin(scan->changes, &recovering_running, name, NULL);
+            begin(scan->changes, &recovering, name, NULL);
         else if (!guest || guest_is_down(guest))
-            begin(scan->changes, &recovering_stopped, name, scan->volume);
+            begin(scan->changes, &recovering, name, scan->volume);
     }
 }
 
@@ -271,7 +351,10 @@ int
 change_watch_open(struct changes *changes)
 {
     changes->watch = calloc(1, sizeof *changes->watch);
-    return changes->watch ? arm(changes) : -ENOMEM;
+    if (!changes->watch)
+        return -ENOMEM;
+    changes->watch->journals = json_object();
+    return arm(changes);
 }
 
 void
@@ -282,5 +365,6 @@ change_watch_close(struct changes *changes)
     (void)qb_loop_timer_del(changes->host->loop, changes->watch->timer);
     for (struct scan *scan = changes->watch->scans; scan; scan = scan->next)
         scan->changes = NULL;
+    json_decref(changes->watch->journals);
     free(changes->watch);
 }

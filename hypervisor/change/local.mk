@@ -26,5 +26,6 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/move_journal.c hypervisor/change/move_journal.h \
 	hypervisor/change/move_mirror.c \
 	hypervisor/change/move_plan.c \
+	hypervisor/change/move_proof.c \
 	hypervisor/change/move_settle.c
 dist_doc_DATA += docs/guide/devices.md

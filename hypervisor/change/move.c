@@ -88,22 +88,36 @@ make_folder(struct change *change, const struct move *move)
     return error;
 }
 
-static bool
-is_in_use(const struct move_item *item)
-{
-    return item->node[0] || item->exported;
-}
-
+/* The journal gets the inodes before the copies get data, so an undo knows its own files. */
 static int
-copy_all(struct change *change, const struct move *move, struct move_meter *meter)
+create_all(struct change *change, struct move *move)
 {
     int error = move->whole ? make_folder(change, move) : 0;
     for (unsigned i = 0; !error && i < move->count; i++) {
-        error = move_create(change, move, i);
-        if (!error && !is_in_use(&move->items[i]))
-            error = move_copy(change, move, i, meter);
-        if (!error && !is_in_use(&move->items[i]))
+        struct move_item *item = &move->items[i];
+        error = move_stamp(change, move, i, false);
+        if (!error)
+            error = move_create(change, move, i);
+        if (!error)
+            error = move_stamp(change, move, i, true);
+        if (move_is_in_use(item))
+            item->original.mtime_ns = item->copy.mtime_ns = 0;
+    }
+    return error ? error : move_journal_write(change, move);
+}
+
+static int
+copy_all(struct change *change, struct move *move, struct move_meter *meter)
+{
+    int error = create_all(change, move);
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        if (move_is_in_use(&move->items[i]))
+            continue;
+        error = move_copy(change, move, i, meter);
+        if (!error)
             error = move_flush(change, move, i);
+        if (!error)
+            error = move_stamp(change, move, i, true);
     }
     if (!error && change->live)
         error = move_mirror_start(change, move, meter->bandwidth);
@@ -114,23 +128,8 @@ copy_all(struct change *change, const struct move *move, struct move_meter *mete
         error = move_exports_copy(change, move, meter);
     /* Most of the flush happens here, while the guest still runs. */
     for (unsigned i = 0; !error && i < move->count; i++)
-        if (is_in_use(&move->items[i]))
+        if (move_is_in_use(&move->items[i]))
             error = move_flush(change, move, i);
-    return error;
-}
-
-/* A snapshot may have been taken during the copy. */
-static int
-check_snapshots(struct change *change, const struct move *move)
-{
-    char path[CHANGE_PATH_SIZE];
-    int error = 0;
-    for (unsigned i = 0; !error && i < move->count; i++) {
-        const char *label = move->items[i].volume[0] ? move->items[i].volume : move->home;
-        error = move_item_path(change, move, i, false, path)
-                    ? change_refuse_snapshots(change, move_mount(change, label), path)
-                    : -ENODEV;
-    }
     return error;
 }
 
@@ -150,7 +149,9 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
 {
     int error = change_lock(change);
     if (!error)
-        error = check_snapshots(change, move);
+        error = move_check_plan(change, move);
+    if (!error)
+        error = move_check_unused(change, move);
     if (!error)
         error = move_tell(change, move, meter, meter->total);
     if (!error)
@@ -169,9 +170,11 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
     if (!error)
         error = move_exports_finish(change, move);
     for (unsigned i = 0; !error && i < move->count; i++)
-        if (is_in_use(&move->items[i]))
+        if (move_is_in_use(&move->items[i]))
             error = move_flush(change, move, i);
     move_reached(change, "move.paused");
+    if (!error)
+        error = move_check_equal(change, move);
     return error ? error : move_commit(change, move);
 }
 
@@ -203,6 +206,9 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
                             json_integer((json_int_t)(resumed_ms - paused_ms)));
     if (move->phase == MOVE_DONE)
         return 0;
+    if (error && *why && (unsettled || json_object_get(change->result, "kept")))
+        snprintf(why + strlen(why), sizeof why - strlen(why), "; files are left on volume %s",
+                 move->to);
     if (error)
         text_copy(change->why, why);
     if (move->phase == MOVE_SWITCHING)

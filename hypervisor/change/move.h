@@ -17,7 +17,8 @@
  * and hides the old guest.conf; only then does the new one appear.  So the guest is never defined
  * or wanted on two volumes.
  *
- * Success, failure, cancel and recovery after a crash all end in move_settle().
+ * Success, failure, cancel and recovery after a crash all end in move_settle().  It deletes a set
+ * of files only after move_prove().
  */
 #ifndef BOTELLA_HYPERVISOR_CHANGE_MOVE_H
 #define BOTELLA_HYPERVISOR_CHANGE_MOVE_H
@@ -50,6 +51,20 @@ void move_reached(struct change *change, const char *place);
 /* move_plan.c: lists what moves, and refuses what cannot.  'disk' -1: the whole guest. */
 int move_plan(struct change *change, int disk, struct move *move,
               uint64_t *ret_bytes) BOT_CHECK_RESULT;
+/* Refuses if the guest has gained a file, or its disks were redefined, since the plan. */
+int move_check_plan(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+
+/* move_proof.c.  BOT_ESTALE is a doubt that will not pass; after other errors, try again. */
+/* Records the original or the copy of item 'i' as it is now. */
+int move_stamp(struct change *change, struct move *move, unsigned i, bool copy) BOT_CHECK_RESULT;
+/* The labels must lead to the volumes that the move began with. */
+int move_check_volumes(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* No original may have snapshots, or a writer other than the guest. */
+int move_check_unused(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* Before the commit: nobody but the guest has changed an original or a copy. */
+int move_check_equal(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* Proves that the files in force are complete, and that nobody needs the others. */
+int move_prove(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 
 /* move_files.c.  The functions that return a mount point or a path set a reason and return NULL if
  * a volume is not mounted. */
@@ -66,6 +81,9 @@ int move_journal_remove(struct change *change, const char *volume) BOT_CHECK_RES
 int move_refuse_unfinished(struct change *change, const char *volume) BOT_CHECK_RESULT;
 
 /* move_copy.c */
+/* Adds the space that a copy of 'path' takes to '*bytes', in units of 'cluster' bytes. */
+int move_measure(struct change *change, const char *path, uint64_t cluster,
+                 uint64_t *bytes) BOT_CHECK_RESULT;
 /* Creates the copy of item 'i', without data. */
 int move_create(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
 /* Fills it, and keeps holes. */
@@ -109,5 +127,7 @@ int move_settle(struct change *change, struct move *move,
 
 /* move_clean.c: deletes the set of files that is not in force, then the journal. */
 int move_clean(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* Ends the move without deleting a file: reports change->why, and removes the journal. */
+int move_keep_both(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 
 #endif

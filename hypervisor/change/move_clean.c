@@ -3,37 +3,55 @@
 #include "hypervisor/change/move.h"
 
 #include "base/file.h"
-#include "base/log.h"
 #include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
 #include <libgen.h>
 #include <string.h>
 
-static bool
-uses(const struct change *change, const struct guest_conf *conf, const char *path)
+static int
+tell_step(struct change *change, void *event)
 {
-    char disk[CHANGE_PATH_SIZE];
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        if (conf->disks[n].present &&
-            !guest_disk_path(change->folder, conf, n, disk, sizeof disk) && strcmp(disk, path) == 0)
-            return true;
-    return false;
+    change->changes->ops->tell(change->changes->context, "guest.move_kept", event);
+    return 0;
+}
+
+/* Reports change->why as the reason that files stay. */
+static void
+tell_kept(struct change *change, const struct move *move)
+{
+    change_say(change, "warning", "files of its move to volume %s are kept on both sides: %s",
+               move->to, change->why);
+    json_object_set_new(change->result, "kept", json_true());
+    CLEANUP_JSON json_t *event = json_pack("{s:s, s:s, s:s, s:s, s:O*}", "guest", change->name,
+                                           "guest_uuid", move->uuid, "volume", move->home, "to",
+                                           move->to, "summary",
+                                           json_object_get(change->result, "warning"));
+    change->why[0] = '\0';
+    (void)change_call(change, tell_step, event);
+}
+
+int
+move_keep_both(struct change *change, const struct move *move)
+{
+    const char *home = move_mount(change, move->home);
+    if (!home)
+        return -ENODEV;
+    tell_kept(change, move);
+    return move_journal_remove(change, home);
 }
 
 static int
 remove_items(struct change *change, const struct move *move, bool copies)
 {
     char path[CHANGE_PATH_SIZE];
+    int error = move_prove(change, move);
+    if (error)
+        return error;
     for (unsigned i = 0; i < move->count; i++) {
         if (!move_item_path(change, move, i, copies, path))
             return -ENODEV;
-        if (!move->whole && (uses(change, &change->conf, path) ||
-                             (change->live && uses(change, &change->running.conf, path)))) {
-            log_warn("guest %s: %s is kept, as its definition names it", change->name, path);
-            continue;
-        }
-        int error = change_remove_file(change, path);
+        error = change_remove_file(change, path);
         if (error)
             return error;
         if (*(copies ? move_copy_volume(move) : move->items[i].volume))
@@ -51,10 +69,8 @@ remove_folder(struct change *change, const struct move *move, const char *label,
     const char *mount = move_mount(change, label);
     if (!mount || !move_folder_path(change, label, GUEST_CONF_NAME, path))
         return -ENODEV;
-    if (access(path, F_OK) == 0) {
-        log_warn("guest %s: the files of its move are kept, as there is a %s", change->name, path);
-        return 0;
-    }
+    if (access(path, F_OK) == 0)
+        return change_fail(change, BOT_ESTALE, "there is a %s", path);
     if (errno != ENOENT)
         return change_fail_errno(change, path);
     int error = remove_items(change, move, move->phase == MOVE_UNDONE);
@@ -70,7 +86,7 @@ remove_folder(struct change *change, const struct move *move, const char *label,
     for (size_t i = 0; !error && i < sizeof files / sizeof files[0]; i++)
         error = change_remove_file(change, move_folder_path(change, label, files[i], path));
     if (!error && rmdir(move_folder_path(change, label, "", path)) && errno != ENOENT)
-        log_warn("guest %s: %s is left: %m", change->name, path);
+        error = change_fail(change, BOT_ESTALE, "%s cannot be removed: %m", path);
     return error;
 }
 
@@ -79,11 +95,13 @@ move_clean(struct change *change, const struct move *move)
 {
     const char *home = move_mount(change, move->home);
     bool done = move->phase == MOVE_DONE;
-    int error = !home ? -ENODEV : move->whole ? 0 : change_read(change);
+    int error = home ? move_check_volumes(change, move) : -ENODEV;
     if (!error && move->whole)
         error = done ? remove_folder(change, move, move->home, MOVE_CONF_OLD)
                      : remove_folder(change, move, move->to, MOVE_CONF_NEW);
     else if (!error)
         error = remove_items(change, move, !done);
+    if (error == BOT_ESTALE)
+        return move_keep_both(change, move);
     return error ? error : move_journal_remove(change, home);
 }

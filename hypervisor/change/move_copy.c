@@ -150,6 +150,25 @@ find_data(const struct pair *pair, off_t at, off_t end, off_t *ret_from, off_t *
     return to < 0 ? -1 : 0;
 }
 
+/* Not st_blocks: that leaves out what a linked clone shares, and counts snapshots and unwritten
+ * space. */
+int
+move_measure(struct change *change, const char *path, uint64_t cluster, uint64_t *bytes)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    if (fd < 0)
+        return change_fail_errno(change, path);
+    for (uint64_t at = 0; !change->cancelled;) {
+        off_t from = lseek(fd, (off_t)at, SEEK_DATA);
+        off_t to = from < 0 ? from : lseek(fd, from, SEEK_HOLE);
+        if (to < 0)
+            return errno == ENXIO ? 0 : change_fail_errno(change, path);
+        at = ROUND_UP((uint64_t)to, cluster);
+        *bytes += at - (uint64_t)from / cluster * cluster;
+    }
+    return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
+}
+
 static int
 copy_range(struct change *change, const struct move *move, struct pair *pair, off_t at, off_t end,
            struct move_meter *meter)

@@ -66,7 +66,15 @@ move_journal_read(struct change *change, const char *volume, struct move *ret_mo
         error = move_journal_parse(text, size, ret_move);
     if (error && error != -ENOENT)
         return change_fail(change, error, "%s: %s", path, bot_strerror(error));
-    return error;
+    if (error)
+        return error;
+    /* The journal on an array's copy of a volume is about the original's files. */
+    const json_t *found = change_volume(change, volume);
+    if (strcmp(json_text(found, "label"), ret_move->home) != 0 ||
+        (ret_move->home_uuid[0] && strcasecmp(json_text(found, "uuid"), ret_move->home_uuid) != 0))
+        return change_fail(change, -EXDEV, "%s was written for another volume, labelled %s", path,
+                           ret_move->home);
+    return 0;
 }
 
 int
@@ -104,7 +112,6 @@ move_refuse_unfinished(struct change *change, const char *volume)
     if (access(journal_path(change, volume, path), F_OK))
         return 0;
     return change_fail(change, -EBUSY,
-                       "an interrupted move is not cleaned up yet (%s); try again when both of "
-                       "its volumes are mounted",
+                       "an interrupted move is not cleaned up yet (%s); botella status says why",
                        path);
 }

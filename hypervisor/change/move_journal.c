@@ -2,6 +2,7 @@
 #include "hypervisor/change/move_journal.h"
 
 #include "base/scope.h"
+#include "base/table.h"
 #include "base/text.h"
 
 #include <jansson.h>
@@ -12,6 +13,32 @@
 
 static const char *const phases[] = { "copying", "switching", "done", "undone" };
 
+static json_t *
+format_stamp(const struct move_stamp *stamp)
+{
+    return json_pack("{s:I, s:I, s:I}", "inode", (json_int_t)stamp->inode, "size",
+                     (json_int_t)stamp->size, "mtime_ns", (json_int_t)stamp->mtime_ns);
+}
+
+static struct move_stamp
+parse_stamp(const json_t *json)
+{
+    return (struct move_stamp){ json_number(json, "inode"), json_number(json, "size"),
+                                json_number(json, "mtime_ns") };
+}
+
+static bool
+parse_volume(const json_t *json, char to[37])
+{
+    uuid_t binary;
+    if (!json_string_length(json))
+        return !json || json_is_string(json);
+    if (uuid_parse(json_string_value(json), binary))
+        return false;
+    uuid_unparse_lower(binary, to);
+    return true;
+}
+
 char *
 move_journal_format(const struct move *move)
 {
@@ -19,15 +46,18 @@ move_journal_format(const struct move *move)
     bool good = true;
     for (unsigned i = 0; good && i < move->count; i++) {
         const struct move_item *item = &move->items[i];
-        good = !json_array_append_new(items,
-                                      json_pack("{s:s, s:s, s:s, s:i, s:b}", "file", item->file,
-                                                "volume", item->volume, "node", item->node, "disk",
-                                                item->disk, "exported", item->exported));
+        good = !json_array_append_new(items, json_pack("{s:s, s:s, s:s, s:i, s:b, s:o, s:o}",
+                                                       "file", item->file, "volume", item->volume,
+                                                       "node", item->node, "disk", item->disk,
+                                                       "exported", item->exported, "original",
+                                                       format_stamp(&item->original), "copy",
+                                                       format_stamp(&item->copy)));
     }
-    json_t *json = json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o}", "version",
+    json_t *json = json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o, s:s, s:s}", "version",
                              JOURNAL_VERSION, "uuid", move->uuid, "home", move->home, "to",
                              move->to, "whole", move->whole, "phase", phases[move->phase], "resume",
-                             move->resume, "restart", move->restart, "items", items);
+                             move->resume, "restart", move->restart, "items", items, "home_uuid",
+                             move->home_uuid, "to_uuid", move->to_uuid);
     char *text = json && good ? json_dumps(json, JSON_INDENT(2)) : NULL;
     json_decref(json);
     return text;
@@ -47,6 +77,8 @@ parse_item(json_t *json, struct move_item *item)
     text_copy(item->file, file);
     text_copy(item->volume, volume);
     text_copy(item->node, node);
+    item->original = parse_stamp(json_object_get(json, "original"));
+    item->copy = parse_stamp(json_object_get(json, "copy"));
     item->exported = item->disk >= 0 && json_is_true(json_object_get(json, "exported"));
     return true;
 }
@@ -68,6 +100,9 @@ parse_move(json_t *json, struct move *move)
         return BOT_ECORRUPT;
     memset(move, 0, sizeof *move);
     uuid_unparse_lower(binary, move->uuid);
+    if (!parse_volume(json_object_get(json, "home_uuid"), move->home_uuid) ||
+        !parse_volume(json_object_get(json, "to_uuid"), move->to_uuid))
+        return BOT_ECORRUPT;
     text_copy(move->home, home);
     text_copy(move->to, to);
     move->whole = whole;
@@ -92,6 +127,12 @@ move_journal_parse(const char *text, size_t size, struct move *ret_move)
     int error = json ? parse_move(json, ret_move) : BOT_ECORRUPT;
     json_decref(json);
     return error;
+}
+
+bool
+move_is_in_use(const struct move_item *item)
+{
+    return item->node[0] || item->exported;
 }
 
 const char *

@@ -2,7 +2,7 @@
 /*
  * The journal of a move: what it takes to complete or undo it.  It is VOLUME/.moves/GUEST.json on
  * the guest's original volume, and names no paths, since hosts mount volumes in different places.
- * No I/O.
+ * It applies only to the guest and the volumes whose UUIDs it holds.  No I/O.
  */
 #ifndef BOTELLA_HYPERVISOR_CHANGE_MOVE_JOURNAL_H
 #define BOTELLA_HYPERVISOR_CHANGE_MOVE_JOURNAL_H
@@ -21,7 +21,13 @@ enum move_phase {
     MOVE_UNDONE,    /* the copies are to be deleted */
 };
 
+/* A file at one moment.  Inode 0: not recorded; time 0: only the inode is. */
+struct move_stamp {
+    int64_t inode, size, mtime_ns;
+};
+
 struct move_item {
+    struct move_stamp original, copy; /* as of when they were equal */
     char file[GUEST_PATH_SIZE];
     char volume[GUEST_NAME_SIZE]; /* of the original; "": it is in the guest's folder */
     char node[MOVE_NODE_SIZE];    /* QEMU's block node on the original; "": it is not open */
@@ -32,7 +38,8 @@ struct move_item {
 struct move {
     char uuid[37];
     char home[GUEST_NAME_SIZE], to[GUEST_NAME_SIZE]; /* labels */
-    bool whole;                                      /* the guest's folder moves too */
+    char home_uuid[37], to_uuid[37]; /* "": an older version's journal, without stamps */
+    bool whole;                      /* the guest's folder moves too */
     enum move_phase phase;
     bool resume;  /* the move pauses the guest */
     bool restart; /* the guest ran when the switch began */
@@ -49,6 +56,8 @@ int move_journal_parse(const char *text, size_t size, struct move *ret_move) BOT
 enum move_side { MOVE_AT_ORIGINAL, MOVE_AT_COPY, MOVE_ELSEWHERE };
 enum move_verdict { MOVE_COMPLETE, MOVE_UNDO, MOVE_KEEP_BOTH };
 
+/* Whether the running guest has the file open. */
+bool move_is_in_use(const struct move_item *item);
 /* The value of disk.N.volume for the copies. */
 const char *move_copy_volume(const struct move *move);
 /* For the move of one disk. */

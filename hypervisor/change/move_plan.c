@@ -55,17 +55,30 @@ add_disk(struct change *change, struct move *move, unsigned n)
 }
 
 static int
-add_folder(struct change *change, struct move *move)
+add_file(struct change *change, void *move, const char *file)
+{
+    return add_item(change, move, file, "", -1);
+}
+
+static int
+each_file(struct change *change, int (*visit)(struct change *change, void *arg, const char *file),
+          void *arg)
 {
     static const char *const skipped[] = { ".", "..", GUEST_CONF_NAME, MOVE_RUN_NAME };
     DIR *folder = opendir(change->folder);
     int error = folder ? 0 : change_fail_errno(change, change->folder);
-    for (const struct dirent *entry; folder && !error && (entry = readdir(folder));) {
+    while (folder && !error) {
+        errno = 0;
+        const struct dirent *entry = readdir(folder);
+        if (!entry) {
+            error = errno ? change_fail_errno(change, change->folder) : 0;
+            break;
+        }
         bool skip = guest_snapshot_is_backup_file(entry->d_name);
         for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
             skip = skip || strcmp(entry->d_name, skipped[i]) == 0;
         if (!skip)
-            error = add_item(change, move, entry->d_name, "", -1);
+            error = visit(change, arg, entry->d_name);
     }
     if (folder)
         closedir(folder);
@@ -108,7 +121,7 @@ list_whole(struct change *change, struct move *move)
         if (change->conf.disks[n].present ||
             (change->live && change->running.conf.disks[n].present))
             error = add_disk(change, move, n);
-    return error ? error : add_folder(change, move);
+    return error ? error : each_file(change, add_file, move);
 }
 
 static int
@@ -146,13 +159,15 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
         return change_fail_errno(change, path);
     if (!S_ISREG(st.st_mode))
         return change_fail(change, BOT_EREFUSED, "%s is not a regular file: move it away", path);
-    *bytes += (uint64_t)st.st_blocks * 512;
     if (lstat(copy, &st) == 0)
         return change_fail(change, -EEXIST, "%s exists: remove or rename it", copy);
     item->exported = item->disk >= 0 && change_is_exported(change, (unsigned)item->disk);
     int error = nodes && !item->exported ? find_node(change, nodes, path, item) : 0;
-    const char *volume = move_mount(change, item->volume[0] ? item->volume : move->home);
-    return error ? error : change_refuse_snapshots(change, volume, path);
+    struct statvfs target;
+    const char *mount = move_mount(change, move->to);
+    if (!mount || statvfs(mount, &target))
+        return change_fail_errno(change, move->to);
+    return error ? error : move_measure(change, path, target.f_frsize, bytes);
 }
 
 static int
@@ -196,8 +211,12 @@ move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_byte
     text_lower(move->uuid);
     text_copy(move->home, json_text(change_volume(change, change->volume), "label"));
     text_copy(move->to, json_text(target, "label"));
+    text_copy(move->home_uuid, json_text(change_volume(change, change->volume), "uuid"));
+    text_copy(move->to_uuid, json_text(target, "uuid"));
     move->whole = disk < 0;
-    error = check_journals(change);
+    error = move_check_volumes(change, move);
+    if (!error)
+        error = check_journals(change);
     if (!error)
         error = move->whole ? list_whole(change, move) : add_disk(change, move, (unsigned)disk);
     if (!error && !move->whole && strcmp(move->items[0].volume, move_copy_volume(move)) == 0)
@@ -209,5 +228,41 @@ move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_byte
     *ret_bytes = 0;
     for (unsigned i = 0; !error && i < move->count; i++)
         error = check_item(change, move, i, nodes, ret_bytes);
+    if (!error)
+        error = move_check_unused(change, move);
     return error ? error : check_space(change, move, *ret_bytes);
+}
+
+static int
+check_listed(struct change *change, void *arg, const char *file)
+{
+    const struct move *move = arg;
+    for (unsigned i = 0; i < move->count; i++)
+        if (!move->items[i].volume[0] && strcmp(move->items[i].file, file) == 0)
+            return 0;
+    return change_fail(change, BOT_ESTALE, "%s/%s was created during the move; move it again",
+                       change->folder, file);
+}
+
+int
+move_check_plan(struct change *change, const struct move *move)
+{
+    int error = change_read(change);
+    if (error)
+        return error;
+    if (strcasecmp(change->conf.uuid, move->uuid) != 0)
+        return change_fail(change, BOT_ESTALE, "its UUID was changed during the move");
+    for (unsigned i = 0; i < move->count; i++) {
+        const struct move_item *item = &move->items[i];
+        const struct guest_disk *disk = item->disk >= 0 ? &change->conf.disks[item->disk] : NULL;
+        if (disk && (!disk->present || strcmp(disk->file, item->file) != 0 ||
+                     strcmp(disk->volume, item->volume) != 0))
+            return change_fail(change, BOT_ESTALE,
+                               "disk.%d was changed in guest.conf meanwhile; move it again",
+                               item->disk);
+    }
+    if (!move->whole)
+        return 0;
+    error = check_absolute(change, &change->conf);
+    return error ? error : each_file(change, check_listed, (void *)move);
 }

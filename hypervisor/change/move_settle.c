@@ -270,6 +270,22 @@ switch_to(struct change *change, const struct move *move, bool copies)
     return error;
 }
 
+/* The guest has let go of its originals; whoever writes to them from now on is somebody else. */
+static int
+stamp_released(struct change *change, struct move *move)
+{
+    int error = 0;
+    for (unsigned i = 0; !error && i < move->count; i++) {
+        struct move_stamp *stamp = &move->items[i].original;
+        int64_t inode = stamp->inode;
+        if (stamp->mtime_ns || !inode)
+            continue;
+        error = move_stamp(change, move, i, false);
+        stamp->inode = inode;
+    }
+    return error;
+}
+
 int
 move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
 {
@@ -287,12 +303,12 @@ move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
     *ret_resumed_ms = clock_now_ms();
     change->unfinished = false;
     if (verdict == MOVE_KEEP_BOTH) {
-        log_warn("guest %s: its definition has changed since a move of %s was interrupted: the "
-                 "original and the copy on volume %s are both kept",
-                 change->name, move->items[0].file, move->to);
-        return move_journal_remove(change, change->volume);
+        change_fail(change, BOT_ESTALE, "guest.conf no longer names %s", move->items[0].file);
+        return move_keep_both(change, move);
     }
     move->phase = verdict == MOVE_COMPLETE ? MOVE_DONE : MOVE_UNDONE;
+    if (move->phase == MOVE_DONE && stamp_released(change, move))
+        change->why[0] = '\0'; /* move_prove() meets the same error */
     error = move_journal_write(change, move);
     move_reached(change, "move.clean");
     if (!error)

@@ -7,6 +7,7 @@ tests_devices_fuzz_move_journal_SOURCES = tests/devices/fuzz-move-journal.c $(FU
 tests_devices_fuzz_move_journal_LDADD = $(HYPERVISOR_LIBS)
 
 devices_scripts = tests/devices/test-devices.sh tests/devices/test-hotplug.sh \
+	tests/devices/test-identity.sh tests/devices/test-move-proof.sh \
 	tests/devices/test-move.sh tests/devices/test-move-vhost.sh
 SYSTEM_TESTS += $(devices_scripts)
 QUICK_SYSTEM_TESTS += tests/devices/test-devices.sh

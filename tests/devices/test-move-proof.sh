@@ -1,0 +1,184 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# A move counts what it copies, and deletes no file without proof.  Host a moves a stopped guest
+# that is named after the case, and host b interferes.  CASES selects some.
+# shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
+# shellcheck source=/dev/null
+source "$(dirname "$0")/common.sh"
+begin_cluster move-proof a b
+head -c 8M /dev/urandom >"$dir/data"
+
+get() { "${@:2}" --json | jq -cr "$1"; }
+is_stopped() { grep -q '^State:.T' "/proc/${running[a]}/status"; }
+has_data() { cmp -n 8M "$dir/data" "$1" || fail "line ${BASH_LINENO[0]}: $1 has lost its data"; }
+scribble() { printf news | dd of="$1" bs=1M seek=9 conv=notrunc,fsync status=none; }
+has_news() { is news "$(dd if="$1" bs=1 skip=9M count=4 status=none | tr -d '\0')"; }
+is_absent() { [[ ! -e $1 ]] || fail "line ${BASH_LINENO[0]}: $1 is left"; }
+is_settled() { [[ ! -e $journal ]]; }
+has_alarm() { [[ $(get '.alarms[]' a status) == *"guest $g has an unfinished move"*"$1"* ]]; }
+
+# move_until PLACE [VERB...]
+move_until() {
+    (($# > 1)) || set -- "$1" move "$g" two
+    echo "move.$1" >"$dir/a/run/botella/debug-stop"
+    a "${@:2}" >"$dir/move.log" 2>&1 &
+    running[move]=$!
+    wait_until is_stopped
+}
+# goes_on succeeds|fails WORDS
+goes_on() {
+    local outcome=succeeds
+    kill -CONT "${running[a]}"
+    wait "${running[move]}" || outcome=fails
+    unset "running[move]"
+    is "$1" $outcome
+    grep -qF -- "$2" "$dir/move.log" || fail "the move does not say: $2"
+}
+crash() {
+    kill_hard a
+    kill_hard move
+    start_daemon a
+    wait_until knows_both a
+}
+edit_journal() { jq "$1" "$journal" >"$dir/journal" && cp "$dir/journal" "$journal"; }
+was_told() { [[ $(a events) == *"guest $g: files of its move"*"$1"* ]]; }
+# keeps FILE WORDS: after a restart of botellad.
+keeps() {
+    crash
+    wait_until is_settled
+    has_data "$1"
+    wait_until was_told "$2"
+}
+
+case_clone() {
+    expect 0 "" a clone "$g" linked
+    is $((8 << 20)) "$(get .bytes a move linked two --dry-run)"
+    is $((8 << 20)) "$(get .bytes a disk move linked 0 two --dry-run)"
+    fallocate -l $(($(stat -f -c '%a * %S' "$dir/a-two") - (4 << 20))) "$dir/a-two/filler"
+    expect 3 "are needed" a move linked two
+    rm "$dir/a-two/filler"
+    wait_until a move linked two --dry-run
+    is $((8 << 20)) "$(get .bytes a move linked two)"
+    has_data "$dir/b-two/vms/linked/disk0.img"
+}
+
+case_open() {
+    exec 7<>"$old/disk0.img"
+    expect 3 "in use on host b" a move "$g" two
+    exec 7>&-
+    is_absent "$new"
+}
+
+case_written() {
+    move_until copy
+    scribble "$old/disk0.img"
+    goes_on fails "disk0.img was changed during the move"
+    has_news "$old/disk0.img"
+    is_absent "$new"
+}
+
+case_written_late() {
+    move_until clean disk move "$g" 0 two
+    scribble "$old/disk0.img"
+    goes_on succeeds "kept on both sides"
+    has_news "$old/disk0.img"
+}
+
+case_opened_late() {
+    move_until clean
+    exec 7<>"$old/disk0.img"
+    goes_on succeeds "in use on host b"
+    wait_until has_alarm "in use on host b"
+    expect 3 "unfinished move" a rename "$g" other
+    exec 7>&-
+    wait_until is_settled
+    is_absent "$old"
+    has_data "$new/disk0.img"
+}
+
+case_new_file() {
+    move_until copy
+    echo text >"$old/notes"
+    goes_on fails "notes was created during the move"
+    expect 0 "" a move "$g" two
+    is text "$(<"$new/notes")"
+}
+
+case_set() {
+    move_until copy
+    expect 0 "" b set "$g" tags=late
+    goes_on succeeds moved
+    is "two late" "$(get '"\(.volume_label) \(.tags)"' a show "$g")"
+}
+
+case_bad_copy() {
+    move_until paused
+    fallocate --punch-hole -l 1M "$new/disk0.img"
+    goes_on fails "was changed during the move"
+    has_data "$old/disk0.img"
+}
+
+case_copy_lost() {
+    move_until committed disk move "$g" 0 two
+    rm "$dir/b-two/disks/$uuid/disk0.img"
+    keeps "$old/disk0.img" "is missing"
+}
+
+case_copy_damaged() {
+    move_until clean
+    fallocate --punch-hole -l 1M "$new/disk0.img"
+    keeps "$old/disk0.img" "was changed"
+}
+
+case_original_lost() {
+    move_until copy
+    rm "$old/disk0.img"
+    keeps "$new/disk0.img" "is missing"
+}
+
+as_released='del(.home_uuid, .to_uuid, .items[].original, .items[].copy)'
+case_old_journal() {
+    move_until committed
+    edit_journal "$as_released"
+    crash
+    wait_until is_settled
+    is_absent "$old"
+    has_data "$new/disk0.img"
+}
+
+case_old_short() {
+    move_until committed
+    edit_journal "$as_released"
+    truncate -s 1M "$new/disk0.img"
+    keeps "$old/disk0.img" "is shorter"
+}
+
+case_name_taken() {
+    move_until clean
+    sed -i "s/^uuid = .*/uuid = $(</proc/sys/kernel/random/uuid)/" "$new/guest.conf"
+    keeps "$old/disk0.img" "defines another guest"
+}
+
+# stays_until_repaired FILTER WORDS
+stays_until_repaired() {
+    move_until clean
+    cp "$journal" "$dir/good"
+    edit_journal "$1"
+    crash
+    wait_until has_alarm "$2"
+    has_data "$old/disk0.img"
+    cp "$dir/good" "$journal"
+    wait_until is_settled
+    is_absent "$old"
+}
+case_unreadable() { stays_until_repaired '.items = 7' "$g.json"; }
+case_unmounted() { stays_until_repaired '.to = "three"' "volume three is not mounted"; }
+case_other_volume() { stays_until_repaired '.to_uuid = .uuid' "is not the one of the move"; }
+
+for g in ${CASES:-$(declare -F | sed -n 's/.* case_//p')}; do
+    echo "# $g"
+    old=$dir/b-one/vms/$g new=$dir/b-two/vms/$g journal=$dir/b-one/.moves/$g.json
+    uuid=$(get .uuid a create "$g" --volume one memory=32M --disk 16M)
+    dd if="$dir/data" of="$old/disk0.img" bs=1M conv=notrunc,fsync status=none
+    "case_$g"
+done
