@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/change/move_journal.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_rules.h"
 #include "hypervisor/conf/guest_update.h"
@@ -172,12 +173,30 @@ absolute_own_file(const struct change *change)
     return NULL;
 }
 
+/* The two folders of a move have the same name, and hosts of all versions find its journal by it. */
+static int
+check_journals(struct change *change)
+{
+    struct work *work = change->work;
+    char path[WORK_PATH_SIZE];
+    for (unsigned i = 0; i < work->volume_count; i++) {
+        snprintf(path, sizeof path, "%s/" MOVE_FOLDER "/%s.json", work->volumes[i].mount_point,
+                 change->name);
+        if (access(path, F_OK) == 0)
+            return work_fail(work, -EBUSY, "guest %s has an unfinished move (%s); see botella status",
+                             change->name, path);
+    }
+    return 0;
+}
+
 static int
 check_move(struct change *change)
 {
     struct work *work = change->work;
     const char *to = json_text(work->args, "to"), *own;
     int error = guest_stage_check_name(work->volume->mount_point, to, work->why, sizeof work->why);
+    if (!error)
+        error = check_journals(change);
     if (!error)
         error = change_key(change, "name", to);
     if (!error && (own = absolute_own_file(change)))
