@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Runs clang-format and clang-tidy on C files and shellcheck on scripts, except for the files in
-# tests/lint-exempt.  `./setup lint` calls it.
+# Runs clang-format and clang-tidy on C files, shellcheck on scripts and flake8 on Python, except
+# for the files in tests/lint-exempt.  `./setup lint` calls it.
 #
 #     lint.sh TREE BUILD [--fix] [FILE...]
 #
@@ -17,12 +17,13 @@ die_usage() {
     exit 2
 }
 
-# Prints "c" or "shell", or nothing for a file that no linter reads.
+# Prints "c", "shell" or "python", or nothing for a file that no linter reads.
 language_of() {
     local first=
     case ${1##*/} in
     *.c | *.h) echo c ;;
     *.sh | *.bash) echo shell ;;
+    *.py) echo python ;;
     *.*) ;;
     *)
         IFS= read -r -n 80 first <"$1" || true
@@ -77,6 +78,8 @@ lint_file() {
             [[ -z $fix ]] || clang-format -i "$2" || status=1
             clang-format --dry-run --Werror --ferror-limit=3 "$2" || status=1
             run_clang_tidy "$2" || status=1
+        elif [[ $1 == python ]]; then
+            flake8 --isolated --max-line-length="$COLUMNS_MAX" "$2" || status=1
         else
             shellcheck --format=gcc "$2" || status=1
         fi

@@ -5,7 +5,7 @@
 set -euo pipefail
 export MAKEFLAGS=''
 : "${srcdir:?}" "${builddir:?}"
-for tool in clang-format clang-tidy shellcheck; do
+for tool in clang-format clang-tidy shellcheck flake8; do
     command -v "$tool" >/dev/null || { echo "SKIP: needs $tool"; exit 77; }
 done
 
@@ -54,6 +54,9 @@ expect 1 'tests/format.c does not exist' base/good.sh
 sed -i /format.c/d tests/lint-exempt
 expect 0 '1 files checked, 0 exempt: clean' --fix tests/moved.c
 grep -q 'n + 1' tests/moved.c || { echo "--fix did not format a new file"; exit 1; }
+
+printf 'import os\n' >base/unused.py
+expect 1 'base/unused.py:1:.*F401' base/unused.py
 
 expect 2 'no such file' base/absent.c
 expect 2 'outside the source tree' "$srcdir/setup"

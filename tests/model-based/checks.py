@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Compares the cluster with the model.  Each check looks from the given host."""
+import hashlib
+import os
+import re
+import time
+from dataclasses import replace
+from typing import Callable, Iterable
+
+from lab import HOSTS, TARGET, VOLUMES, Lab
+from model import Guest, Model, Point
+from ops_guest import ADMIN_KEYS, MACHINE_KEYS
+from reply import EACH
+from script import Mismatch
+
+MODELED_KEYS = "^(%s|name|uuid|template|disk.[0-9]+.(file|volume)) = " % "|".join(
+    MACHINE_KEYS | ADMIN_KEYS)
+DF_LAG_S = 30  # botella(8): figures of other hosts may be some seconds old
+
+
+def compare(lab: Lab, host: str, shell: str, found: Iterable[str], wanted: Iterable[str]) -> None:
+    """'found' are the lines that the shell command would print."""
+    found, wanted = set(found), set(wanted)
+    if found != wanted:
+        raise Mismatch(f"{host}# {shell}\nmissing: {sorted(wanted - found)}\n"
+                       f"unexpected: {sorted(found - wanted)}",
+                       lab.script.quote("prints", "\n".join(sorted(wanted)), host, shell))
+
+
+def read(lab: Lab, host: str, path: str) -> bytes:
+    try:
+        return lab.path(host, path).read_bytes()
+    except OSError as error:
+        raise Mismatch(f"{host}: {path}: {error.strerror}",
+                       lab.script.quote("on", host, "cksum", path)) from None
+
+
+def check_image(lab: Lab, host: str, path: str, wanted: bytes) -> None:
+    found = read(lab, host, path)
+    if found != wanted:
+        raise Mismatch(f"{host}: {path} has {len(found)} bytes, expected {len(wanted)}; the first "
+                       f"difference is at {len(os.path.commonprefix([found, wanted]))}",
+                       lab.script.quote("prints", f"{hashlib.sha256(wanted).hexdigest()}  -", host,
+                                        f"sha256sum <{path}"))
+
+
+def check_definition(lab: Lab, host: str, guest: Guest) -> None:
+    keys = guest.machine.keys | guest.admin | {"name": guest.name, "uuid": guest.uuid}
+    for n, image in guest.machine.disks.items():
+        keys |= {f"disk.{n}.file": image.file, f"disk.{n}.volume": image.volume}
+    path = f"{guest.directory}/guest.conf"
+    compare(lab, host, f"grep -E '{MODELED_KEYS}' {path}",
+            filter(re.compile(MODELED_KEYS).match, read(lab, host, path).decode().splitlines()),
+            (f"{key} = {value}" for key, value in keys.items() if value))
+
+
+def guests(model: Model, lab: Lab, host: str) -> None:
+    reply = lab.query(host, "list").exited(0)
+    reply.expect([EACH, "name"], model.guests)
+    for guest in model.guests.values():
+        check_definition(lab, host, guest)
+        for key, value in (("uuid", guest.uuid), ("volume_label", guest.volume),
+                           ("state", "running" if guest.host else "stopped"),
+                           ("host", guest.host), ("tags", guest.admin.get("tags", ""))):
+            reply.expect([{"name": guest.name}, key], [value])
+
+
+def live_keys(model: Model, lab: Lab, host: str) -> None:
+    for guest in model.guests.values():
+        if guest.host:
+            lab.query(host, "show", guest.name).exited(0).expect(
+                ["failover", "priority"], [int(guest.admin.get("failover.priority") or 100)])
+
+
+def files_of(lab: Lab, host: str, volume: str) -> list[str]:
+    root = lab.path(host, "/")
+    return [f"/{path.relative_to(root)}" for directory in ("vms", "disks")
+            for path in (root / "vmfs" / volume / directory).glob("*/*")]
+
+
+def disks(model: Model, lab: Lab, host: str) -> None:
+    paths = []
+    for guest in model.guests.values():
+        for image, data in guest.machine.images.items():
+            paths.append(guest.path(image))
+            check_image(lab, guest.host or host, paths[-1], data)
+    compare(lab, host, "ls /vmfs/*/vms/*/*.img /vmfs/*/disks/*/*.img 2>/dev/null",
+            (path for v in VOLUMES for path in files_of(lab, host, v) if path.endswith(".img")),
+            paths)
+
+
+def snapshots(model: Model, lab: Lab, host: str) -> None:
+    for guest in model.guests.values():
+        reader, directory = guest.host or host, f"{guest.directory}/.snapshots"
+        compare(lab, reader, f"ls {directory} | grep -v ^backup-",
+                (n for n in os.listdir(lab.path(reader, directory)) if not n.startswith("backup-")),
+                guest.snapshots)
+        for name, snapshot in guest.snapshots.items():
+            for image, data in snapshot.images.items():
+                check_image(lab, reader, f"{directory}/{name}/{image.file}", data)
+
+
+def try_restore(model: Model, lab: Lab, host: str, point: Point) -> None:
+    reply = lab.botella(host, "restore", point.guest.uuid, "--from", TARGET, "--at", point.id,
+                        "--as", "trial", "--volume", point.guest.volume)
+    if reply.status and model.is_damaged(point):
+        reply.refused("the restore point is damaged")
+        return
+    trial = replace(point.guest, name="trial", uuid=reply.exited(0).learn("uuid", ["uuid"]))
+    remove = ["delete", "trial", "--all", "--yes"] + ["--purge"] * model.has_bin
+    try:
+        check_definition(lab, host, trial)
+        for image, data in trial.machine.images.items():
+            check_image(lab, host, trial.path(image), data)
+    except Mismatch as mismatch:
+        # Another order of concurrent commands may still match, and needs the name.
+        lab.query(host, *remove)
+        *_, restore, bind = lab.script.lines
+        del lab.script.lines[-2:]
+        raise Mismatch(f"{reply.command}\n{mismatch}", restore, bind, *mismatch.lines) from None
+    lab.botella(host, *remove).exited(0)
+
+
+def points(model: Model, lab: Lab, host: str) -> None:
+    """A point is restored when it is new, and again whenever one of its files has changed."""
+    reply = lab.query(host, "backup", "ls", "--from", TARGET).exited(0)
+    reply.expect(["points", EACH, "point"], model.points)
+    for point in model.points.values():
+        if point.verified_damaged or not model.is_damaged(point):
+            reply.expect(["points", {"point": point.id}, "state"],
+                         ["damaged" if point.verified_damaged else "ok"])
+        state = {path: os.path.exists(path) and os.stat(path).st_ctime_ns for path in point.objects}
+        if state != point.restored_from:
+            try_restore(model, lab, host, point)
+            point.restored_from = state
+
+
+def point_names(model: Model, lab: Lab, host: str) -> None:
+    """The name of a guest finds the points that were made under an earlier name."""
+    for guest in model.guests.values():
+        own = model.points_of(guest.uuid)
+        if own and own[-1].guest.name != guest.name:
+            lab.query(host, "backup", "ls", guest.name, "--from", TARGET).expect(
+                ["points", {"uuid": guest.uuid}, "point"], [point.id for point in own])
+
+
+def jobs(model: Model, lab: Lab, host: str) -> None:
+    for name, job in model.jobs.items():
+        lab.query(host, "job", "show", name).exited(0).expect(
+            ["guests", EACH, "uuid"], [guest.uuid for guest in model.selected_by(job)])
+
+
+def rules(model: Model, lab: Lab, host: str) -> None:
+    for guest in model.guests.values():
+        forbidden = model.forbidden_hosts(guest)
+        if guest.host or guest.is_template or not (forbidden or guest.apart):
+            continue
+        reply = lab.query(host, "check", guest.name)
+        for candidate in HOSTS:
+            if candidate in forbidden:
+                reply.require(reply.pick(["hosts", candidate, EACH]),
+                              f"no rule keeps it off {candidate}", f".hosts.{candidate} != []")
+            else:
+                reply.expect(["hosts", candidate], [[]])
+
+
+def recycle_bin(model: Model, lab: Lab, host: str) -> None:
+    if model.has_bin:
+        reply = lab.query(host, "bin", "ls").exited(0)
+        reply.expect(["entries", EACH, "id"], model.bin)
+        for entry, guest in model.bin.items():
+            reply.expect(["entries", {"id": entry, "whole": True}, "uuid"], [guest.uuid])
+
+
+def check_space(lab: Lab, host: str) -> None:
+    reply = lab.query(host, "volume", "df").exited(0)
+    reply.expect([EACH, "label"], VOLUMES)
+    for volume in reply.json:
+        label, rows = volume["label"], volume["guests"]
+        size = sum(lab.path(host, path).stat().st_size for path in files_of(lab, host, label))
+        reply.expect([{"label": label}, "promised_bytes"], [size])
+        reply.require(sum(row["size_bytes"] for row in rows) == size,
+                      f"the sizes on {label} do not add up",
+                      "all(([.guests[].size_bytes] | add // 0) == .promised_bytes)")
+        rest = volume["total_bytes"] - volume["free_bytes"] - volume.get("bin_bytes", 0)
+        rest -= sum(row["used_bytes"] for row in rows)
+        reply.require(0 <= rest == volume.get("other_bytes", rest),
+                      f"the used space on {label} does not add up",
+                      "all(([.guests[].used_bytes, .bin_bytes, .other_bytes, .free_bytes] | add)"
+                      " == .total_bytes)")
+
+
+def space(model: Model, lab: Lab, host: str) -> None:
+    deadline = time.monotonic() + DF_LAG_S
+    while time.monotonic() < deadline:
+        try:
+            return check_space(lab, host)
+        except Mismatch:
+            time.sleep(0.3)
+    return check_space(lab, host)
+
+
+CHECKS: dict[str, Callable[[Model, Lab, str], None]] = {
+    "guests": guests, "live-keys": live_keys, "disks": disks, "snapshots": snapshots,
+    "jobs": jobs, "rules": rules, "bin": recycle_bin, "points": points,
+    "point-names": point_names, "space": space,
+}

@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+# shellcheck shell=bash
+# The lab, the faults and the assertions of the model-based test.  The test calls these functions,
+# and so does the script that it prints for a failing sequence.
+: "${LAB_DIR:=/run/botella-lab-model}" "${LAB_DATA:=/var/tmp/botella-lab-model}"
+export LAB_DIR LAB_DATA LAB_BUILD LAB_QUIET=yes
+lab_sh=$(dirname "${BASH_SOURCE[0]}")/../../lab/lab.sh
+# shellcheck source=/dev/null
+. "$lab_sh"
+declare -A lun_of=([fast]=0 [slow]=1)
+target=$LAB_DATA/backup
+
+# --- The lab ---
+
+# on HOST COMMAND...: cheaper than lab_on, for a command that starts no daemon.
+on() { PATH=$LAB_DIR/bin:$PATH nsenter -t "$(<"$LAB_DIR/$1/pid")" -m -n -p -u -i -- "${@:2}"; }
+
+# model_up PID: the lab belongs to that process, so the next run removes it if that is killed.
+model_up() {
+    local volume
+    "$lab_sh" up --array tgt --luns 2 --size 2G --profile safe
+    echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
+    mkdir "$target"
+    for volume in fast slow; do
+        on h1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
+            --lockop reserve6 --fence time "$(array_source "${lun_of[$volume]}")"
+        mount_volume $volume h1 h2 h3
+    done
+}
+
+model_down() { "$lab_sh" down; }
+
+# sees_mounts HOST VOLUME COUNT: whether its botellad knows of so many hosts with the volume.
+sees_mounts() {
+    on "$1" botella status --json | jq -e --arg name "$2" --argjson count "$3" \
+        '[.cluster_volumes[] | select(.label == $name).hosts[]] | length == $count' >/dev/null
+}
+
+await_mounts() {
+    local host
+    for host in h1 h2 h3; do
+        lab_wait 60 "$host to see $2 mounts of $1" sees_mounts $host "$@"
+    done
+}
+
+# mount_volume VOLUME HOST...
+mount_volume() {
+    local host
+    for host in "${@:2}"; do
+        lab_on "$host" mount --mkdir -t botella "$(array_source "${lun_of[$1]}")" "/vmfs/$1"
+    done
+    await_mounts "$1" 3
+}
+
+# botellad reads guests in the background, so a volume can be busy for a moment.
+unmount_volume() {
+    local host
+    for host in h1 h2 h3; do
+        lab_wait 30 "$host to unmount $1" on $host umount "/vmfs/$1"
+    done
+    await_mounts "$1" 0
+}
+
+check_volume() {
+    unmount_volume "$1"
+    on h1 fsck.botella -n "$(array_source "${lun_of[$1]}")"
+}
+
+# --- Writes and faults ---
+
+kill_host() { "$lab_sh" kill "$1"; }
+
+# kill_host_during HOST SECONDS ARGUMENT...: that long after starting a botella command there.
+kill_host_during() {
+    on "$1" botella "${@:3}" &
+    sleep "$2"
+    node_kill "$1"
+    wait $! || :
+    lab_wait 20 "the end of $1" node_is_dead "$1"
+}
+
+moves_are_settled() { [[ -z $(on h1 sh -c 'ls /vmfs/*/.moves/*.json' 2>/dev/null) ]]; }
+await_moves() { lab_wait 120 "interrupted moves to be settled" moves_are_settled; }
+
+has_failed_over() {
+    on "$1" botella list --json | jq -e --arg dead "$2" \
+        'all(.host != $dead and (.wanted == "running") == (.state == "running"))' >/dev/null
+}
+
+# await_failover SURVIVOR DEAD
+await_failover() { lab_wait 120 "the guests of $2 to fail over" has_failed_over "$@"; }
+
+sees_all_alive() {
+    on "$1" botella host ls --json | jq -e 'all(.self or .state == "alive")' >/dev/null
+}
+
+revive_host() {
+    local host
+    "$lab_sh" start "$1"
+    lab_wait 60 "the hosts to see each other" cluster_is_whole h1 h2 h3
+    mount_volume fast "$1"
+    mount_volume slow "$1"
+    for host in h1 h2 h3; do lab_wait 60 "$host to see $1 alive" sees_all_alive $host; done
+    for host in h1 h2 h3; do
+        on $host botella host ls --json | jq -e 'any(.quarantined)' >/dev/null || continue
+        on $host botella host release "$1"
+    done
+}
+
+# guest_io HOST GUEST DISK COMMAND: the guest's QEMU runs a qemu-io command on the disk, and
+# flushes.  Each guest has a second monitor on its host's loopback interface (qemu.args).
+guest_io() {
+    local pid port device=/machine/peripheral/disk$3/virtio-backend
+    pid=$(on "$1" botella show "$2" --json | jq -e .process.pid)
+    port=$(on "$1" ss -Hltnp src 127.0.0.1 | awk -v pid="pid=$pid," '$0 ~ pid { print $4 }')
+    # shellcheck disable=SC2016 # expanded on the host
+    on "$1" bash -ec 'exec 3<>"/dev/tcp/${1/://}"
+        printf "%s\n" "${@:2}" >&3
+        grep -m 3 -E "^\{\"(return|error)\"" <&3' bash "$port" '{"execute": "qmp_capabilities"}' \
+        "$(hmp_qemu_io "$device" "$4")" "$(hmp_qemu_io "$device" flush)" |
+        awk '!/^\{"return": (""|\{\})\}/ { print; bad = 1 } END { exit bad || NR != 3 }'
+}
+
+hmp_qemu_io() {
+    printf '{"execute": "human-monitor-command", "arguments": {"command-line": "%s"}}' \
+        "qemu-io -d $1 \\\"$2\\\""
+}
+
+# start_writer HOST FILE COMMAND: a qemu-io runs the command, flushes and keeps the file open.
+start_writer() {
+    : >"$LAB_DIR/writer.log"
+    # shellcheck disable=SC2016 # expanded on the host
+    lab_spawn "$1" "$LAB_DIR/writer.log" sh -c 'echo $$ >/run/writer.pid; exec "$@"' sh \
+        stdbuf -oL qemu-io -f raw -t none -c "$3" -c flush -c 'read 0 512' -c 'sleep 600000' "$2"
+    lab_wait 60 "the writer" grep -q '^read 512' "$LAB_DIR/writer.log"
+}
+
+stop_writer() {
+    local pid
+    pid=$(on "$1" cat /run/writer.pid)
+    on "$1" kill "$pid"
+    lab_wait 60 "the end of the writer" on "$1" test ! -e "/proc/$pid"
+}
+
+# flip_bit FILE PERCENT: at that position, without changing the modification time.
+flip_bit() {
+    touch -r "$1" "$LAB_DIR/mtime"
+    perl -0777 -e 'open F, "+<", $ARGV[0] or die; $_ = <F>;
+        vec($_, length() * $ARGV[1] / 100, 8) ^= 1; seek F, 0, 0; print F' "$@"
+    touch -r "$LAB_DIR/mtime" "$1"
+}
+
+# --- For printed scripts ---
+
+fail() {
+    echo "FAILED at line ${BASH_LINENO[-2]}: $*" >&2
+    exit 1
+}
+
+# run N HOST COMMAND...: stores the output and the exit status as reply N.
+run() {
+    local status=0
+    echo "$2# ${*:3}"
+    on "${@:2}" >"$LAB_DIR/reply.$1" || status=$?
+    echo $status >"$LAB_DIR/status.$1"
+}
+
+# exited N PATTERN
+exited() {
+    [[ $(<"$LAB_DIR/status.$1") =~ ^($2)$ ]] ||
+        fail "exit status $(<"$LAB_DIR/status.$1"), expected $2"
+}
+
+reply() { jq -r "$2" "$LAB_DIR/reply.$1"; }
+holds() { [[ $(reply "$@") == true ]] || fail "not true: $2: $(<"$LAB_DIR/reply.$1")"; }
+
+# prints TEXT HOST SHELL-COMMAND: apart from the order of lines.
+prints() {
+    local found
+    found=$(on "$2" sh -c "$3" | sort) || :
+    [[ $found == "$(sort <<<"$1")" ]] || fail "$3 prints '$found', expected '$1'"
+}

@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Drives a lab of three hosts with random commands, and compares it with a model after each step.
+A failing sequence is printed as a shell script.  See docs/internals/model-test.md."""
+import argparse
+import math
+import os
+import random
+import signal
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from checks import CHECKS
+from lab import Lab
+from operations import OPERATIONS
+from script import HELPERS, Mismatch
+from sequence import Sequence, Totals
+
+STEPS = 400
+
+
+def positive(text: str) -> int:
+    if not text.isdecimal() or int(text) == 0:
+        raise argparse.ArgumentTypeError(f"{text} is not a positive whole number")
+    return int(text)
+
+
+def names(text: str) -> set[str]:
+    for name in text.split(","):
+        if name not in OPERATIONS and name not in CHECKS:
+            raise argparse.ArgumentTypeError(f"{name} is neither an operation nor a check")
+    return set(text.split(","))
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="./setup model", description=__doc__, allow_abbrev=False,
+        epilog=f"Operations: {', '.join(OPERATIONS)}. Checks: {', '.join(CHECKS)}. "
+               "Exit status: 0 passed, 1 failed, 2 usage, 3 not root.")
+    add = parser.add_argument
+    add("--seed", type=positive, metavar="N", default=random.randrange(1, 1 << 31),
+        help="the first seed (default: random)")
+    add("--steps", type=positive, metavar="N", default=STEPS,
+        help=f"the length of a sequence (default: {STEPS})")
+    add("--minutes", type=positive, metavar="N",
+        help="run sequences for this long, each in a new lab with the next seed")
+    add("--build", type=Path, metavar="DIR", default=HELPERS.parents[2] / "build",
+        help="test the programs in this build directory, which may be of another release")
+    add("--without", type=names, metavar="NAME,...", default=set(),
+        help="leave out these operations and checks, to look past a known fault")
+    add("--keep-going", action="store_true", help="with --minutes: continue after a failure")
+    add("--only-check", action="store_true", help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if not options.only_check and not (options.build / "daemon/botellad").exists():
+        parser.error(f"{options.build} has no daemon/botellad: name a build directory")
+    return options
+
+
+def say(text: str) -> None:
+    print(f"model: {text}", flush=True)
+
+
+def report(lab: Lab, seed: int, steps: int, mismatch: Mismatch) -> None:
+    lab.script.comment(str(mismatch))
+    lab.script.add(*mismatch.lines)
+    directory = Path(tempfile.mkdtemp(prefix=f"botella-model-{seed}."))
+    (directory / "replay.sh").write_text(lab.script.text())
+    (directory / "replay.sh").chmod(0o755)
+    lab.save_logs(directory)
+    print(lab.script.text())
+    say(f"FAILED: seed {seed}, step {steps}: {mismatch}")
+    say(f"the script above is {directory}/replay.sh; the hosts' logs are beside it")
+
+
+def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals: Totals) -> bool:
+    lab, sequence = Lab(options.build.resolve()), None
+    lab.helper("lab_in_use", record=False)
+    say(f"seed {seed}: starting the lab")
+    try:
+        lab.helper("model_up", os.getpid(), record=False)
+        sequence = Sequence(lab, seed, options.without, totals)
+        sequence.step()
+        while sequence.steps < options.steps and time.monotonic() < deadline:
+            sequence.step()
+            if sequence.steps % 50 == 0:
+                say(f"seed {seed}: step {sequence.steps}")
+        sequence.finish()
+        say(f"seed {seed}: passed {sequence.steps} steps")
+        return True
+    except Mismatch as mismatch:
+        report(lab, seed, sequence.steps if sequence else 0, mismatch)
+        return False
+    finally:
+        lab.helper("model_down", record=False)
+
+
+def check_totals(totals: Totals) -> bool:
+    """Refusals alone prove nothing, so an operation that is tried ten times must succeed once."""
+    print(f"{'OPERATION':16} {'SUCCEEDED':>9} {'REFUSED':>8}")
+    for name in OPERATIONS:
+        print(f"{name:16} {totals[name, True]:9} {totals[name, False]:8}")
+    futile = [name for name in OPERATIONS if totals[name, False] >= 10 and not totals[name, True]]
+    if futile:
+        say(f"FAILED: always refused: {', '.join(futile)}")
+    return not futile and any(succeeded for _, succeeded in totals)
+
+
+def main() -> int:
+    options = parse_arguments()
+    if os.geteuid() != 0:
+        print("model: the lab needs root: sudo ./setup model", file=sys.stderr)
+        return 3
+    if options.only_check:
+        return 0
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    began, totals, results = time.monotonic(), Totals(), []
+    deadline = began + 60 * (options.minutes or math.inf)
+    try:
+        while time.monotonic() < deadline and (all(results) or options.keep_going):
+            results.append(run_sequence(options, options.seed + len(results), deadline, totals))
+            if not options.minutes:
+                break
+    except (KeyboardInterrupt, Mismatch) as error:
+        say(str(error) or "interrupted")
+        results.append(False)
+    meaningful = check_totals(totals)
+    say(f"{sum(results)} of {len(results)} sequences passed in {time.monotonic() - began:.0f} s")
+    return 0 if all(results) and meaningful else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

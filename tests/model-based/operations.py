@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""The table of operations.  A new verb is a Command class and a line here."""
+from typing import Callable, NamedTuple
+
+import ops_backup
+import ops_bin
+import ops_disk
+import ops_guest
+import ops_snapshot
+import scenarios
+from command import Command
+from dice import Dice
+from lab import Lab
+from model import Model
+
+
+class Operation(NamedTuple):
+    weight: int  # how often it is in the deck
+    command: type[Command] | None = None
+    concurrent: bool = True  # whether the command also runs at the same time as others
+    interruptible: bool = False  # whether its host may be killed meanwhile
+    scenario: Callable[[Model, Dice, Lab], None] | None = None
+
+
+OPERATIONS = {
+    "create": Operation(3, ops_guest.Create),
+    "set": Operation(6, ops_guest.Set),
+    "rule": Operation(3, ops_guest.SetRule, concurrent=False),
+    "rename": Operation(4, ops_guest.Rename),
+    "template": Operation(2, ops_guest.Template),
+    "deploy": Operation(1, ops_guest.Deploy),
+    "start": Operation(5, ops_guest.Start),
+    "stop": Operation(4, ops_guest.Stop),
+    "migrate": Operation(3, ops_guest.Migrate),
+    "snapshot": Operation(4, ops_snapshot.Snapshot),
+    "snapshot-delete": Operation(3, ops_snapshot.SnapshotDelete),
+    "rollback": Operation(4, ops_snapshot.Rollback),
+    "clone": Operation(2, ops_snapshot.Clone),
+    "disk-add": Operation(3, ops_disk.DiskAdd),
+    "disk-grow": Operation(2, ops_disk.DiskGrow),
+    "disk-remove": Operation(3, ops_disk.DiskRemove),
+    "disk-move": Operation(2, ops_disk.DiskMove, interruptible=True),
+    "move": Operation(3, ops_disk.Move, interruptible=True),
+    "backup": Operation(7, ops_backup.Backup),
+    "prune": Operation(2, ops_backup.Prune),
+    "restore": Operation(2, ops_backup.Restore),
+    "replace": Operation(3, ops_backup.Replace),
+    "job-define": Operation(2, ops_backup.JobDefine, concurrent=False),
+    "job-run": Operation(2, ops_backup.JobRun, concurrent=False),
+    "delete": Operation(6, ops_bin.Delete),
+    "undelete": Operation(3, ops_bin.Undelete),
+    "purge": Operation(1, ops_bin.Purge),
+    "write": Operation(9, scenario=scenarios.write),
+    "write-running": Operation(6, scenario=scenarios.write_running),
+    "foreign-writer": Operation(2, scenario=scenarios.foreign_writer),
+    "copy": Operation(1, scenario=scenarios.copy_directory),
+    "damage": Operation(2, scenario=scenarios.damage),
+    "verify": Operation(1, scenario=scenarios.verify),
+    "job-typo": Operation(1, scenario=scenarios.job_with_typo),
+    "job-unmounted": Operation(1, scenario=scenarios.job_without_volume),
+    "kill-host": Operation(1, scenario=scenarios.kill_host),
+    "crash": Operation(1),  # the same during an interruptible command
+    # Three of the commands above, one on each host: see Sequence.choose_group().
+    "parallel": Operation(4),
+    "race": Operation(6),
+    "race-set": Operation(2),
+}

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""Commands for snapshots and clones."""
+from typing import Iterator
+
+from command import Command
+from dice import Dice
+from lab import Lab
+from model import Guest, Machine, Model
+from reply import Reply
+
+
+class Snapshot(Command):
+    def __init__(self, model: Model, dice: Dice) -> None:
+        self.name = dice.guest(model, lambda guest: guest.machine.local().images).name
+        self.snapshot, self.partial = dice.one(("s1", "s2", "s3")), dice.chance(0.3)
+        self.words = ["snapshot", "create", self.name, self.snapshot] + ["--partial"] * self.partial
+
+    def obstacles(self, model: Model) -> Iterator[str]:
+        if self.snapshot in self.guest(model).snapshots:
+            yield "the snapshot exists"
+        if self.guest(model).machine.spans_volumes() and not self.partial:
+            yield "it has a disk on another volume"
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        guest = self.guest(model)
+        guest.snapshots[self.snapshot] = guest.machine.local()
+
+
+class SnapshotCommand(Command):
+    snapshot = ""
+
+    def choose_snapshot(self, model: Model, dice: Dice) -> None:
+        guest = dice.guest(model, lambda guest: guest.snapshots)
+        self.name, self.snapshot = guest.name, dice.one(sorted(guest.snapshots))
+
+    def source(self, model: Model) -> Machine:
+        guest = self.guest(model)
+        return guest.snapshots[self.snapshot] if self.snapshot else guest.machine
+
+    def obstacles(self, model: Model) -> Iterator[str]:
+        if self.snapshot and self.snapshot not in self.guest(model).snapshots:
+            yield "there is no such snapshot"
+
+
+class SnapshotDelete(SnapshotCommand):
+    def __init__(self, model: Model, dice: Dice) -> None:
+        self.choose_snapshot(model, dice)
+        self.words = ["snapshot", "delete", self.name, self.snapshot]
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        del self.guest(model).snapshots[self.snapshot]
+
+
+class Rollback(SnapshotCommand):
+    needs_stopped = True
+
+    def __init__(self, model: Model, dice: Dice) -> None:
+        self.choose_snapshot(model, dice)
+        self.words = ["rollback", self.name, self.snapshot, "--yes"]
+
+    def obstacles(self, model: Model) -> Iterator[str]:
+        yield from super().obstacles(model)
+        if not set(self.source(model).disks.values()) <= set(self.guest(model).machine.images):
+            yield "a disk that the snapshot has left out is gone"
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        guest, then = self.guest(model), self.source(model).copy()
+        then.images = guest.machine.images | then.images  # later disks stay, detached
+        guest.machine = then
+
+
+class Clone(SnapshotCommand):
+    def __init__(self, model: Model, dice: Dice) -> None:
+        if dice.chance(0.4):
+            self.choose_snapshot(model, dice)
+        else:
+            self.name = dice.guest(model).name
+        self.new_name = dice.new_guest(model, self.guest(model).volume)
+        self.words = ["clone", self.name, self.new_name]
+        self.words += ["--snapshot", self.snapshot] * bool(self.snapshot)
+
+    def obstacles(self, model: Model) -> Iterator[str]:
+        yield from super().obstacles(model)
+        if self.source(model).spans_volumes():
+            yield "it has a disk on another volume"
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        origin, reply = self.guest(model), lab.query("h1", "show", self.new_name).exited(0)
+        self.add_guest(model, reply, Guest(
+            self.new_name, reply.learn("uuid", ["uuid"]), origin.volume,
+            self.source(model).local(), dict(origin.admin), origin.apart))

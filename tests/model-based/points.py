@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""How backups add restore points to the model, and which ones retention may remove."""
+from pathlib import Path
+
+from lab import TARGET
+from model import Guest, Image, Model, Point
+from reply import EACH, JsonPath, Reply, to_jq
+
+
+def objects_of(uuid: str, point: str) -> frozenset[str]:
+    """The files that a new point needs, by docs/reference/backup-format.md."""
+    found = []
+    for catalog in Path(TARGET).glob(f"default/*.{uuid}/{point}/catalog"):
+        found += [catalog, catalog.with_name("manifest.json")]
+        found += [catalog.parents[1] / "data" / f"{line.split()[1]}.pack"
+                  for line in catalog.read_text().splitlines() if line.startswith("pack ")]
+    return frozenset(map(str, found))
+
+
+def as_backed_up(guest: Guest) -> Guest:
+    """A point has the guest's directory, and in it the attached disks of other volumes."""
+    machine = guest.machine.local()
+    for number, image in guest.machine.disks.items():
+        home = Image("", image.file)
+        if image.volume and home in machine.images:
+            home = Image("", f"disk.{number}-{image.file}")
+        machine.disks[number], machine.images[home] = home, guest.machine.images[image]
+    return Guest(guest.name, guest.uuid, guest.volume, machine, dict(guest.admin), guest.apart)
+
+
+def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int) -> None:
+    """The report of a run must name exactly these guests as backed up."""
+    reply.expect(["guests", {"ok": True}, "uuid"], [guest.uuid for guest in guests])
+    for guest in guests:
+        entry: JsonPath = ["guests", {"uuid": guest.uuid, "ok": True}]
+        point = reply.learn("point", [*entry, "point"])
+        model.points[point] = Point(point, as_backed_up(guest), objects_of(guest.uuid, point))
+        remove_points(model, reply, [*entry, "pruned", EACH], guest.uuid, keep)
+
+
+def remove_points(model: Model, reply: Reply, path: JsonPath, uuid: str, keep: int) -> None:
+    """Without damage, exactly the newest 'keep' points stay.  Damage may only keep more."""
+    points = model.points_of(uuid)
+    surplus = [point.id for point in points[:-keep]]
+    if not any(map(model.is_damaged, points)):
+        reply.expect(path, surplus)
+    good = [point.id for point in points if not model.is_damaged(point)]
+    for point in reply.pick(path):
+        stays = f'all({to_jq(path)}; . != "{point}")'
+        reply.require(point in surplus, f"it has pruned {point}, one of the newest {keep}", stays)
+        reply.require(point not in good[-keep:],
+                      f"it has pruned the good point {point} in favor of a damaged one", stays)
+        del model.points[point]

@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+"""One random sequence: chooses each step, runs it and checks the result."""
+from collections import Counter
+from contextlib import suppress
+from copy import deepcopy
+from itertools import permutations
+
+from checks import CHECKS
+from command import Command
+from dice import Dice, NotApplicable
+from lab import HOSTS, VOLUMES, Lab
+from model import Model
+from operations import OPERATIONS
+from scenarios import recover, victims_of
+from script import Mismatch
+
+Totals = Counter[tuple[str, bool]]  # by operation, and whether it succeeded
+TRIES = 20
+
+
+class Sequence:
+    def __init__(self, lab: Lab, seed: int, without: set[str], totals: Totals) -> None:
+        self.lab, self.seed, self.totals = lab, seed, totals
+        self.operations = {name: op for name, op in OPERATIONS.items() if name not in without}
+        self.checks = [check for name, check in CHECKS.items() if name not in without]
+        self.model = Model(has_bin=lab.query("h1", "undelete", "--help").status == 0)
+        self.deck: list[str] = []
+        self.steps = 0
+
+    def step(self) -> None:
+        """Plays the first applicable card of a shuffled deck, so that short runs try everything."""
+        self.steps += 1
+        self.lab.script.comment(f"step {self.steps}")
+        dice = Dice(f"{self.seed}/{self.steps}")
+        for _ in range(TRIES):
+            for name in dict.fromkeys(self.deck):
+                with suppress(NotApplicable):
+                    dice.focus = None
+                    self.totals[name, self.play(name, dice)] += 1
+                    self.deck.remove(name)
+                    return
+            cards = [name for name, op in self.operations.items() for _ in range(op.weight)]
+            self.deck = list(dict.fromkeys(self.deck)) + dice.sample(cards, len(cards))
+        raise Mismatch("no operation is applicable")
+
+    def play(self, name: str, dice: Dice) -> bool:
+        operation, succeeded = self.operations[name], True
+        if operation.scenario:
+            operation.scenario(self.model, dice, self.lab)
+        elif operation.command:
+            command = self.choose(name, dice, allow_refusal=dice.chance(0.3))
+            reply = self.lab.botella(dice.host(), *command.words)
+            succeeded = command.judge(self.model, reply, self.lab)
+        elif name == "crash":
+            self.crash(dice)
+        else:
+            return self.run_group(self.choose_group(name, dice), dice, contended=name == "race")
+        self.check(self.model, dice.host())
+        return succeeded
+
+    def choose(self, name: str, dice: Dice, allow_refusal: bool = False) -> Command:
+        for _ in range(TRIES):
+            with suppress(NotApplicable):
+                command = self.operations[name].command(self.model, dice)
+                if allow_refusal or not command.refusal(self.model):
+                    return command
+        raise NotApplicable
+
+    def choose_group(self, kind: str, dice: Dice) -> list[tuple[str, Command]]:
+        """'parallel' is about different guests, 'race' about one, 'race-set' only sets its keys."""
+        names = [name for name, op in self.operations.items() if op.command and op.concurrent
+                 and (kind != "race-set" or name == "set")]
+        dice.focus = None if kind == "parallel" else dice.guest(self.model).name
+        group: list[tuple[str, Command]] = []
+        for _ in range(TRIES):
+            with suppress(NotApplicable):
+                name = group[0][0] if group and dice.chance(0.2) else dice.one(names)
+                command = self.choose(name, dice)
+                if all(self.can_combine(kind, (name, command), other) for other in group):
+                    group.append((name, command))
+            if len(group) == len(HOSTS):
+                return group
+        raise NotApplicable
+
+    def can_combine(self, kind: str, *pair: tuple[str, Command]) -> bool:
+        names, (one, other) = zip(*pair)
+        if one.new_name and one.new_name == other.new_name:
+            return False  # two volumes may each have a guest of that name; the model may not
+        if kind == "parallel":
+            return one.subjects(self.model).isdisjoint(other.subjects(self.model))
+        return set(names) != {"start", "disk-remove"}  # the removal could stay pending
+
+    def run_group(self, group: list[tuple[str, Command]], dice: Dice, contended: bool) -> bool:
+        """The result must be that of the commands in some order.  If they are contended, any of
+        them may be refused instead."""
+        hosts = dice.sample(HOSTS, len(HOSTS))
+        replies = self.lab.at_once([(host, c.words) for host, (_, c) in zip(hosts, group)])
+        mismatches = []
+        for order in permutations(zip(group, replies)):
+            model, judged = deepcopy(self.model), False
+            try:
+                results = [(name, command.judge(model, reply, self.lab, contended))
+                           for (name, command), reply in order]
+                judged = True
+                self.check(model, hosts[0])
+            except Mismatch as mismatch:
+                mismatches.insert(0 if judged else len(mismatches), mismatch)
+                continue
+            self.model = model
+            self.totals.update(results)
+            return any(succeeded for _, succeeded in results)
+        raise Mismatch("\n".join([
+            "no order of these commands explains the result:",
+            *(f"  {r.command}: exit status {r.status} {r.errors.strip()}" for r in replies),
+            *dict.fromkeys(map(str, mismatches))]), *mismatches[0].lines)
+
+    def crash(self, dice: Dice) -> None:
+        """A command whose host is killed must have its whole effect, or none."""
+        command = self.choose(dice.one(n for n, op in self.operations.items() if op.interruptible),
+                              dice)
+        dead = command.guest(self.model).host or dice.host()
+        victims_of(self.model, dead)
+        self.lab.helper("kill_host_during", dead, dice.randint(2, 30) / 100, *command.words)
+        recover(self.model, dice, self.lab, dead)
+        self.lab.helper("await_moves")
+        self.lab.botella(dead, "list", "--refresh").exited(0)
+        try:
+            self.check(self.model, dead)
+        except Mismatch as mismatch:
+            self.lab.script.comment(f"It has had some effect: {mismatch}")
+            command.apply_unanswered(self.model, self.lab)
+
+    def check(self, model: Model, host: str) -> None:
+        for check in self.checks:
+            try:
+                check(model, self.lab, host)
+            except OSError as error:
+                raise Mismatch(f"{host}: {error}") from error
+
+    def finish(self) -> None:
+        """Restores every point once more, and checks the file systems."""
+        self.lab.script.comment("the end")
+        for point in self.model.points.values():
+            point.restored_from = None
+        for guest in self.model.guests.values():
+            if guest.host:
+                self.lab.botella(guest.host, "stop", guest.name).exited(0)
+                guest.host = None
+        for host in HOSTS:
+            self.check(self.model, host)
+        for volume in VOLUMES:
+            self.lab.helper("check_volume", volume)

@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# One sequence of the model-based test (docs/internals/model-test.md), in a lab of its own.
+export LAB_TEST_NAME=model-quick
+# shellcheck source=/dev/null
+. "${srcdir:?}/tests/lab/common.sh"
+test_requires
+for program in python3 tgtd qemu-io; do
+    command -v $program >/dev/null || test_skip "needs $program"
+done
+exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 130
