@@ -147,7 +147,9 @@ rules_check_rename(struct agent *agent, const char *volume, const char *name,
     for (size_t i = 0; i < table->count; i++) {
         const struct inventory_entry *entry = table->entries[i];
         const json_t *placement = json_object_get(entry->facts, "placement");
-        if (strcmp(entry->volume, volume) == 0 || !is_in_reach(table, entry, volume))
+        /* The zone of a volume that was unmounted everywhere is not known any more. */
+        bool was_seen = !viewer_zone_of(table, entry->volume) && guest_rules_have(placement, name);
+        if (strcmp(entry->volume, volume) == 0 || (!was_seen && !is_in_reach(table, entry, volume)))
             continue;
         *ret_has_namesake |= strcmp(entry->name, name) == 0;
         if (mounted_here(agent, entry->volume) || (placement && !guest_rules_have(placement, name)))

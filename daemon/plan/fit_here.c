@@ -79,6 +79,10 @@ check_rules(struct guests *guests, const struct volume *volume, const struct gue
     json_t *residents = plan_residents(guests->plan);
     const json_t *resident, *rival = NULL, *away = NULL, *near = NULL;
     size_t i;
+    /* A migration brings the rules that the guest was started with; they may have changed. */
+    json_array_foreach(residents, i, resident)
+        if (placed && placing_is_same(spec, resident))
+            placing_set_policy(spec, resident);
     json_array_foreach(residents, i, resident) {
         bool here = strcmp(json_text(resident, "host"), guests->agent->host.name) == 0;
         if (here && placing_are_related(spec, resident, "apart"))

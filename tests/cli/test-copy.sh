@@ -66,6 +66,9 @@ mkdir -p "$dir/a/vms/web" "$dir/a/vms/broken"
     printf 'version = 1\nname = web\nuuid = 00000099-0000-4000-8000-000000000000\nmemory = 1G\n'
     printf 'nic.0.network = br0\nnic.0.mac = 52:54:00:00:00:01\n# mine\n'
 } >"$dir/a/vms/web/guest.conf"
+mkdir "$dir/a/vms/db"
+sed 's/web/db/; s/00000099/00000098/; /^nic/d; $a apart = 00000099-0000-4000-8000-000000000000' "$dir/a/vms/web/guest.conf" |
+    dd of="$dir/a/vms/db/guest.conf" conv=fsync status=none
 echo nonsense >"$dir/a/vms/broken/guest.conf"
 sync "$dir/a/vms/web/guest.conf" "$dir/a/vms/broken/guest.conf"
 
@@ -99,6 +102,7 @@ cmp -n $(((written + 1) * 9)) "$dir/expected" "$dir/b/records" || fail "the copy
 grep -q '^# mine' "$dir/b/vms/web/guest.conf" || fail "the guest of the copy is not defined as before"
 ! grep -q 'uuid = 00000099\|52:54' "$dir/b/vms/web/guest.conf" || fail "the guest of the copy has the UUID or MAC of the original's"
 grep -q 'uuid = 00000099' "$dir/a/vms/web/guest.conf" || fail "the guest of the original was changed"
+grep -qx "$(sed -n 's/^uuid/apart/p' "$dir/b/vms/web/guest.conf")" "$dir/b/vms/db/guest.conf" || fail "a rule of the copy is about the original"
 echo b >"$dir/b/only-b"
 [[ ! -e $dir/a/only-b ]] || fail "they are one"
 until_written $(($(written) + 5))

@@ -72,7 +72,7 @@ case_all_or_nothing() {
     new atom
     cp "$(conf atom)" "$dir/before"
     expect 2 cpu.count b set atom memory=64M cpu.count=many
-    expect 2 "unknown key" b set atom memory=64M disk.=
+    expect 2 "followed by a number" b set atom memory=64M disk.=
     cmp "$(conf atom)" "$dir/before" || fail "a refused set has changed guest.conf"
     expect 0 "" b set atom cpu.sockets=2 cpu.count=4 display= tags=
     is "$(value atom cpu.sockets)/$(value atom cpu.count)/$(value atom display)" 2/4/ keys

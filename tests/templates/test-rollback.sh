@@ -52,7 +52,7 @@ case_moved_and_removed() {
     expect 0 "" a disk add p 1M --on cold
     expect 0 "" a snapshot create p s1 --partial
     expect 0 "" a disk move p 1 here
-    expect 0 "" a disk remove p 2 --delete --yes
+    expect 0 "" a disk remove p 2 --delete
     expect 0 "" a rollback p s1 --yes
     grep -q "disk.1 .* keeps its present content" "$dir/last.out" || fail "disk.1 is not mentioned"
     same '[[0,null],[1,null]]' '[.disks[] | [.number, .missing]]' a show p
