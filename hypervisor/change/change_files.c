@@ -125,6 +125,13 @@ change_refuse_snapshots(struct change *change, const char *volume, const char *p
     return list_bases(change, volume, path, &snapshots);
 }
 
+bool
+change_has_backup_base(struct change *change, const char *volume, const char *path)
+{
+    CLEANUP_JSON json_t *snapshots = NULL;
+    return !list_bases(change, volume, path, &snapshots) && json_array_size(snapshots);
+}
+
 static const char *
 volume_of(const struct change *change, const char *path)
 {

@@ -207,6 +207,8 @@ int change_remove_file(struct change *change, const char *path) BOT_CHECK_RESULT
  * than those that backups keep. */
 int change_refuse_snapshots(struct change *change, const char *volume,
                             const char *path) BOT_CHECK_RESULT;
+/* Whether it has a snapshot that the next backup would build on. */
+bool change_has_backup_base(struct change *change, const char *volume, const char *path);
 /* As guest_disk_path(), with a reason. */
 int change_disk_path(struct change *change, const struct guest_conf *conf, unsigned n,
                      char to[CHANGE_PATH_SIZE]) BOT_CHECK_RESULT;

@@ -216,6 +216,19 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
     return error && error != BOT_EUNKNOWN ? error : change_fail(change, BOT_EQEMU, "it restarted");
 }
 
+static bool
+drops_backup_base(struct change *change, const struct move *move)
+{
+    char path[CHANGE_PATH_SIZE];
+    for (unsigned i = 0; i < move->count; i++) {
+        const char *label = move->items[i].volume[0] ? move->items[i].volume : move->home;
+        if (move_item_path(change, move, i, false, path) &&
+            change_has_backup_base(change, move_mount(change, label), path))
+            return true;
+    }
+    return false;
+}
+
 static int
 run_move(struct change *change, int disk)
 {
@@ -237,8 +250,11 @@ run_move(struct change *change, int disk)
         change_say(change, "device", "%s", what);
     }
     change_say(change, "to", "%s", move->to);
-    change_say(change, "summary", "%s %s to volume %s, %s", dry_run ? "would move" : "moved", what,
-               move->to, text_format_size(meter.total, size, sizeof size));
+    change_say(change, "summary", "%s %s to volume %s, %s%s", dry_run ? "would move" : "moved",
+               what, move->to, text_format_size(meter.total, size, sizeof size),
+               drops_backup_base(change, move)
+                   ? ", without its backup snapshot: the next backup reads all data"
+                   : "");
     json_object_set_new(change->result, "bytes", json_integer((json_int_t)meter.total));
     if (dry_run)
         return 0;

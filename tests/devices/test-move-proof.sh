@@ -62,6 +62,13 @@ case_clone() {
     has_data "$dir/b-two/vms/linked/disk0.img"
 }
 
+case_backup_base() {
+    mkdir "$dir/backups"
+    expect 0 "" a backup run "$g" --to "$dir/backups"
+    expect 0 "without its backup snapshot" a move "$g" two
+    is_absent "$old"
+}
+
 case_open() {
     exec 7<>"$old/disk0.img"
     expect 3 "in use on host b" a move "$g" two
