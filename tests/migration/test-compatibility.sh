@@ -55,7 +55,7 @@ script_of_protocol_2() {
     mkdir "$dir/scratch"
     step disk add one 1M
     step disk grow one 1 2M
-    step disk remove one 1 --delete --yes
+    step disk remove one 1 --delete
     step set one tags=script apart=two
     step show one
     step rename two three
@@ -66,16 +66,16 @@ script_of_protocol_2() {
     step backup run one --to "$dir/scratch"
     step backup ls --from "$dir/scratch"
     step backup verify --from "$dir/scratch"
-    step backup prune --from "$dir/scratch" --keep 1 --yes
+    step backup prune --from "$dir/scratch" --keep 1
     step restore one --from "$dir/scratch" --as three
     step delete three --yes
-    step restore one --from "$dir/scratch" --replace --yes
+    step restore one --from "$dir/scratch" --replace
     step job create script schedule=manual guests=one "to=$dir/scratch"
     step job run script
     step job show script
     step job log script
     step job ls
-    step job delete script
+    step job delete script --yes
     step host capacity h1
     step zone report
     routes_and_metrics
