@@ -59,6 +59,7 @@ include daemon/plan/local.mk
 include hypervisor/change/local.mk
 include hypervisor/agent/local.mk
 include templates/local.mk
+include hypervisor/bin/local.mk
 include import/local.mk
 include backup/target/local.mk
 include backup/local.mk

@@ -7,6 +7,7 @@
 
 /* Each ends with an entry that has no summary. */
 extern const struct api_verb api_guest_verbs[];
+extern const struct api_verb api_bin_verbs[];
 extern const struct api_verb api_devices_verbs[];
 extern const struct api_verb api_monitor_verbs[];
 extern const struct api_verb api_templates_verbs[];

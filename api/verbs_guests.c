@@ -90,7 +90,9 @@ const struct api_verb api_guest_verbs[] = {
     {
         .name = "delete",
         .call = "guest.delete",
-        .summary = "delete a guest and its disks",
+        .summary = "move a guest and its disks to the recycle bin",
+        .help = "botella undelete brings it back, until its retention time ends or the volume\n"
+                "needs the space.",
         .confirm = "Delete this guest and these files?",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
@@ -100,7 +102,10 @@ const struct api_verb api_guest_verbs[] = {
             GUEST_ARG,
             VOLUME_OPTION,
             SWITCH("keep_disks", "keep its disks"),
-            SWITCH("all", "also delete files in its folder that guest.conf does not name"),
+            SWITCH("all", "also delete files in its folders that guest.conf does not name"),
+            SWITCH("purge", "delete it permanently, and free its space now"),
+            { "uuid", API_TEXT, .help = "refuse unless the guest has this UUID" },
+            { "hold", API_BOOL, .help = "keep it in the bin until its replacement is complete" },
             DRY_RUN_SWITCH,
             YES_SWITCH,
         },

@@ -35,6 +35,7 @@ static const struct source {
     { "TASK", "task.list", "tasks", "id" },
     { "TEMPLATE", "guest.list", NULL, "name" },
     { "IMAGE", "iso.list", NULL, "name" },
+    { "ENTRY", "bin.list", "entries", "guest" },
     { "SNAPSHOT", "snapshot.list", NULL, "snapshot" },
 };
 

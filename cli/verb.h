@@ -33,6 +33,7 @@ struct verb_code {
 };
 
 /* Lists in cli/cmd/; each ends with an entry that has no name. */
+extern const struct verb_code bin_codes[];
 extern const struct verb_code devices_codes[];
 extern const struct verb_code monitor_codes[];
 extern const struct verb_code templates_codes[];

@@ -10,7 +10,6 @@ static const struct verb_code codes[] = {
     { NULL, "show", .show = show_guest },
     { NULL, "create", cmd_guest_create, show_guest_created },
     { NULL, "set", cmd_guest_set },
-    { NULL, "delete", cmd_guest_delete, show_guest_deleted },
     { NULL, "start", cmd_guest_start, show_guest_state },
     { NULL, "shutdown", .show = show_guest_state },
     { NULL, "stop", .show = show_guest_state },
@@ -74,7 +73,7 @@ verb_code(const struct api_verb *verb)
 {
     static const struct verb_code none;
     static const struct verb_code *const lists[] = {
-        codes, devices_codes, monitor_codes, templates_codes, import_codes, backup_codes, jobs_codes,
+        codes, bin_codes, devices_codes, monitor_codes, templates_codes, import_codes, backup_codes, jobs_codes,
         plan_codes, migration_codes, zones_codes, alarms_codes, access_codes, history_codes, operations_codes,
     };
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)

@@ -16,6 +16,7 @@
 #include "daemon/guests_watch.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/net_lease.h"
+#include "daemon/part_bin.h"
 #include "daemon/plan/plan.h"
 #include "api/news.h"
 #include "daemon/rejoin.h"
@@ -271,11 +272,26 @@ volume_may_come(void *context)
     return volume != NULL;
 }
 
+static json_t *
+survey(void *context)
+{
+    const struct guests *guests = context;
+    return bin_survey(guests->agent);
+}
+
+static void
+deleted(void *context, const char *volume, const char *name, const char *uuid, const char *bin)
+{
+    struct guests *guests = context;
+    json_auto_t *entry = json_pack("{s:s?, s:s, s:s}", "id", bin, "guest", name, "uuid", uuid);
+    bin_tell(guests->agent, volume, entry, "deleted");
+}
+
 static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
-    .network = find_network,
+    .network = find_network, .survey = survey, .deleted = deleted,
 };
 
 static struct rpc_conn *
@@ -424,6 +440,8 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
         disk_waits(guests, volume, body);
     else if (strcmp(name, "disk_silent") == 0 && rpc_args_text(body, "guest"))
         guest_export_silent(guests->host, rpc_args_text(body, "guest"));
+    else if (strcmp(name, "bin_purged") == 0)
+        bin_tell(guests->agent, volume->uuid, body, "space");
     else if (strcmp(name, "file_misled") == 0)
         agent_tell(guests->agent, "volume.damage", json_pack("{s:s, s:O}", "volume", volume->label, "found", body),
                    "volume %s: metadata of inode %lld is damaged: operations that need it fail", volume->label,

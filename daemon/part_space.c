@@ -41,6 +41,13 @@ struct space {
     qb_loop_timer_handle timer;
 };
 
+/* The recycle bin gives way, so it counts as free. */
+static uint64_t
+room_of(const struct volume *volume)
+{
+    return MIN_OF(volume->free_bytes + volume->bin_bytes, volume->total_bytes);
+}
+
 static unsigned
 level_of(unsigned percent, unsigned before)
 {
@@ -96,7 +103,7 @@ find(struct space *space, const struct volume *volume)
         const struct space_sample *last = &watched->history.sample[watched->history.count - 1];
         watched->level = level_of(percent_of(last->used_bytes, last->total_bytes), 0);
     }
-    forecast(watched, clock_wall_ns() / (int64_t)NS_PER_S, volume->free_bytes);
+    forecast(watched, clock_wall_ns() / (int64_t)NS_PER_S, room_of(volume));
     watched->next = space->first;
     space->first = watched;
     return watched;
@@ -107,7 +114,7 @@ note(struct space *space, const struct volume *volume, struct watched *watched, 
 {
     char path[HOST_PATH_SIZE + 64];
     space_history_add(&watched->history, sample);
-    forecast(watched, sample->time_s, volume->free_bytes);
+    forecast(watched, sample->time_s, room_of(volume));
     int error = space_history_write(space_history_path(space->agent->host.state_dir, volume->uuid, path, sizeof path),
                                     &watched->history);
     if (error)
@@ -122,7 +129,7 @@ tell_level(struct space *space, const struct volume *volume, const struct watche
                              "used_percent", (int)watched->percent, "free_bytes", (json_int_t)volume->free_bytes,
                              "total_bytes", (json_int_t)volume->total_bytes);
     agent_tell(space->agent, "volume.space", body, "volume %s is %s%u %% full: %s are free%s", volume->label, more ? "" : "only ",
-               watched->percent, text_format_size(volume->free_bytes, left, sizeof left),
+               watched->percent, text_format_size(room_of(volume), left, sizeof left),
                forecast_text(watched, soon, sizeof soon));
 }
 
@@ -134,7 +141,7 @@ look_at(struct space *space, const struct volume *volume)
         return;
     const struct space_sample now = {
         .time_s = clock_wall_ns() / (int64_t)NS_PER_S, .total_bytes = volume->total_bytes,
-        .used_bytes = volume->total_bytes - volume->free_bytes,
+        .used_bytes = volume->total_bytes - room_of(volume),
     };
     const struct space_history *history = &watched->history;
     int64_t last_s = history->count ? history->sample[history->count - 1].time_s : 0;
@@ -184,7 +191,7 @@ add_status(void *self, json_t *status)
         if (watched && (watched->level >= ALARM_PERCENT || (watched->has_forecast && watched->days < ALARM_DAYS)))
             alarm_add(status, subject_volume(volume->uuid),
                       "volume %s is %u %% full: %s are free%s; guests pause when it is full: botella volume df %s",
-                      volume->label, watched->percent, text_format_size(volume->free_bytes, left, sizeof left),
+                      volume->label, watched->percent, text_format_size(room_of(volume), left, sizeof left),
                       forecast_text(watched, soon, sizeof soon), volume->label);
     }
 }

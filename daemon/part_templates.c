@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The part of botellad for templates and the ISO library.  Each call is a job that runs an
- * operation of templates/ on a thread of its own, so that a long copy delays no other call.
+ * The part of botellad for templates, the ISO library and the recycle bin.  Each call is a job that
+ * runs an operation of templates/ on a thread of its own, so that a long copy delays no other call.
  */
 #include "daemon/parts.h"
 
@@ -11,9 +11,13 @@
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/dispatch/rules.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/dispatch/viewer.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/part_bin.h"
 #include "daemon/streams/stream.h"
 #include "hypervisor/guest_stage.h"
+#include "templates/bin.h"
 #include "templates/definition.h"
 #include "templates/deploy.h"
 #include "templates/iso.h"
@@ -34,7 +38,7 @@ struct operation {
     work_operation *run;
     const char *event;
     const char *doing; /* text of its progress; NULL: it is no task */
-    bool of_guest;     /* else it is about the ISO library */
+    bool of_guest;     /* else it is about volumes */
     bool adds_names;   /* to the folder vms/ */
 };
 
@@ -48,6 +52,10 @@ static const struct operation operations[] = {
     { "iso.list", iso_list, NULL, NULL, false, false },
     { "iso.verify", iso_verify, NULL, "verifying", false, false },
     { "iso.remove", iso_remove, "iso.removed", NULL, false, false },
+    { "guest.undelete", bin_call_undelete },
+    { "bin.list", bin_call_list },
+    { "bin.purge", bin_call_purge },
+    { "bin.retention", bin_call_retention },
 };
 
 struct templates {
@@ -79,6 +87,8 @@ job_free(void *data)
         close(job->work.input);
     json_decref(job->work.args);
     json_decref(job->work.running);
+    json_decref(job->work.survey);
+    access_rights_clear(&job->work.rights);
     json_decref(job->work.rule_map);
     json_decref(job->work.referrers);
     json_decref(job->work.result);
@@ -138,6 +148,27 @@ publish_referrers(void *data)
 }
 
 static void
+tell_purged(struct agent *agent, const struct work *work)
+{
+    const json_t *entry;
+    size_t i;
+    json_array_foreach(json_object_get(work->result, "purged"), i, entry)
+        if (!work_has(work, "dry_run"))
+            bin_tell(agent, json_text(entry, "volume"), entry, "command");
+}
+
+static void
+publish_undeleted(struct job *job)
+{
+    struct agent *agent = job->part->agent;
+    const json_t *result = job->work.result;
+    const struct volume *volume = volumes_find(agent->volumes, json_text(result, "volume"));
+    const char *const names[] = { json_text(result, "guest"), NULL };
+    bin_tell(agent, json_text(result, "volume"), result, "undeleted");
+    inventory_publish(agent->inventory, volume ? volume->uuid : "", names, answer, job);
+}
+
+static void
 finish(void *data)
 {
     struct job *job = data;
@@ -152,7 +183,11 @@ finish(void *data)
                    json_pack("{s:s*, s:s}", "guest", rpc_args_text(work->args, "guest"), "volume",
                              json_text(work->result, "volume")),
                    "%s", work->news);
-    if (changed && job->operation->adds_names)
+    if (job->operation->run == bin_call_purge)
+        tell_purged(agent, work);
+    if (!job->error && job->operation->run == bin_call_undelete)
+        publish_undeleted(job);
+    else if (changed && job->operation->adds_names)
         inventory_settle(agent->inventory, NULL, publish_referrers, job);
     else
         answer(job);
@@ -315,6 +350,20 @@ prepare_for_images(const struct agent *agent, struct work *work)
     return 0;
 }
 
+/* As far as access_on_guest() needs them. */
+static struct access_rights
+copy_rights(const struct agent *agent, struct rpc_request *request)
+{
+    const struct viewer *viewer = dispatch_viewer(agent->dispatcher, rpc_request_peer(request));
+    return (struct access_rights){
+        .cluster = viewer->rights.cluster,
+        .groups = json_deep_copy(viewer->rights.groups),
+        .zones = json_deep_copy(viewer->rights.zones),
+        .tags = json_deep_copy(viewer->rights.tags),
+        .guests = json_deep_copy(viewer->rights.guests),
+    };
+}
+
 static int
 prepare_upload(struct job *job)
 {
@@ -350,6 +399,10 @@ prepare(struct job *job, const json_t *args)
         return error;
     work->args = json_deep_copy(args);
     work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
+    if (!job->operation->of_guest) {
+        work->survey = bin_survey(agent);
+        work->rights = copy_rights(agent, job->request);
+    }
     return job->operation->of_guest ? prepare_for_guest(agent, work)
                                     : prepare_for_images(agent, work);
 }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/parts.h"
 
+#include "daemon/part_bin.h"
+
 const struct agent_part *const agent_parts[] = {
     &part_settings,
     &part_zones,
@@ -11,6 +13,7 @@ const struct agent_part *const agent_parts[] = {
     &part_fstab,
     &part_snapshots,
     &part_space,
+    &part_bin,
     &part_storage,
     &part_devices,
     &part_monitor,

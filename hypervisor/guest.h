@@ -61,6 +61,10 @@ struct guest_host_ops {
     /* Whether no other guest has its UUID or a MAC address of it: 0, or BOT_EREFUSED with 'why'.  Not
      * asked for failover and migration, which add no second guest. */
     int (*is_unique)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    /* Returns a survey (bin/survey.h).  NULL: there are only this host's volumes. */
+    json_t *(*survey)(void *context);
+    /* A guest was deleted into the entry 'bin' of the recycle bin; NULL: permanently. */
+    void (*deleted)(void *context, const char *volume, const char *name, const char *uuid, const char *bin);
     /* The guest has changed from state 'before'.  No wishes from within. */
     void (*changed)(void *context, struct guest *guest, enum guest_state before);
     /* QEMU died; 'again': it is started again. */
@@ -244,5 +248,8 @@ const char *guest_serial_path(const struct guest *guest, char *to, size_t size);
 const char *guest_vnc_path(const struct guest *guest, char *to, size_t size);
 const char *guest_console_log_path(const struct guest *guest, char *to, size_t size);
 struct guest_host *guest_host_of(const struct guest *guest);
+
+/* Returns a survey (bin/survey.h), which a thread may take over. */
+json_t *guest_host_survey(const struct guest_host *host);
 
 #endif

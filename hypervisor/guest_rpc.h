@@ -6,7 +6,7 @@
  *   guest.check     {"guest", "volume"?}            -> {"good": bool, "errors": [text]}
  *   guest.create    {"guest", "volume"?, "conf": {KEY: VALUE}, "disks"?: [SIZE | {"size", "file"?}]}   -> entry
  *   guest.set       {"guest", "volume"?, "key", "value" (null: take it out), "conf"?: {KEY: VALUE}} -> entry
- *   guest.delete    {"guest", "volume"?, "keep_disks"?: bool, "all"?: bool, "dry_run"?: bool}    -> {"removed": [path], "left": [path]}
+ *   guest.delete    {"guest", "volume"?, "uuid"?, "keep_disks"?, "all"?, "purge"?, "hold"?, "dry_run"?}    -> see bin/delete.h
  *   guest.start     {"guest", "volume"?}            -> {"guest", "state"}
  *   guest.shutdown  {"guest", "force"?: bool}       -> the same; "force": ended when it does not power off in time
  *   guest.stop, guest.reboot, guest.reset, guest.pause, guest.resume  {"guest"}    -> the same

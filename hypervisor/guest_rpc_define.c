@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Calls that make, change and remove definitions.  Their file access is done on a thread (guest_files.h): each has
+ * Calls that make and change definitions.  Their file access is done on a thread (guest_files.h): each has
  * a 'struct edit', whose first part belongs to the loop, and whose second part to the thread until it is done.
  */
 #include "base/file.h"
@@ -26,10 +26,6 @@ struct edit {
 
     json_t *conf, *disks;                       /* create, set: copies of our own */
     struct guest_lock *lock;
-    struct guest_conf old;                      /* delete */
-    enum guest_undefine_what what;
-    bool dry_run;                               /* else the run record is taken */
-    json_t *files;                              /* removed, and left */
     int error;
     char why[4096];
 };
@@ -55,7 +51,6 @@ edit_free(void *arg)
     struct edit *edit = arg;
     json_decref(edit->conf);
     json_decref(edit->disks);
-    json_decref(edit->files);
     guest_unlock_soon(edit->lock);
     free(edit);
 }
@@ -326,144 +321,4 @@ guest_rpc_set(struct rpc_request *request, json_t *args, void *host)
         edit_free(edit);
     else
         begin(edit, set_work, edited);
-}
-
-/* --- removing: the run record is taken, so that nobody starts the guest meanwhile; then the files go; then it is given back ---- */
-
-static void
-delete_work(void *arg)
-{
-    struct edit *edit = arg;
-    edit->error = guest_undefine(edit->volume, edit->name, &edit->old, edit->what, edit->dry_run, &edit->files,
-                                 edit->why, sizeof edit->why);
-}
-
-static void
-delete_rest_work(void *arg)
-{
-    struct edit *edit = arg;
-    edit->error = guest_undefine_rest(edit->volume, edit->name);
-    if (edit->error)
-        snprintf(edit->why, sizeof edit->why, "guest %s is deleted, but may be back after a crash: %s", edit->name,
-                 bot_strerror(edit->error));
-}
-
-static void
-deleted(void *arg, int error)
-{
-    struct edit *edit = arg;
-    struct guest *guest = guest_find(edit->host, edit->name);
-    if (guest && guest_is_down(guest) && !edit->dry_run)
-        guest_forget(guest);
-    if (!went_wrong(edit, error))
-        rpc_request_result(edit->request, json_incref(edit->files));
-}
-
-/* What is left when the run record is nobody's again: its file. */
-static void
-on_delete_released(void *arg, int error, const struct run_record_state *state, const char *why)
-{
-    (void)state;
-    struct edit *edit = arg;
-    if (error)
-        log_warn("guest %s: deleted, but its run record was not released: %s", edit->name, why);
-    begin(edit, delete_rest_work, deleted);
-}
-
-static void
-on_given_back(void *arg, int error, const struct run_record_state *state, const char *why)
-{
-    (void)arg, (void)state;
-    if (error)
-        log_warn("a run record was not released: %s", why);
-}
-
-/* An edit goes on after its first work: with what the thread has left. */
-static struct edit *
-edit_next(struct edit *edit)
-{
-    struct edit *next = new_edit(edit->request, edit->host, edit->name, edit->volume);
-    if (next)
-        next->files = json_incref(edit->files);
-    return next;
-}
-
-static void
-files_deleted(void *arg, int error)
-{
-    struct edit *edit = arg;
-    struct guest *guest = guest_find(edit->host, edit->name);
-    if (went_wrong(edit, error)) {
-        /* What is left stays ours for a moment: the record goes back, the rest can be tried again. */
-        if (guest && guest_is_down(guest) && !edit->dry_run)
-            guest_give_record(guest, on_given_back, NULL);
-        return;
-    }
-    if (edit->dry_run) {
-        deleted(edit, 0);
-        return;
-    }
-    struct edit *next = edit_next(edit);
-    if (guest)
-        guest_give_record(guest, next ? on_delete_released : on_given_back, next);
-    else if (next)
-        on_delete_released(next, 0, NULL, "");
-}
-
-/* After an error the files are still protected, and removing them says so. */
-static void
-on_delete_unwanted(void *arg, int error, const struct run_record_state *state, const char *why)
-{
-    (void)error, (void)state, (void)why;
-    begin(arg, delete_work, files_deleted);
-}
-
-static void
-on_delete_taken(void *arg, int error, const struct run_record_state *state, const char *why)
-{
-    struct edit *edit = arg;
-    struct guest *guest = guest_find(edit->host, edit->name);
-    if (error) {
-        rpc_request_error(edit->request, error, "guest %s: %s%s%s", edit->name, why, state->owner[0] ? ", by host " : "",
-                          state->owner);
-        edit_free(edit);
-    } else if (guest && !guest_is_down(guest)) {    /* it is coming here */
-        guest_give_record(guest, on_given_back, NULL);
-        rpc_request_error(edit->request, BOT_ERUNNING, "guest %s: %s", edit->name, bot_strerror(BOT_ERUNNING));
-        edit_free(edit);
-    } else if (guest) {     /* the volume protects the files of a guest that is held and wanted */
-        guest_unwant_record(guest, on_delete_unwanted, edit);
-    } else {
-        begin(edit, delete_work, files_deleted);
-    }
-}
-
-void
-guest_rpc_delete(struct rpc_request *request, json_t *args, void *host)
-{
-    char why[4096] = "";
-    struct guest *guest = guest_rpc_guest(request, args, host);
-    if (!guest)
-        return;
-    int error = guest_is_down(guest) ? guest_check_idle(guest, why, sizeof why) : 0;
-    if (error) {
-        rpc_request_error(request, error, "%s", why);
-        return;
-    }
-    error = guest_is_down(guest) ? guest_reload(guest, why, sizeof why) : BOT_ERUNNING;
-    if (error) {
-        rpc_request_error(request, error, "guest %s: %s", guest_name(guest), *why ? why : bot_strerror(error));
-        return;
-    }
-    struct edit *edit = new_edit(request, host, guest_name(guest), guest_volume(guest));
-    if (!edit)
-        return;
-    edit->old = *guest_conf(guest);
-    edit->what = json_is_true(json_object_get(args, "all")) ? GUEST_UNDEFINE_ALL
-                 : json_is_true(json_object_get(args, "keep_disks")) ? GUEST_UNDEFINE_CONF : GUEST_UNDEFINE_DISKS;
-    edit->dry_run = json_is_true(json_object_get(args, "dry_run"));
-    if (edit->dry_run)
-        begin(edit, delete_work, files_deleted);
-    else
-        guest_take_record(guest, on_delete_taken, edit);
 }

@@ -15,6 +15,8 @@ void guest_rpc_show(struct rpc_request *request, struct guest *guest);
 void guest_rpc_check(struct rpc_request *request, json_t *args, void *host);
 void guest_rpc_create(struct rpc_request *request, json_t *args, void *host);
 void guest_rpc_set(struct rpc_request *request, json_t *args, void *host);
+
+/* guest_rpc_delete.c */
 void guest_rpc_delete(struct rpc_request *request, json_t *args, void *host);
 
 #endif

@@ -39,8 +39,8 @@ add_usage(struct storage_op *op, const json_t *volume, json_t *usages)
     }
     json_object_set_new(usage, "label", json_string(label));
     json_object_set_new(usage, "uuid", json_string(uuid));
-    json_object_set_new(usage, "days_to_full",
-                        days_to_full(op, uuid, (uint64_t)json_number(usage, "free_bytes")));
+    long long room = json_number(usage, "free_bytes") + json_number(usage, "bin_reclaimable_bytes");
+    json_object_set_new(usage, "days_to_full", days_to_full(op, uuid, (uint64_t)room));
     json_array_append_new(usages, usage);
 }
 

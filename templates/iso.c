@@ -3,10 +3,12 @@
 
 #include "api/args.h"
 #include "base/file.h"
+#include "base/file_use.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/survey.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/copy.h"
 #include "templates/iso_users.h"
@@ -312,7 +314,9 @@ check_removal(struct work *work, json_t *images)
                          "guests on volume %s may use image %s, but that volume is not mounted "
                          "here; run this on a host that has it, or use --force",
                          work->unseen, name);
-    return 0;
+    json_auto_t *paths = json_pack("[O]", json_object_get(image, "path"));
+    error = survey_check_paths(work->survey, NULL, "", paths, work->why);
+    return error ? error : file_check_unused(json_text(image, "path"), work->why, sizeof work->why);
 }
 
 int

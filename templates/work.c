@@ -2,6 +2,7 @@
 #include "templates/work.h"
 
 #include "base/file.h"
+#include "base/recycle.h"
 #include "base/rpc.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -12,7 +13,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 
 #define CALL_MS ((uint64_t)10 * 60 * 1000)
 #define LANES 8
@@ -45,10 +45,10 @@ int
 work_check_space(struct work *work, const struct work_volume *volume, uint64_t bytes)
 {
     char needed[32], available[32];
-    struct statvfs st;
-    if (statvfs(volume->mount_point, &st))
-        return work_fail_at(work, -errno, volume->mount_point);
-    uint64_t free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    uint64_t free_bytes;
+    int error = recycle_available_bytes(volume->mount_point, &free_bytes);
+    if (error)
+        return work_fail_at(work, error, volume->mount_point);
     if (bytes <= free_bytes)
         return 0;
     return work_fail(work, -ENOSPC, "not enough space on volume %s: %s needed, %s free",

@@ -6,6 +6,7 @@
 #ifndef BOTELLA_TEMPLATES_WORK_H
 #define BOTELLA_TEMPLATES_WORK_H
 
+#include "access/rights.h"
 #include "base/err.h"
 
 #include <jansson.h>
@@ -30,6 +31,9 @@ struct work {
     int input;       /* of an upload: the socket that its bytes come from */
     json_t *rule_map;  /* edit, rename: how placement rules are stored (guest_rules.h) */
     bool has_namesake; /* rename: another guest of the zone has the old name */
+
+    json_t *survey;              /* hypervisor/bin/survey.h; not for an operation on a guest */
+    struct access_rights rights; /* the caller's; likewise */
 
     atomic_bool cancelled;
     atomic_uint_fast64_t done_bytes, total_bytes;

@@ -114,6 +114,8 @@ struct vmfs_firsts;             /* first.c */
 struct vmfs_folds;              /* fold.c */
 struct vmfs_bypasses;           /* bypass.c */
 
+enum vmfs_room { VMFS_ROOM_NONE, VMFS_ROOM_FOUND, VMFS_ROOM_MADE };
+
 struct vmfs_volume {
     struct lun *lun;
     struct lockspace *ls;
@@ -143,6 +145,8 @@ struct vmfs_volume {
     _Atomic uint64_t leave_ms;  /* it is being unmounted, and waits for room at the array until then at most; 0: it is not */
     _Atomic unsigned pool_waits;    /* writes that wait for room at the array: pool.h */
     _Atomic uint64_t reads;     /* under way: reads.h */
+    /* The volume is full: purges from the recycle bin, unless that cannot yield 'need_bytes' (0: unknown).  May be NULL. */
+    enum vmfs_room (*_Atomic make_room)(struct vmfs_volume *vol, uint64_t need_bytes);
 };
 
 static inline uint32_t

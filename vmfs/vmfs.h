@@ -17,6 +17,7 @@
 #include "lock/lockspace.h"
 #include "lun/lun.h"
 
+#include <jansson.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
@@ -43,8 +44,8 @@ struct vmfs_watch {
     void (*hint)(void *arg, uint64_t address, enum lock_mode mode, struct lock_host owner);
     /* Free space has fallen under a twentieth of the volume ('low'), or is above again. */
     void (*space)(void *arg, bool low, uint64_t free_bytes);
-    /* A write to file 'inode' was refused, as its damaged map leads to metadata. */
-    void (*misled)(void *arg, uint64_t inode);
+    /* The event "file_misled" or "bin_purged" of docs/reference/volume-calls.md; 'body' is borrowed. */
+    void (*notice)(void *arg, const char *name, json_t *body);
 };
 
 #define VMFS_DATA_THREADS_MAX 16u
@@ -502,9 +503,11 @@ struct vmfs_usage {
 };
 struct vmfs_guest_usage {
     char name[VMFS_GUEST_NAME_MAX + 1];
+    bool is_foreign;            /* disks/UUID, and 'name' is that UUID */
     struct vmfs_usage usage;
 };
-/* What the files in each vms/GUEST use, by name; '*ret_guests' is the caller's to free.  Asks no other host for a file that it has. */
+/* What the files in each vms/GUEST and disks/UUID use, by name; '*ret_guests' is the caller's to free.
+ * Asks no other host for a file that it has. */
 int vmfs_usage(struct vmfs_volume *vol, struct vmfs_guest_usage **ret_guests, unsigned *ret_count) BOT_CHECK_RESULT;
 
 /* --- snapshots of guests (guest_snap.c) ---------------------------------------------------------------------------------------- */

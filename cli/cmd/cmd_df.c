@@ -18,11 +18,16 @@ static void
 show_promised(const json_t *usage)
 {
     long long promised = json_number(usage, "promised_bytes"), total = json_number(usage, "total_bytes");
-    char text[32];
+    char text[32], part[32];
     printf("Provisioned: %s to guests", size_of(usage, "promised_bytes", text));
     if (promised > total)
         printf(": OVER-COMMITTED by %s", text_format_size((uint64_t)(promised - total), text, sizeof text));
     printf("\nReclaimable: %s held only by snapshots\n", size_of(usage, "held_bytes", text));
+    if (json_object_get(usage, "bin_bytes")) {
+        printf("Recycle bin: %s, of which %s gives way to new data\n", size_of(usage, "bin_bytes", text),
+               size_of(usage, "bin_reclaimable_bytes", part));
+        printf("Other:       %s in metadata, journals and other files\n", size_of(usage, "other_bytes", text));
+    }
     if (json_number(usage, "freeing"))
         printf("Freeing:     %lld deleted items; their space is reclaimed in the background\n", json_number(usage, "freeing"));
 }

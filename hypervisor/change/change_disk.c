@@ -3,10 +3,12 @@
 #include "hypervisor/change/change_priv.h"
 
 #include "base/file.h"
+#include "base/file_use.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/survey.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/host/disk_format.h"
@@ -398,6 +400,42 @@ detach(struct change *change, unsigned n, const char **ret_reason)
     return error == -ETIMEDOUT ? 0 : error;
 }
 
+static int
+survey_step(struct change *change, void *survey)
+{
+    *(json_t **)survey = guest_host_survey(change->changes->host);
+    return 0;
+}
+
+/* Proves that nobody else needs the file of disk 'n'.  'is_foreign': it is in disks/UUID. */
+static int
+check_deletion(struct change *change, unsigned n, bool is_foreign, const char *path)
+{
+    CLEANUP_JSON json_t *survey = NULL, *paths = json_pack("[o]", rpc_json_text(path));
+    char why[BIN_WHY_SIZE] = "its volume does not respond";
+    int error = change_call(change, survey_step, &survey);
+    if (error)
+        return error;
+    const json_t *home = survey_volume(survey, change->volume);
+    error = home ? survey_check_paths(survey, home, "", paths, why) : -ENODEV;
+    if (!error && is_foreign)
+        error = survey_check_uuid(survey, home, change->name, change->conf.uuid, why);
+    if (!error && !runs_with(change, n))
+        error = file_check_unused(path, why, sizeof why);
+    return error ? change_fail(change, error == -EEXIST ? BOT_EREFUSED : error,
+                               "disk.%u can be removed only without --delete: %s", n, why)
+                 : 0;
+}
+
+static int
+delete_detached(struct change *change, unsigned n, const char *path)
+{
+    char why[BIN_WHY_SIZE];
+    int error = file_check_unused(path, why, sizeof why);
+    return error ? change_fail(change, error, "disk.%u was removed, but not deleted: %s", n, why)
+                 : change_remove_file(change, path);
+}
+
 /* 'path' is left empty for a LUN, and for a disk whose volume is gone. */
 static int
 plan_remove(struct change *change, unsigned n, bool deletes, char path[CHANGE_PATH_SIZE])
@@ -419,7 +457,7 @@ plan_remove(struct change *change, unsigned n, bool deletes, char path[CHANGE_PA
                                                                           : change->volume);
     if (!error && volume && access(path, F_OK) == 0)
         error = change_refuse_snapshots(change, json_text(volume, "mount_point"), path);
-    return error;
+    return error ? error : check_deletion(change, n, conf->disks[n].volume[0], path);
 }
 
 int
@@ -450,7 +488,7 @@ change_disk_remove(struct change *change)
         error = detach(change, n, &reason);
     deletes = deletes && !reason;
     if (!error && deletes)
-        error = change_remove_file(change, path);
+        error = delete_detached(change, n, path);
     change_applied(change, reason);
     change_say(change, "summary", "removed disk.%u%s%s", n,
                deletes ? " and deleted "

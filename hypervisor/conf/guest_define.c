@@ -9,7 +9,6 @@
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
@@ -20,7 +19,6 @@
 #include <uuid/uuid.h>
 
 #define PATH_SIZE 2048
-#define RUN_RECORD_NAME "run.json"      /* vmfs/guest/guest.c: the file whose lock is the run record */
 
 static int __attribute__((format(printf, 4, 5)))
 complain(int error, char *why, size_t why_size, const char *format, ...)
@@ -213,162 +211,4 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
     if (error)
         undo(directory, parsed, made);
     return error;
-}
-
-/* --- removing ----------------------------------------------------------------------------------------------------- */
-
-static int
-remove_one(const char *path, bool dry_run, json_t *removed, char *why, size_t why_size)
-{
-    if (dry_run ? access(path, F_OK) : unlink(path))
-        return errno == ENOENT ? 0 : complain(-errno, why, why_size, "%s: %s", path, strerror(errno));
-    return json_array_append_new(removed, json_string(path)) ? -ENOMEM : 0;
-}
-
-/* Removes 'name' in the folder 'parent' with all that is in it.  QEMU's user may write there meanwhile: no link leads out of it. */
-static int
-remove_tree(int parent, const char *name)
-{
-    const struct dirent *entry;
-    int error = 0;
-    if (unlinkat(parent, name, 0) == 0 || errno == ENOENT)
-        return 0;
-    int fd = errno == EISDIR ? openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC) : -1;
-    DIR *dir = fd < 0 ? NULL : fdopendir(fd);
-    if (!dir) {
-        error = -errno;
-        if (fd >= 0)
-            close(fd);
-        return error;
-    }
-    while (!error && (entry = readdir(dir)))
-        if (strcmp(entry->d_name, ".") && strcmp(entry->d_name, ".."))
-            error = remove_tree(fd, entry->d_name);
-    closedir(dir);
-    return error ? error : unlinkat(parent, name, AT_REMOVEDIR) ? -errno : 0;
-}
-
-static bool
-is_in(const json_t *paths, const char *path)
-{
-    const json_t *one;
-    size_t i;
-    json_array_foreach(paths, i, one)
-        if (!strcmp(json_string_value(one), path))
-            return true;
-    return false;
-}
-
-static bool
-goes_with_disks(const char *name)
-{
-    static const char *const state[] = { GUEST_UEFI_VARS_NAME, GUEST_UEFI_SECURE_VARS_NAME, GUEST_TPM_STATE_NAME,
-                                         GUEST_CLOUD_INIT_NAME, "unattend.iso" };
-    for (size_t i = 0; i < ARRAY_SIZE(state); i++)
-        if (!strcmp(name, state[i]))
-            return true;
-    return !strncmp(name, GUEST_SNAPSHOT_PREFIX, strlen(GUEST_SNAPSHOT_PREFIX));
-}
-
-/* Whether another folder of 'volume' defines a guest with this UUID: a copy, or its original. */
-static bool
-has_twin(const char *volume, const char *name, const char *uuid)
-{
-    char path[PATH_SIZE];
-    CLEANUP_FREE struct guest_conf *other = malloc(sizeof *other);
-    snprintf(path, sizeof path, "%s/vms", volume);
-    DIR *dir = opendir(path);
-    bool found = !dir || !other;
-    for (const struct dirent *entry; !found && (entry = readdir(dir));) {
-        snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, volume, entry->d_name);
-        found = strcmp(entry->d_name, name) && !guest_conf_read(path, NULL, other) && !strcasecmp(other->uuid, uuid);
-    }
-    if (dir)
-        closedir(dir);
-    return found;
-}
-
-/* Disks on other volumes are found by the guest's UUID; a raw LUN is left as it is. */
-static int
-remove_disk(const char *directory, const struct guest_conf *conf, unsigned n, bool dry_run, json_t *removed, char *why,
-            size_t why_size)
-{
-    char path[PATH_SIZE], folder[PATH_SIZE];
-    int error = find_disk(directory, conf, n, path, why, why_size);
-    if (!error)
-        error = remove_one(path, dry_run, removed, why, why_size);
-    if (!error && !dry_run && conf->disks[n].volume[0])
-        (void)rmdir(foreign_folder(conf, n, path, folder));
-    return error;
-}
-
-/* What else is in the folder: nobody has named it, so it stays, and is told; unless all is to go.  The
- * definitions in snapshots, and UEFI and TPM state, go with the disks. */
-static int
-look_after_rest(const char *directory, enum guest_undefine_what what, bool dry_run, json_t *removed, json_t *left, char *why, size_t why_size)
-{
-    char path[PATH_SIZE];
-    const struct dirent *entry;
-    int error = 0;
-    DIR *dir = opendir(directory);
-    if (!dir)
-        return errno == ENOENT ? 0 : complain(-errno, why, why_size, "%s: %s", directory, strerror(errno));
-    while (!error && (entry = readdir(dir))) {
-        const char *name = entry->d_name;
-        snprintf(path, sizeof path, "%s/%s", directory, name);
-        if (!strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, GUEST_CONF_NAME) || !strcmp(name, RUN_RECORD_NAME) ||
-            is_in(removed, path))
-            continue;
-        bool goes = what == GUEST_UNDEFINE_ALL || (what == GUEST_UNDEFINE_DISKS && goes_with_disks(name));
-        if (goes && !dry_run)
-            error = remove_tree(dirfd(dir), name);
-        if (error)
-            (void)complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
-        else
-            (void)json_array_append_new(goes ? removed : left, rpc_json_text(path));
-    }
-    closedir(dir);
-    return error;
-}
-
-int
-guest_undefine(const char *volume, const char *name, const struct guest_conf *conf, enum guest_undefine_what what, bool dry_run,
-               json_t **ret_files, char *why, size_t why_size)
-{
-    char directory[PATH_SIZE / 2], path[PATH_SIZE];
-    bool foreign = false;
-    snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
-    for (unsigned n = 0; n < GUEST_DISKS_MAX && what != GUEST_UNDEFINE_CONF; n++) {
-        foreign = foreign || conf->disks[n].volume[0];
-        if (conf->disks[n].volume[0] && find_disk(directory, conf, n, path, why, why_size))
-            return -ENODEV;
-    }
-    bool twin = foreign && has_twin(volume, name, conf->uuid);
-    json_t *removed = json_array(), *left = json_array();
-    /* First: from then on nobody can start it. */
-    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
-    int error = remove_one(path, dry_run, removed, why, why_size);
-    for (unsigned n = 0; n < GUEST_DISKS_MAX && what != GUEST_UNDEFINE_CONF && !error; n++)
-        if (conf->disks[n].file[0] && !(twin && conf->disks[n].volume[0]))
-            error = remove_disk(directory, conf, n, dry_run, removed, why, why_size);
-    if (!error)
-        error = look_after_rest(directory, what, dry_run, removed, left, why, why_size);
-    json_t *files = json_pack("{s:o, s:o}", "removed", removed, "left", left);
-    if (error) {
-        json_decref(files);
-        return error;
-    }
-    *ret_files = files;
-    return 0;
-}
-
-int
-guest_undefine_rest(const char *volume, const char *name)
-{
-    char record[PATH_SIZE], directory[PATH_SIZE / 2];
-    snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
-    snprintf(record, sizeof record, "%s/" RUN_RECORD_NAME, directory);
-    (void)unlink(record);
-    bool stays = rmdir(directory) && errno != ENOENT;       /* disks that were kept, or files of somebody's, are in it */
-    return file_sync_folder_of(stays ? record : directory);
 }

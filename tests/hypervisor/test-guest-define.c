@@ -2,12 +2,15 @@
 /* Definitions on a volume that is a folder here. */
 #include "tests/test.h"
 
+#include "hypervisor/bin/delete.h"
 #include "hypervisor/conf/guest_define.h"
 #include "tests/base/syncs.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+
+#define UUID "6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162"
 
 static char volume[] = "test-guest-define.XXXXXX";
 
@@ -41,23 +44,23 @@ what_is_made_stays(void **state)
 static void
 what_is_deleted_does_not_come_back(void **state)
 {
-    static const char text[] = "version = 1\nname = web\nuuid = 6f2a3b1c-0d4e-4f5a-8b9c-1d2e3f405162\nmemory = 64M\n"
+    static const char text[] = "version = 1\nname = web\nuuid = " UUID "\nmemory = 64M\n"
                                "disk.0.file = disk0.img\ndisk.1.file = disk1.img\n";
-    static struct guest_conf conf;
-    char why[256] = "", said[1024] = "";
-    struct guest_conf_text collected = { said, sizeof said, 0 };
-    const struct guest_conf_report report = { guest_conf_collect, &collected };
+    static struct guest_deletion deletion;
+    char path[PATH_MAX];
     (void)state;
-    if (guest_conf_parse(text, sizeof text - 1, "guest.conf", &report, &conf))
-        fail_msg("%s", said);
     for (int keeps = 1; keeps >= 0; keeps--) {
-        json_t *files;
+        FILE *conf = fopen(tree_path(path, "%s/vms/web/guest.conf", volume), "w");
+        assert_true(conf && fputs(text, conf) >= 0 && !fclose(conf));
+        deletion = (struct guest_deletion){ .name = "web", .uuid = UUID, .what = keeps ? GUEST_DELETE_CONF : GUEST_DELETE_DISKS };
+        deletion.survey = json_pack("{s:[{s:s, s:s}]}", "volumes", "label", "one", "mount_point", volume);
+        strcpy(deletion.volume, volume);
+        assert_int_equal(guest_delete_plan(&deletion), 0);
+        assert_int_equal(guest_delete_files(&deletion), 0);
         (void)syncs_take();
-        assert_int_equal(guest_undefine(volume, "web", &conf, keeps ? GUEST_UNDEFINE_CONF : GUEST_UNDEFINE_DISKS, false, &files, why,
-                                        sizeof why), 0);
-        json_decref(files);
-        assert_int_equal(guest_undefine_rest(volume, "web"), 0);
-        assert_string_equal(syncs_take(), keeps ? "folder web" : "folder vms");
+        assert_int_equal(guest_delete_commit(&deletion), 0);
+        guest_delete_clear(&deletion);
+        assert_string_equal(syncs_take(), keeps ? "file 0, file 0, folder web" : "file 0, file 0, folder vms");
         assert_true(exists("web/disk0.img") == keeps && !exists("web/guest.conf"));
     }
     assert_false(exists("web"));

@@ -64,16 +64,17 @@ lead_to(const struct ram_lun *ram, uint64_t inode, uint64_t physical)
 }
 
 static void
-note_misled(void *arg, uint64_t inode)
+note_misled(void *arg, const char *name, json_t *body)
 {
-    atomic_store((_Atomic uint64_t *)arg, inode);
+    if (!strcmp(name, "file_misled"))
+        atomic_store((_Atomic uint64_t *)arg, (uint64_t)json_integer_value(json_object_get(body, "inode")));
 }
 
 /* Mounts; '*told' becomes the file that the volume's owner is told of. */
 static void
 mount_listening(struct mount_host *host, struct ram_lun *ram, _Atomic uint64_t *told)
 {
-    const struct vmfs_watch watch = { .misled = note_misled };
+    const struct vmfs_watch watch = { .notice = note_misled };
     const struct vmfs_mount_options options = { .host_name = "test", .host_uuid = { 1 }, .watch = &watch, .arg = told };
     char why[256];
     assert_int_equal(vmfs_mount(&ram->lun, &options, &host->vol, why, sizeof why), 0);

@@ -190,6 +190,19 @@ grow_to(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
     return 0;
 }
 
+/* A lower bound of the space that is still needed to map 'bytes' of the file. */
+static uint64_t
+still_needed(struct vmfs_inode *inode, uint64_t bytes)
+{
+    struct vmfs_access access;
+    if (vmfs_access_map(&access, inode, false))
+        return 0;
+    const struct vmfs_disk_inode *disk = access.tree.inode->inode;
+    uint64_t mapped = (le64toh(disk->clusters) << inode->vol->super.cluster_shift) + (disk->origin_inode ? le64toh(disk->size) : 0);
+    vmfs_access_unmap(&access);
+    return bytes - MIN_OF(bytes, mapped);
+}
+
 /* Maps all of [from, to).  Each group that becomes full on the way may have to be waited for: only tries that get no further are
  * counted. */
 static int
@@ -199,7 +212,7 @@ allocate(struct vmfs_inode *inode, uint64_t from, uint64_t to)
     uint64_t at = from >> shift, end = ((to - 1) >> shift) + 1;
     unsigned tries = 0;
     int err = 0;
-    while (at < end && (!err || vmfs_space_again(inode->vol, err, &tries))) {
+    while (at < end && (!err || vmfs_space_again_for(inode->vol, err, &tries, still_needed(inode, to - from)))) {
         uint64_t before = at;
         err = vmfs_data_allocate(inode, &at, MIN_OF(end, at + ALLOCATE_STEP), false);
         if (at > before)

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * What guests are promised and what they use.  Every file keeps its own sums (inode: clusters, dead_clusters), so one block is read for
- * each file in vms/GUEST, whatever is in it; nothing else on the volume is looked at.
+ * each file in vms/GUEST and disks/UUID, whatever is in it; nothing else on the volume is looked at.
  *
  * Nobody is disturbed: a file that another host holds is read as it stands on the LUN, which may be some seconds old.
  */
@@ -20,6 +20,7 @@ struct gather {
     struct vmfs_volume *vol;
     struct vmfs_guest_usage *guests;
     unsigned count, room;
+    bool is_foreign;
 };
 
 /* One round of vmfs_readdir(): entries of one type, read before anything is done with them, as the directory's lock is begun then. */
@@ -132,9 +133,22 @@ add_guest(struct gather *gather, struct vmfs_inode *dir, const char *name)
         gather->room = room;
     }
     struct vmfs_guest_usage *guest = &gather->guests[gather->count++];
-    *guest = (struct vmfs_guest_usage){ 0 };
+    *guest = (struct vmfs_guest_usage){ .is_foreign = gather->is_foreign };
     text_copy(guest->name, name);
     return for_each(gather, dir, DT_REG, add_file);
+}
+
+static int
+add_guests(struct gather *gather, const char *folder, bool is_foreign)
+{
+    struct vmfs_inode *dir;
+    int err = vmfs_walk(gather->vol, folder, &dir);
+    if (err)
+        return err == -ENOENT ? 0 : err;
+    gather->is_foreign = is_foreign;
+    err = for_each(gather, dir, DT_DIR, add_guest);
+    vmfs_inode_put(dir);
+    return is_foreign && err == -ENOTDIR ? 0 : err;
 }
 
 static int
@@ -147,14 +161,9 @@ int
 vmfs_usage(struct vmfs_volume *vol, struct vmfs_guest_usage **ret_guests, unsigned *ret_count)
 {
     struct gather gather = { .vol = vol };
-    struct vmfs_inode *dir;
-    int err = vmfs_walk(vol, "vms", &dir);
-    if (!err) {
-        err = for_each(&gather, dir, DT_DIR, add_guest);
-        vmfs_inode_put(dir);
-    } else if (err == -ENOENT) {
-        err = 0;                        /* no guest yet */
-    }
+    int err = add_guests(&gather, "vms", false);
+    if (!err)
+        err = add_guests(&gather, "disks", true);
     if (err) {
         free(gather.guests);
         return err;

@@ -251,11 +251,26 @@ vmfs_inode_read(struct vmfs_inode *inode, vmfs_reader *reader, void *arg)
 }
 
 #define SPACE_TRIES 4u
+#define ROOM_TRIES 64u      /* with a recycle bin: other writers may take the space first */
+
+bool
+vmfs_space_again_for(struct vmfs_volume *vol, int err, unsigned *tries, uint64_t need_bytes)
+{
+    if (err != -ENOSPC || vmfs_in_hurry())
+        return false;
+    if ((*tries)++ < SPACE_TRIES && vmfs_space_wait(vol) == 0)
+        return true;
+    enum vmfs_room (*make_room)(struct vmfs_volume *, uint64_t) = vol->make_room;
+    enum vmfs_room room = make_room && *tries < ROOM_TRIES ? make_room(vol, need_bytes) : VMFS_ROOM_NONE;
+    if (room == VMFS_ROOM_MADE)
+        *tries = 0;
+    return room != VMFS_ROOM_NONE;
+}
 
 bool
 vmfs_space_again(struct vmfs_volume *vol, int err, unsigned *tries)
 {
-    return err == -ENOSPC && !vmfs_in_hurry() && (*tries)++ < SPACE_TRIES && vmfs_space_wait(vol) == 0;
+    return vmfs_space_again_for(vol, err, tries, 0);
 }
 
 static int

@@ -179,6 +179,8 @@ void vmfs_inode_uncreate(struct vmfs_access *access);
 /* After an operation has failed with 'err' and let go of everything but cluster locks of inodes: whether to try again, because
  * there was no space and now may be.  '*tries' counts, from 0. */
 bool vmfs_space_again(struct vmfs_volume *vol, int err, unsigned *tries);
+/* The same, but the recycle bin gives way only if that can yield 'need_bytes'; UINT64_MAX: never. */
+bool vmfs_space_again_for(struct vmfs_volume *vol, int err, unsigned *tries, uint64_t need_bytes);
 
 /* Sets the size of a file (file.c). */
 int vmfs_truncate(struct vmfs_inode *inode, uint64_t size) BOT_CHECK_RESULT;
@@ -200,6 +202,10 @@ int vmfs_orphan_skip(struct vmfs_tx *tx, struct vmfs_inode *inode, const struct 
 void vmfs_orphan_ready(struct vmfs_volume *vol, uint64_t number);
 /* Waits until all that can be destroyed now is. */
 void vmfs_orphans_drain(struct vmfs_volume *vol);
+/* Whether that would have to wait. */
+bool vmfs_orphans_are_busy(struct vmfs_volume *vol);
+/* Whether this is the thread that destroys them. */
+bool vmfs_orphans_are_caller(struct vmfs_volume *vol);
 /* In lockspace_ops.replay: puts the chain of dead host 'slot' behind ours.  What it cannot do now the slot's next user does. */
 int vmfs_orphans_adopt(struct vmfs_volume *vol, unsigned slot, uint32_t generation) BOT_CHECK_RESULT;
 /* Makes 'orphan', an inode without name and data, a reminder that the file 'number' has deleted snapshots. */

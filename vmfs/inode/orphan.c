@@ -420,6 +420,22 @@ vmfs_orphans_drain(struct vmfs_volume *vol)
     pthread_mutex_unlock(&orphans->mutex);
 }
 
+bool
+vmfs_orphans_are_busy(struct vmfs_volume *vol)
+{
+    struct vmfs_orphans *orphans = *vmfs_inodes_orphans(vol);
+    uint64_t wait_ms;
+    SCOPED_LOCK(&orphans->mutex);
+    return orphans->busy || next_ready(orphans, &wait_ms) || can_read_on(orphans, &wait_ms);
+}
+
+bool
+vmfs_orphans_are_caller(struct vmfs_volume *vol)
+{
+    const struct vmfs_orphans *orphans = *vmfs_inodes_orphans(vol);
+    return orphans && pthread_equal(orphans->thread, pthread_self());
+}
+
 /* --- open and close ------------------------------------------------------------------------------------------------------- */
 
 static void

@@ -173,7 +173,7 @@ vmfs_snapshot_delete(struct vmfs_inode *inode, const char *name)
     int err;
     do
         err = delete_once(inode, name, true);
-    while (vmfs_space_again(inode->vol, err, &tries));
+    while (vmfs_space_again_for(inode->vol, err, &tries, UINT64_MAX));
     if (err != -ENOSPC)
         return err;
     err = delete_once(inode, name, false);

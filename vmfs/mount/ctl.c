@@ -590,9 +590,9 @@ on_disk_event(void *arg, const char *name, json_t *body)
 }
 
 void
-vmfs_ctl_misled(struct vmfs_ctl *ctl, uint64_t inode)
+vmfs_ctl_notice(struct vmfs_ctl *ctl, const char *name, const json_t *body)
 {
-    tell(ctl, "file_misled", json_pack("{s:I}", "inode", (json_int_t)inode));
+    tell(ctl, name, json_deep_copy(body));
 }
 
 /* --- calls that take long --------------------------------------------------------------------------------------------------------- */

@@ -46,7 +46,7 @@ void vmfs_ctl_lost(struct vmfs_ctl *ctl, int error, const char *why);
 void vmfs_ctl_hint(struct vmfs_ctl *ctl, uint64_t address, enum lock_mode mode, struct lock_host owner);
 void vmfs_ctl_net_lease(struct vmfs_ctl *ctl, const struct vmfs_net_lease *net_lease);
 void vmfs_ctl_space(struct vmfs_ctl *ctl, bool low, uint64_t free_bytes);
-void vmfs_ctl_misled(struct vmfs_ctl *ctl, uint64_t inode);
+void vmfs_ctl_notice(struct vmfs_ctl *ctl, const char *name, const json_t *body);
 
 /* What events are called in the socket, in logs and timelines: "late", "fenced" ... */
 const char *vmfs_host_event_name(enum lockspace_event event);

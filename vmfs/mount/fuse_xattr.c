@@ -6,11 +6,14 @@
 #include "base/clock.h"
 #include "base/file_use.h"
 #include "base/read_batch.h"
+#include "base/recycle.h"
 #include "base/scope.h"
 #include "vmfs/core.h"
 #include "vmfs/snapshot/unused.h"
+#include "vmfs/volume/recycle.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 #define GROUPS_MAX 1024
@@ -110,6 +113,16 @@ hide_names(fuse_ino_t node, char *names, size_t length)
     return length;
 }
 
+static void
+reply_reclaimable(fuse_req_t req, size_t size)
+{
+    struct vmfs_recycle_usage usage = { 0 };
+    char text[24];
+    int err = vmfs_in_hurry() ? -EAGAIN : vmfs_recycle_usage(vmfs_fuse_volume(req), &usage);
+    size_t length = (size_t)snprintf(text, sizeof text, "%llu", (unsigned long long)usage.reclaimable_bytes);
+    reply_data(req, !err && size && size < length ? -ERANGE : err, text, size, length);
+}
+
 /* Answers if 'name' is one of the attributes for the helpers (fuse.h). */
 static bool
 reply_to_helper(fuse_req_t req, const char *name, size_t size)
@@ -120,6 +133,8 @@ reply_to_helper(fuse_req_t req, const char *name, size_t size)
         reply_data(req, -ENOLINK, "", size, 0);
     else if (strcmp(name, VMFS_XATTR_SYNC) == 0)
         reply_data(req, vmfs_in_hurry() ? -EAGAIN : vmfs_sync_all(vmfs_fuse_volume(req)), "", size, 0);
+    else if (strcmp(name, RECYCLE_RECLAIMABLE) == 0)
+        reply_reclaimable(req, size);
     else if (path && strcmp(name, VMFS_XATTR_EXIT_FILE) == 0)
         reply_data(req, size && size < strlen(path) ? -ERANGE : 0, path, size, strlen(path));
     else

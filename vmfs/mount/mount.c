@@ -177,16 +177,16 @@ on_space(void *arg, bool low, uint64_t free_bytes)
 }
 
 static void
-on_misled(void *arg, uint64_t inode)
+on_notice(void *arg, const char *name, json_t *body)
 {
     struct daemon *d = arg;
     SCOPED_LOCK(&d->mutex);
     if (d->live)
-        vmfs_ctl_misled(d->ctl, inode);
+        vmfs_ctl_notice(d->ctl, name, body);
 }
 
 static const struct vmfs_watch watch = {
-    .event = on_event, .lost = on_lost, .voice = on_voice, .hint = on_hint, .space = on_space, .misled = on_misled,
+    .event = on_event, .lost = on_lost, .voice = on_voice, .hint = on_hint, .space = on_space, .notice = on_notice,
 };
 
 /* --- one for each volume ---------------------------------------------------------------------------------------------------------- */

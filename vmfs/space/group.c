@@ -363,6 +363,12 @@ wait_for_rounds(struct vmfs_groups *groups)
         || (inodes == 0 && vmfs_groups_owned_items(groups, VMFS_CHUNK_INODES) > 0);
 }
 
+bool
+vmfs_space_look(struct vmfs_volume *vol)
+{
+    return wait_for_rounds(vol->groups);
+}
+
 int
 vmfs_space_wait(struct vmfs_volume *vol)
 {

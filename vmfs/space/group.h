@@ -38,6 +38,8 @@ void vmfs_groups_wanted(struct vmfs_volume *vol, uint64_t address);
  * No transaction and no lock of a group may be begun by the caller; other cluster locks may.
  */
 int vmfs_space_wait(struct vmfs_volume *vol) BOT_CHECK_RESULT;
+/* One round of that, without waiting for what is being freed: whether to try again. */
+bool vmfs_space_look(struct vmfs_volume *vol);
 
 /* Counters for statfs: of the whole volume, as far as this host knows; other hosts' groups are looked at without locking. */
 struct vmfs_space {

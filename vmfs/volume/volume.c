@@ -33,6 +33,7 @@
 #include "vmfs/pool.h"
 #include "vmfs/meta/replay.h"
 #include "vmfs/meta/vlock.h"
+#include "vmfs/volume/recycle.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -211,8 +212,10 @@ static void
 look_at_damage(struct vmfs_mounted *m)
 {
     uint64_t inode = vmfs_metamap_told(&m->vol);
-    if (inode != m->misled && m->watch.misled)
-        m->watch.misled(m->arg, inode);
+    if (inode != m->misled && m->watch.notice) {
+        json_auto_t *body = json_pack("{s:I}", "inode", (json_int_t)inode);
+        m->watch.notice(m->arg, "file_misled", body);
+    }
     m->misled = inode;
 }
 
@@ -464,6 +467,7 @@ vmfs_mount(struct lun *lun, const struct vmfs_mount_options *options, struct vmf
     pthread_cond_init(&m->changed, NULL);
     pthread_rwlock_init(&m->open_lock, NULL);
     pthread_mutex_init(&m->follow_mutex, NULL);
+    pthread_mutex_init(&m->recycle_mutex, NULL);
     int err = read_super(m, options, why, why_size);
     if (!err)
         err = join(m, options, why, why_size);
@@ -476,6 +480,7 @@ vmfs_mount(struct lun *lun, const struct vmfs_mount_options *options, struct vmf
         return err;
     }
     set_open(m, true);
+    m->vol.make_room = options->read_only ? NULL : vmfs_recycle_make_room;
     *ret_vol = &m->vol;
     return 0;
 }
@@ -514,6 +519,9 @@ vmfs_unmount(struct vmfs_volume *vol)
     bool home = true;
     int err = 0;
     vmfs_pool_leave(vol);
+    pthread_mutex_lock(&m->recycle_mutex);
+    vol->make_room = NULL;
+    pthread_mutex_unlock(&m->recycle_mutex);
     if (m->open && !vol->read_only && !vmfs_check(vol))
         give_back_space(vol);
     set_open(m, false);
@@ -546,6 +554,7 @@ vmfs_unmount(struct vmfs_volume *vol)
         lockspace_abandon(vol->ls);         /* a free slot's journal is not replayed */
     pthread_rwlock_destroy(&m->open_lock);
     pthread_mutex_destroy(&m->follow_mutex);
+    pthread_mutex_destroy(&m->recycle_mutex);
     pthread_mutex_destroy(&m->mutex);
     pthread_cond_destroy(&m->changed);
     free(m);

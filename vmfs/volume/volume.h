@@ -21,6 +21,7 @@ struct vmfs_mounted {
     uint64_t misled;                /* the file that was told of last */
     int follow_error;               /* the keeper's last: told when it changes */
     pthread_mutex_t follow_mutex;   /* one thread at a time follows the volume's size; taken before any cluster lock */
+    pthread_mutex_t recycle_mutex;  /* one writer at a time purges the recycle bin */
 };
 
 static inline struct vmfs_mounted *

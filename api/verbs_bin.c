@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The verb table: the recycle bin.  With API_FILTERS, the handler checks the role on each entry. */
+#include "api/verbs.h"
+
+#define ENTRY_HELP "name or UUID of the deleted guest, or an ID from botella bin ls"
+#define BIN_VOLUME_OPTION OPTION("volume", "VOLUME", "only this volume (default: all mounted here)")
+
+/* clang-format off */
+const struct api_verb api_bin_verbs[] = {
+    {
+        .name = "undelete",
+        .call = "guest.undelete",
+        .summary = "bring a deleted guest back from the recycle bin",
+        .help = "It keeps its UUID, disks and snapshots.  Of several entries that match, the\n"
+                "newest is taken.",
+        .right = API_RIGHT_OWN,
+        .object = API_OBJECT_VOLUME,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES | API_FILTERS,
+        .params = {
+            ARG("entry", "ENTRY", ENTRY_HELP),
+            OPTION("as", "NAME", "give it this name"),
+            BIN_VOLUME_OPTION,
+        },
+    },
+    {
+        .noun = "bin",
+        .name = "ls",
+        .call = "bin.list",
+        .summary = "list the deleted guests in the recycle bin",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_VOLUME,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_FILTERS,
+        .params = { OPTIONAL_ARG("entry", "ENTRY", ENTRY_HELP), BIN_VOLUME_OPTION },
+    },
+    {
+        .noun = "bin",
+        .name = "purge",
+        .call = "bin.purge",
+        .summary = "permanently delete guests from the recycle bin",
+        .confirm = "Delete permanently?  This cannot be undone.",
+        .right = API_RIGHT_OWN,
+        .object = API_OBJECT_VOLUME,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES | API_FILTERS,
+        .params = {
+            OPTIONAL_ARG("entry", "ENTRY", ENTRY_HELP),
+            SWITCH("all", "every entry that you own"),
+            BIN_VOLUME_OPTION,
+            SWITCH("force", "also if a volume with some of its disks is not mounted"),
+            DRY_RUN_SWITCH,
+            YES_SWITCH,
+        },
+    },
+    {
+        .noun = "bin",
+        .name = "retention",
+        .call = "bin.retention",
+        .summary = "set how long deleted guests stay in the recycle bin",
+        .help = "It also applies to the guests that are in the bin now.  botella bin ls shows it.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_VOLUME,
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES,
+        .params = {
+            ARG("time", "TIME", "such as 30d or 12h (a new volume has 7d)"),
+            BIN_VOLUME_OPTION,
+        },
+    },
+    { 0 },
+};
+/* clang-format on */

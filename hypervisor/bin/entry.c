@@ -1,0 +1,403 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/bin/entry.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/file_use.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <uuid/uuid.h>
+
+#define LOCK_WAIT_MS 3000
+#define LOCK_POLL_MS 50
+
+static const char *const claims[] = {
+    [BIN_HELD] = RECYCLE_HOLD,
+    [BIN_OPEN] = RECYCLE_OPEN,
+    [BIN_GONE] = RECYCLE_GONE,
+};
+
+static const char *
+bin_folder(const json_t *volume, char to[PATH_MAX])
+{
+    return tree_path(to, "%s/" RECYCLE_FOLDER, json_text(volume, "mount_point"));
+}
+
+const char *
+bin_path(const struct bin_entry *entry, unsigned n, const char *rest, char to[PATH_MAX])
+{
+    return tree_path(to, "%s/" RECYCLE_FOLDER "/%s%s",
+                     json_text(entry->parts[n].volume, "mount_point"), entry->id, rest);
+}
+
+const char *
+bin_guest_folder(const struct bin_entry *entry, const char *name, char to[PATH_MAX])
+{
+    return tree_path(to, "%s/vms/%s", json_text(entry->parts[0].volume, "mount_point"), name);
+}
+
+bool
+bin_owns_folder(const struct bin_entry *entry, const char *folder)
+{
+    char id[RECYCLE_ID_SIZE] = "";
+    return lgetxattr(folder, BIN_FOLDER_MARK, id, sizeof id - 1) > 0 && !strcmp(id, entry->id);
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+/* A folder whose entry file is lost is listed too, so that it can be purged. */
+static int
+add_id(void *ids, int folder, const struct dirent *entry)
+{
+    const char *last = json_string_value(json_array_get(ids, json_array_size(ids) - 1));
+    char id[RECYCLE_ID_SIZE];
+    (void)folder;
+    if (!recycle_parse_id(entry->d_name, entry->d_type == DT_DIR ? "" : RECYCLE_SUFFIX, id) ||
+        (last && !strcmp(last, id)))
+        return 0;
+    return json_array_append_new(ids, json_string(id)) ? -ENOMEM : 0;
+}
+
+int
+bin_ids(const json_t *volume, json_t *ids, char why[BIN_WHY_SIZE])
+{
+    char path[PATH_MAX];
+    return bin_fail_at(why, tree_each(AT_FDCWD, bin_folder(volume, path), add_id, ids), path);
+}
+
+static const char *
+label_at(const json_t *record, size_t n)
+{
+    return json_string_value(json_array_get(json_object_get(record, "volumes"), n));
+}
+
+/* Its names become paths. */
+static bool
+is_valid(const json_t *record)
+{
+    size_t count = json_array_size(json_object_get(record, "volumes"));
+    uuid_t uuid;
+    for (size_t n = 0; n < count; n++)
+        if (!label_at(record, n))
+            return false;
+    return count && count <= BIN_PARTS_MAX && !text_check_name(json_text(record, "guest")) &&
+           !text_check_name(json_text(record, "as")) &&
+           !uuid_parse(json_text(record, "uuid"), uuid);
+}
+
+/* Leaves 'text' empty if there is no such attribute. */
+static int
+read_attribute(const char *path, const char *name, char text[RECYCLE_RECORD_MAX + 1])
+{
+    ssize_t length = lgetxattr(path, name, text, RECYCLE_RECORD_MAX);
+    text[length < 0 ? 0 : length] = '\0';
+    return length >= 0 || errno == ENODATA || errno == ERANGE ? 0 : -errno;
+}
+
+static int
+read_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
+{
+    char path[PATH_MAX], text[RECYCLE_RECORD_MAX + 1], claim[RECYCLE_RECORD_MAX + 1] = "";
+    struct bin_part *part = &entry->parts[n];
+    int error = read_attribute(bin_path(entry, n, RECYCLE_SUFFIX, path), RECYCLE_RECORD, text);
+    if (!error)
+        error = read_attribute(path, RECYCLE_CLAIM, claim);
+    if (error == -ENOENT || error == -ESTALE) {
+        part->state = access(bin_path(entry, n, "", path), F_OK) ? BIN_MISSING : BIN_DAMAGED;
+        return 0;
+    }
+    json_auto_t *record = json_loads(text, 0, NULL);
+    part->record = is_valid(record) ? json_incref(record) : NULL;
+    part->state = part->record && !*claim ? BIN_KEPT : BIN_DAMAGED;
+    for (enum bin_state state = part->record ? BIN_HELD : BIN_GONE; state <= BIN_GONE; state++)
+        if (!strcmp(claim, claims[state]))
+            part->state = state;
+    return bin_fail_at(why, error, path);
+}
+
+static int
+lock_home(struct bin_entry *entry, int flags, char why[BIN_WHY_SIZE])
+{
+    char path[PATH_MAX];
+    entry->lock_fd = open(bin_path(entry, 0, RECYCLE_SUFFIX, path),
+                          O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC | flags, 0600);
+    entry->locked = entry->lock_fd >= 0;
+    uint64_t until_ms = clock_now_ms() + LOCK_WAIT_MS;
+    while (!entry->locked || flock(entry->lock_fd, LOCK_EX | LOCK_NB)) {
+        if (errno != EWOULDBLOCK)
+            return bin_fail_at(why, errno == ESTALE ? -ENOENT : -errno, path);
+        if (clock_now_ms() > until_ms)
+            return bin_fail(why, -EBUSY, "another command is changing it; try again");
+        clock_sleep_ms(LOCK_POLL_MS);
+    }
+    return 0;
+}
+
+static int
+read_other_parts(struct bin_entry *entry, char why[BIN_WHY_SIZE])
+{
+    /* On a copy of the volume, the other parts belong to the original. */
+    bool is_copy = strcmp(entry->parts[0].label, json_text(entry->record, "volume"));
+    int error = 0;
+    for (unsigned n = 1; !error && label_at(entry->record, n); n++) {
+        struct bin_part *part = &entry->parts[entry->count++];
+        part->label = label_at(entry->record, n);
+        part->volume = survey_volume(entry->survey, part->label);
+        part->state = is_copy ? BIN_MISSING : BIN_UNMOUNTED;
+        if (part->volume && !is_copy)
+            error = read_part(entry, n, why);
+        if (part->record && strcmp(label_at(part->record, 0), entry->parts[0].label))
+            part->state = BIN_MISSING;
+    }
+    return error;
+}
+
+int
+bin_entry_read(struct bin_entry *entry, const json_t *survey, const json_t *volume, const char *id,
+               bool lock, char why[BIN_WHY_SIZE])
+{
+    *entry = (struct bin_entry){ .survey = survey, .count = 1 };
+    entry->parts[0] = (struct bin_part){ volume, json_text(volume, "label") };
+    text_copy(entry->id, id);
+    int error = lock ? lock_home(entry, 0, why) : 0;
+    if (!error || error == -ENOENT)
+        error = read_part(entry, 0, why);
+    if (error)
+        return error;
+    if (entry->parts[0].state == BIN_MISSING)
+        return bin_fail(why, -ENOENT, "it is no longer in the recycle bin");
+    entry->record = entry->parts[0].record;
+    entry->is_home = entry->record &&
+                     !strcmp(label_at(entry->record, 0), json_text(entry->record, "volume"));
+    return entry->is_home ? read_other_parts(entry, why) : 0;
+}
+
+void
+bin_entry_close(struct bin_entry *entry)
+{
+    for (unsigned n = 0; n < entry->count; n++)
+        json_decref(entry->parts[n].record);
+    if (entry->locked)
+        close(entry->lock_fd);
+    *entry = (struct bin_entry){ 0 };
+}
+
+const json_t *
+bin_home(const struct bin_entry *entry)
+{
+    return survey_volume(entry->survey, label_at(entry->record, 0));
+}
+
+bool
+bin_may_have_home(const struct bin_entry *entry)
+{
+    const json_t *home = bin_home(entry);
+    char bin[PATH_MAX], path[PATH_MAX];
+    if (strcmp(entry->parts[0].label, json_text(entry->record, "volume")))
+        return false;
+    tree_path(path, "%s/%s" RECYCLE_SUFFIX, bin_folder(home, bin), entry->id);
+    return !home || !access(path, F_OK) || errno != ENOENT;
+}
+
+/* --- changing --------------------------------------------------------------------------------- */
+
+int
+bin_save(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
+{
+    CLEANUP_FREE char *text = json_dumps(entry->parts[n].record, JSON_COMPACT);
+    char path[PATH_MAX];
+    bin_path(entry, n, RECYCLE_SUFFIX, path);
+    if (!text || strlen(text) > RECYCLE_RECORD_MAX)
+        return bin_fail_at(why, text ? -E2BIG : -ENOMEM, path);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0 || fsetxattr(fd, RECYCLE_RECORD, text, strlen(text), 0) || fsync(fd))
+        return bin_fail_at(why, -errno, path);
+    return 0;
+}
+
+int
+bin_set_state(struct bin_entry *entry, unsigned n, enum bin_state state, char why[BIN_WHY_SIZE])
+{
+    struct bin_part *part = &entry->parts[n];
+    char path[PATH_MAX];
+    if (part->state == state)
+        return 0;
+    CLEANUP_CLOSE int fd = open(bin_path(entry, n, RECYCLE_SUFFIX, path),
+                                O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    int flags = part->state == BIN_KEPT || part->state == BIN_GONE ? XATTR_CREATE : 0;
+    if (fd < 0 ||
+        (state == BIN_KEPT
+             ? fremovexattr(fd, RECYCLE_CLAIM)
+             : fsetxattr(fd, RECYCLE_CLAIM, claims[state], RECYCLE_CLAIM_SIZE, flags))) {
+        if (errno != EEXIST && errno != ENOENT && errno != ESTALE)
+            return bin_fail_at(why, -errno, path);
+        part->state = BIN_GONE;
+        return bin_fail(why, -ENOENT, "it has just been purged from volume %s", part->label);
+    }
+    part->state = state;
+    if (fsync(fd) && errno != ESTALE)
+        return bin_fail_at(why, -errno, path);
+    /* The hosts' sweeps watch this time stamp. */
+    (void)utimensat(AT_FDCWD, bin_folder(part->volume, path), NULL, AT_SYMLINK_NOFOLLOW);
+    return 0;
+}
+
+int
+bin_keep(struct bin_entry *entry, enum bin_state state, char why[BIN_WHY_SIZE])
+{
+    int error = 0;
+    for (unsigned n = 0; !error && n < entry->count; n++)
+        if (entry->parts[n].state < BIN_GONE)
+            error = bin_set_state(entry, n, state, why);
+    return error;
+}
+
+int
+bin_make(const json_t *volume, char ret_path[PATH_MAX], char why[BIN_WHY_SIZE])
+{
+    bool failed = mkdir(bin_folder(volume, ret_path), 0700) && errno != EEXIST;
+    return failed ? bin_fail_at(why, -errno, ret_path) : 0;
+}
+
+static int
+choose_id(struct bin_entry *entry, char why[BIN_WHY_SIZE])
+{
+    json_auto_t *ids = json_array();
+    unsigned long long highest = 0;
+    char random[9];
+    uuid_t uuid;
+    int error = 0;
+    for (unsigned n = 0; !error && n < entry->count; n++)
+        error = bin_ids(entry->parts[n].volume, ids, why);
+    for (size_t i = 0; i < json_array_size(ids); i++)
+        highest = MAX_OF(highest, strtoull(json_string_value(json_array_get(ids, i)), NULL, 10));
+    uuid_generate_random(uuid);
+    text_hex(uuid, 4, random);
+    snprintf(entry->id, sizeof entry->id, "%llu-%s", MIN_OF(highest, 1ull << 59) + 1, random);
+    return error;
+}
+
+static int
+create_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
+{
+    char path[PATH_MAX];
+    int error = bin_make(entry->parts[n].volume, path, why);
+    if (!error && !n)
+        error = lock_home(entry, O_CREAT | O_EXCL, why);
+    else if (!error && mknod(bin_path(entry, n, RECYCLE_SUFFIX, path), S_IFREG | 0600, 0))
+        error = bin_fail_at(why, -errno, path);
+    if (!error)
+        error = bin_set_state(entry, n, BIN_OPEN, why);
+    return error ? error : bin_save(entry, n, why);
+}
+
+int
+bin_entry_create(struct bin_entry *entry, const json_t *survey, const json_t *record,
+                 char why[BIN_WHY_SIZE])
+{
+    *entry = (struct bin_entry){ .survey = survey, .is_home = true };
+    if (!is_valid(record))
+        return bin_fail(why, -E2BIG, "its files are on more than %d volumes", BIN_PARTS_MAX);
+    for (unsigned n = 0; label_at(record, n); n++) {
+        const json_t *volume = survey_volume(survey, label_at(record, n));
+        json_t *copy = json_deep_copy(record);
+        json_object_set_new(copy, "volume", json_string(label_at(record, n)));
+        entry->parts[entry->count++] =
+            (struct bin_part){ volume, json_text(volume, "label"), copy, BIN_MISSING };
+    }
+    entry->record = entry->parts[0].record;
+    int error = choose_id(entry, why);
+    for (unsigned n = 0; !error && n < entry->count; n++)
+        error = create_part(entry, n, why);
+    return error;
+}
+
+/* --- checking and purging --------------------------------------------------------------------- */
+
+static bool
+exists(const struct bin_part *part)
+{
+    return part->state != BIN_MISSING && part->state != BIN_UNMOUNTED;
+}
+
+static int
+check_part(const struct bin_entry *entry, unsigned n, uint64_t *used_bytes, char why[BIN_WHY_SIZE])
+{
+    const struct bin_part *part = &entry->parts[n];
+    struct tree_size size = { 0 };
+    char path[PATH_MAX];
+    int error = exists(part) ? tree_measure(bin_path(entry, n, "", path), &size) : 0;
+    *used_bytes += size.used_bytes;
+    if (error)
+        return bin_fail_at(why, error, path);
+    if (part->state == BIN_UNMOUNTED)
+        return bin_fail(why, -ENODEV, "it has disks on volume %s, which is not mounted here",
+                        part->label);
+    if (part->state == BIN_GONE || part->state == BIN_MISSING)
+        return bin_fail(why, BOT_EREFUSED, "its files on volume %s were purged", part->label);
+    if (part->state == BIN_DAMAGED)
+        return bin_fail(why, BOT_EREFUSED, "its record is damaged; the files are in %s", path);
+    if (size.files != (uint64_t)json_number(part->record, "files") ||
+        size.size_bytes != (uint64_t)json_number(part->record, "size_bytes"))
+        return bin_fail(why, BOT_EREFUSED, "files in %s are missing or were changed", path);
+    return 0;
+}
+
+int
+bin_check_whole(const struct bin_entry *entry, uint64_t *used_bytes, char why[BIN_WHY_SIZE])
+{
+    int result = 0;
+    for (unsigned n = entry->count; n--;) {
+        int error = check_part(entry, n, used_bytes, why);
+        result = error ? error : result;
+    }
+    if (result || entry->is_home)
+        return result;
+    return bin_fail(why, BOT_EREFUSED, "these are only disks; its definition %s volume %s",
+                    bin_may_have_home(entry) ? "is on" : "was purged from",
+                    label_at(entry->record, 0));
+}
+
+int
+bin_check_unused(const struct bin_entry *entry, char why[BIN_WHY_SIZE])
+{
+    char path[PATH_MAX];
+    int error = 0;
+    for (unsigned n = 0; !error && n < entry->count; n++)
+        if (exists(&entry->parts[n]))
+            error = file_check_unused(bin_path(entry, n, "", path), why, BIN_WHY_SIZE);
+    return error;
+}
+
+static int
+remove_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
+{
+    char path[PATH_MAX];
+    int error = tree_remove(AT_FDCWD, bin_path(entry, n, "", path));
+    if (!error)
+        error = tree_remove(AT_FDCWD, bin_path(entry, n, RECYCLE_SUFFIX, path));
+    return bin_fail_at(why, error ? error : file_sync_folder_of(path), path);
+}
+
+int
+bin_purge(struct bin_entry *entry, char why[BIN_WHY_SIZE])
+{
+    int error = bin_check_unused(entry, why);
+    for (unsigned n = 0; !error && n < entry->count; n++) {
+        error = exists(&entry->parts[n]) ? bin_set_state(entry, n, BIN_GONE, why) : 0;
+        error = error == -ENOENT ? 0 : error;
+    }
+    for (unsigned n = entry->count; !error && n--;)
+        if (exists(&entry->parts[n]))
+            error = remove_part(entry, n, why);
+    return error;
+}

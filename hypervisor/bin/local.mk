@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+base_libbase_a_SOURCES += base/recycle.c base/recycle.h
+vmfs_libvmfs_a_SOURCES += vmfs/volume/recycle.c vmfs/volume/recycle.h
+hypervisor_libhypervisor_a_SOURCES += \
+	hypervisor/bin/delete.c hypervisor/bin/delete.h \
+	hypervisor/bin/delete_plan.c \
+	hypervisor/bin/entry.c hypervisor/bin/entry.h \
+	hypervisor/bin/survey.c hypervisor/bin/survey.h \
+	hypervisor/bin/sweep.c hypervisor/bin/sweep.h \
+	hypervisor/bin/tree.c hypervisor/bin/tree.h \
+	hypervisor/bin/undelete.c hypervisor/bin/undelete.h \
+	hypervisor/guest_rpc_delete.c
+api_libapi_a_SOURCES += api/verbs_bin.c
+templates_libtemplates_a_SOURCES += templates/bin.c templates/bin.h
+daemon_botellad_SOURCES += daemon/part_bin.c daemon/part_bin.h
+cli_botella_SOURCES += cli/cmd/cmd_bin.c
+dist_doc_DATA += docs/guide/recycle-bin.md

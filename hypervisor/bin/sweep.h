@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Upkeep of a volume's recycle bin: expiry, and what interrupted commands have left.  Every host
+ * that has the volume sweeps it.
+ *
+ * Expiry uses no wall clock.  A host adds the time for which it has watched an entry to the age
+ * that it found stored there, and stores the sum now and then.  So an age can only be too low.
+ *
+ * File I/O on volumes.  Functions that return an int return 0, or a negative error with 'why'.
+ */
+#ifndef BOTELLA_HYPERVISOR_BIN_SWEEP_H
+#define BOTELLA_HYPERVISOR_BIN_SWEEP_H
+
+#include "hypervisor/bin/entry.h"
+
+#include <time.h>
+
+#define BIN_RETENTION_DEFAULT_S ((uint64_t)7 * 86400)
+#define BIN_RETENTION_MAX_S ((uint64_t)3650 * 86400)
+
+int bin_retention(const json_t *volume, uint64_t *ret_seconds,
+                  char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int bin_set_retention(const json_t *volume, uint64_t seconds,
+                      char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+
+/* What a host remembers between its sweeps of a volume; zeroed at first. */
+struct bin_sweeper {
+    json_t *born_ms; /* { ID: when its age was 0, on the clock of 'now_ms' }; to be freed */
+    struct timespec stamp;
+    uint64_t due_ms;
+};
+
+/*
+ * Returns false, after one stat(2), if the bin is unchanged and nothing is due.  'now_ms' is
+ * monotonic.  With 'needs_space' the oldest entry is purged.  Appends {id, guest, uuid, reason} to
+ * 'news' for each entry that has left the bin: "expired", "space" or "interrupted" (it is back).
+ */
+bool bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volume,
+               uint64_t now_ms, bool needs_space, json_t *news);
+
+#endif

@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "templates/bin.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/rpc.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/bin/sweep.h"
+#include "hypervisor/bin/undelete.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DAY_S 86400
+#define LIST_MAX 2000 /* an answer has at most 1 MiB */
+
+/* Returns the volumes that the call is about, or NULL with work->why. */
+static json_t *
+select_volumes(struct work *work)
+{
+    if (!work->volume)
+        return json_incref(json_object_get(work->survey, "volumes"));
+    const json_t *volume = survey_volume(work->survey, work->volume->mount_point);
+    if (!volume)
+        work_fail(work, -ENODEV, "volume %s does not respond", work->volume->label);
+    return volume ? json_pack("[O]", volume) : NULL;
+}
+
+static bool
+sees_volume(const struct work *work, const json_t *volume)
+{
+    return access_on_zone(&work->rights, rpc_args_text(volume, "zone")) >= API_RIGHT_VIEW;
+}
+
+/* The volumes of the cluster that a call without "volume" has not covered. */
+static json_t *
+list_unseen(const struct work *work)
+{
+    json_t *labels = json_array();
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(json_object_get(work->survey, "unseen"), i, volume)
+        if (!work->volume && sees_volume(work, volume))
+            json_array_append(labels, json_object_get(volume, "label"));
+    return labels;
+}
+
+/* A change that was meant for all volumes fails if it has missed one. */
+static void
+report_unseen(struct work *work)
+{
+    json_auto_t *unseen = json_pack("{s:o}", "labels", list_unseen(work));
+    char labels[400];
+    if (!json_array_size(json_object_get(unseen, "labels")))
+        return;
+    work_fail(work, -ENODEV, "not done for volumes that this host lacks: %s; repeat with --volume",
+              json_list(unseen, "labels", labels, sizeof labels));
+    api_set_incomplete(work->result, -ENODEV, work->why);
+}
+
+/* --- finding entries -------------------------------------------------------------------------- */
+
+static bool
+is_selected(const struct work *work, const struct bin_entry *entry, enum api_right needed)
+{
+    const char *wanted = rpc_args_text(work->args, "entry");
+    const json_t *record = entry->record;
+    const struct access_guest guest = { rpc_args_text(record, "uuid"),
+                                        rpc_args_text(record, "tags"),
+                                        rpc_args_text(record, "owner"),
+                                        rpc_args_text(entry->parts[0].volume, "zone") };
+    if (access_on_guest(&work->rights, &guest) < needed)
+        return false;
+    if (record && !entry->is_home && !work->volume && bin_home(entry) && bin_may_have_home(entry))
+        return false; /* it is listed with its home */
+    return !wanted || !strcmp(wanted, entry->id) ||
+           (record && (!strcmp(wanted, json_text(record, "guest")) ||
+                       !strcasecmp(wanted, json_text(record, "uuid"))));
+}
+
+static json_t *
+describe(const struct bin_entry *entry, json_int_t retention_s)
+{
+    const json_t *record = entry->record;
+    char problem[BIN_WHY_SIZE];
+    uint64_t used_bytes = 0;
+    json_int_t expires_ns;
+    int error = bin_check_guest(entry, &used_bytes, problem);
+    if (entry->parts[0].state == BIN_OPEN)
+        error = bin_fail(problem, -EBUSY, "a delete or undelete has not finished");
+    bool expires = record && retention_s >= 0 &&
+                   !__builtin_add_overflow(json_number(record, "deleted_ns"),
+                                           retention_s * (json_int_t)NS_PER_S, &expires_ns);
+    return json_pack("{s:s, s:s?, s:s?, s:s, s:O?, s:o?, s:I, s:b, s:b, s:o?}", "id", entry->id,
+                     "guest", rpc_args_text(record, "guest"), "uuid", rpc_args_text(record, "uuid"),
+                     "volume", entry->parts[0].label, "deleted_ns",
+                     json_object_get(record, "deleted_ns"), "expires_ns",
+                     expires ? json_integer(expires_ns) : NULL, "used_bytes",
+                     (json_int_t)used_bytes, "held", entry->parts[0].state == BIN_HELD, "whole",
+                     !error, "problem", error ? rpc_json_text(problem) : NULL);
+}
+
+static json_int_t
+retention_of(const json_t *volume)
+{
+    char why[BIN_WHY_SIZE];
+    uint64_t seconds;
+    return bin_retention(volume, &seconds, why) ? -1 : (json_int_t)seconds;
+}
+
+/* Entries of one volume keep their sequence; only between volumes does the clock decide. */
+static int
+find_on(struct work *work, const json_t *volume, enum api_right needed, json_t *found)
+{
+    json_auto_t *ids = json_array();
+    json_int_t retention_s = retention_of(volume);
+    int error = bin_ids(volume, ids, work->why);
+    for (size_t i = 0, at = 0; !error && i < json_array_size(ids); i++) {
+        CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
+        error = bin_entry_read(&entry, work->survey, volume,
+                               json_string_value(json_array_get(ids, i)), false, work->why);
+        if (!error && is_selected(work, &entry, needed)) {
+            while (at < json_array_size(found) &&
+                   json_number(json_array_get(found, at), "deleted_ns") <=
+                       json_number(entry.record, "deleted_ns"))
+                at++;
+            json_array_insert_new(found, at++, describe(&entry, retention_s));
+        }
+        error = error == -ENOENT ? 0 : error;
+    }
+    return error;
+}
+
+/* Appends the entries that the call names, or all, oldest first. */
+static int
+find(struct work *work, enum api_right needed, json_t *found)
+{
+    json_auto_t *volumes = select_volumes(work);
+    const char *wanted = rpc_args_text(work->args, "entry");
+    int error = volumes ? 0 : -ENODEV;
+    for (size_t i = 0; !error && i < json_array_size(volumes); i++)
+        error = find_on(work, json_array_get(volumes, i), needed, found);
+    if (error || json_array_size(found))
+        return error;
+    if (needed > API_RIGHT_VIEW && work->rights.cluster < needed)
+        return work_fail(work, -EACCES,
+                         "permission denied: it needs the role %s on the deleted guest, or the "
+                         "recycle bin has no such guest",
+                         access_role_name(needed));
+    if (!wanted)
+        return 0;
+    bool elsewhere = !work->volume && json_array_size(json_object_get(work->survey, "unseen"));
+    return work_fail(work, -ENOENT, "%.100s is not in the recycle bin%s", wanted,
+                     elsewhere ? " of this host's volumes; name another one with --volume"
+                               : "; see botella bin ls");
+}
+
+static int
+lock_entry(struct work *work, const json_t *listed, struct bin_entry *entry)
+{
+    return bin_entry_read(entry, work->survey,
+                          survey_volume(work->survey, json_text(listed, "volume")),
+                          json_text(listed, "id"), true, work->why);
+}
+
+static json_t *
+list_volumes(struct work *work)
+{
+    json_auto_t *volumes = select_volumes(work);
+    json_t *list = json_array();
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(volumes, i, volume) {
+        json_int_t seconds = retention_of(volume);
+        if (sees_volume(work, volume))
+            json_array_append_new(list, json_pack("{s:s, s:o?}", "volume",
+                                                  json_text(volume, "label"), "retention_s",
+                                                  seconds < 0 ? NULL : json_integer(seconds)));
+    }
+    return list;
+}
+
+/* Keeps the newest. */
+static void
+set_list(struct work *work, const char *key, json_t *entries)
+{
+    json_object_set_new(work->result, "total", json_integer((json_int_t)json_array_size(entries)));
+    while (json_array_size(entries) > LIST_MAX)
+        json_array_remove(entries, 0);
+    json_object_set(work->result, key, entries);
+}
+
+int
+bin_call_list(struct work *work)
+{
+    json_auto_t *entries = json_array();
+    work->result = json_pack("{s:o, s:o}", "volumes", list_volumes(work), "unseen",
+                             list_unseen(work));
+    int error = find(work, API_RIGHT_VIEW, entries);
+    set_list(work, "entries", entries);
+    return error;
+}
+
+/* --- undelete --------------------------------------------------------------------------------- */
+
+/* A host knows its running guests by name, so a name on another volume counts as taken. */
+static int
+check_namesakes(struct work *work, const char *name, const char *volume)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(json_object_get(work->survey, "guests"), i, guest)
+        if (!strcmp(json_text(guest, "name"), name) && strcmp(json_text(guest, "volume"), volume))
+            return work_fail(work, -EEXIST,
+                             "the name %s is taken on another volume; choose another with --as",
+                             name);
+    return 0;
+}
+
+int
+bin_call_undelete(struct work *work)
+{
+    CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
+    json_auto_t *found = json_array();
+    const char *name = rpc_args_text(work->args, "as");
+    if (name && text_check_name(name))
+        return work_fail(work, -EINVAL,
+                         "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
+    int error = find(work, API_RIGHT_OWN, found);
+    if (error)
+        return error;
+    const json_t *newest = json_array_get(found, json_array_size(found) - 1);
+    const char *volume = json_text(newest, "volume");
+    name = name ? name : json_text(newest, "guest");
+    error = check_namesakes(work, name, volume);
+    if (!error)
+        error = lock_entry(work, newest, &entry);
+    if (!error)
+        error = bin_undelete(&entry, name, work->why);
+    if (error)
+        return bin_fail(work->why, error, "cannot undelete %s: %s", json_text(work->args, "entry"),
+                        work->why);
+    work->result = json_pack("{s:s, s:s, s:s, s:s}", "guest", name, "uuid",
+                             json_text(newest, "uuid"), "volume", volume, "id", entry.id);
+    return 0;
+}
+
+/* --- purge ------------------------------------------------------------------------------------ */
+
+static int
+purge_one(struct work *work, const json_t *listed)
+{
+    CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
+    int error = lock_entry(work, listed, &entry);
+    if (error)
+        return error;
+    enum bin_state state = entry.parts[0].state;
+    bool is_all = work_has(work, "all");
+    if (entry.record && !entry.is_home && bin_home(&entry) && bin_may_have_home(&entry))
+        return work_fail(work, BOT_EREFUSED, "it was deleted from volume %s; purge it there",
+                         json_text(bin_home(&entry), "label"));
+    if (state == BIN_OPEN)
+        return work_fail(work, -EBUSY, "a delete or undelete has not finished; undelete it first");
+    if (is_all && state == BIN_HELD)
+        return work_fail(work, -EBUSY, "its replacement is not complete; purge it by its ID");
+    for (unsigned n = 0; n < entry.count; n++)
+        if (entry.parts[n].state == BIN_UNMOUNTED && !work_has(work, "force"))
+            return work_fail(work, -ENODEV,
+                             "it has disks on volume %s, which is not mounted here; --force purges "
+                             "the rest",
+                             entry.parts[n].label);
+    return work_has(work, "dry_run") ? bin_check_unused(&entry, work->why)
+                                     : bin_purge(&entry, work->why);
+}
+
+int
+bin_call_purge(struct work *work)
+{
+    json_auto_t *found = json_array(), *purged = json_array();
+    const char *wanted = rpc_args_text(work->args, "entry");
+    json_t *listed;
+    size_t i;
+    int error = find(work, API_RIGHT_OWN, found);
+    if (error)
+        return error;
+    if (!wanted == !work_has(work, "all"))
+        return work_fail(work, -EINVAL, "give either an ENTRY or --all");
+    if (wanted && json_array_size(found) > 1)
+        return work_fail(work, BOT_EREFUSED,
+                         "%zu entries match %s; give one's ID from botella bin ls",
+                         json_array_size(found), wanted);
+    work->result = json_pack("{s:b}", "dry_run", work_has(work, "dry_run"));
+    if (!wanted)
+        report_unseen(work);
+    json_array_foreach(found, i, listed) {
+        error = purge_one(work, listed);
+        if (!error) {
+            json_array_append(purged, listed);
+        } else if (wanted || error != -ENOENT) {
+            bin_fail(work->why, error, "cannot purge %s (%s): %s", json_text(listed, "guest"),
+                     json_text(listed, "id"), work->why);
+            api_set_incomplete(work->result, error, work->why);
+        }
+    }
+    set_list(work, "purged", purged);
+    return wanted ? error : 0;
+}
+
+/* --- retention -------------------------------------------------------------------------------- */
+
+/* A unit is required: "7" must not mean seconds. */
+static int
+parse_retention(const char *text, uint64_t *ret_seconds)
+{
+    size_t digits = strspn(text, "0123456789");
+    const char *unit = text + digits + strspn(text + digits, " ");
+    uint64_t ms = 0;
+    if (digits && digits < 9 &&
+        (!strcasecmp(unit, "d") || !strcasecmp(unit, "day") || !strcasecmp(unit, "days")))
+        ms = strtoull(text, NULL, 10) * DAY_S * 1000;
+    else if (text_time(text, &ms) || (ms && !strpbrk(text, "hmsHMS")))
+        return -EINVAL;
+    *ret_seconds = ms / 1000;
+    return ms % 1000 || *ret_seconds > BIN_RETENTION_MAX_S ? -EINVAL : 0;
+}
+
+int
+bin_call_retention(struct work *work)
+{
+    const char *text = json_text(work->args, "time");
+    uint64_t seconds;
+    if (parse_retention(text, &seconds))
+        return work_fail(work, -EINVAL,
+                         "\"%.40s\" is not a retention time such as 7d, 12h or 30min, up to 3650d",
+                         text);
+    json_auto_t *volumes = select_volumes(work);
+    int error = volumes ? 0 : -ENODEV;
+    if (!error && !json_array_size(volumes))
+        error = work_fail(work, -ENODEV, "this host has no volume; name one with --volume");
+    for (size_t i = 0; !error && i < json_array_size(volumes); i++)
+        error = bin_set_retention(json_array_get(volumes, i), seconds, work->why);
+    if (error)
+        return error;
+    work->result = json_pack("{s:o}", "volumes", list_volumes(work));
+    report_unseen(work);
+    return 0;
+}

@@ -1,0 +1,110 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# The recycle bin gives way to writes, oldest first and no further than needed.
+[[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
+set -euo pipefail
+# shellcheck source=tests/bin/hosts.sh
+source "$(dirname "$0")/hosts.sh"
+own_network
+begin full-volume
+start_hosts 512M
+
+# write FILE MIB
+write() { dd if=/dev/zero of="$1" bs=1M count="$2" oflag=direct conv=fsync status=none; }
+# Leaves no space for data on either host.  The bin must be empty.
+fill_volume() {
+    local host
+    for host in a b; do expect 1 "No space" fallocate -l 1G "$host-$1/filler-$host"; done
+}
+
+# Guests g1 to g3 of 24 MiB each, deleted from a volume that is full.
+fill_bin() {
+    local name
+    rm -f a-one/filler-* a-one/new*
+    for name in g1 g2 g3; do
+        new_guest "$name"
+        fallocate -l 24M "$near"
+        expect 0 "" a snapshot create "$name" s1
+    done
+    fill_volume one
+    for name in g1 g2 g3; do expect 0 "recycle bin" a delete "$name" --yes; done
+    is "$(in_bin)" "g1 g2 g3" "the bin of the full volume"
+}
+
+has_no_space_alarm() { ! grep -q "% full" <(a status); }
+
+oldest_first() {
+    fill_bin
+    wait_until has_no_space_alarm
+    expect 1 "No space" fallocate -l 1G b-one/new0
+    is "$(in_bin)" "g1 g2 g3" "after a hopeless preallocation"
+    write b-one/new1 12
+    is "$(in_bin)" "g2 g3" "after a write"
+    wait_until has_event "guest g1: purged from the recycle bin, as the volume needs the space"
+    fallocate -l 24M a-one/new2
+    is "$(in_bin)" "g3" "after a preallocation"
+    expect 0 "" b undelete g3
+    holds_data "$near"
+    expect 1 "No space" write a-one/new3 64
+    expect 0 "" b delete g3 --purge --yes
+    write a-one/new4 12
+}
+
+two_writers_without_botellad() {
+    fill_bin
+    kill_hard a
+    kill_hard b
+    write a-one/new1 17 &
+    write b-one/new2 17
+    wait $!
+    start_daemon a
+    start_daemon b
+    wait_until has_volume a a one
+    wait_until has_volume b b one
+    is "$(in_bin)" "g3" "after both writes"
+}
+
+new_files() {
+    fill_bin
+    mkdir b-one/many
+    touch b-one/many/{1..1000}
+    is "$(in_bin)" "g2 g3" "after 1000 new files"
+    rm -r b-one/many
+}
+
+space_checks() {
+    expect 0 "" a create mover memory=64M --disk 24M --volume two
+    head -c 12M /dev/urandom >image
+    cat image image >a-two/vms/mover/disk0.img
+    fill_bin
+    expect 0 "" a iso add image --name new.iso --volume one 7<>"$(echo b-one/.recycle/1-*/guest/d*)"
+    is "$(in_bin)" "g1 g3" "with the oldest entry in use"
+    expect 0 "" a move mover one
+    is "$(in_bin)" "g3" "after the move"
+}
+
+half_purged() {
+    rm -f a-one/filler-*
+    new_guest half
+    add_far_disk half
+    fallocate -l 16M "$far"
+    fill_volume two
+    expect 0 "" a delete half --yes
+    write b-two/new 8
+    expect 3 "its files on volume two were purged" a undelete half
+    expect 0 "" a bin ls --json
+    is "$(field '.entries[].whole')" false "the entry"
+}
+
+run_cases oldest_first two_writers_without_botellad new_files space_checks half_purged
+
+rm -f a-one/filler-*
+new_guest last
+expect 0 "" a start last
+expect 0 "" a stop last
+expect 0 "" a delete last --yes
+for volume in one two; do
+    unmount_volume a "$volume"
+    unmount_volume b "$volume"
+    expect 0 "" "$builddir/fsck.botella" -n "$volume.lun"
+done
