@@ -117,6 +117,13 @@ vmfs_lock_is_held(struct vmfs_volume *vol, struct vmfs_lock *lock)
 }
 
 bool
+vmfs_lock_is_pinned(struct vmfs_volume *vol, const struct vmfs_lock *lock)
+{
+    (void)vol;
+    return lock->pinned;
+}
+
+bool
 vmfs_is_durable(struct vmfs_volume *vol, uint64_t lsn)
 {
     (void)vol;
