@@ -262,16 +262,8 @@ static int
 set_keys(void *arg, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
 {
     const struct edit *edit = arg;
-    const char *key;
-    json_t *value;
     if (strlen(text) != size)   /* what follows a NUL would be lost */
         return guest_text_parse(text, size, GUEST_CONF_NAME, NULL, why, why_size);
-    json_object_foreach(edit->conf, key, value) {
-        if (json_is_null(value) && !guest_text_has(text, key)) {
-            snprintf(why, why_size, "guest %s: %s is not set; nothing was changed", edit->name, key);
-            return -ENOENT;
-        }
-    }
     int error = guest_text_apply(text, edit->conf, ret_text, why, why_size);
     return error ? error : check_attached(edit, *ret_text, why, why_size);
 }
