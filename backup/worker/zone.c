@@ -6,6 +6,7 @@
 #include "backup/worker/restore.h"
 
 #include "backup/reader.h"
+#include "backup/worker/select.h"
 
 #include <errno.h>
 #include <string.h>
@@ -14,7 +15,8 @@ struct recovery {
     struct backup_job *job;
     struct backup_store *store;
     struct backup_folders folders;
-    json_t *guests; /* of the cluster, at the start */
+    json_t *guests;    /* of the cluster, at the start */
+    json_t *selection; /* the zone's guests, with those that cannot be read */
 };
 
 /* The same guest in another session, or one that has taken its name after a restore. */
@@ -51,6 +53,24 @@ exists(const struct recovery *recovery, const struct backup_folder *folder)
     return false;
 }
 
+/* A guest that exists but cannot be read is neither skipped nor restored.  One whose volume is no
+ * longer mounted anywhere is what this command is for. */
+static int
+check_readable(const struct recovery *recovery, const struct backup_folder *folder)
+{
+    const json_t *guest;
+    int error = 0;
+    size_t i;
+    json_array_foreach(json_object_get(recovery->selection, "guests"), i, guest) {
+        if (strcasecmp(json_text(guest, "uuid"), folder->uuid) != 0)
+            continue;
+        error = backup_selected_error(recovery->job, guest);
+        if (error != -ENODEV)
+            return error;
+    }
+    return exists(recovery, folder) ? error : 0;
+}
+
 static int
 recover(struct recovery *recovery, const struct backup_folder *folder, json_t *report)
 {
@@ -58,11 +78,14 @@ recover(struct recovery *recovery, const struct backup_folder *folder, json_t *r
     struct backup_restoration how = { .store = recovery->store,
                                       .volume = backup_job_text(job, "volume"),
                                       .keep_identity = true };
+    int error = check_readable(recovery, folder);
+    if (error)
+        return error;
     if (exists(recovery, folder)) {
         json_object_set_new(report, "skipped", json_true());
         return 0;
     }
-    int error = backup_point_load(how.store, folder->path, folder->newest, &how.point, &job->why);
+    error = backup_point_load(how.store, folder->path, folder->newest, &how.point, &job->why);
     if (error)
         return error;
     const json_t *manifest = how.point->manifest;
@@ -113,6 +136,7 @@ backup_restore_zone(struct backup_job *job)
 {
     const struct backup_query query = backup_job_query(job);
     const char *zone = json_text(job->args, "zone");
+    json_auto_t *selector = json_pack("{s:s}", "zone", zone);
     struct recovery recovery = { job };
     json_object_update_new(job->result, json_pack("{s:s, s:b}", "zone", zone, "dry_run",
                                                   backup_job_flag(job, "dry_run")));
@@ -120,10 +144,13 @@ backup_restore_zone(struct backup_job *job)
     if (!error)
         error = backup_folders(recovery.store, &query, &recovery.folders, &job->why);
     if (!error)
+        error = backup_select(job, selector, &recovery.selection);
+    if (!error)
         error = backup_job_guests(job, &recovery.guests);
     if (!error)
         error = recover_all(&recovery, zone);
     json_decref(recovery.guests);
+    json_decref(recovery.selection);
     free(recovery.folders.items);
     backup_store_close(recovery.store);
     return error;

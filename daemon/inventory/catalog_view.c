@@ -9,6 +9,7 @@
 
 struct viewing {
     const struct inventory_table *table;
+    const struct readers *readers;
     const json_t *known, *checks;
     json_t *volumes, *guests;
 };
@@ -93,12 +94,15 @@ versions_of(const struct viewing *it, const char *volume)
     return json_object_get(json_object_get(it->checks, volume), "versions");
 }
 
+/* A read that has failed here, such as during an unmount, says nothing if other hosts now read. */
 static bool
 is_outdated(const struct viewing *it, const struct inventory_entry *entry)
 {
     const json_t *read = json_object_get(versions_of(it, entry->volume), entry->name);
     uint64_t version = (uint64_t)json_integer_value(read);
-    return read ? !version || entry->version < version : entry->unread;
+    if (read)
+        return !version || entry->version < version;
+    return entry->unread && reader_is_ok(readers_find(it->readers, entry->volume));
 }
 
 static void
@@ -149,7 +153,8 @@ json_t *
 catalog_view(struct inventory *inventory, const json_t *checks)
 {
     json_auto_t *known = catalog_volumes(inventory);
-    struct viewing it = { &inventory->table, known, checks, json_object(), json_array() };
+    struct viewing it = { &inventory->table, &inventory->readers, known, checks,
+                          json_object(),     json_array() };
     const char *uuid;
     json_t *volume;
     json_object_foreach(known, uuid, volume) {

@@ -6,12 +6,15 @@
 set -euo pipefail
 # shellcheck source=/dev/null
 . "$(dirname "$0")/hosts.sh"
-need jq nft
+need jq nft qemu-system-x86_64
 own_network
 begin job-trust
 first_host
 second_host
 vms=$dir/a/volume/vms
+chmod 755 "$dir" "$dir/a" # QEMU runs as another user
+
+at_end() { timeout 60 "$builddir/cli/botella" stop "${started-none}" --root "$dir/a" &>/dev/null; }
 
 mounts_of_slow() {
     [[ $(a status --json | jq '[.cluster_volumes[] | select(.label == "slow")] | length') == "$1" ]]
@@ -91,6 +94,46 @@ case_deleted() {
     runs some 1 "at-last d1"
 }
 
+case_undelete() {
+    guest back here
+    job back guests=back
+    a delete back --yes >/dev/null
+    runs back 0 ""
+    a undelete back >/dev/null
+    runs back 0 back
+}
+
+# Folders without a guest.conf: what a deletion or move leaves is no guest, but a lost file is.
+case_leftovers() {
+    local one
+    for one in l1 l2 l3 l4; do
+        guest $one here tags=l
+        echo notes >"$vms/$one/notes.txt"
+        started=$one
+        a start $one >/dev/null
+        a stop $one >/dev/null
+    done
+    job l tag=l
+    a delete l2 --yes >/dev/null
+    a delete l3 --yes --keep-disks >/dev/null
+    b move l4 slow >/dev/null
+    runs l 0 "l1 l4"
+    mv "$vms/l1/guest.conf" "$vms/l1/away"
+    runs l 1 l4 "l1: its guest.conf is missing"
+    mv "$vms/l1/away" "$vms/l1/guest.conf"
+}
+
+# More guests than fit one answer of guest.select.
+case_many() {
+    local one
+    guest zz here tags=z
+    mkdir -p "$dir"/b/slow/vms/many{1..1010}
+    for one in "$dir"/b/slow/vms/many*; do : >"$one/guest.conf"; done
+    job z tag=z
+    runs z 1 zz "1010 of 1011 backups failed"
+    rm -r "$dir"/b/slow/vms/many*
+}
+
 # The ledger as release 0.2.0 has stored it.
 case_stored_names() {
     local host
@@ -165,6 +208,22 @@ case_host_down() {
     start_daemon b && connected
     wait_until mounts_of_slow 1
     runs h 0 "h1 h2"
+}
+
+case_zone_restore() {
+    local restore=(a zone restore here --from "$dir/zone" --volume here)
+    guest y slow
+    mkdir "$dir/zone"
+    a backup run y --to "$dir/zone" >/dev/null
+    kill_hard b
+    expect 1 "y: volume slow" "${restore[@]}"
+    start_daemon b && connected
+    unmount_slow
+    expect 0 "" "${restore[@]}"
+    expect 0 "" "${restore[@]}"
+    expect 0 "" a backup run y --to "$dir/zone"
+    rm -r "$vms/y"
+    mount_slow
 }
 
 case_invalid() {
@@ -260,7 +319,8 @@ case_create_network() { race network add twice --bridge br-HOST; }
 case_rolling() { race host rolling HOST --no-wait; }
 
 for name in ${CASES:-rename deleted stored_names copy unmounted host_down invalid edited damage \
-    during_run retry job_settings forms create_job create_token create_network rolling}; do
+    during_run leftovers retry job_settings forms create_job create_token create_network \
+    zone_restore many rolling}; do
     echo "# $name"
     "case_$name"
 done
