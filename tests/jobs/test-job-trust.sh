@@ -320,7 +320,7 @@ case_rolling() { race host rolling HOST --no-wait; }
 
 for name in ${CASES:-rename deleted stored_names copy unmounted host_down invalid edited damage \
     during_run leftovers retry job_settings forms create_job create_token create_network \
-    zone_restore many rolling}; do
+    undelete zone_restore many rolling}; do
     echo "# $name"
     "case_$name"
 done
