@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/upkeep.h"
 
+#include "backup/commit.h"
 #include "base/scope.h"
-#include "base/text.h"
 
 #include <errno.h>
 #include <string.h>
@@ -11,18 +11,11 @@
 static int
 note_pack(struct backup_survey *survey, const struct backup_pack *pack, struct target_error *why)
 {
-    struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
-    if (!stored) {
-        stored = reallocarray(survey->packs, survey->pack_count + 1, sizeof *stored);
-        if (!stored)
-            return backup_fail(why, -ENOMEM, "out of memory");
-        survey->packs = stored;
-        stored += survey->pack_count++;
-        for (; stored > survey->packs && strcmp(stored[-1].name, pack->name) > 0; stored--)
-            stored[0] = stored[-1];
-    }
-    *stored = (struct backup_stored_pack){ .size = pack->size };
-    text_copy(stored->name, pack->name);
+    struct backup_stored_pack *stored = backup_survey_add_pack(survey, pack->name);
+    if (!stored)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    stored->size = pack->size;
+    stored->damaged = false;
     return 0;
 }
 
@@ -75,12 +68,30 @@ copy_packs(struct backup_copying *copying, const struct backup_point *point,
     return error;
 }
 
+/* A point is whole without the second copy of its pages, so one that is damaged is left out. */
+static int
+read_spare(struct backup_store *store, const struct backup_point *point, void **ret_data,
+           size_t *ret_size, struct target_error *why)
+{
+    int error = target_get_all(store->target,
+                               backup_path("%s/%s/" BACKUP_SPARE, point->folder, point->id).text,
+                               BACKUP_SPARE_MAX, ret_data, ret_size, why);
+    for (size_t i = 0, at = 0; !error && i < point->page_count && at < *ret_size; i++) {
+        const struct backup_frame *frame = &point->pages[i].frame;
+        if (frame->stored > *ret_size - at ||
+            !backup_hash_matches((const char *)*ret_data + at, frame->stored, frame->hash))
+            *ret_size = 0;
+        at += frame->stored;
+    }
+    return backup_is_damage(error) ? 0 : error;
+}
+
 int
 backup_copy(struct backup_copying *copying, const char *id, struct target_error *why)
 {
-    CLEANUP_FREE void *catalog = NULL, *script = NULL;
+    CLEANUP_FREE void *catalog = NULL, *script = NULL, *spare = NULL;
     struct backup_point *point;
-    size_t size;
+    size_t size, spare_size = 0;
     int error = backup_point_load(copying->from, copying->folder, id, &point, why);
     if (error)
         return error;
@@ -92,12 +103,16 @@ backup_copy(struct backup_copying *copying, const char *id, struct target_error 
                                  backup_path("%s/%s/" BACKUP_CATALOG, copying->folder, id).text,
                                  BACKUP_CATALOG_MAX, point->catalog_hash, &catalog, &size, why);
     if (!error)
+        error = read_spare(copying->from, point, &spare, &spare_size, why);
+    const struct backup_commit commit = {
+        copying->lock, copying->survey->folder, id, catalog, script, point->text, spare, spare_size
+    };
+    if (!error)
+        error = backup_point_begin(copying->to, commit.folder, id, why);
+    if (!error)
         error = copy_packs(copying, point, why);
     if (!error)
-        error = backup_lock_renew(copying->lock, true, why);
-    if (!error)
-        error = backup_point_commit(copying->to, copying->survey->folder, id, catalog, script,
-                                    point->text, why);
+        error = backup_point_commit(copying->to, &commit, why);
     backup_point_free(point);
     return error;
 }

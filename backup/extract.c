@@ -7,6 +7,7 @@
 #include "backup/reader.h"
 
 #include "base/scope.h"
+#include "base/table.h"
 
 #include <errno.h>
 #include <string.h>
@@ -26,6 +27,7 @@ struct extraction {
     uint64_t page_offset;
     const struct backup_block *order[BACKUP_PAGE_BLOCKS]; /* an item has a slice of it */
     unsigned count;
+    bool is_lost[BACKUP_PAGE_BLOCKS];
 
     uint32_t window_pack, window_at, window_size;
     uint8_t window[WINDOW_BYTES];
@@ -89,11 +91,53 @@ work(void *arg, struct backup_item *item, struct backup_codec *codec, uint8_t *r
     return error;
 }
 
+static void
+give_up(struct extraction *x, unsigned first, unsigned count)
+{
+    for (unsigned i = first; i < first + count; i++)
+        x->is_lost[x->order[i] - x->page->blocks] = true;
+}
+
+/* Adds a range to the map of the salvage.  Returns false without memory. */
+static bool
+add_lost(struct extraction *x, uint64_t offset, uint64_t length, const char *cause)
+{
+    json_t *lost = x->point->lost, *last = json_array_get(lost, json_array_size(lost) - 1);
+    json_int_t before = json_number(last, "length");
+    if (last && (uint64_t)(json_number(last, "offset") + before) == offset &&
+        !strcmp(json_text(last, "file"), x->name) && !strcmp(json_text(last, "why"), cause))
+        return !json_object_set_new(last, "length", json_integer(before + (json_int_t)length));
+    return !json_array_append_new(lost, json_pack("{s:s, s:I, s:I, s:s}", "file", x->name, "offset",
+                                                  (json_int_t)offset, "length", (json_int_t)length,
+                                                  "why", cause));
+}
+
+/* Maps what was given up of a page of 'size' bytes: all of it if the page itself is lost. */
+static int
+map_lost(struct extraction *x, uint64_t size, struct target_error *why)
+{
+    for (uint64_t at = 0, i = 0; at < size; at += BACKUP_BLOCK_BYTES, i++) {
+        if (x->page ? !x->is_lost[i]
+                    : x->sink->has && x->sink->has(x->sink->arg, x->page_offset + at))
+            continue;
+        x->is_lost[i] = false;
+        if (!add_lost(x, x->page_offset + at, MIN_OF(size - at, (uint64_t)BACKUP_BLOCK_BYTES),
+                      x->page ? "data" : "index"))
+            return backup_fail(why, -ENOMEM, "out of memory");
+    }
+    return 0;
+}
+
 static int
 finish(void *arg, const struct backup_item *item, struct target_error *why)
 {
     struct extraction *x = arg;
-    if (item->error == BOT_ECHECKSUM || item->error == BOT_ECORRUPT)
+    bool is_damaged = item->error == BOT_ECHECKSUM || item->error == BOT_ECORRUPT;
+    if (is_damaged && x->point->lost) {
+        give_up(x, item->first, item->count);
+        return backup_store_step(x->store, *x->done, x->total, why);
+    }
+    if (is_damaged)
         return backup_frame_failed(x->point, &item->frame, item->error, why);
     if (item->error)
         return write_failed(x, item->error, why);
@@ -135,7 +179,14 @@ fill_window(struct extraction *x, unsigned first, struct target_error *why)
     x->window_size = end - frame->at;
     struct backup_path path = backup_pack_path(x->point->folder, x->point->packs[frame->pack].name,
                                                BACKUP_PACK_SUFFIX);
-    return target_get(x->store->target, path.text, x->window_at, x->window, x->window_size, why);
+    int error = target_get(x->store->target, path.text, frame->at, x->window, x->window_size, why);
+    if (backup_gives_up(x->point, error)) { /* the fault may lie beyond this frame */
+        x->window_size = frame->stored;
+        error = target_get(x->store->target, path.text, frame->at, x->window, x->window_size, why);
+    }
+    if (error)
+        x->window_size = 0;
+    return error;
 }
 
 static int
@@ -161,6 +212,10 @@ extract_page(struct extraction *x, struct target_error *why)
         int error = backup_store_pace(x->store, frame->stored, why);
         if (!error)
             error = fill_window(x, first, why);
+        if (backup_gives_up(x->point, error)) {
+            give_up(x, first, next - first);
+            continue;
+        }
         if (!error)
             error = backup_pool_next(x->pool, &item, why);
         if (error)
@@ -182,12 +237,15 @@ extract_pages(struct extraction *x, struct backup_reader *reader, uint64_t size,
 {
     for (x->page_offset = 0; x->page_offset < size; x->page_offset += BACKUP_PAGE_BYTES) {
         int error = backup_reader_page(reader, x->page_offset / BACKUP_PAGE_BYTES, &x->page, why);
+        uint64_t length = MIN_OF(size - x->page_offset, BACKUP_PAGE_BYTES);
+        bool lacks_page = backup_gives_up(x->point, error);
         if (!error && x->page)
             error = extract_page(x, why);
+        if (lacks_page || (!error && x->page && x->point->lost))
+            error = map_lost(x, length, why);
         if (error)
             return error;
-        error = x->sink->write(x->sink->arg, NULL, MIN_OF(size - x->page_offset, BACKUP_PAGE_BYTES),
-                               x->page_offset);
+        error = x->sink->write(x->sink->arg, NULL, length, x->page_offset);
         if (error)
             return write_failed(x, error, why);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/find.h"
 
+#include "backup/ids.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -44,12 +45,15 @@ static int
 describe(struct backup_store *store, const char *at, struct backup_folder *folder,
          struct target_error *why)
 {
-    struct target_listing list;
-    int error = backup_store_list(store, folder->path, &list, why);
-    for (size_t i = list.count; !error && i-- > 0 && !(folder->zone[0] && folder->newest[0]);) {
-        const char *id = list.entries[i].name;
+    json_auto_t *ids = json_array();
+    int error = backup_ids_list(store, folder->path, ids, why);
+    if (!error)
+        error = backup_ids_read(store, folder->path, ids, why);
+    for (size_t i = json_array_size(ids);
+         !error && i-- > 0 && !(folder->zone[0] && folder->newest[0]);) {
+        const char *id = backup_ids_at(ids, i);
         struct backup_point *point = NULL;
-        if (!backup_is_id(id) || (folder->zone[0] && !backup_id_matches(id, at)))
+        if (folder->zone[0] && !backup_id_matches(id, at))
             continue;
         error = backup_point_peek(store, folder->path, id, &point, why);
         if (error != -ENOENT && !folder->newest[0] && backup_id_matches(id, at)) {
@@ -65,8 +69,73 @@ describe(struct backup_store *store, const char *at, struct backup_folder *folde
         if (backup_is_damage(error) || error == BOT_EVERSION)
             error = 0;
     }
-    target_listing_free(&list);
     return error;
+}
+
+/* Counts the existing guests that have 'value' as their 'key'; returns the last one's name. */
+static size_t
+count_guests(const struct backup_query *query, const char *key, const char *value,
+             const char **ret_name)
+{
+    int (*compare)(const char *, const char *) = strcmp(key, "uuid") ? strcmp : strcasecmp;
+    const json_t *guest;
+    size_t i, count = 0;
+    json_array_foreach(query->guests, i, guest) {
+        if (compare(json_text(guest, key), value))
+            continue;
+        count++;
+        if (ret_name)
+            *ret_name = json_text(guest, "name");
+    }
+    return count;
+}
+
+/* Of a guest and its copies, only the one that was backed up has the folder's name. */
+static void
+set_name(const struct backup_query *query, struct backup_folder *folder)
+{
+    const char *name = NULL;
+    if (count_guests(query, "uuid", folder->uuid, &name) == 1)
+        text_copy(folder->name, name);
+    else
+        memcpy(folder->name, folder->guest, sizeof folder->name);
+}
+
+/* A former name counts for as long as no other guest has taken it. */
+static bool
+has_name(const struct backup_query *query, const struct backup_folder *folder)
+{
+    return !strcmp(query->guest, folder->name) ||
+           (!strcmp(query->guest, folder->guest) &&
+            !count_guests(query, "name", query->guest, NULL));
+}
+
+/* Whether the guest that was asked for by name exists, and has the UUID of 'folder'. */
+static bool
+is_own(const struct backup_query *query, const struct backup_folder *folder)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(query->guests, i, guest)
+        if (!strcmp(json_text(guest, "name"), query->guest) &&
+            !strcasecmp(json_text(guest, "uuid"), folder->uuid))
+            return true;
+    return false;
+}
+
+static void
+drop_namesakes(const struct backup_query *query, struct backup_folders *folders)
+{
+    bool drops = query->no_namesakes;
+    size_t count = 0;
+    if (!query->guest || !count_guests(query, "name", query->guest, NULL))
+        return;
+    for (size_t i = 0; i < folders->count; i++)
+        drops |= folders->items[i].newest[0] && is_own(query, &folders->items[i]);
+    for (size_t i = 0; i < folders->count; i++)
+        if (!drops || is_own(query, &folders->items[i]))
+            memmove(&folders->items[count++], &folders->items[i], sizeof *folders->items);
+    folders->count = count;
 }
 
 static int
@@ -80,7 +149,8 @@ add_folder(struct backup_store *store, const struct backup_query *query,
     int error = backup_store_step(store, 0, 0, why);
     if (!error)
         error = describe(store, query->at, folder, why);
-    if (error || (query->guest && !by_uuid && strcmp(query->guest, folder->guest)))
+    set_name(query, folder);
+    if (error || (query->guest && !by_uuid && !has_name(query, folder)))
         return error;
     struct backup_folder *items = reallocarray(folders->items, folders->count + 1, sizeof *items);
     if (!items)
@@ -104,9 +174,9 @@ add_session(struct backup_store *store, const struct backup_query *query, const 
     return error;
 }
 
-int
-backup_folders(struct backup_store *store, const struct backup_query *query,
-               struct backup_folders *ret_folders, struct target_error *why)
+static int
+add_sessions(struct backup_store *store, const struct backup_query *query,
+             struct backup_folders *ret_folders, struct target_error *why)
 {
     struct target_listing list;
     *ret_folders = (struct backup_folders){ NULL, 0 };
@@ -121,6 +191,15 @@ backup_folders(struct backup_store *store, const struct backup_query *query,
         if (list.entries[i].is_directory && !text_check_name(list.entries[i].name))
             error = add_session(store, query, list.entries[i].name, ret_folders, why);
     target_listing_free(&list);
+    return error;
+}
+
+int
+backup_folders(struct backup_store *store, const struct backup_query *query,
+               struct backup_folders *ret_folders, struct target_error *why)
+{
+    int error = add_sessions(store, query, ret_folders, why);
+    drop_namesakes(query, ret_folders);
     return error;
 }
 

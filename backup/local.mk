@@ -5,10 +5,12 @@ AM_CFLAGS += $(ZSTD_CFLAGS) $(NETTLE_CFLAGS)
 
 noinst_LIBRARIES += backup/libbackup.a
 backup_libbackup_a_SOURCES = \
+	backup/commit.c backup/commit.h \
 	backup/copy.c \
 	backup/extract.c \
 	backup/find.c backup/find.h \
 	backup/frame.c backup/frame.h \
+	backup/ids.c backup/ids.h \
 	backup/index.c \
 	backup/lock.c backup/lock.h \
 	backup/manifest.c \
@@ -41,9 +43,12 @@ backup_botella_backup_SOURCES = \
 	backup/worker/job.c backup/worker/job.h \
 	backup/worker/live.c backup/worker/live.h \
 	backup/worker/main.c \
+	backup/worker/origin.c backup/worker/origin.h \
 	backup/worker/points.c \
+	backup/worker/replace.c backup/worker/replace.h \
 	backup/worker/restore.c backup/worker/restore.h \
 	backup/worker/run.c \
+	backup/worker/salvage.c backup/worker/salvage.h \
 	backup/worker/serve.c \
 	backup/worker/unfinished.c backup/worker/unfinished.h \
 	backup/worker/zone.c

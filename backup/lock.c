@@ -13,6 +13,7 @@
 #define PREFIX "lock-"
 #define RENEW_MS 60000
 #define LOCK_BYTES_MAX 4096
+#define LISTINGS_MAX 3
 
 struct backup_lock {
     struct backup_store *store;
@@ -60,13 +61,13 @@ static int64_t
 time_of(const char *name, const json_t *content)
 {
     char digits[9] = "";
-    if (content)
+    if (json_number(content, "time_ms"))
         return json_number(content, "time_ms");
     snprintf(digits, sizeof digits, "%.8s", name + strlen(PREFIX));
     return strtoll(digits, NULL, 16) * 1000;
 }
 
-/* Removes the other lock 'name' if it is stale. */
+/* Removes the other lock 'name' if it is stale.  -ENOENT: it was released or is being renewed. */
 static int
 judge(struct backup_lock *lock, const char *name, struct target_error *why)
 {
@@ -75,13 +76,13 @@ judge(struct backup_lock *lock, const char *name, struct target_error *why)
     size_t size;
     int error = target_get_all(lock->store->target, path.text, LOCK_BYTES_MAX, &text, &size, why);
     if (error)
-        return error == -ENOENT ? 0 : error;
+        return error;
     json_t *other = json_loadb(text, size, 0, NULL);
     int64_t time_ms = time_of(name, other), now_ms = wall_ms();
     const char *host = json_text(other, "host"), *purpose = json_text(other, "purpose");
     if (shares_guard(lock->content, other) || time_ms < now_ms - BACKUP_LOCK_STALE_MS)
         error = backup_store_remove(lock->store, path.text, why);
-    else
+    else if (other || !strstr(name, TARGET_PARTIAL_SUFFIX))
         error = backup_fail(why, BOT_ELOCKED,
                             "%s is locked by a %s on host %s; if that has died, wait 30 minutes or "
                             "remove %s",
@@ -91,22 +92,31 @@ judge(struct backup_lock *lock, const char *name, struct target_error *why)
     return error;
 }
 
+/* Partial files count: on some servers nothing else is there for a moment during a renewal. */
 static int
-contend(struct backup_lock *lock, struct target_error *why)
+judge_all(struct backup_lock *lock, struct target_error *why)
 {
     struct target_listing list;
     int error = backup_store_list(lock->store, lock->folder, &list, why);
+    if (!error && !backup_listed(&list, lock->name))
+        error = backup_unlisted(why, lock->path.text);
     for (size_t i = 0; !error && i < list.count; i++) {
         const char *name = list.entries[i].name;
-        if (strncmp(name, PREFIX, strlen(PREFIX)) || strcmp(name, lock->name) == 0)
-            continue;
-        if (!strstr(name, TARGET_PARTIAL_SUFFIX))
+        if (!strncmp(name, PREFIX, strlen(PREFIX)) && strncmp(name, lock->name, strlen(lock->name)))
             error = judge(lock, name, why);
-        else if (time_of(name, NULL) < wall_ms() - BACKUP_LOCK_STALE_MS)
-            error = backup_store_remove(lock->store, backup_path("%s/%s", lock->folder, name).text,
-                                        why);
     }
     target_listing_free(&list);
+    return error;
+}
+
+static int
+contend(struct backup_lock *lock, struct target_error *why)
+{
+    int error = -ENOENT;
+    for (unsigned i = 0; error == -ENOENT && i < LISTINGS_MAX; i++)
+        error = judge_all(lock, why);
+    if (error == -ENOENT)
+        return backup_fail(why, BOT_ELOCKED, "%s may be locked: %s", lock->folder, why->text);
     return error;
 }
 

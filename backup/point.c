@@ -17,6 +17,7 @@ backup_point_free(struct backup_point *point)
     if (!point)
         return;
     json_decref(point->manifest);
+    json_decref(point->lost);
     free(point->text);
     free(point->packs);
     free(point->pages);
@@ -55,6 +56,13 @@ backup_is_id(const char *text)
             return false;
     }
     return true;
+}
+
+int64_t
+backup_id_time_ms(const char *id)
+{
+    struct tm utc = { 0 };
+    return strptime(id, ID_TIME, &utc) ? (int64_t)timegm(&utc) * 1000 : 0;
 }
 
 void

@@ -71,6 +71,10 @@ struct backup_point {
     struct backup_pack *packs;     /* sorted by name */
     struct backup_page_ref *pages; /* sorted by file and number; a page without data has none */
     size_t pack_count, page_count;
+
+    /* To salvage the point, set this to an array: extraction then leaves zeros for what is damaged,
+     * and adds {file, offset, length, why}, ascending in each file. */
+    json_t *lost;
 };
 
 void backup_point_free(struct backup_point *point);
@@ -80,6 +84,8 @@ int backup_point_file(const struct backup_point *point, const char *name);
 uint64_t backup_point_size(const struct backup_point *point);
 
 bool backup_is_id(const char *text);
+/* Returns the time in 'id', in whole seconds. */
+int64_t backup_id_time_ms(const char *id);
 /* Writes an id for the time 'now_ms' that sorts after 'newest' (may be NULL). */
 void backup_new_id(int64_t now_ms, const char *newest, char ret_id[BACKUP_ID_SIZE]);
 /* Whether 'name' can be a file of a restore point: one visible name in a folder. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/upkeep.h"
 
+#include "backup/ids.h"
 #include "base/scope.h"
 #include "base/table.h"
 
@@ -15,6 +16,33 @@ struct prune {
     bool *doomed; /* by entry */
 };
 
+/* --- the choice ------------------------------------------------------------------------------- */
+
+static bool
+competes(const struct prune *prune, const struct backup_entry *entry, bool with_damaged)
+{
+    return (entry->state == BACKUP_OK || (with_damaged && entry->state == BACKUP_DAMAGED)) &&
+           !backup_ids_has(prune->pruning->spared, entry->id);
+}
+
+/* Saves the points that the rules select.  'times' and 'kept' have room for all. */
+static void
+apply_rules(struct prune *prune, bool with_damaged, int64_t *times, bool *kept)
+{
+    const struct backup_survey *survey = &prune->survey;
+    size_t count = 0;
+    for (size_t i = survey->count; i-- > 0;) {
+        const struct backup_entry *entry = &survey->entries[i];
+        if (competes(prune, entry, with_damaged))
+            times[count++] = entry->point ? json_number(entry->point->manifest, "time_ms")
+                                          : backup_id_time_ms(entry->id);
+    }
+    backup_keep_select(prune->pruning->keep, times, count, kept);
+    for (size_t i = 0; i < survey->count; i++)
+        if (competes(prune, &survey->entries[i], with_damaged) && kept[--count])
+            prune->doomed[i] = false;
+}
+
 static int
 choose(struct prune *prune, struct target_error *why)
 {
@@ -22,67 +50,182 @@ choose(struct prune *prune, struct target_error *why)
     const struct backup_pruning *pruning = prune->pruning;
     CLEANUP_FREE int64_t *times = calloc(survey->count + 1, sizeof *times);
     CLEANUP_FREE bool *kept = calloc(survey->count + 1, sizeof *kept);
-    size_t good = 0, kept_older = 0;
+    bool has_successor = false;
     if (!times || !kept)
         return backup_fail(why, -ENOMEM, "out of memory");
-    for (size_t i = survey->count; i-- > 0;)
-        if (survey->entries[i].state == BACKUP_OK)
-            times[good++] = json_number(survey->entries[i].point->manifest, "time_ms");
-    if (pruning->keep)
-        backup_keep_select(pruning->keep, times, good, kept);
-    for (size_t i = 0; i < survey->count; i++) {
-        const struct backup_entry *entry = &survey->entries[i];
-        bool doomed = true;
-        if (entry->state == BACKUP_OK) {
-            doomed = pruning->keep && !kept[--good];
-            kept_older += !doomed;
-        } else if (entry->state == BACKUP_DAMAGED) {
-            doomed = pruning->keep && good && !kept_older;
-        }
-        prune->doomed[i] = doomed || (pruning->only && strcmp(pruning->only, entry->id) == 0);
+    for (size_t i = survey->count; i-- > 0;) {
+        prune->doomed[i] = pruning->keep && has_successor &&
+                           competes(prune, &survey->entries[i], true);
+        has_successor |= competes(prune, &survey->entries[i], false);
     }
+    if (pruning->keep) {
+        apply_rules(prune, false, times, kept);
+        apply_rules(prune, true, times, kept);
+    }
+    for (size_t i = 0; i < survey->count; i++)
+        prune->doomed[i] |= survey->entries[i].state == BACKUP_INCOMPLETE ||
+                            (pruning->only && strcmp(pruning->only, survey->entries[i].id) == 0);
     return 0;
 }
 
-/* Flags the packs that the remaining points use. */
+/* --- the proof -------------------------------------------------------------------------------- */
+
+static int
+check_listing(const struct backup_survey *survey, struct target_error *why)
+{
+    if (survey->doubt.text[0])
+        return backup_fail(why, -EIO, "%s", survey->doubt.text);
+    if (!survey->count && survey->pack_count)
+        return backup_fail(why, -EIO,
+                           "%s has data, but lists no restore point; if it really has none, "
+                           "remove that directory",
+                           survey->folder);
+    return 0;
+}
+
+/* Warns of the damaged points that stay.  Fails if it is not known what one of them needs. */
+static int
+check_damaged(struct prune *prune, struct target_error *why)
+{
+    const struct backup_entry *newest = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < prune->survey.count; i++) {
+        const struct backup_entry *entry = &prune->survey.entries[i];
+        if (prune->doomed[i] || entry->state != BACKUP_DAMAGED)
+            continue;
+        if (!entry->has_catalog && prune->pruning->keep)
+            return backup_fail(why, BOT_ECORRUPT,
+                               "%s; repair it with backup copy, or delete it with backup prune "
+                               "--at %s",
+                               entry->why.text, entry->id);
+        newest = entry;
+        count++;
+    }
+    if (newest && prune->pruning->warnings)
+        json_array_append_new(prune->pruning->warnings,
+                              json_sprintf("damaged restore points are kept and not counted (%zu), "
+                                           "such as %s: %s",
+                                           count, newest->id, newest->why.text));
+    return 0;
+}
+
+/* Adds 1 to 'users', by pack, for each pack that 'entry' uses. */
+static int
+count_use(struct prune *prune, const struct backup_entry *entry, size_t *users,
+          struct target_error *why)
+{
+    const struct backup_survey *survey = &prune->survey;
+    struct backup_point *point;
+    int error = backup_point_load(prune->store, survey->folder, entry->id, &point, why);
+    if (error)
+        return error;
+    for (size_t n = 0; n < point->pack_count; n++) {
+        const struct backup_stored_pack *pack = backup_survey_pack(survey, point->packs[n].name);
+        if (pack)
+            users[pack - survey->packs]++;
+    }
+    backup_point_free(point);
+    return 0;
+}
+
+static bool
+expires(const struct prune *prune, size_t i)
+{
+    return prune->doomed[i] && prune->survey.entries[i].state != BACKUP_INCOMPLETE;
+}
+
+/* Flags the packs that all expiring points use: they would be no help against damage there. */
+static int
+flag_shared(struct prune *prune, struct target_error *why)
+{
+    const struct backup_survey *survey = &prune->survey;
+    CLEANUP_FREE size_t *users = calloc(survey->pack_count + 1, sizeof *users);
+    size_t count = 0;
+    int error = 0;
+    if (!users)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    for (size_t i = 0; !error && i < survey->count; i++) {
+        count += expires(prune, i);
+        if (expires(prune, i) && survey->entries[i].has_catalog)
+            error = count_use(prune, &survey->entries[i], users, why);
+    }
+    for (size_t n = 0; n < survey->pack_count; n++)
+        survey->packs[n].flag = users[n] == count;
+    return error;
+}
+
+/* Reads the points that displace older ones. */
+static int
+verify_successors(struct prune *prune, struct target_error *why)
+{
+    bool displaces = false;
+    int error = prune->pruning->skips_shared ? flag_shared(prune, why) : 0;
+    prune->survey.lock = prune->pruning->lock;
+    for (size_t i = 0; !error && i < prune->survey.count; i++) {
+        struct backup_entry *entry = &prune->survey.entries[i];
+        displaces |= expires(prune, i);
+        if (!displaces || prune->doomed[i] || !competes(prune, entry, false))
+            continue;
+        error = backup_verify_checksums(prune->store, &prune->survey, entry, why);
+        if (!error && entry->state != BACKUP_OK)
+            error = backup_fail(why, BOT_ECORRUPT,
+                                "restore point %s has failed its verification: %s; back up the "
+                                "guest again",
+                                entry->id, entry->why.text);
+    }
+    return error;
+}
+
+/* Flags the packs that the remaining points use, and no others. */
 static int
 flag_used(struct prune *prune, struct target_error *why)
 {
     const struct backup_survey *survey = &prune->survey;
-    for (size_t i = 0; i < survey->count; i++) {
-        const struct backup_entry *entry = &survey->entries[i];
-        struct backup_point *point;
+    CLEANUP_FREE size_t *users = calloc(survey->pack_count + 1, sizeof *users);
+    const char *unreadable = ""; /* the newest such point; it may use any pack that is not newer */
+    int error = 0;
+    if (!users)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    for (size_t i = 0; !error && i < survey->count; i++) {
         if (prune->doomed[i])
             continue;
-        if (!entry->has_catalog) {
-            /* It may use any pack that is not younger, and a copy may yet repair it. */
-            for (size_t n = 0; n < survey->pack_count; n++)
-                survey->packs[n].flag |= strncmp(survey->packs[n].name, entry->id,
-                                                 strlen(entry->id)) <= 0;
-            continue;
-        }
-        int error = backup_point_load(prune->store, survey->folder, entry->id, &point, why);
-        if (error)
-            return error;
-        for (size_t n = 0; n < point->pack_count; n++) {
-            struct backup_stored_pack *pack = backup_survey_pack(survey, point->packs[n].name);
-            if (pack)
-                pack->flag = true;
-        }
-        backup_point_free(point);
+        if (survey->entries[i].has_catalog)
+            error = count_use(prune, &survey->entries[i], users, why);
+        else
+            unreadable = survey->entries[i].id;
     }
-    return 0;
+    for (size_t n = 0; n < survey->pack_count; n++)
+        survey->packs[n].flag = users[n] ||
+                                strncmp(survey->packs[n].name, unreadable, BACKUP_ID_SIZE - 1) <= 0;
+    return error;
 }
 
-/* Removes the partial files in 'path', then the directory if nothing else is in it. */
 static int
-tidy_directory(struct prune *prune, const char *path, struct target_error *why)
+decide(struct prune *prune, struct target_error *why)
+{
+    int error = check_listing(&prune->survey, why);
+    if (!error)
+        error = choose(prune, why);
+    if (!error)
+        error = check_damaged(prune, why);
+    if (!error && prune->pruning->keep && prune->pruning->lock)
+        error = verify_successors(prune, why);
+    return error ? error : flag_used(prune, why);
+}
+
+/* --- the removal ------------------------------------------------------------------------------ */
+
+/* Removes the partial files in 'path' that begin with 'prefix', then the directory if it is empty.
+ */
+static int
+tidy_directory(struct prune *prune, const char *path, const char *prefix, struct target_error *why)
 {
     struct target_listing list;
     size_t removed = 0;
     int error = backup_store_list(prune->store, path, &list, why);
     for (size_t i = 0; !error && i < list.count; i++) {
-        if (!strstr(list.entries[i].name, TARGET_PARTIAL_SUFFIX))
+        if (!strstr(list.entries[i].name, TARGET_PARTIAL_SUFFIX) ||
+            strncmp(list.entries[i].name, prefix, strlen(prefix)))
             continue;
         error = backup_store_remove(prune->store,
                                     backup_path("%s/%s", path, list.entries[i].name).text, why);
@@ -95,17 +238,30 @@ tidy_directory(struct prune *prune, const char *path, struct target_error *why)
     return error;
 }
 
+/* Some servers answer "no such file" if they refuse. */
+static int
+remove_surely(struct prune *prune, const char *path, struct target_error *why)
+{
+    uint64_t size;
+    int error = target_remove(prune->store->target, path, why);
+    if (error != -ENOENT)
+        return error;
+    error = target_size(prune->store->target, path, &size, why);
+    if (!error)
+        return backup_fail(why, -EACCES, "cannot remove %s; check its permissions", path);
+    return error == -ENOENT ? 0 : error;
+}
+
 static int
 remove_point(struct prune *prune, const char *id, struct target_error *why)
 {
     static const char *const in_order[] = { BACKUP_COMPLETE, BACKUP_MANIFEST, BACKUP_SCRIPT,
-                                            BACKUP_CATALOG };
+                                            BACKUP_SPARE, BACKUP_CATALOG };
     struct backup_path path = backup_path("%s/%s", prune->survey.folder, id);
     int error = backup_lock_renew(prune->pruning->lock, true, why);
     for (size_t i = 0; !error && i < ARRAY_SIZE(in_order); i++)
-        error = backup_store_remove(prune->store, backup_path("%s/%s", path.text, in_order[i]).text,
-                                    why);
-    return error ? error : tidy_directory(prune, path.text, why);
+        error = remove_surely(prune, backup_path("%s/%s", path.text, in_order[i]).text, why);
+    return error;
 }
 
 static int
@@ -139,7 +295,7 @@ remove_packs(struct prune *prune, struct target_error *why)
         prune->pruning->freed_bytes += pack->size;
         if (!lock)
             continue;
-        error = backup_lock_renew(lock, false, why);
+        error = backup_lock_renew(lock, true, why);
         if (!error)
             error = backup_store_remove(
                 prune->store, backup_pack_path(survey->folder, pack->name, BACKUP_PACK_SUFFIX).text,
@@ -161,9 +317,31 @@ tidy_data(struct prune *prune, struct target_error *why)
     for (size_t i = 0; !error && i < list.count; i++)
         if (backup_is_id(list.entries[i].name))
             error = tidy_directory(prune,
-                                   backup_path("%s/%s", data.text, list.entries[i].name).text, why);
+                                   backup_path("%s/%s", data.text, list.entries[i].name).text, "",
+                                   why);
     target_listing_free(&list);
-    return error ? error : tidy_directory(prune, data.text, why);
+    return error ? error : tidy_directory(prune, data.text, "", why);
+}
+
+/* The directories of points go last: packs without any would block the next attempt. */
+static int
+tidy(struct prune *prune, struct target_error *why)
+{
+    const struct backup_survey *survey = &prune->survey;
+    json_auto_t *ids = json_array();
+    int error = tidy_data(prune, why);
+    for (size_t i = 0; !error && i < survey->count; i++) {
+        const char *id = survey->entries[i].id;
+        if (prune->doomed[i])
+            error = tidy_directory(prune, backup_path("%s/%s", survey->folder, id).text, "", why);
+        else
+            error = backup_ids_add(ids, id, why);
+    }
+    if (!error)
+        error = tidy_directory(prune, survey->folder, BACKUP_IDS, why);
+    if (!error)
+        error = backup_ids_write(prune->store, survey->folder, ids, why);
+    return error == -ENOSPC ? 0 : error;
 }
 
 int
@@ -179,15 +357,15 @@ backup_prune(struct backup_store *store, const char *folder, struct backup_pruni
         return backup_fail(why, -ENOMEM, "out of memory");
     }
     if (!error)
-        error = choose(&prune, why);
-    if (!error)
-        error = flag_used(&prune, why);
-    if (!error)
+        error = decide(&prune, why);
+    if (error)
+        backup_fail(why, error, "nothing was deleted: %s", why->text);
+    else
         error = remove_points(&prune, why);
     if (!error)
         error = remove_packs(&prune, why);
     if (!error && pruning->lock)
-        error = tidy_data(&prune, why);
+        error = tidy(&prune, why);
     backup_survey_clear(&prune.survey);
     return error;
 }

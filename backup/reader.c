@@ -92,6 +92,35 @@ fetch(struct backup_reader *reader, const struct backup_frame *frame, void *raw,
     return error ? backup_frame_failed(point, frame, error, why) : 0;
 }
 
+/* -EIO: a bad sector at the target. */
+bool
+backup_gives_up(const struct backup_point *point, int error)
+{
+    return point->lost && (backup_is_damage(error) || error == -EIO);
+}
+
+/* A salvage falls back on the second copy of the page. */
+static int
+fetch_page(struct backup_reader *reader, const struct backup_page_ref *ref,
+           struct target_error *why)
+{
+    const struct backup_point *point = reader->point;
+    struct target_error second;
+    uint64_t at = 0;
+    int error = fetch(reader, &ref->frame, reader->text, why);
+    if (!backup_gives_up(point, error))
+        return error;
+    for (const struct backup_page_ref *before = point->pages; before < ref; before++)
+        at += before->frame.stored;
+    error = target_get(reader->store->target,
+                       backup_path("%s/%s/" BACKUP_SPARE, point->folder, point->id).text, at,
+                       reader->stored, ref->frame.stored, &second);
+    if (error && !backup_gives_up(point, error))
+        *why = second;
+    return error ? error
+                 : backup_frame_decode(reader->codec, &ref->frame, reader->stored, reader->text);
+}
+
 /* Returns the entry for 'frame', or the least recently used one, emptied.  NULL: no memory. */
 static struct cached *
 look_up(struct backup_reader *reader, struct cached *cache, unsigned count,
@@ -126,7 +155,7 @@ backup_reader_page(struct backup_reader *reader, uint64_t number,
     if (!entry)
         return backup_fail(why, -ENOMEM, "out of memory");
     if (!entry->frame.raw) {
-        int error = fetch(reader, &ref->frame, reader->text, why);
+        int error = fetch_page(reader, ref, why);
         if (error)
             return error;
         error = backup_page_parse(reader->point, ref, reader->text, ref->frame.raw, entry->content);

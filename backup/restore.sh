@@ -8,17 +8,20 @@ export LC_ALL=C
 umask 077
 
 here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd -P)
-manifest=$here/manifest.json
-key_file='' data_key='' scratch=''
+key_file='' data_key='' scratch='' salvage='' fault='' losses=0
 
 usage() {
     cat <<'HELP'
-Usage: bash restore.sh [--key-file FILE] [--extract DIRECTORY [FILE...]]
+Usage: bash restore.sh [--key-file FILE] [--point DIRECTORY]
+                       [--extract DIRECTORY [--salvage] [FILE...]]
 
 Without --extract, describes this restore point and guides through a restore.
 
   --extract DIRECTORY  rebuild the raw disks, guest.conf and the other files there, or only
                        the named ones; Botella is not needed, and no file is overwritten
+  --salvage            continue after damage: leave zeros, print each lost range, and exit
+                       with status 1 if there is any
+  --point DIRECTORY    read that restore point instead of the one beside this script
   --key-file FILE      the passphrase of an encrypted backup; without it, it is asked for
 
 Needs the Debian packages jq and zstd, and openssl for an encrypted backup. Mount or download
@@ -76,14 +79,27 @@ unlock() {
     data_key=$(printf data | hmac "$master")
 }
 
-# decode PACK AT STORED RAW SHA256 OUTPUT
+# fetch FILE AT STORED SHA256: copies a frame to $scratch/frame; fails if it cannot be read whole.
+fetch() {
+    { dd if="$1" bs=1M iflag=skip_bytes,count_bytes skip="$2" count="$3" 2>/dev/null || true; } |
+        cat >"$scratch/frame" || die "cannot write to $scratch"
+    [[ $(sha <"$scratch/frame") == "$4" ]]
+}
+
+# decode PACK AT STORED RAW SHA256 OUTPUT [OFFSET_IN_PAGES]: sets $fault if a salvage gives it up.
 decode() {
     local pack=$here/../data/$1.pack frame=$scratch/frame nonce
     [[ $1 =~ ^[0-9a-fTZ-]+/[0-9]+$ ]] || die "the index is damaged"
     numbers "$2" "$3" "$4"
-    [[ -f $pack ]] || die "data/$1.pack is missing"
-    dd if="$pack" of="$frame" bs=1M iflag=skip_bytes,count_bytes skip="$2" count="$3" status=none
-    [[ $(sha <"$frame") == "$5" ]] || die "data/$1.pack is damaged at offset $2"
+    fault=''
+    if ! fetch "$pack" "$2" "$3" "$5"; then
+        [[ -r $manifest && (-r $pack || ! -e $pack) ]] || die "cannot access data/$1.pack"
+        fault="data/$1.pack is damaged at offset $2"
+        [[ -f $pack ]] || fault="data/$1.pack is missing"
+        [[ -n $salvage ]] || die "$fault; --salvage recovers the rest"
+        if [[ -z ${7-} ]] || ! fetch "$here/pages" "$7" "$3" "$5"; then return 0; fi
+        fault=''
+    fi
     if [[ -n $data_key ]]; then
         nonce=$(od -An -v -N16 -tx1 "$frame")
         tail -c +17 "$frame" |
@@ -94,23 +110,51 @@ decode() {
     fi
 }
 
-# extract_file NUMBER OUTPUT
+# extract_file NUMBER OUTPUT SIZE: lines "OFFSET LENGTH WHY" of what is lost go to $scratch/lost.
 extract_file() {
-    local kind file page offset length skip frame decoded=''
-    while read -r kind file _ page; do
-        [[ $kind == page && $file == "$1" ]] || continue
+    local kind file gib page offset length skip frame decoded spare=0
+    : >"$scratch/lost"
+    while read -r kind file gib page; do
+        [[ $kind == page ]] || continue
         read -ra page <<<"$page"
-        decode "${page[@]:0:5}" "$scratch/page"
+        numbers "$gib" "${page[2]}"
+        spare=$((spare + page[2])) decoded=''
+        [[ $file == "$1" ]] || continue
+        decode "${page[@]:0:5}" "$scratch/page" $((spare - page[2]))
+        if [[ -n $fault ]]; then
+            offset=$((gib << 30)) length=$(($3 - (gib << 30)))
+            echo "$offset $((length < 1 << 30 ? length : 1 << 30)) index" >>"$scratch/lost"
+            continue
+        fi
         sort -k4,4 -k5,5n -o "$scratch/page" "$scratch/page"
         while read -r offset length skip frame; do
             numbers "$offset" "$length" "$skip"
             read -ra page <<<"$frame"
             [[ $frame == "$decoded" ]] || decode "${page[@]:0:5}" "$scratch/data"
             decoded=$frame
+            if [[ -n $fault ]]; then
+                echo "$offset $length data" >>"$scratch/lost"
+                continue
+            fi
             dd if="$scratch/data" of="$2" bs=64K iflag=skip_bytes,count_bytes oflag=seek_bytes \
                 skip="$skip" count="$length" seek="$offset" conv=notrunc,sparse status=none
         done <"$scratch/page"
     done <"$here/catalog"
+}
+
+# show_lost NAME: joins neighboring ranges.
+show_lost() {
+    local offset length why begin=0 end=0 cause=''
+    sort -n -o "$scratch/lost" "$scratch/lost"
+    echo "0 0 end" >>"$scratch/lost"
+    while read -r offset length why; do
+        if [[ $offset != "$end" || $why != "$cause" ]]; then
+            ((end == 0)) || printf '  lost: %q offset %s length %s (%s)\n' \
+                "$1" "$begin" $((end - begin)) "$cause"
+            begin=$offset cause=$why
+        fi
+        end=$((offset + length)) losses=$((losses + length))
+    done <"$scratch/lost"
 }
 
 # extract DIRECTORY [FILE...]
@@ -141,10 +185,12 @@ extract() {
         [[ ! -e $directory/$name && ! -L $directory/$name ]] || die "${name@Q} exists already"
         printf 'Rebuilding %q (%s bytes)\n' "$name" "$size"
         truncate -s "$size" "$scratch/output"
-        extract_file "$number" "$scratch/output"
+        extract_file "$number" "$scratch/output" "$size"
+        show_lost "$name"
         sync "$scratch/output"
         mv -T "$scratch/output" "$directory/$name"
     done
+    ((losses == 0)) || die "$losses bytes are lost and read as zeros; the rest is in $directory"
     printf 'Done. The disks in %q are raw images.\n' "$directory"
 }
 
@@ -193,13 +239,16 @@ while (($#)); do
     -h | --help) usage; exit 0 ;;
     --key-file) key_file=${2:?--key-file needs a file}; shift ;;
     --extract) directory=${2:?--extract needs a directory}; shift ;;
+    --salvage) salvage=yes ;;
+    --point) here=$(cd -- "${2:?--point needs a directory}" && pwd -P); shift ;;
     --) shift; files+=("$@"); break ;;
     -*) usage >&2; exit 2 ;;
     *) files+=("$1") ;;
     esac
     shift
 done
-[[ -n $directory || ${#files[@]} == 0 ]] || { usage >&2; exit 2; }
+manifest=$here/manifest.json
+[[ -n $directory || (${#files[@]} == 0 && -z $salvage) ]] || { usage >&2; exit 2; }
 trap cleanup EXIT
 trap 'exit 1' INT TERM HUP
 need jq

@@ -171,6 +171,24 @@ backup_store_remove(struct backup_store *store, const char *path, struct target_
     return error == -ENOENT ? 0 : error;
 }
 
+const struct target_entry *
+backup_listed(const struct target_listing *list, const char *name)
+{
+    for (size_t i = 0; i < list->count; i++)
+        if (strcasecmp(list->entries[i].name, name) == 0)
+            return &list->entries[i];
+    return NULL;
+}
+
+int
+backup_unlisted(struct target_error *why, const char *path)
+{
+    return backup_fail(why, -EIO,
+                       "the target's listing is incomplete: %s exists, but is not listed "
+                       "correctly; check the server's limits and permissions",
+                       path);
+}
+
 int
 backup_store_get(struct backup_store *store, const char *path, size_t max,
                  const uint8_t hash[BACKUP_HASH_BYTES], void **ret_data, size_t *ret_size,
@@ -267,6 +285,17 @@ backup_point_load(struct backup_store *store, const char *folder, const char *id
 }
 
 int
+backup_point_check_script(struct backup_store *store, const struct backup_point *point,
+                          struct target_error *why)
+{
+    CLEANUP_FREE void *text = NULL;
+    size_t size;
+    return backup_store_get(store,
+                            backup_path("%s/%s/" BACKUP_SCRIPT, point->folder, point->id).text,
+                            BACKUP_MANIFEST_MAX, point->script_hash, &text, &size, why);
+}
+
+int
 backup_point_unlock(struct backup_store *store, struct backup_point *point,
                     struct target_error *why)
 {
@@ -284,23 +313,4 @@ backup_point_unlock(struct backup_store *store, struct backup_point *point,
     }
     point->unlocked = true;
     return 0;
-}
-
-int
-backup_point_commit(struct backup_store *store, const char *folder, const char *id,
-                    const char *catalog, const char *script, const char *manifest,
-                    struct target_error *why)
-{
-    static const char *const names[] = { BACKUP_CATALOG, BACKUP_SCRIPT, BACKUP_MANIFEST };
-    const char *const texts[] = { catalog, script, manifest };
-    struct target_error ignored;
-    int error = target_mkdir(store->target, backup_path("%s/%s", folder, id).text, why);
-    for (size_t i = 0; !error && i < ARRAY_SIZE(names); i++)
-        error = backup_store_put(store, backup_path("%s/%s/%s", folder, id, names[i]).text,
-                                 texts[i], strlen(texts[i]), why);
-    /* The point is valid without the marker, which only reveals a lost manifest. */
-    if (!error)
-        (void)!target_put(store->target, backup_path("%s/%s/" BACKUP_COMPLETE, folder, id).text, "",
-                          0, &ignored);
-    return error;
 }

@@ -3,9 +3,9 @@
  * A target that holds restore points (docs/reference/backup-format.md):
  *
  *      SESSION/NAME.UUID/                  a guest's "folder"; folders share nothing
- *          POINT/manifest.json, catalog, restore.sh, complete
+ *          POINT/manifest.json, catalog, restore.sh, pages, complete
  *          data/POINT/NUMBER.pack
- *          lock-ID
+ *          points, lock-ID
  *
  * Every call blocks and returns 0, or a negative error with '*why'.  One thread per store.
  */
@@ -20,6 +20,8 @@
 #define BACKUP_MANIFEST "manifest.json"
 #define BACKUP_CATALOG "catalog"
 #define BACKUP_SCRIPT "restore.sh"
+#define BACKUP_SPARE "pages"
+#define BACKUP_SPARE_MAX (256U << 20)
 #define BACKUP_COMPLETE "complete"
 #define BACKUP_PACK_SUFFIX ".pack"
 #define BACKUP_DAMAGED_SUFFIX ".damaged"
@@ -73,6 +75,10 @@ int backup_store_list(struct backup_store *store, const char *path, struct targe
                       struct target_error *why) BOT_CHECK_RESULT;
 int backup_store_remove(struct backup_store *store, const char *path,
                         struct target_error *why) BOT_CHECK_RESULT;
+/* Returns the entry 'name' of 'list', or NULL. */
+const struct target_entry *backup_listed(const struct target_listing *list, const char *name);
+/* Fails because 'path' exists, but is not in the listing of its directory. */
+int backup_unlisted(struct target_error *why, const char *path);
 /* Reads a whole object and compares its checksum.  The caller frees '*ret_data'. */
 int backup_store_get(struct backup_store *store, const char *path, size_t max,
                      const uint8_t hash[BACKUP_HASH_BYTES], void **ret_data, size_t *ret_size,
@@ -89,13 +95,12 @@ int backup_point_catalog(struct backup_store *store, struct backup_point *point,
 /* Both of these.  No key is needed. */
 int backup_point_load(struct backup_store *store, const char *folder, const char *id,
                       struct backup_point **ret_point, struct target_error *why) BOT_CHECK_RESULT;
+/* Compares the checksum of the point's recovery script. */
+int backup_point_check_script(struct backup_store *store, const struct backup_point *point,
+                              struct target_error *why) BOT_CHECK_RESULT;
 /* Checks the point against the store's key, before its files are read.  BOT_EAUTH: the key is wrong
  * or missing, or the point is not encrypted although there is a key. */
 int backup_point_unlock(struct backup_store *store, struct backup_point *point,
-                        struct target_error *why) BOT_CHECK_RESULT;
-/* Stores a point whose packs are stored: the manifest, which makes it visible, comes last. */
-int backup_point_commit(struct backup_store *store, const char *folder, const char *id,
-                        const char *catalog, const char *script, const char *manifest,
                         struct target_error *why) BOT_CHECK_RESULT;
 
 #endif

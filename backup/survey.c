@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/survey.h"
 
+#include "backup/ids.h"
 #include "base/scope.h"
 #include "base/text.h"
 
@@ -8,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define TRIES_MAX 3
 #define NUMBER_DIGITS (BACKUP_PACK_NAME_SIZE - BACKUP_ID_SIZE - 1)
 
 static void
@@ -17,52 +19,94 @@ note_id(struct backup_survey *survey, const char *id)
         text_copy(survey->newest_id, id);
 }
 
+/* Some servers answer "no such file" for what they cannot access. */
 static int
-add_entry(struct backup_store *store, struct backup_survey *survey, const char *id,
+confirm_incomplete(struct backup_store *store, struct backup_survey *survey, const char *id,
+                   struct target_error *why)
+{
+    const struct backup_path path = backup_path("%s/%s", survey->folder, id);
+    struct target_listing list = { NULL, 0 };
+    int error = target_list(store->target, path.text, &list, why);
+    if (error == -ENOENT || backup_listed(&list, BACKUP_MANIFEST) ||
+        backup_listed(&list, BACKUP_COMPLETE))
+        backup_fail(&survey->doubt, 0, "%s is listed, but cannot be read; check its permissions",
+                    path.text);
+    target_listing_free(&list);
+    return error == -ENOENT ? 0 : error;
+}
+
+static int
+add_entry(struct backup_store *store, struct backup_survey *survey, const char *id, bool is_listed,
           struct target_error *why)
 {
-    struct backup_entry *entry = &survey->entries[survey->count++];
-    text_copy(entry->id, id);
-    note_id(survey, id);
+    struct backup_entry *entry = &survey->entries[survey->count];
     int error = backup_point_peek(store, survey->folder, id, &entry->point, &entry->why);
     if (error && !backup_is_damage(error))
         return backup_fail(why, error, "%s", entry->why.text);
+    if (error == -ENOENT && !is_listed)
+        return 0;
+    if (!is_listed)
+        backup_unlisted(&survey->doubt, backup_path("%s/%s", survey->folder, id).text);
+    survey->count++;
+    text_copy(entry->id, id);
+    note_id(survey, id);
     entry->state = !error ? BACKUP_OK : error == -ENOENT ? BACKUP_INCOMPLETE : BACKUP_DAMAGED;
-    return 0;
+    return error == -ENOENT ? confirm_incomplete(store, survey, id, why) : 0;
 }
 
+/* 'ids' has the points that have written packs, and gets all others. */
 static int
-read_manifests(struct backup_store *store, struct backup_survey *survey, struct target_error *why)
+read_manifests(struct backup_store *store, struct backup_survey *survey, json_t *ids,
+               struct target_error *why)
 {
-    struct target_listing list;
-    int error = backup_store_list(store, survey->folder, &list, why);
-    if (!error && !(survey->entries = calloc(list.count + 1, sizeof *survey->entries)))
-        error = backup_fail(why, -ENOMEM, "out of memory");
-    for (size_t i = 0; !error && survey->entries && i < list.count; i++)
-        if (list.entries[i].is_directory && backup_is_id(list.entries[i].name))
-            error = add_entry(store, survey, list.entries[i].name, why);
-    target_listing_free(&list);
+    json_auto_t *listed = json_array();
+    const char *id;
+    int error = backup_ids_read(store, survey->folder, ids, why);
+    if (!error)
+        error = backup_ids_list(store, survey->folder, listed, why);
+    for (size_t i = 0; !error && (id = backup_ids_at(listed, i)); i++)
+        error = backup_ids_add(ids, id, why);
+    if (!(survey->entries = calloc(json_array_size(ids) + 1, sizeof *survey->entries)))
+        return backup_fail(why, -ENOMEM, "out of memory");
+    for (size_t i = 0; !error && (id = backup_ids_at(ids, i)); i++)
+        error = add_entry(store, survey, id, backup_ids_has(listed, id), why);
     return error;
 }
 
-/* A pack and its marker follow each other in the sorted listing. */
-static void
-add_pack(struct backup_survey *survey, const char *id, const struct target_entry *file)
+struct backup_stored_pack *
+backup_survey_add_pack(struct backup_survey *survey, const char *name)
 {
-    struct backup_stored_pack *pack = &survey->packs[survey->pack_count];
+    struct backup_stored_pack *pack = backup_survey_pack(survey, name);
+    if (pack || !(pack = reallocarray(survey->packs, survey->pack_count + 1, sizeof *pack)))
+        return pack;
+    survey->packs = pack;
+    pack += survey->pack_count++;
+    for (; pack > survey->packs && strcmp(pack[-1].name, name) > 0; pack--)
+        pack[0] = pack[-1];
+    *pack = (struct backup_stored_pack){ .size = 0 };
+    text_copy(pack->name, name);
+    return pack;
+}
+
+static int
+add_pack(struct backup_survey *survey, const char *id, const struct target_entry *file,
+         struct target_error *why)
+{
+    char name[BACKUP_PACK_NAME_SIZE];
     if (strspn(file->name, "0123456789") != NUMBER_DIGITS)
-        return;
+        return 0;
     bool is_marker = strcmp(file->name + NUMBER_DIGITS, BACKUP_DAMAGED_SUFFIX) == 0;
     if (!is_marker && strcmp(file->name + NUMBER_DIGITS, BACKUP_PACK_SUFFIX))
-        return;
-    *pack = (struct backup_stored_pack){ .damaged = is_marker };
-    snprintf(pack->name, sizeof pack->name, "%.25s/%.8s", id, file->name);
-    if (survey->pack_count && strcmp(pack[-1].name, pack->name) == 0)
-        pack--;
+        return 0;
+    snprintf(name, sizeof name, "%.25s/%.8s", id, file->name);
+    struct backup_stored_pack *pack = backup_survey_add_pack(survey, name);
+    if (!pack)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    if (is_marker)
+        pack->damaged = true;
     else
-        survey->pack_count++;
-    if (!is_marker)
         pack->size = file->size;
+    return 0;
 }
 
 static int
@@ -72,39 +116,46 @@ list_packs_of(struct backup_store *store, struct backup_survey *survey, const ch
     struct target_listing list;
     int error = backup_store_list(store, backup_path("%s/data/%s", survey->folder, id).text, &list,
                                   why);
-    void *packs = reallocarray(survey->packs, survey->pack_count + list.count + 1,
-                               sizeof *survey->packs);
     note_id(survey, id);
-    if (packs)
-        survey->packs = packs;
-    else
-        error = backup_fail(why, -ENOMEM, "out of memory");
-    for (size_t i = 0; packs && !error && i < list.count; i++)
-        add_pack(survey, id, &list.entries[i]);
+    for (size_t i = 0; !error && i < list.count; i++)
+        error = add_pack(survey, id, &list.entries[i], why);
     target_listing_free(&list);
     return error;
 }
 
+/* A listing alone does not make a pack missing or short. */
 static int
-list_packs(struct backup_store *store, struct backup_survey *survey, struct target_error *why)
+confirm_pack(struct backup_store *store, struct backup_survey *survey,
+             const struct backup_pack *pack, struct target_error *why)
 {
-    struct target_listing list;
-    int error = backup_store_list(store, backup_path("%s/data", survey->folder).text, &list, why);
-    for (size_t i = 0; !error && i < list.count; i++)
-        if (list.entries[i].is_directory && backup_is_id(list.entries[i].name))
-            error = list_packs_of(store, survey, list.entries[i].name, why);
-    target_listing_free(&list);
-    return error;
+    struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
+    uint64_t size;
+    if (stored && stored->size == pack->size)
+        return 0;
+    struct backup_path path = backup_pack_path(survey->folder, pack->name, BACKUP_PACK_SUFFIX);
+    int error = target_size(store->target, path.text, &size, why);
+    if (error || (stored && stored->size == size))
+        return error == -ENOENT ? 0 : error;
+    backup_unlisted(&survey->doubt, path.text);
+    if (!(stored = backup_survey_add_pack(survey, pack->name)))
+        return backup_fail(why, -ENOMEM, "out of memory");
+    stored->size = size;
+    path = backup_pack_path(survey->folder, pack->name, BACKUP_DAMAGED_SUFFIX);
+    error = target_size(store->target, path.text, &size, why);
+    stored->damaged |= !error;
+    return error == -ENOENT ? 0 : error;
 }
 
 /* Catalogs are large, so only one is in memory at a time. */
 static int
-check_entry(struct backup_store *store, const struct backup_survey *survey,
-            struct backup_entry *entry, struct target_error *why)
+check_entry(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
+            struct target_error *why)
 {
     struct backup_point *point = entry->point;
     int error = backup_point_catalog(store, point, &entry->why);
     entry->has_catalog = !error;
+    for (size_t i = 0; !error && i < point->pack_count; i++)
+        error = confirm_pack(store, survey, &point->packs[i], &entry->why);
     for (size_t i = 0; !error && i < point->pack_count; i++) {
         const char *name = point->packs[i].name;
         const char *fault = backup_survey_fault(survey, &point->packs[i]);
@@ -113,6 +164,8 @@ check_entry(struct backup_store *store, const struct backup_survey *survey,
                                 backup_pack_path(survey->folder, name, BACKUP_PACK_SUFFIX).text,
                                 fault);
     }
+    if (!error)
+        error = backup_point_check_script(store, point, &entry->why);
     free(point->packs);
     free(point->pages);
     point->packs = NULL;
@@ -128,15 +181,30 @@ int
 backup_survey(struct backup_store *store, const char *folder, struct backup_survey *ret_survey,
               struct target_error *why)
 {
+    json_auto_t *ids = json_array();
+    const char *id;
     *ret_survey = (struct backup_survey){ .count = 0 };
     text_copy(ret_survey->folder, folder);
-    /* In this order, a backup that completes meanwhile does not look damaged. */
-    int error = read_manifests(store, ret_survey, why);
+    int error = backup_ids_list(store, backup_path("%s/data", folder).text, ids, why);
+    for (size_t i = 0; !error && (id = backup_ids_at(ids, i)); i++)
+        error = list_packs_of(store, ret_survey, id, why);
     if (!error)
-        error = list_packs(store, ret_survey, why);
+        error = read_manifests(store, ret_survey, ids, why);
     for (size_t i = 0; !error && i < ret_survey->count; i++)
         if (ret_survey->entries[i].point)
             error = check_entry(store, ret_survey, &ret_survey->entries[i], why);
+    return error;
+}
+
+int
+backup_survey_unlocked(struct backup_store *store, const char *folder,
+                       struct backup_survey *ret_survey, struct target_error *why)
+{
+    int error = backup_survey(store, folder, ret_survey, why);
+    for (unsigned tries = 1; !error && ret_survey->doubt.text[0] && tries < TRIES_MAX; tries++) {
+        backup_survey_clear(ret_survey);
+        error = backup_survey(store, folder, ret_survey, why);
+    }
     return error;
 }
 

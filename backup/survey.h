@@ -3,7 +3,7 @@
 #ifndef BOTELLA_BACKUP_SURVEY_H
 #define BOTELLA_BACKUP_SURVEY_H
 
-#include "backup/store.h"
+#include "backup/lock.h"
 
 enum backup_state {
     BACKUP_OK,         /* all its files exist, and none is known to be damaged */
@@ -33,16 +33,25 @@ struct backup_survey {
     struct backup_stored_pack *packs; /* sorted by name */
     size_t pack_count;
     char newest_id[BACKUP_ID_SIZE]; /* in use by any file; "" if there is none */
+    struct target_error doubt;      /* why there may be more than was found; "": no reason */
+    struct backup_lock *lock;       /* the caller may set it, for backup_verify() to renew */
 };
 
-/* Reads all manifests and catalogs and lists the packs.  It needs no key.  Free '*ret_survey' with
+/* Reads all manifests and catalogs and lists the packs.  A point or pack that anything refers to is
+ * looked up directly if it is not listed.  It needs no key.  Free '*ret_survey' with
  * backup_survey_clear(), also after an error. */
 int backup_survey(struct backup_store *store, const char *folder, struct backup_survey *ret_survey,
                   struct target_error *why) BOT_CHECK_RESULT;
+/* For a caller without the lock: a doubt may be due to a concurrent backup, so it looks again. */
+int backup_survey_unlocked(struct backup_store *store, const char *folder,
+                           struct backup_survey *ret_survey,
+                           struct target_error *why) BOT_CHECK_RESULT;
 void backup_survey_clear(struct backup_survey *survey);
 /* Each returns NULL if there is none. */
 struct backup_entry *backup_survey_entry(const struct backup_survey *survey, const char *id);
 struct backup_stored_pack *backup_survey_pack(const struct backup_survey *survey, const char *name);
+/* Returns the pack 'name', which is added if necessary; NULL without memory. */
+struct backup_stored_pack *backup_survey_add_pack(struct backup_survey *survey, const char *name);
 /* Returns NULL if 'pack' is stored as it should be; else "missing", "damaged" or the like. */
 const char *backup_survey_fault(const struct backup_survey *survey, const struct backup_pack *pack);
 

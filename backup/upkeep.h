@@ -14,14 +14,20 @@ struct backup_pruning {
     const char *only;               /* a point to remove whatever 'keep' says; may be NULL */
     struct backup_lock *lock;       /* NULL: a dry run */
     json_t *removed;                /* an array that gets the ids; may be NULL */
-    size_t kept;                    /* results */
+    json_t *warnings;               /* an array that gets why more was kept; may be NULL */
+    const json_t *spared;           /* ids (ids.h) that stay and do not count; may be NULL */
+    bool skips_shared; /* does not verify packs that all points to be removed use, too */
+    size_t kept;       /* results */
     uint64_t freed_bytes;
 };
 
 /*
  * Removes points, then what interrupted runs have left, and the packs that no point uses.  A
- * damaged point does not count as kept, and is removed once it is older than all that are.  After a
- * crash, each point is whole or invisible.
+ * damaged point stays as long as a whole one would, and until there is a newer whole one; it
+ * displaces none.  After a crash, each point is whole or invisible.
+ *
+ * It fails and removes nothing if a listing is in doubt.  With 'keep' also if a point that stays
+ * has no readable catalog, or if one that displaces another fails its verification.
  */
 int backup_prune(struct backup_store *store, const char *folder, struct backup_pruning *pruning,
                  struct target_error *why) BOT_CHECK_RESULT;
@@ -37,6 +43,9 @@ int backup_prune(struct backup_store *store, const char *folder, struct backup_p
 int backup_verify(struct backup_store *store, struct backup_survey *survey,
                   struct backup_entry *entry, uint64_t *read_bytes,
                   struct target_error *why) BOT_CHECK_RESULT;
+/* The same without the key and the index. */
+int backup_verify_checksums(struct backup_store *store, struct backup_survey *survey,
+                            struct backup_entry *entry, struct target_error *why) BOT_CHECK_RESULT;
 
 /* ---- copy.c ---- */
 

@@ -41,8 +41,12 @@ verify_packs(struct backup_store *store, struct backup_survey *survey,
         const struct backup_pack *pack = &point->packs[i];
         struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
         int error = backup_store_step(store, done, total, why);
+        if (!error && survey->lock)
+            error = backup_lock_renew(survey->lock, false, why);
         if (!error && stored && !stored->flag) {
-            error = read_pack(store, survey->folder, pack, stored, why);
+            error = backup_store_pace(store, pack->size, why);
+            if (!error)
+                error = read_pack(store, survey->folder, pack, stored, why);
             *read_bytes += pack->size;
         }
         if (error)
@@ -77,32 +81,21 @@ verify_index(struct backup_store *store, struct backup_point *point, struct targ
 }
 
 static int
-verify_script(struct backup_store *store, const struct backup_point *point,
-              struct target_error *why)
-{
-    CLEANUP_FREE void *text = NULL;
-    size_t size;
-    return backup_store_get(store,
-                            backup_path("%s/%s/" BACKUP_SCRIPT, point->folder, point->id).text,
-                            BACKUP_MANIFEST_MAX, point->script_hash, &text, &size, why);
-}
-
-int
-backup_verify(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
-              uint64_t *read_bytes, struct target_error *why)
+verify(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
+       bool decodes, uint64_t *read_bytes, struct target_error *why)
 {
     struct backup_point *point = NULL;
     if (!entry->has_catalog)
         return 0;
     int error = backup_point_load(store, survey->folder, entry->id, &point, why);
-    if (!error && store->passphrase)
+    if (!error && decodes && store->passphrase)
         error = backup_point_unlock(store, point, why);
     if (!error)
         error = verify_packs(store, survey, point, read_bytes, why);
-    if (!error && (store->passphrase || !point->encrypted))
+    if (!error && decodes && (store->passphrase || !point->encrypted))
         error = verify_index(store, point, why);
     if (!error)
-        error = verify_script(store, point, why);
+        error = backup_point_check_script(store, point, why);
     backup_point_free(point);
     if (error && !backup_is_damage(error))
         return error;
@@ -110,4 +103,19 @@ backup_verify(struct backup_store *store, struct backup_survey *survey, struct b
     if (error)
         entry->why = *why;
     return 0;
+}
+
+int
+backup_verify(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
+              uint64_t *read_bytes, struct target_error *why)
+{
+    return verify(store, survey, entry, true, read_bytes, why);
+}
+
+int
+backup_verify_checksums(struct backup_store *store, struct backup_survey *survey,
+                        struct backup_entry *entry, struct target_error *why)
+{
+    uint64_t read_bytes = 0;
+    return verify(store, survey, entry, false, &read_bytes, why);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/writer.h"
 
+#include "backup/commit.h"
 #include "backup/pool.h"
 #include "backup/reader.h"
 #include "base/clock.h"
@@ -32,6 +33,8 @@ struct writer {
     struct backup_codec *codec;
     uint32_t pack_limit, packs_begun;
     bool pack_open;
+    uint8_t *spare; /* the pages again, as stored */
+    size_t spare_size;
 
     /* The page in progress; constant while the pool has items. */
     const struct backup_source *source;
@@ -305,6 +308,21 @@ plan_whole_page(struct writer *writer)
         writer->to_read[i] = writer->page_offset + (uint64_t)i * BACKUP_BLOCK_BYTES < writer->size;
 }
 
+/* A page follows its data, so a truncated pack loses it first.  Returns false without memory. */
+static bool
+keep_spare(struct writer *writer, const struct backup_frame *frame)
+{
+    if (writer->spare_size + sizeof writer->stored > BACKUP_SPARE_MAX)
+        return true;
+    uint8_t *spare = realloc(writer->spare, writer->spare_size + frame->stored);
+    if (!spare)
+        return false;
+    memcpy(spare + writer->spare_size, writer->stored, frame->stored);
+    writer->spare = spare;
+    writer->spare_size += frame->stored;
+    return true;
+}
+
 static int
 store_page(struct writer *writer, unsigned file, struct target_error *why)
 {
@@ -321,7 +339,8 @@ store_page(struct writer *writer, unsigned file, struct target_error *why)
     void *pages = reallocarray(point->pages, point->page_count + 1, sizeof ref);
     if (pages)
         point->pages = pages;
-    if (!pages || backup_frame_encode(writer->codec, writer->text, writer->stored, &ref.frame))
+    if (!pages || backup_frame_encode(writer->codec, writer->text, writer->stored, &ref.frame) ||
+        !keep_spare(writer, &ref.frame))
         return backup_fail(why, -ENOMEM, "out of memory");
     int error = append(writer, writer->stored, &ref.frame, why);
     point->pages[point->page_count++] = ref;
@@ -522,11 +541,11 @@ commit(struct writer *writer, struct target_error *why)
     if (error)
         return backup_fail(why, error, "the guest does not fit the backup format: %s",
                            bot_strerror(error));
-    error = backup_lock_renew(writer->plan->lock, true, why);
-    if (error)
-        return error;
-    return backup_point_commit(writer->store, writer->plan->survey->folder, writer->plan->id,
-                               catalog, backup_script, manifest, why);
+    const struct backup_plan *plan = writer->plan;
+    const struct backup_commit parts = { plan->lock,    plan->survey->folder, plan->id,
+                                         catalog,       backup_script,        manifest,
+                                         writer->spare, writer->spare_size };
+    return backup_point_commit(writer->store, &parts, why);
 }
 
 int
@@ -540,6 +559,8 @@ backup_write(struct backup_store *store, const struct backup_plan *plan, struct 
     writer->store = store;
     writer->plan = plan;
     int error = prepare(writer, why);
+    if (!error)
+        error = backup_point_begin(store, plan->survey->folder, plan->id, why);
     for (unsigned i = 0; !error && i < plan->source_count; i++)
         error = write_file(writer, i, why);
     backup_pool_free(writer->pool);
@@ -553,6 +574,7 @@ backup_write(struct backup_store *store, const struct backup_plan *plan, struct 
     free(writer->point.packs);
     free(writer->point.pages);
     free(writer->retired);
+    free(writer->spare);
     explicit_bzero(&writer->point.key, sizeof writer->point.key);
     return error;
 }

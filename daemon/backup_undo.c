@@ -18,7 +18,7 @@
 #define LOOK_MS 2000
 #define RETRY_MS 30000
 #define TRIES_MAX 120
-/* What does not exist may still be created by a call that the worker had begun. */
+/* If there is nothing to undo, a call that the worker had begun may yet take effect. */
 #define TRIES_IF_ABSENT 3
 
 struct backup_undo {
@@ -41,12 +41,13 @@ conclude(struct backup_undo *undo, const struct rpc_answer *answer)
 {
     json_int_t tries = json_number(json_object_get(undo->attempts, undo->name), "tries") + 1;
     char path[PATH_MAX];
-    if (answer->error && tries < (answer->error == -ENOENT ? TRIES_IF_ABSENT : TRIES_MAX)) {
+    bool is_absent = answer->error == -ENOENT || answer->error == -EEXIST;
+    if (answer->error && tries < (is_absent ? TRIES_IF_ABSENT : TRIES_MAX)) {
         json_object_set_new(undo->attempts, undo->name,
                             json_pack("{s:I, s:I}", "tries", tries, "due_ms",
                                       (json_int_t)clock_now_ms() + RETRY_MS));
     } else {
-        if (answer->error && answer->error != -ENOENT)
+        if (answer->error && !is_absent)
             log_warn("cannot clean up after an interrupted backup: %s", answer->message);
         snprintf(path, sizeof path, "%s/%s", undo->directory, undo->name);
         unlink(path);

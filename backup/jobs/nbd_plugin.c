@@ -24,7 +24,8 @@
 
 static struct backup_store_config store_config;
 static struct backup_query query;
-static const char *snapshot; /* its directory */
+static const char *snapshot;    /* its directory */
+static const char *guests_file; /* has query.guests */
 
 static struct backup_store *store;
 static struct backup_point *point; /* NULL for a snapshot */
@@ -66,6 +67,7 @@ export_config(const char *key, const char *value)
         { "credentials", &store_config.credentials },
         { "key_file", &store_config.key_file },
         { "guest", &query.guest },
+        { "guests", &guests_file },
         { "session", &query.session },
         { "at", &query.at },
         { "snapshot", &snapshot },
@@ -109,9 +111,14 @@ list_snapshot(struct target_error *why)
 static int
 list_point(struct target_error *why)
 {
+    json_auto_t *guests = guests_file ? json_load_file(guests_file, 0, NULL) : NULL;
+    if (guests_file && !guests)
+        return target_fail(why, -EINVAL, "cannot read the list of guests %s", guests_file);
     int error = backup_store_open(&store_config, &store, why);
+    query.guests = guests;
     if (!error)
         error = backup_find(store, &query, &point, why);
+    query.guests = NULL;
     if (!error)
         error = backup_point_unlock(store, point, why);
     for (unsigned i = 0; !error && i < point->file_count; i++)
@@ -275,7 +282,7 @@ static struct nbdkit_plugin plugin = {
     .name = "botella",
     .version = PACKAGE_VERSION,
     .config = export_config,
-    .config_help = "from=TARGET guest=GUEST [at=POINT] [session=NAME]\n"
+    .config_help = "from=TARGET guest=GUEST [at=POINT] [session=NAME] [guests=JSON-FILE]\n"
                    "    [credentials=FILE] [key_file=FILE]   a restore point\n"
                    "snapshot=DIRECTORY                       a snapshot",
     .get_ready = export_get_ready,

@@ -110,8 +110,8 @@ backup_try_boot(struct backup_job *job, struct backup_store *store, struct backu
     backup_random(&random, sizeof random);
     snprintf(name, sizeof name, "verify-%.39s-%016llx", json_text(point->manifest, "guest"),
              (unsigned long long)random);
-    json_t *guest = json_pack("{s:s, s:s, s:b}", "guest", name, "volume", json_text(volume, "uuid"),
-                              "all", true);
+    json_t *guest = json_pack("{s:s, s:s, s:b, s:b}", "guest", name, "volume",
+                              json_text(volume, "uuid"), "all", true, "purge", true);
     json_t *restored = json_object();
     error = backup_job_record_undo(job, json_text(volume, "uuid"),
                                    json_pack("[[s, O], [s, O]]", "guest.stop", guest,

@@ -3,6 +3,7 @@
 
 #include "backup/upkeep.h"
 #include "backup/worker/foreign.h"
+#include "backup/worker/origin.h"
 #include "backup/writer.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -37,6 +38,7 @@ struct capture {
     char prefix[sizeof "backup-01234567-"], snapshot[BACKUP_NAME_SIZE];
     struct backup_claim claim;
     struct backup_survey survey;
+    struct origin origin;
     struct backup_point *parent;
     json_t *snapshots; /* the guest's, before this run */
     json_t *taken;     /* the answer to snapshot.create */
@@ -67,11 +69,22 @@ snapshot_args(const struct capture *capture, const char *snapshot)
                      json_text(capture->volume, "uuid"), "snapshot", snapshot);
 }
 
+/* For a call that may follow a rename or move.  Only its name tells a guest from its copies. */
+static json_t *
+by_uuid(const struct capture *capture, json_t *args)
+{
+    if (!capture->origin.has_copies) {
+        json_object_set_new(args, "guest", json_string(capture->uuid));
+        json_object_del(args, "volume");
+    }
+    return args;
+}
+
 static int
 delete_snapshot(struct capture *capture, const char *name)
 {
-    int error = backup_job_insist(capture->job, "snapshot.delete", snapshot_args(capture, name),
-                                  NULL);
+    int error = backup_job_insist(capture->job, "snapshot.delete",
+                                  by_uuid(capture, snapshot_args(capture, name)), NULL);
     return error && error != -ENOENT ? error : foreign_delete(&capture->foreign, name);
 }
 
@@ -158,6 +171,8 @@ record_undo(struct capture *capture, bool resumes)
                               json_pack("[s, o]", "guest.resume", snapshot_args(capture, NULL)));
     json_array_append_new(calls, json_pack("[s, o]", "snapshot.delete",
                                            snapshot_args(capture, capture->snapshot)));
+    for (size_t i = 0; i < json_array_size(calls); i++)
+        by_uuid(capture, json_array_get(json_array_get(calls, i), 1));
     return backup_job_record_undo(capture->job, json_text(capture->volume, "uuid"), calls);
 }
 
@@ -526,6 +541,7 @@ write_point(struct capture *capture, int64_t time_ms)
                   "consistency", consistency ? consistency : "crash-consistent", "snapshot",
                   capture->snapshot, "left_out", json_object_get(capture->report, "left_out")),
     };
+    origin_record(&capture->origin, plan.manifest);
     int error = backup_write(capture->order->store, &plan, &capture->job->why);
     for (size_t i = 0; !error && i < ARRAY_SIZE(reported); i++)
         json_object_set(capture->report, reported[i], json_object_get(plan.manifest, reported[i]));
@@ -537,12 +553,31 @@ write_point(struct capture *capture, int64_t time_ms)
 }
 
 static int
-prune(struct capture *capture, const struct backup_keep *keep, struct target_error *why)
+remove_leftovers(struct capture *capture)
 {
-    struct backup_pruning pruning = { .keep = keep,
+    struct backup_pruning pruning = { .lock = capture->claim.lock };
+    return backup_prune(capture->order->store, capture->folder, &pruning, &capture->job->why);
+}
+
+static int
+prune(struct capture *capture)
+{
+    json_auto_t *spared = json_array();
+    struct backup_pruning pruning = { .keep = capture->order->keep,
                                       .lock = capture->claim.lock,
-                                      .removed = json_object_get(capture->report, "pruned") };
-    return backup_prune(capture->order->store, capture->folder, &pruning, why);
+                                      .removed = json_object_get(capture->report, "pruned"),
+                                      .warnings = json_object_get(capture->report, "warnings"),
+                                      .spared = spared,
+                                      .skips_shared = true };
+    int error = origin_unproven(&capture->origin, spared);
+    if (json_array_size(spared))
+        json_array_append_new(pruning.warnings,
+                              json_string("restore points from a volume that is not available are "
+                                          "kept; if the guest has left it, use backup prune"));
+    backup_job_activity(capture->job, "pruning %s", capture->guest);
+    return error
+               ? error
+               : backup_prune(capture->order->store, capture->folder, &pruning, &capture->job->why);
 }
 
 /* Whether an interrupted run has left packs, which may be what fills the target. */
@@ -559,10 +594,14 @@ prepare(struct capture *capture)
     struct backup_store *store = capture->order->store;
     struct target_error *why = &capture->job->why;
     int error = backup_survey(store, capture->folder, &capture->survey, why);
+    capture->origin = (struct origin){ capture->job, capture->guest, capture->uuid, capture->volume,
+                                       &capture->survey };
+    if (!error)
+        error = origin_check(&capture->origin);
     if (!error)
         error = backup_check_key(store, &capture->survey, why);
-    if (!error && has_leftovers(&capture->survey))
-        error = prune(capture, NULL, why);
+    if (!error && has_leftovers(&capture->survey) && remove_leftovers(capture))
+        warn(capture, "the data of an interrupted backup is left");
     if (error)
         return error;
     if (capture->survey.count &&
@@ -585,7 +624,7 @@ undo(struct capture *capture)
     struct backup_job *job = capture->job;
     struct target_error cause = job->why;
     json_t *args = snapshot_args(capture, capture->snapshot);
-    int error = backup_job_call(job, "snapshot.delete", args, NULL);
+    int error = backup_job_call(job, "snapshot.delete", by_uuid(capture, args), NULL);
     /* If the answer to snapshot.create was lost, the snapshot may yet appear. */
     if (foreign_delete(&capture->foreign, capture->snapshot) ||
         (error && (error != -ENOENT || !capture->taken)))
@@ -593,7 +632,7 @@ undo(struct capture *capture)
     else
         backup_job_forget_undo(job);
     if (!backup_lock_renew(capture->claim.lock, true, &job->why))
-        (void)!prune(capture, NULL, &job->why);
+        (void)!remove_leftovers(capture);
     job->why = cause;
 }
 
@@ -617,7 +656,7 @@ run_locked(struct capture *capture)
         return error;
     backup_job_forget_undo(job);
     delete_earlier_snapshots(capture, NULL);
-    if (capture->order->keep && prune(capture, capture->order->keep, &job->why))
+    if (capture->order->keep && prune(capture))
         warn(capture, "old restore points were not pruned");
     return 0;
 }

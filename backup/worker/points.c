@@ -24,9 +24,19 @@ static json_t *
 add_report(struct tour *tour, const struct backup_folder *folder, const char *id)
 {
     json_t *report = json_pack("{s:s, s:s, s:s, s:s*}", "session", folder->session, "guest",
-                               folder->guest, "uuid", folder->uuid, "point", id);
+                               folder->name, "uuid", folder->uuid, "point", id);
     json_array_append_new(tour->reports, report);
     return report;
+}
+
+/* What was found has been dealt with, but that is no success if there may be more. */
+static int
+end_survey(struct tour *tour, struct backup_survey *survey, int error)
+{
+    if (!error && survey->doubt.text[0])
+        error = backup_fail(&tour->job->why, -EIO, "%s", survey->doubt.text);
+    backup_survey_clear(survey);
+    return error;
 }
 
 static int
@@ -36,7 +46,12 @@ visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
     struct backup_folders folders = { NULL, 0 };
     tour->query = backup_job_query(job);
     tour->reports = json_array();
+    json_auto_t *guests = NULL;
     int error = backup_job_store(job, "from", "credentials", &tour->store);
+    if (!error)
+        error = backup_job_guests(job, &guests);
+    tour->query.guests = guests;
+    tour->query.no_namesakes = backup_job_text(job, "keep") != NULL;
     if (!error)
         error = backup_folders(tour->store, &tour->query, &folders, &job->why);
     for (size_t i = 0; !error && i < folders.count && !backup_job_cancelled(); i++) {
@@ -88,12 +103,11 @@ static int
 list_folder(struct tour *tour, const struct backup_folder *folder)
 {
     struct backup_survey survey;
-    int error = backup_survey(tour->store, folder->path, &survey, &tour->job->why);
+    int error = backup_survey_unlocked(tour->store, folder->path, &survey, &tour->job->why);
     for (size_t i = 0; !error && i < survey.count; i++)
         if (is_selected(tour, &survey.entries[i]))
             report_entry(tour, folder, &survey.entries[i]);
-    backup_survey_clear(&survey);
-    return error;
+    return end_survey(tour, &survey, error);
 }
 
 int
@@ -128,19 +142,18 @@ verify_folder(struct tour *tour, const struct backup_folder *folder)
     struct backup_job *job = tour->job;
     bool boots = backup_job_flag(job, "boot");
     struct backup_survey survey;
-    int error = backup_survey(tour->store, folder->path, &survey, &job->why);
+    int error = backup_survey_unlocked(tour->store, folder->path, &survey, &job->why);
     for (size_t i = 0; !error && i < survey.count; i++) {
         struct backup_entry *entry = &survey.entries[i];
         if (!is_selected(tour, entry) || (boots && strcmp(entry->id, folder->newest)))
             continue;
-        backup_job_activity(job, "verifying %s %s", folder->guest, entry->id);
+        backup_job_activity(job, "verifying %s %s", folder->name, entry->id);
         error = backup_verify(tour->store, &survey, entry, &tour->bytes, &job->why);
         json_t *report = error ? NULL : report_entry(tour, folder, entry);
         if (!error && boots && entry->state == BACKUP_OK)
             backup_job_outcome(job, report, boot_entry(tour, folder, entry->id, report));
     }
-    backup_survey_clear(&survey);
-    return error;
+    return end_survey(tour, &survey, error);
 }
 
 int
@@ -166,9 +179,10 @@ prune_folder(struct tour *tour, const struct backup_folder *folder)
     struct backup_claim claim = { NULL, { -1, -1 } };
     struct backup_pruning pruning = { .keep = tour->query.at ? NULL : &tour->keep,
                                       .only = tour->query.at,
-                                      .removed = json_array() };
+                                      .removed = json_array(),
+                                      .warnings = json_array() };
     const json_t *volume = backup_job_volume(job, folder->volume);
-    backup_job_activity(job, "pruning %s", folder->guest);
+    backup_job_activity(job, "pruning %s", folder->name);
     int error = backup_job_flag(job, "dry_run")
                     ? 0
                     : backup_job_claim(job, tour->store, folder->path, "prune", volume, &claim);
@@ -180,6 +194,7 @@ prune_folder(struct tour *tour, const struct backup_folder *folder)
     json_object_update_new(report, json_pack("{s:o, s:I, s:I}", "removed", pruning.removed, "kept",
                                              (json_int_t)pruning.kept, "freed_bytes",
                                              (json_int_t)pruning.freed_bytes));
+    json_object_set_new(report, "warnings", pruning.warnings);
     backup_job_outcome(job, report, error);
     tour->bytes += pruning.freed_bytes;
     return 0;
@@ -213,7 +228,7 @@ copy_entries(struct tour *tour, const struct backup_folder *folder, struct backu
 {
     struct backup_job *job = tour->job;
     struct backup_survey source;
-    int error = backup_survey(tour->store, folder->path, &source, &job->why);
+    int error = backup_survey_unlocked(tour->store, folder->path, &source, &job->why);
     for (size_t i = 0; !error && i < source.count; i++) {
         const struct backup_entry *entry = &source.entries[i];
         const struct backup_entry *there = backup_survey_entry(copying->survey, entry->id);
@@ -223,7 +238,7 @@ copy_entries(struct tour *tour, const struct backup_folder *folder, struct backu
             continue;
         copying->copied_bytes = 0;
         if (!present) {
-            backup_job_activity(job, "copying %s %s", folder->guest, entry->id);
+            backup_job_activity(job, "copying %s %s", folder->name, entry->id);
             failure = backup_copy(copying, entry->id, &job->why);
         }
         tour->bytes += copying->copied_bytes;
@@ -236,8 +251,7 @@ copy_entries(struct tour *tour, const struct backup_folder *folder, struct backu
                                                  (json_int_t)copying->copied_bytes));
         backup_job_outcome(job, report, failure);
     }
-    backup_survey_clear(&source);
-    return error;
+    return end_survey(tour, &source, error);
 }
 
 static int

@@ -2,7 +2,10 @@
 #include "backup/worker/restore.h"
 
 #include "backup/reader.h"
+#include "backup/survey.h"
 #include "backup/worker/live.h"
+#include "backup/worker/replace.h"
+#include "backup/worker/salvage.h"
 #include "backup/worker/unfinished.h"
 #include "base/clock.h"
 #include "base/scope.h"
@@ -30,9 +33,20 @@ struct restore {
     bool keep_identity, replaces;
     char *text; /* guest.conf */
     struct guest_conf conf;
+    struct replacement replacement;
     struct guest_stage *stage;
     char directory[GUEST_STAGE_PATH_SIZE];
 };
+
+static int
+suggest_salvage(int error, struct target_error *why)
+{
+    if (backup_is_damage(error))
+        backup_fail(why, error,
+                    "%s; use another restore point, or restore --salvage to recover the rest",
+                    why->text);
+    return error;
+}
 
 /* --- where to --------------------------------------------------------------------------------- */
 
@@ -73,27 +87,32 @@ backup_restore_volume(struct backup_job *job, const struct backup_restoration *h
     return *ret_error ? NULL : volume;
 }
 
-static json_t *
-delete_args(const struct restore *restore, bool dry_run)
+/* A live restore replaces the guest before the data is read, so it must at least be there. */
+static int
+check_undamaged(const struct backup_restoration *how, struct target_error *why)
 {
-    return json_pack("{s:s, s:s, s:b, s:b}", "guest", restore->name, "volume",
-                     json_text(restore->volume, "uuid"), "all", true, "dry_run", dry_run);
+    struct backup_survey survey;
+    int error = backup_survey(how->store, how->point->folder, &survey, why);
+    const struct backup_entry *entry = backup_survey_entry(&survey, how->point->id);
+    if (!error && entry && entry->state != BACKUP_OK)
+        error = backup_fail(why, BOT_ECORRUPT, "%s; the guest was not replaced", entry->why.text);
+    backup_survey_clear(&survey);
+    return error;
 }
 
 static int
 check_replace(struct restore *restore, const json_t *guest)
 {
-    struct backup_job *job = restore->job;
-    const json_t *manifest = restore->how->point->manifest, *disk;
-    size_t i;
-    json_array_foreach(json_object_get(manifest, "left_out"), i, disk)
-        if (strcmp(json_text(disk, "why"), "raw LUN"))
-            return backup_fail(&job->why, BOT_EREFUSED,
-                               "--replace would delete %s, which is not in the backup; use --as",
-                               json_text(disk, "disk"));
+    const struct backup_restoration *how = restore->how;
+    const char *uuid = json_text(guest, "uuid");
+    restore->replacement =
+        (struct replacement){ restore->job,  how->point,      restore->volume,
+                              restore->name, restore->report, how->keep_identity };
+    snprintf(restore->replacement.uuid, sizeof restore->replacement.uuid, "%s", uuid);
     restore->replaces = true;
-    restore->keep_identity |= !strcasecmp(json_text(guest, "uuid"), json_text(manifest, "uuid"));
-    return backup_job_call(job, "guest.delete", delete_args(restore, true), NULL);
+    restore->keep_identity |= !strcasecmp(uuid, json_text(how->point->manifest, "uuid"));
+    int error = replace_check(&restore->replacement);
+    return error || !how->live ? error : check_undamaged(how, &restore->job->why);
 }
 
 static int
@@ -228,8 +247,13 @@ adapt_definition(struct restore *restore)
     char *text;
     int error = backup_read_text(how->store, how->point, GUEST_CONF_NAME, GUEST_CONF_BYTES_MAX,
                                  &restore->text, why);
-    if (!error)
-        error = parse_definition(restore);
+    if (backup_gives_up(how->point, error))
+        error = salvage_definition(how->store, how->point,
+                                   json_object_get(restore->report, "warnings"), &restore->text,
+                                   why);
+    if (error)
+        return suggest_salvage(error, why);
+    error = parse_definition(restore);
     if (!error)
         handle_foreign_disks(restore);
     if (!error && how->isolated)
@@ -282,7 +306,7 @@ create_file(struct restore *restore, const char *prefix, const char *name, const
                          : backup_extract(restore->how->store, restore->how->point, (unsigned)file,
                                           fd, done, why);
     if (error)
-        return error;
+        return suggest_salvage(error, why);
     /* Whatever header the guest has written to its disk, it stays a raw image. */
     error = *prefix || json_is_true(json_object_get(entry, "raw")) ? disk_format_mark(path) : 0;
     if (!error && fsync(fd))
@@ -353,7 +377,6 @@ create_files(struct restore *restore)
     return error;
 }
 
-/* The old guest is deleted only when the new one can be started. */
 static int
 build(struct restore *restore)
 {
@@ -371,13 +394,16 @@ build(struct restore *restore)
     if (!error)
         error = backup_job_pause(job, 0);
     if (!error && restore->replaces) {
-        error = backup_job_call(job, "guest.delete", delete_args(restore, false), NULL);
         snprintf(final, sizeof final, "%s/%s", guest_stage_path(restore->stage), restore->name);
-        if (!error && rename(restore->directory, final))
+        if (rename(restore->directory, final))
             error = backup_fail(&job->why, -errno, "%s: %s", final, bot_strerror(-errno));
-    }
-    if (!error)
+        if (!error)
+            error = replace_commit(&restore->replacement, restore->stage, &restore->text);
+        if (!error)
+            error = parse_definition(restore);
+    } else if (!error) {
         error = guest_stage_publish(restore->stage, restore->name, restore->text, why, size);
+    }
     guest_stage_close(restore->stage);
     return error;
 }
@@ -456,6 +482,7 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
         error = backup_restore_guest(job, how, job->result);
     if (unfinished) {
         guest.point = unfinished;
+        unfinished->lost = json_incref(how->point->lost);
         describe(job->result, guest.name, unfinished);
         json_object_update_new(job->result,
                                json_pack("{s:s, s:s, s:b}", "volume",
@@ -470,14 +497,38 @@ restore_or_resume(struct backup_job *job, struct backup_restoration *how)
                                          "started_ms", (json_int_t)began_ms, "duration_ms",
                                          (json_int_t)(backup_wall_ms() - began_ms)));
     }
+    if (!error && how->point->lost)
+        salvage_report(job, guest.point, guest.volume, guest.name);
     backup_point_free(unfinished);
     return error;
+}
+
+/* The guest may have been renamed or moved since its backup. */
+static void
+follow_guest(const struct backup_query *query, struct backup_restoration *how)
+{
+    const char *uuid = json_text(how->point->manifest, "uuid");
+    const json_t *guest, *found = NULL;
+    size_t i, count = 0;
+    if (!how->name && query->guest && strcasecmp(query->guest, uuid))
+        how->name = query->guest;
+    json_array_foreach(query->guests, i, guest)
+        if (!strcasecmp(json_text(guest, "uuid"), uuid) &&
+            (!how->name || !strcmp(json_text(guest, "name"), how->name)) && !count++)
+            found = guest;
+    if (!how->replace || count != 1)
+        return;
+    how->name = json_text(found, "name");
+    if (!how->volume)
+        how->volume = json_text(found, "volume_uuid");
 }
 
 int
 backup_restore(struct backup_job *job)
 {
-    const struct backup_query query = backup_job_query(job);
+    struct backup_query query = backup_job_query(job);
+    json_auto_t *guests = NULL;
+    bool salvages = backup_job_flag(job, "salvage");
     struct backup_restoration how = {
         .name = backup_job_text(job, "as"),
         .volume = backup_job_text(job, "volume"),
@@ -485,11 +536,19 @@ backup_restore(struct backup_job *job)
         .replace = backup_job_flag(job, "replace"),
         .live = backup_job_flag(job, "live"),
     };
+    if (salvages && how.live)
+        return backup_fail(&job->why, -EINVAL, "--salvage does not work with --live");
     int error = backup_job_store(job, "from", "credentials", &how.store);
     if (!error)
-        error = backup_find(how.store, &query, &how.point, &job->why);
+        error = backup_job_guests(job, &guests);
+    query.guests = guests;
     if (!error)
+        error = backup_find(how.store, &query, &how.point, &job->why);
+    if (!error) {
+        how.point->lost = salvages ? json_array() : NULL;
+        follow_guest(&query, &how);
         error = restore_or_resume(job, &how);
+    }
     backup_point_free(how.point);
     backup_store_close(how.store);
     return error;

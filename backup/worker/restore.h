@@ -17,7 +17,7 @@ struct backup_restoration {
     const char *name;   /* NULL: the one it had */
     const char *volume; /* NULL: the one of the same label, else the only one of the zone */
     bool keep_identity; /* its UUID and MAC addresses */
-    bool replace;       /* a stopped guest of that name is deleted */
+    bool replace;       /* a stopped guest of that name is replaced (replace.h) */
     bool isolated;      /* without network, host devices, failover and automatic start */
     bool empty_disks;   /* the disks get their size, but no content */
     bool live;          /* the disks are left unfinished (unfinished.h), as far as they can be */

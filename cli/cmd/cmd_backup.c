@@ -172,6 +172,7 @@ show_pruned(const json_t *result)
             printf("%s (session %s): %lld kept\n", json_text(guest, "guest"),
                    json_text(guest, "session"), json_number(guest, "kept"));
         show_texts(guest, "removed", dry_run ? "would delete" : "deleted");
+        show_texts(guest, "warnings", "warning:");
     }
     show_omitted(result);
     printf("%s %s\n", dry_run ? "Would free" : "Freed", size_of(result, "freed_bytes").text);
@@ -193,6 +194,19 @@ show_copied(const json_t *result)
 }
 
 static void
+show_lost(const json_t *guest)
+{
+    const json_t *range;
+    size_t i;
+    json_array_foreach(json_object_get(guest, "lost"), i, range)
+        printf("  lost: %s offset %lld length %lld (%s)\n", json_text(range, "file"),
+               json_number(range, "offset"), json_number(range, "length"), json_text(range, "why"));
+    show_omitted(guest);
+    if (rpc_args_text(guest, "map"))
+        printf("The complete map is in %s\n", json_text(guest, "map"));
+}
+
+static void
 show_restored(const json_t *guest)
 {
     printf("%s: restored to volume %s from %s (session %s): %s in %s\n", json_text(guest, "guest"),
@@ -204,6 +218,9 @@ show_restored(const json_t *guest)
         printf("  started after %s\n",
                text_duration((unsigned long long)MAX_OF(ms, 0LL), wait.text, sizeof wait.text));
     }
+    if (rpc_args_text(guest, "bin"))
+        printf("  the old guest is in the recycle bin as %s\n", json_text(guest, "bin"));
+    show_lost(guest);
     show_texts(guest, "warnings", "warning:");
 }
 

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "cli/credentials.h"
 #include "cli/run.h"
 
 #include <errno.h>
@@ -14,11 +15,14 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 
 #define PLUGIN "nbdkit-botella-plugin.so"
 #define WORDS_MAX 20
+#define GUESTS_AT_ONCE 500
+#define LIST_MS 30000
 
 static const char *const point_keys[] = { "from", "at", "session", "credentials", "key_file" };
 
@@ -98,6 +102,44 @@ add_snapshot(struct command *command, const json_t *args, json_t *words)
     return code;
 }
 
+/* Returns the cluster's guests; NULL if botellad does not tell, as an export works without it. */
+static json_t *
+list_guests(const struct command *command)
+{
+    json_auto_t *guests = json_array();
+    struct rpc_client *client = NULL;
+    struct conf_error ignored;
+    struct host host;
+    if (host_init(&host, command->root))
+        return NULL;
+    bool failed = host_read(&host, &ignored) || credentials_connect(&host, &client);
+    host_clear(&host);
+    for (size_t count = GUESTS_AT_ONCE; !failed && count == GUESTS_AT_ONCE;) {
+        json_auto_t *page = NULL;
+        json_t *args = json_pack("{s:I, s:i}", "offset", (json_int_t)json_array_size(guests),
+                                 "limit", GUESTS_AT_ONCE);
+        failed = rpc_client_call(client, "guest.list", args, LIST_MS, NULL, &page) != 0;
+        count = json_array_size(page);
+        json_array_extend(guests, page);
+    }
+    rpc_client_close(client);
+    return failed ? NULL : json_incref(guests);
+}
+
+/* Lets the plugin find a renamed guest.  nbdkit inherits '*ret_fd'. */
+static int
+add_guests(struct command *command, json_t *words, int *ret_fd)
+{
+    json_auto_t *guests = list_guests(command);
+    if (!guests)
+        return 0;
+    *ret_fd = memfd_create("guests", 0);
+    if (*ret_fd < 0 || json_dumpfd(guests, *ret_fd, JSON_COMPACT))
+        return command_fail(command, -ENOMEM, "out of memory");
+    json_array_append_new(words, json_sprintf("guests=/proc/self/fd/%d", *ret_fd));
+    return 0;
+}
+
 /* Waits for nbdkit, and passes on the signals that would end this process. */
 static int
 supervise(pid_t pid, const sigset_t *signals)
@@ -148,6 +190,7 @@ run_nbdkit(struct command *command, const json_t *words, const char *socket)
 int
 nbd_export(struct command *command)
 {
+    CLEANUP_CLOSE int guests_fd = -1;
     json_t *args;
     int code = run_args(command, &args);
     if (code)
@@ -159,6 +202,8 @@ nbd_export(struct command *command)
     code = check_args(command, args);
     if (!code && json_object_get(args, "snapshot"))
         code = add_snapshot(command, args, words);
+    else if (!code)
+        code = add_guests(command, words, &guests_fd);
     for (size_t i = 0; i < ARRAY_SIZE(point_keys); i++)
         if (rpc_args_text(args, point_keys[i]))
             json_array_append_new(words, json_sprintf("%s=%s", point_keys[i],

@@ -16,6 +16,19 @@ struct target {
 static struct memory_object objects[OBJECTS_MAX];
 static size_t count;
 static int changes_left = -1;
+static bool (*liar)(enum memory_call call, const char *path);
+
+void
+memory_lie(bool (*denies)(enum memory_call call, const char *path))
+{
+    liar = denies;
+}
+
+static bool
+is_denied(enum memory_call call, const struct memory_object *object)
+{
+    return object && liar && liar(call, object->path);
+}
 
 void
 memory_crash_after(int changes)
@@ -142,7 +155,7 @@ target_size(struct target *target, const char *path, uint64_t *ret_size, struct 
     struct memory_object *object;
     int error = open_object(target, path, &object, why);
     *ret_size = object ? object->size : 0;
-    return error;
+    return is_denied(MEMORY_READ, object) ? fail(why, -ENOENT, path) : error;
 }
 
 int
@@ -179,7 +192,8 @@ target_list(struct target *target, const char *path, struct target_listing *ret_
     *ret_listing = (struct target_listing){ calloc(count + 1, sizeof(struct target_entry)), 0 };
     assert(ret_listing->entries);
     for (const struct memory_object *object = objects; object < objects + count; object++)
-        if (!strncmp(object->path, prefix, length) && !strchr(object->path + length, '/'))
+        if (!strncmp(object->path, prefix, length) && !strchr(object->path + length, '/') &&
+            !is_denied(MEMORY_LIST, object))
             ret_listing->entries[ret_listing->count++] = (struct target_entry){
                 strdup(object->path + length), object->is_directory, object->size
             };
@@ -202,6 +216,8 @@ target_remove(struct target *target, const char *path, struct target_error *why)
     int error = open_object(target, path, &object, why);
     if (!object)
         return error;
+    if (is_denied(MEMORY_REMOVE, object))
+        return fail(why, -ENOENT, path);
     changes_left -= changes_left > 0;
     free(object->data);
     memmove(object, &objects[--count], sizeof *object);
@@ -226,7 +242,10 @@ int
 target_rmdir(struct target *target, const char *path, struct target_error *why)
 {
     struct target_listing listing;
+    bool (*saved)(enum memory_call, const char *) = liar;
+    liar = NULL;
     int error = target_list(target, path, &listing, why);
+    liar = saved;
     if (error)
         return error;
     bool empty = listing.count == 0;

@@ -328,7 +328,7 @@ check_no_garbage(void)
         const struct memory_object *object = memory_object(i);
         files += object->path[0] == 'a' && !object->is_directory && !strstr(object->path, "lock-");
     }
-    assert_true(point && files == point->pack_count + 4);
+    assert_true(point && files == point->pack_count + 5 + (point->page_count > 0));
     backup_point_free(point);
 }
 
@@ -423,7 +423,8 @@ test_flipped_bit(void **unused)
         assert_ok(back_up(0));
         do
             object = memory_object(below(16));
-        while (!object || !object->size);
+        while (!object || !object->size || strstr(object->path, "/pages") ||
+               strstr(object->path, "/points"));
         object->data[below((unsigned)object->size)] ^= (uint8_t)(1 << below(8));
         assert_int_equal(verify_first(), BACKUP_DAMAGED);
         assert_ok(back_up(0));
@@ -451,6 +452,168 @@ test_damaged_point_does_not_displace_a_good_one(void **unused)
     assert_int_equal(pruning.kept, 2);
     assert_int_equal(verify_first(), BACKUP_OK);
     end();
+}
+
+/* --- a target that lies ----------------------------------------------------------------------- */
+
+static struct {
+    enum memory_call call;
+    unsigned one_in;
+    const char *only; /* a part of the path */
+} lie;
+
+static bool
+denies(enum memory_call call, const char *path)
+{
+    return call == lie.call && strstr(path, lie.only) && below(lie.one_in) == 0;
+}
+
+static int
+try_prune(unsigned last, bool skips_shared)
+{
+    struct backup_pruning pruning = { &(struct backup_keep){ { last } },
+                                      .skips_shared = skips_shared };
+    int error = take_lock(world.store, &pruning.lock);
+    if (!error)
+        error = backup_prune(world.store, FOLDER, &pruning, &world.why);
+    backup_lock_release(pruning.lock);
+    return error;
+}
+
+static void
+make_points(unsigned count)
+{
+    while (world.count < count) {
+        change(WRITE, below(4) * BACKUP_BLOCK_BYTES, 1 + below(100000));
+        assert_ok(back_up(below(2) ? 0 : below(5)));
+    }
+}
+
+/* Whatever it denies, the points that the rules keep stay, and all that stay are whole. */
+static void
+test_lying_target(void **unused)
+{
+    const char *more = getenv("BOTELLA_SEEDS");
+    unsigned seeds = more ? (unsigned)strtoul(more, NULL, 10) : 60 / test_brief(6), refusals = 0;
+    (void)unused;
+    for (unsigned seed = 1; seed <= seeds; seed++) {
+        begin(seed, false);
+        make_points(4);
+        const char *const parts[] = { "",
+                                      "Z-",
+                                      "/data",
+                                      ".pack",
+                                      BACKUP_MANIFEST,
+                                      world.points[3]->id,
+                                      world.points[below(4)]->id };
+        unsigned last = 1 + below(4);
+        for (unsigned i = 0; i < world.count; i++)
+            world.points[i]->kept = i + last >= world.count;
+        for (unsigned round = 0; round < 3; round++) {
+            lie.call = below(2) ? MEMORY_LIST : below(2) ? MEMORY_READ : MEMORY_REMOVE;
+            lie.one_in = below(2) ? 1 : 2 + below(8);
+            lie.only = parts[below(ARRAY_SIZE(parts))];
+            memory_lie(denies);
+            refusals += try_prune(last, below(2)) != 0;
+            memory_lie(NULL);
+        }
+        check_points(world.store);
+        check_no_garbage();
+        end();
+    }
+    assert_true(refusals > 0);
+}
+
+/* The newest point is in no listing, and needs a pack that no listed point keeps. */
+static void
+test_hidden_point_keeps_older_packs(void **unused)
+{
+    (void)unused;
+    begin(1, false);
+    change(WRITE, 0, 1000);
+    assert_ok(back_up(0));
+    assert_ok(back_up(1));
+    assert_ok(back_up(1));
+    lie = (typeof(lie)){ MEMORY_LIST, 1, world.points[2]->id };
+    memory_lie(denies);
+    int error = try_prune(1, false);
+    memory_lie(NULL);
+    assert_int_equal(error, -EIO);
+    assert_non_null(strstr(world.why.text, "listing is incomplete"));
+    check_points(world.store);
+    end();
+}
+
+static void
+test_unlisted_backup_fails(void **unused)
+{
+    static const char *const parts[] = { "Z-", "lock-", UUID };
+    (void)unused;
+    for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
+        begin(1, false);
+        lie = (typeof(lie)){ MEMORY_LIST, 1, parts[i] };
+        memory_lie(denies);
+        int error = back_up(0);
+        memory_lie(NULL);
+        assert_int_equal(error, -EIO);
+        end();
+    }
+}
+
+/* --- salvage ---------------------------------------------------------------------------------- */
+
+static void
+damage_a_pack(void)
+{
+    struct memory_object *object;
+    do
+        object = memory_object(below(64));
+    while (!object || !strstr(object->path, BACKUP_PACK_SUFFIX));
+    if (below(4) == 0)
+        *strstr(object->path, BACKUP_PACK_SUFFIX) = '\0';
+    else if (below(2))
+        object->size = below((unsigned)object->size);
+    else
+        object->data[below((unsigned)object->size)] ^= 1;
+}
+
+/* The map is exact: zeros inside, the guest's data outside, and nothing readable is given up. */
+static void
+test_salvage(void **unused)
+{
+    uint64_t lost_bytes = 0;
+    (void)unused;
+    for (unsigned seed = 1; seed <= 30 / test_brief(5); seed++) {
+        static uint8_t data[WINDOW];
+        CLEANUP_CLOSE int fd = memfd_create("salvaged", 0);
+        struct backup_point *point = NULL;
+        struct backup_reader *reader = NULL;
+        const json_t *range;
+        uint64_t done = 0;
+        size_t i;
+        begin(seed, seed % 2 == 0);
+        change(WRITE, 0, WINDOW);
+        make_points(2);
+        damage_a_pack();
+        assert_ok(backup_point_load(world.store, FOLDER, world.points[1]->id, &point, &world.why));
+        point->lost = json_array();
+        assert_ok(backup_extract(world.store, point, 0, fd, &done, &world.why));
+        assert_ok(backup_reader_open(world.store, point, 0, &reader, &world.why));
+        json_array_foreach(point->lost, i, range) {
+            uint64_t offset = json_number(range, "offset"), length = json_number(range, "length");
+            assert_string_equal(json_text(range, "why"), "data");
+            for (uint64_t at = offset; at < offset + length; at += BACKUP_BLOCK_BYTES)
+                assert_true(backup_is_damage(backup_reader_read(reader, data, 1, at, &world.why)));
+            memset(world.now.data + (offset - WINDOW_AT), 0, length);
+            lost_bytes += length;
+        }
+        assert_int_equal(pread(fd, data, WINDOW, WINDOW_AT), WINDOW);
+        assert_true(memcmp(data, world.now.data, WINDOW) == 0);
+        backup_reader_close(reader);
+        backup_point_free(point);
+        end();
+    }
+    assert_true(lost_bytes > 0);
 }
 
 static void
@@ -482,6 +645,10 @@ main(void)
         cmocka_unit_test(test_only_changes_are_read),
         cmocka_unit_test(test_flipped_bit),
         cmocka_unit_test(test_damaged_point_does_not_displace_a_good_one),
+        cmocka_unit_test(test_lying_target),
+        cmocka_unit_test(test_hidden_point_keeps_older_packs),
+        cmocka_unit_test(test_unlisted_backup_fails),
+        cmocka_unit_test(test_salvage),
         cmocka_unit_test(test_lock),
         cmocka_unit_test(test_random_sequences),
     };

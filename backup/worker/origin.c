@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/worker/origin.h"
+
+#include "backup/ids.h"
+#include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/guest_snapshot.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define REMEDY \
+    "give the copy a new uuid (from uuidgen) in its guest.conf; see \"A copied guest\" in the runbooks"
+
+static bool
+same(const json_t *a, const char *a_key, const json_t *b, const char *b_key)
+{
+    return strcmp(json_text(a, a_key), json_text(b, b_key)) == 0;
+}
+
+/* Sets "source", which a rename keeps and a copy does not, and "born_ns", as far as they are known.
+ */
+static void
+identify(const struct backup_job *job, json_t *guest)
+{
+    const json_t *volume = backup_job_volume(job, json_text(guest, "volume_uuid"));
+    char path[PATH_MAX];
+    struct statx status;
+    snprintf(path, sizeof path, "%s/vms/%s", json_text(volume, "mount_point"),
+             json_text(guest, "name"));
+    if (!volume || statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &status))
+        return;
+    json_int_t born_ns = 0;
+    if (status.stx_mask & STATX_BTIME)
+        born_ns = status.stx_btime.tv_sec * 1000000000LL + status.stx_btime.tv_nsec;
+    json_object_set_new(guest, "born_ns", json_integer(born_ns));
+    json_object_set_new(guest, "source", json_sprintf("%llx-%lld", status.stx_ino, born_ns));
+}
+
+/* Returns the guest in the form of guest.list. */
+static json_t *
+describe_self(const struct origin *origin)
+{
+    json_t *self = json_pack("{s:s, s:s, s:s, s:s}", "name", origin->guest, "uuid", origin->uuid,
+                             "volume_uuid", json_text(origin->volume, "uuid"), "volume_label",
+                             json_text(origin->volume, "label"));
+    identify(origin->job, self);
+    return self;
+}
+
+void
+origin_record(const struct origin *origin, json_t *manifest)
+{
+    json_auto_t *self = describe_self(origin);
+    json_object_set(manifest, "volume_uuid", json_object_get(self, "volume_uuid"));
+    json_object_set(manifest, "source", json_object_get(self, "source"));
+}
+
+static const json_t *
+manifest_at(const struct origin *origin, size_t i)
+{
+    const struct backup_point *point = origin->survey->entries[i].point;
+    return point ? point->manifest : NULL;
+}
+
+/* --- volumes that are not available ----------------------------------------------------------- */
+
+static bool
+was_on(const json_t *manifest, const json_t *volume)
+{
+    return rpc_args_text(manifest, "volume_uuid") ? same(manifest, "volume_uuid", volume, "uuid")
+                                                  : same(manifest, "volume", volume, "label");
+}
+
+static bool
+is_unproven(const struct origin *origin, const json_t *manifest)
+{
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(json_object_get(origin->job->context, "cluster_volumes"), i, volume)
+        if (was_on(manifest, volume) && !json_is_true(json_object_get(volume, "stale")))
+            return false;
+    return manifest && !was_on(manifest, origin->volume);
+}
+
+int
+origin_unproven(const struct origin *origin, json_t *ids)
+{
+    int error = 0;
+    for (size_t i = 0; !error && i < origin->survey->count; i++)
+        if (is_unproven(origin, manifest_at(origin, i)))
+            error = backup_ids_add(ids, origin->survey->entries[i].id, &origin->job->why);
+    return error;
+}
+
+/* cp takes along the file that is saved with a backup's snapshot; move and restore do not. */
+static int
+check_absent_original(const struct origin *origin, const json_t *self)
+{
+    char path[PATH_MAX];
+    for (size_t i = 0; i < origin->survey->count; i++) {
+        const json_t *manifest = manifest_at(origin, i);
+        if (!is_unproven(origin, manifest) || same(manifest, "source", self, "source"))
+            continue;
+        snprintf(path, sizeof path, "%s/vms/%s/" GUEST_SNAPSHOT_PREFIX "%s.json",
+                 json_text(origin->volume, "mount_point"), origin->guest,
+                 json_text(manifest, "snapshot"));
+        if (access(path, F_OK) == 0)
+            return backup_fail(&origin->job->why, BOT_EREFUSED,
+                               "it has the same UUID as guest %s on volume %s, which is not "
+                               "available; if it replaces that guest, remove %s; otherwise " REMEDY,
+                               json_text(manifest, "guest"), json_text(manifest, "volume"), path);
+    }
+    return 0;
+}
+
+/* --- the rules; each returns one of 'guests', or NULL ----------------------------------------- */
+
+static bool
+has_uuid(const json_t *guest)
+{
+    return strlen(json_text(guest, "uuid")) == 36;
+}
+
+static bool
+is_same_guest(const json_t *a, const json_t *b)
+{
+    return same(a, "name", b, "name") && same(a, "volume_uuid", b, "volume_uuid");
+}
+
+static const json_t *
+by_folder(const struct origin *origin, const json_t *guests)
+{
+    const json_t *guest;
+    size_t n;
+    for (size_t i = 0; i < origin->survey->count; i++) {
+        const json_t *manifest = manifest_at(origin, i);
+        json_array_foreach(guests, n, guest)
+            if (same(manifest, "volume_uuid", guest, "volume_uuid") &&
+                rpc_args_text(guest, "source") && same(manifest, "source", guest, "source"))
+                return guest;
+    }
+    return NULL;
+}
+
+static const json_t *
+by_place(const struct origin *origin, const json_t *guests)
+{
+    const json_t *guest, *found = NULL;
+    size_t n;
+    for (size_t i = 0; i < origin->survey->count; i++) {
+        const json_t *manifest = manifest_at(origin, i);
+        json_array_foreach(guests, n, guest) {
+            if (!same(manifest, "guest", guest, "name") ||
+                !same(manifest, "volume", guest, "volume_label"))
+                continue;
+            if (found && found != guest)
+                return NULL;
+            found = guest;
+        }
+    }
+    return found;
+}
+
+static const json_t *
+by_run_record(const struct origin *origin, const json_t *guests)
+{
+    json_auto_t *selection = NULL;
+    const json_t *guest;
+    size_t n;
+    if (backup_job_call(origin->job, "guest.select", json_pack("{s:[s]}", "guests", origin->uuid),
+                        &selection))
+        return NULL;
+    json_array_foreach(guests, n, guest)
+        if (is_same_guest(guest, json_array_get(json_object_get(selection, "guests"), 0)))
+            return guest;
+    return NULL;
+}
+
+static const json_t *
+by_age(const json_t *guests)
+{
+    const json_t *guest, *oldest = NULL;
+    size_t n;
+    json_array_foreach(guests, n, guest) {
+        json_int_t born_ns = json_number(guest, "born_ns");
+        if (!has_uuid(guest))
+            continue;
+        if (!born_ns || born_ns == json_number(oldest, "born_ns"))
+            return NULL;
+        if (!oldest || born_ns < json_number(oldest, "born_ns"))
+            oldest = guest;
+    }
+    return oldest;
+}
+
+int
+origin_check(struct origin *origin)
+{
+    json_auto_t *self = describe_self(origin), *all = NULL;
+    json_auto_t *guests = json_pack("[O]", self);
+    json_t *guest, *twin = NULL;
+    size_t i;
+    int error = backup_job_guests(origin->job, &all);
+    if (error)
+        return error;
+    /* A guest whose definition is invalid may have this UUID, too. */
+    json_array_foreach(all, i, guest) {
+        if (is_same_guest(guest, self) ||
+            (has_uuid(guest) && strcasecmp(json_text(guest, "uuid"), origin->uuid)))
+            continue;
+        identify(origin->job, guest);
+        json_array_append(guests, guest);
+        twin = has_uuid(guest) ? guest : twin;
+    }
+    origin->has_copies = twin != NULL;
+    const json_t *original = by_folder(origin, guests);
+    if (!original)
+        original = by_place(origin, guests);
+    if (!original)
+        original = twin ? by_run_record(origin, guests) : self;
+    if (!original)
+        original = by_age(guests);
+    if (original == self)
+        return check_absent_original(origin, self);
+    const json_t *other = original ? original : twin;
+    return backup_fail(&origin->job->why, BOT_EREFUSED,
+                       "it has the same UUID as guest %s on volume %s, and %s a copy: " REMEDY,
+                       json_text(other, "name"), json_text(other, "volume_label"),
+                       original ? "is" : "may be");
+}

@@ -1,0 +1,265 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "backup/worker/replace.h"
+
+#include "base/file.h"
+#include "base/recycle.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_lock.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_text.h"
+#include "hypervisor/guest_snapshot.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#define FOLDER_SIZE 2048
+#define NOTES_MAX 200
+
+static json_t *
+guest_args(const struct replacement *it)
+{
+    return json_pack("{s:s, s:s}", "guest", it->name, "volume", json_text(it->volume, "uuid"));
+}
+
+static int
+delete_old(const struct replacement *it, bool dry_run, json_t **ret_result)
+{
+    json_t *args = guest_args(it);
+    json_object_update_new(args, json_pack("{s:s, s:b, s:b, s:b}", "uuid", it->uuid, "all", true,
+                                           "hold", true, "dry_run", dry_run));
+    return backup_job_call(it->job, "guest.delete", args, ret_result);
+}
+
+/* Returns the old guest's folder: in the bin's 'entry', or in its place if that is NULL. */
+static const char *
+folder_of(const struct replacement *it, const char *entry, char to[FOLDER_SIZE])
+{
+    snprintf(to, FOLDER_SIZE, "%s/%s/%s%s", json_text(it->volume, "mount_point"),
+             entry ? RECYCLE_FOLDER : "vms", entry ? entry : it->name, entry ? "/guest" : "");
+    return to;
+}
+
+/* --- what the point lacks --------------------------------------------------------------------- */
+
+static int
+refuse_disk(const struct replacement *it, const char *disk)
+{
+    return backup_fail(&it->job->why, BOT_EREFUSED,
+                       "--replace would delete %s, which is not in the backup; use --as, or "
+                       "detach it first with disk remove",
+                       disk);
+}
+
+static bool
+is_left_out(const struct replacement *it, const char *disk)
+{
+    const json_t *entry;
+    size_t i;
+    json_array_foreach(json_object_get(it->point->manifest, "left_out"), i, entry)
+        if (strcmp(json_text(entry, "disk"), disk) == 0)
+            return true;
+    return false;
+}
+
+/* Disks on different volumes may have the same file name; the point has only one of them. */
+static int
+check_disks(const struct replacement *it, const struct guest_conf *conf)
+{
+    bool taken[BACKUP_FILES_MAX] = { false };
+    char name[GUEST_PATH_SIZE + 32];
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &conf->disks[n];
+        snprintf(name, sizeof name, "disk.%u", n);
+        if (!disk->present || (disk->lun[0] && is_left_out(it, name)))
+            continue;
+        if (disk->lun[0])
+            return backup_fail(&it->job->why, BOT_EREFUSED,
+                               "--replace would detach %s, a raw LUN that was added after the "
+                               "backup; use --as, or detach it first with disk remove",
+                               name);
+        int file = backup_point_file(it->point, disk->file);
+        snprintf(name, sizeof name, "disk.%u (%s)", n, disk->file);
+        if (file < 0 || taken[file])
+            return refuse_disk(it, name);
+        taken[file] = true;
+    }
+    return 0;
+}
+
+/* Reads and checks the old guest's definition.  The caller frees '*ret_text', also after an error.
+ */
+static int
+read_old(const struct replacement *it, const char *entry, char **ret_text)
+{
+    struct target_error *why = &it->job->why;
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    char folder[FOLDER_SIZE], path[PATH_MAX];
+    size_t size;
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, folder_of(it, entry, folder));
+    int error = conf ? file_read(path, GUEST_CONF_BYTES_MAX, ret_text, &size) : -ENOMEM;
+    if (error)
+        return backup_fail(why, error, "%s: %s", path, bot_strerror(error));
+    error = guest_text_parse(*ret_text, size, path, conf, why->text, sizeof why->text);
+    if (error)
+        return backup_fail(why, error, "%s; correct that, or use --as", why->text);
+    return check_disks(it, conf);
+}
+
+int
+replace_check(const struct replacement *it)
+{
+    CLEANUP_FREE char *text = NULL;
+    int error = read_old(it, NULL, &text);
+    return error ? error : delete_old(it, true, NULL);
+}
+
+static void
+note(const struct replacement *it, const char *kind, const char *name)
+{
+    json_t *warnings = json_object_get(it->report, "warnings");
+    struct target_error text;
+    backup_fail(&text, 0, "%s %s is not in the backup; it is in the recycle bin with the old guest",
+                kind, name);
+    if (json_array_size(warnings) < NOTES_MAX)
+        json_array_append_new(warnings, rpc_json_text(text.text));
+    else if (json_array_size(warnings) == NOTES_MAX)
+        json_array_append_new(warnings, json_string("further files are not listed"));
+}
+
+static bool
+is_bookkeeping(const char *name)
+{
+    return !strcmp(name, ".") || !strcmp(name, "..") || !strcmp(name, "run.json") ||
+           !strncmp(name, GUEST_SNAPSHOT_PREFIX, strlen(GUEST_SNAPSHOT_PREFIX));
+}
+
+static int
+note_files(const struct replacement *it, const char *folder)
+{
+    const struct dirent *entry;
+    DIR *directory = opendir(folder);
+    while (directory && (errno = 0, entry = readdir(directory)))
+        if (!is_bookkeeping(entry->d_name) && backup_point_file(it->point, entry->d_name) < 0)
+            note(it, "file", entry->d_name);
+    int error = errno == ENOENT ? 0 : -errno;
+    if (directory)
+        closedir(directory);
+    return error ? backup_fail(&it->job->why, error, "%s: %s", folder, bot_strerror(error)) : 0;
+}
+
+static int
+note_extras(const struct replacement *it)
+{
+    json_auto_t *snapshots = NULL;
+    const json_t *item;
+    char folder[FOLDER_SIZE], uuid[sizeof it->uuid];
+    size_t i;
+    int error = backup_job_call(it->job, "snapshot.list", guest_args(it), &snapshots);
+    json_array_foreach(snapshots, i, item)
+        if (!guest_snapshot_is_backup_base(json_text(item, "snapshot")))
+            note(it, "snapshot", json_text(item, "snapshot"));
+    if (!error)
+        error = note_files(it, folder_of(it, NULL, folder));
+    text_copy(uuid, it->uuid);
+    text_lower(uuid);
+    json_array_foreach(json_object_get(it->job->context, "volumes"), i, item) {
+        snprintf(folder, sizeof folder, "%s/" GUEST_DISKS_FOLDER "/%s",
+                 json_text(item, "mount_point"), uuid);
+        if (!error)
+            error = note_files(it, folder);
+    }
+    return error;
+}
+
+/* --- the exchange ----------------------------------------------------------------------------- */
+
+static int
+merge(const struct replacement *it, const char *entry, const char *restored, char **ret_text)
+{
+    struct target_error *why = &it->job->why;
+    CLEANUP_FREE char *old = NULL, *present = NULL;
+    json_auto_t *identity =
+        json_pack("{s:s*}", "uuid", it->takes_uuid ? json_text(it->point->manifest, "uuid") : NULL);
+    int error = read_old(it, entry, &old);
+    if (!error)
+        error = guest_text_apply(old, identity, &present, why->text, sizeof why->text);
+    return error ? error
+                 : guest_text_merge(restored, present, ret_text, why->text, sizeof why->text);
+}
+
+/* The definition in the bin is final, so a change up to the last moment is kept. */
+static int
+publish(const struct replacement *it, struct guest_stage *stage, const char *entry, char **text)
+{
+    struct target_error *why = &it->job->why;
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    char *merged = NULL;
+    int error = guest_lock(json_text(it->volume, "mount_point"), it->name, &lock, why->text,
+                           sizeof why->text);
+    if (!error)
+        error = merge(it, entry, *text, &merged);
+    if (error)
+        return error;
+    free(*text);
+    *text = merged;
+    return guest_stage_publish(stage, it->name, merged, why->text, sizeof why->text);
+}
+
+static json_t *
+undelete_args(const struct replacement *it, const char *entry)
+{
+    return json_pack("{s:s, s:s}", "entry", entry, "volume", json_text(it->volume, "uuid"));
+}
+
+static int
+take_back(const struct replacement *it, const char *entry, int error)
+{
+    struct backup_job *job = it->job;
+    const struct target_error cause = job->why;
+    if (!backup_job_call(job, "guest.undelete", undelete_args(it, entry), NULL)) {
+        backup_job_forget_undo(job);
+        return backup_fail(&job->why, error, "%s; guest %s is unchanged", cause.text, it->name);
+    }
+    return backup_fail(&job->why, error,
+                       "%s; the old guest is in the recycle bin: botella undelete %s", cause.text,
+                       entry);
+}
+
+int
+replace_commit(const struct replacement *it, struct guest_stage *stage, char **text)
+{
+    struct backup_job *job = it->job;
+    CLEANUP_FREE char *merged = NULL;
+    json_auto_t *deleted = NULL;
+    if (json_array_size(it->point->lost))
+        return backup_fail(&job->why, BOT_EREFUSED,
+                           "the backup is damaged, so it does not replace guest %s; use --salvage "
+                           "with --as",
+                           it->name);
+    int error = merge(it, NULL, *text, &merged);
+    if (!error)
+        error = guest_stage_define(stage, it->name, merged, job->why.text, sizeof job->why.text);
+    if (!error)
+        error = note_extras(it);
+    if (!error)
+        error = backup_job_record_undo(job, json_text(it->volume, "uuid"),
+                                       json_pack("[[s, o]]", "guest.undelete",
+                                                 undelete_args(it, it->uuid)));
+    if (!error)
+        error = delete_old(it, false, &deleted);
+    if (error && error != BOT_EUNKNOWN)
+        backup_job_forget_undo(job);
+    if (error)
+        return error;
+    const char *entry = json_text(deleted, "bin");
+    error = publish(it, stage, entry, text);
+    if (error)
+        return take_back(it, entry, error);
+    backup_job_forget_undo(job);
+    json_object_set_new(it->report, "bin", json_string(entry));
+    return 0;
+}

@@ -1,0 +1,33 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * restore --replace:
+ *
+ *      check -> build and sync the stage -> check -> old guest to the recycle bin -> publish
+ *
+ * guest.delete proves that no host uses the old guest's files.  The bin holds it until the new one
+ * is complete.  If the last step fails or is interrupted, the old guest is undeleted.
+ */
+#ifndef BOTELLA_BACKUP_WORKER_REPLACE_H
+#define BOTELLA_BACKUP_WORKER_REPLACE_H
+
+#include "backup/worker/job.h"
+#include "hypervisor/guest_stage.h"
+
+struct replacement {
+    struct backup_job *job;
+    const struct backup_point *point;
+    const json_t *volume;
+    const char *name;
+    json_t *report;
+    bool takes_uuid; /* of the point, instead of the old guest's */
+    char uuid[37];   /* of the old guest */
+};
+
+/* Refuses if the old guest is in use, or has a disk that the point lacks. */
+int replace_check(const struct replacement *it) BOT_CHECK_RESULT;
+/* Puts the guest of that name in 'stage' in the old one's place.  '*text' is its definition, which
+ * gets the old guest's administrative keys. */
+int replace_commit(const struct replacement *it, struct guest_stage *stage,
+                   char **text) BOT_CHECK_RESULT;
+
+#endif
