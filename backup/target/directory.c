@@ -8,6 +8,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -15,17 +17,6 @@
 struct directory {
     int fd;
 };
-
-/* Returns errno as an error.  A removed root is not the same as a missing object. */
-static int
-failure(const struct directory *root)
-{
-    struct stat status;
-    int error = -errno;
-    if (error == -ENOENT && (fstat(root->fd, &status) || status.st_nlink == 0))
-        return -ENOTCONN;
-    return error;
-}
 
 static int
 sync_parent(const struct directory *root, const char *path)
@@ -35,7 +26,41 @@ sync_parent(const struct directory *root, const char *path)
     snprintf(parent, sizeof parent, "./%.*s", slash ? (int)(slash - path) : 0, path);
     CLEANUP_CLOSE int fd = openat(root->fd, parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     /* EINVAL: the file system, CIFS for one, cannot flush directories. */
-    return fd < 0 || (fsync(fd) && errno != EINVAL) ? failure(root) : 0;
+    return fd < 0 || (fsync(fd) && errno != EINVAL) ? -errno : 0;
+}
+
+/* Whether 'path' is at or below 'mount_point', and nothing is mounted there. */
+static bool
+lacks_mount(const char *path, const char *mount_point)
+{
+    struct statx status;
+    size_t length = strlen(mount_point);
+    while (length && mount_point[length - 1] == '/')
+        length--;
+    if (!length || strncmp(path, mount_point, length) != 0 || (path[length] && path[length] != '/'))
+        return false;
+    return statx(AT_FDCWD, mount_point, 0, 0, &status) == 0 &&
+           (status.stx_attributes_mask & ~status.stx_attributes & STATX_ATTR_MOUNT_ROOT);
+}
+
+/* The mount point of a share that is not mounted would pass for an empty target. */
+static int
+check_mounted(struct driver_config *config)
+{
+    CLEANUP_FREE char *real = realpath(config->url.path, NULL);
+    FILE *table = setmntent(_PATH_MNTTAB, "re");
+    char line[3 * PATH_MAX];
+    struct mntent entry;
+    int error = 0;
+    if (!table)
+        return 0;
+    while (!error && getmntent_r(table, &entry, line, sizeof line))
+        if (lacks_mount(config->url.path, entry.mnt_dir) ||
+            (real && lacks_mount(real, entry.mnt_dir)))
+            error = target_fail(&config->detail, -ENOTCONN, "%s is in %s, but is not mounted",
+                                entry.mnt_dir, _PATH_MNTTAB);
+    endmntent(table);
+    return error;
 }
 
 static int
@@ -46,7 +71,8 @@ directory_open(struct driver_config *config, void **ret_self)
         return -ENOMEM;
     *ret_self = root;
     root->fd = open(*config->url.path ? config->url.path : "/", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return root->fd < 0 ? -errno : 0;
+    int error = root->fd < 0 ? -errno : 0, unmounted = check_mounted(config);
+    return unmounted ? unmounted : error;
 }
 
 static void
@@ -63,7 +89,7 @@ directory_write(void *self, const char *path, const void *data, size_t size)
     const struct directory *root = self;
     CLEANUP_CLOSE int fd = openat(root->fd, path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
-        return failure(root);
+        return -errno;
     for (size_t done = 0; done < size;) {
         ssize_t count = TEMP_FAILURE_RETRY(write(fd, (const char *)data + done, size - done));
         if (count < 0)
@@ -80,7 +106,7 @@ static int
 directory_rename(void *self, const char *from, const char *to)
 {
     const struct directory *root = self;
-    return renameat(root->fd, from, root->fd, to) ? failure(root) : sync_parent(root, to);
+    return renameat(root->fd, from, root->fd, to) ? -errno : sync_parent(root, to);
 }
 
 static int
@@ -89,7 +115,7 @@ directory_read(void *self, const char *path, uint64_t offset, void *data, size_t
     const struct directory *root = self;
     CLEANUP_CLOSE int fd = openat(root->fd, path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
-        return failure(root);
+        return -errno;
     for (size_t done = 0; done < size;) {
         ssize_t count =
             TEMP_FAILURE_RETRY(pread(fd, (char *)data + done, size - done, (off_t)(offset + done)));
@@ -105,8 +131,10 @@ directory_size(void *self, const char *path, uint64_t *ret_size)
 {
     const struct directory *root = self;
     struct stat status;
-    if (fstatat(root->fd, path, &status, 0))
-        return failure(root);
+    if (fstatat(root->fd, path, &status, AT_EMPTY_PATH))
+        return -errno;
+    if (S_ISDIR(status.st_mode))
+        return *path || status.st_nlink ? -EISDIR : -ENOENT;
     *ret_size = (uint64_t)status.st_size;
     return 0;
 }
@@ -115,15 +143,9 @@ static int
 add_entries(DIR *directory, struct target_listing *listing)
 {
     const struct dirent *entry;
-    struct stat status;
     int error = 0;
-    while (!error && (errno = 0, entry = readdir(directory))) {
-        if (fstatat(dirfd(directory), entry->d_name, &status, 0))
-            error = errno == ENOENT ? 0 : -errno;
-        else
-            error = listing_add(listing, entry->d_name, S_ISDIR(status.st_mode),
-                                (uint64_t)status.st_size);
-    }
+    while (!error && (errno = 0, entry = readdir(directory)))
+        error = listing_add(listing, entry->d_name, entry->d_type == DT_DIR, LISTING_UNKNOWN);
     return error ? error : -errno;
 }
 
@@ -134,7 +156,7 @@ directory_list(void *self, const char *path, struct target_listing *listing)
     struct stat status;
     int fd = openat(root->fd, *path ? path : ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
-        return failure(root);
+        return -errno;
     DIR *directory = fdopendir(fd);
     if (!directory) {
         close(fd);
@@ -143,7 +165,7 @@ directory_list(void *self, const char *path, struct target_listing *listing)
     int error = add_entries(directory, listing);
     closedir(directory);
     if (!error && !listing->count && (fstat(root->fd, &status) || status.st_nlink == 0))
-        return -ENOTCONN;
+        return -ENOENT;
     return error;
 }
 
@@ -151,21 +173,21 @@ static int
 directory_unlink(void *self, const char *path)
 {
     const struct directory *root = self;
-    return unlinkat(root->fd, path, 0) ? failure(root) : sync_parent(root, path);
+    return unlinkat(root->fd, path, 0) ? -errno : sync_parent(root, path);
 }
 
 static int
 directory_mkdir(void *self, const char *path)
 {
     const struct directory *root = self;
-    return mkdirat(root->fd, path, 0700) ? failure(root) : sync_parent(root, path);
+    return mkdirat(root->fd, path, 0700) ? -errno : sync_parent(root, path);
 }
 
 static int
 directory_rmdir(void *self, const char *path)
 {
     const struct directory *root = self;
-    return unlinkat(root->fd, path, AT_REMOVEDIR) ? failure(root) : 0;
+    return unlinkat(root->fd, path, AT_REMOVEDIR) ? -errno : 0;
 }
 
 const struct driver driver_directory = {

@@ -4,6 +4,7 @@
  *
  * Each operation returns 0 or an error of target.h.  It may leave the cause in 'config->detail' if
  * it knows more than the error says.  After -ENOTCONN or -ETIMEDOUT only close() is called.
+ * -ENOENT and -ENODATA may be guesses: request.c verifies them.
  */
 #ifndef BOTELLA_BACKUP_TARGET_DRIVER_H
 #define BOTELLA_BACKUP_TARGET_DRIVER_H
@@ -14,7 +15,7 @@
 #include <pthread.h>
 
 /* Room for the root, a path and the suffix of a partial file. */
-#define DRIVER_PATH_SIZE (2 * TARGET_URL_MAX + TARGET_PATH_MAX + 64)
+#define DRIVER_PATH_SIZE (2 * TARGET_URL_MAX + 2 * TARGET_PATH_MAX + 64)
 
 /* Outlives the connection. */
 struct driver_config {
@@ -36,13 +37,15 @@ struct driver {
     int (*rename)(void *self, const char *from, const char *to);
     /* 'size' is not 0. */
     int (*read)(void *self, const char *path, uint64_t offset, void *data, size_t size);
+    /* -EISDIR for a directory.  Follows symbolic links. */
     int (*size)(void *self, const char *path, uint64_t *ret_size);
+    /* All names, or an error.  Entries may be LISTING_UNKNOWN. */
     int (*list)(void *self, const char *path, struct target_listing *listing);
     int (*unlink)(void *self, const char *path);
     int (*mkdir)(void *self, const char *path);
     int (*rmdir)(void *self, const char *path);
 };
 
-extern const struct driver driver_directory, driver_smb, driver_nfs, driver_curl;
+extern const struct driver driver_directory, driver_smb, driver_nfs, driver_ftp, driver_sftp;
 
 #endif

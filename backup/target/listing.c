@@ -3,7 +3,6 @@
 
 #include "backup/target/url.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -53,61 +52,67 @@ listing_sort(struct target_listing *listing)
         qsort(listing->entries, listing->count, sizeof *listing->entries, by_name);
 }
 
+/* Some servers send paths, or mark directories with a final slash. */
 static const char *
-next_word(const char *at)
+last_name(char *path)
 {
-    at += strcspn(at, " ");
-    return at + strspn(at, " ");
+    size_t length = strlen(path);
+    if (length && path[length - 1] == '/')
+        path[length - 1] = 0;
+    const char *slash = strrchr(path, '/');
+    return slash ? slash + 1 : path;
 }
 
-/* Whether the word at 'at' consists of 'allowed', and more follows. */
-static bool
-word_of(const char *at, const char *allowed)
-{
-    size_t length = strspn(at, allowed);
-    return length && at[length] == ' ';
-}
-
-/* -rw------- 1 owner group 1234 Jan  2 03:04 name.  Owner and group may be missing or have blanks.
- */
+/* RFC 3659, section 7.2: "FACT=VALUE;FACT=VALUE; NAME".  Every fact is optional. */
 static int
-parse_unix(struct target_listing *listing, const char *line)
+parse_mlsd(struct target_listing *listing, char *line)
 {
-    if (strspn(line, "-bcdlpsrwxStT") < 10)
-        return BOT_EPROTO;
-    if (!strchr("-d", *line)) /* a link or a device */
-        return 0;
-    for (const char *size = next_word(line); *size; size = next_word(size)) {
-        const char *month = next_word(size), *day = next_word(month), *time = next_word(day);
-        if (word_of(size, DIGITS) && !isdigit((unsigned char)*month) && word_of(day, DIGITS) &&
-            word_of(time, DIGITS ":"))
-            return listing_add(listing, strchr(time, ' ') + 1, *line == 'd',
-                               strtoull(size, NULL, 10));
+    const char *type = "";
+    uint64_t size = LISTING_UNKNOWN;
+    while (*line != ' ') {
+        char *value = strsep(&line, ";");
+        const char *fact = strsep(&value, "=");
+        if (!line || !value || strchr(fact, ' '))
+            return BOT_EPROTO;
+        if (strcasecmp(fact, "type") == 0)
+            type = value;
+        else if (strcasecmp(fact, "size") == 0 && *value && !value[strspn(value, DIGITS)])
+            size = strtoull(value, NULL, 10); /* LISTING_UNKNOWN on overflow */
     }
-    return BOT_EPROTO;
+    if (!line[1])
+        return BOT_EPROTO;
+    if (strcasecmp(type, "cdir") == 0 || strcasecmp(type, "pdir") == 0)
+        return 0;
+    /* Extra blanks may be padding or part of the name: the look-up will tell. */
+    size_t blanks = strspn(line, " ");
+    if (blanks > 1)
+        type = "";
+    return listing_add(listing, last_name(line + blanks), strcasecmp(type, "dir") == 0,
+                       strcasecmp(type, "file") == 0 ? size : LISTING_UNKNOWN);
 }
 
-/* 01-02-26  03:04PM  <DIR>|1234 name */
 static int
-parse_windows(struct target_listing *listing, const char *line)
+parse_nlst(struct target_listing *listing, char *line)
 {
-    const char *size = next_word(next_word(line));
-    bool is_directory = strncmp(size, "<DIR> ", 6) == 0;
-    if (!is_directory && !word_of(size, DIGITS))
+    /* A server that answers with `ls -l` would seem to have only names that are not ours. */
+    if (strspn(line, "-dlrwxsStT*") >= 10 && strchr(line, ' '))
         return BOT_EPROTO;
-    return listing_add(listing, next_word(size), is_directory, strtoull(size, NULL, 10));
+    return listing_add(listing, last_name(line), false, LISTING_UNKNOWN);
 }
 
 int
-listing_parse(struct target_listing *listing, char *text)
+listing_parse(struct target_listing *listing, enum listing_format format, char *text, size_t size)
 {
     int error = 0;
+    if (!size)
+        return 0;
+    if (text[size - 1] != '\n' || memchr(text, 0, size))
+        return BOT_EPROTO;
+    text[size - 1] = 0;
     while (text && !error) {
-        const char *line = strsep(&text, "\r\n");
-        if (!*line || strncmp(line, "total ", 6) == 0)
-            continue;
-        error = isdigit((unsigned char)*line) ? parse_windows(listing, line)
-                                              : parse_unix(listing, line);
+        char *line = strsep(&text, "\r\n");
+        if (*line)
+            error = format == LISTING_MLSD ? parse_mlsd(listing, line) : parse_nlst(listing, line);
     }
     return error;
 }

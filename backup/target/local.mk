@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += backup/target/packages
-AM_CFLAGS += $(SMBCLIENT_CFLAGS) $(LIBNFS_CFLAGS) $(LIBCURL_CFLAGS)
+AM_CFLAGS += $(SMBCLIENT_CFLAGS) $(LIBNFS_CFLAGS) $(LIBCURL_CFLAGS) $(LIBSSH2_CFLAGS)
 
 # libtargeturl.a needs no protocol library, so botellad and botella may link it.
 noinst_LIBRARIES += backup/target/libtargeturl.a backup/target/libtarget.a
@@ -9,12 +9,16 @@ backup_target_libtargeturl_a_SOURCES = \
 	backup/target/listing.c backup/target/listing.h \
 	backup/target/url.c backup/target/url.h
 backup_target_libtarget_a_SOURCES = \
-	backup/target/curl.c \
 	backup/target/directory.c \
 	backup/target/driver.h \
+	backup/target/ftp.c \
+	backup/target/known_hosts.c backup/target/known_hosts.h \
 	backup/target/nfs.c \
+	backup/target/request.c backup/target/request.h \
+	backup/target/sftp.c \
 	backup/target/smb.c \
+	backup/target/ssh.c backup/target/ssh.h \
 	backup/target/target.c backup/target/target.h
 BACKUP_TARGET_LIBS = backup/target/libtarget.a backup/target/libtargeturl.a \
-	$(LIBNFS_LIBS) $(LIBCURL_LIBS)
+	$(LIBNFS_LIBS) $(LIBCURL_LIBS) $(LIBSSH2_LIBS)
 dist_doc_DATA += docs/guide/backup-targets.md

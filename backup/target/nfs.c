@@ -27,6 +27,7 @@ struct nfs {
     struct driver_config *config;
     struct nfs_context *context; /* NULL: the connection has failed */
     const char *below;           /* the root's path within the export */
+    bool skips_nested;           /* does not ask for the exports below ours */
     /* The call in progress: */
     bool done;
     int status;
@@ -127,7 +128,7 @@ stat_path(struct nfs *nfs, const char *path, struct nfs_stat_64 *status)
 }
 
 static int
-mount_export(struct nfs *nfs)
+try_mount(struct nfs *nfs)
 {
     const struct driver_config *config = nfs->config;
     char export[TARGET_URL_MAX];
@@ -136,6 +137,8 @@ mount_export(struct nfs *nfs)
     drop_context(nfs);
     if (!(nfs->context = nfs_init_context()))
         return -ENOMEM;
+    if (nfs->skips_nested) /* the library has no function for this option */
+        nfs_destroy_url(nfs_parse_url_dir(nfs->context, "nfs://-/-?auto-traverse-mounts=0"));
     nfs_set_timeout(nfs->context, -1);
     nfs_set_autoreconnect(nfs->context, 0);
     nfs_set_dircache(nfs->context, 0);
@@ -144,6 +147,18 @@ mount_export(struct nfs *nfs)
     if (config->credentials.gid >= 0)
         nfs_set_gid(nfs->context, (int)config->credentials.gid);
     return finish(nfs, nfs_mount_async(nfs->context, config->url.host, export, on_done, nfs));
+}
+
+/* The library drops the connection to a server that has no MOUNTPROC3_EXPORT. */
+static int
+mount_export(struct nfs *nfs)
+{
+    int error = try_mount(nfs);
+    if (error != -ENOTCONN || !strstr(nfs->config->detail.text, "failed to decode"))
+        return error;
+    nfs->skips_nested = true;
+    nfs->config->detail.text[0] = 0;
+    return try_mount(nfs);
 }
 
 /* The URL does not say where the export ends, and some servers refuse to mount a subdirectory. */
@@ -248,7 +263,7 @@ nfs_size(void *self, const char *path, uint64_t *ret_size)
     struct nfs_stat_64 status = { 0 };
     int error = stat_path(self, path, &status);
     *ret_size = status.nfs_size;
-    return error;
+    return !error && S_ISDIR(status.nfs_mode) ? -EISDIR : error;
 }
 
 static int
@@ -261,8 +276,10 @@ nfs_list(void *self, const char *path, struct target_listing *listing)
                        nfs_opendir_async(nfs->context, path_of(nfs, path, full), on_done, nfs));
     if (error)
         return error;
+    /* The whole directory has been read.  An entry whose attributes were missing has mode 0. */
     while (!error && (entry = nfs_readdir(nfs->context, nfs->handle)))
-        error = listing_add(listing, entry->name, S_ISDIR(entry->mode), entry->size);
+        error = listing_add(listing, entry->name, S_ISDIR(entry->mode),
+                            S_ISREG(entry->mode) ? entry->size : LISTING_UNKNOWN);
     nfs_closedir(nfs->context, nfs->handle);
     return error;
 }

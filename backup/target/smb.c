@@ -196,6 +196,11 @@ smb_rename(void *self, const char *from, const char *to)
     CLEANUP_FREE char *from_url = url_of(smb, from);
     CLEANUP_FREE char *to_url = url_of(smb, to);
     SMBCCTX *context = smb->context;
+    struct stat status;
+    /* The library would remove the old file without telling. */
+    int error = stat_path(smb, to, &status);
+    if (error != -ENOENT)
+        return error ? error : -EEXIST;
     return smbc.getFunctionRename(context)(context, from_url, context, to_url) ? failure() : 0;
 }
 
@@ -206,7 +211,7 @@ smb_size(void *self, const char *path, uint64_t *ret_size)
     int error = stat_path(self, path, &status);
     if (!error)
         *ret_size = (uint64_t)status.st_size;
-    return error;
+    return !error && S_ISDIR(status.st_mode) ? -EISDIR : error;
 }
 
 static int
@@ -220,6 +225,7 @@ smb_list(void *self, const char *path, struct target_listing *listing)
     int error = 0;
     if (!directory)
         return failure();
+    /* The whole directory has been read, so NULL is its end. */
     while (!error && (entry = smbc.getFunctionReaddirPlus(context)(context, directory)))
         error = listing_add(listing, entry->name, entry->attrs & ATTRIBUTE_DIRECTORY, entry->size);
     (void)smbc.getFunctionClosedir(context)(context, directory);

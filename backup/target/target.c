@@ -1,19 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* What all protocols share: validation, locking, reconnecting, atomic writes and messages. */
+/* What all protocols share: validation, locking, reconnecting and messages. */
 #include "backup/target/target.h"
 
-#include "backup/target/driver.h"
 #include "backup/target/listing.h"
+#include "backup/target/request.h"
+#include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 
 #define DEFAULT_TIMEOUT_S 60
+#define PAUSE_MIN_MS 1000
+#define PAUSE_MAX_MS 15000
+#define CANCEL_POLL_MS 50
 
 struct target {
     const struct driver *driver;
@@ -21,61 +25,33 @@ struct target {
     pthread_mutex_t mutex;
     char name[TARGET_URL_MAX];
     struct driver_config config;
+    struct target_retry retry;
+    atomic_bool gave_up;
 };
 
-enum action { PUT, GET, SIZE, LIST, REMOVE, MKDIR, RMDIR };
+/* The progress of one call through an outage. */
+struct backoff {
+    uint64_t limit_ms, until_ms, pause_ms;
+};
 
 static const char *const action_texts[] = {
     [PUT] = "write",     [GET] = "read",     [SIZE] = "read",    [LIST] = "list",
     [REMOVE] = "remove", [MKDIR] = "create", [RMDIR] = "remove",
 };
 
-struct request {
-    enum action action;
-    const char *path;
-    const void *in;
-    void *out;
-    uint64_t offset;
-    size_t size;
-    char partial[TARGET_PATH_MAX + 32];
-};
-
 static const struct driver *const drivers[] = {
     [TARGET_DIRECTORY] = &driver_directory,
     [TARGET_SMB] = &driver_smb,
     [TARGET_NFS] = &driver_nfs,
-    [TARGET_FTP] = &driver_curl,
-    [TARGET_FTPS] = &driver_curl,
-    [TARGET_SFTP] = &driver_curl,
+    [TARGET_FTP] = &driver_ftp,
+    [TARGET_FTPS] = &driver_ftp,
+    [TARGET_SFTP] = &driver_sftp,
 };
 
 static pthread_mutex_t *
 mutex_of(struct target *target)
 {
     return target->driver->lock ? target->driver->lock : &target->mutex;
-}
-
-static int
-normalize(int error)
-{
-    switch (-error) {
-    case EDQUOT:
-        return -ENOSPC;
-    case EPERM:
-        return -EACCES;
-    case ECONNREFUSED:
-    case ECONNRESET:
-    case ECONNABORTED:
-    case EHOSTUNREACH:
-    case EHOSTDOWN:
-    case ENETUNREACH:
-    case ENETRESET:
-    case EPIPE:
-    case ESTALE:
-        return -ENOTCONN;
-    default:
-        return error;
-    }
 }
 
 static const char *
@@ -103,10 +79,12 @@ cause_of(int error)
 
 static int
 explain(const struct target *target, int raw, const char *action, const char *path,
-        struct target_error *why)
+        const char *doubt, struct target_error *why)
 {
-    int error = normalize(raw);
-    const char *detail = target->config.detail.text;
+    int error = request_error(raw);
+    const char *detail = *doubt ? doubt : target->config.detail.text;
+    if (raw == REQUEST_ENOROOT)
+        detail = "its directory has disappeared";
     if (!*detail && error != raw)
         detail = bot_strerror(raw);
     target_fail(why, error, "cannot %s %s%s%s: %s%s%s%s", action, path, *path ? " on " : "",
@@ -115,12 +93,6 @@ explain(const struct target *target, int raw, const char *action, const char *pa
         if ((unsigned char)*at < ' ')
             *at = ' ';
     return error;
-}
-
-static bool
-is_lost(int error)
-{
-    return normalize(error) == -ENOTCONN || error == -ETIMEDOUT;
 }
 
 static void
@@ -141,87 +113,102 @@ ensure_connected(struct target *target)
     return error;
 }
 
-static int
-put(struct target *target, const struct request *request)
+static bool
+is_cancelled(const struct target *target)
 {
-    const struct driver *driver = target->driver;
-    void *self = target->connection;
-    int error = driver->write(self, request->partial, request->in, request->size);
-    if (!error)
-        error = driver->rename(self, request->partial, request->path);
-    if (error == -EEXIST && !(error = driver->unlink(self, request->path)))
-        error = driver->rename(self, request->partial, request->path);
-    if (!error || is_lost(error))
-        return error;
-    struct target_error detail = target->config.detail;
-    int removed = driver->unlink(self, request->partial);
-    if (!driver->concurrent) {
-        target->config.detail = detail;
-        if (is_lost(removed))
-            disconnect(target);
+    return target->retry.cancelled && target->retry.cancelled();
+}
+
+/* Returns whether to try again after '*error'.  If not, it may change that and '*why'. */
+static bool
+pause_for_retry(struct target *target, struct backoff *backoff, int *error,
+                struct target_error *why)
+{
+    if (!request_is_outage(*error)) {
+        target->gave_up = false;
+        return false;
     }
-    return error;
+    if (!backoff->limit_ms || target->gave_up)
+        return false;
+    struct target_error text = *why;
+    uint64_t now_ms = clock_now_ms();
+    if (!backoff->until_ms)
+        backoff->until_ms = now_ms + backoff->limit_ms;
+    if (now_ms >= backoff->until_ms) {
+        target->gave_up = true;
+        target_fail(why, 0, "%s; gave up after %" PRIu64 " s", text.text, backoff->limit_ms / 1000);
+        return false;
+    }
+    uint64_t left_ms = backoff->until_ms - now_ms;
+    target_fail(&text, 0, "retrying for %" PRIu64 " s: %s", (left_ms + 999) / 1000, why->text);
+    if (target->retry.report && !is_cancelled(target))
+        target->retry.report(target->retry.arg, text.text);
+    backoff->pause_ms = MIN_OF(backoff->pause_ms ? 2 * backoff->pause_ms : PAUSE_MIN_MS,
+                               (uint64_t)PAUSE_MAX_MS);
+    for (; !is_cancelled(target); clock_sleep_ms(CANCEL_POLL_MS))
+        if (clock_now_ms() - now_ms >= MIN_OF(backoff->pause_ms, left_ms))
+            return true;
+    *error = target_fail(why, -ECANCELED, "cancelled");
+    return false;
 }
 
 static int
-perform(struct target *target, const struct request *request)
-{
-    const struct driver *driver = target->driver;
-    void *self = target->connection;
-    uint64_t size;
-    switch (request->action) {
-    case PUT:
-        return put(target, request);
-    case GET:
-        if (!request->size)
-            return driver->size(self, request->path, &size);
-        return driver->read(self, request->path, request->offset, request->out, request->size);
-    case SIZE:
-        return driver->size(self, request->path, request->out);
-    case LIST:
-        target_listing_free(request->out);
-        return driver->list(self, request->path, request->out);
-    case REMOVE:
-        return driver->unlink(self, request->path);
-    case MKDIR:
-        return driver->mkdir(self, request->path);
-    case RMDIR:
-        return driver->rmdir(self, request->path);
-    }
-    return -EINVAL;
-}
-
-static int
-attempt(struct target *target, const struct request *request)
+attempt_connected(struct target *target, struct request *request)
 {
     int error = ensure_connected(target);
-    if (error == -ENOENT) /* of the root; the caller must not conclude that an object is missing */
-        return -ESTALE;
-    if (!error)
-        error = perform(target, request);
-    if (is_lost(error))
+    if (error)
+        return error == -ENOENT ? REQUEST_ENOROOT : error;
+    request->connection = target->connection;
+    error = request_attempt(request);
+    if (request->is_lost)
         disconnect(target);
     return error;
 }
 
+/* Returns the driver's error. */
 static int
-run(struct target *target, const struct request *request, struct target_error *why)
+attempt(struct target *target, struct request *request, struct target_error *why)
 {
     const char *action = action_texts[request->action];
     int error;
-    if (!target_path_valid(request->path) || (!*request->path && request->action != LIST) ||
-        request->offset > INT64_MAX || request->size > INT64_MAX - request->offset)
-        return target_fail(why, -EINVAL, "cannot %s an invalid path or range on %s", action,
-                           target->name);
     if (target->driver->concurrent) {
-        error = perform(target, request);
-        return error ? explain(target, error, action, request->path, why) : 0;
+        request->connection = target->connection;
+        if ((error = request_attempt(request)))
+            explain(target, error, action, request->path, request->doubt, why);
+        return error;
     }
     SCOPED_LOCK(mutex_of(target));
-    error = attempt(target, request);
-    if (normalize(error) == -ENOTCONN)
-        error = attempt(target, request);
-    return error ? explain(target, error, action, request->path, why) : 0;
+    bool was_connected = target->connection;
+    error = attempt_connected(target, request);
+    if (was_connected && request_error(error) == -ENOTCONN) /* servers close idle connections */
+        error = attempt_connected(target, request);
+    if (error)
+        explain(target, error, action, request->path, request->doubt, why);
+    return error;
+}
+
+static int
+run(struct target *target, struct request *request, struct target_error *why)
+{
+    struct backoff backoff = { target->retry.call_ms };
+    struct target_error cause; /* a call that succeeds in the end leaves '*why' alone */
+    int error;
+    if (!target_path_valid(request->path) || (!*request->path && request->action != LIST) ||
+        request->offset > INT64_MAX || request->size > INT64_MAX - request->offset)
+        return target_fail(why, -EINVAL, "cannot %s an invalid path or range on %s",
+                           action_texts[request->action], target->name);
+    request->driver = target->driver;
+    request->config = &target->config;
+    do {
+        error = attempt(target, request, &cause);
+        /* A lock file must not reappear after others have had time to see that it is missing, and
+         * a removed local directory cannot. */
+        if (request->is_replacing || (target->driver->concurrent && error == REQUEST_ENOROOT))
+            backoff.limit_ms = 0;
+    } while (pause_for_retry(target, &backoff, &error, &cause));
+    if (error)
+        *why = cause;
+    return request_error(error);
 }
 
 static int
@@ -231,7 +218,7 @@ connect_first(struct target *target, struct target_error *why)
     int error = ensure_connected(target);
     if (error == -ENOENT && !target->config.detail.text[0])
         target_fail(&target->config.detail, error, "the target directory must exist");
-    return error ? explain(target, error, "open", "", why) : 0;
+    return error ? explain(target, error, "open", "", "", why) : 0;
 }
 
 int
@@ -244,13 +231,18 @@ target_open(const char *url, const struct target_options *options, struct target
     struct driver_config *config = &target->config;
     pthread_mutex_init(&target->mutex, NULL);
     config->timeout_s = options && options->timeout_s ? options->timeout_s : DEFAULT_TIMEOUT_S;
+    if (options)
+        target->retry = options->retry;
     int error = target_url_parse(url, &config->url, why);
     target->driver = drivers[config->url.kind];
     if (!error)
         error = credentials_read(options ? options->credentials : NULL, &config->credentials, why);
     if (!error) {
         text_copy(target->name, url);
-        error = connect_first(target, why);
+        struct backoff backoff = { target->driver->concurrent ? 0 : target->retry.open_ms };
+        do
+            error = connect_first(target, why);
+        while (pause_for_retry(target, &backoff, &error, why));
     }
     if (error)
         target_close(target);
@@ -283,11 +275,6 @@ target_put(struct target *target, const char *path, const void *data, size_t siz
            struct target_error *why)
 {
     struct request request = { .action = PUT, .path = path, .in = data, .size = size };
-    uint64_t unique;
-    if (getrandom(&unique, sizeof unique, 0) != sizeof unique)
-        return target_fail(why, -EIO, "cannot get random numbers: %m");
-    snprintf(request.partial, sizeof request.partial, "%s.%016" PRIx64 TARGET_PARTIAL_SUFFIX, path,
-             unique);
     return run(target, &request, why);
 }
 
@@ -295,7 +282,7 @@ int
 target_get(struct target *target, const char *path, uint64_t offset, void *data, size_t size,
            struct target_error *why)
 {
-    const struct request request = { GET, path, .out = data, .offset = offset, .size = size };
+    struct request request = { GET, path, .out = data, .offset = offset, .size = size };
     return run(target, &request, why);
 }
 
@@ -354,18 +341,25 @@ target_lock(struct target *target, const char *path, struct target_error *why)
     return run(target, &(struct request){ MKDIR, path }, why);
 }
 
+static int
+ensure_directory(struct target *target, const char *path, struct target_error *why)
+{
+    int error = target_lock(target, path, why);
+    return error == -EEXIST || error == BOT_EUNKNOWN ? 0 : error;
+}
+
 int
 target_mkdir(struct target *target, const char *path, struct target_error *why)
 {
     char prefix[TARGET_PATH_MAX + 1];
-    int error = *path ? target_lock(target, path, why) : 0;
+    int error = *path ? ensure_directory(target, path, why) : 0;
     if (error != -ENOENT)
-        return error == -EEXIST ? 0 : error;
+        return error;
     for (const char *end = path; *end;) {
         end = strchrnul(end + 1, '/');
         snprintf(prefix, sizeof prefix, "%.*s", (int)(end - path), path);
-        error = target_lock(target, prefix, why);
-        if (error && error != -EEXIST)
+        error = ensure_directory(target, prefix, why);
+        if (error)
             return error;
     }
     return 0;

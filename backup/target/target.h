@@ -21,7 +21,9 @@
  *      -ENOTCONN   server unreachable or gone      BOT_ECONFIG bad URL or credentials file
  *      -ENODATA    shorter than the range          -EFBIG, -ENOTEMPTY, -EINVAL, -EIO, ...
  *
- * After a lost connection a call reconnects and is tried once more.
+ * -ENOENT and -ENODATA are verified (request.h), and a listing is complete or an error.
+ *
+ * After a lost connection a call reconnects at once, and then as struct target_retry says.
  */
 #ifndef BOTELLA_BACKUP_TARGET_TARGET_H
 #define BOTELLA_BACKUP_TARGET_TARGET_H
@@ -42,9 +44,20 @@ struct target_error {
     char text[1024]; /* never contains a secret */
 };
 
+/* Waiting for an unreachable target, with back-off; all zero: no waiting.  Once a call has given
+ * up, later ones do not wait until the target has answered again. */
+struct target_retry {
+    uint64_t open_ms, call_ms; /* for how long: in target_open(), and in each later call */
+    bool (*cancelled)(void);   /* ends the wait with -ECANCELED; may be NULL */
+    /* Before each pause, on the caller's thread; may be NULL. */
+    void (*report)(void *arg, const char *text);
+    void *arg;
+};
+
 struct target_options {
     const char *credentials; /* a file of mode 0600 (credentials.h), or NULL for anonymous access */
     unsigned timeout_s;      /* 0: 60 */
+    struct target_retry retry;
 };
 
 struct target_entry {
@@ -80,6 +93,7 @@ int target_get(struct target *target, const char *path, uint64_t offset, void *d
  * its '*ret_size' bytes. */
 int target_get_all(struct target *target, const char *path, size_t max, void **ret_data,
                    size_t *ret_size, struct target_error *why) BOT_CHECK_RESULT;
+/* -EISDIR for a directory. */
 int target_size(struct target *target, const char *path, uint64_t *ret_size,
                 struct target_error *why) BOT_CHECK_RESULT;
 
@@ -100,7 +114,8 @@ int target_rmdir(struct target *target, const char *path,
 
 /* Creates the directory 'path' exclusively, the one atomic test-and-set that every protocol has:
  * of concurrent callers one gets 0, the others -EEXIST.  Its parent must exist.  Put the holder's
- * identity into an object inside; release with target_remove() and target_rmdir(). */
+ * identity into an object inside; release with target_remove() and target_rmdir().
+ * BOT_EUNKNOWN: it exists, and the reply that would have told who created it was lost. */
 int target_lock(struct target *target, const char *path, struct target_error *why) BOT_CHECK_RESULT;
 
 #endif

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Fuzz target for target URLs, credentials files and directory listings.  An accepted URL is the
- * same when written and read again, and a listed name cannot leave its directory. */
+/* Fuzz target for target URLs, credentials, known_hosts and FTP listings.  An accepted URL is
+ * the same when written and read again, and a listed name cannot leave its directory. */
 #include "tests/fuzz.h"
 
 #include "backup/target/credentials.h"
+#include "backup/target/known_hosts.h"
 #include "backup/target/listing.h"
 #include "backup/target/url.h"
 #include "base/scope.h"
@@ -11,12 +12,36 @@
 #include <assert.h>
 #include <string.h>
 
+static void
+check_listing(enum listing_format format, const uint8_t *data, size_t size)
+{
+    CLEANUP_FREE char *copy = size ? malloc(size) : NULL;
+    struct target_listing listing = { 0 };
+    if (copy)
+        memcpy(copy, data, size);
+    if (listing_parse(&listing, format, copy, size) == 0)
+        assert(!size || data[size - 1] == '\n');
+    for (size_t i = 0; i < listing.count; i++) {
+        const char *name = listing.entries[i].name;
+        assert(name[0] != '.' && !strchr(name, '/') && memmem(data, size, name, strlen(name)));
+    }
+    target_listing_free(&listing);
+}
+
+static void
+check_known_hosts(const char *text)
+{
+    const struct known_host_query query = { "nas", 22, "ssh-ed25519", "a public key", 12 };
+    LIBSSH2_SESSION *session = libssh2_session_init();
+    if (known_hosts_find(session, text, &query) >= KNOWN_HOST_MATCH)
+        assert(strstr(text, "YSBwdWJsaWMga2V5"));
+    libssh2_session_free(session);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     CLEANUP_FREE char *text = strndup(size ? (const char *)data : "", size);
-    CLEANUP_FREE char *copy = strdup(text);
-    struct target_listing listing = { 0 };
     struct credentials credentials;
     struct target_url url, again;
     struct target_error why;
@@ -26,12 +51,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         assert(!error && again.port == url.port && strcmp(again.path, url.path) == 0);
         assert(!strpbrk(url.path, "\r\n"));
     }
+    check_known_hosts(text);
     if (credentials_parse("file", text, strlen(text), &credentials, &why) == 0)
         assert(!strpbrk(credentials.user, "\r\n") && !strpbrk(credentials.password, "\r\n"));
-    if (listing_parse(&listing, copy) == 0)
-        for (size_t i = 0; i < listing.count; i++)
-            assert(listing.entries[i].name[0] != '.' && !strchr(listing.entries[i].name, '/'));
-    target_listing_free(&listing);
+    check_listing(LISTING_MLSD, data, size);
+    check_listing(LISTING_NLST, data, size);
     return 0;
 }
 

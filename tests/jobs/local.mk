@@ -7,10 +7,12 @@ tests_jobs_target_shell_LDADD = $(BACKUP_TARGET_LIBS) $(BASE_LIBS)
 
 target_tests = tests/jobs/test-target-directory.sh tests/jobs/test-target-smb.sh \
 	tests/jobs/test-target-nfs.sh tests/jobs/test-target-ftp.sh tests/jobs/test-target-ftps.sh \
-	tests/jobs/test-target-sftp.sh
+	tests/jobs/test-target-sftp.sh tests/jobs/test-target-servers.sh \
+	tests/jobs/test-target-replies.sh
 SYSTEM_TESTS += $(target_tests)
 dist_check_SCRIPTS += $(target_tests)
-EXTRA_DIST += tests/jobs/servers.sh tests/jobs/target-faults.sh tests/jobs/leaks.supp
+EXTRA_DIST += tests/jobs/servers.sh tests/jobs/target-faults.sh tests/jobs/leaks.supp \
+	tests/jobs/other-servers.sh tests/jobs/ftp-server.py tests/jobs/sftp-filter.py
 
 jobs_tests = tests/jobs/test-target-input tests/jobs/fuzz-target tests/jobs/test-jobs \
 	tests/jobs/fuzz-job
@@ -18,7 +20,7 @@ check_PROGRAMS += $(jobs_tests)
 TESTS += $(jobs_tests)
 tests_jobs_test_target_input_LDADD = backup/target/libtargeturl.a $(BASE_LIBS) $(TEST_LIBS)
 tests_jobs_fuzz_target_SOURCES = tests/jobs/fuzz-target.c $(FUZZ_DRIVER)
-tests_jobs_fuzz_target_LDADD = backup/target/libtargeturl.a $(BASE_LIBS)
+tests_jobs_fuzz_target_LDADD = $(BACKUP_TARGET_LIBS) $(BASE_LIBS)
 tests_jobs_test_jobs_LDADD = $(JOBS_LIBS) $(TEST_LIBS)
 tests_jobs_fuzz_job_SOURCES = tests/jobs/fuzz-job.c $(FUZZ_DRIVER)
 tests_jobs_fuzz_job_LDADD = $(JOBS_LIBS)

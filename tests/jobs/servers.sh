@@ -86,12 +86,16 @@ start_smb() {
 
 nfs_is_registered() { rpcinfo -t 127.0.0.1 mountd 3 && rpcinfo -t 127.0.0.1 nfs 3; }
 
-start_nfs() {
+start_rpcbind() {
     if [[ -z ${running[rpcbind]:-} ]]; then
         rpcbind -f >>"$dir/server.log" 2>&1 &
         running[rpcbind]=$!
         wait_until listens 111
     fi
+}
+
+start_nfs() {
+    start_rpcbind
     cat >"$dir/ganesha.conf" <<CONF
 NFS_CORE_PARAM { Protocols = 3; Bind_addr = 127.0.0.1; Enable_NLM = false; Enable_RQUOTA = false; }
 NFSv4 { Graceless = true; RecoveryRoot = "$dir/ganesha"; }
@@ -122,6 +126,7 @@ start_ftps() {
     base=ftps://127.0.0.1:2121
 }
 
+# [subsystem=COMMAND] start_sftp [SETTING...]
 start_sftp() {
     local key
     for key in host user; do
@@ -130,7 +135,7 @@ start_sftp() {
     echo "[127.0.0.1]:2222 $(<"$dir/host.key.pub")" >"$dir/known_hosts"
     printf '%s\n' 'ListenAddress 127.0.0.1:2222' "HostKey $dir/host.key" 'PidFile none' \
         "AuthorizedKeysFile $dir/user.key.pub" 'StrictModes no' 'UsePAM no' \
-        'Subsystem sftp internal-sftp' >"$dir/sshd.conf"
+        "Subsystem sftp ${subsystem:-internal-sftp}" "$@" >"$dir/sshd.conf"
     serve 2222 "$(command -v sshd)" -D -e -f "$dir/sshd.conf"
     write_credentials 'user = store' "password = $password" "known-hosts = $dir/known_hosts"
     base=sftp://127.0.0.1:2222$data

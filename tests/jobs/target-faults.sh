@@ -14,10 +14,17 @@ export LSAN_OPTIONS
 
 # asks PATTERN WORD...: a command for target-shell, whose answer must match.
 asks() {
+    sends "${@:2}"
+    receives "$@"
+}
+
+sends() { echo "$*" >&"${SHELL_PROCESS[1]}"; }
+
+# receives PATTERN WORD...
+receives() {
     local answer
-    echo "${*:2}" >&"${SHELL_PROCESS[1]}"
     read -r -t 200 answer <&"${SHELL_PROCESS[0]}" || fail "no answer to: ${*:2}"
-    echo "$SECONDS s: ${*:2}: $answer"
+    echo "$SECONDS s: ${*:2}: ${answer:0:1000}"
     # shellcheck disable=SC2053 # a pattern
     [[ $answer == $1 ]] || fail "expected $1"
     [[ $answer != *"$password"* ]] || fail "the message shows the password"
@@ -84,6 +91,29 @@ check_server_faults() {
     fi
 }
 
+# The server dies with a request in flight, and returns once the client has begun to wait.
+check_outage() {
+    asks ok retry 200
+    asks ok open 100 "$credentials" "$url"
+    signal_server STOP
+    sends put $((4 << 20)) d/late
+    stop_server
+    wait_until grep -q 'retrying.*d/late.*unreachable' "$dir/shell.log"
+    "start_$protocol"
+    receives ok put
+    cmp "$root/d/late" <(head -c 4M /dev/zero)
+    asks ok remove 0 d/late
+    [[ ! -e $dir/wrong ]] || asks 'BOT_EAUTH*)' open 100 "$dir/wrong" "$url"
+
+    asks ok retry 1
+    asks ok open 100 "$credentials" "$url"
+    stop_server
+    asks 'ENOTCONN*gave up after 1 s' list 0 d
+    asks 'ENOTCONN!(*gave up*)' list 0 d
+    "start_$protocol"
+    asks ok retry 0
+}
+
 check_protocol() {
     protocol=$1
     need ip ss pgrep openssl
@@ -103,7 +133,8 @@ check_protocol() {
     url="$base/night's 100%25 é"
     TARGET_URL=$url TARGET_CREDENTIALS=$credentials "$builddir/tests/jobs/test-target" ||
         fail "the conformance test"
-    coproc SHELL_PROCESS { exec "$builddir/tests/jobs/target-shell"; }
+    coproc SHELL_PROCESS { exec "$builddir/tests/jobs/target-shell" 2>"$dir/shell.log"; }
     check_storage_faults
     [[ $protocol == directory ]] || check_server_faults
+    [[ $protocol == directory ]] || check_outage
 }

@@ -3,7 +3,7 @@
  * with "ok", or with the error's name and message:
  *
  *      open TIMEOUT CREDENTIALS|- URL      put SIZE PATH       get OFFSET PATH (one byte)
- *      list|mkdir|remove 0 PATH
+ *      list|size|mkdir|lock|remove 0 PATH  retry SECONDS (for targets opened from now on)
  */
 #include "backup/target/url.h"
 #include "base/scope.h"
@@ -13,14 +13,26 @@
 #include <stdio.h>
 #include <string.h>
 
+static void
+report(void *arg, const char *text)
+{
+    (void)arg;
+    fprintf(stderr, "%s\n", text);
+}
+
 static int
 execute(struct target **target, char *line, struct target_error *why)
 {
+    static struct target_retry retry = { .report = report };
     const char *verb = strsep(&line, " ");
     uint64_t number = line ? strtoull(strsep(&line, " "), NULL, 10) : 0;
+    if (strcmp(verb, "retry") == 0) {
+        retry.open_ms = retry.call_ms = number * 1000;
+        return 0;
+    }
     if (line && strcmp(verb, "open") == 0) {
         const char *file = strsep(&line, " ");
-        const struct target_options options = { strcmp(file, "-") ? file : NULL, (unsigned)number };
+        const struct target_options options = { strcmp(file, "-") ? file : NULL, (unsigned)number, retry };
         target_close(*target);
         *target = NULL;
         return target_open(line ? line : "", &options, target, why);
@@ -46,6 +58,10 @@ execute(struct target **target, char *line, struct target_error *why)
         target_listing_free(&listing);
         return error;
     }
+    if (strcmp(verb, "size") == 0)
+        return target_size(*target, line, &number, why);
+    if (strcmp(verb, "lock") == 0)
+        return target_lock(*target, line, why);
     return strcmp(verb, "mkdir") ? target_remove(*target, line, why)
                                  : target_mkdir(*target, line, why);
 }

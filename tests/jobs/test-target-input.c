@@ -106,29 +106,49 @@ test_credentials(void **state)
     }
 }
 
+/* Returns the entries as "NAME=SIZE ", "NAME/ " or "NAME? ", or the name of the error. */
+static const char *
+parsed(enum listing_format format, const char *text)
+{
+    static char found[200];
+    CLEANUP_FREE char *copy = strdup(text);
+    struct target_listing listing = { 0 };
+    int error = listing_parse(&listing, format, copy, strlen(text));
+    found[0] = 0;
+    for (size_t i = 0; i < listing.count; i++) {
+        const struct target_entry *entry = &listing.entries[i];
+        char size[32] = "?";
+        if (entry->size != LISTING_UNKNOWN)
+            snprintf(size, sizeof size, "=%llu", (unsigned long long)entry->size);
+        snprintf(found + strlen(found), sizeof found - strlen(found), "%s%s ", entry->name,
+                 entry->is_directory ? "/" : size);
+    }
+    target_listing_free(&listing);
+    return error ? bot_errname(error) : found;
+}
+
 static void
 test_listings(void **state)
 {
-    char text[] = "total 12\r\n"
-                  "drwxr-xr-x    2 0  0  4096 Jan  2 03:04 .\r\n"
-                  "-rw-------+   1 1001 100 5368709120 Jan 02  2025 a.pack\r\n"
-                  "drwx------ 1 me domain users 0 Dec 31 23:59 b\n"
-                  "-rw-r--r-- 1 me 7 Mar 1 10:00 not ours\n"
-                  "lrwxrwxrwx 1 me us 1 Mar 1 10:00 link -> b\n"
-                  "01-02-26  03:04PM       <DIR>          c\r\n"
-                  "01-02-2026  15:04                 12 d\r\n";
-    struct target_listing listing = { 0 };
-    char found[200] = "";
+    static const char *const mlsd[][2] = {
+        { "", "" },
+        { "type=cdir; here\r\ntype=pdir; /up\r\n", "" },
+        { "Size=5368709120;UNIX.group=domain users;TYPE=File; a=b\r\n", "a=b=5368709120 " },
+        { "type=dir;size=4096; /full/b\ntype=file;size=1; not; ours\n", "b/ " },
+        { "type=OS.unix=slink:/x;size=2; link\n bare\ntype=file; c\n", "link? bare? c? " },
+        { "type=file;size=-1; a\ntype=file;size=99999999999999999999; b\n", "a? b? " },
+        { "type=file;size=1;  padded\n", "padded? " },
+        { "type=file;size=1; cut.pa", "BOT_EPROTO" },
+        { "type=file;size=1;\n", "BOT_EPROTO" },
+        { "type=file;size=1; \n", "BOT_EPROTO" },
+        { "-rw------- 1 me us 1 Mar 1 10:00 a\n", "BOT_EPROTO" },
+    };
     (void)state;
-    assert_int_equal(listing_parse(&listing, text), 0);
-    for (size_t i = 0; i < listing.count; i++)
-        snprintf(found + strlen(found), sizeof found - strlen(found), "%s%s%llu ",
-                 listing.entries[i].name, listing.entries[i].is_directory ? "/" : "=",
-                 (unsigned long long)listing.entries[i].size);
-    assert_string_equal(found, "a.pack=5368709120 b/0 c/0 d=12 ");
-    assert_int_equal(listing_parse(&listing, (char[]){ "ls: permission denied" }), BOT_EPROTO);
-    assert_int_equal(listing_parse(&listing, (char[]){ "-rw------- 1 me" }), BOT_EPROTO);
-    target_listing_free(&listing);
+    for (size_t i = 0; i < ARRAY_SIZE(mlsd); i++)
+        assert_string_equal(parsed(LISTING_MLSD, mlsd[i][0]), mlsd[i][1]);
+    assert_string_equal(parsed(LISTING_NLST, ".\r\na\r\n./b/\r\nnot ours\r\n"), "a? b? ");
+    assert_string_equal(parsed(LISTING_NLST, "a\r\nb"), "BOT_EPROTO");
+    assert_string_equal(parsed(LISTING_NLST, "-rw------- 1 me us 1 Mar 1 2025 a\n"), "BOT_EPROTO");
 }
 
 int

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * FTP, FTPS and SFTP through libcurl.
+ * FTP and FTPS through libcurl.
  *
- * These protocols have one answer for most failures ("550", "Failure").  So a refusal is first
- * -EACCES, and further requests then find out whether something was missing or already there.
+ * Reply 550 stands for most failures.  It is returned as -ENOENT, which request.c verifies.
  * All paths on the server are absolute, which makes FTP's working directory irrelevant.
  */
 #include "backup/target/driver.h"
@@ -12,6 +11,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 
+#include <ctype.h>
 #include <curl/curl.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -22,20 +22,21 @@
 
 #define POLL_MS 10
 #define IMPLICIT_TLS_PORT 990
+#define NO_TLS_REUSE 522
 #define LISTING_BYTES_MAX ((size_t)128 << 20)
-#define SYSTEM_KNOWN_HOSTS "/etc/ssh/ssh_known_hosts"
 
 struct remote {
     struct driver_config *config;
     CURL *curl;
     CURLM *multi; /* holds the connection */
-    bool sftp;
+    bool lacks_mlsd;
     char root[2 * TARGET_URL_MAX];
     uint64_t last_size; /* that size() has returned */
     /* The request in progress: */
     struct curl_slist *commands;
     char message[CURL_ERROR_SIZE];
-    char reply[200]; /* the last line from an FTP server */
+    char reply[200]; /* the last line from the server */
+    char caveat[200]; /* a line of a positive reply that says that the listing is incomplete */
     curl_off_t moved;
     uint64_t active_ms;
     bool uploading;
@@ -62,6 +63,11 @@ keep_reply(char *data, size_t one, size_t count, void *arg)
     struct remote *remote = arg;
     snprintf(remote->reply, sizeof remote->reply, "%.*s", (int)(one * count), data);
     remote->reply[strcspn(remote->reply, "\r\n")] = 0;
+    /* Pure-FTPd: "226 Output truncated to N matches".  vsftpd: "226 Transfer done (but ...)". */
+    if (remote->reply[0] == '1')
+        remote->caveat[0] = 0; /* the transfer begins: that was the greeting */
+    else if (strcasestr(remote->reply, " truncated") || strstr(remote->reply, "failed to open"))
+        memcpy(remote->caveat, remote->reply, sizeof remote->caveat);
     remote->active_ms = clock_now_ms();
     return one * count;
 }
@@ -103,10 +109,9 @@ set_login(const struct remote *remote)
 {
     const struct credentials *credentials = &remote->config->credentials;
     CURL *curl = remote->curl;
-    bool with_key = remote->sftp && *credentials->key_file;
     if (*credentials->user) {
         curl_easy_setopt(curl, CURLOPT_USERNAME, credentials->user);
-        curl_easy_setopt(curl, with_key ? CURLOPT_KEYPASSWD : CURLOPT_PASSWORD,
+        curl_easy_setopt(curl, CURLOPT_PASSWORD,
                          credentials->password);
     }
     if (remote->config->url.kind == TARGET_FTPS)
@@ -115,15 +120,6 @@ set_login(const struct remote *remote)
         curl_easy_setopt(curl, CURLOPT_CAINFO, credentials->ca_file);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
-    if (!remote->sftp)
-        return;
-    curl_easy_setopt(curl, CURLOPT_SSH_KNOWNHOSTS,
-                     *credentials->known_hosts ? credentials->known_hosts : SYSTEM_KNOWN_HOSTS);
-    curl_easy_setopt(curl, CURLOPT_SSH_AUTH_TYPES,
-                     with_key ? (long)CURLSSH_AUTH_PUBLICKEY
-                              : (long)(CURLSSH_AUTH_PASSWORD | CURLSSH_AUTH_KEYBOARD));
-    if (with_key)
-        curl_easy_setopt(curl, CURLOPT_SSH_PRIVATE_KEYFILE, credentials->key_file);
 }
 
 /* Prepares a request for 'path', which 'suffix' "/" marks as a directory. */
@@ -132,10 +128,10 @@ begin(struct remote *remote, const char *path, const char *suffix)
 {
     const struct driver_config *config = remote->config;
     bool implicit = config->url.kind == TARGET_FTPS && config->url.port == IMPLICIT_TLS_PORT;
-    const char *scheme = remote->sftp ? "sftp" : implicit ? "ftps" : "ftp";
+    const char *scheme = implicit ? "ftps" : "ftp";
     char full[DRIVER_PATH_SIZE];
     CURL *curl = remote->curl;
-    snprintf(full, sizeof full, "%s%s/%s%s", remote->sftp ? "" : "/", remote->root, path,
+    snprintf(full, sizeof full, "/%s/%s%s", remote->root, path,
              *path ? suffix : "");
     CLEANUP_FREE char *url = target_url_format(scheme, &config->url, full);
     curl_easy_reset(curl);
@@ -157,28 +153,15 @@ begin(struct remote *remote, const char *path, const char *suffix)
     curl_easy_setopt(curl, CURLOPT_FTP_FILEMETHOD, (long)CURLFTPMETHOD_NOCWD);
     curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
     curl_easy_setopt(curl, CURLOPT_UPLOAD_BUFFERSIZE, 1L << 20);
-    curl_easy_setopt(curl, CURLOPT_NEW_FILE_PERMS, 0600L);
-    curl_easy_setopt(curl, CURLOPT_NEW_DIRECTORY_PERMS, 0700L);
     set_login(remote);
 }
 
-/* Adds a command to the request; 'second' may be NULL.  Returns 0 or -ENOMEM. */
+/* Adds a command to the request.  Returns 0 or -ENOMEM. */
 static int
-add_command(struct remote *remote, const char *command, const char *first, const char *second)
+add_command(struct remote *remote, const char *command, const char *path)
 {
-    char line[4 * DRIVER_PATH_SIZE], root[2 * sizeof remote->root];
-    const char *quote = remote->sftp ? "\"" : "";
-    size_t length = 0;
-    for (const char *at = remote->root; *at; at++) {
-        if (remote->sftp && strchr("\"\\", *at))
-            root[length++] = '\\';
-        root[length++] = *at;
-    }
-    root[length] = 0;
-    length = (size_t)snprintf(line, sizeof line, "%s %s%s/%s%s", command, quote, root, first,
-                              quote);
-    if (second)
-        snprintf(line + length, sizeof line - length, " \"%s/%s\"", root, second);
+    char line[DRIVER_PATH_SIZE + 16];
+    snprintf(line, sizeof line, "%s %s/%s", command, remote->root, path);
     struct curl_slist *longer = curl_slist_append(remote->commands, line);
     if (!longer)
         curl_slist_free_all(remote->commands);
@@ -186,15 +169,51 @@ add_command(struct remote *remote, const char *command, const char *first, const
     return longer ? 0 : -ENOMEM;
 }
 
+/* The code of the last reply; 0 if there was none. */
+static long
+status_of(const struct remote *remote)
+{
+    return strtol(remote->reply, NULL, 10);
+}
+
+/* For negative replies; RFC 959, section 4.2. */
+static int
+translate_reply(const struct remote *remote)
+{
+    switch (status_of(remote)) {
+    case 421:
+    case 425:
+    case 426:
+    case NO_TLS_REUSE:
+        return -ENOTCONN;
+    case 450: /* busy; not -EIO, which stands for unreadable data */
+        return -EREMOTEIO;
+    case 451:
+        return remote->uploading ? -ENOTCONN : -EIO; /* see remote_write() */
+    case 452:
+    case 552:
+        return -ENOSPC;
+    case 500:
+    case 502:
+    case 504:
+        return -ENOTSUP;
+    case 521:
+    case 550:
+    case 553:
+        return -ENOENT;
+    case 530:
+    case 532:
+        return -EACCES;
+    default:
+        return -EIO;
+    }
+}
+
 static int
 translate(const struct remote *remote, CURLcode code)
 {
-    long status = 0;
-    curl_easy_getinfo(remote->curl, CURLINFO_RESPONSE_CODE, &status);
-    if (status == 421)
+    if (status_of(remote) == 421)
         return -ENOTCONN;
-    if (status == 452 || status == 552)
-        return -ENOSPC;
     switch (code) {
     case CURLE_OPERATION_TIMEDOUT:
     case CURLE_ABORTED_BY_CALLBACK:
@@ -204,26 +223,18 @@ translate(const struct remote *remote, CURLcode code)
     case CURLE_USE_SSL_FAILED:
     case CURLE_SSL_CACERT_BADFILE:
         return BOT_EAUTH;
-    case CURLE_REMOTE_FILE_NOT_FOUND:
+    case CURLE_REMOTE_FILE_NOT_FOUND: /* the last reply may be that to an ABOR */
         return -ENOENT;
-    case CURLE_REMOTE_DISK_FULL:
-        return -ENOSPC;
+    case CURLE_FTP_COULDNT_RETR_FILE:
+        return status_of(remote) >= 400 ? translate_reply(remote) : -EIO;
     case CURLE_BAD_DOWNLOAD_RESUME:
     case CURLE_RANGE_ERROR:
         return -ENODATA;
-    case CURLE_QUOTE_ERROR:
-    case CURLE_REMOTE_ACCESS_DENIED:
-    case CURLE_UPLOAD_FAILED:
-    case CURLE_FTP_COULDNT_RETR_FILE:
-        return -EACCES;
-    case CURLE_SSH: /* SSH_FX_FAILURE is an answer; anything else is the connection */
-        return strstr(remote->message, "Operation failed (4/") ? -EACCES : -ENOTCONN;
     case CURLE_WRITE_ERROR:
-        return -EFBIG;
     case CURLE_OUT_OF_MEMORY:
         return -ENOMEM;
     default:
-        return -ENOTCONN;
+        return status_of(remote) >= 400 ? translate_reply(remote) : -ENOTCONN;
     }
 }
 
@@ -245,23 +256,27 @@ transfer(const struct remote *remote)
 static int
 perform(struct remote *remote)
 {
-    remote->message[0] = remote->reply[0] = 0;
+    remote->message[0] = remote->reply[0] = remote->caveat[0] = 0;
     remote->moved = 0;
     remote->active_ms = clock_now_ms();
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, remote->commands);
     CURLcode code = transfer(remote);
+    /* vsftpd requires a TLS session ticket, and an unused data connection has spent ours. */
+    if (status_of(remote) == NO_TLS_REUSE && !remote->uploading && !remote->moved) {
+        curl_easy_setopt(remote->curl, CURLOPT_FRESH_CONNECT, 1L);
+        code = transfer(remote);
+    }
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, NULL);
     curl_slist_free_all(remote->commands);
     remote->commands = NULL;
-    if (code == CURLE_OK)
+    /* To libcurl some negative replies are a success, such as 450 to a listing. */
+    if (code == CURLE_OK && status_of(remote) < 400)
         return 0;
     int error = translate(remote, code);
     const char *text = remote->reply[0] >= '4' && remote->reply[0] <= '5' ? remote->reply
                        : remote->message[0]                               ? remote->message
                                             : curl_easy_strerror(code);
-    if (remote->sftp && code == CURLE_PEER_FAILED_VERIFICATION)
-        text = "the server's host key is unknown or has changed: check the known-hosts file";
-    else if (code == CURLE_LOGIN_DENIED)
+    if (code == CURLE_LOGIN_DENIED)
         text = "wrong user name, password or key";
     else if (code == CURLE_USE_SSL_FAILED)
         text = "the server does not offer TLS";
@@ -270,75 +285,42 @@ perform(struct remote *remote)
     return target_fail(&remote->config->detail, error, "%s", text);
 }
 
+/* With a "*" before the command, libcurl keeps the connection after a negative reply. */
 static int
-run_command(struct remote *remote, const char *command, const char *first, const char *second)
+run_command(struct remote *remote, const char *command, const char *path)
 {
     begin(remote, "", "/");
     curl_easy_setopt(remote->curl, CURLOPT_NOBODY, 1L);
-    int error = add_command(remote, command, first, second);
+    int error = add_command(remote, command, path);
     return error ? error : perform(remote);
 }
 
-/* --- finding out why -------------------------------------------------------------------------- */
+/* --- operations ------------------------------------------------------------------------------- */
 
 static int
-remote_size(void *self, const char *path, uint64_t *ret_size)
+file_size(struct remote *remote, const char *path, uint64_t *ret_size)
 {
-    struct remote *remote = self;
-    curl_off_t size = -1;
-    begin(remote, path, "");
-    curl_easy_setopt(remote->curl, CURLOPT_NOBODY, 1L);
-    int error = perform(remote);
+    /* Some servers refuse SIZE in ASCII mode, which libcurl selects for listings. */
+    if (!(remote->commands = curl_slist_append(NULL, "TYPE I")))
+        return -ENOMEM;
+    int error = run_command(remote, "*SIZE", path);
     if (error)
         return error;
-    curl_easy_getinfo(remote->curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &size);
-    if (size < 0 && !remote->sftp) /* with SFTP, an empty file has no size */
-        return target_fail(&remote->config->detail, -ENOTSUP, "the server has no SIZE command");
-    *ret_size = remote->last_size = size < 0 ? 0 : (uint64_t)size;
+    if (strncmp(remote->reply, "213 ", 4) != 0 || !isdigit((unsigned char)remote->reply[4]))
+        return target_fail(&remote->config->detail, BOT_EPROTO, "SIZE: %s", remote->reply);
+    *ret_size = remote->last_size = strtoull(remote->reply + 4, NULL, 10);
     return 0;
 }
 
-/* Returns 0 if the file exists, or the directory if 'is_directory'; -ENOENT; or another error.
- * Keeps the text of the failure that is being looked into. */
+/* Servers differ in what SIZE says of a directory. */
 static int
-probe(struct remote *remote, const char *path, bool is_directory)
+remote_size(void *self, const char *path, uint64_t *ret_size)
 {
-    struct target_error detail = remote->config->detail;
-    uint64_t size;
-    int error;
-    if (!is_directory) {
-        error = remote_size(remote, path, &size);
-    } else if (remote->sftp) {
-        begin(remote, path, "/");
-        curl_easy_setopt(remote->curl, CURLOPT_DIRLISTONLY, 1L);
-        error = perform(remote);
-    } else {
-        error = run_command(remote, "CWD", path, NULL);
-        error = error == -EACCES ? -ENOENT : error;
-    }
-    if (!error || error == -ENOENT)
-        remote->config->detail = detail;
-    return error;
+    int error = run_command(self, "*CWD", path);
+    if (error != -ENOENT || !*path)
+        return error ? error : -EISDIR;
+    return file_size(self, path, ret_size);
 }
-
-/* Returns the last name of 'path'. */
-static const char *
-split_path(const char *path, char parent[DRIVER_PATH_SIZE])
-{
-    const char *slash = strrchr(path, '/');
-    snprintf(parent, DRIVER_PATH_SIZE, "%.*s", slash ? (int)(slash - path) : 0, path);
-    return slash ? slash + 1 : path;
-}
-
-static int
-probe_parent(struct remote *remote, const char *path)
-{
-    char parent[DRIVER_PATH_SIZE];
-    split_path(path, parent);
-    return probe(remote, parent, true);
-}
-
-/* --- operations ------------------------------------------------------------------------------- */
 
 /* As usual for FTP, the URL's path starts in the login directory, unless it begins with "//". */
 static int
@@ -366,16 +348,14 @@ remote_open(struct driver_config *config, void **ret_self)
         return -ENOMEM;
     *ret_self = remote;
     remote->config = config;
-    remote->sftp = config->url.kind == TARGET_SFTP;
-    if (remote->sftp && !*config->credentials.user)
-        return target_fail(&config->detail, BOT_ECONFIG,
-                           "SFTP needs a credentials file with a user");
     if (!(remote->curl = curl_easy_init()) || !(remote->multi = curl_multi_init()))
         return -ENOMEM;
-    if (remote->sftp)
-        snprintf(remote->root, sizeof remote->root, "%s", config->url.path);
-    int error = remote->sftp ? 0 : find_ftp_root(remote);
-    return error ? error : probe(remote, "", true);
+    int error = find_ftp_root(remote);
+    if (!error)
+        error = run_command(remote, "*CWD", "");
+    if (error == -ENOENT)
+        target_fail(&config->detail, error, "the target directory must exist and be accessible");
+    return error;
 }
 
 static void
@@ -445,14 +425,14 @@ remote_write(void *self, const char *path, const void *data, size_t size)
     struct remote *remote = self;
     struct buffer buffer = { (char *)data, size, 0 };
     int error = upload(remote, path, &buffer);
-    if (error == -EACCES && probe_parent(remote, path) == -ENOENT)
-        return -ENOENT;
     if (error != -ENOTCONN || !buffer.done)
         return error;
-    /* vsftpd and OpenSSH report a full disk only by breaking off the transfer. */
+    /* vsftpd reports a full disk only by breaking off the transfer. */
+    if ((error = run_command(remote, "*DELE", path)) && error != -ENOENT)
+        return error;
     error = upload(remote, path, &buffer);
     struct target_error cause = remote->config->detail;
-    if (error == -ENOTCONN && buffer.done && probe(remote, path, false) == 0)
+    if (error == -ENOTCONN && buffer.done && file_size(remote, path, &(uint64_t){ 0 }) == 0)
         return target_fail(&remote->config->detail, -ENOSPC,
                            "presumably: the server responds, but broke off the upload twice: %s",
                            cause.text);
@@ -462,14 +442,8 @@ remote_write(void *self, const char *path, const void *data, size_t size)
 static int
 remote_rename(void *self, const char *from, const char *to)
 {
-    struct remote *remote = self;
-    int error = remote->sftp ? run_command(remote, "rename", from, to)
-                             : add_command(remote, "RNFR", from, NULL);
-    if (!error && !remote->sftp)
-        error = run_command(remote, "RNTO", to, NULL);
-    if (error == -EACCES && probe(remote, to, false) == 0 && probe(remote, from, false) == 0)
-        return -EEXIST;
-    return error;
+    int error = add_command(self, "RNFR", from);
+    return error ? error : run_command(self, "*RNTO", to);
 }
 
 static int
@@ -490,93 +464,88 @@ remote_read(void *self, const char *path, uint64_t offset, void *data, size_t si
     if (buffer.done == size) /* servers differ in how they end a partial download */
         return 0;
     uint64_t total = 0;
-    if (error == -ENOTCONN && remote_size(remote, path, &total) == 0 && total < offset + size)
+    if (error == -ENOTCONN && file_size(remote, path, &total) == 0 && total < offset + size)
         return -ENODATA;
-    if (error == -ENOENT && !remote->sftp && remote_size(remote, path, &total) == 0)
-        return -EACCES;
     return error ? error : -ENODATA;
 }
 
+/* Lists the working directory: a path as an argument could be taken for a pattern, and some
+ * servers list a missing one as empty. */
 static int
-fetch_listing(struct remote *remote, const char *path, struct target_listing *listing)
+fetch_listing(struct remote *remote, const char *command, const char *path, struct buffer *buffer)
 {
-    struct buffer buffer = { 0 };
-    /* Some FTP servers list a missing directory as empty. */
-    int error = remote->sftp ? 0 : probe(remote, path, true);
-    if (error)
-        return error;
+    buffer->done = 0;
     begin(remote, path, "/");
     curl_easy_setopt(remote->curl, CURLOPT_FTP_FILEMETHOD, (long)CURLFTPMETHOD_SINGLECWD);
+    curl_easy_setopt(remote->curl, CURLOPT_CUSTOMREQUEST, command);
     curl_easy_setopt(remote->curl, CURLOPT_WRITEFUNCTION, to_growing_buffer);
-    curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, &buffer);
-    error = perform(remote);
-    if (!error && strstr(remote->reply, "failed to open directory")) /* a success, to vsftpd */
-        error = -EACCES;
-    if (!error && (error = listing_parse(listing, buffer.data)) == BOT_EPROTO)
-        target_fail(&remote->config->detail, error, "unknown format of the directory listing");
-    free(buffer.data);
-    return error;
+    curl_easy_setopt(remote->curl, CURLOPT_WRITEDATA, buffer);
+    int error = perform(remote);
+    if (error || (!*remote->caveat && (status_of(remote) == 226 || status_of(remote) == 250)))
+        return error;
+    return target_fail(&remote->config->detail, -EIO,
+                       "the listing is incomplete; check the server's limits and permissions: %s",
+                       *remote->caveat ? remote->caveat : remote->reply);
 }
 
-/* To FTP a directory without access is missing, unless its parent lists it. */
+/* Some servers refuse NLST in an empty directory.  A LIST without output proves that case. */
+static int
+fetch_names(struct remote *remote, const char *path, struct buffer *buffer)
+{
+    int error = fetch_listing(remote, "NLST", path, buffer);
+    if (buffer->done || (status_of(remote) != 450 && status_of(remote) != 550))
+        return error;
+    int listed = fetch_listing(remote, "LIST", path, buffer);
+    return listed || !buffer->done ? listed : error;
+}
+
 static int
 remote_list(void *self, const char *path, struct target_listing *listing)
 {
-    char parent[DRIVER_PATH_SIZE];
-    const char *name = split_path(path, parent);
-    int error = fetch_listing(self, path, listing);
-    if (error != -ENOENT || !*path)
+    struct remote *remote = self;
+    struct buffer buffer = { 0 };
+    /* libcurl skips its own CWD if it believes that it is there already. */
+    int error = run_command(remote, "*CWD", path);
+    if (error)
         return error;
-    error = fetch_listing(self, parent, listing);
-    for (size_t i = 0; !error && i < listing->count; i++)
-        if (strcmp(listing->entries[i].name, name) == 0)
-            return listing->entries[i].is_directory ? -EACCES : -ENOTDIR;
-    return error ? error : -ENOENT;
+    bool by_name = remote->lacks_mlsd;
+    if (!by_name) {
+        error = fetch_listing(remote, "MLSD", path, &buffer);
+        remote->lacks_mlsd = error == -ENOTSUP;
+        by_name = status_of(remote) >= 500 && !buffer.done; /* 550: the command may be disabled */
+    }
+    if (by_name)
+        error = fetch_names(remote, path, &buffer);
+    if (error == -ENOENT && !*path) /* the root exists */
+        error = -EACCES;
+    if (!error && (error = listing_parse(listing, by_name ? LISTING_NLST : LISTING_MLSD,
+                                         buffer.data, buffer.done)) == BOT_EPROTO)
+        target_fail(&remote->config->detail, error, "the listing is malformed or cut off");
+    free(buffer.data);
+    return error;
 }
 
 static int
 remote_unlink(void *self, const char *path)
 {
-    struct remote *remote = self;
-    int error = run_command(remote, remote->sftp ? "rm" : "DELE", path, NULL);
-    int found = error == -EACCES ? probe(remote, path, false) : 0;
-    return found ? found : error;
+    return run_command(self, "*DELE", path);
 }
 
 static int
 remote_mkdir(void *self, const char *path)
 {
-    struct remote *remote = self;
-    const char *command = remote->sftp ? "mkdir" : "MKD";
-    int error = run_command(remote, command, path, NULL);
-    /* A lock may be released between the refusal and the probe, so try again. */
-    for (unsigned round = 0; error == -EACCES && round < 3; round++) {
-        int found = probe(remote, path, true);
-        if (found != -ENOENT)
-            return found ? found : -EEXIST;
-        if ((found = probe_parent(remote, path)))
-            return found;
-        error = run_command(remote, command, path, NULL);
-    }
-    return error;
+    return run_command(self, "*MKD", path);
 }
 
+/* A server on Windows cannot remove its working directory. */
 static int
 remote_rmdir(void *self, const char *path)
 {
-    struct remote *remote = self;
-    struct target_listing listing = { 0 };
-    int error = run_command(remote, remote->sftp ? "rmdir" : "RMD", path, NULL);
-    if (error != -EACCES)
-        return error;
-    error = remote_list(remote, path, &listing);
-    if (!error)
-        error = listing.count ? -ENOTEMPTY : -EACCES;
-    target_listing_free(&listing);
-    return error;
+    int error = add_command(self, "*CWD", "");
+    return error ? error : run_command(self, "*RMD", path);
 }
 
-const struct driver driver_curl = {
+const struct driver driver_ftp = {
     .open = remote_open,
     .close = remote_close,
     .write = remote_write,
