@@ -400,30 +400,17 @@ detach(struct change *change, unsigned n, const char **ret_reason)
     return error == -ETIMEDOUT ? 0 : error;
 }
 
-static int
-survey_step(struct change *change, void *survey)
-{
-    *(json_t **)survey = guest_host_survey(change->changes->host);
-    return 0;
-}
-
 /* Proves that nobody else needs the file of disk 'n'.  'is_foreign': it is in disks/UUID. */
 static int
 check_deletion(struct change *change, unsigned n, bool is_foreign, const char *path)
 {
-    CLEANUP_JSON json_t *survey = NULL, *paths = json_pack("[o]", rpc_json_text(path));
-    char why[BIN_WHY_SIZE] = "its volume does not respond";
-    int error = change_call(change, survey_step, &survey);
-    if (error)
-        return error;
-    const json_t *home = survey_volume(survey, change->volume);
-    error = home ? survey_check_paths(survey, home, "", paths, why) : -ENODEV;
-    if (!error && is_foreign)
-        error = survey_check_uuid(survey, home, change->name, change->conf.uuid, why);
+    CLEANUP_JSON json_t *paths = json_pack("[o]", rpc_json_text(path));
+    char why[BIN_WHY_SIZE];
+    int error = change_check_others(change, "", paths, is_foreign, why);
     if (!error && !runs_with(change, n))
         error = file_check_unused(path, why, sizeof why);
-    return error ? change_fail(change, error == -EEXIST ? BOT_EREFUSED : error,
-                               "disk.%u can be removed only without --delete: %s", n, why)
+    return error ? change_fail(change, error, "disk.%u can be removed only without --delete: %s", n,
+                               why)
                  : 0;
 }
 

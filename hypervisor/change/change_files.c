@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/guest_files.h"
 #include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
@@ -65,6 +66,28 @@ change_disk_path(struct change *change, const struct guest_conf *conf, unsigned 
         return change_fail(change, error, "disk.%u: volume %s is not mounted here", n,
                            conf->disks[n].volume);
     return error;
+}
+
+static int
+survey_step(struct change *change, void *survey)
+{
+    *(json_t **)survey = guest_host_survey(change->changes->host);
+    return 0;
+}
+
+int
+change_check_others(struct change *change, const char *except, const json_t *paths, bool is_foreign,
+                    char why[BIN_WHY_SIZE])
+{
+    CLEANUP_JSON json_t *survey = NULL;
+    int error = change_call(change, survey_step, &survey);
+    const json_t *home = survey_volume(survey, change->volume);
+    if (error || !home)
+        return bin_fail(why, error ? error : -ENODEV, "its volume does not respond");
+    error = survey_check_paths(survey, home, except, paths, why);
+    if (!error && is_foreign)
+        error = survey_check_uuid(survey, home, change->name, change->conf.uuid, why);
+    return error == -EEXIST ? BOT_EREFUSED : error;
 }
 
 /* --- snapshots of a file ---------------------------------------------------------------------- */

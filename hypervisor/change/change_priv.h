@@ -10,6 +10,7 @@
 #define BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 
 #include "base/loop.h"
+#include "hypervisor/bin/survey.h"
 #include "hypervisor/change/change.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
@@ -207,6 +208,10 @@ int change_remove_file(struct change *change, const char *path) BOT_CHECK_RESULT
  * than those that backups keep. */
 int change_refuse_snapshots(struct change *change, const char *volume,
                             const char *path) BOT_CHECK_RESULT;
+/* Refuses if a guest other than 'except' names one of 'paths'.  'is_foreign': one of them is in
+ * disks/UUID, which a copy of the guest would share. */
+int change_check_others(struct change *change, const char *except, const json_t *paths,
+                        bool is_foreign, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Whether it has a snapshot that the next backup would build on. */
 bool change_has_backup_base(struct change *change, const char *volume, const char *path);
 /* As guest_disk_path(), with a reason. */

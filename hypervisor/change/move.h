@@ -59,7 +59,7 @@ int move_check_plan(struct change *change, const struct move *move) BOT_CHECK_RE
 int move_stamp(struct change *change, struct move *move, unsigned i, bool copy) BOT_CHECK_RESULT;
 /* The labels must lead to the volumes that the move began with. */
 int move_check_volumes(struct change *change, const struct move *move) BOT_CHECK_RESULT;
-/* No original may have snapshots, or a writer other than the guest. */
+/* No original may have snapshots or a writer other than the guest, or be named by another guest. */
 int move_check_unused(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 /* Before the commit: nobody but the guest has changed an original or a copy. */
 int move_check_equal(struct change *change, const struct move *move) BOT_CHECK_RESULT;

@@ -117,7 +117,9 @@ mount_of(struct change *change, const struct move *move, unsigned i, bool copy)
 int
 move_check_unused(struct change *change, const struct move *move)
 {
-    char path[CHANGE_PATH_SIZE];
+    CLEANUP_JSON json_t *paths = json_array();
+    char path[CHANGE_PATH_SIZE], why[BIN_WHY_SIZE];
+    bool is_foreign = false;
     int error = 0;
     for (unsigned i = 0; !error && i < move->count; i++) {
         if (!move_item_path(change, move, i, false, path))
@@ -125,8 +127,13 @@ move_check_unused(struct change *change, const struct move *move)
         error = change_refuse_snapshots(change, mount_of(change, move, i, false), path);
         if (!error && !move_is_in_use(&move->items[i]))
             error = check_no_writer(change, path);
+        json_array_append_new(paths, rpc_json_text(path));
+        is_foreign = is_foreign || move->items[i].volume[0];
     }
-    return error;
+    if (error)
+        return error;
+    error = change_check_others(change, change->name, paths, is_foreign, why);
+    return error ? change_fail(change, error, "another guest may need its files: %s", why) : 0;
 }
 
 int

@@ -124,6 +124,8 @@ expect 0 "guest db9" a grant ls
 
 echo "# the audit shows a relayed call once"
 expect 0 "" b audit --user token:db --guest db1 --outcome "done" --json
+is "$(field '.records | length')" 0 "the audit of the new db1"
+expect 0 "" b audit --user token:db --guest db9 --outcome "done" --json
 is "$(field '.records[] | .actor, .call, .host')" \
     "token:db@b guest.start a token:db@b guest.stop a" audit
 

@@ -69,6 +69,21 @@ case_backup_base() {
     is_absent "$old"
 }
 
+case_twin() {
+    expect 0 "" a disk move "$g" 0 two
+    cp -a "$old" "$old-2"
+    sed -i "s/^name = .*/name = $g-2/" "$old-2/guest.conf"
+    expect 3 "has the same UUID" a disk move "$g-2" 0 one
+    has_data "$dir/b-two/disks/$uuid/disk0.img"
+    rm -r "$old-2"
+}
+
+case_lent() {
+    cp "$dir/data" "$old/tools.iso"
+    expect 0 "" a create borrower --volume one memory=32M "cdrom.0.file=$dir/a-one/vms/$g/tools.iso"
+    expect 3 "guest borrower uses" a move "$g" two
+}
+
 case_open() {
     exec 7<>"$old/disk0.img"
     expect 3 "in use on host b" a move "$g" two
