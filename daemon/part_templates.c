@@ -74,7 +74,7 @@ struct job {
     bool working; /* the worker has it, and frees it if it is closed */
     qb_loop_timer_handle timer;
     int error;
-    unsigned published, polls; /* of work.referrers */
+    unsigned published, polls;   /* of work.referrers */
     char stream[STREAM_ID_SIZE]; /* that feeds work.input; "": none */
     struct work work;
 };

@@ -83,8 +83,8 @@ refers_to(const json_t *spec, const char *rule, const json_t *other)
 bool
 placing_are_related(const json_t *a, const json_t *b, const char *rule)
 {
-    return (refers_to(a, rule, b) || refers_to(b, rule, a)) &&
-           is_equal(a, b, "zone") && !is_equal(a, b, "guest");
+    return (refers_to(a, rule, b) || refers_to(b, rule, a)) && is_equal(a, b, "zone") &&
+           !is_equal(a, b, "guest");
 }
 
 struct pace_item

@@ -69,12 +69,12 @@ change_key(struct change *change, const char *key, const char *value)
 {
     struct work *work = change->work;
     int error = guest_text_parse(change->old_text, change->old_size, change->path, &change->old,
-                              work->why, sizeof work->why);
+                                 work->why, sizeof work->why);
     if (error)
         return error;
     json_t *settings = json_pack("{s:s?}", key, value);
     error = guest_text_apply(change->old_text, settings, &change->new_text, work->why,
-                         sizeof work->why);
+                             sizeof work->why);
     json_decref(settings);
     return error;
 }
@@ -173,7 +173,8 @@ absolute_own_file(const struct change *change)
     return NULL;
 }
 
-/* The two folders of a move have the same name, and hosts of all versions find its journal by it. */
+/* The two folders of a move have the same name, and hosts of all versions find its journal by it.
+ */
 static int
 check_journals(struct change *change)
 {
@@ -183,7 +184,8 @@ check_journals(struct change *change)
         snprintf(path, sizeof path, "%s/" MOVE_FOLDER "/%s.json", work->volumes[i].mount_point,
                  change->name);
         if (access(path, F_OK) == 0)
-            return work_fail(work, -EBUSY, "guest %s has an unfinished move (%s); see botella status",
+            return work_fail(work, -EBUSY,
+                             "guest %s has an unfinished move (%s); see botella status",
                              change->name, path);
     }
     return 0;
@@ -280,7 +282,7 @@ check_edited(struct change *change)
     bool was_valid = !guest_conf_parse(change->old_text, change->old_size, change->path, NULL,
                                        &change->old);
     if (guest_text_parse(change->new_text, strlen(change->new_text), GUEST_CONF_NAME, &change->new,
-                      work->why, sizeof work->why))
+                         work->why, sizeof work->why))
         return -EINVAL;
     if (strcmp(change->new.name, change->name))
         return work_fail(work, -EINVAL, "name must be %s; to change it, use botella rename",

@@ -27,8 +27,8 @@ struct work {
     const struct work_volume *volume;      /* that of the guest, or the one named; may be NULL */
     const struct work_volume *destination; /* of a deployment */
     json_t *running;                       /* has a member "VOLUME-UUID/NAME" for each such guest */
-    char unseen[64]; /* label of a volume that is not mounted here, but beside one that is */
-    int input;       /* of an upload: the socket that its bytes come from */
+    char unseen[64];   /* label of a volume that is not mounted here, but beside one that is */
+    int input;         /* of an upload: the socket that its bytes come from */
     json_t *rule_map;  /* edit, rename: how placement rules are stored (guest_rules.h) */
     bool has_namesake; /* rename: another guest of the zone has the old name */
 
@@ -41,7 +41,7 @@ struct work {
 
     json_t *result;
     json_t *referrers; /* rename: [{guest, volume, by_name}], whose rules had the old name */
-    char news[256]; /* text of the event about what was changed; "": nothing was */
+    char news[256];    /* text of the event about what was changed; "": nothing was */
     char why[1024];
 };
 

@@ -316,7 +316,8 @@ plan_refresh(struct plan *plan, plan_done *done, void *arg)
     struct refresh *refresh = fit_is_stopped(plan->guests->fit) ? NULL : malloc(sizeof *refresh);
     if (!refresh)
         return -ENOMEM;
-    *refresh = (struct refresh){ plan, .versions = json_object(), .looks = 1, .done = done, .arg = arg };
+    *refresh = (struct refresh){ plan, .versions = json_object(), .looks = 1, .done = done,
+                                 .arg = arg };
     plan->refreshing++;
     plan->changed_ms = 0;
     plan->asked_ms = clock_now_ms();
@@ -494,8 +495,7 @@ plan_add_alarms(const struct plan *plan, json_t *status)
     alarm_add(status, subjects,
               "failover plan: if host %s failed, %zu guest%s could not be restarted: %s "
               "(%.150s); see botella failover plan %s",
-              self->name, count, count == 1 ? "" : "s", names, json_text(first, "why"),
-              self->name);
+              self->name, count, count == 1 ? "" : "s", names, json_text(first, "why"), self->name);
 }
 
 /* --- what the other hosts have told ----------------------------------------------------------- */
@@ -528,7 +528,8 @@ plan_residents(struct plan *plan)
             continue;
         json_object_foreach(json_object_get(host->report, "guests"), key, told)
             if (json_is_object(json_object_get(told, "plan")))
-                add_resident(walk.list, freshen(plan, json_copy(json_object_get(told, "plan"))), host->name);
+                add_resident(walk.list, freshen(plan, json_copy(json_object_get(told, "plan"))),
+                             host->name);
     }
     return walk.list;
 }

@@ -196,9 +196,10 @@ guest_text_apply(const char *text, const json_t *settings, char **ret_text, char
     json_object_foreach((json_t *)settings, key, value) {
         bool is_line = json_is_string(value) && !strpbrk(json_string_value(value), "\r\n");
         if (!*key || key[strspn(key, KEY_CHARACTERS)])
-            snprintf(why, why_size, "\"%.64s\" must be a key of guest.conf", key);
+            snprintf(why, why_size, "\"%.64s\" must be a single-line key of guest.conf", key);
         else if (!is_line && !json_is_null(value))
-            snprintf(why, why_size, "%.64s must be a single line", key);
+            snprintf(why, why_size,
+                     "%.64s must be a single line: guest.conf has single-line values", key);
         else
             continue;
         return -EINVAL;

@@ -52,20 +52,6 @@ guest_conf_update(const struct guest_lock *lock, guest_conf_editor *editor, void
     return error;
 }
 
-static int
-apply(void *settings, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
-{
-    if (strlen(text) != size) /* what follows a NUL would be lost */
-        return guest_text_parse(text, size, GUEST_CONF_NAME, NULL, why, why_size);
-    return guest_text_apply(text, settings, ret_text, why, why_size);
-}
-
-int
-guest_conf_set(const struct guest_lock *lock, const json_t *settings, char *why, size_t why_size)
-{
-    return guest_conf_update(lock, apply, (void *)settings, why, why_size);
-}
-
 int
 guest_conf_create(const struct guest_lock *lock, const char *text, char *why, size_t why_size)
 {

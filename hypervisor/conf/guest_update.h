@@ -18,9 +18,6 @@ typedef int guest_conf_editor(void *arg, const char *text, size_t size, char **r
  * replaces the file durably.  -EINVAL: the change is invalid; BOT_ECONFIG: the file already was. */
 int guest_conf_update(const struct guest_lock *lock, guest_conf_editor *editor, void *arg,
                       char *why, size_t why_size) BOT_CHECK_RESULT;
-/* The same with guest_text_apply() as the editor. */
-int guest_conf_set(const struct guest_lock *lock, const json_t *settings, char *why,
-                   size_t why_size) BOT_CHECK_RESULT;
 /* Writes the first guest.conf into the guest's folder; -EEXIST if it has one. */
 int guest_conf_create(const struct guest_lock *lock, const char *text, char *why,
                       size_t why_size) BOT_CHECK_RESULT;

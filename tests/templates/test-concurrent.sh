@@ -84,7 +84,8 @@ case_z_dead_holder() {
     new held
     new other
     (exec 9<"$dir/c/here/.locks/held" && flock 9 && touch "$dir/locked" && exec sleep 600) &
-    running[holder]=$!
+    # shellcheck disable=SC2034 # the clean-up reads it
+    running["holder"]=$!
     wait_until test -e "$dir/locked"
     a set held memory=64M &
     setter=$!

@@ -70,7 +70,7 @@ case_disk_in_use() {
     ! a rollback u s1 --yes 2>"$dir/last.err" || fail "rolled back under a writer"
     exec 8>&-
     grep -q "disk1.img.*beta" "$dir/last.err" || fail "the user of the disk is not named"
-    is "$(head -qc 3 "$dir"/a/here/vms/u/disk?.img) $(value u memory)" "newnew 64M" "after a refusal"
+    is "$(head -qc 3 "$dir"/a/here/vms/u/disk?.img) $(value u memory)" "newnew 64M" contents
 }
 
 run_cases rollback
