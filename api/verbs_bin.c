@@ -48,7 +48,7 @@ const struct api_verb api_bin_verbs[] = {
             OPTIONAL_ARG("entry", "ENTRY", ENTRY_HELP),
             SWITCH("all", "every entry that you own"),
             BIN_VOLUME_OPTION,
-            SWITCH("force", "also if a volume with some of its disks is not mounted"),
+            SWITCH("force", "also if one of its volumes is missing, or an operation is unfinished"),
             DRY_RUN_SWITCH,
             YES_SWITCH,
         },

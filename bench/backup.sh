@@ -85,8 +85,8 @@ backup_live() {
     result backup live botella "$1" \
         "$(jq "{seconds: (.running_ms / 1000 - $began)}" "$work/live.json")"
     backup_cli stop live >/dev/null
-    backup_cli delete live --all --yes >/dev/null
-    backup_cli delete web --all --yes >/dev/null
+    backup_cli delete live --all --purge --yes >/dev/null
+    backup_cli delete web --all --purge --yes >/dev/null
 }
 
 backup_speed() {
@@ -99,7 +99,7 @@ backup_speed() {
         qemu-img convert -c -f raw -O qcow2 -o compression_type=zstd "$disk" "$image"
     backup_timed restore botella "$1" backup_cli restore web --from "$work/targets/botella" --as out
     cmp "$disk" "$work/volume/vms/out/disk0.img" || die "the restored disk differs"
-    backup_cli delete out --all --yes >/dev/null
+    backup_cli delete out --all --purge --yes >/dev/null
     for tool in "restic restore -q latest --target ." "borg extract ::full" \
         "qemu-img convert -f qcow2 -O raw ../../targets/qemu-img disk0.img"; do
         mkdir "$out"
@@ -111,7 +111,7 @@ backup_speed() {
     backup_changed=$((backup_mib * 16 / 100 << 16))
     backup_fio "$disk" --rw=randwrite --bs=64k --direct=1 --io_size=$backup_changed --randseed=7
     backup_store incremental "$1"
-    backup_cli delete web --all --yes >/dev/null
+    backup_cli delete web --all --purge --yes >/dev/null
 }
 
 backup_qmp() {
@@ -159,7 +159,7 @@ backup_latency() {
     [[ -z $task ]] || backup_cli task cancel "$task" >/dev/null || die "the backup ended too early"
     reap "$qemu" KILL
     umount -l "$export" "$work/targets/botella"
-    backup_cli delete web --all --yes >/dev/null
+    backup_cli delete web --all --purge --yes >/dev/null
 }
 
 # backup_memory MIB: the peak resident size of the worker in a full backup.
@@ -177,7 +177,7 @@ backup_memory() {
     done
     wait $client || die "the backup failed"
     result backup-memory "$1 MiB" botella 1 "{\"peak_mib\": $((peak / 1024))}"
-    backup_cli delete big --all --yes >/dev/null
+    backup_cli delete big --all --purge --yes >/dev/null
 }
 
 bench_backup() {

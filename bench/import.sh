@@ -65,7 +65,7 @@ bench_import() {
             import_timed "$type" import "$round" import_botella import "$source.vmx" --name guest
             cmp "$work/plain.raw" "$work/import/vms/guest/disk0.img" || die "the import differs"
             rm "$work/plain.raw"
-            import_botella delete guest --yes >/dev/null
+            import_botella delete guest --purge --yes >/dev/null
         done
     done
     summary import "qemu-img + sync" ms >"$work/import.json"

@@ -13,10 +13,12 @@
 #include "migrate/volumes.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
-#include <sys/xattr.h>
 
 #define LOOK_MS 3000
+#define OLD_LOOK_MS 15000 /* an older mount.botella does not say when the bin changes */
+#define CALL_MS 60000
 #define BIN_PROTOCOL 3
 /* An older mount.botella does not purge the bin, so botellad keeps this much space free for it. */
 #define MARGIN_BYTES ((uint64_t)1 << 30)
@@ -28,13 +30,15 @@ struct swept {
     struct agent *agent;
     struct worker *worker;
     char uuid[37], mount_point[VOLUME_PATH_SIZE];
-    uint64_t look_ms;
+    char stamp[80];
+    uint64_t look_ms, purge_ms;
+    bool asking;  /* for the stamp; the answer frees all if 'agent' is NULL by then */
     bool working; /* the worker has what follows, and frees all if it is closed */
 
     struct bin_sweeper sweeper;
     json_t *survey, *news;
-    bool is_low, has_old_hosts;
-    uint64_t purge_ms, reclaimable_bytes;
+    bool needs_space;
+    uint64_t reclaimable_bytes;
 };
 
 struct bins {
@@ -130,16 +134,10 @@ sweep(void *arg)
     struct swept *swept = arg;
     const char *mount = swept->mount_point;
     const json_t *volume = survey_volume(swept->survey, mount);
-    uint64_t now_ms = clock_now_ms();
-    bool needs_space = swept->is_low && now_ms >= swept->purge_ms;
-    if (needs_space) {
-        swept->purge_ms = now_ms + FREEING_MS;
-        needs_space = swept->has_old_hosts ||
-                      (getxattr(mount, RECYCLE_RECLAIMABLE, NULL, 0) < 0 && errno == ENODATA);
-    }
-    if (volume &&
-        bin_sweep(&swept->sweeper, swept->survey, volume, now_ms, needs_space, swept->news))
-        swept->reclaimable_bytes = recycle_reclaimable_bytes(mount);
+    if (volume)
+        bin_sweep(&swept->sweeper, swept->survey, volume, clock_now_ms(), swept->needs_space,
+                  swept->news);
+    swept->reclaimable_bytes = recycle_reclaimable_bytes(mount);
 }
 
 static void
@@ -193,24 +191,54 @@ has_old_hosts(struct agent *agent)
 }
 
 static void
+on_stamp(void *arg, const struct rpc_answer *answer)
+{
+    struct swept *swept = arg;
+    swept->asking = false;
+    if (!swept->agent) {
+        swept_free(swept);
+        return;
+    }
+    struct volume *volume = answer->error ? NULL : volumes_find(swept->agent->volumes, swept->uuid);
+    if (!responds(volume))
+        return;
+    const char *stamp = rpc_args_text(answer->result, "bin_stamp");
+    uint64_t now_ms = clock_now_ms();
+    bool has_none = stamp && !*stamp;
+    bool is_low = volume->free_bytes < MIN_OF(volume->total_bytes / MARGIN_SHARE, MARGIN_BYTES);
+    volume->bin_bytes = has_none ? 0 : swept->reclaimable_bytes;
+    swept->needs_space = is_low && now_ms >= swept->purge_ms &&
+                         (!stamp || has_old_hosts(swept->agent));
+    if (has_none || (stamp && !strcmp(stamp, swept->stamp) && now_ms < swept->sweeper.due_ms &&
+                     !swept->needs_space))
+        return;
+    if (swept->needs_space)
+        swept->purge_ms = now_ms + FREEING_MS;
+    if (!stamp)
+        swept->look_ms = now_ms + OLD_LOOK_MS;
+    snprintf(swept->stamp, sizeof swept->stamp, "%s", stamp ? stamp : "");
+    text_copy(swept->mount_point, volume->mount_point);
+    json_decref(swept->survey);
+    swept->survey = json_pack("{s:o}", "volumes", list_mounted(swept->agent));
+    swept->working = !worker_submit(swept->worker, sweep, on_swept, swept_free, swept);
+}
+
+/* Asks mount.botella whether the bin has changed: polling the mount could make a umount fail. */
+static void
 on_tick(void *self, const struct inventory_table *table)
 {
     struct bins *bins = self;
     struct agent *agent = bins->agent;
-    const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
+    struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     (void)table;
     for (; volume; volume = volume->next) {
         struct swept *swept = responds(volume) && !volume->read_only ? find(bins, volume) : NULL;
-        if (!swept || swept->working || clock_now_ms() < swept->look_ms)
+        if (!swept || swept->asking || swept->working || clock_now_ms() < swept->look_ms)
             continue;
         swept->look_ms = clock_now_ms() + LOOK_MS;
-        text_copy(swept->mount_point, volume->mount_point);
-        json_decref(swept->survey);
-        swept->survey = json_pack("{s:o}", "volumes", list_mounted(agent));
-        swept->is_low = volume->free_bytes <
-                        MIN_OF(volume->total_bytes / MARGIN_SHARE, MARGIN_BYTES);
-        swept->has_old_hosts = swept->is_low && has_old_hosts(agent);
-        swept->working = !worker_submit(swept->worker, sweep, on_swept, swept_free, swept);
+        const struct rpc_callback callback = { .done = on_stamp, .data = swept };
+        swept->asking = !volume_call(volume, "guest.names", json_pack("{s:b}", "bin", true),
+                                     CALL_MS, &callback);
     }
 }
 
@@ -221,7 +249,8 @@ close_part(void *self)
     for (struct swept *swept; (swept = bins->first);) {
         struct worker *worker = swept->worker;
         bins->first = swept->next;
-        if (!swept->working)
+        swept->agent = NULL;
+        if (!swept->working && !swept->asking)
             swept_free(swept);
         worker_close(worker);
     }

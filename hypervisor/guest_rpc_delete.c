@@ -2,7 +2,7 @@
 /*
  * The call guest.delete: the steps of bin/delete.h on threads, and the run record between them.
  *
- *      lock, plan -> take the record -> move the files -> release the record -> commit, unlock
+ *      lock, plan -> take the record -> check, move the files -> release it -> commit, unlock
  */
 #include "base/log.h"
 #include "base/text.h"
@@ -143,6 +143,25 @@ on_unwanted(void *arg, int error, const struct run_record_state *state, const ch
 }
 
 static void
+check(void *arg)
+{
+    struct job *job = arg;
+    job->error = guest_delete_check(&job->deletion);
+}
+
+/* A refusal leaves the guest's desired state as it is. */
+static void
+on_checked(void *arg, int error)
+{
+    struct job *job = arg;
+    struct guest *guest = guest_of(job);
+    if (error || !guest || job->error)
+        on_moved(job, error || guest ? error : -ENODEV);
+    else
+        guest_unwant_record(guest, on_unwanted, job);
+}
+
+static void
 on_taken(void *arg, int error, const struct run_record_state *state, const char *why)
 {
     struct job *job = arg;
@@ -157,7 +176,7 @@ on_taken(void *arg, int error, const struct run_record_state *state, const char 
         job->error = bin_fail(job->deletion.why, BOT_ERUNNING, "%s", bot_strerror(BOT_ERUNNING));
         on_moved(job, 0);
     } else {
-        guest_unwant_record(guest, on_unwanted, job);
+        begin(job, check, on_checked);
     }
 }
 

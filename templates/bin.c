@@ -250,6 +250,25 @@ bin_call_undelete(struct work *work)
 
 /* --- purge ------------------------------------------------------------------------------------ */
 
+/* What only --force overrides. */
+static int
+check_doubts(struct work *work, const struct bin_entry *entry)
+{
+    if (entry->record && !entry->is_home && bin_may_have_home(entry))
+        return work_fail(work, BOT_EREFUSED,
+                         "these are only its disks; purge it on the volume that it was deleted from");
+    if (entry->parts[0].state == BIN_OPEN)
+        return work_fail(work, -EBUSY, "a delete or undelete has not finished; undelete it first");
+    if (entry->parts[0].state == BIN_HELD && bin_awaits_replacement(entry, !work_has(work, "all")))
+        return work_fail(work, -EBUSY, "its replacement is not complete; wait");
+    for (unsigned n = 0; n < entry->count; n++)
+        if (entry->parts[n].state == BIN_UNMOUNTED)
+            return work_fail(work, -ENODEV,
+                             "it has disks on volume %s, which is not mounted here; mount it",
+                             entry->parts[n].label);
+    return 0;
+}
+
 static int
 purge_one(struct work *work, const json_t *listed)
 {
@@ -257,21 +276,12 @@ purge_one(struct work *work, const json_t *listed)
     int error = lock_entry(work, listed, &entry);
     if (error)
         return error;
-    enum bin_state state = entry.parts[0].state;
-    bool is_all = work_has(work, "all");
-    if (entry.record && !entry.is_home && bin_home(&entry) && bin_may_have_home(&entry))
-        return work_fail(work, BOT_EREFUSED, "it was deleted from volume %s; purge it there",
-                         json_text(bin_home(&entry), "label"));
-    if (state == BIN_OPEN)
-        return work_fail(work, -EBUSY, "a delete or undelete has not finished; undelete it first");
-    if (is_all && state == BIN_HELD)
-        return work_fail(work, -EBUSY, "its replacement is not complete; purge it by its ID");
-    for (unsigned n = 0; n < entry.count; n++)
-        if (entry.parts[n].state == BIN_UNMOUNTED && !work_has(work, "force"))
-            return work_fail(work, -ENODEV,
-                             "it has disks on volume %s, which is not mounted here; --force purges "
-                             "the rest",
-                             entry.parts[n].label);
+    /* The lock of the home does not cover this call, and its holder may be moving these files. */
+    if (!entry.is_home && entry.parts[0].state == BIN_OPEN && bin_may_have_home(&entry))
+        return work_fail(work, -EBUSY, "a delete or undelete has not finished");
+    error = work_has(work, "force") ? 0 : check_doubts(work, &entry);
+    if (error)
+        return bin_fail(work->why, error, "%s, or use --force", work->why);
     return work_has(work, "dry_run") ? bin_check_unused(&entry, work->why)
                                      : bin_purge(&entry, work->why);
 }

@@ -185,46 +185,6 @@ cmd_guest_set(struct command *command)
     return code ? code : run_report_with(command, result, NULL);
 }
 
-static void
-list_deleted(FILE *to, const json_t *result)
-{
-    const json_t *path, *left = json_object_get(result, "left");
-    size_t i;
-    json_array_foreach(json_object_get(result, "removed"), i, path)
-        fprintf(to, "%s\n", json_string_value(path));
-    if (!json_array_size(left))
-        return;
-    fprintf(to, "Not deleted, but in the guest's folder (--all deletes them, too; once the guest is deleted, rm -r):\n");
-    json_array_foreach(left, i, path)
-        fprintf(to, "%s\n", json_string_value(path));
-}
-
-void
-show_guest_deleted(const json_t *result)
-{
-    list_deleted(stdout, result);
-}
-
-int
-cmd_guest_delete(struct command *command)
-{
-    json_t *args, *result;
-    if (command_has(command, "all") && command_has(command, "keep-disks"))
-        return command_fail(command, -EINVAL, "--all and --keep-disks exclude each other");
-    if (!command_has(command, "dry-run") && !command_has(command, "yes") && isatty(STDIN_FILENO)) {     /* who is asked sees of what */
-        int code = run_args(command, &args);
-        if (code)
-            return code;
-        json_object_set_new(args, "dry_run", json_true());
-        code = run_call(command, args, &result);
-        if (code)
-            return code;
-        list_deleted(stderr, result);                       /* as the question: only the result is for a program */
-        json_decref(result);
-    }
-    return run_generic(command);
-}
-
 /* --- console ------------------------------------------------------------------------------------------------------------------------------ */
 
 static void

@@ -82,10 +82,7 @@ int
 guest_delete_files(struct guest_deletion *deletion)
 {
     char path[PATH_MAX];
-    int error = guest_delete_check(deletion);
-    if (error)
-        return error;
-    error = fill_entry(deletion);
+    int error = fill_entry(deletion);
     if (error && undo(deletion, error) == -ENOSPC && deletion->purge &&
         !access(tree_path(path, "%s/" GUEST_CONF_NAME, deletion->folder), F_OK))
         return remove_in_place(deletion);

@@ -4,7 +4,8 @@
  * definition lock throughout:
  *
  *      guest_delete_plan()     changes nothing
- *      guest_delete_files()    with the run record taken, so that the guest cannot start
+ *      guest_delete_check()    with the run record taken, so that the guest cannot start
+ *      guest_delete_files()    likewise
  *      guest_delete_commit()   with the run record released, as its file goes too
  *
  * File I/O on volumes.  They return 0, or a negative error with deletion->why; a guest that was on
@@ -47,7 +48,7 @@ struct guest_deletion {
 
 /* Lists the files, and proves that no other guest needs them. */
 int guest_delete_plan(struct guest_deletion *deletion) BOT_CHECK_RESULT;
-/* Proves that no host uses them; part of guest_delete_files(). */
+/* Proves that no host uses them. */
 int guest_delete_check(struct guest_deletion *deletion) BOT_CHECK_RESULT;
 int guest_delete_files(struct guest_deletion *deletion) BOT_CHECK_RESULT;
 int guest_delete_commit(struct guest_deletion *deletion) BOT_CHECK_RESULT;

@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 
 #define RESTORE_PREFIX ".restore-" /* hypervisor/guest_restore.h */
+#define MOVE_JOURNAL "%s/.moves/%s.json" /* hypervisor/change/move_journal.h */
 
 /* vms/NAME, or disks/UUID on some volume. */
 struct source {
@@ -184,6 +185,27 @@ check_volumes(struct guest_deletion *deletion)
     return 0;
 }
 
+/* Until a move is settled, guest.conf may not name the files that have the data. */
+static int
+check_moves(struct guest_deletion *deletion)
+{
+    char path[PATH_MAX];
+    tree_path(path, MOVE_JOURNAL, deletion->volume, deletion->name);
+    if (deletion->purge || access(path, F_OK))
+        return 0;
+    return bin_fail(deletion->why, -EBUSY,
+                    "a move of it is not finished (%s); see botella status, and try again", path);
+}
+
+static void
+note_kept_name(struct guest_deletion *deletion)
+{
+    char note[BIN_WHY_SIZE];
+    bin_fail(note, 0, "The name %s stays taken until you move or remove %s", deletion->name,
+             deletion->folder);
+    report(deletion, "notes", note);
+}
+
 static int
 read_guest(struct guest_deletion *deletion)
 {
@@ -229,7 +251,11 @@ guest_delete_plan(struct guest_deletion *deletion)
     if (!error)
         error = check_volumes(deletion);
     if (!error)
+        error = check_moves(deletion);
+    if (!error)
         error = plan_source(&home);
+    if (!error && json_array_size(json_object_get(deletion->result, "left")))
+        note_kept_name(deletion);
     for (size_t i = 0; !error && i < json_array_size(volumes); i++)
         error = plan_disks_folder(deletion, json_array_get(volumes, i));
     return error ? error

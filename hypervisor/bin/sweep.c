@@ -12,7 +12,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/xattr.h>
 
 #define RETENTION "user.botella.retention" /* of the bin, in seconds */
@@ -113,13 +112,13 @@ look_at_file(void *defined, int folder, const struct dirent *file)
     return strncmp(file->d_name, RESTORE_DATA, strlen(RESTORE_DATA)) ? 0 : -EINPROGRESS;
 }
 
-static bool
-awaits_replacement(const struct bin_entry *entry, uint64_t age_s)
+bool
+bin_awaits_replacement(const struct bin_entry *entry, bool may_be_absent)
 {
     char folder[PATH_MAX];
     bool defined = false;
     bin_guest_folder(entry, json_text(entry->record, "guest"), folder);
-    return tree_each(AT_FDCWD, folder, look_at_file, &defined) || (!defined && age_s < ABANDONED_S);
+    return tree_each(AT_FDCWD, folder, look_at_file, &defined) || !(defined || may_be_absent);
 }
 
 static enum action
@@ -137,7 +136,7 @@ decide(const struct sweep *sweep, const struct bin_entry *entry, uint64_t age_s)
         return state == BIN_KEPT && sweep->needs_space ? GIVE_WAY : LEAVE;
     if (entry->is_home && state == BIN_OPEN)
         return MOVE_OUT;
-    if (entry->is_home && state == BIN_HELD && awaits_replacement(entry, age_s))
+    if (entry->is_home && state == BIN_HELD && bin_awaits_replacement(entry, age_s >= ABANDONED_S))
         return WAIT;
     for (unsigned n = 0; n < entry->count; n++)
         if (entry->parts[n].state == BIN_OPEN || entry->parts[n].state == BIN_HELD)
@@ -192,7 +191,7 @@ sweep_entry(struct sweep *sweep, const char *id)
     uint64_t age_s = update_age(sweep, &entry);
     enum action action = decide(sweep, &entry, age_s);
     if (action != LEAVE)
-        come_back(sweep, RETRY_MS);
+        come_back(sweep, sweep->sweeper->retry_ms);
     else if (age_s < sweep->retention_s)
         come_back(sweep, (sweep->retention_s - age_s) * 1000);
     if (action <= WAIT && !has_empty_folder(&entry, folder))
@@ -204,18 +203,13 @@ sweep_entry(struct sweep *sweep, const char *id)
     return error ? error : act(sweep, &entry, decide(sweep, &entry, age_s));
 }
 
-bool
+void
 bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volume, uint64_t now_ms,
           bool needs_space, json_t *news)
 {
     struct sweep sweep = { sweeper, survey, volume, NULL, news, now_ms, 0, needs_space };
-    char path[PATH_MAX];
-    struct stat st = { 0 };
-    (void)lstat(tree_path(path, "%s/" RECYCLE_FOLDER, json_text(volume, "mount_point")), &st);
-    if (now_ms < sweeper->due_ms && !needs_space && st.st_ctim.tv_sec == sweeper->stamp.tv_sec &&
-        st.st_ctim.tv_nsec == sweeper->stamp.tv_nsec)
-        return false;
-    sweeper->stamp = st.st_ctim;
+    bool failed = false;
+    sweeper->retry_ms = MAX_OF(sweeper->retry_ms, (uint64_t)RETRY_MS);
     sweeper->due_ms = now_ms + SWEEP_MS;
     json_auto_t *ids = json_array();
     if (bin_ids(volume, ids, sweep.why) || bin_retention(volume, &sweep.retention_s, sweep.why)) {
@@ -227,12 +221,15 @@ bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volum
     for (size_t i = 0; i < json_array_size(ids); i++) {
         const char *id = json_string_value(json_array_get(ids, i));
         int error = sweep_entry(&sweep, id);
-        if (error)
-            come_back(&sweep, RETRY_MS);
-        if (error && error != -ENOENT)
-            log_info("%s/%s: %s", path, id, sweep.why);
+        if (!error || error == -ENOENT)
+            continue;
+        failed = true;
+        come_back(&sweep, sweeper->retry_ms);
+        log_info("volume %s: recycle bin entry %s: %s", json_text(volume, "label"), id, sweep.why);
     }
+    sweeper->retry_ms = failed ? MIN_OF(2 * sweeper->retry_ms, (uint64_t)SWEEP_MS) : 0;
+    if (!json_array_size(ids) && !*sweep.why)
+        sweeper->due_ms = UINT64_MAX;
     json_decref(sweeper->born_ms);
     sweeper->born_ms = sweep.born_ms;
-    return true;
 }

@@ -13,8 +13,6 @@
 
 #include "hypervisor/bin/entry.h"
 
-#include <time.h>
-
 #define BIN_RETENTION_DEFAULT_S ((uint64_t)7 * 86400)
 #define BIN_RETENTION_MAX_S ((uint64_t)3650 * 86400)
 
@@ -23,19 +21,23 @@ int bin_retention(const json_t *volume, uint64_t *ret_seconds,
 int bin_set_retention(const json_t *volume, uint64_t seconds,
                       char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
+/* Whether the guest that has taken the name of a held entry is incomplete or, unless
+ * 'may_be_absent', does not exist. */
+bool bin_awaits_replacement(const struct bin_entry *entry, bool may_be_absent);
+
 /* What a host remembers between its sweeps of a volume; zeroed at first. */
 struct bin_sweeper {
     json_t *born_ms; /* { ID: when its age was 0, on the clock of 'now_ms' }; to be freed */
-    struct timespec stamp;
-    uint64_t due_ms;
+    uint64_t due_ms; /* of the next sweep, unless the bin changes before */
+    uint64_t retry_ms;
 };
 
 /*
- * Returns false, after one stat(2), if the bin is unchanged and nothing is due.  'now_ms' is
- * monotonic.  With 'needs_space' the oldest entry is purged.  Appends {id, guest, uuid, reason} to
- * 'news' for each entry that has left the bin: "expired", "space" or "interrupted" (it is back).
+ * 'now_ms' is monotonic.  With 'needs_space' the oldest entry is purged.  Appends {id, guest, uuid,
+ * reason} to 'news' for each entry that has left the bin: "expired", "space" or "interrupted" (the
+ * guest is back).
  */
-bool bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volume,
+void bin_sweep(struct bin_sweeper *sweeper, const json_t *survey, const json_t *volume,
                uint64_t now_ms, bool needs_space, json_t *news);
 
 #endif

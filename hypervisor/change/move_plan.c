@@ -2,6 +2,7 @@
 /* What a move consists of, and what stands in its way.  Nothing is changed here. */
 #include "hypervisor/change/move.h"
 
+#include "base/recycle.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -174,11 +175,11 @@ static int
 check_space(struct change *change, const struct move *move, uint64_t bytes)
 {
     char needed[32], left[32];
-    struct statvfs st;
+    uint64_t free_bytes = 0;
     const char *mount = move_mount(change, move->to);
-    if (!mount || statvfs(mount, &st))
-        return change_fail_errno(change, move->to);
-    uint64_t free_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    int error = mount ? recycle_available_bytes(mount, &free_bytes) : -ENODEV;
+    if (error)
+        return change_fail(change, error, "%s: %s", move->to, bot_strerror(error));
     if (bytes <= free_bytes)
         return 0;
     return change_fail(change, BOT_EREFUSED, "volume %s has %s free, but %s are needed", move->to,

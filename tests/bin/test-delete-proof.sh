@@ -24,7 +24,7 @@ df_counts_disks() {
 detached_image() {
     new_guest x
     add_far_disk x
-    expect 0 "" a disk remove x 1 --yes
+    expect 0 "" a disk remove x 1
     expect 0 "$far" a delete x --all --yes
     [[ ! -e $far ]] || fail "--all has left $far"
     expect 0 "" a undelete x
@@ -48,13 +48,13 @@ delete_in_use() {
 
 disk_in_use() {
     new_guest held
-    expect 3 "in use on host b" a disk remove held 0 --delete --yes 7<>b-one/vms/held/disk0.img
+    expect 3 "in use on host b" a disk remove held 0 --delete 7<>b-one/vms/held/disk0.img
     grep -q disk0.img a-one/vms/held/guest.conf || fail "the refusal has detached the disk"
-    expect 0 deleted a disk remove held 0 --delete --yes
+    expect 0 deleted a disk remove held 0 --delete
 }
 
 iso_in_use() {
-    expect 0 "" a iso add data --name tool.iso --volume one
+    expect 0 "" a iso add data tool.iso --volume one
     expect 3 "in use on host b" a iso rm tool.iso 7<>b-one/iso/tool.iso
     new_guest boots "boot.kernel=$dir/a-one/iso//tool.iso"
     expect 3 "guest boots uses" a iso rm tool.iso
@@ -67,7 +67,7 @@ named_by_another() {
     new_guest lender
     expect 0 "" a set user "cdrom.0.file=$near"
     expect 3 "guest user uses" b delete lender --yes
-    expect 3 "guest user uses" a disk remove lender 0 --delete --yes
+    expect 3 "guest user uses" a disk remove lender 0 --delete
     echo "memroy = 1G" >>a-one/vms/user/guest.conf
     expect 3 "guest user uses" a delete lender --yes
     sed -i '/^memroy\|^cdrom/d' a-one/vms/user/guest.conf
@@ -103,7 +103,7 @@ disk_of_copy() {
     new_guest second
     add_far_disk second
     copy_guest second one
-    expect 3 "same UUID" a disk remove copy 1 --delete --yes
+    expect 3 "same UUID" a disk remove copy 1 --delete
     holds_data "$far"
     rm -r a-one/vms/copy
 }

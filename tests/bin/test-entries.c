@@ -314,6 +314,17 @@ kept_disks_must_still_be_there(void **state)
 }
 
 static void
+a_guest_with_an_unfinished_move_stays(void **state)
+{
+    (void)state;
+    new_guest();
+    assert_int_equal(file_make_folder("one/.moves", 0700), 0);
+    put("one/.moves/web.json", "{}");
+    assert_int_equal(recycle(), -EBUSY);
+    assert_true(is_defined("web"));
+}
+
+static void
 paths_are_found_in_text(void **state)
 {
     static const char *const named[] = { "/a/vms/x/d",        "/a//vms/./x/d",
@@ -357,6 +368,7 @@ main(void)
         cmocka_unit_test(a_purge_for_space_wins_or_loses_as_a_whole),
         cmocka_unit_test(a_changed_entry_is_refused),
         cmocka_unit_test(kept_disks_must_still_be_there),
+        cmocka_unit_test(a_guest_with_an_unfinished_move_stays),
         cmocka_unit_test(paths_are_found_in_text),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);

@@ -5,6 +5,7 @@
 set -euo pipefail
 # shellcheck source=tests/bin/hosts.sh
 source "$(dirname "$0")/hosts.sh"
+need socat
 own_network
 begin full-volume
 start_hosts 512M
@@ -64,6 +65,17 @@ two_writers_without_botellad() {
     is "$(in_bin)" "g3" "after both writes"
 }
 
+vhost_user() {
+    truncate -s 8M b-one/served
+    fill_bin
+    jq -nc --arg socket "$dir/disk.sock" '{id: 1, call: "disk.serve",
+        args: {guest: "none", path: "served", $socket, user: 0, serial: "s", tell_errors: true}}' |
+        socat -t 5 - UNIX:b/run/botella/volume-one.sock,shut-none
+    wait_until test -S disk.sock
+    expect 0 "" "$builddir/bench/vhost-load" -w -b 1048576 -d 8 -t 3 disk.sock
+    is "$(in_bin)" "g2 g3" "after a guest's writes"
+}
+
 new_files() {
     fill_bin
     mkdir b-one/many
@@ -74,10 +86,10 @@ new_files() {
 
 space_checks() {
     expect 0 "" a create mover memory=64M --disk 24M --volume two
-    head -c 12M /dev/urandom >image
+    head -c 11M /dev/urandom | cat data - >image
     cat image image >a-two/vms/mover/disk0.img
     fill_bin
-    expect 0 "" a iso add image --name new.iso --volume one 7<>"$(echo b-one/.recycle/1-*/guest/d*)"
+    expect 0 "" a iso add image new.iso --volume one 7<>"$(echo b-one/.recycle/1-*/guest/d*)"
     is "$(in_bin)" "g1 g3" "with the oldest entry in use"
     expect 0 "" a move mover one
     is "$(in_bin)" "g3" "after the move"
@@ -96,7 +108,7 @@ half_purged() {
     is "$(field '.entries[].whole')" false "the entry"
 }
 
-run_cases oldest_first two_writers_without_botellad new_files space_checks half_purged
+run_cases oldest_first two_writers_without_botellad vhost_user new_files space_checks half_purged
 
 rm -f a-one/filler-*
 new_guest last

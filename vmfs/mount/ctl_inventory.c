@@ -2,6 +2,7 @@
 /* The calls guest.names and guest.describe, from which botellad builds its inventory. */
 #include "vmfs/mount/ctl.h"
 
+#include "base/recycle.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -17,6 +18,7 @@
 #define CONF_NAME "guest.conf"
 #define CONF_BYTES_MAX (256 * 1024)
 #define NAMES_MAX 4096
+#define STAMP_SIZE 80
 
 struct names {
     json_t *list;
@@ -42,16 +44,24 @@ add_name(void *arg, const char *name, uint64_t inode, uint32_t generation, uint8
 }
 
 static int
+read_stamp(struct vmfs_inode *dir, char stamp[STAMP_SIZE])
+{
+    struct stat st;
+    int err = vmfs_stat(dir, &st);
+    if (!err)
+        snprintf(stamp, STAMP_SIZE, "%llu:%lld.%ld:%lu", (unsigned long long)st.st_ino,
+                 (long long)st.st_ctim.tv_sec, st.st_ctim.tv_nsec, (unsigned long)st.st_nlink);
+    return err;
+}
+
+static int
 list_names(struct vmfs_inode *dir, const char *known, json_t **ret_result)
 {
     struct names names = { 0 };
-    struct stat st;
-    char stamp[80];
-    int err = vmfs_stat(dir, &st);
+    char stamp[STAMP_SIZE];
+    int err = read_stamp(dir, stamp);
     if (err)
         return err;
-    snprintf(stamp, sizeof stamp, "%llu:%lld.%ld:%lu", (unsigned long long)st.st_ino,
-             (long long)st.st_ctim.tv_sec, st.st_ctim.tv_nsec, (unsigned long)st.st_nlink);
     if (known && strcmp(known, stamp) == 0) {
         *ret_result = json_pack("{s:s}", "stamp", stamp);
         return 0;
@@ -72,10 +82,26 @@ is_absent(int err)
     return err == -ENOENT || err == -ENOTDIR || err == -ESTALE;
 }
 
+static int
+stamp_bin(struct vmfs_volume *vol, json_t **ret_result)
+{
+    struct vmfs_inode *dir;
+    char stamp[STAMP_SIZE] = "";
+    int err = vmfs_walk(vol, RECYCLE_FOLDER, &dir);
+    if (!err) {
+        err = read_stamp(dir, stamp);
+        vmfs_inode_put(dir);
+    }
+    *ret_result = json_pack("{s:s}", "bin_stamp", stamp);
+    return is_absent(err) ? 0 : err;
+}
+
 int
 vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
     struct vmfs_inode *dir;
+    if (json_is_true(json_object_get(args, "bin")))
+        return stamp_bin(vol, ret_result);
     int err = vmfs_walk(vol, GUESTS_DIR, &dir);
     if (!err) {
         err = list_names(dir, rpc_args_text(args, "stamp"), ret_result);
