@@ -9,6 +9,7 @@
 #define CREDENTIALS OPTION("credentials", "FILE", "login for the target (mode 0600)")
 #define KEY_FILE OPTION("key_file", "FILE", "passphrase of the encryption (mode 0600)")
 #define BWLIMIT OPTION("bwlimit", "RATE", "bytes per second to the target, such as 5M")
+#define RETRY_FOR OPTION("retry_for", "TIME", "wait for an unreachable target (default: 5min)")
 #define KEEP OPTION("keep", "RULES", "restore points to keep: 7, or daily=7,weekly=4,monthly=12")
 #define ANY_GUEST OPTIONAL_ARG("guest", "GUEST", "name or UUID of the guest (default: all)")
 #define ANY_SESSION OPTION("session", "NAME", "only this session (default: all)")
@@ -18,6 +19,7 @@
     OPTION("session", "NAME", "an independent series of backups (default: default)"),  \
     KEEP,                                                                              \
     SWITCH("full", "read everything; share no data with earlier restore points"),      \
+    RETRY_FOR,                                                                         \
     BWLIMIT,                                                                           \
     CREDENTIALS,                                                                       \
     KEY_FILE
@@ -100,7 +102,7 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("expect", "TEXT", "with --boot: wait for this on the serial console"),
             OPTION("timeout", "TIME", "with --boot: how long to wait (default: 10min)"),
             OPTION("volume", "VOLUME", "with --boot: where the temporary guest goes"),
-            CREDENTIALS, KEY_FILE, NO_WAIT_SWITCH,
+            CREDENTIALS, RETRY_FOR, KEY_FILE, NO_WAIT_SWITCH,
         },
     },
     {
@@ -116,7 +118,7 @@ const struct api_verb api_backup_verbs[] = {
         .params = {
             ANY_GUEST, FROM, ANY_SESSION, KEEP,
             OPTION("at", "POINT", "instead of --keep: delete this restore point"),
-            CREDENTIALS, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
+            CREDENTIALS, RETRY_FOR, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
         },
     },
     {
@@ -133,7 +135,7 @@ const struct api_verb api_backup_verbs[] = {
             ANY_GUEST, FROM, TARGET("to", "the destination"), ANY_SESSION, ANY_POINT, BWLIMIT,
             OPTION("credentials", "FILE", "login for the source (mode 0600)"),
             OPTION("to_credentials", "FILE", "login for the destination (mode 0600)"),
-            NO_WAIT_SWITCH,
+            RETRY_FOR, NO_WAIT_SWITCH,
         },
     },
     {
@@ -158,7 +160,7 @@ const struct api_verb api_backup_verbs[] = {
             SWITCH("keep_identity", "keep the UUID and MAC addresses"),
             SWITCH("live", "start it at once; blocks are fetched as it needs them"),
             OPTION("bwlimit", "RATE", "bytes per second from the target, such as 5M"),
-            CREDENTIALS, KEY_FILE, NO_WAIT_SWITCH,
+            CREDENTIALS, RETRY_FOR, KEY_FILE, NO_WAIT_SWITCH,
         },
     },
     {
@@ -178,7 +180,7 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("at", "DATE", "the last restore points of this date, such as 2026-03-01"),
             ANY_SESSION,
             OPTION("volume", "VOLUME", "where they go (default: the volumes they were on)"),
-            CREDENTIALS, KEY_FILE, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
+            CREDENTIALS, RETRY_FOR, KEY_FILE, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
         },
     },
     { 0 },

@@ -87,7 +87,8 @@ int
 backup_store_open(const struct backup_store_config *config, struct backup_store **ret_store,
                   struct target_error *why)
 {
-    const struct target_options options = { .credentials = config->credentials };
+    const struct target_options options = { .credentials = config->credentials,
+                                            .retry = config->retry };
     struct backup_store *store = calloc(1, sizeof *store);
     if (!store)
         return backup_fail(why, -ENOMEM, "out of memory");

@@ -31,6 +31,7 @@ struct backup_store_config {
     const char *credentials, *key_file; /* may be NULL */
     uint64_t bwlimit;                   /* bytes per second written or extracted; 0: no limit */
     const atomic_bool *cancel;          /* long calls fail with -ECANCELED once set; may be NULL */
+    struct target_retry retry;
     /* Called now and then during long calls, with bytes done and to do.  May be NULL. */
     void (*progress)(void *arg, uint64_t done, uint64_t total);
     void *arg;

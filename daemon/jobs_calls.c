@@ -63,11 +63,12 @@ check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
         return target_fail(why, BOT_ECONFIG, "the settings exceed the limit of %d bytes",
                            SETTINGS_BYTES_MAX);
     if ((json_string_length(json_object_get(changes, "retries")) ||
+         json_string_length(json_object_get(changes, "retry-for")) ||
          json_string_length(json_object_get(changes, "retry-delay"))) &&
         protocol_of_cluster(jobs->agent) < RETRIES_PROTOCOL)
         return target_fail(why, BOT_ECONFIG,
-                           "retries and retry-delay need protocol version %d on every host: "
-                           "upgrade the others first",
+                           "retry-for, retries and retry-delay need protocol version %d on every "
+                           "host: upgrade the others first",
                            RETRIES_PROTOCOL);
     return 0;
 }

@@ -92,6 +92,12 @@ is_duration(const char *text)
 }
 
 static bool
+is_retry_time(const char *text)
+{
+    return target_retry_parse(text, &(struct target_retry){ 0 });
+}
+
+static bool
 is_age(const char *text)
 {
     return strcmp(text, "off") == 0 || is_duration(text);
@@ -138,6 +144,7 @@ static const struct key {
     { "keep", is_keep, "a count, or like \"daily=7,weekly=4,monthly=12\"" },
     { "full", is_flag, FLAG },
     { "bwlimit", is_rate, "bytes per second, at least 64K, such as 50M" },
+    { "retry-for", is_retry_time, TARGET_RETRY_RULE },
     { "max-age", is_age, "a duration with its unit, such as 36h, or off" },
     { "hosts", is_names, "names of hosts, separated by commas" },
     { "takeover-delay", is_duration, "a duration with its unit, such as 2min", "2min" },
@@ -300,6 +307,8 @@ job_backup_args(const json_t *settings, const char *session)
                              job_text(settings, "keep"), "bwlimit", job_text(settings, "bwlimit"));
     if (job_flag(settings, "all"))
         json_object_set_new(args, "all", json_true());
+    if (job_text(settings, "retry-for"))
+        json_object_set_new(args, "retry_for", json_string(job_text(settings, "retry-for")));
     if (job_flag(settings, "full"))
         json_object_set_new(args, "full", json_true());
     return args;

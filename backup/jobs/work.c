@@ -51,9 +51,12 @@ note_failure(struct backup_job *job, int error)
 }
 
 static int
-open_target(struct backup_job *job, struct target **ret_target)
+open_target(struct backup_job *job, const char *retry_for, struct target **ret_target)
 {
-    const struct target_options options = { job_text(settings_of(job), "credentials") };
+    struct target_options options = { job_text(settings_of(job), "credentials") };
+    int error = backup_job_retry(job, retry_for, &options.retry);
+    if (error)
+        return error;
     return target_open(json_text(settings_of(job), "to"), &options, ret_target, &job->why);
 }
 
@@ -64,7 +67,7 @@ claim(struct backup_job *job)
     int64_t slot_ms = json_number(job->result, "slot_ms");
     if (!slot_ms)
         return 0;
-    int error = open_target(job, &target);
+    int error = open_target(job, job_text(settings_of(job), "retry-for"), &target);
     if (!error)
         error = job_claim(target, json_text(job->args, "job"), slot_ms,
                           (int)json_number(job->result, "attempt"), &job->why);
@@ -174,7 +177,7 @@ test_job(struct backup_job *job)
     const struct backup_path path = backup_path("@jobs/@test.%s", backup_job_host(job));
     struct target *target = NULL;
     char text[300];
-    int error = open_target(job, &target);
+    int error = open_target(job, "0", &target);
     if (!error)
         error = target_mkdir(target, "@jobs", &job->why);
     if (!error)

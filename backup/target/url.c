@@ -2,12 +2,16 @@
 #include "backup/target/url.h"
 
 #include "base/scope.h"
+#include "base/text.h"
 
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#define RETRY_OPEN_MS 30000 /* short, as the address may be mistyped */
+#define RETRY_CALL_MS 300000
+#define RETRY_MAX_MS 900000
 #define ALNUM "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 
 static const struct {
@@ -27,6 +31,17 @@ target_fail(struct target_error *why, int error, const char *format, ...)
     vsnprintf(why->text, sizeof why->text, format, args);
     va_end(args);
     return error;
+}
+
+bool
+target_retry_parse(const char *text, struct target_retry *retry)
+{
+    uint64_t ms = RETRY_CALL_MS;
+    if (text && (text_time(text, &ms) || ms > RETRY_MAX_MS))
+        return false;
+    retry->open_ms = text ? ms : RETRY_OPEN_MS;
+    retry->call_ms = ms;
+    return true;
 }
 
 bool

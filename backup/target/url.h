@@ -34,6 +34,11 @@ char *target_url_format(const char *scheme, const struct target_url *url, const 
 /* Whether 'path' is valid below a target; see target.h. */
 bool target_path_valid(const char *path);
 
+/* The limit is half of BACKUP_LOCK_STALE_MS: a call must not resume after its lock has expired. */
+#define TARGET_RETRY_RULE "a duration from 0 to 15min"
+/* Sets the times of '*retry' from the option retry-for; NULL: the defaults.  False: invalid. */
+bool target_retry_parse(const char *text, struct target_retry *retry);
+
 /* Fills '*why' and returns 'error'. */
 int target_fail(struct target_error *why, int error, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -3,6 +3,7 @@
 
 #include "api/args.h"
 #include "backup/jobs/hook.h"
+#include "backup/target/url.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rpc_message.h"
@@ -234,6 +235,25 @@ backup_job_summarize(struct backup_job *job, const char *key, json_t *reports, c
 
 /* --- targets ---------------------------------------------------------------------------------- */
 
+static void
+on_retry(void *job, const char *text)
+{
+    fprintf(stderr, "botella-backup: %s\n", text);
+    backup_job_progress(job, json_pack("{s:o}", "text", rpc_json_text(text)));
+}
+
+int
+backup_job_retry(struct backup_job *job, const char *retry_for, struct target_retry *ret_retry)
+{
+    *ret_retry =
+        (struct target_retry){ .cancelled = backup_job_cancelled, .report = on_retry, .arg = job };
+    if (!job->is_query && !target_retry_parse(retry_for, ret_retry))
+        return backup_fail(&job->why, -EINVAL, "retry-for must be " TARGET_RETRY_RULE);
+    if (job->has_waited)
+        ret_retry->open_ms = 0;
+    return 0;
+}
+
 int
 backup_job_store(struct backup_job *job, const char *url_key, const char *credentials_key,
                  struct backup_store **ret_store)
@@ -255,7 +275,11 @@ backup_job_store(struct backup_job *job, const char *url_key, const char *creden
     if ((config.credentials && config.credentials[0] != '/') ||
         (config.key_file && config.key_file[0] != '/'))
         return backup_fail(&job->why, -EINVAL, "credentials and key files need an absolute path");
-    return backup_store_open(&config, ret_store, &job->why);
+    int error = backup_job_retry(job, backup_job_text(job, "retry_for"), &config.retry);
+    if (!error)
+        error = backup_store_open(&config, ret_store, &job->why);
+    job->has_waited = error == -ENOTCONN || error == -ETIMEDOUT;
+    return error;
 }
 
 /* Returns the locked descriptor, or a negative error. */

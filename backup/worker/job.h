@@ -31,6 +31,8 @@ struct backup_job {
     struct rpc_client *client;
     char activity[200];
     uint64_t reported_ms;
+    bool is_query;   /* its caller waits for an answer, so it does not wait for a target */
+    bool has_waited; /* in vain, to open a target */
 };
 
 /* A folder's lock with its guards. */
@@ -79,6 +81,9 @@ void backup_job_summarize(struct backup_job *job, const char *key, json_t *repor
 /* Opens the target of the argument 'url_key' with the file of the argument 'credentials_key'. */
 int backup_job_store(struct backup_job *job, const char *url_key, const char *credentials_key,
                      struct backup_store **ret_store) BOT_CHECK_RESULT;
+/* How the job waits for a target.  'retry_for' is that option's value, or NULL. */
+int backup_job_retry(struct backup_job *job, const char *retry_for,
+                     struct target_retry *ret_retry) BOT_CHECK_RESULT;
 /* Locks 'folder'.  'volume' (may be NULL) is that of its guest.  Release also after an error. */
 int backup_job_claim(struct backup_job *job, struct backup_store *store, const char *folder,
                      const char *purpose, const json_t *volume,

@@ -76,6 +76,7 @@ main(int argc, char **argv)
         .context = json_object_get(call.body, "context"),
         .result = json_object(),
         .id = call.id,
+        .is_query = call.name && strcmp(call.name, "backup.list") == 0,
     };
     int error = backup_fail(&job.why, -ENOSYS, "botella-backup does not know this call");
     for (size_t i = 0; call.name && i < ARRAY_SIZE(handlers); i++) {

@@ -26,7 +26,8 @@ tests_jobs_fuzz_job_SOURCES = tests/jobs/fuzz-job.c $(FUZZ_DRIVER)
 tests_jobs_fuzz_job_LDADD = $(JOBS_LIBS)
 
 jobs_system_tests = tests/jobs/test-job-run.sh tests/jobs/test-job-cluster.sh \
-	tests/jobs/test-export.sh tests/jobs/test-backup-over-network.sh
+	tests/jobs/test-export.sh tests/jobs/test-backup-over-network.sh \
+	tests/jobs/test-backup-outage.sh
 SYSTEM_TESTS += $(jobs_system_tests)
 dist_check_SCRIPTS += $(jobs_system_tests)
 EXTRA_DIST += tests/jobs/hosts.sh tests/jobs/corpus

@@ -29,7 +29,7 @@ for protocol in smb nfs ftp ftps sftp; do
     url=$base/$protocol
     scribble 1 6
     a job create "$protocol" schedule=manual guests=web "to=$url" "credentials=$credentials" \
-        keep=1 >/dev/null
+        keep=1 retry-for=0 >/dev/null
     expect 0 "can write" a job test "$protocol"
     expect 0 ", full, " a job run "$protocol"
     scribble 40 1
