@@ -25,6 +25,8 @@ const struct api_verb api_import_verbs[] = {
             OPTION("guest", "NAME", "which guest of a datastore or vApp"),
             SWITCH("all", "all guests of a datastore or vApp"),
             OPTION("allow", "PATHS", "other folders that hold its disks, separated by commas"),
+            OPTION("extents", "PATHS", "the other LUNs of a VMFS datastore, separated by commas"),
+            SWITCH("ignore_locks", "read files that a crashed ESXi host has left locked"),
             SWITCH("new_identity", "give it a new UUID and new MAC addresses"),
             DRY_RUN_SWITCH,
             NO_WAIT_SWITCH,

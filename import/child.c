@@ -89,8 +89,14 @@ start(struct job *job, const struct jail *jail, const struct work *work, struct 
 }
 
 int
-child_start(struct job *job, const struct jail *jail, const char *package, const char *const *argv,
+child_start(struct job *job, const struct jail *jail, child_function *function, const json_t *args,
             struct child *ret_child)
+{
+    return start(job, jail, &(struct work){ .function = function, .args = args }, ret_child);
+}
+
+static int
+start_qemu_img(struct job *job, const struct jail *jail, const char *const *argv, struct child *ret_child)
 {
     static const char *const folders[] = {
         "/usr/local/bin",
@@ -104,7 +110,7 @@ child_start(struct job *job, const struct jail *jail, const char *package, const
         if (!access(path, X_OK) && realpath(path, program))
             return start(job, jail, &(struct work){ program, argv }, ret_child);
     }
-    return WHY(&job->why, -ENOPKG, "%s is not installed: install the package %s", argv[0], package);
+    return WHY(&job->why, -ENOPKG, "%s is not installed: install the package qemu-utils", argv[0]);
 }
 
 /* Returns the wait status. */
@@ -198,7 +204,7 @@ int
 child_qemu_img(struct job *job, const struct jail *jail, const char *const *argv, json_t **ret_json)
 {
     struct child child = { 0 };
-    int error = child_start(job, jail, "qemu-utils", argv, &child);
+    int error = start_qemu_img(job, jail, argv, &child);
     return error ? error : finish(job, &child, ret_json);
 }
 
@@ -208,7 +214,7 @@ child_call(struct job *job, const struct jail *jail, child_function *function, c
 {
     struct child child = { 0 };
     json_auto_t *answer = NULL;
-    int error = start(job, jail, &(struct work){ .function = function, .args = args }, &child);
+    int error = child_start(job, jail, function, args, &child);
     if (!error)
         error = finish(job, &child, &answer);
     if (error < 0)

@@ -14,9 +14,11 @@ struct child {
     int output, errors;
 };
 
-/* argv[0] is looked up in the system's folders; 'package' is what provides it. */
-int child_start(struct job *job, const struct jail *jail, const char *package,
-                const char *const *argv, struct child *ret_child) BOT_CHECK_RESULT;
+typedef int child_function(const json_t *args, json_t **ret_result, struct why *why);
+
+/* Runs 'function' in the background. */
+int child_start(struct job *job, const struct jail *jail, child_function *function,
+                const json_t *args, struct child *ret_child) BOT_CHECK_RESULT;
 /* Kills it, and writes the end of what it has printed on stderr to 'why', unless that is NULL. */
 void child_stop(struct child *child, struct why *why);
 
@@ -25,7 +27,7 @@ void child_stop(struct child *child, struct why *why);
 int child_qemu_img(struct job *job, const struct jail *jail, const char *const *argv,
                    json_t **ret_json) BOT_CHECK_RESULT;
 
-typedef int child_function(const json_t *args, json_t **ret_result, struct why *why);
+/* Runs 'function' to its end. */
 int child_call(struct job *job, const struct jail *jail, child_function *function,
                const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 /* For such a function. */

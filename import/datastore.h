@@ -2,26 +2,33 @@
 /*
  * Mounts a VMFS datastore read-only, visible to this process and its children only.
  *
- * vmfs-fuse runs in a jail and reads a loop device, because it would send SCSI RESERVE to a real
- * one.  It cannot mount there, so this process does.  libfuse 2 then asks "fusermount" for the
- * descriptor, and in the jail that is this program: datastore_fusermount().
+ * Its server (import/esx/server.h) runs in a jail.  It cannot mount there, so this process does.  It
+ * gets block devices as read-only loop devices.
  */
 #ifndef BOTELLA_IMPORT_DATASTORE_H
 #define BOTELLA_IMPORT_DATASTORE_H
 
 #include "import/child.h"
+#include "import/esx/lvm.h"
 
 struct datastore {
     char path[64]; /* the mount point; "": none */
     struct child server;
+    int fds[2 * ESX_EXTENTS_MAX]; /* of each block device, and of its loop device */
+    size_t fd_count;
 };
 
-/* datastore_close() follows either way. */
-int datastore_open(struct job *job, const char *source, uint64_t offset, unsigned version,
-                   struct datastore *datastore) BOT_CHECK_RESULT;
+/* Reads "source", "extents" and "ignore_locks" of the job.  datastore_close() follows either way. */
+int datastore_open(struct job *job, unsigned version, struct datastore *datastore) BOT_CHECK_RESULT;
 void datastore_close(struct datastore *datastore);
 
-/* Returns the exit status. */
-int datastore_fusermount(void);
+/* If any access to the datastore has failed since the last call, even one that its caller ignored,
+ * returns an error and gives the cause.  Otherwise, and without a datastore, returns 'error'. */
+int datastore_explain(const struct datastore *datastore, int error, struct why *why) BOT_CHECK_RESULT;
+
+/* Checks on the LUN that no file among the keys of 'files' is locked or has been modified.  A lock
+ * that is ignored becomes a note of 'machine'. */
+int datastore_verify(const struct datastore *datastore, json_t *files, json_t *machine,
+                     struct why *why) BOT_CHECK_RESULT;
 
 #endif

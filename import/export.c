@@ -210,32 +210,52 @@ write_archive(const struct exporter *exporter)
     return !error && fsync(fd) ? WHY_ERRNO(&exporter->job->why, path) : error;
 }
 
-static bool
-rename_new(const char *from, const char *to)
+/* Removes 'path' only if it still is the file that this run has put there. */
+static void
+remove_own(const char *path, const struct stat *own)
 {
+    struct stat st;
+    if (!lstat(path, &st) && st.st_dev == own->st_dev && st.st_ino == own->st_ino &&
+        st.st_size == own->st_size)
+        (void)unlink(path);
+}
+
+static int
+rename_new(const char *from, const char *to, struct why *why)
+{
+    struct stat placeholder;
     if (!renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
-        return true;
+        return 0;
     if (errno != EINVAL) /* as NFS answers */
-        return false;
-    return !mknod(to, S_IFREG | 0600, 0) && !rename(from, to);
+        return WHY_ERRNO(why, to);
+    if (!link(from, to))
+        return 0;
+    if (mknod(to, S_IFREG | 0600, 0) || lstat(to, &placeholder))
+        return WHY_ERRNO(why, to);
+    int error = rename(from, to) ? WHY_ERRNO(why, to) : 0;
+    if (error)
+        remove_own(to, &placeholder);
+    return error;
 }
 
 static int
 publish(const struct exporter *exporter)
 {
     char from[PATH_MAX], to[PATH_MAX];
-    struct stat st;
+    struct why *why = &exporter->job->why;
+    struct stat files[GUEST_DISKS_MAX];
     for (size_t i = 0; i < output_count(exporter); i++) {
         paths_join(exporter->scratch, exporter->is_ova ? ARCHIVE_NAME : exporter->disks[i].file,
                    from);
-        if (stat(from, &st) || !rename_new(from, destination(exporter, i, to))) {
-            int error = WHY_ERRNO(&exporter->job->why, destination(exporter, i, to));
+        int error = stat(from, &files[i]) ? WHY_ERRNO(why, from)
+                                          : rename_new(from, destination(exporter, i, to), why);
+        if (error) {
             while (i-- > 0)
-                (void)unlink(destination(exporter, i, to));
+                remove_own(destination(exporter, i, to), &files[i]);
             return error;
         }
         json_array_append_new(json_object_get(exporter->result, "files"),
-                              json_pack("{s:s, s:I}", "path", to, "bytes", (json_int_t)st.st_size));
+                              json_pack("{s:s, s:I}", "path", to, "bytes", (json_int_t)files[i].st_size));
     }
     int error = file_sync_folder_of(destination(exporter, 0, to));
     return error ? WHY(&exporter->job->why, error, "%s: %s", to, bot_strerror(error)) : 0;

@@ -2,11 +2,12 @@
 #include "import/image.h"
 
 #include "base/scope.h"
+#include "import/bytes.h"
 #include "import/child.h"
 #include "import/loop.h"
 #include "import/paths.h"
+#include "import/read/vmdk.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -101,14 +102,6 @@ explain_copy(struct job *job, const char *name, const char *target)
     return explain(job, NULL, name);
 }
 
-static uint64_t
-le32_at(const char *head, size_t offset)
-{
-    uint32_t value;
-    memcpy(&value, head + offset, sizeof value);
-    return le32toh(value);
-}
-
 static bool
 is_truncated_vdi(const char *head, uint64_t size)
 {
@@ -158,7 +151,7 @@ make_options(struct layer *layer)
     struct stat st;
     bool is_device = !stat(place->path, &st) && S_ISBLK(st.st_mode);
     if (is_device) {
-        int fd = loop_attach(place->path, 0, device, &layer->job->why);
+        int fd = loop_attach(place->path, device, &layer->job->why);
         if (fd < 0)
             return fd;
         image->loops[image->loop_count++] = fd;
@@ -222,15 +215,11 @@ query(struct layer *layer)
     return 0;
 }
 
-static uint64_t
+static void
 remember(struct image *image, const char *path)
 {
     char stamp[64];
-    struct stat st = { 0 };
-    (void)stat(path, &st);
     member_set_text(image->files, path, image_stamp(path, stamp));
-    image->largest = MAX_OF(image->largest, (uint64_t)st.st_size);
-    return (uint64_t)st.st_size;
 }
 
 /* qemu-img reads an extent once more for each blank line before it.  That can be undone for the
@@ -274,6 +263,19 @@ ends_within_grain(const struct layer *layer, const json_t *extent)
 }
 
 static int
+check_descriptor(const struct layer *layer, size_t skipped)
+{
+    struct job *job = layer->job;
+    const char *path = file_of(layer->options);
+    json_auto_t *none = NULL;
+    json_auto_t *args = json_pack("{s:s, s:O, s:I}", "path", path, "extents",
+                                  json_object_get(layer->details, "extents"), "skipped",
+                                  (json_int_t)skipped);
+    int error = child_call(job, &(struct jail){ layer->image->visible, path }, vmdk_check, args, &none);
+    return error ? WHY(&job->why, error, "%s: %s", layer->place.name, job->why.text) : 0;
+}
+
+static int
 check_extents(struct layer *layer)
 {
     struct why *why = &layer->job->why;
@@ -292,12 +294,7 @@ check_extents(struct layer *layer)
             continue;
         if (!paths_is_inside(layer->roots, name) || !realpath(name, path))
             return paths_refuse(name, why);
-        uint64_t size = remember(layer->image, path);
-        if ((!strcmp(type, "FLAT") || !strcmp(type, "VMFS")) &&
-            size < member_number(extent, "virtual-size"))
-            return WHY(why, BOT_ECORRUPT, "%s: the extent %s is truncated: %llu of %llu bytes",
-                       layer->place.name, paths_name(name), (unsigned long long)size,
-                       (unsigned long long)member_number(extent, "virtual-size"));
+        remember(layer->image, path);
         if (layer->has_blank_line && json_object_get(seen, path))
             return WHY(why, BOT_ECONFIG,
                        "%s: the extent %s would be read twice; remove any blank "
@@ -305,7 +302,7 @@ check_extents(struct layer *layer)
                        layer->place.name, paths_name(name));
         member_set_flag(seen, path, true);
     }
-    return 0;
+    return json_object_size(seen) ? check_descriptor(layer, skipped) : 0;
 }
 
 static int open_layer(struct layer *layer, const json_t *child);
@@ -347,7 +344,7 @@ open_layer(struct layer *layer, const json_t *child)
     struct why *why = &layer->job->why;
     if (json_array_size(image->layers) == IMAGE_CHAIN_MAX)
         return WHY(why, -E2BIG, "a chain of snapshots may have at most %d images", IMAGE_CHAIN_MAX);
-    (void)remember(image, layer->place.path);
+    remember(image, layer->place.path);
     int error = check_head(layer);
     if (!error)
         error = make_options(layer);
@@ -418,10 +415,8 @@ check_layer(struct job *job, const struct image *image, const json_t *layer)
 int
 image_copy(struct job *job, const struct image *image, const char *target)
 {
-    const json_t *top = json_array_get(image->layers, 0), *stamp;
+    const json_t *top = json_array_get(image->layers, 0);
     const json_t *options = json_object_get(top, "options");
-    const char *path;
-    char now[64];
     for (size_t i = 0; i < json_array_size(image->layers); i++) {
         int error = check_layer(job, image, json_array_get(image->layers, i));
         if (error)
@@ -441,11 +436,18 @@ image_copy(struct job *job, const struct image *image, const char *target)
     };
     int status = child_qemu_img(job, &(struct jail){ image->visible, file_of(options), target },
                                 argv, NULL);
-    if (status)
-        return status < 0 ? status : explain_copy(job, member_text(top, "name"), target);
+    return status <= 0 ? status : explain_copy(job, member_text(top, "name"), target);
+}
+
+int
+image_check_unchanged(const struct image *image, struct why *why)
+{
+    const char *path;
+    const json_t *stamp;
+    char now[64];
     json_object_foreach(image->files, path, stamp)
         if (strcmp(image_stamp(path, now), json_string_value(stamp)))
-            return WHY(&job->why, -EBUSY,
+            return WHY(why, -EBUSY,
                        "%s was modified while it was read: shut the guest "
                        "down first",
                        paths_name(path));

@@ -24,7 +24,6 @@ struct image {
     char format[16];
     uint64_t bytes;            /* as the guest sees it */
     uint64_t offset, reported; /* where it begins within the size that qemu-img reports */
-    uint64_t largest;          /* the size of its largest file */
     json_t *layers;            /* options for qemu-img, the top one first */
     json_t *files;             /* path: size and modification time, of all extents and parents */
     json_t *visible;           /* for the jail */
@@ -39,6 +38,9 @@ void image_close(struct image *image);
 
 /* Checks its consistency, then fills 'target': a file of image->bytes that is all holes. */
 int image_copy(struct job *job, const struct image *image, const char *target) BOT_CHECK_RESULT;
+
+/* Fails if one of its files was modified since image_open(). */
+int image_check_unchanged(const struct image *image, struct why *why) BOT_CHECK_RESULT;
 
 /* Writes the raw file 'source' as 'format', with qemu-img's 'options', to the empty 'target'. */
 int image_export(struct job *job, const char *source, const char *format, const char *options,

@@ -23,7 +23,6 @@
 #include <uuid/uuid.h>
 
 #define DISK_ALIGNMENT 4096
-#define VMFS5_FILE_MAX (256ULL << 30) /* vmfs-tools lacks double indirect blocks */
 #define MEDIA_MAX (GUEST_DISKS_MAX + GUEST_CDROMS_MAX)
 
 struct import {
@@ -117,6 +116,8 @@ plan(const struct import *import, struct guest *guest)
         .new_identity = member_flag(args, "new_identity"),
     };
     error = plan_guest(guest->machine, &options, &guest->keys, &guest->text, why);
+    if (error && member_flag(guest->machine, "in_use"))
+        return -EBUSY;
     return error ? error : check_uuid(import, guest);
 }
 
@@ -200,15 +201,14 @@ open_named(const struct import *import, const struct guest *guest, struct medium
                               path, &import->job->why);
     if (found < 0)
         return found;
-    if (found && !source->version)
+    if (found && source->version && has_prefix(path, source->datastore.path))
+        machine_note(guest->machine, "%s was read from %s on this datastore", file,
+                     path + strlen(source->datastore.path));
+    else if (found)
         machine_note(guest->machine, "%s was read from %s", file, path);
     const struct image_place place = { path, 0, 0, paths_name(path),
                                        member_text(medium->entry, "format") };
-    int error = image_open(import->job, source->roots, &place, &medium->image);
-    if (!error && source->version == 5 && medium->image.largest > VMFS5_FILE_MAX)
-        return WHY(&import->job->why, -EFBIG,
-                   "%s has a file of more than 256 GiB, which vmfs-tools cannot read", file);
-    return error;
+    return image_open(import->job, source->roots, &place, &medium->image);
 }
 
 static const char *
@@ -292,22 +292,49 @@ copy_medium(const struct import *import, const struct guest *guest, const struct
     return error ? WHY(&job->why, error, "%s: %s", medium->file, bot_strerror(error)) : 0;
 }
 
+/* For all disks at once: the first may change while the last is copied. */
+static int
+check_idle(const struct import *import, const struct guest *guest)
+{
+    json_auto_t *files = json_object();
+    for (size_t n = 0; n < guest->count; n++) {
+        int error = image_check_unchanged(&guest->media[n].image, &import->job->why);
+        if (error)
+            return error;
+        json_object_update(files, guest->media[n].image.files);
+    }
+    return source_check_idle(import->job, &import->source, guest->machine, files);
+}
+
+/* Removes it from this run's stage: the next guest may need the space, or the name. */
+static void
+discard(const struct guest *guest)
+{
+    char path[PATH_MAX];
+    for (size_t n = 0; n < guest->count; n++)
+        (void)unlink(paths_join(guest->folder, guest->media[n].file, path));
+    (void)rmdir(guest->folder);
+}
+
 static int
 build(const struct import *import, struct guest *guest)
 {
     struct why *why = &import->job->why;
     int error = guest_stage_add(import->stage, guest->name, guest->folder, why->text,
                                 sizeof why->text);
+    if (error)
+        return error;
     for (size_t n = 0; !error && n < guest->count; n++)
         error = copy_medium(import, guest, &guest->media[n]);
+    if (!error)
+        error = check_idle(import, guest);
     if (!error)
         error = job_check(import->job);
     if (!error)
         error = guest_stage_publish(import->stage, guest->name, guest->text, why->text,
                                     sizeof why->text);
-    /* The next guest may need the space. */
-    for (size_t n = 0; error && guest->folder[0] && n < guest->count; n++)
-        (void)unlink(paths_join(guest->folder, guest->media[n].file, (char[PATH_MAX]){ "" }));
+    if (error)
+        discard(guest);
     return error;
 }
 
@@ -340,9 +367,13 @@ import_guest(struct import *import, json_t *machine)
         error = prepare_package(import);
     if (!error)
         error = open_media(import, guest);
+    if (!error)
+        error = check_idle(import, guest);
     if (!error && !import->dry_run)
         error = build(import, guest);
-    if (!error)
+    if (error)
+        error = datastore_explain(&import->source.datastore, error, &import->job->why);
+    else
         report(import, guest);
     while (guest->count)
         image_close(&guest->media[--guest->count].image);

@@ -94,11 +94,8 @@ static const char *
 build_root(const struct jail *jail, const char *program)
 {
     static const char *const system[] = { "/usr", "/lib", "/lib64", "/etc/ld.so.cache" };
-    char self[PATH_MAX];
     size_t i;
     const json_t *path;
-    if (jail->fuse_fd && !realpath("/proc/self/exe", self))
-        return "/proc/self/exe";
     if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
         mount("jail", NEW_ROOT, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=64k"))
         return "mount";
@@ -114,10 +111,6 @@ build_root(const struct jail *jail, const char *program)
         return jail->write;
     if (!expose("/dev/null", "/dev/null", false) || !expose("/dev/urandom", "/dev/urandom", false))
         return "/dev";
-    if (jail->fuse_fd &&
-        (!expose("/dev/null", "/dev/fuse", false) || !expose(self, "/bin/fusermount", false) ||
-         mkdir(NEW_ROOT JAIL_FUSE_FOLDER, 0755)))
-        return "fusermount";
     return switch_root() ? NULL : "pivot_root";
 }
 

@@ -19,7 +19,6 @@
 #include <jansson.h>
 
 #define JAIL_FUSE_FD 3
-#define JAIL_FUSE_FOLDER "/mnt" /* empty; a mount point to name */
 
 struct jail {
     const json_t *read; /* real paths of folders and files */

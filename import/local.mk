@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-EXTRA_DIST += import/packages
+EXTRA_DIST += import/packages docs/internals/vmware-vmfs.md
 AM_CFLAGS += $(patsubst -I%,-isystem%,$(LIBXML_CFLAGS) $(LIBARCHIVE_CFLAGS))
 dist_doc_DATA += docs/guide/from-vmware.md
 
@@ -15,6 +15,7 @@ daemon_botellad_LDADD += $(IMPORT_CLIENT_LIBS)
 
 noinst_LIBRARIES += import/libimport.a
 import_libimport_a_SOURCES = \
+	import/bytes.h \
 	import/calls.h \
 	import/child.c import/child.h \
 	import/datastore.c import/datastore.h \
@@ -31,17 +32,26 @@ import_libimport_a_SOURCES = \
 	import/paths.c import/paths.h \
 	import/plan.c import/plan.h \
 	import/source.c import/source.h \
+	import/esx/array.h \
+	import/esx/address.c import/esx/address.h \
+	import/esx/directory.c import/esx/directory.h \
+	import/esx/file.c import/esx/file.h \
+	import/esx/fs.c import/esx/fs.h \
+	import/esx/lvm.c import/esx/lvm.h \
+	import/esx/partition.c import/esx/partition.h \
+	import/esx/server.c import/esx/server.h \
 	import/read/archive.c \
 	import/read/identify.c import/read/identify.h \
 	import/read/libvirt.c \
 	import/read/manifest.c \
 	import/read/ovf.c \
 	import/read/package.c import/read/package.h \
+	import/read/vmdk.c import/read/vmdk.h \
 	import/read/vmx.c import/read/vmx.h \
 	import/read/vmx_text.c \
 	import/read/xml.c import/read/xml.h
 IMPORT_LIBS = import/libimport.a api/libapi.a $(IMPORT_CLIENT_LIBS) \
-	$(LIBXML_LIBS) $(LIBARCHIVE_LIBS) $(GNUTLS_LIBS) $(BLKID_LIBS)
+	$(LIBXML_LIBS) $(LIBARCHIVE_LIBS) $(GNUTLS_LIBS) $(BLKID_LIBS) $(FUSE_LIBS)
 
 pkglibexec_PROGRAMS += import/botella-convert
 import_botella_convert_SOURCES = import/main.c

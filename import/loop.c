@@ -13,7 +13,7 @@
 #define TRIES 100
 
 int
-loop_attach(const char *path, uint64_t offset, char ret_device[LOOP_PATH_SIZE], struct why *why)
+loop_attach(const char *path, char ret_device[LOOP_PATH_SIZE], struct why *why)
 {
     CLEANUP_CLOSE int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0)
@@ -23,7 +23,7 @@ loop_attach(const char *path, uint64_t offset, char ret_device[LOOP_PATH_SIZE], 
         return WHY_ERRNO(why, "/dev/loop-control");
     const struct loop_config config = {
         .fd = (unsigned)file,
-        .info = { .lo_offset = offset, .lo_flags = LO_FLAGS_READ_ONLY | LO_FLAGS_AUTOCLEAR },
+        .info = { .lo_flags = LO_FLAGS_READ_ONLY | LO_FLAGS_AUTOCLEAR },
     };
     /* Another process may take the free device first. */
     for (unsigned n = 0; n < TRIES; n++) {

@@ -5,13 +5,11 @@
 
 #include "import/why.h"
 
-#include <stdint.h>
-
 #define LOOP_PATH_SIZE 32
 
-/* Attaches 'path' from 'offset' on.  Returns a descriptor or a negative error.  The device is
+/* Attaches 'path'.  Returns a descriptor or a negative error.  The device is
  * detached when its last descriptor is closed. */
-int loop_attach(const char *path, uint64_t offset, char ret_device[LOOP_PATH_SIZE],
+int loop_attach(const char *path, char ret_device[LOOP_PATH_SIZE],
                 struct why *why) BOT_CHECK_RESULT;
 
 #endif

@@ -16,12 +16,10 @@
 #include <sys/stat.h>
 
 int
-main(int argc, char **argv)
+main(void)
 {
     struct job job;
     json_t *result = NULL;
-    if (argc && !strcmp(paths_name(argv[0]), "fusermount"))
-        return datastore_fusermount();
     const char *call = job_begin(&job, HELPER_FD);
     if (!call) {
         fprintf(stderr, "%s is started by botella import and botella export\n", HELPER_NAME);

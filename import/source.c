@@ -6,6 +6,7 @@
 #include "import/loop.h"
 #include "import/read/identify.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -45,7 +46,7 @@ static int
 identify(struct job *job, struct source *source, bool is_device, json_t **ret_found)
 {
     char device[LOOP_PATH_SIZE];
-    CLEANUP_CLOSE int loop = is_device ? loop_attach(source->path, 0, device, &job->why) : -1;
+    CLEANUP_CLOSE int loop = is_device ? loop_attach(source->path, device, &job->why) : -1;
     if (is_device && loop < 0)
         return loop;
     const char *path = is_device ? device : source->path;
@@ -61,8 +62,7 @@ static int
 open_datastore(struct job *job, struct source *source, const json_t *found)
 {
     source->version = (unsigned)member_number(found, "version");
-    int error = datastore_open(job, source->path, member_number(found, "offset"), source->version,
-                               &source->datastore);
+    int error = datastore_open(job, source->version, &source->datastore);
     if (!error)
         error = add_root(source, source->datastore.path, &job->why);
     if (error)
@@ -110,6 +110,9 @@ read_guests(struct job *job, struct source *source, bool is_device)
     snprintf(source->format, sizeof source->format, "%s", member_text(found, "format"));
     if (source_is(source, "vmfs"))
         error = open_datastore(job, source, found);
+    else if (*member_text(job->args, "extents"))
+        error = WHY(&job->why, -EINVAL, "--extents is for VMFS datastores, and %s is not one",
+                    member_text(job->args, "source"));
     else if (is_device || source_is(source, "ova"))
         error = add_root(source, source->path, &job->why);
     else
@@ -144,6 +147,52 @@ source_close(struct source *source)
     datastore_close(&source->datastore);
     json_decref(source->roots);
     json_decref(source->guests);
+}
+
+static int
+is_nfs_lock(const struct dirent *entry)
+{
+    return has_prefix(entry->d_name, ".lck-");
+}
+
+/* A guest that runs has NAME.vmx.lck.  On NFS 3, ESXi also keeps a .lck-ID for each open file. */
+static int
+check_lock_files(struct job *job, const char *vmx, json_t *machine)
+{
+    char lock[PATH_MAX + 8], folder[PATH_MAX];
+    CLEANUP_FREE struct dirent **entries = NULL;
+    snprintf(lock, sizeof lock, "%s.lck", vmx);
+    if (access(lock, F_OK))
+        return 0;
+    int count = scandir(paths_folder(vmx, folder), &entries, is_nfs_lock, NULL);
+    if (count < 0)
+        return WHY_ERRNO(&job->why, folder);
+    for (int i = 0; i < count; i++)
+        free(entries[i]);
+    if (count && !member_flag(job->args, "ignore_locks"))
+        return WHY(&job->why, -EBUSY,
+                   "%s is in use, locked by an ESXi host (.lck-* files): power the guest off; if "
+                   "that host has crashed, see --ignore-locks in botella(8)",
+                   paths_name(vmx));
+    machine_note(machine, "%s exists: if VMware still runs this guest, the copy is not consistent",
+                 paths_name(lock));
+    return 0;
+}
+
+int
+source_check_idle(struct job *job, const struct source *source, json_t *machine, json_t *files)
+{
+    char vmx[PATH_MAX];
+    if (source_is(source, "vmx"))
+        return check_lock_files(job, source->path, machine);
+    if (!source_is(source, "vmfs"))
+        return 0;
+    json_auto_t *all = json_copy(files);
+    paths_join(source->datastore.path, member_text(machine, "path"), vmx);
+    if (!paths_is_inside(source->roots, vmx))
+        return paths_refuse(member_text(machine, "path"), &job->why);
+    member_set_flag(all, vmx, true);
+    return datastore_verify(&source->datastore, all, machine, &job->why);
 }
 
 int

@@ -77,6 +77,8 @@ show_inspection(const json_t *result)
                   json_array_size(json_object_get(guest, "nics")),
                   json_array_size(json_object_get(guest, "problems")), json_text(guest, "path"));
     table_print(table);
+    json_array_foreach(guests, i, guest)
+        show_sentences(guest, "problems", json_text(guest, "name"));
 }
 
 static void
@@ -184,6 +186,7 @@ run_with_paths(struct command *command)
     make_absolute(args, "source", "");
     make_absolute(args, "file", "");
     make_absolute(args, "allow", ",");
+    make_absolute(args, "extents", ",");
     if (!strcmp(command->verb->name, "import") && command_has(command, "inspect"))
         return inspect(command, args);
     code = run_call(command, json_incref(args), &result);

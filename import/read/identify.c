@@ -4,20 +4,21 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "hypervisor/host/disk_format.h"
+#include "import/esx/partition.h"
+#include "import/esx/server.h"
 #include "import/read/package.h"
 #include "import/read/vmx.h"
 #include "import/read/xml.h"
 
-#include <blkid.h>
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 
 #define SECTOR 512
-#define VMFS_HEADER_OFFSET (1 << 20)
+#define FOLDER_DEPTH_MAX 64
 
 static bool
 is_vmx_name(const char *name)
@@ -80,31 +81,12 @@ looks_like_xml(const char head[SECTOR])
 }
 
 static json_t *
-vmfs_at(int fd, off_t offset)
-{
-    unsigned char header[8];
-    if (pread(fd, header, sizeof header, offset + VMFS_HEADER_OFFSET) != sizeof header ||
-        memcmp(header, "\x0d\xd0\x01\xc0", 4))
-        return NULL;
-    return json_pack("{s:s, s:i, s:I}", "format", "vmfs", "version", header[4], "offset",
-                     (json_int_t)offset);
-}
-
-static json_t *
 find_vmfs(int fd)
 {
-    json_t *found = vmfs_at(fd, 0);
-    blkid_probe probe = found ? NULL : blkid_new_probe();
-    if (!probe)
-        return found;
-    blkid_partlist list = blkid_probe_set_device(probe, fd, 0, 0)
-                              ? NULL
-                              : blkid_probe_get_partitions(probe);
-    for (int i = 0; list && !found && i < blkid_partlist_numof_partitions(list); i++)
-        found = vmfs_at(fd,
-                        blkid_partition_get_start(blkid_partlist_get_partition(list, i)) * SECTOR);
-    blkid_free_probe(probe);
-    return found;
+    struct esx_extents found = { 0 };
+    if (!esx_partition_scan(fd, "", &found))
+        return NULL;
+    return json_pack("{s:s, s:I}", "format", "vmfs", "version", (json_int_t)found.version);
 }
 
 /* Any file could be a raw disk, so it needs a sign of being one. */
@@ -174,41 +156,95 @@ identify_source(const json_t *args, json_t **ret_source, struct why *why)
     return error;
 }
 
+/* Returns whether the last access to the datastore has failed, and makes that a problem. */
+static bool
+take_problem(json_t *machine)
+{
+    struct why why;
+    int error = esx_server_take_failure(".", &why);
+    if (error)
+        machine_problem(machine, "%s", why.text);
+    if (error == -EBUSY)
+        member_set_flag(machine, "in_use", true);
+    return error;
+}
+
+/* Stands for a guest, or for any number in a folder, so that --all cannot succeed without them. */
+static json_t *
+unreadable(const char *name, const char *path, const char *reason)
+{
+    json_t *machine = machine_new(name);
+    if (!take_problem(machine))
+        machine_problem(machine, "%s: %s", path, reason);
+    member_set_text(machine, "path", path);
+    return machine;
+}
+
 static json_t *
 datastore_guest(const char *path)
 {
-    char base[NAME_MAX + 1], pattern[PATH_MAX], folder[PATH_MAX];
+    char base[NAME_MAX + 1], lock[PATH_MAX + 8];
     struct why why;
     json_t *machine = NULL;
-    if (read_vmx(path, path, &machine, &why)) {
-        machine = machine_new(stem(path, base));
-        machine_problem(machine, "%s: %s", path, why.text);
-    }
+    if (read_vmx(path, path, &machine, &why))
+        return unreadable(stem(path, base), path, why.text);
     member_set_text(machine, "path", path);
-    snprintf(pattern, sizeof pattern, "%s.lck", paths_name(path));
-    if (!access(paths_join(paths_folder(path, folder), pattern, (char[PATH_MAX]){ "" }), F_OK))
+    snprintf(lock, sizeof lock, "%s.lck", path);
+    CLEANUP_CLOSE int fd = open(lock, O_RDONLY | O_CLOEXEC);
+    if (!take_problem(machine) && fd >= 0)
         machine_note(machine,
                      "%s exists: if an ESXi host still runs this guest, the copy is not "
                      "consistent",
-                     pattern);
+                     paths_name(lock));
     return machine;
+}
+
+/* Adds the guests in and below 'folder'.  Returns NULL, or why its list is incomplete.  'seen' has
+ * the inode numbers of folders: on a damaged datastore they may form a cycle. */
+static const char *
+search_folder(const char *folder, unsigned depth, json_t *seen, json_t *guests)
+{
+    CLEANUP_FREE struct dirent **entries = NULL;
+    const char *failure = NULL;
+    char joined[PATH_MAX], inode[32];
+    struct stat st;
+    if (stat(folder, &st))
+        return bot_strerror(-errno);
+    snprintf(inode, sizeof inode, "%llu", (unsigned long long)st.st_ino);
+    if (depth > FOLDER_DEPTH_MAX || json_object_get(seen, inode))
+        return "the folder is nested too deeply, or appears twice";
+    member_set_flag(seen, inode, true);
+    int count = scandir(folder, &entries, NULL, NULL);
+    if (count < 0)
+        return bot_strerror(-errno);
+    for (int i = 0; i < count; i++) {
+        CLEANUP_FREE struct dirent *entry = entries[i];
+        const char *name = entry->d_name, *path = depth ? paths_join(folder, name, joined) : name;
+        if (!*path) {
+            failure = "a path in the folder is too long";
+        } else if (json_array_size(guests) > DATASTORE_GUESTS_MAX) {
+            continue;
+        } else if (entry->d_type == DT_DIR) {
+            const char *reason = search_folder(path, depth + 1, seen, guests);
+            if (reason)
+                json_array_append_new(guests, unreadable(name, path, reason));
+        } else if (is_vmx_name(name) && !has_prefix(name, "._")) { /* macOS leaves those */
+            json_array_append_new(guests, datastore_guest(path));
+        }
+    }
+    return failure;
 }
 
 int
 identify_datastore(const json_t *args, json_t **ret_guests, struct why *why)
 {
-    glob_t found = { 0 };
+    json_auto_t *guests = json_array(), *seen = json_object();
     if (chdir(member_text(args, "path")))
         return WHY_ERRNO(why, "cannot read the datastore");
-    int status = glob("{,*/,*/*/,*/*/*/}*.[vV][mM]{,[tT]}[xX]", GLOB_BRACE, NULL, &found);
-    size_t count = status ? 0 : found.gl_pathc;
-    json_auto_t *guests = json_array();
-    for (size_t i = 0; i < count && count <= DATASTORE_GUESTS_MAX; i++)
-        json_array_append_new(guests, datastore_guest(found.gl_pathv[i]));
-    globfree(&found);
-    if (status && status != GLOB_NOMATCH)
-        return WHY(why, -EIO, "cannot list the folders of the datastore");
-    if (count > DATASTORE_GUESTS_MAX)
+    const char *failure = search_folder(".", 0, seen, guests);
+    if (failure)
+        return WHY(why, -EIO, "cannot list the folders of the datastore: %s", failure);
+    if (json_array_size(guests) > DATASTORE_GUESTS_MAX)
         return WHY(why, -E2BIG, "the datastore has more than %d guests", DATASTORE_GUESTS_MAX);
     *ret_guests = json_incref(guests);
     return 0;

@@ -10,7 +10,7 @@
 
 /*
  * {path, name} -> {"format": "vmx", "ovf", "ova" or "libvirt", guests: [machine]}
- *               | {"format": "vmfs", version, offset}
+ *               | {"format": "vmfs", version}
  *               | {"format": "image", image_format}, which is "" if qemu-img has to probe it
  *
  * "name" is the name of the file as the user gave it.
@@ -18,7 +18,7 @@
 int identify_source(const json_t *args, json_t **ret_source, struct why *why) BOT_CHECK_RESULT;
 
 /* {path} of a mounted datastore -> [machine].  Each has "path", that of its .vmx file from there;
- * a file that cannot be read has "problems". */
+ * a file or folder that cannot be read is a machine with "problems", and with "in_use" if ESXi has locked it. */
 int identify_datastore(const json_t *args, json_t **ret_guests, struct why *why) BOT_CHECK_RESULT;
 
 #endif

@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-EXTRA_DIST += tests/import/common.sh tests/import/samples.sh $(import_system_tests)
+EXTRA_DIST += tests/import/common.sh tests/import/samples.sh tests/import/datastores.sh \
+	$(import_system_tests)
 import_system_tests = tests/import/test-import.sh tests/import/test-sources.sh \
-	tests/import/test-interrupted.sh tests/import/test-samples.sh tests/import/test-datastore.sh
+	tests/import/test-interrupted.sh tests/import/test-samples.sh tests/import/test-datastore.sh \
+	tests/import/test-layouts.sh tests/import/test-incomplete.sh
 SYSTEM_TESTS += $(import_system_tests)
 QUICK_SYSTEM_TESTS += tests/import/test-import.sh
 
-import_tests = tests/import/test-definitions tests/import/fuzz-vmx tests/import/fuzz-xml
+import_tests = tests/import/test-definitions tests/import/fuzz-vmx tests/import/fuzz-xml \
+	tests/import/test-esx tests/import/fuzz-esx tests/import/fuzz-vmdk
 check_PROGRAMS += $(import_tests)
 TESTS += $(import_tests) tests/import/test-inspect.sh
 EXTRA_DIST += tests/import/test-inspect.sh tests/import/corpus
@@ -15,3 +18,13 @@ tests_import_fuzz_vmx_SOURCES = tests/import/fuzz-vmx.c tests/import/fuzz-plan.h
 tests_import_fuzz_vmx_LDADD = $(IMPORT_LIBS)
 tests_import_fuzz_xml_SOURCES = tests/import/fuzz-xml.c tests/import/fuzz-plan.h $(FUZZ_DRIVER)
 tests_import_fuzz_xml_LDADD = $(IMPORT_LIBS)
+tests_import_fuzz_vmdk_SOURCES = tests/import/fuzz-vmdk.c $(FUZZ_DRIVER)
+tests_import_fuzz_vmdk_LDADD = $(IMPORT_LIBS)
+
+esx_writer = tests/import/esx_writer.c tests/import/esx_writer.h
+check_PROGRAMS += tests/import/make-datastore
+tests_import_make_datastore_SOURCES = tests/import/make-datastore.c $(esx_writer)
+tests_import_test_esx_SOURCES = tests/import/test-esx.c $(esx_writer)
+tests_import_test_esx_LDADD = $(IMPORT_LIBS) $(CMOCKA_LIBS)
+tests_import_fuzz_esx_SOURCES = tests/import/fuzz-esx.c $(esx_writer) $(FUZZ_DRIVER)
+tests_import_fuzz_esx_LDADD = $(IMPORT_LIBS)

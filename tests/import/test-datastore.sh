@@ -1,15 +1,15 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Imports from real VMFS-5 and VMFS-6 datastores.  The samples hold no guest, and no free program
-# writes VMFS, so two of their files are overwritten in place: one is both the .vmx file and the
-# disk's extent, the other the disk's descriptor.
+# Imports from real VMFS-5 and VMFS-6 datastores.  The samples hold no guest, so two of their files
+# are overwritten in place: one is both the .vmx file and the disk's extent, the other the disk's
+# descriptor.
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 set -euo pipefail
 # shellcheck source=tests/import/common.sh
 source "$(dirname "$0")/common.sh"
 # shellcheck source=tests/import/samples.sh
 source "$(dirname "$0")/samples.sh"
-need vmfs-fuse vmfs6-fuse sfdisk losetup
+need sfdisk losetup
 [[ -c /dev/loop-control ]] || skip "no loop devices"
 host_up 1G
 
@@ -70,3 +70,14 @@ is_released() { ! grep -qxF "$device" /sys/block/loop*/loop/backing_file; }
 
 try_version 5 27394760 22176276 22176768 27394900 32505856
 try_version 6 163779512 25407508 25408000 163780088 163840000
+
+# The VMFS-6 sample, edited to hold thin and lazy-zeroed disks.
+if [[ -f $samples/vmfs-cases/make-cases.py ]]; then
+    need python3
+    names=$(python3 "$samples/vmfs-cases/make-cases.py" cases)
+    for name in $names; do
+        echo "# $name"
+        expect 0 "$name: imported" botella import "cases/$name.img" --all
+        same_data "cases/$name.raw" "$name/disk0.img"
+    done
+fi
