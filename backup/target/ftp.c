@@ -35,7 +35,7 @@ struct remote {
     /* The request in progress: */
     struct curl_slist *commands;
     char message[CURL_ERROR_SIZE];
-    char reply[200]; /* the last line from the server */
+    char reply[200];  /* the last line from the server */
     char caveat[200]; /* a line of a positive reply that says that the listing is incomplete */
     curl_off_t moved;
     uint64_t active_ms;
@@ -111,8 +111,7 @@ set_login(const struct remote *remote)
     CURL *curl = remote->curl;
     if (*credentials->user) {
         curl_easy_setopt(curl, CURLOPT_USERNAME, credentials->user);
-        curl_easy_setopt(curl, CURLOPT_PASSWORD,
-                         credentials->password);
+        curl_easy_setopt(curl, CURLOPT_PASSWORD, credentials->password);
     }
     if (remote->config->url.kind == TARGET_FTPS)
         curl_easy_setopt(curl, CURLOPT_USE_SSL, (long)CURLUSESSL_ALL);
@@ -131,8 +130,7 @@ begin(struct remote *remote, const char *path, const char *suffix)
     const char *scheme = implicit ? "ftps" : "ftp";
     char full[DRIVER_PATH_SIZE];
     CURL *curl = remote->curl;
-    snprintf(full, sizeof full, "/%s/%s%s", remote->root, path,
-             *path ? suffix : "");
+    snprintf(full, sizeof full, "/%s/%s%s", remote->root, path, *path ? suffix : "");
     CLEANUP_FREE char *url = target_url_format(scheme, &config->url, full);
     curl_easy_reset(curl);
     curl_easy_setopt(curl, CURLOPT_URL, url);

@@ -56,10 +56,10 @@ compare(LIBSSH2_SESSION *session, const char *hashed, const char *key,
     LIBSSH2_KNOWNHOSTS *hosts = libssh2_knownhost_init(session);
     if (hosts &&
         !libssh2_knownhost_readline(hosts, entry, strlen(entry), LIBSSH2_KNOWNHOST_FILE_OPENSSH))
-        result = libssh2_knownhost_checkp(hosts, host, (int)query->port, query->key,
-                                          query->key_size,
-                                          LIBSSH2_KNOWNHOST_TYPE_PLAIN | LIBSSH2_KNOWNHOST_KEYENC_RAW,
-                                          NULL);
+        result =
+            libssh2_knownhost_checkp(hosts, host, (int)query->port, query->key, query->key_size,
+                                     LIBSSH2_KNOWNHOST_TYPE_PLAIN | LIBSSH2_KNOWNHOST_KEYENC_RAW,
+                                     NULL);
     if (hosts)
         libssh2_knownhost_free(hosts);
     free(entry);

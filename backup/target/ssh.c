@@ -33,8 +33,7 @@ enum rejection { NO_ENTRY = 1, NO_ALGORITHM, CHANGED, REVOKED };
 
 static const char *const rejection_texts[] = {
     [NO_ENTRY] = "the server's host key is not in",
-    [NO_ALGORITHM] = "the server shares no cipher with libssh2, or no algorithm for the host keys "
-                     "(RSA needs libssh2 1.11) in",
+    [NO_ALGORITHM] = "no common cipher, or no usable host key (RSA needs libssh2 1.11) in",
     [CHANGED] = "the server's host key has changed: it differs from the one in",
     [REVOKED] = "the server's host key is revoked in",
 };

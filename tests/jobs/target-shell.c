@@ -32,7 +32,8 @@ execute(struct target **target, char *line, struct target_error *why)
     }
     if (line && strcmp(verb, "open") == 0) {
         const char *file = strsep(&line, " ");
-        const struct target_options options = { strcmp(file, "-") ? file : NULL, (unsigned)number, retry };
+        const struct target_options options = { strcmp(file, "-") ? file : NULL, (unsigned)number,
+                                                retry };
         target_close(*target);
         *target = NULL;
         return target_open(line ? line : "", &options, target, why);

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # A rollback is refused while any host uses the file. ONLY=PATTERN selects cases.
-# shellcheck disable=SC2317 # try calls the functions
+# shellcheck disable=SC2317,SC2120 # try calls the functions
 for program in qemu-io socat getfattr; do
     command -v "$program" >/dev/null || { echo "SKIP: no $program"; exit 77; }
 done
@@ -116,6 +116,27 @@ a_descriptor_that_outlives_the_guest() {
     wait_for roll_back
 }
 
+# Device-mapper disks are built on one.
+a_loop_device_and_the_command() {
+    prepare
+    local loop command=("$builddir/cli/botella" rollback "$work/a/$disk" s --yes --root "$work")
+    mkdir -p "$work/run/botella"
+    ln -f "$work/run/a.sock" "$work/run/botella/volume-test.sock"
+    if [[ -c /dev/loop-control ]]; then
+        loop=$(losetup --find --show "$work/b/$disk")
+        exec 8<"$loop"
+        losetup --detach "$loop" # takes effect at the last close
+    else
+        exec 8<>"$work/b/$disk"
+    fi
+    fails "${command[@]}" 2>"$work/error"
+    grep -F "$work/a/$disk is in use on host b" "$work/error" || fails cat "$work/error"
+    says new
+    exec 8<&-
+    "${command[@]}"
+    says old
+}
+
 is_connected() { call b disk.list '' && [[ $reply == *'"connected":true'* ]]; }
 
 # a_vhost_user_client file|path
@@ -175,7 +196,7 @@ all_tests() {
         an_idle_descriptor_across_a_restart_of_the_daemon \
         no_disk_of_a_guest_changes_if_one_is_open a_descriptor_that_outlives_the_guest \
         'a_vhost_user_client '{file,path} a_writer_whose_host_has_died{,' and_returned'} \
-        opens_race_with_rollbacks; do
+        a_loop_device_and_the_command opens_race_with_rollbacks; do
         # shellcheck disable=SC2086 # a function and its argument
         [[ ! $each =~ ${ONLY:-.} ]] || try $each
     done
