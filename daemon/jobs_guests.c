@@ -83,7 +83,9 @@ jobs_update_guests(struct jobs *jobs, const char *name, const json_t *view)
 {
     const json_t *job = ledger_job(&jobs->ledger, name), *places = json_object_get(job, "places");
     const char *guests = job_text(json_object_get(job, "settings"), "guests");
-    json_auto_t *fields = guests ? jobs_resolve(view, guests, places, true) : NULL;
+    if (!guests)
+        return;
+    json_auto_t *fields = jobs_resolve(view, guests, places, true);
     const json_t *now = json_object_get(fields, "places");
     if (!json_object_size(now) ||
         (json_equal(now, places) && strcmp(json_text(fields, "settings/guests"), guests) == 0))

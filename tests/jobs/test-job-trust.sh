@@ -51,7 +51,8 @@ runs() {
 }
 stop_daemon() { kill "${running[$1]}" && wait "${running[$1]}"; }
 sees_both() {
-    on "$1" status --json | jq -e '.cluster_volumes[] | select(.label == "here").hosts == ["a", "b"]'
+    on "$1" status --json |
+        jq -e '.cluster_volumes[] | select(.label == "here").hosts == ["a", "b"]'
 }
 connected() { wait_until sees_both a && wait_until sees_both b; }
 
@@ -222,7 +223,7 @@ case_zone_restore() {
     expect 0 "" "${restore[@]}"
     expect 0 "" "${restore[@]}"
     expect 0 "" a backup run y --to "$dir/zone"
-    rm -r "$vms/y"
+    a delete y --yes --purge >/dev/null
     mount_slow
 }
 

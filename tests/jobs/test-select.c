@@ -93,7 +93,7 @@ test_success_means_all(void **state)
         "{\"all\": true}",
         "{\"tag\": \"prod\"}",
         "{\"zone\": \"outer\"}",
-        "{\"guests\": [\"u0\", \"u1\", \"u0\"], \"places\": {\"u0\": \"v0/g2\", \"u1\": \"v1/g1\"}}",
+        "{\"guests\": [\"u0\",\"u1\",\"u0\"], \"places\": {\"u0\": \"v0/g2\", \"u1\": \"v1/g1\"}}",
     };
     (void)state;
     for (unsigned seed = 1; seed <= 4000; seed++) {
