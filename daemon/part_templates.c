@@ -399,12 +399,11 @@ prepare(struct job *job, const json_t *args)
         return error;
     work->args = json_deep_copy(args);
     work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
-    if (!job->operation->of_guest) {
-        work->survey = bin_survey(agent);
-        work->rights = copy_rights(agent, job->request);
-    }
-    return job->operation->of_guest ? prepare_for_guest(agent, work)
-                                    : prepare_for_images(agent, work);
+    if (job->operation->of_guest)
+        return prepare_for_guest(agent, work);
+    work->survey = bin_survey(agent);
+    work->rights = copy_rights(agent, job->request);
+    return strncmp(job->operation->call, "iso.", 4) ? 0 : prepare_for_images(agent, work);
 }
 
 static void

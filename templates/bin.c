@@ -21,8 +21,13 @@
 static json_t *
 select_volumes(struct work *work)
 {
-    if (!work->volume)
+    const char *name = rpc_args_text(work->args, "volume");
+    if (!name)
         return json_incref(json_object_get(work->survey, "volumes"));
+    if (!work->volume) {
+        work_fail(work, -ENODEV, "volume %.200s is not mounted on any reachable host", name);
+        return work->rights.cluster ? NULL : json_array(); /* others may not probe for volumes */
+    }
     const json_t *volume = survey_volume(work->survey, work->volume->mount_point);
     if (!volume)
         work_fail(work, -ENODEV, "volume %s does not respond", work->volume->label);

@@ -23,7 +23,7 @@ start_hosts() {
         wait_until has_volume b a "$volume"
     done
     head -c 1M /dev/urandom >data
-    printf '\1CD001' | dd of=data bs=32K seek=1 conv=notrunc status=none # passes for an ISO image
+    printf '\1CD001' | dd of=data bs=32K seek=1 conv=notrunc,sync status=none # like an ISO image
 }
 
 at_end() {

@@ -56,7 +56,7 @@ disk_in_use() {
 iso_in_use() {
     expect 0 "" a iso add data tool.iso --volume one
     expect 3 "in use on host b" a iso rm tool.iso 7<>b-one/iso/tool.iso
-    new_guest boots "boot.kernel=$dir/a-one/iso//tool.iso"
+    new_guest boots "boot.kernel=$dir/a-one/iso/tool.iso"
     expect 3 "guest boots uses" a iso rm tool.iso
     expect 0 "" a set boots boot.kernel=
     expect 0 "" a iso rm tool.iso
