@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "access/audit.h"
 
-#include "api/subject.h"
+#include "base/subject.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"

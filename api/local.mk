@@ -5,7 +5,6 @@ api_libapi_a_SOURCES = \
 	api/hosts.c api/hosts.h \
 	api/news.c api/news.h \
 	api/space_history.c api/space_history.h \
-	api/subject.c api/subject.h \
 	api/verb.c api/verb.h api/verbs.h \
 	api/verbs_backup.c api/verbs_devices.c api/verbs_import.c api/verbs_jobs.c \
 	api/verbs_monitor.c api/verbs_templates.c \

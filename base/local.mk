@@ -20,6 +20,7 @@ base_libbase_a_SOURCES = \
 	base/rpc_verbs.c \
 	base/scope.h \
 	base/siphash.c base/siphash.h \
+	base/subject.c base/subject.h \
 	base/table.c base/table.h \
 	base/text.c base/text.h \
 	base/wire.c base/wire.h \

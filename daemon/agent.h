@@ -21,9 +21,9 @@
 #ifndef BOTELLA_DAEMON_AGENT_H
 #define BOTELLA_DAEMON_AGENT_H
 
-#include "api/subject.h"
 #include "base/loop.h"
 #include "base/rpc.h"
+#include "base/subject.h"
 #include "cluster/channel.h"
 #include "cluster/host.h"
 #include "cluster/membership.h"
@@ -51,7 +51,7 @@ struct agent_part {
     void (*hint)(void *self, const struct roster_host *from, const json_t *hint);
     /* Our channel to 'host' is up (calls go), or down. */
     void (*channel)(void *self, const char *host, bool up);
-    /* Adds its members to the answer of "status", and its alarms (api/subject.h). */
+    /* Adds its members to the answer of "status", and its alarms (base/subject.h). */
     void (*status)(void *self, json_t *status);
     /* Adds its members to what this host reports to the inventory (daemon/inventory/table.h). */
     void (*report)(void *self, json_t *report);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "zones/reach.h"
 
-#include "api/subject.h"
+#include "base/subject.h"
 #include "base/scope.h"
 
 #include <stdio.h>
@@ -96,12 +96,8 @@ reach_zone_of(const struct reach *reach, const json_t *item)
     static const struct {
         const char *key;
         bool is_volume;
-    } keys[] = { { "volume_uuid", true },
-                 { "volume", true },
-                 { "guest_uuid", false },
-                 { "guest", false },
-                 { "target", false },
-                 { "target", true } };
+    } keys[] = { { "volume_uuid", true }, { "volume", true },  { "guest_uuid", false },
+                 { "guest", false },      { "target", false }, { "target", true } };
     const char *zone = text_of(item, "zone"), *several = NULL;
     if (zone && *zone)
         return zone;

@@ -53,7 +53,8 @@ enum reach_verdict reach_call(const struct reach *reach, const char *call, enum 
 
 /* The zone of an event, task or other object by what it names; NULL if it names nothing known. */
 const char *reach_zone_of(const struct reach *reach, const json_t *item);
-/* Whether the peer may see such an object.  Its "subjects" (api/subject.h) decide if it has any. */
+/* Whether the peer may see such an object.  Its "subjects" (base/subject.h) decide if it has any.
+ */
 bool reach_sees(const struct reach *reach, const json_t *item);
 
 /* These return a new reference to what is left of 'json' for the peer. */

@@ -2,7 +2,7 @@
 /* botella events. */
 #include "cli/cmd/cmd.h"
 
-#include "api/subject.h"
+#include "base/subject.h"
 #include "base/table.h"
 #include "cli/fields.h"
 #include "cli/run.h"

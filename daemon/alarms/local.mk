@@ -7,7 +7,7 @@ daemon_alarms_libalarms_a_SOURCES = \
 	daemon/alarms/seen.c daemon/alarms/seen.h \
 	daemon/alarms/syslog_url.c daemon/alarms/syslog_url.h \
 	daemon/alarms/told.c daemon/alarms/told.h
-ALARMS_LIBS = daemon/alarms/libalarms.a $(API_LIBS) $(BASE_LIBS)
+ALARMS_LIBS = daemon/alarms/libalarms.a $(BASE_LIBS)
 
 base_libbase_a_SOURCES += base/helper_main.c base/helper_main.h
 daemon_botellad_SOURCES += daemon/helper.c daemon/helper.h \

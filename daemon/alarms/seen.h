@@ -26,7 +26,8 @@ struct alarm_time {
 
 void alarm_id(const char *host, const char *text, char ret_id[ALARM_ID_SIZE]);
 
-/* 'reports' is { HOST: REPORT }, see api/subject.h.  Drops alarms that were absent for the delay. */
+/* 'reports' is { HOST: REPORT }, see base/subject.h.  Drops alarms that were absent for the delay.
+ */
 void alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time);
 
 #endif

@@ -13,7 +13,7 @@
 #ifndef BOTELLA_DAEMON_INVENTORY_IDENTITY_H
 #define BOTELLA_DAEMON_INVENTORY_IDENTITY_H
 
-#include "api/subject.h"
+#include "base/subject.h"
 #include "daemon/inventory/view.h"
 
 /* Returns the guest's UUID, borrowed; NULL if it is stopped and its definition is unreadable. */

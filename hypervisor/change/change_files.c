@@ -6,7 +6,6 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "hypervisor/guest_files.h"
 #include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>

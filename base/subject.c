@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "api/subject.h"
+#include "base/subject.h"
 
 #include "base/rpc.h"
 

@@ -9,8 +9,8 @@
  * an array of subjects.  An alarm without subjects, such as an older host's, is only for those who
  * see the whole cluster.
  */
-#ifndef BOTELLA_API_SUBJECT_H
-#define BOTELLA_API_SUBJECT_H
+#ifndef BOTELLA_BASE_SUBJECT_H
+#define BOTELLA_BASE_SUBJECT_H
 
 #include <jansson.h>
 #include <stdbool.h>
