@@ -245,7 +245,8 @@ extract_pages(struct extraction *x, struct backup_reader *reader, uint64_t size,
             error = map_lost(x, length, why);
         if (error)
             return error;
-        error = x->sink->write(x->sink->arg, NULL, length, x->page_offset);
+        if (!x->point->lost)
+            error = x->sink->write(x->sink->arg, NULL, length, x->page_offset);
         if (error)
             return write_failed(x, error, why);
     }

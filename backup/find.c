@@ -64,6 +64,8 @@ describe(struct backup_store *store, const char *at, struct backup_folder *folde
             text_copy(folder->guest, json_text(point->manifest, "guest"));
             text_copy(folder->zone, json_text(point->manifest, "zone"));
             text_copy(folder->volume, json_text(point->manifest, "volume"));
+            snprintf(folder->source, sizeof folder->source, "%s",
+                     json_text(point->manifest, "source"));
         }
         backup_point_free(point);
         if (backup_is_damage(error) || error == BOT_EVERSION)
@@ -90,12 +92,15 @@ count_guests(const struct backup_query *query, const char *key, const char *valu
     return count;
 }
 
-/* Of a guest and its copies, only the one that was backed up has the folder's name. */
+/* Of a guest and its copies, only the one that was backed up has the folder's source or name. */
 static void
 set_name(const struct backup_query *query, struct backup_folder *folder)
 {
     const char *name = NULL;
-    if (count_guests(query, "uuid", folder->uuid, &name) == 1)
+    size_t count = count_guests(query, "uuid", folder->uuid, &name);
+    if (count > 1 && strcmp(folder->source, "-"))
+        count = count_guests(query, "source", folder->source, &name);
+    if (count == 1)
         text_copy(folder->name, name);
     else
         memcpy(folder->name, folder->guest, sizeof folder->name);

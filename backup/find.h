@@ -12,8 +12,9 @@ struct backup_query {
     const char *guest; /* name or UUID */
     const char *session;
     const char *at; /* a point's id, or its beginning, such as a date */
-    /* The guests that exist, [{name, uuid}].  The name of one stands for its UUID.  Only if that
-     * has no matching point, it also stands for guests of that name that no longer exist. */
+    /* The guests that exist, [{name, uuid, source?}].  The name of one stands for its UUID.  Only
+     * if that has no matching point, it also stands for guests of that name that no longer exist.
+     */
     const json_t *guests;
     bool no_namesakes; /* not even then */
 };
@@ -23,6 +24,7 @@ struct backup_folder {
     char session[BACKUP_NAME_SIZE], uuid[37];
     /* From its newest readable manifest; without one, 'zone' and 'volume' are empty. */
     char guest[BACKUP_NAME_SIZE], zone[BACKUP_NAME_SIZE], volume[BACKUP_NAME_SIZE];
+    char source[BACKUP_NAME_SIZE];
     char name[BACKUP_NAME_SIZE]; /* of the guest today, if it exists; else as 'guest' */
     int64_t time_ms;
     char newest[BACKUP_ID_SIZE]; /* of the points that match, damaged or not; "": none */

@@ -49,7 +49,7 @@ struct backup_sink {
     void *arg;
 };
 
-/* As backup_extract(); blocks that 'sink' has are not read. */
+/* As backup_extract(); blocks that 'sink' has are not read.  A salvage writes no zeros. */
 int backup_extract_to(struct backup_store *store, struct backup_point *point, unsigned file,
                       const struct backup_sink *sink, uint64_t *done,
                       struct target_error *why) BOT_CHECK_RESULT;

@@ -220,16 +220,24 @@ live_follow(struct backup_job *job, const struct live_guest *guest)
 
 /* --- a stopped guest -------------------------------------------------------------------------- */
 
+enum step { FETCH = 1, FINISH = 2 };
+
 static int
 complete_disk(struct backup_job *job, const struct live_guest *guest, struct unfinished *disk,
-              uint64_t *done)
+              unsigned steps, uint64_t *done)
 {
     int file = backup_point_file(guest->point, disk->file);
     const struct unfinished_origin origin = { NULL, guest->store, guest->point, (unsigned)file };
     int error = unfinished_open(disk, &job->why);
-    if (!error && !disk->is_done)
+    if (!error && !disk->is_done && steps & FETCH)
         error = unfinished_fetch_all(disk, &origin, done, &job->why);
-    if (!error)
+    if (!error && !disk->is_done && steps != (FETCH | FINISH)) {
+        error = steps == FETCH ? backup_overlay_flush(disk->overlay)
+                               : backup_overlay_fill(disk->overlay, NULL, disk->config.size, 0);
+        if (error)
+            backup_fail(&job->why, error, "cannot write %s: %s", disk->file, bot_strerror(error));
+    }
+    if (!error && steps & FINISH)
         error = unfinished_finish(disk, &job->why);
     else if (disk->overlay)
         (void)!backup_overlay_flush(disk->overlay); /* keeps what has been fetched */
@@ -249,8 +257,14 @@ live_complete(struct backup_job *job, const struct live_guest *guest)
     json_t *files = list_unfinished(folder_of(guest, folder));
     if (!files)
         return backup_fail(&job->why, -EIO, "cannot read %s", folder);
+    /* A salvage gives up no block before its map is complete, so it can be interrupted. */
+    bool salvages = guest->point->lost != NULL;
+    for (size_t i = 0; salvages && !error && i < json_array_size(files); i++)
+        error = complete_disk(job, guest, &(struct unfinished){ folder, file_at(files, i) }, FETCH,
+                              &done);
     for (size_t i = 0; !error && i < json_array_size(files); i++)
-        error = complete_disk(job, guest, &(struct unfinished){ folder, file_at(files, i) }, &done);
+        error = complete_disk(job, guest, &(struct unfinished){ folder, file_at(files, i) },
+                              salvages ? FINISH : FETCH | FINISH, &done);
     json_decref(files);
     return error;
 }

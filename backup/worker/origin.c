@@ -12,8 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define REMEDY \
-    "give the copy a new uuid (from uuidgen) in its guest.conf; see \"A copied guest\" in the runbooks"
+#define REMEDY                                                    \
+    "give the copy a new uuid (from uuidgen) in its guest.conf; " \
+    "see \"A copied guest\" in the runbooks"
 
 static bool
 same(const json_t *a, const char *a_key, const json_t *b, const char *b_key)
@@ -38,6 +39,26 @@ identify(const struct backup_job *job, json_t *guest)
         born_ns = status.stx_btime.tv_sec * 1000000000LL + status.stx_btime.tv_nsec;
     json_object_set_new(guest, "born_ns", json_integer(born_ns));
     json_object_set_new(guest, "source", json_sprintf("%llx-%lld", status.stx_ino, born_ns));
+}
+
+int
+origin_guests(struct backup_job *job, json_t **ret_guests)
+{
+    json_auto_t *seen = json_object();
+    json_t *guest;
+    size_t i;
+    int error = backup_job_guests(job, ret_guests);
+    if (error)
+        return error;
+    json_array_foreach(*ret_guests, i, guest) {
+        json_t *twin = json_object_get(seen, json_text(guest, "uuid"));
+        if (twin) {
+            identify(job, twin);
+            identify(job, guest);
+        }
+        json_object_set(seen, json_text(guest, "uuid"), guest);
+    }
+    return 0;
 }
 
 /* Returns the guest in the form of guest.list. */

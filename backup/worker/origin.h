@@ -30,5 +30,7 @@ int origin_check(struct origin *origin) BOT_CHECK_RESULT;
 void origin_record(const struct origin *origin, json_t *manifest);
 /* Adds to 'ids' the points from volumes that are not available: the original may still be there. */
 int origin_unproven(const struct origin *origin, json_t *ids) BOT_CHECK_RESULT;
+/* As backup_job_guests(), for a query: guests that share a UUID get their "source". */
+int origin_guests(struct backup_job *job, json_t **ret_guests) BOT_CHECK_RESULT;
 
 #endif

@@ -3,6 +3,7 @@
 #include "backup/worker/restore.h"
 
 #include "backup/upkeep.h"
+#include "backup/worker/origin.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -49,7 +50,7 @@ visit_all(struct tour *tour, visitor *visit, bool may_be_empty)
     json_auto_t *guests = NULL;
     int error = backup_job_store(job, "from", "credentials", &tour->store);
     if (!error)
-        error = backup_job_guests(job, &guests);
+        error = origin_guests(job, &guests);
     tour->query.guests = guests;
     tour->query.no_namesakes = backup_job_text(job, "keep") != NULL;
     if (!error)

@@ -4,6 +4,7 @@
 #include "backup/reader.h"
 #include "backup/survey.h"
 #include "backup/worker/live.h"
+#include "backup/worker/origin.h"
 #include "backup/worker/replace.h"
 #include "backup/worker/salvage.h"
 #include "backup/worker/unfinished.h"
@@ -540,7 +541,7 @@ backup_restore(struct backup_job *job)
         return backup_fail(&job->why, -EINVAL, "--salvage does not work with --live");
     int error = backup_job_store(job, "from", "credentials", &how.store);
     if (!error)
-        error = backup_job_guests(job, &guests);
+        error = origin_guests(job, &guests);
     query.guests = guests;
     if (!error)
         error = backup_find(how.store, &query, &how.point, &job->why);

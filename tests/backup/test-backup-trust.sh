@@ -106,6 +106,13 @@ case_copy() {
     expect 3 "same UUID" a backup run a-copy --to "$nas" --keep 1
     sed -i /^memroy/d $vms/c/guest.conf
     rm -r $vms/a-copy
+    expect 0 "" a rename c c3
+    copy_guest c3 fast c
+    expect 3 "same UUID as guest c3" a backup run c --to "$nas"
+    expect 0 "No restore points" a backup ls c --from "$nas"
+    restores_as c3 c.img --from "$nas"
+    rm -r $vms/c
+    expect 0 "" a rename c3 c
     expect 0 "" a move c slow
     back_up c --keep 1
     said "pruned:"

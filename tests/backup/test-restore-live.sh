@@ -47,7 +47,7 @@ is_restored() {
 restore() { on "$1" restore web --from nas --as live --key-file key "${@:2}"; }
 # At this rate it takes 8 minutes.
 restore_slowly() {
-    task=$(restore "$1" --live --bwlimit 64K --no-wait --json | jq -r .task)
+    task=$(restore "$1" --live --bwlimit 64K --no-wait --json "${@:2}" | jq -r .task)
     wait_until is_following
 }
 is_following() {
@@ -165,4 +165,17 @@ expect 0 "restored" restore b
 is_restored a/fast/vms/live/disk0.img 1
 expect 0 "" a show live --json
 is .state '"stopped"'
+discard
+
+echo "# the bin holds a replaced guest meanwhile; a salvage keeps what the new one has written"
+expect 0 "" a create live memory=64M --disk 1M --volume fast
+flip "$pack" $(((28 << 20) + 500000))
+restore_slowly a --replace
+wait_until has_started a 1
+wait_until is_in running a
+expect 0 "" a stop live
+expect 0 '"held": true' a bin ls --json
+expect 1 "lost: disk0.img offset $((28 << 20)) length 1048576" restore a --salvage
+fallocate -p -o 28M -l 1M web.img
+is_restored a/fast/vms/live/disk0.img 1
 discard
