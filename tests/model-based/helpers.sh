@@ -15,15 +15,25 @@ target=$LAB_DATA/backup
 # on HOST COMMAND...: cheaper than lab_on, for a command that starts no daemon.
 on() { PATH=$LAB_DIR/bin:$PATH nsenter -t "$(<"$LAB_DIR/$1/pid")" -m -n -p -u -i -- "${@:2}"; }
 
+# lun VOLUME: a file emulates COMPARE AND WRITE and persistent reservations, which tgt lacks.
+lun() {
+    if [[ ${MODEL_ARRAY:?} == tgt ]]; then
+        array_source "${lun_of[$1]}"
+    else
+        echo "$LAB_DATA/lun${lun_of[$1]}.img"
+    fi
+}
+
 # model_up PID: the lab belongs to that process, so the next run removes it if that is killed.
 model_up() {
-    local volume
+    local volume methods=()
+    [[ $MODEL_ARRAY != tgt ]] || methods=(--lockop reserve6 --fence time)
     "$lab_sh" up --array tgt --luns 2 --size 2G --profile safe
     echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
     mkdir "$target"
     for volume in fast slow; do
         on h1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
-            --lockop reserve6 --fence time "$(array_source "${lun_of[$volume]}")"
+            "${methods[@]}" "$(lun $volume)"
         mount_volume $volume h1 h2 h3
     done
 }
@@ -47,7 +57,7 @@ await_mounts() {
 mount_volume() {
     local host
     for host in "${@:2}"; do
-        lab_on "$host" mount --mkdir -t botella "$(array_source "${lun_of[$1]}")" "/vmfs/$1"
+        lab_on "$host" mount --mkdir -t botella "$(lun "$1")" "/vmfs/$1"
     done
     await_mounts "$1" 3
 }
@@ -63,7 +73,7 @@ unmount_volume() {
 
 check_volume() {
     unmount_volume "$1"
-    on h1 fsck.botella -n "$(array_source "${lun_of[$1]}")"
+    on h1 fsck.botella -n "$(lun "$1")"
 }
 
 # --- Writes and faults ---

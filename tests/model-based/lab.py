@@ -19,10 +19,11 @@ TIMEOUT_S = 180
 
 
 class Lab:
-    def __init__(self, build: Path) -> None:
-        self.script = Script(build, TARGET)
+    def __init__(self, build: Path, array: str) -> None:
+        self.script = Script(build, array, TARGET)
         self.environment = dict(os.environ, LAB_DIR=str(STATE), LAB_DATA=str(DATA),
-                                LAB_BUILD=str(build), PATH=f"{STATE}/bin:{os.environ['PATH']}")
+                                LAB_BUILD=str(build), MODEL_ARRAY=array,
+                                PATH=f"{STATE}/bin:{os.environ['PATH']}")
 
     def execute(self, *words: object) -> tuple[int, str, str]:
         done = subprocess.run(["timeout", "-k", "5", str(TIMEOUT_S), *map(str, words)],

@@ -47,6 +47,8 @@ def parse_arguments() -> argparse.Namespace:
         help="run sequences for this long, each in a new lab with the next seed")
     add("--build", type=Path, metavar="DIR", default=HELPERS.parents[2] / "build",
         help="test the programs in this build directory, which may be of another release")
+    add("--array", choices=("file", "tgt"), default="file",
+        help="the LUNs: shared files (the default), or iSCSI with RESERVE(6), which is slower")
     add("--without", type=names, metavar="NAME,...", default=set(),
         help="leave out these operations and checks, to look past a known fault")
     add("--keep-going", action="store_true", help="with --minutes: continue after a failure")
@@ -74,7 +76,7 @@ def report(lab: Lab, seed: int, steps: int, mismatch: Mismatch) -> None:
 
 
 def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals: Totals) -> bool:
-    lab, sequence = Lab(options.build.resolve()), None
+    lab, sequence = Lab(options.build.resolve(), options.array), None
     lab.helper("lab_in_use", record=False)
     say(f"seed {seed}: starting the lab")
     try:

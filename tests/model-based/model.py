@@ -87,7 +87,8 @@ class Job:
 
 @dataclass
 class Model:
-    has_bin: bool
+    has_bin: bool  # releases before 0.3.0 lack these two
+    has_salvage: bool
     guests: dict[str, Guest] = field(default_factory=dict)  # by name
     points: dict[str, Point] = field(default_factory=dict)  # by ID, oldest first
     jobs: dict[str, Job] = field(default_factory=dict)

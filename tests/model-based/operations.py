@@ -56,6 +56,7 @@ OPERATIONS = {
     "copy": Operation(1, scenario=scenarios.copy_directory),
     "damage": Operation(2, scenario=scenarios.damage),
     "verify": Operation(1, scenario=scenarios.verify),
+    "salvage": Operation(1, scenario=scenarios.salvage),
     "job-typo": Operation(1, scenario=scenarios.job_with_typo),
     "job-unmounted": Operation(1, scenario=scenarios.job_without_volume),
     "kill-host": Operation(1, scenario=scenarios.kill_host),

@@ -6,7 +6,7 @@ from typing import Iterator
 from command import Command
 from dice import TAGS, Dice
 from lab import TARGET, VOLUMES, Lab
-from model import Job, Model
+from model import Image, Job, Model
 from points import add_points, remove_points
 from reply import EACH, Reply
 
@@ -104,7 +104,8 @@ class Replace(RestoreCommand):
     def obstacles(self, model: Model) -> Iterator[str]:
         yield from super().obstacles(model)
         saved = model.points[self.point].guest.machine
-        if any(n not in saved.disks for n in self.guest(model).machine.disks):
+        if any(Image("", image.file) not in saved.images
+               for image in self.guest(model).machine.disks.values()):
             yield "it has a disk that the restore point lacks"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:

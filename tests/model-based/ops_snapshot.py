@@ -58,13 +58,14 @@ class Rollback(SnapshotCommand):
         self.choose_snapshot(model, dice)
         self.words = ["rollback", self.name, self.snapshot, "--yes"]
 
-    def obstacles(self, model: Model) -> Iterator[str]:
-        yield from super().obstacles(model)
-        if not set(self.source(model).disks.values()) <= set(self.guest(model).machine.images):
-            yield "a disk that the snapshot has left out is gone"
-
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         guest, then = self.guest(model), self.source(model).copy()
+        present = {image.file: image for image in guest.machine.disks.values()}
+        for number, image in list(then.disks.items()):
+            if image.volume:  # left out of the snapshot: it may have been moved or deleted
+                then.disks[number] = present.get(image.file, image)
+                if then.disks[number] not in guest.machine.images:
+                    del then.disks[number]
         then.images = guest.machine.images | then.images  # later disks stay, detached
         guest.machine = then
 

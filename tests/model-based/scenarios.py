@@ -2,10 +2,12 @@
 """Operations that are more than one botella command: writes, faults and mistakes."""
 import os
 
+from checks import check_image
 from dice import Dice, NotApplicable
 from lab import HOSTS, TARGET, VOLUMES, Lab
 from model import Guest, Model
 from points import add_points
+from reply import EACH
 
 
 def write(model: Model, dice: Dice, lab: Lab) -> None:
@@ -80,6 +82,22 @@ def verify(model: Model, dice: Dice, lab: Lab) -> None:
     reply.expect(["points", {"ok": False}, "point"], [point.id for point in damaged])
     for point in damaged:
         point.verified_damaged = True
+
+
+def salvage(model: Model, dice: Dice, lab: Lab) -> None:
+    """Every byte outside the ranges that it reports as lost must be right."""
+    point = dice.one(p for p in model.points.values() if model.has_salvage and model.is_damaged(p)
+                     and all(path.endswith(".pack") for path in p.objects & model.damaged))
+    host = dice.host()
+    reply = lab.botella(host, "restore", point.guest.uuid, "--from", TARGET, "--at", point.id,
+                        "--as", "salvaged", "--volume", "fast", "--salvage")
+    reply.exited(1 if reply.pick(["lost", EACH]) else 0)
+    for image, data in point.guest.machine.images.items():
+        wanted = bytearray(data)
+        for lost in reply.pick(["lost", {"file": image.file}]):
+            wanted[lost["offset"]:lost["offset"] + lost["length"]] = bytes(lost["length"])
+        check_image(lab, host, f"/vmfs/fast/vms/salvaged/{image.file}", bytes(wanted))
+    lab.botella(host, "delete", "salvaged", "--all", "--yes", "--purge").exited(0)
 
 
 def job_with_typo(model: Model, dice: Dice, lab: Lab) -> None:

@@ -16,11 +16,12 @@ class Mismatch(Exception):
 
 
 class Script:
-    def __init__(self, build: Path, target: str) -> None:
+    def __init__(self, build: Path, array: str, target: str) -> None:
         self.variables = {target: "target"}
         self.lines = [
             "#!/usr/bin/env bash",
             f"LAB_BUILD=${{LAB_BUILD:-{shlex.quote(str(build))}}}",
+            f"MODEL_ARRAY={array}",
             f". {shlex.quote(str(HELPERS))}",
             "model_up $$",
             '[[ ${KEEP_LAB:-} ]] || trap model_down EXIT',

@@ -23,7 +23,8 @@ class Sequence:
         self.lab, self.seed, self.totals = lab, seed, totals
         self.operations = {name: op for name, op in OPERATIONS.items() if name not in without}
         self.checks = [check for name, check in CHECKS.items() if name not in without]
-        self.model = Model(has_bin=lab.query("h1", "undelete", "--help").status == 0)
+        self.model = Model(has_bin=lab.query("h1", "undelete", "--help").status == 0,
+                           has_salvage="--salvage" in lab.query("h1", "restore", "--help").output)
         self.deck: list[str] = []
         self.steps = 0
 
