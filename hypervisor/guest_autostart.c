@@ -198,7 +198,7 @@ follow_rename(void *arg)
     if (!name && !guest_host_looked(start->host, start->volume, ""))
         autostart_failed(guest, -ENOENT, "it is no longer on its volume, or cannot be told from a copy");
     else if (!name || guest_get(start->host, name, start->volume, &renamed, why, sizeof why) ||
-             (renamed->autostarting && !renamed->autostart_ms))
+             (renamed->autostarting && !renamed->autostart_ms) || (guest_is_down(renamed) && guest_reload(renamed, why, sizeof why)))
         autostart_failed(guest, -EAGAIN, why);
     else
         swap_pending(guest, renamed);

@@ -156,18 +156,26 @@ commit_disk(struct change *change, const struct move *move)
     return error || !change->live ? error : keep_running(change, move, true);
 }
 
+/* Writes the definition beside the copies, under a name that is not published yet. */
 static int
-commit_whole(struct change *change, const struct move *move)
+stage_definition(struct change *change, const struct move *move)
 {
     char path[CHANGE_PATH_SIZE];
     CLEANUP_JSON json_t *settings = settings_for(move, true);
     CLEANUP_FREE char *text = NULL;
-    const char *to = move_mount(change, move->to);
-    if (!to || !move_folder_path(change, move->to, MOVE_CONF_NEW, path))
+    if (!move_folder_path(change, move->to, MOVE_CONF_NEW, path))
         return -ENODEV;
     int error = change_plan(change, settings, &text);
-    if (!error && text)
-        error = file_replace(path, text, strlen(text), 0640);
+    return error || !text ? error : file_replace(path, text, strlen(text), 0640);
+}
+
+static int
+commit_whole(struct change *change, const struct move *move)
+{
+    const char *to = move_mount(change, move->to);
+    if (!to)
+        return -ENODEV;
+    int error = stage_definition(change, move);
     if (!error)
         error = change_record(change, to, CHANGE_RECORD_CREATE);
     if (!error)

@@ -47,7 +47,9 @@ expect 3 "has snapshots, such as before" a disk move web 0 two
 expect 3 "has snapshots" a disk remove web 0 --delete
 expect 0 "" a snapshot delete web before
 fallocate -l 600M "$web/big"
-fallocate -l 600M "$two/big"
+fallocate -l $(($(stat -f -c '%a * %S' "$two") - (4 << 20))) "$two/big"
+expect 0 "would move" a move web two --dry-run # unwritten space is not copied
+dd if=/dev/urandom of="$web/big" bs=1M count=8 conv=notrunc,fsync status=none
 expect 3 "are needed" a move web two
 rm "$web/big" "$two/big"
 cmp "$web/guest.conf" "$dir/before" || fail "guest.conf has changed"
