@@ -60,6 +60,16 @@ remove_items(struct change *change, const struct move *move, bool copies)
     return 0;
 }
 
+/* The name stays locked until the folder is gone; the unlock then removes the lock file too. */
+static void
+release_record(struct change *change)
+{
+    struct guest_lock *lock = change->lock;
+    change->lock = NULL;
+    change_release(change);
+    change->lock = lock;
+}
+
 /* Removes the guest's folder on 'label', with the hidden definition 'conf_name'. */
 static int
 remove_folder(struct change *change, const struct move *move, const char *label,
@@ -75,7 +85,7 @@ remove_folder(struct change *change, const struct move *move, const char *label,
         return change_fail_errno(change, path);
     int error = remove_items(change, move, move->phase == MOVE_UNDONE);
     if (strcmp(mount, change->volume) == 0)
-        change_release(change);
+        release_record(change);
     else if (!change_record(change, mount, CHANGE_RECORD_TAKE))
         (void)change_record(change, mount, CHANGE_RECORD_RELEASE);
     else if (!error)
