@@ -250,7 +250,7 @@ case_crash() {
     exec 7>&-
     wait_until test ! -e $vms/x
     kill -9 "$worker"
-    wait_until a show x
+    wait_until grep -q 'guest x: undeleted' a.log
     same $vms/x/disk0.img old.img
 }
 
