@@ -11,6 +11,8 @@
 #include <string.h>
 
 #define BLANKS " \t\r"
+#define BASE64 "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+#define SHA1_DIGITS 27
 #define NAME_SIZE 300
 
 /* The brackets of "[HOST]:PORT" are no character class. */
@@ -41,6 +43,19 @@ matches(char *patterns, const struct known_host_query *query)
         found = true;
     }
     return found;
+}
+
+/* "|1|SALT=|HASH=".  libssh2 1.10 leaks memory on a hash of another length. */
+static bool
+is_hashed(const char *name)
+{
+    if (strncmp(name, "|1", 2) != 0)
+        return false;
+    name += 2;
+    for (int part = 0; part < 2; part++, name += SHA1_DIGITS + 2)
+        if (*name != '|' || strspn(name + 1, BASE64) != SHA1_DIGITS || name[SHA1_DIGITS + 1] != '=')
+            return false;
+    return !*name;
 }
 
 static enum known_host
@@ -78,7 +93,7 @@ check_line(LIBSSH2_SESSION *session, char *line, const struct known_host_query *
     const char *type = strtok_r(NULL, BLANKS, &rest), *key = strtok_r(NULL, BLANKS, &rest);
     if (!names || !type || !key || strchr("#@", *names) || strcmp(type, query->type) != 0)
         return KNOWN_HOST_ABSENT;
-    bool hashed = *names == '|';
+    bool hashed = is_hashed(names);
     if (!hashed && !matches(names, query))
         return KNOWN_HOST_ABSENT;
     enum known_host found = compare(session, hashed ? names : NULL, key, query);
