@@ -148,6 +148,21 @@ await runSteps({
     assert.ok((await botella('list')).every(({ name }) => !['copy', 'spare'].includes(name)));
   },
 
+  async 'recycle bin'() {
+    await open(page, 'fast');
+    await tab(page, 'Recycle bin');
+    await button(row(main(page), 'spare'), 'Undelete').click();
+    await submit(page, 'Undelete', { Name: 'back' });
+    await open(page, 'back');
+    await menu(page, 'Actions', 'Delete');
+    await submit(page, 'Delete');
+    await open(page, 'fast');
+    await tab(page, 'Recycle bin');
+    await button(row(main(page), 'back'), 'Delete permanently').click();
+    await submit(page, 'Delete permanently');
+    await sees(main(page), 'No deleted guests');
+  },
+
   async import() {
     fs.copyFileSync(`${data}/echo.img`, `${data}/old.img`);
     fs.truncateSync(`${data}/old.img`, 1 << 20);

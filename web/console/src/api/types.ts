@@ -136,6 +136,15 @@ export interface Space {
   days_to_full: number | null;
   guests: { guest: string; size_bytes: number; used_bytes: number; held_bytes: number }[];
 }
+export interface BinEntry {
+  id: string;
+  guest: string | null;
+  deleted_ns: number | null;
+  expires_ns: number | null;
+  used_bytes: number;
+  whole: boolean;
+  problem: string | null;
+}
 export interface Image {
   name: string;
   volume: string;
@@ -326,6 +335,7 @@ export interface Answers {
   'alarm.show': { settings: Record<string, string> };
   'audit.list': Records<AuditRecord>;
   'backup.list': { points: RestorePoint[] };
+  'bin.list': { entries: BinEntry[] };
   'directory.show': {
     configured: boolean;
     domain?: string;

@@ -202,12 +202,17 @@ function remove(guests: Guest[]) {
   openForm(t('Delete'), {
     action: t('Delete'),
     danger: true,
-    text: `${namesOf(guests)}\n\n${t('Definition, disks and snapshots are deleted. This cannot be undone.')}`,
-    fields: [{ key: 'keep', label: t('Keep the disks'), kind: 'switch' }],
-    submit: ({ keep }) =>
-      each(guests, 'guest.delete', { keep_disks: Boolean(keep) }).then(() => {
-        if (location.pathname.startsWith('/guests/')) navigate('/guests');
-      }),
+    text: `${namesOf(guests)}\n\n${t('Definition, disks and snapshots move to the recycle bin of the volume. They can be undeleted until the retention time ends or the space is needed.')}`,
+    fields: [
+      { key: 'keep', label: t('Keep the disks'), kind: 'switch' },
+      { key: 'purge', label: t('Skip the recycle bin (cannot be undone)'), kind: 'switch' },
+    ],
+    submit: ({ keep, purge }) =>
+      each(guests, 'guest.delete', { keep_disks: Boolean(keep), purge: Boolean(purge) }).then(
+        () => {
+          if (location.pathname.startsWith('/guests/')) navigate('/guests');
+        },
+      ),
   });
 }
 

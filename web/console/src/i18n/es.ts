@@ -108,13 +108,17 @@ export const es = {
   Day: 'Día',
   Default: 'Predeterminado',
   'Default: the current time': 'Predeterminado: la hora actual',
-  'Definition, disks and snapshots are deleted. This cannot be undone.':
-    'Se eliminan la definición, los discos y las instantáneas. No se puede deshacer.',
+  'Definition, disks and snapshots move to the recycle bin of the volume. They can be undeleted until the retention time ends or the space is needed.':
+    'La definición, los discos y las instantáneas pasan a la papelera del volumen. Se pueden recuperar hasta que venza el plazo de retención o se necesite el espacio.',
   Delete: 'Eliminar',
+  'Delete permanently': 'Eliminar definitivamente',
   'Delete the image {name}?': '¿Eliminar la imagen {name}?',
   'Delete the job {name}? Its restore points are kept.':
     '¿Eliminar el trabajo {name}? Sus puntos de restauración se conservan.',
   'Delete the snapshot {name}?': '¿Eliminar la instantánea {name}?',
+  'Delete {name} permanently? This cannot be undone.':
+    '¿Eliminar {name} definitivamente? No se puede deshacer.',
+  Deleted: 'Eliminada',
   Denied: 'Denegada',
   Deploy: 'Desplegar',
   'Deploy from template': 'Desplegar desde plantilla',
@@ -296,6 +300,7 @@ export const es = {
   'No findings': 'No se han encontrado problemas',
   'No guest starts on or migrates to a host in maintenance.':
     'Ninguna máquina se inicia en un host en mantenimiento ni migra a él.',
+  'No deleted guests': 'No hay máquinas eliminadas',
   'No guests': 'No hay máquinas',
   'No host': 'Ningún host',
   'No hosts': 'No hay hosts',
@@ -357,6 +362,8 @@ export const es = {
   'Recent events': 'Eventos recientes',
   'Recent tasks': 'Tareas recientes',
   'Recorded by {host}': 'Registrado por {host}',
+  Recoverable: 'Recuperable',
+  'Recycle bin': 'Papelera',
   'Registered paths': 'Rutas registradas',
   'Rehearse failover': 'Ensayar la conmutación',
   'Release from zone {zone}': 'Liberar de la zona {zone}',
@@ -420,6 +427,7 @@ export const es = {
   Size: 'Tamaño',
   'Skip to content': 'Saltar al contenido',
   'Snapshot taken': 'Instantánea creada',
+  'Skip the recycle bin (cannot be undone)': 'Omitir la papelera (no se puede deshacer)',
   Snapshots: 'Instantáneas',
   'Some guests could not be restarted.': 'Algunas máquinas no se podrían reiniciar.',
   Source: 'Origen',
@@ -486,6 +494,7 @@ export const es = {
   'Try again': 'Reintentar',
   Type: 'Tipo',
   Unchanged: 'Sin cambios',
+  Undelete: 'Recuperar',
   'Unexpected answer from the server (HTTP {status}).':
     'Respuesta inesperada del servidor (HTTP {status}).',
   Unknown: 'Desconocido',

@@ -26,6 +26,7 @@ import {
 import { Empty, Loaded, Notice } from '../ui/states';
 import { openUpload } from '../wizards/upload';
 import { GuestTable } from './Guests';
+import { RecycleBin } from './RecycleBin';
 
 const useSpace = (volume: Volume) =>
   useCall('volume.df', { volume: volume.uuid }, { costly: true, every: 30_000 });
@@ -297,6 +298,7 @@ export function VolumePage({ volume, inventory }: { volume: Volume; inventory: I
             ),
           },
           { id: 'images', label: t('ISO images'), content: <Images volume={volume} /> },
+          { id: 'bin', label: t('Recycle bin'), content: <RecycleBin volume={volume} /> },
         ]}
       />
     </Page>
