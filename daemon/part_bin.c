@@ -59,9 +59,9 @@ list_mounted(const struct agent *agent)
     const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     for (; volume; volume = volume->next)
         if (responds(volume))
-            json_array_append_new(list, json_pack("{s:s, s:s, s:s}", "label", volume->label, "zone",
-                                                  volume->zone, "mount_point",
-                                                  volume->mount_point));
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:s, s:s}", "label", volume->label, "zone",
+                                            volume->zone, "mount_point", volume->mount_point));
     return list;
 }
 

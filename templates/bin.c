@@ -260,8 +260,9 @@ static int
 check_doubts(struct work *work, const struct bin_entry *entry)
 {
     if (entry->record && !entry->is_home && bin_may_have_home(entry))
-        return work_fail(work, BOT_EREFUSED,
-                         "these are only its disks; purge it on the volume that it was deleted from");
+        return work_fail(
+            work, BOT_EREFUSED,
+            "these are only its disks; purge it on the volume that it was deleted from");
     if (entry->parts[0].state == BIN_OPEN)
         return work_fail(work, -EBUSY, "a delete or undelete has not finished; undelete it first");
     if (entry->parts[0].state == BIN_HELD && bin_awaits_replacement(entry, !work_has(work, "all")))

@@ -160,10 +160,7 @@ show_purged(const json_t *result)
 }
 
 const struct verb_code bin_codes[] = {
-    { NULL, "delete", cmd_delete, show_deleted },
-    { NULL, "undelete", .show = show_undeleted },
-    { "bin", "ls", .show = show_entries },
-    { "bin", "purge", .show = show_purged },
-    { "bin", "retention", .show = show_retention },
-    { 0 },
+    { NULL, "delete", cmd_delete, show_deleted },   { NULL, "undelete", .show = show_undeleted },
+    { "bin", "ls", .show = show_entries },          { "bin", "purge", .show = show_purged },
+    { "bin", "retention", .show = show_retention }, { 0 },
 };

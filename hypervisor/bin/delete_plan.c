@@ -15,7 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#define RESTORE_PREFIX ".restore-" /* hypervisor/guest_restore.h */
+#define RESTORE_PREFIX ".restore-"       /* hypervisor/guest_restore.h */
 #define MOVE_JOURNAL "%s/.moves/%s.json" /* hypervisor/change/move_journal.h */
 
 /* vms/NAME, or disks/UUID on some volume. */
@@ -226,13 +226,12 @@ read_guest(struct guest_deletion *deletion)
         return bin_fail(deletion->why, BOT_EREFUSED, "its UUID is %s, not %s; nothing was deleted",
                         conf->uuid, deletion->uuid);
     text_lower(deletion->uuid);
-    deletion->record = json_pack("{s:s, s:s, s:s, s:o, s:o, s:I, s:i, s:I, s:I, s:[], s:[]}",
-                                 "guest", deletion->name, "as", deletion->name, "uuid",
-                                 deletion->uuid, "tags", rpc_json_text(conf->tags), "owner",
-                                 rpc_json_text(conf->owner), "deleted_ns",
-                                 (json_int_t)clock_wall_ns(), "mode", (int)(st.st_mode & 07777),
-                                 "uid", (json_int_t)st.st_uid, "gid", (json_int_t)st.st_gid,
-                                 "volumes", "needs");
+    deletion->record =
+        json_pack("{s:s, s:s, s:s, s:o, s:o, s:I, s:i, s:I, s:I, s:[], s:[]}", "guest",
+                  deletion->name, "as", deletion->name, "uuid", deletion->uuid, "tags",
+                  rpc_json_text(conf->tags), "owner", rpc_json_text(conf->owner), "deleted_ns",
+                  (json_int_t)clock_wall_ns(), "mode", (int)(st.st_mode & 07777), "uid",
+                  (json_int_t)st.st_uid, "gid", (json_int_t)st.st_gid, "volumes", "needs");
     deletion->result = json_pack("{s:[], s:[], s:[], s:b, s:n}", "removed", "left", "notes",
                                  "purged", deletion->purge, "bin");
     return deletion->record && deletion->result ? 0 : bin_fail_at(deletion->why, -ENOMEM, path);

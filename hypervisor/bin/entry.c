@@ -234,10 +234,9 @@ bin_set_state(struct bin_entry *entry, unsigned n, enum bin_state state, char wh
     CLEANUP_CLOSE int fd = open(bin_path(entry, n, RECYCLE_SUFFIX, path),
                                 O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     int flags = part->state == BIN_KEPT || part->state == BIN_GONE ? XATTR_CREATE : 0;
-    if (fd < 0 ||
-        (state == BIN_KEPT
-             ? fremovexattr(fd, RECYCLE_CLAIM)
-             : fsetxattr(fd, RECYCLE_CLAIM, claims[state], RECYCLE_CLAIM_SIZE, flags))) {
+    if (fd < 0 || (state == BIN_KEPT
+                       ? fremovexattr(fd, RECYCLE_CLAIM)
+                       : fsetxattr(fd, RECYCLE_CLAIM, claims[state], RECYCLE_CLAIM_SIZE, flags))) {
         if (errno != EEXIST && errno != ENOENT && errno != ESTALE)
             return bin_fail_at(why, -errno, path);
         part->state = BIN_GONE;
@@ -311,8 +310,8 @@ bin_entry_create(struct bin_entry *entry, const json_t *survey, const json_t *re
         const json_t *volume = survey_volume(survey, label_at(record, n));
         json_t *copy = json_deep_copy(record);
         json_object_set_new(copy, "volume", json_string(label_at(record, n)));
-        entry->parts[entry->count++] =
-            (struct bin_part){ volume, json_text(volume, "label"), copy, BIN_MISSING };
+        entry->parts[entry->count++] = (struct bin_part){ volume, json_text(volume, "label"), copy,
+                                                          BIN_MISSING };
     }
     entry->record = entry->parts[0].record;
     int error = choose_id(entry, why);

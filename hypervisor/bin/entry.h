@@ -57,7 +57,8 @@ struct bin_entry {
 /* Appends the IDs in the bin of 'volume' to 'ids', oldest first. */
 int bin_ids(const json_t *volume, json_t *ids, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Creates the bin of 'volume' if it has none, and writes its path. */
-int bin_make(const json_t *volume, char ret_path[PATH_MAX], char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+int bin_make(const json_t *volume, char ret_path[PATH_MAX],
+             char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
 /* Reads entry 'id' of 'volume'.  -ENOENT: it is gone; -EBUSY: 'lock' is set, and somebody else has
  * it.  'entry' is to be closed in any case. */

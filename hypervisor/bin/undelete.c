@@ -265,7 +265,8 @@ close_again(struct bin_entry *entry, enum bin_state state)
         return;
     if (bin_keep(entry, state == BIN_HELD ? state : BIN_KEPT, why))
         log_warn("recycle bin entry %s: %s", entry->id, why);
-    else if (bin_owns_folder(entry, bin_guest_folder(entry, json_text(entry->record, "as"), folder)))
+    else if (bin_owns_folder(entry,
+                             bin_guest_folder(entry, json_text(entry->record, "as"), folder)))
         (void)rmdir(folder);
 }
 

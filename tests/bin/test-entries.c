@@ -40,9 +40,12 @@ step(void)
 }
 
 /* NOLINTBEGIN(bugprone-*): the linker's names, and lists as macro arguments */
-#define WRAP(name, parameters, result)                                                             \
-    int __real_##name parameters, __wrap_##name parameters;                                        \
-    int __wrap_##name parameters { return step() ? -1 : result; }
+#define WRAP(name, parameters, result)                      \
+    int __real_##name parameters, __wrap_##name parameters; \
+    int __wrap_##name parameters                            \
+    {                                                       \
+        return step() ? -1 : result;                        \
+    }
 WRAP(renameat2, (int a, const char *b, int c, const char *d, unsigned e),
      __real_renameat2(a, b, c, d, e))
 WRAP(mkdir, (const char *a, mode_t b), __real_mkdir(a, b))
@@ -108,7 +111,8 @@ static int
 delete_as(enum guest_delete_what what, bool purge, bool hold)
 {
     static struct guest_deletion deletion;
-    deletion = (struct guest_deletion){ json_incref(survey), "one", "web", UUID, what, purge, hold };
+    deletion =
+        (struct guest_deletion){ json_incref(survey), "one", "web", UUID, what, purge, hold };
     int error = guest_delete_plan(&deletion);
     if (!error)
         error = guest_delete_files(&deletion);
@@ -327,8 +331,8 @@ a_guest_with_an_unfinished_move_stays(void **state)
 static void
 paths_are_found_in_text(void **state)
 {
-    static const char *const named[] = { "/a/vms/x/d",        "/a//vms/./x/d",
-                                         "/a/vms/y/../x/d",   "/a/vms/x/d/below",
+    static const char *const named[] = { "/a/vms/x/d",         "/a//vms/./x/d",
+                                         "/a/vms/y/../x/d",    "/a/vms/x/d/below",
                                          "/elsewhere/vms/x/d", "-drive file=/a/vms/x/d,if=ide" };
     static const char *const others[] = { "", "/a/vms/x/d2", "/b/vms/x/d", "/a/vms/xx/d", "/../" };
     json_auto_t *two = json_pack("{s:[{s:s}, {s:s}]}", "volumes", "mount_point", "/a",

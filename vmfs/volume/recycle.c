@@ -37,7 +37,7 @@ struct listing {
     struct listed {
         char name[VMFS_NAME_MAX + 1];
         uint8_t type;
-    } *items;
+    } * items;
     size_t count;
     uint64_t cookie;
 };
@@ -122,7 +122,8 @@ read_state(struct entry *entry)
 {
     char claim[RECYCLE_CLAIM_SIZE + 1] = "";
     size_t length;
-    int err = vmfs_getxattr(entry->file, RECYCLE_RECORD, entry->record, RECYCLE_RECORD_MAX, &length);
+    int err = vmfs_getxattr(entry->file, RECYCLE_RECORD, entry->record, RECYCLE_RECORD_MAX,
+                            &length);
     if (err && err != -ENODATA)
         return err;
     err = vmfs_getxattr(entry->file, RECYCLE_CLAIM, claim, RECYCLE_CLAIM_SIZE, &length);
