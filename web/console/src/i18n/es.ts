@@ -230,8 +230,8 @@ export const es = {
   'It has not mounted the volume {volume}.': 'No tiene montado el volumen {volume}.',
   'It has not run yet': 'Aún no se ha ejecutado',
   'It is not in the zone {zone}.': 'No está en la zona {zone}.',
-  'It must be stopped. Its disks and snapshots are deleted.':
-    'Debe estar detenida. Se eliminan sus discos e instantáneas.',
+  'It must be stopped. It moves to the recycle bin with its snapshots.':
+    'Debe estar detenida. Pasa a la papelera con sus instantáneas.',
   'It runs on {host} now.': 'Ahora se ejecuta en {host}.',
   'Its definition has an error': 'Su definición tiene un error',
   'Its memory changes faster than it can be copied, so its CPUs will be slowed by {percent} %.':

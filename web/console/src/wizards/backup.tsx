@@ -120,7 +120,7 @@ function Restore({
     {
       key: 'replace',
       label: t('Replace {name}', { name: point.guest }),
-      help: t('It must be stopped. Its disks and snapshots are deleted.'),
+      help: t('It must be stopped. It moves to the recycle bin with its snapshots.'),
       kind: 'switch',
       hidden: !exists,
     },
