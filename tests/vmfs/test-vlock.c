@@ -752,6 +752,44 @@ wait_for_lock(void *arg)
     return NULL;
 }
 
+static void *
+pin_soon(void *arg)
+{
+    struct waiter *w = arg;
+    struct vmfs_lock *lock = get(w->f, &w->f->a, 0);
+
+    clock_sleep_ms(200);
+    w->result = vmfs_lock_pin(&w->f->a.vol, lock, true);
+    vmfs_lock_put(&w->f->a.vol, lock);
+    return NULL;
+}
+
+/* Two hosts start one guest: the loser is already waiting when the winner pins the run record. */
+static void
+test_pin_ends_a_wait(void **state)
+{
+    static const enum vmfs_lock_want wants[] = { VMFS_LOCK_WRITE, VMFS_LOCK_READ };
+    struct fixture *f = *state;
+    struct vmfs_lock *a = get(f, &f->a, 0), *b = get(f, &f->b, 0);
+    struct waiter w = { .f = f };
+    pthread_t thread;
+
+    begin(&f->a, a, VMFS_LOCK_WRITE);
+    for (size_t i = 0; i < ARRAY_SIZE(wants); i++) {
+        uint64_t timeout_at_ms = clock_now_ms() + LONG_MS;
+
+        assert_int_equal(pthread_create(&thread, NULL, pin_soon, &w), 0);
+        assert_int_equal(vmfs_lock_begin(&f->b.vol, b, wants[i], LONG_MS), BOT_ELOCKED);
+        assert_int_equal(pthread_join(thread, NULL), 0);
+        assert_int_equal(w.result, 0);
+        assert_true(clock_now_ms() < timeout_at_ms);
+        assert_int_equal(vmfs_lock_pin(&f->a.vol, a, false), 0);
+    }
+    end(&f->a, a, VMFS_LOCK_WRITE);
+    vmfs_lock_put(&f->a.vol, a);
+    vmfs_lock_put(&f->b.vol, b);
+}
+
 static void
 test_lost_rights(void **state)
 {
@@ -989,6 +1027,7 @@ main(void)
         cmocka_unit_test_setup_teardown(test_disk_of_a_stopped_guest, setup, teardown),
         cmocka_unit_test_setup_teardown(test_family_after_restart, setup, teardown),
         cmocka_unit_test_setup_teardown(test_dead_hosts_lock, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_pin_ends_a_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lost_rights, setup, teardown),
         cmocka_unit_test_setup_teardown(test_table_stays_small, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bad_addresses, setup, teardown),

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #define VLOCK_LOOK_MS 10        /* how often who lets another host come first looks whether it has */
+#define VLOCK_PIN_CHECK_MS 1000u /* how often a waiter checks whether the owner has pinned the lock meanwhile */
 
 static uint64_t
 vlock_left_ms(uint64_t until_ms)
@@ -32,6 +33,14 @@ vlock_is_pinned(const struct lock_record *record)
             record->phase == LOCK_PHASE_RETURNED);
 }
 
+static uint64_t
+vlock_slice_ms(uint64_t until_ms)
+{
+    uint64_t left_ms = vlock_left_ms(until_ms);
+
+    return MIN_OF(left_ms, VLOCK_PIN_CHECK_MS);
+}
+
 /* Takes the lock from whoever has it; without the mutex. */
 static int
 vlock_do_take(struct vmfs_locks *locks, uint64_t address, const struct lock_record *known, uint64_t until_ms,
@@ -39,29 +48,25 @@ vlock_do_take(struct vmfs_locks *locks, uint64_t address, const struct lock_reco
 {
     struct lockspace *ls = locks->vol->ls;
     struct lock_record record = { .parent = 0 }, parent;
-    uint64_t left_ms;
     int r = lockspace_try(ls, address, LOCK_EXCLUSIVE, known, &record);
 
+    while (r == BOT_ELOCKED && !vlock_is_pinned(&record) && vlock_left_ms(until_ms) > 0) {
+        if (record.parent) {
+            /* The owner of the parent is asked for the parent. */
+            r = lockspace_read(ls, record.parent, &parent);
+            if (r < 0)
+                return r;
+            if (vlock_is_pinned(&parent))
+                return BOT_ELOCKED;
+            r = lockspace_wait_readable(ls, record.parent, vlock_slice_ms(until_ms), &parent);
+            if (r < 0)
+                continue;
+        }
+        r = lockspace_take(ls, address, LOCK_EXCLUSIVE, NULL, vlock_slice_ms(until_ms), &record);
+    }
     if (r == 0)
         *ret_record = record;
-    if (r != BOT_ELOCKED)
-        return r;
-    left_ms = vlock_left_ms(until_ms);
-    if (vlock_is_pinned(&record) || left_ms == 0)
-        return BOT_ELOCKED;
-    if (record.parent) {
-        /* The owner of the parent is asked for the parent. */
-        r = lockspace_read(ls, record.parent, &parent);
-        if (r < 0)
-            return r;
-        if (vlock_is_pinned(&parent))
-            return BOT_ELOCKED;
-        r = lockspace_wait_readable(ls, record.parent, left_ms, &parent);
-        if (r < 0)
-            return r;
-        left_ms = vlock_left_ms(until_ms);
-    }
-    return lockspace_take(ls, address, LOCK_EXCLUSIVE, NULL, left_ms, ret_record);
+    return r;
 }
 
 void
@@ -186,9 +191,9 @@ vlock_view_one(struct vmfs_locks *locks, uint64_t address, enum vmfs_lock_want w
     struct lockspace *ls = locks->vol->ls;
     int r = lockspace_wait_readable(ls, address, 0, ret_record);
 
-    if (r == BOT_ELOCKED && want == VMFS_LOCK_READ && ret_record->parent == 0 && !vlock_is_pinned(ret_record) &&
-        vlock_left_ms(until_ms) > 0)
-        r = lockspace_wait_readable(ls, address, vlock_left_ms(until_ms), ret_record);
+    while (r == BOT_ELOCKED && want == VMFS_LOCK_READ && ret_record->parent == 0 && !vlock_is_pinned(ret_record) &&
+           vlock_left_ms(until_ms) > 0)
+        r = lockspace_wait_readable(ls, address, vlock_slice_ms(until_ms), ret_record);
     return r;
 }
 
