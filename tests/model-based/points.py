@@ -34,6 +34,9 @@ def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int) -> No
     for guest in guests:
         entry: JsonPath = ["guests", {"uuid": guest.uuid, "ok": True}]
         point = reply.learn("point", [*entry, "point"])
+        newest = max((earlier.id for earlier in model.points_of(guest.uuid)), default="")
+        reply.require(point > newest, f"{point} sorts before the earlier {newest}",
+                      f'({to_jq(entry)} | .point) > "{newest}"')
         model.points[point] = Point(point, as_backed_up(guest), objects_of(guest.uuid, point))
         remove_points(model, reply, [*entry, "pruned", EACH], guest.uuid, keep)
 
