@@ -96,7 +96,8 @@ child_start(struct job *job, const struct jail *jail, child_function *function, 
 }
 
 static int
-start_qemu_img(struct job *job, const struct jail *jail, const char *const *argv, struct child *ret_child)
+start_qemu_img(struct job *job, const struct jail *jail, const char *const *argv,
+               struct child *ret_child)
 {
     static const char *const folders[] = {
         "/usr/local/bin",

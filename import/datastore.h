@@ -2,7 +2,7 @@
 /*
  * Mounts a VMFS datastore read-only, visible to this process and its children only.
  *
- * Its server (import/esx/server.h) runs in a jail.  It cannot mount there, so this process does.  It
+ * Its server (import/esx/server.h) runs in a jail.  It cannot mount there, so this process does. It
  * gets block devices as read-only loop devices.
  */
 #ifndef BOTELLA_IMPORT_DATASTORE_H
@@ -18,13 +18,15 @@ struct datastore {
     size_t fd_count;
 };
 
-/* Reads "source", "extents" and "ignore_locks" of the job.  datastore_close() follows either way. */
+/* Reads "source", "extents" and "ignore_locks" of the job.  datastore_close() follows either way.
+ */
 int datastore_open(struct job *job, unsigned version, struct datastore *datastore) BOT_CHECK_RESULT;
 void datastore_close(struct datastore *datastore);
 
 /* If any access to the datastore has failed since the last call, even one that its caller ignored,
  * returns an error and gives the cause.  Otherwise, and without a datastore, returns 'error'. */
-int datastore_explain(const struct datastore *datastore, int error, struct why *why) BOT_CHECK_RESULT;
+int datastore_explain(const struct datastore *datastore, int error,
+                      struct why *why) BOT_CHECK_RESULT;
 
 /* Checks on the LUN that no file among the keys of 'files' is locked or has been modified.  A lock
  * that is ignored becomes a note of 'machine'. */

@@ -255,7 +255,8 @@ publish(const struct exporter *exporter)
             return error;
         }
         json_array_append_new(json_object_get(exporter->result, "files"),
-                              json_pack("{s:s, s:I}", "path", to, "bytes", (json_int_t)files[i].st_size));
+                              json_pack("{s:s, s:I}", "path", to, "bytes",
+                                        (json_int_t)files[i].st_size));
     }
     int error = file_sync_folder_of(destination(exporter, 0, to));
     return error ? WHY(&exporter->job->why, error, "%s: %s", to, bot_strerror(error)) : 0;

@@ -271,7 +271,8 @@ check_descriptor(const struct layer *layer, size_t skipped)
     json_auto_t *args = json_pack("{s:s, s:O, s:I}", "path", path, "extents",
                                   json_object_get(layer->details, "extents"), "skipped",
                                   (json_int_t)skipped);
-    int error = child_call(job, &(struct jail){ layer->image->visible, path }, vmdk_check, args, &none);
+    int error = child_call(job, &(struct jail){ layer->image->visible, path }, vmdk_check, args,
+                           &none);
     return error ? WHY(&job->why, error, "%s: %s", layer->place.name, job->why.text) : 0;
 }
 
@@ -295,6 +296,7 @@ check_extents(struct layer *layer)
         if (!paths_is_inside(layer->roots, name) || !realpath(name, path))
             return paths_refuse(name, why);
         remember(layer->image, path);
+        layer->image->has_small_grains |= !strcmp(type, "VMFSSPARSE") || !strcmp(type, "SESPARSE");
         if (layer->has_blank_line && json_object_get(seen, path))
             return WHY(why, BOT_ECONFIG,
                        "%s: the extent %s would be read twice; remove any blank "
@@ -365,6 +367,7 @@ open_layer(struct layer *layer, const json_t *child)
     }
     if (!error)
         error = check_extents(layer);
+    image->has_mixed_sizes |= member_number(layer->info, "virtual-size") != image->bytes;
     if (!error)
         error = open_parent(layer);
     json_decref(layer->info);
@@ -412,31 +415,49 @@ check_layer(struct job *job, const struct image *image, const json_t *layer)
                member_text(layer, "name"), job->why.text);
 }
 
-int
-image_copy(struct job *job, const struct image *image, const char *target)
+/* If 'is_overlay', 'target' holds the layer's parent, and gets only what the layer has allocated.
+ */
+static int
+copy_layer(struct job *job, const struct image *image, size_t n, bool is_overlay,
+           const char *target)
 {
-    const json_t *top = json_array_get(image->layers, 0);
-    const json_t *options = json_object_get(top, "options");
-    for (size_t i = 0; i < json_array_size(image->layers); i++) {
-        int error = check_layer(job, image, json_array_get(image->layers, i));
-        if (error)
-            return error;
-    }
+    const json_t *layer = json_array_get(image->layers, n);
+    const json_t *options = json_object_get(layer, "options");
     json_auto_t *part = slice(json_deep_copy(options), image->offset, image->bytes);
     CLEANUP_FREE char *file = file_name_for(image->bytes == image->reported ? options : part);
     /* Sparse images come in writes of 64 KiB, for which QEMU's thread pool is the bottleneck. */
     json_auto_t *native = json_pack("{s:{s:s, s:s, s:s}}", "file", "driver", "file", "filename",
                                     target, "aio", "native");
     CLEANUP_FREE char *to = native ? file_name_for(native) : strdup(target);
+    /* With -n, the backing file that -B names is neither opened nor recorded. */
+    const char *mode = is_overlay ? "-Bparent" : "--target-is-zero";
     const char *const argv[] = {
-        "qemu-img", "convert", "-p", "-n",  "--target-is-zero",
-        "-W",       "-m",      "16", "-t",  "none",
-        "-S",       "64k",     "-O", "raw", file,
-        to,         NULL,
+        "qemu-img", "convert", "-p",  "-n", mode,  "-W", "-m", "16", "-t",
+        "none",     "-S",      "64k", "-O", "raw", file, to,   NULL,
     };
     int status = child_qemu_img(job, &(struct jail){ image->visible, file_of(options), target },
                                 argv, NULL);
-    return status <= 0 ? status : explain_copy(job, member_text(top, "name"), target);
+    return status <= 0 ? status : explain_copy(job, member_text(layer, "name"), target);
+}
+
+/* Through an ESXi snapshot, qemu-img would access the base disk and its holes in grains of 512 or
+ * 4096 bytes.  So the base is copied by itself, and then each snapshot over it. */
+int
+image_copy(struct job *job, const struct image *image, const char *target)
+{
+    size_t count = json_array_size(image->layers);
+    size_t n = image->has_small_grains && !image->has_mixed_sizes ? count - 1 : 0;
+    int error = 0;
+    for (size_t i = 0; !error && i < count; i++)
+        error = check_layer(job, image, json_array_get(image->layers, i));
+    if (!error)
+        error = copy_layer(job, image, n, false, target);
+    while (!error && n-- > 0) {
+        job_step(job, image->bytes, "merging the snapshot %s",
+                 member_text(json_array_get(image->layers, n), "name"));
+        error = copy_layer(job, image, n, true, target);
+    }
+    return error;
 }
 
 int

@@ -27,6 +27,8 @@ struct image {
     json_t *layers;            /* options for qemu-img, the top one first */
     json_t *files;             /* path: size and modification time, of all extents and parents */
     json_t *visible;           /* for the jail */
+    bool has_small_grains;     /* one of its layers is an ESXi snapshot */
+    bool has_mixed_sizes;      /* its layers differ in size */
     int loops[IMAGE_CHAIN_MAX];
     unsigned loop_count;
 };

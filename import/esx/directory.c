@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * On VMFS-5 a directory is an array of entries.  On VMFS-6 it is a header and blocks; map blocks say
- * which of these hold entries.  The hash table of names is not used.
+ * On VMFS-5 a directory is an array of entries.  On VMFS-6 it is a header and blocks; map blocks
+ * say which of these hold entries.  The hash table of names is not used.
  */
 #include "import/esx/directory.h"
 
@@ -25,7 +25,13 @@
 #define BLOCKS_PER_MAP (UINT64_C(2) * (BLOCK_BYTES - BLOCK_CONTENT))
 
 /* Offsets of fields. */
-enum { ENTRY_TYPE = 0, ENTRY_ADDRESS = 4, ENTRY_GENERATION = 8, ENTRY5_NAME = 12, ENTRY6_NAME = 24 };
+enum {
+    ENTRY_TYPE = 0,
+    ENTRY_ADDRESS = 4,
+    ENTRY_GENERATION = 8,
+    ENTRY5_NAME = 12,
+    ENTRY6_NAME = 24
+};
 enum { HEADER_ENTRIES = 0x04, HEADER_MAP_COUNT = 0x0c, HEADER_MAPS = 0x10, HEADER_SELF = 0x3b8 };
 enum { BLOCK_TYPE = 2, BLOCK_SLOTS = 4, BLOCK_FREE_BITS = 8, BLOCK_CONTENT = 64 };
 
@@ -214,5 +220,6 @@ esx_directory_find(const struct esx_directory *directory, const char *name)
 {
     if (!directory->count)
         return NULL;
-    return bsearch(name, directory->entries, directory->count, sizeof *directory->entries, has_name);
+    return bsearch(name, directory->entries, directory->count, sizeof *directory->entries,
+                   has_name);
 }

@@ -135,7 +135,8 @@ check_count(const char *what, uint64_t expected, uint64_t inside, uint64_t beyon
         return 0;
     return WHY(why, BOT_ECORRUPT,
                "its block map is damaged: it has %" PRIu64 " %s, but its file descriptor counts "
-               "%" PRIu64, inside, what, expected);
+               "%" PRIu64,
+               inside, what, expected);
 }
 
 static int
@@ -179,7 +180,8 @@ add_content(struct walk *walk)
         if (descriptor->length > fs->layout.resident_bytes)
             return WHY(walk->why, BOT_ECORRUPT, "damaged: it is too long for its file descriptor");
         return add_run(walk, 0, descriptor->length,
-                       descriptor->position + fs->layout.descriptor_bytes - fs->layout.resident_bytes);
+                       descriptor->position + fs->layout.descriptor_bytes -
+                           fs->layout.resident_bytes);
     default:
         return WHY(walk->why, BOT_EFEATURE, "addressing mode %" PRIu64 " is not supported",
                    descriptor->addressing);

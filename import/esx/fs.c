@@ -108,7 +108,7 @@ read_descriptor(const struct esx_fs *fs, uint64_t address, uint64_t position,
     memcpy(to->owner_mac, lock + (mode == MODE_MULTI_WRITER ? LOCK_HOLDER_MAC : LOCK_OWNER_MAC),
            sizeof to->owner_mac);
     to->stamp = crc32c_add(crc32c_add((uint32_t)to->blocks_to_be_zeroed, file, FILE_CTIME), content,
-                       layout->resident_bytes);
+                           layout->resident_bytes);
     unsigned shift = file[FILE_BLOCK_SHIFT];
     if (le32_at(lock, 0) != LOCK_MAGIC || le64_at(lock, LOCK_POSITION) != position ||
         le32_at(file, FILE_ADDRESS) != address || to->length > ESX_BYTES_MAX ||

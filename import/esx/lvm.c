@@ -148,7 +148,8 @@ add_segment(struct esx_lvm *lvm, struct member *member, uint64_t offset, struct 
         all >= 2 * ESX_BYTES_MAX || lvm->count == SEGMENTS_MAX)
         return damaged_table(extent, why);
     if (segment.physical + segment.length > extent->size)
-        return WHY(why, BOT_ECORRUPT, "%s is truncated: it has %" PRIu64 " of at least %" PRIu64 " bytes",
+        return WHY(why, BOT_ECORRUPT,
+                   "%s is truncated: it has %" PRIu64 " of at least %" PRIu64 " bytes",
                    extent->name, extent->size, segment.physical + segment.length);
     struct esx_segment *segments = array_grow(lvm->segments, lvm->count, sizeof segment);
     if (!segments)
@@ -295,10 +296,11 @@ int
 esx_lvm_read(const struct esx_lvm *lvm, uint64_t offset, void *to, size_t size, struct why *why)
 {
     for (size_t done = 0, part; done < size; done += part, offset += part) {
-        const struct esx_segment *segment =
-            bsearch(&offset, lvm->segments, lvm->count, sizeof *segment, holds);
+        const struct esx_segment *segment = bsearch(&offset, lvm->segments, lvm->count,
+                                                    sizeof *segment, holds);
         if (!segment)
-            return WHY(why, BOT_ECORRUPT, "damaged: byte %" PRIu64 " is outside the volume", offset);
+            return WHY(why, BOT_ECORRUPT, "damaged: byte %" PRIu64 " is outside the volume",
+                       offset);
         uint64_t within = offset - segment->logical;
         part = MIN_OF(size - done, segment->length - within);
         int error = read_extent(segment->extent, segment->physical + within, (char *)to + done,

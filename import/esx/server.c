@@ -296,8 +296,8 @@ on_getxattr(fuse_req_t request, fuse_ino_t ino, const char *name, size_t size)
     (void)ino;
     struct server *server = fuse_req_userdata(request);
     struct event *event = !strcmp(name, XATTR_FAILURE)        ? &server->failure
-                 : !strcmp(name, XATTR_IGNORED_LOCK) ? &server->ignored_lock
-                                                     : NULL;
+                          : !strcmp(name, XATTR_IGNORED_LOCK) ? &server->ignored_lock
+                                                              : NULL;
     if (!event || size < sizeof *event) {
         fuse_reply_err(request, ENODATA);
         return;

@@ -16,7 +16,8 @@
  * ignore_locks}.  If the datastore cannot be opened, it says why on stderr. */
 int esx_server_run(const json_t *args, json_t **ret_result, struct why *why) BOT_CHECK_RESULT;
 
-/* For users of the mount.  Each returns the error and the message of the first such event since the last call, or 0. */
+/* For users of the mount.  Each returns the error and the message of the first such event since the
+ * last call, or 0. */
 int esx_server_take_failure(const char *mount_point, struct why *why);
 int esx_server_take_ignored_lock(const char *mount_point, struct why *why);
 

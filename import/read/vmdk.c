@@ -87,8 +87,9 @@ check_extent(const json_t *line, const json_t *extent, struct why *why)
     bool is_flat = member_is(extent, "format", "FLAT") || member_is(extent, "format", "VMFS");
     uint64_t needed = is_flat ? member_number(line, "offset") + bytes : delta_bytes(header, size);
     if (size < needed)
-        return WHY(why, BOT_ECORRUPT, "the extent %s is truncated: %" PRIu64 " of %" PRIu64 " bytes",
-                   paths_name(path), size, needed);
+        return WHY(why, BOT_ECORRUPT,
+                   "the extent %s is truncated: %" PRIu64 " of %" PRIu64 " bytes", paths_name(path),
+                   size, needed);
     if (member_number(extent, "virtual-size") < bytes)
         return WHY(why, BOT_ECORRUPT, "the extent %s is smaller than the descriptor says",
                    paths_name(path));

@@ -12,8 +12,8 @@
 /* Appends {bytes, offset} to 'lines' for each extent line of 'text', which is overwritten. */
 int vmdk_read_lines(char *text, json_t *lines, struct why *why) BOT_CHECK_RESULT;
 
-/* Runs in a jail.  'args' is {path, extents, skipped}: the descriptor, its extents as qemu-img lists
- * them, and how many of the first are repetitions.  There is no result. */
+/* Runs in a jail.  'args' is {path, extents, skipped}: the descriptor, its extents as qemu-img
+ * lists them, and how many of the first are repetitions.  There is no result. */
 int vmdk_check(const json_t *args, json_t **ret_result, struct why *why) BOT_CHECK_RESULT;
 
 #endif

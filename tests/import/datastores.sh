@@ -16,7 +16,8 @@ at_end() { detach; }
 
 # descriptor EXTENT-LINE...: prints a VMDK descriptor.
 descriptor() {
-    printf '%s\n' '# Disk DescriptorFile' version=1 CID=1 parentCID=ffffffff 'createType="vmfs"' "$@"
+    printf '%s\n' '# Disk DescriptorFile' version=1 CID=1 parentCID=ffffffff \
+        'createType="vmfs"' "$@"
 }
 
 # put FILE OFFSET: writes its input there.

@@ -235,7 +235,8 @@ new_item(struct writer *w, unsigned kind, uint64_t *ret_position)
         n = fixed + (n + w->options.seed) * STRIDE % (total - fixed);
     *ret_position = pool_position(w, pool,
                                   0x10000 + n / per_group * group_bytes(w, pool) +
-                                      POOL_CLUSTERS * 2 * w->sector + n % per_group * pool->item_bytes);
+                                      POOL_CLUSTERS * 2 * w->sector +
+                                      n % per_group * pool->item_bytes);
     uint64_t address = kind | n / pool->items << 6, item = n % pool->items;
     if (kind == FDC)
         return address | item << 22;
@@ -300,7 +301,8 @@ map_add(struct writer *w, struct map *map, uint64_t index, uint64_t address)
 static void
 map_end(const struct writer *w, const struct map *map, bool is_resident)
 {
-    const uint64_t modes[] = { map->block == w->block ? 1 : 2, map->node->type == SYSTEM ? 5 : 3, 4304 };
+    const uint64_t modes[] = { map->block == w->block ? 1 : 2, map->node->type == SYSTEM ? 5 : 3,
+                               4304 };
     uint64_t at = map->node->metadata;
     put(w, at + 0x14, 8, map->length);
     put(w, at + 0x1c, 8, map->block);
@@ -327,7 +329,8 @@ copy(const struct writer *w, struct writer_node *node, int fd, uint64_t from, ui
         ssize_t got = pread(fd, page, sizeof page, (off_t)at);
         MUST(got > 0);
         put_data(w, position + at - from, page, (size_t)got);
-        for (size_t i = 0; w->options.on_field && node->type == DIRECTORY && i < (size_t)got / 4; i++)
+        for (size_t i = 0; w->options.on_field && node->type == DIRECTORY && i < (size_t)got / 4;
+             i++)
             if (page[i])
                 put(w, position + at - from + 4 * i, 4, le32toh(page[i]));
     }
@@ -337,7 +340,8 @@ static void
 write_blocks(struct writer *w, struct map *map, int fd, enum writer_style style)
 {
     bool is_thick = style != WRITER_THIN && map->block == w->block;
-    uint64_t large_end = w->is_6 && style == WRITER_LARGE ? ROUND_DOWN(map->length, LARGE_BLOCK) : 0;
+    uint64_t large_end = w->is_6 && style == WRITER_LARGE ? ROUND_DOWN(map->length, LARGE_BLOCK)
+                                                          : 0;
     for (uint64_t at = 0, large = 0, position, address; at < map->length; at += map->block) {
         if (!is_thick && (at = ROUND_DOWN(next_data(fd, at), map->block)) >= map->length)
             break;
@@ -380,7 +384,8 @@ struct writer_node *
 writer_file(struct writer *writer, struct writer_node *parent, const char *name, int fd,
             enum writer_style style)
 {
-    struct writer_node *node = new_node(writer, parent, name, style == WRITER_SYMLINK ? SYMLINK : REGULAR);
+    struct writer_node *node = new_node(writer, parent, name,
+                                        style == WRITER_SYMLINK ? SYMLINK : REGULAR);
     write_content(writer, node, fd, style);
     return node;
 }
@@ -488,7 +493,8 @@ static void
 write_pool(struct writer *w, struct pool *pool)
 {
     uint64_t at = pool_position(w, pool, 0);
-    struct map map = map_begin(w, pool->node, 0x10000 + pool->groups * group_bytes(w, pool), w->block);
+    struct map map = map_begin(w, pool->node, 0x10000 + pool->groups * group_bytes(w, pool),
+                               w->block);
     write_pool_header(w, pool, at);
     if (w->is_6 && pool == &w->pools[FBB]) {
         put(w, at + 0x34, 4, 4096);
@@ -530,7 +536,7 @@ add_system_files(struct writer *w)
         const char *name;
         unsigned pool;
     } files[] = { { ".fbb.sf", FBB }, { ".fdc.sf", FDC }, { ".pbc.sf", PBC }, { ".sbc.sf", SBC },
-                  { ".vh.sf" }, { ".pb2.sf", PB2 }, { ".sdd.sf" }, { ".jbc.sf", JBC } };
+                  { ".vh.sf" },       { ".pb2.sf", PB2 }, { ".sdd.sf" },      { ".jbc.sf", JBC } };
     uint64_t pointer_block = w->pointers * w->width;
     w->pools[FBB] = w->pools[JBC] = (struct pool){ NULL, 16, 0, 1 };
     w->pools[FDC] = (struct pool){ NULL, w->is_6 ? 256 : 200, w->descriptor, 4 };

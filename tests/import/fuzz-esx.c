@@ -67,12 +67,14 @@ build(unsigned version)
         CLEANUP_CLOSE int fd = writer_scratch(lengths[i]);
         set((struct field){ fd, 0, 1 }, 1);
         set((struct field){ fd, lengths[i] - 1, 1 }, 2);
-        writer_file(writer, folder, (char[]){ (char)('a' + i), 0 }, fd, i ? WRITER_THIN : WRITER_LAZY);
+        writer_file(writer, folder, (char[]){ (char)('a' + i), 0 }, fd,
+                    i ? WRITER_THIN : WRITER_LAZY);
     }
     writer_finish(writer);
     writer_free(writer);
     for (size_t i = 0; i < 2; i++)
-        sample->extents[i] = (struct esx_extent){ "image", options.fds[i], 0, WRITER_DATA_OFFSET + GIB };
+        sample->extents[i] = (struct esx_extent){ "image", options.fds[i], 0,
+                                                  WRITER_DATA_OFFSET + GIB };
 }
 
 /* A file that opens can be read. */
@@ -112,7 +114,8 @@ visit(struct esx_fs *fs, const struct esx_entry *entry)
             return;
         for (size_t i = 0; i < directory.count; i++) {
             const struct esx_entry *child = &directory.entries[i];
-            assert(!strchr(child->name, '/') && esx_directory_find(&directory, child->name) == child);
+            assert(!strchr(child->name, '/') &&
+                   esx_directory_find(&directory, child->name) == child);
             visit(fs, child);
         }
         esx_directory_free(&directory);

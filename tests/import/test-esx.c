@@ -78,7 +78,8 @@ static void
 assert_refused(int error, const char *words)
 {
     if (!error || !strstr(why.text, words))
-        fail_msg("VMFS-%u: \"%s\" instead of \"%s\"", options.version, error ? why.text : "", words);
+        fail_msg("VMFS-%u: \"%s\" instead of \"%s\"", options.version, error ? why.text : "",
+                 words);
 }
 
 /* Mostly near a place where the addressing changes. */
@@ -86,8 +87,23 @@ static uint64_t
 random_offset(uint64_t limit)
 {
     static const uint64_t edges[] = {
-        0, 1024, 3584, 8192, 65536, 262144, MIB, 256 * MIB, 320 * MIB, 512 * MIB, GIB, 4 * GIB,
-        8 * GIB, 256 * GIB, 1024 * GIB, 2560 * GIB, 62 * (1024 * GIB),
+        0,
+        1024,
+        3584,
+        8192,
+        65536,
+        262144,
+        MIB,
+        256 * MIB,
+        320 * MIB,
+        512 * MIB,
+        GIB,
+        4 * GIB,
+        8 * GIB,
+        256 * GIB,
+        1024 * GIB,
+        2560 * GIB,
+        62 * (1024 * GIB),
     };
     uint64_t edge = edges[below(ARRAY_SIZE(edges))];
     return (below(3) ? edge + below(3) - (edge > 0) : below(edge + 1)) % limit;
@@ -151,7 +167,8 @@ round_trip(struct writer_options wanted)
     begin(wanted);
     for (size_t i = 0; i < FILES; i++) {
         enum writer_style style = i == 0 ? WRITER_LARGE : i == 1 ? WRITER_LAZY : WRITER_THIN;
-        fds[i] = random_file(i == 0 ? below(1200 * MIB) : random_offset(i == 1 ? 400 * MIB : UINT64_MAX));
+        fds[i] = random_file(i == 0 ? below(1200 * MIB)
+                                    : random_offset(i == 1 ? 400 * MIB : UINT64_MAX));
         writer_file(writer, NULL, (char[]){ (char)('a' + i), 0 }, fds[i], style);
     }
     writer_finish(writer);
@@ -221,7 +238,8 @@ test_wrong_extents(void **state)
 {
     (void)state;
     for (unsigned n = 0; n < 4; n++) {
-        begin((struct writer_options){ 5 + n % 2, .extents = 3, .extent_bytes = GIB, .is_grown = n / 2 });
+        begin((struct writer_options){ 5 + n % 2, .extents = 3, .extent_bytes = GIB,
+                                       .is_grown = n / 2 });
         writer_finish(writer);
         assert_refused(open_extents("12"), "extent 1 of 3 of volume test is missing");
         assert_refused(open_extents("0"), "naa.6002:1");
@@ -306,8 +324,10 @@ try_damage(unsigned version, const struct damage *damage)
     begin((struct writer_options){ version, .extents = 1, .extent_bytes = GIB });
     const struct writer_node *node = writer_file(writer, NULL, "disk", fd, WRITER_THIN);
     const struct writer_node *root = writer_finish(writer);
-    const uint64_t places[] = { MIB - WRITER_DATA_OFFSET, 2 * MIB, root->data, node->lock,
-                                node->metadata, node->addresses, node->pointer_block };
+    const uint64_t places[] = {
+        MIB - WRITER_DATA_OFFSET, 2 * MIB,         root->data,         node->lock,
+        node->metadata,           node->addresses, node->pointer_block
+    };
     off_t at = (off_t)(WRITER_DATA_OFFSET + places[damage->place] + damage->offset);
     assert_int_equal(pread(options.fds[0], &value, sizeof value, at), sizeof value);
     value = damage->flip ? value ^ htole64(damage->flip) : 0;

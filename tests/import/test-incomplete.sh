@@ -148,7 +148,7 @@ case_small_sparse_extent() {
 # A header, a grain directory at sector 4, a grain table at 5 and one grain at 37.
 case_short_delta() {
     perl -e 'print pack(q(a4 V7 @2048 V @2560 V @18944 a512),
-        "COWD", 1, 3, 4096, 1, 4, 1, 38, 5, 37, "data")' >delta
+        "COWD", 1, 3, 4096, 1, 4, 1, 38, 5, 37, "data")' >./delta
     descriptor 'RW 4096 VMFSSPARSE "delta"' >a.vmdk
     printf data >a.raw
     truncate -s 2M a.raw

@@ -35,6 +35,35 @@ case_snapshot() {
     on_both thin merged.raw
 }
 
+# delta NAME PARENT: a VMFSsparse snapshot of the 8 MiB guest "thin", with seeded writes of data and
+# of zeros, which merged.raw gets too.
+delta() {
+    local size writes=(-c "write -q -P 0 $((RANDOM % 512))k 200k")
+    # A header, and an empty grain directory at sector 4.
+    perl -e 'print pack(q(a4 V7 @2560), "COWD", 1, 3, 16384, 1, 4, 4, 5)' >"tree/thin/$1-delta.vmdk"
+    # Its four grain tables follow.
+    perl -e 'print pack("V4", 5, 37, 69, 101)' | put "tree/thin/$1-delta.vmdk" 2048
+    truncate -s $((133 * 512)) "tree/thin/$1-delta.vmdk"
+    descriptor "parentFileNameHint=\"$2.vmdk\"" "RW 16384 VMFSSPARSE \"$1-delta.vmdk\"" |
+        sed "s/ffffffff/$(sed -n 's/^CID=//p' "tree/thin/$2.vmdk")/" >"tree/thin/$1.vmdk"
+    for _ in {1..60}; do
+        size=$((RANDOM % 20 * 512 + 512))
+        writes+=(-c "write -q -P $((RANDOM % 4)) $((RANDOM % 16000 * 512)) $size")
+    done
+    qemu-io -t unsafe -f vmdk "${writes[@]}" "tree/thin/$1.vmdk"
+    qemu-io -t unsafe -f raw "${writes[@]}" merged.raw
+}
+
+case_esxi_snapshots() {
+    RANDOM=1
+    guest thin 8M 0 1 5 6
+    cp tree/thin/thin-flat.vmdk merged.raw
+    delta first thin
+    delta second first
+    vmx thin second.vmdk >tree/thin/thin.vmx
+    on_both thin merged.raw
+}
+
 case_folders() {
     local deep=tree/.a/b/c/d/e
     guest thin 2M 1

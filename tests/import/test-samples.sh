@@ -36,6 +36,18 @@ head -c 16M /dev/zero | tr '\0' a >a.raw
 truncate -s 512M a.raw
 expect 0 "imported" botella import sesparse-descriptor.vmdk
 same_data a.raw sesparse-descriptor/disk0.img
+raw_disk base.raw 512
+header='# Disk DescriptorFile\nCID=1\nparentCID=%s\ncreateType="vmfs"\n%s\nRW 1048576 %s\n'
+# shellcheck disable=SC2059
+{
+    printf "$header" ffffffff '#' 'VMFS "base.raw"' >base.vmdk
+    printf "$header" 1 'parentFileNameHint="base.vmdk"' 'SESPARSE "sesparse.vmdk"' >snapshot.vmdk
+}
+expect 0 "snapshots are merged" botella import snapshot.vmdk
+dd if=a.raw of=base.raw bs=1M count=16 conv=notrunc status=none
+same_data base.raw snapshot/disk0.img
+truncate -s -512 sesparse.vmdk
+refused 1 "sesparse.vmdk is truncated" snapshot.vmdk
 expect 0 "disk0.img: 8.0 GiB" botella import "$samples/ovf/ubuntu.2.0.ovf"
 refused 1 "vmfs_thick-000001-delta.vmdk is missing" vmfs_thick-000001.vmdk
 refused 1 "damaged" sesparse.vmdk
