@@ -96,7 +96,8 @@ echo "# tasks and events"
 new_volume two 1G
 mount_volume a two
 expect 3 "another guest has the name db1" as "$web" a rename web4 db1
-expect 0 "" a create db1 memory=32M tags=web --volume two
+expect 0 "" a create db1 memory=32M tags=web --volume two --json
+own_db1=$(field .uuid)
 expect 0 "" as "$db" b start db1 --volume one --json
 task=$(field .task)
 expect 3 "another guest has the name db1" as "$web" a stop db1 --volume two
@@ -113,7 +114,8 @@ expect 0 "" a rename web5 web6
 expect 0 "" a template web4
 wait_until grep -q guest.template.\*web4 "$dir/web.events"
 wait_until grep -q cluster.changed "$dir/web.events"
-! grep -F db1 "$dir/web.events" || fail "a foreign guest's events were sent"
+is "$(grep -F db1 "$dir/web.events" | jq -r '.event, .data.guest_uuid' | xargs)" \
+    "guest.deleted $own_db1" "events about the team's db1, and none about the foreign one"
 
 echo "# a grant follows its guest, and does not pass to another of the same name"
 expect 0 "" a rename db1 db9
