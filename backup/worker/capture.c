@@ -636,6 +636,21 @@ undo(struct capture *capture)
     job->why = cause;
 }
 
+/* A refused prune may have found damage in data that the new point shares with older ones. */
+static int
+check_new_point(struct capture *capture)
+{
+    struct target_error *why = &capture->job->why;
+    struct backup_survey survey;
+    int error = backup_survey(capture->order->store, capture->folder, &survey, why);
+    const struct backup_entry *entry = error ? NULL : backup_survey_entry(&survey, capture->id);
+    if (!error && (!entry || entry->state != BACKUP_OK))
+        error = backup_fail(why, BOT_ECORRUPT, "the new restore point %s is damaged: %s",
+                            capture->id, entry ? entry->why.text : "it is not listed");
+    backup_survey_clear(&survey);
+    return error;
+}
+
 static int
 run_locked(struct capture *capture)
 {
@@ -656,9 +671,10 @@ run_locked(struct capture *capture)
         return error;
     backup_job_forget_undo(job);
     delete_earlier_snapshots(capture, NULL);
-    if (capture->order->keep && prune(capture))
+    error = capture->order->keep ? prune(capture) : 0;
+    if (error)
         warn(capture, "old restore points were not pruned");
-    return 0;
+    return error == BOT_ECORRUPT ? check_new_point(capture) : 0;
 }
 
 int

@@ -11,6 +11,8 @@
 #include <errno.h>
 #include <string.h>
 
+#define WARNINGS_MAX 200
+
 struct recovery {
     struct backup_job *job;
     struct backup_store *store;
@@ -19,21 +21,30 @@ struct recovery {
     json_t *selection; /* the zone's guests, with those that cannot be read */
 };
 
-/* The same guest in another session, or one that has taken its name after a restore. */
+typedef bool folder_relation(const struct backup_folder *a, const struct backup_folder *b);
+
+/* In another session. */
 static bool
 is_same_guest(const struct backup_folder *a, const struct backup_folder *b)
 {
-    return strcmp(a->uuid, b->uuid) == 0 ||
-           (!strcmp(a->guest, b->guest) && !strcmp(a->zone, b->zone) &&
-            !strcmp(a->volume, b->volume));
+    return strcmp(a->uuid, b->uuid) == 0;
+}
+
+/* One has taken the other's name: after a restore, a delete or a rename. */
+static bool
+is_namesake(const struct backup_folder *a, const struct backup_folder *b)
+{
+    return !strcmp(a->guest, b->guest) && !strcmp(a->zone, b->zone) &&
+           !strcmp(a->volume, b->volume);
 }
 
 static bool
-is_superseded(const struct backup_folders *folders, const struct backup_folder *folder)
+is_superseded(const struct backup_folders *folders, const struct backup_folder *folder,
+              folder_relation *is_rival)
 {
     for (const struct backup_folder *other = folders->items;
          other < folders->items + folders->count; other++) {
-        if (other == folder || !other->newest[0] || !is_same_guest(other, folder))
+        if (other == folder || !other->newest[0] || !is_rival(other, folder))
             continue;
         if (backup_folder_is_newer(other, folder) ||
             (other < folder && !backup_folder_is_newer(folder, other)))
@@ -105,17 +116,39 @@ recover(struct recovery *recovery, const struct backup_folder *folder, json_t *r
     return error;
 }
 
+/* The backups do not tell whether it was deleted or only renamed. */
+static void
+warn_of_namesake(const struct recovery *recovery, const struct backup_folder *folder)
+{
+    json_t *warnings = json_object_get(recovery->job->result, "warnings");
+    if (exists(recovery, folder))
+        return;
+    if (json_array_size(warnings) < WARNINGS_MAX)
+        json_array_append_new(warnings,
+                              json_sprintf("an earlier guest named %s (last backup %s) is not "
+                                           "restored; if it is needed: botella restore %s --as "
+                                           "NAME --keep-identity",
+                                           folder->guest, folder->newest, folder->uuid));
+    else if (json_array_size(warnings) == WARNINGS_MAX)
+        json_array_append_new(warnings, json_string("there are more; see botella backup ls"));
+}
+
 static int
 recover_all(struct recovery *recovery, const char *zone)
 {
     struct backup_job *job = recovery->job;
     json_t *reports = json_array();
+    json_object_set_new(job->result, "warnings", json_array());
     for (size_t i = 0; i < recovery->folders.count && !backup_job_cancelled(); i++) {
         const struct backup_folder *folder = &recovery->folders.items[i];
         /* Without a readable manifest the zone is not known: that guest is reported as failed. */
         if (!folder->newest[0] || (folder->zone[0] && strcmp(folder->zone, zone)) ||
-            is_superseded(&recovery->folders, folder))
+            is_superseded(&recovery->folders, folder, is_same_guest))
             continue;
+        if (is_superseded(&recovery->folders, folder, is_namesake)) {
+            warn_of_namesake(recovery, folder);
+            continue;
+        }
         json_t *report = json_pack("{s:s, s:s, s:s, s:s}", "guest", folder->guest, "uuid",
                                    folder->uuid, "session", folder->session, "point",
                                    folder->newest);

@@ -257,6 +257,7 @@ show_zone_restored(const json_t *result)
         else
             show_restored(guest);
     }
+    show_texts(result, "warnings", "warning:");
     show_omitted(result);
 }
 

@@ -67,9 +67,7 @@ case_unverified() {
     back_up u --full
     flip "$(nth '*.pack' 3)" 5000
     back_up u --keep 1
-    said "nothing was deleted"
-    has_states ok damaged damaged damaged
-    back_up u --keep 1
+    said "the first attempt failed: the new restore point"
     has_states ok
     restores_as u u.img --from "$nas"
 }
@@ -291,6 +289,22 @@ case_salvage() {
 }
 
 # It leaves the volume slow unmounted.
+case_namesake() {
+    local uuid
+    new_guest z
+    uuid=$(a show z --json | jq -r .uuid)
+    back_up z
+    expect 0 "" a rename z z-old
+    new_guest z
+    back_up z
+    expect 0 "" a zone restore dmz --from "$nas" --json
+    is .warnings '[]'
+    for guest in z z-old; do expect 0 "" a delete $guest --yes; done
+    expect 0 "botella restore $uuid" a zone restore dmz --from "$nas"
+    cmp z.img $vms/z/disk0.img
+    expect 0 "" a restore "$uuid" --from "$nas" --as z-old --keep-identity
+}
+
 case_absent_original() {
     new_guest g
     expect 0 "" a move g slow
@@ -308,7 +322,7 @@ case_absent_original() {
 
 failed=()
 for nas in ${CASES:-retention unverified unreadable copy rename reuse undo retry new_disk replace \
-    in_use crash salvage absent_original}; do
+    in_use crash salvage namesake absent_original}; do
     echo "# $nas"
     mkdir "$nas"
     "case_$nas" &
