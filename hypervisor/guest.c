@@ -7,6 +7,7 @@
 #include "hypervisor/guest_agent.h"
 
 #include "base/clock.h"
+#include "base/debug_stop.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -295,8 +296,11 @@ check_start(struct guest *guest, enum guest_event event, bool rescue, char *why,
     int error = guest_check_idle(guest, why, why_size);
     if (!error && !known)
         error = load_for_start(guest, rescue, why, why_size);
-    if (!error && !rescue && event == GUEST_EV_START)
+    guest->conf_unconfirmed = !error && !rescue && event == GUEST_EV_START;
+    if (guest->conf_unconfirmed) {
+        debug_stop_here(guest->host->run_directory, "start.read");
         error = guest_check_unique(guest, &guest->conf, why, why_size);
+    }
     return error ? error : guest_may_start(guest, &guest->conf, why, why_size);
 }
 

@@ -33,7 +33,7 @@ struct owning {
     char name[GUEST_NAME_SIZE], directory[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
     char volume[GUEST_PATH_SIZE];
     uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
-    bool incoming;
+    bool incoming, unconfirmed;
     bool unprivileged;                  /* else QEMU runs as we do, and needs no rights */
     struct file_user user;
     struct guest_conf conf;
@@ -128,12 +128,40 @@ own_files(struct owning *owning)
         guest_folder_mark_disks(owning->directory, &owning->conf);
 }
 
+static bool
+is_same_disk(const struct guest_disk *a, const struct guest_disk *b)
+{
+    return a->present == b->present && !strcmp(a->file, b->file) && !strcmp(a->volume, b->volume) && !strcmp(a->lun, b->lun);
+}
+
+/* Before the run record was taken, another host may have replaced the guest, made it a template or changed its disks. */
+static int
+confirm_definition(struct owning *owning)
+{
+    CLEANUP_FREE struct guest_conf *now = malloc(sizeof *now);
+    char path[GUEST_FOLDER_PATH_SIZE];
+    struct guest_conf_text wrong = { owning->why, sizeof owning->why, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &wrong };
+    int error = now ? guest_conf_read(guest_folder_path(owning->directory, GUEST_CONF_NAME, path), &report, now) : -ENOMEM;
+    if (error)
+        return error;
+    bool same = !now->is_template && !strcmp(now->uuid, owning->conf.uuid);
+    for (unsigned n = 0; same && n < GUEST_DISKS_MAX; n++)
+        same = is_same_disk(&now->disks[n], &owning->conf.disks[n]);
+    if (same)
+        return 0;
+    snprintf(owning->why, sizeof owning->why, "another command changed its definition during the start; start it again");
+    return -EBUSY;
+}
+
 static void
 own_work(void *arg)
 {
     struct owning *owning = arg;
     read_batch_begin(owning->volume);
-    own_files(owning);
+    owning->error = owning->unconfirmed ? confirm_definition(owning) : 0;
+    if (!owning->error)
+        own_files(owning);
     read_batch_end(owning->volume);
 }
 
@@ -225,6 +253,8 @@ begin(struct guest *guest, bool incoming)
     text_copy(owning->volume, guest->volume);
     owning->launch_id = guest->launch_id;
     owning->incoming = incoming;
+    owning->unconfirmed = guest->conf_unconfirmed && !incoming;
+    guest->conf_unconfirmed = false;
     owning->unprivileged = host->config.unprivileged;
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
     owning->conf = *guest_conf_of_launch(guest, incoming);

@@ -51,6 +51,7 @@ struct guest {
     struct guest_conf conf;             /* as last read */
     struct qemu_config *resolved;       /* NULL: not decided */
     struct guest_machine machine;
+    bool conf_unconfirmed;              /* conf was read before the run record was taken; the next LAUNCH compares it */
     bool starting_fresh;                /* the next LAUNCH decides anew from conf */
 
     struct process process;

@@ -78,6 +78,28 @@ case_all_or_nothing() {
     is "$(value atom cpu.sockets)/$(value atom cpu.count)/$(value atom display)" 2/4/ keys
 }
 
+# start_after GUEST ARGUMENT...: host b runs the command after host a has read guest.conf.
+start_after() {
+    local starter
+    new "$1"
+    echo start.read >"$dir/a/run/botella/debug-stop"
+    a start "$1" &>"$dir/start.log" &
+    starter=$!
+    wait_until grep -q '^State:.T' "/proc/${running[a]}/status"
+    expect 0 "" b "${@:2}"
+    kill -CONT "${running[a]}"
+    ! wait $starter || fail "$1 has started with an outdated definition"
+    grep -q "changed its definition" "$dir/start.log" || fail "$(<"$dir/start.log")"
+    for host in "${hosts[@]}"; do wait_until knows_all "$host"; done
+}
+case_start() {
+    start_after gold template gold
+    same '"stopped"' .state a show gold
+    start_after late disk add late 1M
+    expect 0 "" a start late
+    expect 0 "" a stop late
+}
+
 # Last, as it ends a host.
 case_z_dead_holder() {
     local setter
