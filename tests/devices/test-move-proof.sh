@@ -69,6 +69,17 @@ case_backup_base() {
     is_absent "$old"
 }
 
+# New run records land on the inodes of deleted run records and lock files.
+case_inodes_reused() {
+    local n
+    for n in {1..14}; do
+        expect 0 "" a create "g$n" --volume one memory=32M --disk 4M
+        ((n % 2)) || echo text >"$dir/a-one/file$n"
+        echo text | dd of="$dir/b-one/vms/g$n/disk0.img" conv=notrunc,fsync status=none
+        expect 0 "" a move "g$n" two
+    done
+}
+
 case_twin() {
     expect 0 "" a disk move "$g" 0 two
     cp -a "$old" "$old-2"

@@ -81,6 +81,21 @@ begin_lock(struct vmfs_volume *vol, struct vmfs_lock *lock)
     return err;
 }
 
+/* The record may still hold the file locks or the run record of the file that was here. */
+static int
+clear_app(struct vmfs_volume *vol, struct vmfs_lock *lock)
+{
+    static const uint8_t none[VMFS_LOCK_APP_BYTES];
+    uint8_t app[VMFS_LOCK_APP_BYTES];
+    vmfs_lock_get_app(vol, lock, app);
+    if (memcmp(app, none, sizeof none) == 0)
+        return 0;
+    if (!vmfs_in_hurry())
+        return vmfs_lock_set_app(vol, lock, none);
+    vmfs_lock_set_ready(vol, lock, true);
+    return -EAGAIN;
+}
+
 /* The struct of the new inode at 'number', its lock begun.  Who still has a file open that was there before, and that another host has
  * deleted, keeps the struct of that one. */
 static int
@@ -92,7 +107,9 @@ begin_place(struct vmfs_volume *vol, uint64_t number, struct vmfs_inode **ret_in
         return err;
     err = begin_lock(vol, lock);
     if (!err) {
-        err = vmfs_inode_get(vol, number, (uint32_t)lock->record.sequence, ret_inode);
+        err = clear_app(vol, lock);
+        if (!err)
+            err = vmfs_inode_get(vol, number, (uint32_t)lock->record.sequence, ret_inode);
         if (err)
             vmfs_lock_close(vol, lock, VMFS_LOCK_WRITE);
     }
