@@ -96,24 +96,37 @@ choose_number(struct change *change, unsigned *ret_number)
     return change_fail(change, BOT_EREFUSED, "it has %d disks, the limit", GUEST_DISKS_MAX);
 }
 
-/* A name that no disk of the guest has on any volume, so that they can be moved together. */
+/* Uses the unused entry 'n' of the definition to form the path.  'volume' "": its own folder. */
+static bool
+has_file_on(struct change *change, unsigned n, const char *volume, const char *file)
+{
+    char path[CHANGE_PATH_SIZE];
+    text_copy(change->conf.disks[n].volume, volume);
+    text_copy(change->conf.disks[n].file, file);
+    return !guest_disk_path(change->folder, &change->conf, n, path, sizeof path) &&
+           access(path, F_OK) == 0;
+}
+
+/* A name that no disk or detached image of the guest has on any volume: a move and a backup put
+ * them all into one folder. */
 static void
 choose_file(struct change *change, unsigned n, const char *volume, char to[CHANGE_ID_SIZE])
 {
     struct guest_disk *disk = &change->conf.disks[n];
-    char path[CHANGE_PATH_SIZE];
-    snprintf(disk->volume, sizeof disk->volume, "%s", volume ? volume : "");
+    const json_t *mounted;
+    size_t i;
     snprintf(to, CHANGE_ID_SIZE, "disk%u.img", n);
     for (unsigned turn = 2; turn < NAME_TRIES; turn++) {
-        bool used = false;
-        for (unsigned i = 0; i < GUEST_DISKS_MAX; i++)
+        bool used = has_file_on(change, n, "", to);
+        for (i = 0; i < GUEST_DISKS_MAX; i++)
             used = used || (i != n && strcmp(change->conf.disks[i].file, to) == 0);
-        text_copy(disk->file, to);
-        if (!used && (guest_disk_path(change->folder, &change->conf, n, path, sizeof path) ||
-                      access(path, F_OK)))
-            return;
+        json_array_foreach(change->volumes, i, mounted)
+            used = used || has_file_on(change, n, json_text(mounted, "label"), to);
+        if (!used)
+            break;
         snprintf(to, CHANGE_ID_SIZE, "disk%u-%u.img", n, turn);
     }
+    snprintf(disk->volume, sizeof disk->volume, "%s", volume ? volume : "");
 }
 
 /* The guest has a driver for the bus of its first disk. */

@@ -59,6 +59,14 @@ applies saved a disk add web 8M
 applies saved a disk grow web 1 +8M
 is 16777216 "$(field '.disks[1].size_bytes')"
 applies saved a disk remove web 1
+# A new disk never gets the name of a detached image, whichever volume that is on.
+applies saved a disk add web 1M --on two
+is disk1-2.img "$(field '.disks[1].file')"
+applies saved a disk remove web 1
+applies saved a disk add web 1M
+is disk1-3.img "$(field '.disks[1].file')"
+applies saved a disk remove web 1 --delete
+rm "$two/disks/$uuid/disk1-2.img"
 applies saved a disk add web --file disk1.img
 applies saved a disk remove web 1 --delete
 [[ ! -e $web/disk1.img ]] || fail "the file is still there"

@@ -116,9 +116,6 @@ class Move(Command):
             yield "it is on that volume"
         if guest.snapshots:
             yield "it has snapshots"
-        if any(image.volume and Image("", image.file) in guest.machine.images
-               for image in guest.machine.disks.values()):
-            yield "two of its files have the same name"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         check_copied(reply, list(self.guest(model).machine.local().images.values()))

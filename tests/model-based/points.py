@@ -22,8 +22,6 @@ def as_backed_up(guest: Guest) -> Guest:
     machine = guest.machine.local()
     for number, image in guest.machine.disks.items():
         home = Image("", image.file)
-        if image.volume and home in machine.images:
-            home = Image("", f"disk.{number}-{image.file}")
         machine.disks[number], machine.images[home] = home, guest.machine.images[image]
     return Guest(guest.name, guest.uuid, guest.volume, machine, dict(guest.admin), guest.apart)
 
