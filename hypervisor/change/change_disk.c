@@ -287,7 +287,7 @@ change_disk_add(struct change *change)
         return error;
     error = change_write(change, settings);
     if (!error)
-        error = attach(change, n, path);
+        error = change_unless_stopped(change, attach(change, n, path));
     if (error) {
         undo_add(change, n, size ? path : NULL);
         return error;
@@ -485,7 +485,7 @@ change_disk_remove(struct change *change)
     change_setting(settings, "disk", n, "", NULL);
     error = change_write(change, settings);
     if (!error)
-        error = detach(change, n, &reason);
+        error = change_unless_stopped(change, detach(change, n, &reason));
     deletes = deletes && !reason;
     if (!error && deletes)
         error = delete_detached(change, n, path);

@@ -215,6 +215,36 @@ change_release(struct change *change)
     change->pid = 0;
 }
 
+/* Returns 0 if the guest was stopped, and -EAGAIN while its QEMU is ending for that reason. */
+static int
+stopped_step(struct change *change, void *arg)
+{
+    const struct guest *guest = guest_find(change->changes->host, change->name);
+    (void)arg;
+    if (!guest || guest->machine.state == GUEST_STOPPED)
+        return 0;
+    return guest->machine.wanted == GUEST_WANT_STOPPED && !guest_is_down(guest) ? -EAGAIN
+                                                                                : BOT_ERUNNING;
+}
+
+int
+change_unless_stopped(struct change *change, int error)
+{
+    if (!error || !change->live)
+        return error;
+    uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+    int state;
+    while ((state = change_call(change, stopped_step, NULL)) == -EAGAIN &&
+           clock_now_ms() < until_ms)
+        clock_sleep_ms(CHANGE_POLL_MS);
+    if (state)
+        return error;
+    change->live = change->unfinished = false;
+    change->why[0] = '\0';
+    change_applied(change, NULL);
+    return 0;
+}
+
 static void
 on_kept(void *arg, int error, const struct run_record_state *state, const char *why)
 {

@@ -228,7 +228,7 @@ change_nic_add(struct change *change)
         error = change_write(change, settings);
     if (error)
         return error;
-    error = attach(change, n);
+    error = change_unless_stopped(change, attach(change, n));
     if (error && !change_sync(change) && !runs_with(change, n)) {
         json_object_clear(settings);
         change_setting(settings, "nic", n, "", NULL);
@@ -261,15 +261,18 @@ change_nic_remove(struct change *change)
     change_setting(settings, "nic", n, "", NULL);
     if (!error)
         error = change_write(change, settings);
+    if (error)
+        return error;
     snprintf(id, sizeof id, QEMU_ID_NIC, n);
-    if (!error && runs_with(change, n) && !qemu_nic_is_pluggable(&change->running, n))
+    if (runs_with(change, n) && !qemu_nic_is_pluggable(&change->running, n))
         reason = "the NIC is not in a hot-plug slot";
-    else if (!error && runs_with(change, n))
+    else if (runs_with(change, n))
         error = change_unplug(change, id);
     if (error == -ETIMEDOUT && !change->why[0]) {
         reason = "the guest has not released the NIC yet";
         error = 0;
     }
+    error = change_unless_stopped(change, error);
     change_applied(change, reason);
     change_say(change, "summary", "removed nic.%u", n);
     return error;

@@ -126,6 +126,9 @@ int change_acquire(struct change *change) BOT_CHECK_RESULT;
 void change_release(struct change *change);
 /* From the loop: the guest, if it still has the QEMU that it was acquired with; else NULL. */
 struct guest *change_guest(struct change *change);
+/* For a change that is in guest.conf and has met 'error' in QEMU.  If the guest was stopped
+ * meanwhile, it is complete: returns 0, and it counts as saved.  Otherwise returns 'error'. */
+int change_unless_stopped(struct change *change, int error) BOT_CHECK_RESULT;
 /* Makes change->running the resolved configuration: in memory, on this host and on the volume. */
 int change_keep(struct change *change) BOT_CHECK_RESULT;
 

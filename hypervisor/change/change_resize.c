@@ -96,6 +96,7 @@ resize_running(struct change *change, bool memory, bool cpus, char *reason, size
     int error = memory && !for_memory ? add_memory(change, conf->memory_bytes) : 0;
     if (!error && cpus && !for_cpus)
         error = add_cpus(change, conf->cpu_count);
+    error = change_unless_stopped(change, error);
     if (error && change_sync(change))
         return BOT_EUNKNOWN;
     return error;

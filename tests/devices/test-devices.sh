@@ -128,3 +128,14 @@ expect 0 "" a stop web
 expect 3 "it has stopped" a task wait "$task"
 is "" "$(find "$one" -type f)"
 has_data "$two/vms/web/disk0.img"
+
+echo "# a stop completes a change that is already in guest.conf"
+applies saved a nic add web br0
+for device in nic.0 disk.1; do
+    expect 0 "" a start web
+    a "${device%.*}" remove web $device --timeout 60 --json >"$dir/removal" &
+    while grep -q "^$device" "$two/vms/web/guest.conf" && kill -0 $!; do sleep 0.1; done
+    expect 0 "" a stop web
+    wait $! || fail "$device is gone, but its removal has failed"
+    is saved "$(jq -r .applied "$dir/removal")"
+done
