@@ -80,6 +80,10 @@ class Template(Command):
         self.name = dice.guest(model, lambda guest: guest.is_template == self.undo).name
         self.words = ["template", self.name] + ["--undo"] * self.undo
 
+    def obstacles(self, model: Model) -> Iterator[str]:
+        if not self.undo and self.guest(model).machine.spans_volumes():
+            yield "it has a disk on another volume"
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         self.guest(model).admin["template"] = "" if self.undo else "yes"
 

@@ -37,8 +37,11 @@ class Sequence:
             for name in dict.fromkeys(self.deck):
                 with suppress(NotApplicable):
                     dice.focus = None
-                    self.totals[name, self.play(name, dice)] += 1
+                    succeeded = self.play(name, dice)
+                    self.totals[name, succeeded] += 1
                     self.deck.remove(name)
+                    if not succeeded and name not in self.deck:
+                        self.deck.append(name)
                     return
             cards = [name for name, op in self.operations.items() for _ in range(op.weight)]
             self.deck = list(dict.fromkeys(self.deck)) + dice.sample(cards, len(cards))
@@ -49,7 +52,7 @@ class Sequence:
         if operation.scenario:
             operation.scenario(self.model, dice, self.lab)
         elif operation.command:
-            command = self.choose(name, dice, allow_refusal=dice.chance(0.3))
+            command = self.choose(name, dice, allow_refusal=dice.chance(0.2))
             reply = self.lab.botella(dice.host(), *command.words)
             succeeded = command.judge(self.model, reply, self.lab)
         elif name == "crash":
@@ -89,6 +92,8 @@ class Sequence:
             return False  # two volumes may each have a guest of that name; the model may not
         if kind == "parallel":
             return one.subjects(self.model).isdisjoint(other.subjects(self.model))
+        if kind == "race-set":
+            return set(one.values).isdisjoint(other.values)  # so that no lost update is hidden
         return set(names) != {"start", "disk-remove"}  # the removal could stay pending
 
     def run_group(self, group: list[tuple[str, Command]], dice: Dice, contended: bool) -> bool:

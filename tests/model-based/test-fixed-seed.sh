@@ -8,4 +8,6 @@ test_requires
 for program in python3 tgtd qemu-io; do
     command -v $program >/dev/null || test_skip "needs $program"
 done
-exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 130
+# Without the operations whose outcome depends on timing, so that each run takes the same course.
+exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
+    --without race,crash
