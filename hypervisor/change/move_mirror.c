@@ -13,6 +13,14 @@
 #define SETTLE_MS 60000 /* for the last writes, and for a job to end */
 #define SETTLE_POLL_MS 2
 
+/*
+ * A raw image has no backing file, so "top" copies all of it.  With "full", QEMU first zeroes the
+ * target.  QEMU 7.2 does not wait for a guest write that is in flight when the zeroing ends, and
+ * can overwrite it with older data (tests/devices/test-mirror-race.sh).
+ */
+#define MIRROR_SYNC "top"
+#define MIRROR_COPY_MODE "write-blocking"
+
 static const char *
 job_id(unsigned i, char to[CHANGE_ID_SIZE])
 {
@@ -58,8 +66,8 @@ start_job(struct change *change, const struct move *move, unsigned i, uint64_t b
         return error;
     json_t *job = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b}", "job-id", job_id(i, id),
                             "device", root, "target", change_next_node(item->node, target), "sync",
-                            "full", "copy-mode", "write-blocking", "speed", (json_int_t)bandwidth,
-                            "auto-dismiss", false);
+                            MIRROR_SYNC, "copy-mode", MIRROR_COPY_MODE, "speed",
+                            (json_int_t)bandwidth, "auto-dismiss", false);
     if (strcmp(root, item->node) != 0) /* the disk's limits stay above it */
         json_object_set_new(job, "replaces", json_string(item->node));
     return change_qmp(change, "blockdev-mirror", job, NULL);

@@ -13,3 +13,7 @@ SYSTEM_TESTS += $(devices_scripts)
 QUICK_SYSTEM_TESTS += tests/devices/test-devices.sh
 dist_check_SCRIPTS += $(devices_scripts)
 EXTRA_DIST += tests/devices/common.sh tests/devices/corpus
+
+dist_check_SCRIPTS += tests/devices/test-mirror-race.sh
+SYSTEM_TESTS += tests/devices/test-mirror-race.sh
+QUICK_SYSTEM_TESTS += tests/devices/test-mirror-race.sh
