@@ -53,7 +53,8 @@ readers_share_and_exclude_writers() {
     qemu-img info "$work/b/image"
     refused writes b
     kill -9 "$holder" # the locks end with the process
-    wait_for writes b
+    fails wait "$holder"
+    writes b
 }
 
 locks_survive_a_restart_of_the_daemon() {

@@ -18,6 +18,7 @@
 #include <time.h>
 
 #define GRACE_MS     20u
+#define IMAGE_GRACE_MS 500u     /* and two heartbeats */
 #define PAUSE_MIN_MS 2u
 #define PAUSE_MAX_MS 100u
 #define LOOK_MS      5u         /* whether those that wait elsewhere had their turn */
@@ -34,6 +35,14 @@ vmfs_flock_look(struct vmfs_flocks *flocks, struct flock_file *file, uint64_t ms
     pthread_cond_signal(&flocks->work);
 }
 
+/* Another host's image lock may be that of a QEMU that has exited: to remove it, that host must first get the record back. */
+static uint64_t
+grace_ms(const struct vmfs_flocks *flocks, const struct vmfs_flock *flock)
+{
+    bool image_elsewhere = flock->test && vmfs_image_wanted(flock) && flock->blocker.mode == VMFS_FLOCK_SHARED && !flock->blocker.owner;
+    return image_elsewhere ? IMAGE_GRACE_MS + 2ull * flocks->vol->super.beat_interval_ms : GRACE_MS;
+}
+
 void
 vmfs_flock_queue(struct vmfs_flocks *flocks, struct flock_file *file, struct vmfs_flock *flock)
 {
@@ -42,7 +51,7 @@ vmfs_flock_queue(struct vmfs_flocks *flocks, struct flock_file *file, struct vmf
         file->sure_ms = now + SURE_MS;
     file->pause_ms = PAUSE_MIN_MS;
     flock->file = file;
-    flock->until_ms = flock->wait ? UINT64_MAX : now + GRACE_MS;
+    flock->until_ms = flock->wait ? UINT64_MAX : now + grace_ms(flocks, flock);
     TAILQ_INSERT_TAIL(&file->waiters, flock, link);
     vmfs_flock_look(flocks, file, now);
 }
