@@ -42,7 +42,8 @@ templates_timed() {
     "$3" >/dev/null
     result templates guests "$1" "$2" "{\"us\": $((${EPOCHREALTIME/./} - began))}"
     for ((i = 1; i <= templates_count; i++)); do
-        templates_botella delete "new-$i" --all --purge --yes >/dev/null || die "$1 made no guest new-$i"
+        templates_botella delete "new-$i" --all --purge --yes >/dev/null ||
+            die "$1 made no guest new-$i"
     done
 }
 

@@ -161,8 +161,7 @@ guests_identity_alarms(struct guests *guests, json_t *status)
         for (size_t n = 0; n < 2; n++)
             json_array_append_new(subjects,
                                   inventory_subject(table, pairs[i][n]->volume, pairs[i][n]->name));
-        alarm_add(status, subjects,
-                  "guests %s and %s have the same UUID; " REMEDY,
+        alarm_add(status, subjects, "guests %s and %s have the same UUID; " REMEDY,
                   describe(table, pairs[i][0], one), describe(table, pairs[i][1], other));
         inventory_refresh(inventory, pairs[i][0]->volume, pairs[i][0]->name);
         inventory_refresh(inventory, pairs[i][1]->volume, pairs[i][1]->name);

@@ -111,7 +111,7 @@ add_status(void *self, json_t *status)
                       "guests resume when the LUN is back; `umount -f %s` stops them instead",
                       v->label,
                       text_duration((clock_now_ns() - v->suspended_ns) / NS_PER_MS, age,
-                      sizeof age),
+                                    sizeof age),
                       v->mount_point);
 }
 
