@@ -3,7 +3,7 @@
 # fsck.botella writes no plan that is out of date: the volume is used while it asks for consent.
 # shellcheck disable=SC2317 # try calls the functions
 : "${builddir:?}"
-command -v socat >/dev/null || exit 77
+command -v script >/dev/null || exit 77
 
 # repair_after COMMAND...: damages a superblock copy, and runs the command before it answers "y".
 repair_after() {
@@ -15,7 +15,8 @@ repair_after() {
         "$@" >&2
         echo y
         wait_for grep -q 'repaired' "$work/said" >&2
-    } | socat - "EXEC:$builddir/fsck.botella $lun,pty,stderr" >"$work/said" || [[ -s $work/said ]]
+        echo # the terminal stays open until its output has been read
+    } | script -qfc "'$builddir/fsck.botella' '$lun'; read -r _" /dev/null >"$work/said"
     cat "$work/said"
 }
 
