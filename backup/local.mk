@@ -54,6 +54,6 @@ backup_botella_backup_SOURCES = \
 	backup/worker/zone.c
 backup_botella_backup_LDADD = $(BACKUP_LIBS) $(API_LIBS) zones/libzones.a $(HYPERVISOR_LIBS)
 
-daemon_botellad_SOURCES += daemon/backup_disk.c \
-	daemon/backup_undo.c daemon/backup_worker.c daemon/backup_worker.h
+daemon_botellad_SOURCES += daemon/backup/backup_disk.c \
+	daemon/backup/backup_undo.c daemon/backup/backup_worker.c daemon/backup/backup_worker.h
 cli_botella_LDADD += backup/target/libtargeturl.a $(BASE_LIBS)

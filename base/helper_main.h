@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The main() of a program that botellad runs through daemon/helper.h. */
+/* The main() of a program that botellad runs through daemon/run/helper.h. */
 #ifndef BOTELLA_BASE_HELPER_MAIN_H
 #define BOTELLA_BASE_HELPER_MAIN_H
 

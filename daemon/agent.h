@@ -7,7 +7,7 @@
  *                                    `----------------------------------> parts: roster, guests, snapshots ...
  *      corosync, ping, volumes' daemons -> hooks                       /
  *
- * How to add a part: write a struct agent_part (below) in daemon/part_NAME.c, and name it in the list in daemon/parts.c.
+ * How to add a part: write a struct agent_part (below) in daemon/NAME/part_NAME.c, and name it in the list in daemon/parts.c.
  * Its open() adds the handlers of calls in the verb table (api/verb.h) to agent->verbs, and calls that only botellads make to
  * agent->peer_verbs.  It takes what it needs from the agent and keeps no copies: rosters and volumes change, hooks tell when.
  * Folders below daemon/ know nothing of the agent: a part is the glue.

@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/scope.h"
-#include "daemon/lun_server.h"
+#include "daemon/guests/lun_server.h"
 #include "hypervisor/guest_luns.h"
 
 #include <errno.h>

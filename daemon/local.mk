@@ -6,46 +6,46 @@ daemon_botellad_SOURCES = \
 	daemon/agent_verbs.c \
 	daemon/botellad.c \
 	daemon/gossip.c daemon/gossip.h \
-	daemon/guests_calls.c \
-	daemon/guests_down.c \
-	daemon/guests_evacuate.c \
-	daemon/guests_hardware.c \
-	daemon/guests_identity.c daemon/guests_identity.h \
-	daemon/guests_migrate.c \
-	daemon/guests_private.h \
-	daemon/guests_report.c \
-	daemon/guests_status.c \
-	daemon/guests_watch.c daemon/guests_watch.h \
+	daemon/guests/guests_calls.c \
+	daemon/guests/guests_down.c \
+	daemon/guests/guests_evacuate.c \
+	daemon/guests/guests_hardware.c \
+	daemon/guests/guests_identity.c daemon/guests/guests_identity.h \
+	daemon/guests/guests_migrate.c \
+	daemon/guests/guests_private.h \
+	daemon/guests/guests_report.c \
+	daemon/guests/guests_status.c \
+	daemon/guests/guests_watch.c daemon/guests/guests_watch.h \
 	daemon/logfile.c daemon/logfile.h \
-	daemon/lun_server.c daemon/lun_server.h \
-	daemon/maintenance.c daemon/maintenance.h \
-	daemon/mounts.c daemon/mounts.h \
-	daemon/net_lease.c daemon/net_lease.h \
-	daemon/part_backup.c \
-	daemon/part_devices.c \
-	daemon/part_import.c \
-	daemon/part_jobs.c \
-	daemon/part_operations.c \
-	daemon/part_history.c \
-	daemon/part_access.c \
-	daemon/part_alarms.c \
-	daemon/part_zones.c \
-	daemon/part_migration.c \
-	daemon/part_plan.c \
-	daemon/part_monitor.c \
-	daemon/part_templates.c \
-	daemon/part_guests.c \
-	daemon/part_hosts.c \
-	daemon/part_fstab.c \
-	daemon/part_outage.c \
-	daemon/part_roster.c \
-	daemon/part_snapshots.c \
-	daemon/part_space.c \
-	daemon/part_storage.c \
+	daemon/guests/lun_server.c daemon/guests/lun_server.h \
+	daemon/hosts/maintenance.c daemon/hosts/maintenance.h \
+	daemon/storage/mounts.c daemon/storage/mounts.h \
+	daemon/guests/net_lease.c daemon/guests/net_lease.h \
+	daemon/backup/part_backup.c \
+	daemon/guests/part_devices.c \
+	daemon/import/part_import.c \
+	daemon/jobs/part_jobs.c \
+	daemon/operations/part_operations.c \
+	daemon/history/part_history.c \
+	daemon/access/part_access.c \
+	daemon/alarms/part_alarms.c \
+	daemon/zones/part_zones.c \
+	daemon/migration/part_migration.c \
+	daemon/plan/part_plan.c \
+	daemon/monitor/part_monitor.c \
+	daemon/templates/part_templates.c \
+	daemon/guests/part_guests.c \
+	daemon/hosts/part_hosts.c \
+	daemon/storage/part_fstab.c \
+	daemon/storage/part_outage.c \
+	daemon/hosts/part_roster.c \
+	daemon/guests/part_snapshots.c \
+	daemon/storage/part_space.c \
+	daemon/storage/part_storage.c \
 	daemon/parts.c daemon/parts.h \
-	daemon/rejoin.c daemon/rejoin.h \
+	daemon/storage/rejoin.c daemon/storage/rejoin.h \
 	daemon/sequence.c daemon/sequence.h \
-	daemon/zone_hardware.c daemon/zone_hardware.h \
+	daemon/guests/zone_hardware.c daemon/guests/zone_hardware.h \
 	daemon/dispatch/audit.c \
 	daemon/dispatch/call.h \
 	daemon/dispatch/caller.c daemon/dispatch/caller.h \

@@ -53,7 +53,7 @@ struct volume {
     uint32_t lost_generation;
     uint32_t suspect_ms, lease_ms;
     uint64_t total_bytes, free_bytes;   /* 0: not known */
-    uint64_t bin_bytes;             /* what its recycle bin would give way; daemon/part_bin.c keeps it */
+    uint64_t bin_bytes;             /* what its recycle bin would give way; daemon/storage/part_bin.c keeps it */
     bool pool_full;                 /* the array has no room left below it */
     char watchdog[12];              /* of volume.status: "armed", "off", "missing"; "": it needs none */
     char net_lease[12], net_lease_why[128];     /* of volume.status; "": its daemon knows of none */

@@ -21,8 +21,8 @@ backup_botella_backup_SOURCES += \
 	backup/jobs/work.c backup/jobs/work.h \
 	backup/worker/select.c backup/worker/select.h
 backup_botella_backup_LDADD += $(JOBS_LIBS)
-daemon_botellad_SOURCES += daemon/jobs_calls.c daemon/jobs_private.h daemon/jobs_run.c \
-	daemon/jobs_guests.c daemon/jobs_view.c \
+daemon_botellad_SOURCES += daemon/jobs/jobs_calls.c daemon/jobs/jobs_private.h daemon/jobs/jobs_run.c \
+	daemon/jobs/jobs_guests.c daemon/jobs/jobs_view.c \
 	daemon/inventory/catalog.c daemon/inventory/catalog.h daemon/inventory/catalog_view.c \
 	daemon/inventory/select.c daemon/inventory/select.h \
 	daemon/inventory/selection.c daemon/inventory/selection.h

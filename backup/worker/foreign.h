@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * The disks that a guest has on other volumes.  A guest's snapshot covers only its folder, so each
- * of them gets a snapshot of the same name, through backup.disk (daemon/backup_disk.c).
+ * of them gets a snapshot of the same name, through backup.disk (daemon/backup/backup_disk.c).
  */
 #ifndef BOTELLA_BACKUP_WORKER_FOREIGN_H
 #define BOTELLA_BACKUP_WORKER_FOREIGN_H

@@ -8,7 +8,7 @@
 #ifndef BOTELLA_DAEMON_ALARMS_PRIVATE_H
 #define BOTELLA_DAEMON_ALARMS_PRIVATE_H
 
-#include "daemon/helper.h"
+#include "daemon/run/helper.h"
 #include "daemon/settings/form.h"
 
 /* Stored as bits: append only.  Events are on if any other channel is. */

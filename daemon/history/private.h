@@ -9,7 +9,7 @@
 #ifndef BOTELLA_DAEMON_HISTORY_PRIVATE_H
 #define BOTELLA_DAEMON_HISTORY_PRIVATE_H
 
-#include "daemon/helper.h"
+#include "daemon/run/helper.h"
 #include "daemon/history/queue.h"
 #include "daemon/settings/form.h"
 

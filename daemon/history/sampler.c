@@ -4,7 +4,7 @@
 
 #include "base/clock.h"
 #include "base/table.h"
-#include "daemon/guests_private.h"
+#include "daemon/guests/guests_private.h"
 #include "daemon/parts.h"
 #include "history/metrics.h"
 #include "hypervisor/guest_usage.h"

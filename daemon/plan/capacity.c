@@ -6,7 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/guests_private.h"
+#include "daemon/guests/guests_private.h"
 #include "migrate/failover.h"
 
 #include <errno.h>

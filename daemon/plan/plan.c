@@ -6,7 +6,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/dispatch/rules.h"
-#include "daemon/guests_private.h"
+#include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/fit_private.h"
 #include "hypervisor/guest_files.h"

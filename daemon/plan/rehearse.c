@@ -8,7 +8,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/guests_private.h"
+#include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/island.h"
 #include "daemon/plan/plan.h"

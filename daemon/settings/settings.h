@@ -67,7 +67,7 @@ void settings_set_policy(struct settings *settings, const struct settings_policy
 bool settings_may_receive(const struct settings *settings, const char *host, const char *section,
                           const char *key);
 
-/* --- for daemon/part_settings.c and tests --- */
+/* --- for daemon/settings/part_settings.c and tests --- */
 
 struct settings_config {
     const char *path; /* NULL: in memory only */

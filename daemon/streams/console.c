@@ -7,7 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/monitor.h"
+#include "daemon/monitor/monitor.h"
 
 #include <errno.h>
 #include <fcntl.h>

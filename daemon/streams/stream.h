@@ -53,7 +53,7 @@ void stream_write(struct stream *stream, struct rpc_request *request, const json
 
 rpc_handler console_on_open, console_on_read, console_on_write, console_on_close;
 
-/* --- daemon/part_streams.c --- */
+/* --- daemon/streams/part_streams.c --- */
 
 /* Opens a stream for iso.write.  What is written can be read from '*ret_fd', which is non-blocking
  * and the caller's to close. */

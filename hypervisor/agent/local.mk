@@ -9,5 +9,5 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/guest_agent.c hypervisor/guest_agent.h \
 	hypervisor/guest_screen.c hypervisor/guest_screen.h \
 	hypervisor/guest_usage.c hypervisor/guest_usage.h
-daemon_botellad_SOURCES += daemon/monitor.h daemon/monitor_screen.c daemon/monitor_top.c
+daemon_botellad_SOURCES += daemon/monitor/monitor.h daemon/monitor/monitor_screen.c daemon/monitor/monitor_top.c
 dist_doc_DATA += docs/guide/guest-agent.md

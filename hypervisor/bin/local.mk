@@ -12,6 +12,6 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/guest_rpc_delete.c
 api_libapi_a_SOURCES += api/verbs_bin.c
 templates_libtemplates_a_SOURCES += templates/bin.c templates/bin.h
-daemon_botellad_SOURCES += daemon/part_bin.c daemon/part_bin.h
+daemon_botellad_SOURCES += daemon/storage/part_bin.c daemon/storage/part_bin.h
 cli_botella_SOURCES += cli/cmd/cmd_bin.c
 dist_doc_DATA += docs/guide/recycle-bin.md

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A host is in maintenance, or not, until somebody says otherwise, whatever happens to it meanwhile. */
-#include "daemon/maintenance.h"
+#include "daemon/hosts/maintenance.h"
 
 #include "tests/base/syncs.h"
 #include "tests/test.h"

@@ -1,0 +1,167 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Undo records: {"volume": UUID, "calls": [[CALL, ARGS]...]}.  The last call counts. */
+#include "daemon/backup/backup_worker.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#define LOOK_MS 2000
+#define RETRY_MS 30000
+#define TRIES_MAX 120
+/* If there is nothing to undo, a call that the worker had begun may yet take effect. */
+#define TRIES_IF_ABSENT 3
+
+struct backup_undo {
+    struct agent *agent; /* NULL: closed while a call was in progress */
+    bool (*in_use)(void *arg, const char *name);
+    void *arg;
+    char directory[HOST_PATH_SIZE + 16];
+    qb_loop_timer_handle timer;
+    json_t *attempts; /* by record: {"tries", "due_ms"} */
+
+    json_t *record; /* being carried out; NULL: none */
+    char name[NAME_MAX + 1];
+    size_t step;
+};
+
+static void call_next(struct backup_undo *undo);
+
+static void
+conclude(struct backup_undo *undo, const struct rpc_answer *answer)
+{
+    json_int_t tries = json_number(json_object_get(undo->attempts, undo->name), "tries") + 1;
+    char path[PATH_MAX];
+    bool is_absent = answer->error == -ENOENT || answer->error == -EEXIST;
+    if (answer->error && tries < (is_absent ? TRIES_IF_ABSENT : TRIES_MAX)) {
+        json_object_set_new(undo->attempts, undo->name,
+                            json_pack("{s:I, s:I}", "tries", tries, "due_ms",
+                                      (json_int_t)clock_now_ms() + RETRY_MS));
+    } else {
+        if (answer->error && !is_absent)
+            log_warn("cannot clean up after an interrupted backup: %s", answer->message);
+        snprintf(path, sizeof path, "%s/%s", undo->directory, undo->name);
+        unlink(path);
+        json_object_del(undo->attempts, undo->name);
+    }
+    json_decref(undo->record);
+    undo->record = NULL;
+    backup_undo_look(undo);
+}
+
+static void
+on_called(void *data, const struct rpc_answer *answer)
+{
+    struct backup_undo *undo = data;
+    if (!undo->agent) {
+        json_decref(undo->record);
+        free(undo);
+    } else if (++undo->step < json_array_size(json_object_get(undo->record, "calls"))) {
+        call_next(undo);
+    } else {
+        conclude(undo, answer);
+    }
+}
+
+static void
+call_next(struct backup_undo *undo)
+{
+    const struct rpc_callback callback = { .done = on_called, .data = undo };
+    struct rpc_peer self = { .kind = RPC_PEER_LOCAL, .uid = geteuid(), .user = "botellad" };
+    const char *call;
+    json_t *args;
+    text_copy(self.host, undo->agent->host.name);
+    if (json_unpack(json_array_get(json_object_get(undo->record, "calls"), undo->step), "[s, o]",
+                    &call, &args))
+        conclude(undo, &(struct rpc_answer){ -ENOENT, "invalid record", NULL });
+    else
+        rpc_verbs_call(undo->agent->client_verbs, call, json_copy(args), &self, &callback, NULL);
+}
+
+/* Takes up the record 'name' if it is due and its volume is mounted. */
+static void
+consider(struct backup_undo *undo, const char *name)
+{
+    char path[PATH_MAX];
+    struct volumes *volumes = undo->agent->volumes;
+    if (json_number(json_object_get(undo->attempts, name), "due_ms") > (long long)clock_now_ms())
+        return;
+    snprintf(path, sizeof path, "%s/%s", undo->directory, name);
+    json_t *record = json_load_file(path, 0, NULL);
+    const struct volume *volume = volumes ? volumes_find(volumes, json_text(record, "volume"))
+                                          : NULL;
+    if (record && (!volume || volume->lost)) {
+        json_decref(record);
+        return;
+    }
+    undo->record = record ? record : json_object();
+    undo->step = 0;
+    text_copy(undo->name, name);
+}
+
+static void
+look(void *data)
+{
+    struct backup_undo *undo = data;
+    const struct dirent *entry;
+    bool waiting = false;
+    undo->timer = 0;
+    DIR *directory = undo->record ? NULL : opendir(undo->directory);
+    if (!directory)
+        return;
+    while (!undo->record && (entry = readdir(directory))) {
+        if (entry->d_name[0] == '.' || undo->in_use(undo->arg, entry->d_name))
+            continue;
+        waiting = true;
+        consider(undo, entry->d_name);
+    }
+    closedir(directory);
+    if (undo->record)
+        call_next(undo);
+    else if (waiting)
+        agent_timer(undo->agent, &undo->timer, LOOK_MS, look, undo);
+}
+
+void
+backup_undo_look(struct backup_undo *undo)
+{
+    agent_timer(undo->agent, &undo->timer, 1, look, undo);
+}
+
+struct backup_undo *
+backup_undo_open(struct agent *agent, bool (*in_use)(void *arg, const char *name), void *arg)
+{
+    struct backup_undo *undo = malloc(sizeof *undo);
+    if (!undo)
+        return NULL;
+    *undo = (struct backup_undo){ agent, in_use, arg, .attempts = json_object() };
+    host_path(agent->host.state_dir, "backup-undo", undo->directory, sizeof undo->directory);
+    (void)!file_make_folder(undo->directory, 0700); /* a worker reports that it is missing */
+    backup_undo_look(undo);
+    return undo;
+}
+
+void
+backup_undo_close(struct backup_undo *undo)
+{
+    agent_timer_stop(undo->agent, &undo->timer);
+    json_decref(undo->attempts);
+    undo->agent = NULL;
+    if (!undo->record)
+        free(undo);
+}
+
+const char *
+backup_undo_directory(const struct backup_undo *undo)
+{
+    return undo->directory;
+}

@@ -1,0 +1,72 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The part of botellad for backup and restore.  The work is done by botella-backup processes. */
+#include "daemon/parts.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/backup/backup_worker.h"
+#include "daemon/inventory/inventory.h"
+
+#include <string.h>
+
+static const char *const calls[] = {
+    "backup.run",  "backup.guest",   "backup.list",  "backup.verify", "backup.prune",
+    "backup.copy", "backup.restore", "zone.restore", "job.work",
+};
+
+static void
+tell_backup(struct agent *agent, const json_t *args, json_t *progress, json_t *report)
+{
+    const char *guest = json_text(report, "guest");
+    json_t *body = json_copy(report);
+    json_object_set(body, "target", json_object_get(args, "to"));
+    json_object_set(body, "session", json_object_get(progress, "session"));
+    if (json_is_true(json_object_get(report, "ok")))
+        agent_tell(agent, "backup.done", body, "guest %s: backed up to %s as %s", guest,
+                   json_text(args, "to"), json_text(report, "point"));
+    else
+        agent_tell(agent, "backup.failed", body, "guest %s: backup failed: %s", guest,
+                   json_text(report, "error"));
+}
+
+static void
+observe(struct agent *agent, const json_t *args, json_t *progress)
+{
+    json_t *finished = json_object_get(progress, "finished");
+    json_t *restored = json_object_get(progress, "restored");
+    /* Another host reports the guests that were passed on to it. */
+    if (finished && strcmp(json_text(finished, "host"), agent->host.name) == 0)
+        tell_backup(agent, args, progress, finished);
+    if (!restored)
+        return;
+    inventory_refresh(agent->inventory, json_text(restored, "volume_uuid"),
+                      json_text(restored, "guest"));
+    agent_tell(agent, "guest.restored", json_copy(restored), "guest %s: restored from %s",
+               json_text(restored, "guest"), json_text(restored, "point"));
+}
+
+static void
+close_part(void *self)
+{
+    backup_workers_close(self);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct backup_workers *workers;
+    int error = backup_workers_open(agent, observe, &workers);
+    if (error)
+        return error;
+    for (size_t i = 0; !error && i < ARRAY_SIZE(calls); i++)
+        error = rpc_verbs_add(agent->verbs, calls[i], backup_worker_handle, workers);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "backup.disk", backup_disk_handle, agent);
+    if (error)
+        backup_workers_close(workers);
+    else
+        *ret_self = workers;
+    return error;
+}
+
+const struct agent_part part_backup = { .name = "backup", .open = open_part, .close = close_part };

@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What people ask about guests, their moves, failover, and hosts that are worked on. */
+#include "daemon/guests/guests_private.h"
+
+#include "base/table.h"
+
+#include "base/scope.h"
+#include "daemon/dispatch/dispatch.h"
+#include "hypervisor/guest_rpc.h"
+#include "migrate/failover.h"
+#include "migrate/history.h"
+#include "migrate/migration.h"
+
+#include <errno.h>
+#include <string.h>
+
+/* host.plan: where the guests of this host would go. */
+static void
+on_plan(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    (void)args;
+    rpc_request_result(request, failover_plan(guests->failover, NULL));
+}
+
+/* Guests that were to start by themselves when their volume was mounted. */
+static void
+start_waiting(struct guests *guests)
+{
+    for (struct volume *volume = volumes_first(guests->agent->volumes); volume; volume = volume->next)
+        if (volume->starts_wait)
+            guests_autostart(guests, volume);
+}
+
+bool
+guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool on)
+{
+    bool was = maintenance_is_on(&guests->maintenance);
+    int error = maintenance_set(&guests->maintenance, on);
+    if (error) {
+        rpc_request_error(request, error, "%s cannot be %s: %s", guests->maintenance.path, on ? "written" : "removed", bot_strerror(error));
+        return false;
+    }
+    if (!on)
+        start_waiting(guests);
+    if (on != was)
+        agent_tell(guests->agent, "host.maintenance", json_pack("{s:b}", "on", on), "this host %s", on ? "is in maintenance: it accepts no guests"
+                                                                                                   : "accepts guests again");
+    return true;
+}
+
+/* host.maintenance {host, on}. */
+static void
+on_maintenance(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    bool on = json_is_true(json_object_get(args, "on")), was = maintenance_is_on(&guests->maintenance);
+    if (guests_set_maintenance(guests, request, on))
+        rpc_request_result(request, json_pack("{s:s, s:b, s:b}", "host", guests->agent->host.name, "on", on, "was", was));
+}
+
+static void
+on_migrations(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    (void)args;
+    rpc_request_result(request, migrations_list(guests->migrations));
+}
+
+static void
+on_failover_status(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    (void)args;
+    rpc_request_result(request, json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",
+                                          failover_status(guests->failover), "orphans", failover_orphans(guests->failover), "unseen",
+                                          failover_unseen(guests->failover)));
+}
+
+static void
+on_failover_history(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    (void)args;
+    rpc_request_result(request, failover_history(guests->failover));
+}
+
+static json_t *
+merge_histories(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    (void)args;
+    return history_merge(parts, unreachable);
+}
+
+/* failover.arm {armed}; failover.disarm has no such argument. */
+static void
+on_failover_arm(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    bool armed = json_is_true(json_object_get(args, "armed"));
+    failover_arm(guests->failover, armed);
+    agent_tell(guests->agent, armed ? "failover.armed" : "failover.disarmed", NULL, "failover: this host %s",
+               armed ? "is armed again" : "is disarmed");
+    rpc_request_result(request, NULL);
+}
+
+/* host.release {host}: every host judges for itself, so all are told. */
+static void
+on_release(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    const char *host = rpc_args_text(args, "host");
+    const struct roster *roster = guests->agent->host.roster;
+    bool was = false;
+    if (!host || !roster_find(roster, host)) {
+        rpc_request_error(request, host ? -ENOENT : -EINVAL, "there is no host %s in the cluster", host ? host : "without name");
+        return;
+    }
+    int error = failover_release(guests->failover, host, &was);
+    if (!error && was)
+        agent_tell(guests->agent, "host.released", json_pack("{s:s}", "which", host), "host %s: released from quarantine", host);
+    rpc_request_result(request, json_pack("{s:s, s:b}", "host", host, "was_quarantined", was));
+}
+
+/* A host that has not heard it keeps the quarantine, and says so in an alarm. */
+static json_t *
+merge_releases(json_t *parts, json_t *unreachable, const json_t *args)
+{
+    const char *host;
+    json_t *part;
+    bool was = false;
+    json_object_foreach(parts, host, part)
+        was = was || json_is_true(json_object_get(part, "was_quarantined"));
+    return json_pack("{s:s, s:b, s:O}", "host", json_text(args, "host"), "was_quarantined", was, "unreachable", unreachable);
+}
+
+int
+guests_add_verbs(struct guests *guests)
+{
+    static const struct { const char *name; rpc_handler *handler; } table[] = {
+        { "guest.migrate", guests_on_migrate }, { "migrate.list", on_migrations }, { "failover.status", on_failover_status },
+        { "failover.arm", on_failover_arm }, { "failover.disarm", on_failover_arm }, { "host.evacuate", guests_on_evacuate },
+        { "host.plan", on_plan }, { "host.maintenance", on_maintenance },
+    };
+    struct agent *agent = guests->agent;
+    int error = guest_rpc_register(agent->verbs, guests->host);
+    for (size_t i = 0; !error && i < ARRAY_SIZE(table); i++)
+        error = rpc_verbs_add(agent->verbs, table[i].name, table[i].handler, guests);
+    if (!error)
+        error = dispatch_add_merged(agent->dispatcher, "failover.history", on_failover_history, guests, merge_histories);
+    if (!error)
+        error = dispatch_add_merged(agent->dispatcher, "host.release", on_release, guests, merge_releases);
+    if (!error)
+        error = migrations_add_peer_verbs(guests->migrations, agent->peer_verbs);
+    return error ? error : failover_add_peer_verbs(guests->failover, agent->peer_verbs);
+}

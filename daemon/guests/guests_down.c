@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A command for a guest that is not running here.  The dispatcher has found no other host that runs
+ * it.  `stop` and `shutdown` still have work to do if failover is waiting to start it.
+ */
+#include "daemon/guests/guests_private.h"
+
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct down {
+    struct guests *guests;
+    struct rpc_request *request;
+    char guest[GUEST_NAME_SIZE], volume[37];
+};
+
+static int
+call_volume(struct down *down, const char *verb, json_t *args,
+            void (*done)(void *data, const struct rpc_answer *answer))
+{
+    struct volumes *volumes = down->guests->agent->volumes;
+    struct volume *volume = volumes ? volumes_find(volumes, down->volume) : NULL;
+    const struct rpc_callback callback = { .done = done, .data = down };
+    if (volume)
+        return volume_call(volume, verb, args, SHOW_MS, &callback);
+    json_decref(args);
+    return -ENODEV;
+}
+
+static void
+on_stopped(void *arg, int error, const char *why)
+{
+    struct down *down = arg;
+    if (error)
+        rpc_request_error(down->request, error, "guest %s: %s", down->guest, why);
+    else
+        rpc_request_result(down->request,
+                           json_pack("{s:s, s:s}", "guest", down->guest, "state", "stopped"));
+    free(down);
+}
+
+/* Failover may have begun to start the guest on this host meanwhile.  Returns whether it has. */
+static bool
+stop_if_starting(struct down *down)
+{
+    char why[GUEST_WHY_SIZE] = "";
+    struct guest *guest = guest_find(down->guests->host, down->guest);
+    const struct volume *volume = guest ? guests_volume_of(down->guests, guest) : NULL;
+    if (!volume || strcmp(volume->uuid, down->volume) != 0 || guest_is_down(guest))
+        return false;
+    int error = guest_wish_by(guest, GUEST_EV_STOP, "botella stop", on_stopped, down, why,
+                              sizeof why);
+    if (error) {
+        rpc_request_error(down->request, error, "%s", why);
+        free(down);
+    }
+    return true;
+}
+
+static void
+on_unwanted(void *data, const struct rpc_answer *answer)
+{
+    struct down *down = data;
+    if (stop_if_starting(down))
+        return;
+    if (answer->error)
+        rpc_request_error(down->request, answer->error,
+                          "guest %s is down, but failover may still start it: %s", down->guest,
+                          answer->message);
+    else
+        rpc_request_result(down->request,
+                           json_pack("{s:s, s:s}", "guest", down->guest, "state", "stopped"));
+    free(down);
+}
+
+static void
+set_unwanted(struct down *down)
+{
+    json_t *args = json_pack("{s:s, s:s, s:s}", "name", down->guest, "wanted", "stopped", "by",
+                             "botella stop");
+    int error = call_volume(down, "guest.set_wanted", args, on_unwanted);
+    if (error)
+        on_unwanted(down, &(struct rpc_answer){ error, "its volume does not respond", NULL });
+}
+
+static void
+on_record(void *data, const struct rpc_answer *answer)
+{
+    struct down *down = data;
+    const char *verb = rpc_request_verb(down->request);
+    const json_t *owner = json_object_get(answer->result, "owner");
+    bool stops = strcmp(verb, "guest.stop") == 0 || strcmp(verb, "guest.shutdown") == 0;
+    if (stops && stop_if_starting(down))
+        return;
+    if (!json_is_true(json_object_get(owner, "alive")))
+        owner = json_object_get(answer->result, "other"); /* its source died in a hand-over */
+    if (answer->error && answer->error != -ENOENT) {
+        rpc_request_error(down->request, answer->error, "cannot tell where guest %s runs: %s",
+                          down->guest, answer->message);
+    } else if (json_is_true(json_object_get(owner, "alive")) &&
+               !json_is_true(json_object_get(answer->result, "mine"))) {
+        rpc_request_error(down->request, -EBUSY, "host %s has just taken guest %s; try again",
+                          json_text(owner, "host"), down->guest);
+    } else if (stops && strcmp(json_text(answer->result, "wanted"), "running") == 0) {
+        set_unwanted(down);
+        return;
+    } else {
+        rpc_request_error(down->request, BOT_ENOTRUNNING, "guest %s is not running", down->guest);
+    }
+    free(down);
+}
+
+void
+guests_not_running(void *context, struct rpc_request *request, json_t *args)
+{
+    struct guests *guests = context;
+    const char *name = json_text(args, "guest");
+    const struct guest *guest = guest_find(guests->host, name);
+    const struct volume *volume = guest ? guests_volume_of(guests, guest) : NULL;
+    struct down *down = volume ? malloc(sizeof *down) : NULL;
+    if (!down) {
+        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running", name);
+        return;
+    }
+    *down = (struct down){ .guests = guests, .request = request };
+    text_copy(down->guest, guest_name(guest));
+    text_copy(down->volume, volume->uuid);
+    int error = call_volume(down, "guest.show", json_pack("{s:s}", "name", name), on_record);
+    if (error)
+        on_record(down, &(struct rpc_answer){ error, "its volume does not respond", NULL });
+}

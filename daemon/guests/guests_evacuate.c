@@ -1,0 +1,297 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The call host.evacuate, on the host to be emptied: maintenance mode, then a few migrations at a
+ * time.  It plans again after each, as others move, start and stop guests meanwhile.
+ */
+#include "daemon/guests/guests_private.h"
+
+#include "api/args.h"
+#include "api/verbs_migration.h"
+#include "base/clock.h"
+#include "base/table.h"
+#include "daemon/plan/plan.h"
+#include "migrate/migration.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define POLL_MS 250
+#define BUSY_MS 60000 /* in all, for guests that are starting or migrating already */
+#define RECONNECT_MS \
+    3000 /* after a restart, so that it does not just take the first host to answer */
+#define RESUMED_MS 15000 /* after a restart, until volumes and other hosts are known */
+
+struct slot {
+    struct evacuation *evacuation;
+    char guest[GUEST_NAME_SIZE]; /* being migrated; "": none */
+    char to[ROSTER_NAME_SIZE];
+};
+
+struct evacuation {
+    struct guests *guests;
+    struct rpc_request *request;
+    json_t *moved; /* results of guest.migrate */
+    json_t *tried; /* guest -> why it is not tried again */
+    json_t *avoid; /* guest -> host -> why its migration there has failed */
+    struct slot slots[API_MIGRATE_PARALLEL_MAX];
+    unsigned parallel;
+    bool planning, outdated; /* a migration has ended since the plan was asked for */
+    uint64_t waited_ms, patient_until_ms;
+    qb_loop_timer_handle timer;
+    bool cancelled, resumed;
+};
+
+static void step(void *data);
+
+static void
+release(struct evacuation *evacuation)
+{
+    evacuation->guests->evacuation = NULL;
+    agent_timer_stop(evacuation->guests->agent, &evacuation->timer);
+    json_decref(evacuation->moved);
+    json_decref(evacuation->tried);
+    json_decref(evacuation->avoid);
+    free(evacuation);
+}
+
+void
+guests_close_evacuation(struct guests *guests)
+{
+    if (!guests->evacuation)
+        return;
+    rpc_request_error(guests->evacuation->request, -ECANCELED, "botellad is stopping");
+    release(guests->evacuation);
+}
+
+/* 'plan' has the guests that are still here. */
+static void
+finish(struct evacuation *evacuation, json_t *plan)
+{
+    const char *self = evacuation->guests->agent->host.name;
+    struct rpc_request *request = evacuation->request;
+    char why[200];
+    json_t *left;
+    size_t i;
+    json_array_foreach(plan, i, left) {
+        json_t *tried = json_object_get(evacuation->tried, json_text(left, "guest"));
+        if (tried)
+            json_object_set(left, "why", tried);
+        else if (rpc_args_text(left, "to"))
+            json_object_set_new(left, "why", json_string("not tried any more"));
+        json_object_del(left, "to");
+        json_object_del(left, "soon");
+    }
+    json_t *result = json_pack("{s:s, s:O, s:O}", "host", self, "moved", evacuation->moved, "left",
+                               plan);
+    if (evacuation->resumed) /* "moved" has only those since the restart */
+        json_object_set_new(result, "resumed", json_true());
+    snprintf(why, sizeof why, "%s%zu guest%s still on host %s",
+             evacuation->cancelled ? "the evacuation was cancelled: " : "", json_array_size(plan),
+             json_array_size(plan) == 1 ? " is" : "s are", self);
+    if (json_array_size(plan))
+        api_set_incomplete(result, evacuation->cancelled ? -ECANCELED : BOT_EPEER, why);
+    release(evacuation);
+    rpc_request_result(request, result);
+}
+
+/* A failure of the destination leaves the guest to the next host. */
+static void
+note_failure(struct evacuation *evacuation, const struct slot *slot,
+             const struct rpc_answer *answer)
+{
+    int error = answer->error;
+    json_t *why = rpc_json_text(answer->message);
+    if (error == -ECANCELED || error == BOT_ENOTRUNNING || error == BOT_EUNKNOWN) {
+        json_object_set_new(evacuation->tried, slot->guest, why);
+        return;
+    }
+    if (!json_object_get(evacuation->avoid, slot->guest))
+        json_object_set_new(evacuation->avoid, slot->guest, json_object());
+    json_object_set_new(json_object_get(evacuation->avoid, slot->guest), slot->to, why);
+}
+
+static void
+on_migrated(void *data, const struct rpc_answer *answer)
+{
+    struct slot *slot = data;
+    struct evacuation *evacuation = slot->evacuation;
+    if (answer->error) {
+        note_failure(evacuation, slot, answer);
+    } else {
+        json_object_set_new(evacuation->tried, slot->guest, json_string("it has come back"));
+        json_array_append(evacuation->moved, answer->result);
+        rpc_request_progress(evacuation->request,
+                             json_pack("{s:o, s:O}", "text",
+                                       json_sprintf("%s: migrated to %s", slot->guest,
+                                                    json_text(answer->result, "to")),
+                                       "moved", answer->result));
+    }
+    slot->guest[0] = '\0';
+    evacuation->outdated = true;
+    agent_timer(evacuation->guests->agent, &evacuation->timer, 0, step, evacuation);
+}
+
+static void
+on_progress(void *data, json_t *progress)
+{
+    const struct slot *slot = data;
+    if (rpc_args_text(progress, "text"))
+        rpc_request_progress(slot->evacuation->request, json_incref(progress));
+}
+
+/* Returns the slot in which 'guest' is migrated, a free one for "", or NULL. */
+static struct slot *
+slot_of(struct evacuation *evacuation, const char *guest)
+{
+    for (unsigned i = 0; i < evacuation->parallel; i++)
+        if (strcmp(evacuation->slots[i].guest, guest) == 0)
+            return &evacuation->slots[i];
+    return NULL;
+}
+
+static bool
+is_migrating(const struct evacuation *evacuation)
+{
+    for (unsigned i = 0; i < evacuation->parallel; i++)
+        if (evacuation->slots[i].guest[0])
+            return true;
+    return false;
+}
+
+/* Through the dispatcher, so that each migration is a task of its own, and audited. */
+static void
+migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
+{
+    struct agent *agent = evacuation->guests->agent;
+    const struct rpc_callback callback = { on_migrated, on_progress, slot };
+    slot->evacuation = evacuation;
+    snprintf(slot->guest, sizeof slot->guest, "%s", json_text(planned, "guest"));
+    snprintf(slot->to, sizeof slot->to, "%s", json_text(planned, "to"));
+    rpc_verbs_call(agent->client_verbs, "guest.migrate",
+                   json_pack("{s:s, s:s, s:s}", "guest", slot->guest, "to", slot->to, "from",
+                             agent->host.name),
+                   rpc_request_peer(evacuation->request), &callback, NULL);
+}
+
+/* Fills the free slots.  Returns whether some guest may be ready to go later. */
+static bool
+start_migrations(struct evacuation *evacuation, const json_t *plan)
+{
+    const json_t *planned;
+    bool busy = false;
+    size_t i;
+    json_array_foreach(plan, i, planned) {
+        const char *guest = json_text(planned, "guest");
+        bool tried = json_object_get(evacuation->tried, guest);
+        struct slot *slot = slot_of(evacuation, "");
+        if (slot && !tried && rpc_args_text(planned, "to") && !slot_of(evacuation, guest))
+            migrate(evacuation, slot, planned);
+        busy = busy || json_is_true(json_object_get(planned, "soon")) ||
+               (!tried && clock_now_ms() < evacuation->patient_until_ms);
+    }
+    return busy;
+}
+
+static void
+on_planned(void *data, json_t *plan)
+{
+    struct evacuation *evacuation = data;
+    struct agent *agent = evacuation->guests->agent;
+    evacuation->planning = false;
+    if (!plan) /* botellad is stopping */
+        return;
+    /* Turning maintenance off takes the evacuation back. */
+    if (!maintenance_is_on(&evacuation->guests->maintenance))
+        evacuation->cancelled = true;
+    bool busy = !evacuation->outdated && !evacuation->cancelled &&
+                start_migrations(evacuation, plan);
+    if (evacuation->outdated) {
+        agent_timer(agent, &evacuation->timer, 0, step, evacuation);
+    } else if (is_migrating(evacuation)) {
+        return; /* the end of each brings the next step */
+    } else if (busy && evacuation->waited_ms < BUSY_MS) {
+        evacuation->waited_ms += POLL_MS;
+        agent_timer(agent, &evacuation->timer, POLL_MS, step, evacuation);
+    } else {
+        json_t *left = json_deep_copy(plan);
+        finish(evacuation, left);
+        json_decref(left);
+    }
+}
+
+static void
+step(void *data)
+{
+    struct evacuation *evacuation = data;
+    evacuation->timer = 0;
+    if (evacuation->planning)
+        return;
+    evacuation->outdated = false;
+    evacuation->planning = !plan_moves(evacuation->guests->plan, NULL, evacuation->avoid,
+                                       on_planned, evacuation);
+    if (!evacuation->planning)
+        agent_timer(evacuation->guests->agent, &evacuation->timer, POLL_MS, step, evacuation);
+}
+
+static void
+on_cancel(void *data)
+{
+    struct evacuation *evacuation = data;
+    evacuation->cancelled = true;
+    for (unsigned i = 0; i < evacuation->parallel; i++) /* for some it may be too late */
+        if (evacuation->slots[i].guest[0])
+            (void)!migrations_cancel(evacuation->guests->migrations, evacuation->slots[i].guest,
+                                     NULL);
+}
+
+static void
+on_dry_run(void *data, json_t *plan)
+{
+    if (plan)
+        rpc_request_result(data, json_incref(plan));
+    else
+        rpc_request_error(data, -ECANCELED, "botellad is stopping");
+}
+
+void
+guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    const char *self = guests->agent->host.name;
+    bool resumed = json_is_true(json_object_get(args, "resumed"));
+    long long parallel = json_number(args, "parallel");
+    if (json_is_true(json_object_get(args, "dry_run"))) {
+        int error = plan_moves(guests->plan, NULL, NULL, on_dry_run, request);
+        if (error)
+            rpc_request_error(request, error, "cannot plan: %s", bot_strerror(error));
+        return;
+    }
+    if (guests->evacuation) {
+        rpc_request_error(request, -EBUSY, "host %s is being evacuated already; see botella tasks",
+                          self);
+        return;
+    }
+    if (!resumed && !guests_set_maintenance(guests, request, true))
+        return;
+    struct evacuation *evacuation = malloc(sizeof *evacuation);
+    if (!evacuation) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *evacuation = (struct evacuation){
+        .guests = guests,
+        .request = request,
+        .moved = json_array(),
+        .tried = json_object(),
+        .avoid = json_object(),
+        .parallel = parallel ? (unsigned)parallel : API_MIGRATE_PARALLEL,
+        .patient_until_ms = resumed ? clock_now_ms() + RESUMED_MS : 0,
+        .resumed = resumed,
+    };
+    guests->evacuation = evacuation;
+    rpc_request_on_gone(request, on_cancel, evacuation);
+    rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "host", self));
+    agent_timer(guests->agent, &evacuation->timer, resumed ? RECONNECT_MS : 0, step, evacuation);
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a guest's hardware needs to know of the cluster: its zone's hosts, and other volumes. */
+#include "daemon/guests/guests_private.h"
+
+#include "base/log.h"
+#include "daemon/guests/zone_hardware.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/qemu/qemu.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+void
+guests_probe(struct guests *guests, enum accel accel)
+{
+    json_t *offer = qemu_offer_probe(QEMU_PROGRAM, accel);
+    if (json_object_set_new(offer, "accel", json_string(accel_name(accel))))
+        log_warn("QEMU does not list its CPU models: the guests of this zone get a basic one");
+    guests->agent->offer = offer;
+}
+
+/* A standby has volumes of several zones, and a guest must not reach from one into another. */
+static int
+check_volume(struct volumes *volumes, const struct volume *home, const char *label, char *why,
+             size_t why_size)
+{
+    const struct volume *found = NULL;
+    unsigned count = 0;
+    for (const struct volume *volume = volumes_first(volumes); volume; volume = volume->next)
+        if (volume->known && !volume->lost && strcmp(volume->label, label) == 0) {
+            found = volume;
+            count++;
+        }
+    if (count != 1) {
+        snprintf(why, why_size, "it has a disk on volume %s, %s", label,
+                 count ? "and several volumes have this label"
+                       : "which is not mounted on this host");
+        return -ENODEV;
+    }
+    if (strcmp(found->zone, home->zone) == 0)
+        return 0;
+    snprintf(why, why_size, "it has a disk on volume %s, which belongs to another zone", label);
+    return BOT_EZONE;
+}
+
+int
+guests_zone(void *context, const char *mount_point, const struct guest_conf *conf,
+            struct qemu_zone *ret_zone, char *why, size_t why_size)
+{
+    struct agent *agent = ((struct guests *)context)->agent;
+    const struct volume *home = volumes_find(agent->volumes, mount_point);
+    int error = 0;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX && home && !error; n++)
+        if (conf->disks[n].volume[0])
+            error = check_volume(agent->volumes, home, conf->disks[n].volume, why, why_size);
+    if (!error)
+        zone_hardware_choose(agent, home ? home->zone : "", ret_zone);
+    return error;
+}
+
+void
+guests_disks_came(const struct volume *volume)
+{
+    if (guest_paths_set_volume(volume->mount_point, volume->label))
+        log_err("volume %s cannot hold disks of other volumes' guests: no memory", volume->label);
+}
+
+static void
+end_if_on(void *label, struct guest *guest)
+{
+    guest_lose_disks(guest, label);
+}
+
+void
+guests_disks_gone(struct guests *guests, struct volume *volume)
+{
+    guest_paths_set_volume(volume->mount_point, NULL);
+    guest_host_each(guests->host, end_if_on, volume->label);
+}

@@ -1,0 +1,430 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The call guest.migrate, on the host that runs the guest.  It reports success only when the QEMU
+ * here has exited and every host knows that the guest runs at the destination.
+ */
+#include "daemon/guests/guests_private.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/gossip.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/plan/plan.h"
+#include "migrate/failover.h"
+#include "migrate/migration.h"
+
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define EXIT_POLL_MS 10
+#define EXIT_MS (GUEST_QUIT_MS + 5000)
+#define RESUME_POLL_MS 200
+#define RESUME_MS 120000
+
+struct move {
+    struct move *next;
+    struct guests *guests;
+    struct rpc_request *request;
+    char guest[GUEST_NAME_SIZE], volume[37];
+    char to[ROSTER_NAME_SIZE]; /* "": any host; not chosen yet */
+    bool dry_run, started, cancelled;
+    uint64_t until_ms;
+    qb_loop_timer_handle timer;
+    json_t *result;
+};
+
+static struct move *
+new_move(struct guests *guests, struct rpc_request *request, const json_t *args)
+{
+    struct move *move = malloc(sizeof *move);
+    if (!move) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return NULL;
+    }
+    *move = (struct move){ .next = guests->moves, .guests = guests, .request = request };
+    snprintf(move->guest, sizeof move->guest, "%s", json_text(args, "guest"));
+    snprintf(move->volume, sizeof move->volume, "%s", json_text(args, "volume"));
+    if (rpc_args_text(args, "to"))
+        snprintf(move->to, sizeof move->to, "%s", rpc_args_text(args, "to"));
+    guests->moves = move;
+    return move;
+}
+
+static void
+finish(struct move *move, int error, const char *why)
+{
+    struct move **link = &move->guests->moves;
+    while (*link != move)
+        link = &(*link)->next;
+    *link = move->next;
+    agent_timer_stop(move->guests->agent, &move->timer);
+    if (error)
+        rpc_request_error(move->request, error, "%s", why);
+    else
+        rpc_request_result(move->request, json_incref(move->result));
+    json_decref(move->result);
+    free(move);
+}
+
+void
+guests_close_moves(struct guests *guests)
+{
+    while (guests->moves)
+        finish(guests->moves, guests->moves->result ? 0 : -ECANCELED, "botellad is stopping");
+}
+
+static bool
+is_in_state(const struct move *move, enum guest_state state)
+{
+    const struct guest *guest = guest_find(move->guests->host, move->guest);
+    return guest && guest_machine(guest)->state == state;
+}
+
+/* --- after the hand-over ---------------------------------------------------------------------- */
+
+static void
+on_flushed(void *data, const struct rpc_answer *answer)
+{
+    (void)answer; /* the guest has moved, whoever has heard of it */
+    finish(data, 0, "");
+}
+
+static void
+await_exit(void *data)
+{
+    struct move *move = data;
+    struct agent *agent = move->guests->agent;
+    const struct rpc_callback callback = { .done = on_flushed, .data = move };
+    move->timer = 0;
+    if (is_in_state(move, GUEST_STOPPING) && clock_now_ms() < move->until_ms)
+        agent_timer(agent, &move->timer, EXIT_POLL_MS, await_exit, move);
+    else if (agent_call_host(agent, json_text(move->result, "to"), "gossip.flush", NULL,
+                             2 * GOSSIP_BARRIER_MS, &callback))
+        finish(move, 0, "");
+}
+
+static void
+on_migrated(void *data, const struct rpc_answer *answer)
+{
+    struct move *move = data;
+    if (answer->error) {
+        finish(move, answer->error, answer->message);
+        return;
+    }
+    move->result = json_copy(answer->result);
+    move->until_ms = clock_now_ms() + EXIT_MS;
+    agent_timer(move->guests->agent, &move->timer, 0, await_exit, move);
+}
+
+/* --- after a restart of botellad: migrate/ completes or undoes it, and the record says which ---
+ */
+
+static void await_outcome(void *data);
+
+static void
+on_record(void *data, const struct rpc_answer *answer)
+{
+    struct move *move = data;
+    const char *self = move->guests->agent->host.name;
+    const json_t *owner = json_object_get(answer->result, "owner");
+    const char *host = json_is_true(json_object_get(owner, "alive")) ? rpc_args_text(owner, "host")
+                                                                     : NULL;
+    char why[300];
+    if (answer->error && clock_now_ms() < move->until_ms) {
+        agent_timer(move->guests->agent, &move->timer, RESUME_POLL_MS, await_outcome, move);
+    } else if (answer->error) {
+        snprintf(why, sizeof why,
+                 "botellad was restarted during the migration, and cannot tell where guest %s is "
+                 "now: %.100s",
+                 move->guest, answer->message);
+        finish(move, BOT_EUNKNOWN, why);
+    } else if (host && strcmp(host, self) != 0 && (!move->to[0] || strcmp(host, move->to) == 0)) {
+        json_t *result = json_pack("{s:s, s:s, s:s, s:n, s:n, s:b}", "guest", move->guest, "from",
+                                   self, "to", host, "total_ms", "downtime_ms", "resumed", true);
+        on_migrated(move, &(struct rpc_answer){ 0, "", result });
+        json_decref(result);
+    } else {
+        snprintf(why, sizeof why, "botellad was restarted during the migration: guest %s %s%s",
+                 move->guest, host ? "runs on " : "is not running", host ? host : "");
+        finish(move, BOT_EPEER, why);
+    }
+}
+
+static void
+await_outcome(void *data)
+{
+    struct move *move = data;
+    struct volume *volume = volumes_find(move->guests->agent->volumes, move->volume);
+    const struct rpc_callback callback = { .done = on_record, .data = move };
+    move->timer = 0;
+    if (is_in_state(move, GUEST_MIGRATING))
+        agent_timer(move->guests->agent, &move->timer, RESUME_POLL_MS, await_outcome, move);
+    else if (!volume || volume_call(volume, "guest.show", json_pack("{s:s}", "name", move->guest),
+                                    SHOW_MS, &callback))
+        on_record(move, &(struct rpc_answer){ -ENODEV, "its volume is not mounted", NULL });
+}
+
+/* --- starting --------------------------------------------------------------------------------- */
+
+static void
+on_progress(void *data, json_t *progress)
+{
+    rpc_request_progress(((struct move *)data)->request, json_incref(progress));
+}
+
+static void
+on_cancel(void *data)
+{
+    struct move *move = data;
+    move->cancelled = true;
+    /* If there is none any more, the task's outcome says what became of it. */
+    if (move->started)
+        (void)!migrations_cancel(move->guests->migrations, move->guest, NULL);
+}
+
+__attribute__((format(printf, 3, 4))) static void
+refuse(struct move *move, int error, const char *format, ...)
+{
+    char why[2 * GUEST_WHY_SIZE];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(why, sizeof why, format, list);
+    va_end(list);
+    finish(move, error, why);
+}
+
+/* After a wait.  Returns NULL if the move has ended. */
+static struct guest *
+still_here(struct move *move)
+{
+    struct guest *guest = guest_find(move->guests->host, move->guest);
+    if (move->cancelled)
+        refuse(move, -ECANCELED, "the migration of guest %s was cancelled", move->guest);
+    else if (!guest || guest_is_down(guest))
+        refuse(move, BOT_ENOTRUNNING, "guest %s is not running", move->guest);
+    else
+        return guest;
+    return NULL;
+}
+
+static void
+start(struct move *move, struct guest *guest)
+{
+    struct guests *guests = move->guests;
+    char why[GUEST_WHY_SIZE] = "";
+    const struct rpc_callback callback = { on_migrated, on_progress, move };
+    struct rpc_request *inner = rpc_request_new("guest.migrate", json_object(),
+                                                rpc_request_peer(move->request), &callback);
+    if (!inner)
+        return;
+    move->started = true;
+    int error = migrations_start(guests->migrations, guest, move->to, inner, why, sizeof why);
+    if (error) {
+        rpc_request_error(inner, error, "%s", why);
+        return;
+    }
+    /* It may have failed already, and then 'move' is gone. */
+    for (const struct move *other = guests->moves; other; other = other->next) {
+        if (other != move)
+            continue;
+        failover_sends(guests->failover, move->to, guest_conf(guest)->memory_bytes);
+        rpc_request_progress(move->request,
+                             json_pack("{s:{s:s, s:s, s:s}}", "begun", "guest", move->guest, "from",
+                                       guests->agent->host.name, "to", move->to));
+    }
+}
+
+/* Whether 'guest' may go there, as far as the cluster is concerned; else the move has ended. */
+static bool
+may_go(struct move *move, struct guest *guest)
+{
+    struct guests *guests = move->guests;
+    const char *to = move->to;
+    const struct roster_host *host = roster_find(guests->agent->host.roster, to);
+    const struct volume *volume = guests_volume_of(guests, guest);
+    uint64_t since_ns = failover_quarantined_ns(guests->failover, to);
+    char age[32];
+    if (volume && volume->zone[0] && host && !roster_zones_have(&host->zones, volume->zone))
+        refuse(move, BOT_EZONE, "host %s is not in zone %s, to which guest %s belongs", to,
+               volume->zone, guest_name(guest));
+    else if (since_ns)
+        refuse(move, BOT_EREFUSED,
+               "host %s is in quarantine for %s, as it died three times in an hour; "
+               "after fixing the cause: botella host release %s",
+               to, text_duration((clock_now_ns() - since_ns) / NS_PER_MS, age, sizeof age), to);
+    else
+        return true;
+    return false;
+}
+
+/* --- a dry run: this host's objections, the destination's, the network, the forecast ---------- */
+
+static void
+on_surveyed(void *data, int error, const char *why, json_t *forecast)
+{
+    struct move *move = data;
+    if (error) {
+        refuse(move, error, "guest %s cannot be migrated to %s: %s", move->guest, move->to, why);
+        return;
+    }
+    move->result = json_pack("{s:s, s:s, s:s, s:b, s:O*}", "guest", move->guest, "from",
+                             move->guests->agent->host.name, "to", move->to, "possible", true,
+                             "forecast", forecast);
+    finish(move, 0, "");
+}
+
+static void
+on_fit(void *data, json_t *reasons)
+{
+    struct move *move = data;
+    char why[GUEST_WHY_SIZE] = "";
+    int error = fit_refusal(reasons, move->guest, move->to, why, sizeof why);
+    if (error) {
+        finish(move, error, why);
+        return;
+    }
+    struct guest *guest = still_here(move);
+    error = guest ? migrations_survey(move->guests->migrations, guest, move->to, on_surveyed, move)
+                  : 0;
+    if (error)
+        on_surveyed(move, error, bot_strerror(error), NULL);
+}
+
+static void
+check(struct move *move, struct guest *guest)
+{
+    char why[GUEST_WHY_SIZE] = "";
+    int error = migrations_check(move->guests->migrations, guest, move->to, why, sizeof why);
+    if (!error)
+        error = fit_ask_migration(move->guests->fit, guest, move->to, on_fit, move);
+    if (error)
+        finish(move, error, why[0] ? why : bot_strerror(error));
+}
+
+/* --- the call --------------------------------------------------------------------------------- */
+
+static void
+go(struct move *move, struct guest *guest)
+{
+    if (!may_go(move, guest))
+        return;
+    if (move->dry_run)
+        check(move, guest);
+    else
+        start(move, guest);
+}
+
+static void
+on_planned(void *data, json_t *plan)
+{
+    struct move *move = data;
+    const char *to = rpc_args_text(json_array_get(plan, 0), "to");
+    const char *reason = rpc_args_text(json_array_get(plan, 0), "why");
+    if (!plan) {
+        finish(move, -ECANCELED, "botellad is stopping");
+        return;
+    }
+    struct guest *guest = still_here(move);
+    if (guest && !to) {
+        refuse(move, BOT_EREFUSED, "no host can take guest %s: %s", move->guest,
+               reason ? reason : "its volume is unavailable");
+    } else if (guest) {
+        snprintf(move->to, sizeof move->to, "%s", to);
+        go(move, guest);
+    }
+}
+
+static void
+migrate(struct guests *guests, struct rpc_request *request, const json_t *args, struct guest *guest)
+{
+    struct move *move = new_move(guests, request, args);
+    if (!move)
+        return;
+    move->dry_run = json_is_true(json_object_get(args, "dry_run"));
+    rpc_request_on_gone(request, on_cancel, move);
+    if (move->to[0]) {
+        go(move, guest);
+        return;
+    }
+    int error = plan_moves(guests->plan, move->guest, NULL, on_planned, move);
+    if (error)
+        finish(move, error, bot_strerror(error));
+}
+
+static void
+cancel(struct guests *guests, struct rpc_request *request, const json_t *args)
+{
+    const char *name = json_text(args, "guest");
+    bool waits = !json_is_true(json_object_get(args, "no_wait"));
+    int error = migrations_cancel(guests->migrations, name, waits ? request : NULL);
+    if (error == -EALREADY)
+        rpc_request_error(request, error, "the migration of guest %s is being cancelled already",
+                          name);
+    else if (error)
+        rpc_request_error(request, BOT_EREFUSED, "guest %s is not being migrated", name);
+    else if (!waits)
+        rpc_request_result(request, NULL);
+}
+
+/* The guest that the call means, if this host runs it or is handing it over. */
+static struct guest *
+find_here(struct guests *guests, const json_t *args)
+{
+    struct guest *guest = guest_find(guests->host, json_text(args, "guest"));
+    const struct volume *volume = guest ? guests_volume_of(guests, guest) : NULL;
+    const char *meant = rpc_args_text(args, "volume");
+    if (!guest || guest_is_down(guest) || (meant && (!volume || strcmp(volume->uuid, meant) != 0)))
+        return NULL;
+    return guest;
+}
+
+static void
+refuse_absent(struct guests *guests, struct rpc_request *request, const json_t *args)
+{
+    const char *name = json_text(args, "guest"), *volume = rpc_args_text(args, "volume");
+    const struct inventory_table *table = inventory_table(guests->agent->inventory);
+    const struct inventory_entry *entry = volume ? inventory_table_find(table, volume, name) : NULL;
+    const char *owner = entry ? inventory_owner(table, entry) : NULL;
+    if (!entry || !entry->facts)
+        rpc_request_error(request, -ENOENT, "there is no guest %.64s", name);
+    else if (json_is_true(json_object_get(args, "cancel")) &&
+             (owner || rpc_request_peer(request)->kind == RPC_PEER_HOST))
+        rpc_request_error(request, BOT_EREFUSED, "guest %s is not being migrated", name);
+    else
+        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running%s%s", name,
+                          owner ? " on " : "", owner ? guests->agent->host.name : "");
+}
+
+void
+guests_on_migrate(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guests *guests = data;
+    const char *to = rpc_args_text(args, "to"), *from = rpc_args_text(args, "from");
+    const struct roster *roster = guests->agent->host.roster;
+    struct guest *guest = find_here(guests, args);
+    struct move *move;
+    if (json_is_true(json_object_get(args, "resumed"))) {
+        if ((move = new_move(guests, request, args))) {
+            move->until_ms = clock_now_ms() + RESUME_MS;
+            move->started = true;
+            rpc_request_on_gone(request, on_cancel, move);
+            await_outcome(move);
+        }
+    } else if ((to && !roster_find(roster, to)) || (from && !roster_find(roster, from))) {
+        rpc_request_error(request, -ENOENT, "there is no host %.64s in the cluster",
+                          to && !roster_find(roster, to) ? to : from);
+    } else if (!guest) {
+        refuse_absent(guests, request, args);
+    } else if (json_is_true(json_object_get(args, "cancel"))) {
+        cancel(guests, request, args);
+    } else if (from && strcmp(from, guests->agent->host.name) != 0) {
+        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running on %s",
+                          guest_name(guest), from);
+    } else {
+        migrate(guests, request, args, guest);
+    }
+}

@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Between this host's guests and the inventory. */
+#include "daemon/guests/guests_private.h"
+
+#include "base/table.h"
+#include "daemon/inventory/inventory.h"
+#include "hypervisor/guest_rpc.h"
+#include "migrate/failover.h"
+
+#include <stdio.h>
+#include <string.h>
+
+struct reporting {
+    struct guests *guests;
+    json_t *running;
+    uint64_t used_bytes;
+};
+
+struct tidying {
+    struct guests *guests;
+    const struct inventory_table *table;
+    json_t *migrations;
+};
+
+const struct volume *
+guests_volume_of(const struct guests *guests, const struct guest *guest)
+{
+    struct volumes *volumes = guests->agent->volumes;
+    const struct volume *found = NULL;
+    for (const struct volume *v = volumes ? volumes_first(volumes) : NULL; v; v = v->next)
+        if (v->known && strcmp(v->mount_point, guest_volume(guest)) == 0 && (!found || !v->lost))
+            found = v;
+    return found;
+}
+
+static void
+report_guest(void *arg, struct guest *guest)
+{
+    struct reporting *reporting = arg;
+    char key[INVENTORY_KEY_SIZE];
+    if (guest_machine(guest)->state == GUEST_STOPPED)
+        return;
+    const struct volume *volume = guests_volume_of(reporting->guests, guest);
+    json_t *told = volume ? guest_to_json(guest, false) : NULL;
+    if (!told)
+        return;
+    json_object_del(told, "name");
+    json_object_del(told, "volume");
+    if (!guest_is_down(guest))
+        reporting->used_bytes += (uint64_t)json_number(told, "memory_bytes");
+    snprintf(key, sizeof key, "%s/%s", volume->uuid, guest_name(guest));
+    json_object_set_new(reporting->running, key, told);
+}
+
+void
+guests_add_report(void *self, json_t *report)
+{
+    struct guests *guests = self;
+    const struct roster *roster = guests->agent->host.roster;
+    struct reporting reporting = { guests, json_object(), 0 };
+    json_t *quarantined = json_array();
+    guest_host_each(guests->host, report_guest, &reporting);
+    for (unsigned i = 0; i < roster->host_count; i++)
+        if (failover_quarantined_ns(guests->failover, roster->hosts[i].name))
+            json_array_append_new(quarantined, json_string(roster->hosts[i].name));
+    json_object_set_new(report, "guests", reporting.running);
+    json_object_set_new(report, "used_bytes", json_integer((json_int_t)reporting.used_bytes));
+    json_object_set_new(report, "quarantined", quarantined);
+    json_object_set_new(report, "maintenance",
+                        json_boolean(maintenance_is_on(&guests->maintenance)));
+}
+
+void
+guests_report_change(struct guests *guests, const struct guest *guest, enum guest_state before)
+{
+    const struct volume *volume = guests_volume_of(guests, guest);
+    enum guest_state state = guest_machine(guest)->state;
+    bool arrived = (state == GUEST_RUNNING || state == GUEST_PAUSED) && before != GUEST_RUNNING &&
+                   before != GUEST_PAUSED;
+    inventory_changed(guests->agent->inventory);
+    if (volume && (arrived || guest_is_down(guest))) /* its run record has changed */
+        inventory_refresh(guests->agent->inventory, volume->uuid, guest_name(guest));
+}
+
+/* A crash or a failed start on this host is old news once the guest is deleted or runs elsewhere.
+ */
+static void
+tidy_guest(void *arg, struct guest *guest)
+{
+    const struct tidying *tidying = arg;
+    const json_t *migration;
+    size_t i;
+    if (!guest_is_idle(guest))
+        return;
+    json_array_foreach(tidying->migrations, i, migration)
+        if (strcmp(json_text(migration, "guest"), guest_name(guest)) == 0)
+            return; /* it may yet be started from the definition that came with it */
+    const struct volume *volume = guests_volume_of(tidying->guests, guest);
+    const struct inventory_entry *entry =
+        volume ? inventory_table_find(tidying->table, volume->uuid, guest_name(guest)) : NULL;
+    bool outdated = entry && entry->version &&
+                    (!inventory_shows(tidying->table, entry) ||
+                     inventory_owner(tidying->table, entry));
+    if (outdated || (guest_machine(guest)->state == GUEST_STOPPED && !guest_why(guest)[0]))
+        guest_forget(guest);
+}
+
+void
+guests_tidy(void *self, const struct inventory_table *table)
+{
+    struct guests *guests = self;
+    struct tidying tidying = { guests, table, migrations_list(guests->migrations) };
+    guest_host_each(guests->host, tidy_guest, &tidying);
+    json_decref(tidying.migrations);
+}

@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The part of botellad for changes to a guest's devices: the glue for hypervisor/change/. */
+#include "daemon/parts.h"
+
+#include "base/table.h"
+#include "daemon/guests/guests_private.h"
+#include "daemon/inventory/inventory.h"
+#include "hypervisor/change/change.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define CALL_MS 30000
+
+static json_t *
+hosts_of(const json_t *cluster_volumes, const char *uuid)
+{
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(cluster_volumes, i, volume)
+        if (strcmp(json_text(volume, "uuid"), uuid) == 0)
+            return json_deep_copy(json_object_get(volume, "hosts"));
+    return NULL;
+}
+
+static json_t *
+list_volumes(void *context)
+{
+    struct agent *agent = context;
+    json_t *list = json_array(), *cluster_volumes = inventory_volumes(agent->inventory);
+    for (const struct volume *v = volumes_first(agent->volumes); v; v = v->next)
+        if (v->known && !v->lost && !v->read_only)
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:s, s:s, s:s, s:o*}", "label", v->label, "uuid",
+                                            v->uuid, "mount_point", v->mount_point, "zone", v->zone,
+                                            "hosts", hosts_of(cluster_volumes, v->uuid)));
+    json_decref(cluster_volumes);
+    return list;
+}
+
+static int
+call(void *context, const char *name, const char *verb, json_t *args,
+     const struct rpc_callback *callback)
+{
+    const struct agent *agent = context;
+    struct volume *volume = volumes_find(agent->volumes, name);
+    if (volume)
+        return volume_call(volume, verb, args, CALL_MS, callback);
+    json_decref(args);
+    return -ENODEV;
+}
+
+static void
+publish(void *context, const char *name, const char *guest, void (*done)(void *arg), void *arg)
+{
+    const struct agent *agent = context;
+    const struct volume *volume = volumes_find(agent->volumes, name);
+    inventory_changed(agent->inventory);
+    if (volume)
+        inventory_publish(agent->inventory, volume->uuid, (const char *const[]){ guest, NULL },
+                          done, arg);
+    else
+        done(arg);
+}
+
+static void
+tell(void *context, const char *event, const json_t *result)
+{
+    struct agent *agent = context;
+    inventory_changed(agent->inventory);
+    agent_tell(agent, event, json_deep_copy(result), "guest %s: %s%s", json_text(result, "guest"),
+               json_text(result, "summary"), json_object_get(result, "reason") ? " (pending)" : "");
+}
+
+static const struct changes_ops ops = { list_volumes, call, publish, tell };
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct changes *changes = NULL;
+    int error = -ENODEV;
+    for (unsigned i = 0; i < agent->part_count; i++) {
+        const struct guests *guests = agent->parts[i].self;
+        if (agent->parts[i].part == &part_guests)
+            error = changes_open(guests->host, agent->verbs, &ops, agent, &changes);
+    }
+    *ret_self = changes;
+    return error;
+}
+
+static void
+close_part(void *self)
+{
+    changes_close(self);
+}
+
+static void
+add_status(void *self, json_t *status)
+{
+    json_t *stuck = changes_stuck(self), *move;
+    size_t i;
+    json_array_foreach(stuck, i, move)
+        alarm_add(status,
+                  subject_guest(rpc_args_text(move, "guest_uuid"),
+                                rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
+                  "guest %s has an unfinished move, so both copies are kept: %s",
+                  json_text(move, "guest"), json_text(move, "why"));
+    json_decref(stuck);
+}
+
+const struct agent_part part_devices = {
+    .name = "devices",
+    .open = open_part,
+    .close = close_part,
+    .status = add_status,
+};

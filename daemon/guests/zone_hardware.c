@@ -1,0 +1,66 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/guests/zone_hardware.h"
+
+#include "base/file.h"
+#include "base/log.h"
+#include "base/scope.h"
+#include "daemon/inventory/inventory.h"
+
+#include <string.h>
+
+#define OFFERS_NAME "hardware.json"
+
+/* Returns { HOST: offer, or null if it has never made one } for the hosts of the roster. */
+static json_t *
+collect(struct agent *agent, const struct inventory_table *table)
+{
+    const struct roster *roster = agent->host.roster;
+    char path[HOST_PATH_SIZE * 2];
+    if (!agent->offers)
+        agent->offers =
+            json_load_file(host_path(agent->host.state_dir, OFFERS_NAME, path, sizeof path), 0,
+                           NULL);
+    json_t *offers = json_object();
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const char *name = roster->hosts[i].name;
+        const struct inventory_host *host = inventory_table_host(table, name);
+        json_t *offer = json_object_get(agent->offers, name);
+        if (host && host->report && !json_object_get(host->report, "guests"))
+            continue; /* it cannot run guests at all */
+        if (host && host->report)
+            offer = json_object_get(host->report, "offer");
+        json_object_set(offers, name, offer ? offer : json_null());
+    }
+    return offers;
+}
+
+void
+zone_hardware_keep(struct agent *agent, const struct inventory_table *table)
+{
+    char path[HOST_PATH_SIZE * 2];
+    json_t *offers = collect(agent, table);
+    CLEANUP_FREE char *text = json_equal(offers, agent->offers) ? NULL : json_dumps(offers, 0);
+    json_decref(agent->offers);
+    agent->offers = offers;
+    host_path(agent->host.state_dir, OFFERS_NAME, path, sizeof path);
+    int error = text ? file_replace(path, text, strlen(text), 0644) : 0;
+    if (error)
+        log_warn("%s cannot be written: %s", path, bot_strerror(error));
+}
+
+void
+zone_hardware_choose(struct agent *agent, const char *zone, struct qemu_zone *ret_zone)
+{
+    const struct roster *roster = agent->host.roster;
+    json_t *all = collect(agent, inventory_table(agent->inventory)), *offers = json_array();
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        json_t *offer = json_object_get(all, roster->hosts[i].name);
+        if (offer && (!*zone || roster_zones_have(&roster->hosts[i].zones, zone)))
+            json_array_append(offers, offer);
+    }
+    const char *accel =
+        json_string_value(json_object_get(json_object_get(all, agent->host.name), "accel"));
+    qemu_offer_choose(offers, accel && strcmp(accel, "tcg") == 0 ? ACCEL_TCG : ACCEL_KVM, ret_zone);
+    json_decref(offers);
+    json_decref(all);
+}

@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The calls that define and show backup jobs. */
+#include "daemon/jobs/jobs_private.h"
+
+#include "backup/jobs/damage.h"
+#include "backup/jobs/settings.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/dispatch/protocol.h"
+#include "daemon/inventory/catalog.h"
+#include "daemon/settings/confirm.h"
+#include "daemon/zones/zones.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define LOG_DEFAULT 20
+#define SETTINGS_BYTES_MAX 8192 /* without the guests */
+#define RETRIES_PROTOCOL 3
+
+struct creation {
+    struct jobs *jobs;
+    struct rpc_request *request;
+    char name[64];
+};
+
+json_t *
+jobs_find(struct jobs *jobs, struct rpc_request *request, const json_t *args)
+{
+    json_t *job = ledger_job(&jobs->ledger, json_text(args, "job"));
+    if (!job)
+        rpc_request_error(request, -ENOENT, "there is no job %s; see: botella job ls",
+                          json_text(args, "job"));
+    return job;
+}
+
+static int
+check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
+      struct target_error *why)
+{
+    int error = job_settings_check(settings, why);
+    json_t *hosts = job_words(rpc_args_text(changes, "hosts")), *host;
+    size_t i;
+    json_t *job = json_pack("{s:O}", "settings", settings);
+    json_array_foreach(hosts, i, host) {
+        const char *name = json_string_value(host);
+        if (!error && !roster_find(jobs->agent->host.roster, name))
+            error = target_fail(why, BOT_ECONFIG, "there is no host %s", name);
+        else if (!error && !zones_reaches(jobs->agent, name, jobs_zone(job)))
+            error = target_fail(why, BOT_ECONFIG,
+                                "host %s manages only its own zone: select the "
+                                "guests by that zone alone, or name a manager",
+                                name);
+    }
+    json_decref(job);
+    json_decref(hosts);
+    if (error)
+        return error;
+    if (json_dumpb(settings, NULL, 0, JSON_COMPACT) >
+        SETTINGS_BYTES_MAX + json_string_length(json_object_get(settings, "guests")))
+        return target_fail(why, BOT_ECONFIG, "the settings exceed the limit of %d bytes",
+                           SETTINGS_BYTES_MAX);
+    if ((json_string_length(json_object_get(changes, "retries")) ||
+         json_string_length(json_object_get(changes, "retry-for")) ||
+         json_string_length(json_object_get(changes, "retry-delay"))) &&
+        protocol_of_cluster(jobs->agent) < RETRIES_PROTOCOL)
+        return target_fail(why, BOT_ECONFIG,
+                           "retry-for, retries and retry-delay need protocol version %d on every "
+                           "host: upgrade the others first",
+                           RETRIES_PROTOCOL);
+    return 0;
+}
+
+static void
+show(struct jobs *jobs, struct rpc_request *request, const char *name)
+{
+    json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
+    rpc_request_result(request, jobs_describe(jobs, name, view, true));
+}
+
+/* These two return false after answering the request. */
+static bool
+may_change(struct jobs *jobs, struct rpc_request *request)
+{
+    char why[400];
+    int error = zones_check_manager(jobs->agent, why, sizeof why);
+    if (error)
+        rpc_request_error(request, error, "%s", why);
+    return !error;
+}
+
+static bool
+commit(struct jobs *jobs, struct rpc_request *request, const char *name, const char *event)
+{
+    int error = jobs_changed(jobs);
+    agent_tell(jobs->agent, event,
+               json_pack("{s:s, s:s*}", "job", name, "zone",
+                         jobs_zone(ledger_job(&jobs->ledger, name))),
+               "backup job %s %s", name, strchr(event, '.') + 1);
+    if (error)
+        rpc_request_error(request, error, "the change is in effect, but cannot be stored in %s: %s",
+                          jobs->path, bot_strerror(error));
+    return !error;
+}
+
+static void
+add_setting(json_t *fields, const json_t *settings, const char *key)
+{
+    json_t *value = json_object_get(settings, key);
+    char field[64];
+    snprintf(field, sizeof field, "settings/%s", key);
+    json_object_set(fields, field, value ? value : json_null());
+}
+
+/* Returns the fields for replica_change().  The selectors exclude each other, so they change
+ * together.  Times before a change of the schedule are not made up for. */
+static json_t *
+fields_of(const struct jobs *jobs, const json_t *old, const json_t *settings, json_t *changes)
+{
+    static const char *const selectors[] = { "guests", "tag", "zone", "all" };
+    const json_t *before = json_object_get(old, "settings");
+    json_t *fields = json_object(), *value;
+    bool selects = false;
+    const char *key;
+    json_object_foreach(changes, key, value)
+        if (json_object_get(settings, key) || json_object_get(before, key))
+            add_setting(fields, settings, key);
+    for (size_t i = 0; i < ARRAY_SIZE(selectors); i++)
+        selects |= json_object_get(changes, selectors[i]) != NULL;
+    for (size_t i = 0; selects && i < ARRAY_SIZE(selectors); i++)
+        add_setting(fields, settings, selectors[i]);
+    if (selects)
+        json_object_set_new(fields, "places", json_null());
+    if (selects && job_text(settings, "guests")) {
+        json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
+        json_object_update_new(fields, jobs_resolve(view, job_text(settings, "guests"),
+                                                    json_object_get(old, "places"), false));
+    }
+    if (!json_equal(json_object_get(before, "schedule"), json_object_get(settings, "schedule")) ||
+        !job_flag(before, "enabled"))
+        json_object_set_new(fields, "since_ms", json_integer(jobs_now_ms()));
+    return fields;
+}
+
+/* 'old' is NULL for a new job.  Returns false after answering the request. */
+static bool
+change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const json_t *old)
+{
+    json_t *before = json_object_get(old, "settings"), *changes = json_object_get(args, "settings");
+    json_auto_t *settings = json_is_object(before) ? json_copy(before) : json_object();
+    const char *name = json_text(args, "job"), *key;
+    json_int_t now_ms = jobs_now_ms();
+    struct target_error why;
+    json_t *value;
+    json_object_foreach(changes, key, value) {
+        bool empty = json_is_null(value) || (json_is_string(value) && !json_string_length(value));
+        if (empty)
+            json_object_del(settings, key);
+        else
+            json_object_set(settings, key, value);
+    }
+    if (check(jobs, settings, changes, &why)) {
+        rpc_request_error(request, -EINVAL, "%s", why.text);
+        return false;
+    }
+    if (!may_change(jobs, request))
+        return false;
+    json_auto_t *fields = fields_of(jobs, old, settings, changes);
+    if (old) {
+        replica_change(&jobs->ledger.map, name, fields, now_ms);
+        return commit(jobs, request, name, "job.changed");
+    }
+    if (job_text(settings, "guests"))
+        json_object_set(settings, "guests", json_object_get(fields, "settings/guests"));
+    ledger_set_job(&jobs->ledger, name,
+                   json_pack("{s:O, s:O*, s:I, s:s, s:I}", "settings", settings, "places",
+                             json_object_get(fields, "places"), "created_ms", now_ms, "created_on",
+                             jobs->agent->host.name, "since_ms", now_ms),
+                   now_ms);
+    return commit(jobs, request, name, "job.created");
+}
+
+static void
+on_exchanged(void *arg)
+{
+    CLEANUP_FREE struct creation *it = arg;
+    const json_t *job = ledger_job(&it->jobs->ledger, it->name);
+    if (strcmp(json_text(job, "created_on"), it->jobs->agent->host.name) == 0)
+        show(it->jobs, it->request, it->name);
+    else
+        rpc_request_error(it->request, -EEXIST,
+                          "job %s was created or deleted by another command at the same time",
+                          it->name);
+}
+
+static void
+create(struct jobs *jobs, struct rpc_request *request, const json_t *args)
+{
+    struct creation *it = malloc(sizeof *it);
+    if (!it) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *it = (struct creation){ jobs, request };
+    text_copy(it->name, json_text(args, "job"));
+    if (change(jobs, request, args, NULL))
+        confirm_exchange(jobs->agent, on_exchanged, it);
+    else
+        free(it);
+}
+
+static void
+on_create(struct rpc_request *request, json_t *args, void *data)
+{
+    struct jobs *jobs = data;
+    const char *name = json_text(args, "job");
+    json_t *names = ledger_names(&jobs->ledger);
+    if (text_check_name(name))
+        rpc_request_error(request, -EINVAL,
+                          "a job's name has 1 to 63 letters, digits, '.', '_' and '-', "
+                          "and does not begin with '.' or '-'");
+    else if (ledger_job(&jobs->ledger, name))
+        rpc_request_error(request, -EEXIST, "job %s already exists; see: botella job set", name);
+    else if (json_array_size(names) >= LEDGER_JOBS_MAX)
+        rpc_request_error(request, BOT_EREFUSED, "the limit of %d jobs is reached",
+                          LEDGER_JOBS_MAX);
+    else
+        create(jobs, request, args);
+    json_decref(names);
+}
+
+static void
+on_set(struct rpc_request *request, json_t *args, void *data)
+{
+    const json_t *job = jobs_find(data, request, args);
+    if (job && change(data, request, args, job))
+        show(data, request, json_text(args, "job"));
+}
+
+static void
+on_delete(struct rpc_request *request, json_t *args, void *data)
+{
+    struct jobs *jobs = data;
+    const char *name = json_text(args, "job");
+    if (!jobs_find(jobs, request, args) || !may_change(jobs, request))
+        return;
+    ledger_set_job(&jobs->ledger, name, NULL, jobs_now_ms());
+    if (commit(jobs, request, name, "job.deleted"))
+        rpc_request_result(request, json_pack("{s:s}", "job", name));
+}
+
+static void
+on_show(struct rpc_request *request, json_t *args, void *data)
+{
+    if (jobs_find(data, request, args))
+        show(data, request, json_text(args, "job"));
+}
+
+static void
+on_list(struct rpc_request *request, json_t *args, void *data)
+{
+    struct jobs *jobs = data;
+    json_t *names = ledger_names(&jobs->ledger), *list = json_array(), *name;
+    size_t i;
+    json_auto_t *view = catalog_view(jobs->agent->inventory, NULL);
+    (void)args;
+    json_array_foreach(names, i, name)
+        json_array_append_new(list, jobs_describe(jobs, json_string_value(name), view, false));
+    json_decref(names);
+    rpc_request_result(request, json_pack("{s:o}", "jobs", list));
+}
+
+static void
+on_log(struct rpc_request *request, json_t *args, void *data)
+{
+    size_t limit = json_number(args, "limit") ? (size_t)json_number(args, "limit") : LOG_DEFAULT;
+    if (!jobs_find(data, request, args))
+        return;
+    json_t *runs = jobs_history(data, json_text(args, "job"));
+    while (json_array_size(runs) > limit)
+        json_array_remove(runs, 0);
+    rpc_request_result(request,
+                       json_pack("{s:s, s:o}", "job", json_text(args, "job"), "runs", runs));
+}
+
+/* job.points {from, points, verified}: the part "backup" has looked at a target. */
+static void
+on_points(struct rpc_request *request, json_t *args, void *data)
+{
+    struct jobs *jobs = data;
+    json_auto_t *names = ledger_names(&jobs->ledger);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const char *name = json_string_value(json_array_get(names, i));
+        const json_t *settings = json_object_get(ledger_job(&jobs->ledger, name), "settings");
+        json_auto_t *good = ledger_good(&jobs->ledger, name);
+        json_auto_t *news = damage_news(settings, good, json_text(args, "from"),
+                                        json_object_get(args, "points"),
+                                        json_is_true(json_object_get(args, "verified")));
+        if (!json_object_size(news))
+            continue;
+        ledger_record_damage(&jobs->ledger, name, news, jobs_now_ms());
+        jobs_changed(jobs);
+    }
+    rpc_request_result(request, NULL);
+}
+
+int
+jobs_add_verbs(struct jobs *jobs)
+{
+    static const struct {
+        const char *call;
+        rpc_handler *handler;
+    } handlers[] = {
+        { "job.create", on_create }, { "job.set", on_set },
+        { "job.delete", on_delete }, { "job.show", on_show },
+        { "job.list", on_list },     { "job.log", on_log },
+        { "job.run", jobs_on_run },  { "job.test", jobs_on_test },
+        { "job.points", on_points }, { "guest.select", jobs_on_select },
+    };
+    int error = 0;
+    for (size_t i = 0; !error && i < ARRAY_SIZE(handlers); i++)
+        error = rpc_verbs_add(jobs->agent->verbs, handlers[i].call, handlers[i].handler, jobs);
+    return error;
+}

@@ -1,0 +1,148 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The setting "guests": UUIDs in the ledger, names for users. */
+#include "daemon/jobs/jobs_private.h"
+
+#include "backup/jobs/settings.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/inventory/catalog.h"
+#include "daemon/inventory/select.h"
+#include "daemon/zones/zones.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static json_t *
+words_of(const json_t *job)
+{
+    return job_words(job_text(json_object_get(job, "settings"), "guests"));
+}
+
+static json_t *
+joined(const json_t *words)
+{
+    CLEANUP_FREE char *text = NULL;
+    const json_t *word;
+    size_t size, i;
+    FILE *out = open_memstream(&text, &size);
+    if (!out)
+        return NULL;
+    json_array_foreach(words, i, word)
+        fprintf(out, "%s%s", i ? "," : "", json_string_value(word));
+    return fclose(out) ? NULL : json_string(text);
+}
+
+static bool
+is_readable(const json_t *view, const json_t *guest)
+{
+    const json_t *volumes = json_object_get(view, "volumes");
+    return !json_object_get(guest, "unread") &&
+           !json_object_get(json_object_get(volumes, json_text(guest, "volume_uuid")), "error");
+}
+
+json_t *
+jobs_resolve(const json_t *view, const char *guests, const json_t *known, bool only_readable)
+{
+    json_auto_t *words = job_words(guests), *resolved = json_array();
+    json_t *places = json_object(), *word;
+    size_t i;
+    json_array_foreach(words, i, word) {
+        const char *text = json_string_value(word);
+        const json_t *guest = select_only(view, text);
+        const char *uuid = rpc_args_text(guest, "uuid");
+        json_auto_t *place = select_place(guest);
+        /* A name whose UUID is shared may be the copy's, which will get another UUID. */
+        if (uuid && (!only_readable || is_readable(view, guest)) &&
+            (select_only(view, uuid) || json_equal(json_object_get(known, uuid), place))) {
+            json_object_set(places, uuid, place);
+            json_array_append_new(resolved, json_string(uuid));
+        } else {
+            json_object_set(places, text, json_object_get(known, text));
+            json_array_append(resolved, word);
+        }
+    }
+    return json_pack("{s:o, s:o}", "settings/guests", joined(resolved), "places", places);
+}
+
+/* Whether the job has a word without a UUID that is a key of 'names' (NULL: any such word). */
+static bool
+awaits(const json_t *job, const json_t *names)
+{
+    json_auto_t *words = words_of(job);
+    const json_t *word;
+    size_t i;
+    json_array_foreach(words, i, word)
+        if (!json_object_get(json_object_get(job, "places"), json_string_value(word)) &&
+            (!names || json_object_get(names, json_string_value(word))))
+            return true;
+    return false;
+}
+
+void
+jobs_update_guests(struct jobs *jobs, const char *name, const json_t *view)
+{
+    const json_t *job = ledger_job(&jobs->ledger, name), *places = json_object_get(job, "places");
+    const char *guests = job_text(json_object_get(job, "settings"), "guests");
+    if (!guests)
+        return;
+    json_auto_t *fields = jobs_resolve(view, guests, places, true);
+    const json_t *now = json_object_get(fields, "places");
+    if (!json_object_size(now) ||
+        (json_equal(now, places) && strcmp(json_text(fields, "settings/guests"), guests) == 0))
+        return;
+    replica_amend(&jobs->ledger.map, name, fields, jobs_now_ms());
+    jobs_changed(jobs);
+}
+
+void
+jobs_bind_names(void *arg, const json_t *guests)
+{
+    struct jobs *jobs = arg;
+    json_auto_t *names = ledger_names(&jobs->ledger), *view = NULL;
+    const json_t *name;
+    size_t i;
+    json_array_foreach(names, i, name) {
+        if (!awaits(ledger_job(&jobs->ledger, json_string_value(name)), guests) ||
+            !zones_reaches_all(jobs->agent, jobs->agent->host.name))
+            continue;
+        view = view ? view : catalog_view(jobs->agent->inventory, NULL);
+        jobs_update_guests(jobs, json_string_value(name), view);
+    }
+}
+
+/* Returns the name by which jobs_resolve() finds that guest again, or NULL. */
+static const char *
+name_of(const json_t *view, const char *uuid, const char *place)
+{
+    const json_t *guest = select_only(view, uuid);
+    const char *slash = strrchr(place, '/');
+    guest = select_only(view, guest ? json_text(guest, "name") : slash ? slash + 1 : "");
+    return strcmp(json_text(guest, "uuid"), uuid) == 0 ? rpc_args_text(guest, "name") : NULL;
+}
+
+json_t *
+jobs_shown_settings(const json_t *job, const json_t *view)
+{
+    json_t *settings = json_copy(json_object_get(job, "settings")), *word;
+    json_auto_t *words = words_of(job);
+    size_t i;
+    json_array_foreach(words, i, word) {
+        const char *uuid = json_string_value(word);
+        const char *place = rpc_args_text(json_object_get(job, "places"), uuid);
+        const char *name = place ? name_of(view, uuid, place) : NULL;
+        if (name)
+            json_string_set(word, name);
+    }
+    if (json_array_size(words))
+        json_object_set_new(settings, "guests", joined(words));
+    return settings;
+}
+
+json_t *
+jobs_selector(const json_t *job)
+{
+    const json_t *settings = json_object_get(job, "settings");
+    return json_pack("{s:o, s:s*, s:s*, s:b, s:O*}", "guests", words_of(job), "tag",
+                     job_text(settings, "tag"), "zone", job_text(settings, "zone"), "all",
+                     job_flag(settings, "all"), "places", json_object_get(job, "places"));
+}

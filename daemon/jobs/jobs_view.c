@@ -1,0 +1,260 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What follows from the ledger and the inventory: a job's guests, its host and its alarms. */
+#include "daemon/jobs/jobs_private.h"
+
+#include "backup/jobs/settings.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/inventory/select.h"
+#include "daemon/zones/zones.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define ALARM_NAMES_MAX 5
+#define ALARM_NAMES_BYTES 130
+#define ALARMS_MAX 10 /* of one kind, for a job */
+#define GUESTS_SHOWN_MAX 4096
+#define ERRORS_SHOWN_MAX 500
+
+static const char *
+zone_of(const struct inventory_table *table, const char *volume)
+{
+    const char *zone = NULL;
+    for (size_t i = 0; !zone && i < table->host_count; i++)
+        zone = rpc_args_text(inventory_host_volume(&table->hosts[i], volume), "zone");
+    return zone;
+}
+
+/* From the inventory alone, so that hosts of all versions agree on who runs the job. */
+static const char *
+first_volume(const struct inventory_table *table, const json_t *job)
+{
+    json_auto_t *selector = jobs_selector(job);
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        if (select_matches(selector, entry->name, rpc_args_text(entry->facts, "uuid"),
+                           rpc_args_text(entry->facts, "tags"), zone_of(table, entry->volume)) &&
+            inventory_shows(table, entry))
+            return entry->volume;
+    }
+    return NULL;
+}
+
+const char *
+jobs_zone(const json_t *job)
+{
+    const json_t *settings = json_object_get(job, "settings");
+    const char *zone = job_text(settings, "zone");
+    bool more = job_flag(settings, "all") || job_text(settings, "guests") ||
+                job_text(settings, "tag");
+    return zone && !more && !text_check_name(zone) ? zone : NULL;
+}
+
+/* '*ret_any': one of the hosts sees the job's guests, live or not. */
+static const char *
+first_live_of(const struct jobs *jobs, const json_t *job, const char *list, const json_t *absent,
+              bool *ret_any)
+{
+    const struct roster *roster = jobs->agent->host.roster;
+    json_t *names = job_words(list), *name;
+    const char *found = NULL;
+    size_t i;
+    json_array_foreach(names, i, name) {
+        const struct roster_host *host = roster_find(roster, json_string_value(name));
+        if (host && !zones_reaches(jobs->agent, host->name, jobs_zone(job)))
+            continue;
+        *ret_any = true;
+        if (!found && host && !json_object_get(absent, host->name))
+            found = host->name;
+    }
+    json_decref(names);
+    return found;
+}
+
+/* A host that has the first guest's volume is preferred: one of another zone may reach neither the
+ * target nor the mail server. */
+const char *
+jobs_runner(const struct jobs *jobs, const json_t *job, const json_t *absent)
+{
+    const json_t *settings = json_object_get(job, "settings");
+    const struct roster *roster = jobs->agent->host.roster;
+    const char *fallback = NULL;
+    bool any = false;
+    const char *listed = first_live_of(jobs, job, job_text(settings, "hosts"), absent, &any);
+    if (any)
+        return listed;
+    const struct inventory_table *table = inventory_table(jobs->agent->inventory);
+    const char *volume = first_volume(table, job);
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const char *name = roster->hosts[i].name;
+        const struct inventory_host *host = inventory_table_host(table, name);
+        if (json_object_get(absent, name) || !zones_reaches(jobs->agent, name, jobs_zone(job)))
+            continue;
+        if (volume && host && inventory_host_volume(host, volume))
+            return name;
+        fallback = fallback ? fallback : name;
+    }
+    return fallback;
+}
+
+/* A copy has its original's UUID, but not its backups. */
+static const json_t *
+last_backup(const json_t *good, const json_t *item)
+{
+    const json_t *last = json_object_get(good, json_text(item, "uuid"));
+    const json_t *then = json_object_get(last, "place");
+    json_auto_t *now = select_place(item);
+    return then && json_object_get(item, "shared") && !json_equal(then, now) ? NULL : last;
+}
+
+/* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), too_old, damaged,
+ * error? }], deleted, errors: [TEXT] }.  "errors" are about what is not a known guest. */
+static json_t *
+coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
+{
+    const json_t *job = ledger_job(&jobs->ledger, name), *item;
+    json_auto_t *good = ledger_good(&jobs->ledger, name), *selector = jobs_selector(job);
+    json_auto_t *selection = select_guests(view, selector);
+    json_t *guests = json_array(), *errors = json_array();
+    int64_t max_age_ms = job_max_age_ms(json_object_get(job, "settings"));
+    size_t i, failures = 0;
+    json_array_foreach(json_object_get(selection, "guests"), i, item) {
+        const char *uuid = rpc_args_text(item, "uuid"), *error = rpc_args_text(item, "error");
+        const char *volume = rpc_args_text(item, "volume_uuid");
+        if (!uuid && !volume) {
+            json_array_append_new(errors, json_sprintf("%s: %s", json_text(item, "name"),
+                                                       json_text(item, "error")));
+            continue;
+        }
+        const json_t *last = last_backup(good, item);
+        int64_t since_ms = last ? json_number(last, "ms") : json_number(job, "created_ms");
+        bool too_old = max_age_ms && since_ms < jobs_now_ms() - max_age_ms;
+        if (error && ++failures > ERRORS_SHOWN_MAX)
+            error = "unavailable";
+        json_t *guest = json_pack("{s:s, s:s?, s:s*, s:O?, s:b, s:b, s:s*}", "guest",
+                                  json_text(item, "name"), "uuid", uuid, "volume_uuid", volume,
+                                  "last_good_ms", json_object_get(last, "ms"), "too_old", too_old,
+                                  "damaged", json_is_true(json_object_get(last, "damaged")),
+                                  "error", error);
+        json_array_append_new(guests, guest);
+    }
+    return json_pack("{s:o, s:O, s:o}", "guests", guests, "deleted",
+                     json_object_get(selection, "deleted"), "errors", errors);
+}
+
+json_t *
+jobs_history(const struct jobs *jobs, const char *name)
+{
+    const json_t *job = ledger_job(&jobs->ledger, name);
+    json_t *runs = ledger_runs(&jobs->ledger, name), *absent = jobs_absent(jobs), *run;
+    size_t i;
+    json_array_foreach(runs, i, run) {
+        if (!run_is(run, "running") || plan_is_active(job, run, absent))
+            continue;
+        json_t *lost = json_copy(run);
+        json_object_set_new(lost, "state", json_string("interrupted"));
+        json_object_set_new(lost, "message", json_string("its host does not respond"));
+        json_array_set_new(runs, i, lost);
+    }
+    json_decref(absent);
+    return runs;
+}
+
+/* Returns the last run that was not skipped and, if 'ended', has a verdict; or NULL. */
+static json_t *
+last_run(const struct jobs *jobs, const char *name, bool ended)
+{
+    json_t *runs = jobs_history(jobs, name), *run, *last = NULL;
+    size_t i;
+    json_array_foreach(runs, i, run)
+        if (!run_is(run, "skipped") &&
+            !(ended && (run_is(run, "running") || run_is(run, "cancelled"))))
+            last = run;
+    json_incref(last);
+    json_decref(runs);
+    return last;
+}
+
+json_t *
+jobs_describe(const struct jobs *jobs, const char *name, const json_t *view, bool with_guests)
+{
+    const json_t *job = ledger_job(&jobs->ledger, name);
+    json_t *settings = json_object_get(job, "settings"), *absent = jobs_absent(jobs);
+    struct schedule schedule = job_schedule(settings);
+    bool enabled = job_flag(settings, "enabled");
+    json_int_t next_ms = enabled ? schedule_next(&schedule, jobs_now_ms() / 1000) * 1000 : 0;
+    json_t *result = json_pack("{s:s, s:o?, s:b, s:s?, s:o?, s:I, s:o?}", "job", name, "settings",
+                               jobs_shown_settings(job, view), "enabled", enabled, "host",
+                               jobs_runner(jobs, job, absent), "next_ms",
+                               next_ms ? json_integer(next_ms) : NULL, "max_age_ms",
+                               (json_int_t)job_max_age_ms(settings), "last_run",
+                               last_run(jobs, name, false));
+    json_decref(absent);
+    if (with_guests) {
+        json_object_update_new(result, coverage_of(jobs, name, view));
+        json_t *guests = json_object_get(result, "guests");
+        json_object_set_new(result, "guests_total",
+                            json_integer((json_int_t)json_array_size(guests)));
+        while (json_array_size(guests) > GUESTS_SHOWN_MAX)
+            json_array_remove(guests, json_array_size(guests) - 1);
+        for (size_t i = 0; i < json_array_size(guests); i++) /* an answer holds 1 MiB */
+            json_object_del(json_array_get(guests, i), "volume_uuid");
+    }
+    return result;
+}
+
+/* Names the guests that have 'flag', a few in each alarm. */
+static void
+add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const char *flag,
+                 const char *what)
+{
+    json_auto_t *flagged = json_array();
+    json_t *guest;
+    size_t i;
+    json_array_foreach(guests, i, guest)
+        if (json_is_true(json_object_get(guest, flag)))
+            json_array_append(flagged, guest);
+    size_t count = json_array_size(flagged), at = 0;
+    for (unsigned made = 1; at < count && made <= ALARMS_MAX; made++) {
+        char names[ALARM_NAMES_BYTES + 128];
+        json_t *subjects = json_array();
+        size_t used = 0;
+        for (i = 0; i < ALARM_NAMES_MAX && used < ALARM_NAMES_BYTES && at < count; i++) {
+            guest = json_array_get(flagged, at++);
+            used += (size_t)snprintf(names + used, sizeof names - used, "%s%.63s", i ? ", " : "",
+                                     json_text(guest, "guest"));
+            json_array_append_new(subjects, subject_guest(rpc_args_text(guest, "uuid"),
+                                                          rpc_args_text(guest, "volume_uuid"),
+                                                          json_text(guest, "guest")));
+        }
+        if (made == ALARMS_MAX && at < count)
+            snprintf(names + used, sizeof names - used, " and %zu more", count - at);
+        alarm_add(alarms, subjects, "backup job %s: %s of %s; see: botella job show %s", name, what,
+                  names, name);
+    }
+}
+
+void
+jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, json_t *alarms)
+{
+    const json_t *job = ledger_job(&jobs->ledger, name);
+    json_auto_t *coverage = coverage_of(jobs, name, view);
+    const json_t *guests = json_object_get(coverage, "guests");
+    char age[32], too_old[80];
+    json_t *run = last_run(jobs, name, true);
+    const char *what = run_is(run, "failed")                               ? "failed"
+                       : run_is(run, "interrupted")                        ? "was interrupted"
+                       : json_array_size(json_object_get(run, "warnings")) ? "had warnings"
+                                                                           : NULL;
+    if (what)
+        alarm_add(alarms, jobs_zone(job) ? subject_zone(jobs_zone(job)) : NULL,
+                  "backup job %s: the last run %s; see: botella job log %s", name, what, name);
+    json_decref(run);
+    text_duration((uint64_t)job_max_age_ms(json_object_get(job, "settings")), age, sizeof age);
+    snprintf(too_old, sizeof too_old, "no good backup in the last %s", age);
+    add_guest_alarms(alarms, name, guests, "too_old", too_old);
+    add_guest_alarms(alarms, name, guests, "damaged", "damage was found in the newest backup");
+}

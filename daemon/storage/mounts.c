@@ -1,0 +1,57 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/storage/mounts.h"
+
+#include "base/scope.h"
+#include "hypervisor/host/process.h"
+
+#include <errno.h>
+#include <mntent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define PROGRAM_MS 60000
+
+bool
+mounts_have(const char *mount_point)
+{
+    FILE *file = setmntent("/proc/self/mounts", "re");
+    struct mntent entry;
+    char line[8192];
+    bool found = false;
+    while (file && !found && getmntent_r(file, &entry, line, sizeof line))
+        found = strcmp(entry.mnt_dir, mount_point) == 0 && strstr(entry.mnt_type, "botella");
+    if (file)
+        endmntent(file);
+    return found;
+}
+
+int
+mounts_run(char *const *argv, char *why, size_t why_size)
+{
+    CLEANUP_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
+    const struct process_options options = { .argv = argv, .output = output };
+    struct process process = PROCESS_NONE;
+    int status = 0, error = output < 0 ? -errno : process_start(&options, &process);
+    if (error) {
+        snprintf(why, why_size, "%s: %s", argv[0], bot_strerror(error));
+        return error;
+    }
+    if (!process_wait(&process, PROGRAM_MS, &status)) {
+        (void)process_signal(&process, SIGKILL);
+        (void)process_wait(&process, 5000, NULL);
+        error = -ETIMEDOUT;
+    } else if (status) {
+        error = BOT_EREFUSED;
+    }
+    process_forget(&process);
+    ssize_t got = pread(output, why, why_size - 1, 0);
+    why[got > 0 ? got : 0] = '\0';
+    why[strcspn(why, "\n")] = '\0';
+    if (error && !why[0])
+        snprintf(why, why_size, "%s: %s", argv[0],
+                 error == -ETIMEDOUT ? "it does not exit" : "it failed");
+    return error;
+}

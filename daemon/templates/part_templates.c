@@ -1,0 +1,511 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The part of botellad for templates, the ISO library and the recycle bin.  Each call is a job that
+ * runs an operation of templates/ on a thread of its own, so that a long copy delays no other call.
+ */
+#include "daemon/parts.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "base/worker.h"
+#include "daemon/dispatch/rules.h"
+#include "daemon/dispatch/dispatch.h"
+#include "daemon/dispatch/viewer.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/storage/part_bin.h"
+#include "daemon/streams/stream.h"
+#include "hypervisor/guest_stage.h"
+#include "templates/bin.h"
+#include "templates/definition.h"
+#include "templates/deploy.h"
+#include "templates/iso.h"
+#include "templates/seed.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define JOBS_MAX 64
+#define LAG_POLL_MS 200
+#define LAG_POLLS 75
+#define PROGRESS_MS 500
+#define SWEEP_MS ((uint64_t)3600 * 1000)
+
+struct operation {
+    const char *call;
+    work_operation *run;
+    const char *event;
+    const char *doing; /* text of its progress; NULL: it is no task */
+    bool of_guest;     /* else it is about volumes */
+    bool adds_names;   /* to the folder vms/ */
+};
+
+static const struct operation operations[] = {
+    { "guest.edit", definition_edit, "guest.edited", NULL, true, false },
+    { "guest.rename", definition_rename, "guest.renamed", NULL, true, true },
+    { "guest.template", definition_template, "guest.template", NULL, true, false },
+    { "template.deploy", deploy_run, "template.deployed", "deploying", true, true },
+    { "iso.add", iso_add, "iso.added", "copying", false, false },
+    { "iso.upload", iso_upload, "iso.added", "uploading", false, false },
+    { "iso.list", iso_list, NULL, NULL, false, false },
+    { "iso.verify", iso_verify, NULL, "verifying", false, false },
+    { "iso.remove", iso_remove, "iso.removed", NULL, false, false },
+    { "guest.undelete", bin_call_undelete },
+    { "bin.list", bin_call_list },
+    { "bin.purge", bin_call_purge },
+    { "bin.retention", bin_call_retention },
+};
+
+struct templates {
+    struct agent *agent;
+    struct job *jobs;
+    unsigned job_count;
+    uint64_t sweep_ms; /* when the next one is due */
+};
+
+struct job {
+    struct job *next;
+    struct templates *part;
+    const struct operation *operation;
+    struct rpc_request *request; /* NULL: a sweep */
+    struct worker *worker;
+    bool working; /* the worker has it, and frees it if it is closed */
+    qb_loop_timer_handle timer;
+    int error;
+    unsigned published, polls;   /* of work.referrers */
+    char stream[STREAM_ID_SIZE]; /* that feeds work.input; "": none */
+    struct work work;
+};
+
+static void
+job_free(void *data)
+{
+    struct job *job = data;
+    if (job->stream[0])
+        close(job->work.input);
+    json_decref(job->work.args);
+    json_decref(job->work.running);
+    json_decref(job->work.survey);
+    access_rights_clear(&job->work.rights);
+    json_decref(job->work.rule_map);
+    json_decref(job->work.referrers);
+    json_decref(job->work.result);
+    free(job->work.volumes);
+    free(job);
+}
+
+/* --- the life of a job ------------------------------------------------------------------------ */
+
+static void
+answer(void *data)
+{
+    struct job *job = data, **link = &job->part->jobs;
+    while (*link != job)
+        link = &(*link)->next;
+    *link = job->next;
+    job->part->job_count--;
+    if (job->request && job->error)
+        rpc_request_error(job->request, job->error, "%s",
+                          job->work.why[0] ? job->work.why : bot_strerror(job->error));
+    else if (job->request)
+        rpc_request_result(job->request, json_incref(job->work.result));
+    job_free(job);
+}
+
+/* Hosts of protocol 2 learn the rules of a running guest only from its host's failover plan. */
+static void
+await_plans(void *data)
+{
+    struct job *job = data;
+    struct agent *agent = job->part->agent;
+    const json_t *referrer;
+    bool lags = false;
+    size_t i;
+    job->timer = 0;
+    json_array_foreach(job->work.referrers, i, referrer)
+        lags = lags || (json_is_true(json_object_get(referrer, "by_name")) &&
+                        rules_lag(agent, json_text(referrer, "volume"),
+                                  json_text(referrer, "guest"), json_text(job->work.args, "to")));
+    if (lags && job->polls++ < LAG_POLLS)
+        agent_timer(agent, &job->timer, LAG_POLL_MS, await_plans, job);
+    else
+        answer(job);
+}
+
+static void
+publish_referrers(void *data)
+{
+    struct job *job = data;
+    const json_t *referrer = json_array_get(job->work.referrers, job->published++);
+    if (referrer)
+        inventory_publish(job->part->agent->inventory, json_text(referrer, "volume"),
+                          (const char *const[]){ json_text(referrer, "guest"), NULL },
+                          publish_referrers, job);
+    else
+        await_plans(job);
+}
+
+static void
+tell_purged(struct agent *agent, const struct work *work)
+{
+    const json_t *entry;
+    size_t i;
+    json_array_foreach(json_object_get(work->result, "purged"), i, entry)
+        if (!work_has(work, "dry_run"))
+            bin_tell(agent, json_text(entry, "volume"), entry, "command");
+}
+
+static void
+publish_undeleted(struct job *job)
+{
+    struct agent *agent = job->part->agent;
+    const json_t *result = job->work.result;
+    const struct volume *volume = volumes_find(agent->volumes, json_text(result, "volume"));
+    const char *const names[] = { json_text(result, "guest"), NULL };
+    bin_tell(agent, json_text(result, "volume"), result, "undeleted");
+    inventory_publish(agent->inventory, volume ? volume->uuid : "", names, answer, job);
+}
+
+static void
+finish(void *data)
+{
+    struct job *job = data;
+    struct agent *agent = job->part->agent;
+    const struct work *work = &job->work;
+    bool changed = !job->error && work->news[0];
+    job->timer = 0;
+    worker_close(job->worker);
+    job->worker = NULL;
+    if (changed)
+        agent_tell(agent, job->operation->event,
+                   json_pack("{s:s*, s:s}", "guest", rpc_args_text(work->args, "guest"), "volume",
+                             json_text(work->result, "volume")),
+                   "%s", work->news);
+    if (job->operation->run == bin_call_purge)
+        tell_purged(agent, work);
+    if (!job->error && job->operation->run == bin_call_undelete)
+        publish_undeleted(job);
+    else if (changed && job->operation->adds_names)
+        inventory_settle(agent->inventory, NULL, publish_referrers, job);
+    else
+        answer(job);
+}
+
+/* On the job's thread. */
+static void
+run(void *data)
+{
+    struct job *job = data;
+    job->error = job->operation->run(&job->work);
+}
+
+static void
+on_worked(void *data)
+{
+    struct job *job = data;
+    job->working = false;
+    agent_timer(job->part->agent, &job->timer, 0, finish, job);
+}
+
+static void
+on_progress_due(void *data)
+{
+    struct job *job = data;
+    const struct work *work = &job->work;
+    uint64_t done = work->done_bytes, total = work->total_bytes;
+    unsigned made = work->done_steps, steps = work->total_steps;
+    json_t *progress = json_pack("{s:s}", "text", job->operation->doing);
+    if (total) {
+        json_object_set_new(progress, "done_bytes", json_integer((json_int_t)done));
+        json_object_set_new(progress, "total_bytes", json_integer((json_int_t)total));
+    }
+    if (total || steps)
+        json_object_set_new(progress, "percent",
+                            json_integer((json_int_t)(total ? MIN_OF(done, total) * 100 / total
+                                                            : made * 100 / steps)));
+    rpc_request_progress(job->request, progress);
+    job->timer = 0;
+    agent_timer(job->part->agent, &job->timer, PROGRESS_MS, on_progress_due, job);
+}
+
+static void
+on_cancel(void *data)
+{
+    struct job *job = data;
+    job->work.cancelled = true;
+}
+
+static int
+start(struct job *job)
+{
+    struct agent *agent = job->part->agent;
+    int error = worker_open(agent->loop, &job->worker);
+    if (!error)
+        error = worker_submit(job->worker, run, on_worked, job_free, job);
+    if (error) {
+        worker_close(job->worker);
+        return work_fail(&job->work, error, "no thread can be started: %s", bot_strerror(error));
+    }
+    job->working = true;
+    if (job->request)
+        rpc_request_on_gone(job->request, on_cancel, job);
+    if (!job->operation->doing)
+        return 0;
+    rpc_request_progress(job->request, json_pack("{s:{s:s*}}", "begun", "stream",
+                                                 job->stream[0] ? job->stream : NULL));
+    agent_timer(agent, &job->timer, PROGRESS_MS, on_progress_due, job);
+    return 0;
+}
+
+/* --- what a job needs to know ----------------------------------------------------------------- */
+
+static int
+copy_volumes(struct volumes *volumes, struct work *work)
+{
+    const struct volume *first = volumes ? volumes_first(volumes) : NULL;
+    unsigned count = 1;
+    for (const struct volume *volume = first; volume; volume = volume->next)
+        count++;
+    work->volumes = calloc(count, sizeof *work->volumes);
+    if (!work->volumes)
+        return work_fail(work, -ENOMEM, "out of memory");
+    for (const struct volume *volume = first; volume; volume = volume->next) {
+        if (!volume->known || volume->lost)
+            continue;
+        struct work_volume *copy = &work->volumes[work->volume_count++];
+        text_copy(copy->label, volume->label);
+        text_copy(copy->uuid, volume->uuid);
+        text_copy(copy->zone, volume->zone);
+        text_copy(copy->mount_point, volume->mount_point);
+        text_copy(copy->socket, volume->path);
+    }
+    return 0;
+}
+
+/* 'name' is a label, UUID or mount point. */
+static const struct work_volume *
+find_volume(const struct agent *agent, const struct work *work, const char *name)
+{
+    const struct volume *volume = name && agent->volumes ? volumes_find(agent->volumes, name)
+                                                         : NULL;
+    for (unsigned i = 0; volume && i < work->volume_count; i++)
+        if (!strcmp(work->volumes[i].uuid, volume->uuid))
+            return &work->volumes[i];
+    return NULL;
+}
+
+/* Routing has set "volume" if the guest is known. */
+static int
+prepare_for_guest(const struct agent *agent, struct work *work)
+{
+    const char *guest = json_text(work->args, "guest");
+    const char *destination = rpc_args_text(work->args, "destination");
+    if (text_check_name(guest))
+        return work_fail(work, -EINVAL, "\"%.64s\" cannot be a guest's name", guest);
+    if (!work->volume)
+        return work_fail(work, -ENOENT, "there is no guest %s", guest);
+    work->destination = destination ? find_volume(agent, work, destination) : work->volume;
+    if (!work->destination)
+        return work_fail(work, -ENODEV, "volume %.200s is not mounted on host %s", destination,
+                         agent->host.name);
+    return 0;
+}
+
+/* Finds a volume that we lack, on a host that has one of those that the call is about. */
+static void
+note_unseen(const struct agent *agent, const struct inventory_host *host, struct work *work)
+{
+    const char *uuid, *unseen = NULL;
+    bool related = false;
+    json_t *told;
+    json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
+        const struct work_volume *volume = find_volume(agent, work, uuid);
+        related = related || (volume && (!work->volume || volume == work->volume));
+        if (!volume)
+            unseen = json_text(told, "label");
+    }
+    if (related && unseen)
+        snprintf(work->unseen, sizeof work->unseen, "%s", unseen);
+}
+
+static int
+prepare_for_images(const struct agent *agent, struct work *work)
+{
+    const struct inventory_table *table = inventory_table(agent->inventory);
+    const char *volume = rpc_args_text(work->args, "volume");
+    char key[INVENTORY_KEY_SIZE];
+    if (volume && !work->volume)
+        return work_fail(work, -ENODEV, "volume %.200s is not mounted on host %s", volume,
+                         agent->host.name);
+    work->running = json_object();
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        if (inventory_owner(table, entry) || inventory_needs_failover(table, entry))
+            json_object_set_new(work->running, inventory_key(entry, key), json_true());
+    }
+    for (size_t i = 0; i < table->host_count; i++)
+        note_unseen(agent, &table->hosts[i], work);
+    return 0;
+}
+
+/* As far as access_on_guest() needs them. */
+static struct access_rights
+copy_rights(const struct agent *agent, struct rpc_request *request)
+{
+    const struct viewer *viewer = dispatch_viewer(agent->dispatcher, rpc_request_peer(request));
+    return (struct access_rights){
+        .cluster = viewer->rights.cluster,
+        .groups = json_deep_copy(viewer->rights.groups),
+        .zones = json_deep_copy(viewer->rights.zones),
+        .tags = json_deep_copy(viewer->rights.tags),
+        .guests = json_deep_copy(viewer->rights.guests),
+    };
+}
+
+static int
+prepare_upload(struct job *job)
+{
+    int error = streams_open_upload(job->part->agent, job->stream, &job->work.input);
+    return error ? work_fail(&job->work, error, "cannot receive: %s", bot_strerror(error)) : 0;
+}
+
+static int
+prepare_rules(struct job *job)
+{
+    struct work *work = &job->work;
+    bool renames = job->operation->run == definition_rename;
+    if (renames || json_object_get(work->args, "text"))
+        work->rule_map = rules_map_for_storing(job->part->agent, work->volume->uuid);
+    return renames ? rules_check_rename(job->part->agent, work->volume->uuid,
+                                        json_text(work->args, "guest"), &work->has_namesake,
+                                        work->why, sizeof work->why)
+                   : 0;
+}
+
+static int
+prepare(struct job *job, const json_t *args)
+{
+    const struct agent *agent = job->part->agent;
+    struct work *work = &job->work;
+    if (job->part->job_count > JOBS_MAX)
+        return work_fail(work, -EBUSY,
+                         "the limit of %d template and ISO operations on host %s is reached; try "
+                         "again later",
+                         JOBS_MAX, agent->host.name);
+    int error = copy_volumes(agent->volumes, work);
+    if (error || !args)
+        return error;
+    work->args = json_deep_copy(args);
+    work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
+    if (job->operation->of_guest)
+        return prepare_for_guest(agent, work);
+    work->survey = bin_survey(agent);
+    work->rights = copy_rights(agent, job->request);
+    return strncmp(job->operation->call, "iso.", 4) ? 0 : prepare_for_images(agent, work);
+}
+
+static void
+begin(struct templates *part, const struct operation *operation, struct rpc_request *request,
+      const json_t *args)
+{
+    struct job *job = calloc(1, sizeof *job);
+    if (!job) {
+        if (request)
+            rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    job->next = part->jobs;
+    job->part = part;
+    job->operation = operation;
+    job->request = request;
+    part->jobs = job;
+    part->job_count++;
+    int error = prepare(job, args);
+    if (!error && operation->of_guest)
+        error = prepare_rules(job);
+    if (!error && operation->run == iso_upload)
+        error = prepare_upload(job);
+    if (!error)
+        error = start(job);
+    if (error) {
+        job->error = error;
+        answer(job);
+    }
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+static void
+on_call(struct rpc_request *request, json_t *args, void *part)
+{
+    const struct operation *operation = operations;
+    while (strcmp(operation->call, rpc_request_verb(request)))
+        operation++;
+    begin(part, operation, request, args);
+}
+
+static int
+sweep(struct work *work)
+{
+    for (unsigned i = 0; i < work->volume_count; i++)
+        (void)guest_stage_sweep(work->volumes[i].mount_point);
+    return 0;
+}
+
+/* Frees the space that a crash has left in a stage, also if nobody opens another one. */
+static void
+on_tick(void *self, const struct inventory_table *table)
+{
+    static const struct operation sweeping = { .run = sweep };
+    struct templates *part = self;
+    (void)table;
+    if (clock_now_ms() < part->sweep_ms || part->jobs)
+        return;
+    part->sweep_ms = clock_now_ms() + SWEEP_MS;
+    begin(part, &sweeping, NULL, NULL);
+}
+
+static void
+close_part(void *self)
+{
+    struct templates *part = self;
+    for (struct job *job; (job = part->jobs);) {
+        struct worker *worker = job->worker;
+        part->jobs = job->next;
+        job->work.cancelled = true;
+        agent_timer_stop(part->agent, &job->timer);
+        if (job->request)
+            rpc_request_error(job->request, BOT_EUNKNOWN, "botellad is stopping");
+        if (!job->working)
+            job_free(job);
+        worker_close(worker);
+    }
+    free(part);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct templates *part = calloc(1, sizeof *part);
+    int error = part ? 0 : -ENOMEM;
+    for (size_t i = 0; !error && i < ARRAY_SIZE(operations); i++)
+        error = rpc_verbs_add(agent->verbs, operations[i].call, on_call, part);
+    if (error) {
+        free(part);
+        return error;
+    }
+    seed_init();
+    part->agent = agent;
+    part->sweep_ms = clock_now_ms() + SWEEP_MS;
+    *ret_self = part;
+    return 0;
+}
+
+const struct agent_part part_templates = {
+    .name = "templates",
+    .open = open_part,
+    .close = close_part,
+    .inventory = on_tick,
+};
