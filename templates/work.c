@@ -135,12 +135,19 @@ work_check_stopped(struct work *work, const char *name)
     if (error)
         return error == -ENOENT ? 0 : error; /* it has never been started */
     const json_t *owner = json_object_get(record, "owner");
+    bool is_held = json_is_true(json_object_get(owner, "alive"));
+    bool is_wanted = !strcmp(json_text(record, "wanted"), "running");
     if (json_is_true(json_object_get(record, "changing")))
         error = work_fail(work, -EBUSY, "guest %s is being rolled back; try again later", name);
-    else if (json_is_true(json_object_get(owner, "alive")))
+    else if (is_held && !is_wanted)
+        error = work_fail(work, BOT_ERUNNING,
+                          "guest %s is locked by host %s for a change, a start or a stop; try "
+                          "again later",
+                          name, json_text(owner, "host"));
+    else if (is_held)
         error = work_fail(work, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", name,
                           json_text(owner, "host"));
-    else if (!strcmp(json_text(record, "wanted"), "running"))
+    else if (is_wanted)
         error = work_fail(work, BOT_ERUNNING,
                           "guest %s is waiting to be restarted; first run: botella stop %s", name,
                           name);

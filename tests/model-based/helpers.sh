@@ -89,7 +89,13 @@ kill_host_during() {
     lab_wait 20 "the end of $1" node_is_dead "$1"
 }
 
-moves_are_settled() { [[ -z $(on h1 sh -c 'ls /vmfs/*/.moves/*.json' 2>/dev/null) ]]; }
+# A host that reboots before it is declared dead keeps its run records until botellad frees them.
+moves_are_settled() {
+    [[ -z $(on h1 sh -c 'ls /vmfs/*/.moves/*.json' 2>/dev/null) ]] &&
+        on h1 botella lock ls --json |
+        jq -e 'all(.[].guests[]; .wanted == "running" or .owner.alive != true)' >/dev/null
+}
+
 await_moves() { lab_wait 120 "interrupted moves to be settled" moves_are_settled; }
 
 has_failed_over() {
