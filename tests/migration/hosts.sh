@@ -40,12 +40,15 @@ start_daemon() {
     chmod 755 "$dir/$1"
 }
 
+mount_options() { :; } # a test may print more, each after a comma
+
 mount_volume() {
     local root=$dir/$1 uuid
     uuid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
     mkdir -p "$root/here"
     "${build_of[$1]:-$builddir}/mount.botella" "$dir/lun" "$root/here" -F \
-        -o "host=$1,hostid=$uuid,zone=here,run-dir=$root/run/botella" 2>>"$dir/$1-mount.log" &
+        -o "host=$1,hostid=$uuid,zone=here,run-dir=$root/run/botella$(mount_options)" \
+        2>>"$dir/$1-mount.log" &
     running[$1-mount]=$!
     wait_until mountpoint -q "$root/here"
 }
