@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 noinst_LIBRARIES += base/libbase.a
 base_libbase_a_SOURCES = \
+	base/array_time.c base/array_time.h \
 	base/clock.c base/clock.h \
 	base/conf.c base/conf.h \
 	base/crc32c.c base/crc32c.h \

@@ -41,6 +41,7 @@ struct pending {
     struct rpc_callback callback;
     qb_loop_timer_handle timer;
     bool timed;
+    struct rpc_deadline deadline;
 };
 
 struct rpc_conn {
@@ -63,6 +64,7 @@ struct rpc_conn {
     bool eof;                   /* the peer sends nothing any more, but may still read */
     bool closing;               /* end when 'out' is empty */
     bool wants_events;
+    qb_loop_timer_handle slow_timer;    /* runs while a patient peer has open calls */
     json_t *event_context;
 };
 
@@ -127,6 +129,8 @@ conn_end(struct rpc_conn *conn)
     conn->ended = true;
     conn->references++;
     (void)qb_loop_poll_del(conn->config.loop, conn->config.fd);
+    if (conn->slow_timer)
+        qb_loop_timer_del(conn->config.loop, conn->slow_timer);
     conn->config.ops->close(conn->config.transport);
     while (conn->pending) {
         struct pending *pending = conn->pending;
@@ -371,6 +375,30 @@ rpc_request_on_gone(struct rpc_request *request, void (*gone)(void *data), void 
 
 /* ---- in ---- */
 
+static void conn_watch_latency(struct rpc_conn *conn);
+
+static void
+on_slow_timer(void *data)
+{
+    struct rpc_conn *conn = data;
+    uint64_t latency_ms = array_time_latency_ms();
+    conn->slow_timer = 0;
+    if (!conn->inflight)
+        return;
+    if (latency_ms)
+        rpc_conn_event(conn, RPC_SLOW_EVENT, json_pack("{s:I}", "latency_ms", (json_int_t)latency_ms));
+    conn_watch_latency(conn);
+}
+
+/* Without a timer, the peer's timeouts run in real time. */
+static void
+conn_watch_latency(struct rpc_conn *conn)
+{
+    if (!conn->slow_timer)
+        (void)qb_loop_timer_add(conn->config.loop, QB_LOOP_MED, ARRAY_TIME_REPORT_MS * NS_PER_MS, conn, on_slow_timer,
+                                &conn->slow_timer);
+}
+
 /* Starts a call of the peer.  Takes over the message. */
 static void
 conn_serve(struct rpc_conn *conn, struct rpc_message *message)
@@ -391,6 +419,8 @@ conn_serve(struct rpc_conn *conn, struct rpc_message *message)
     conn->requests = request;
     conn->references++;
     conn->inflight++;
+    if (json_is_true(json_object_get(message->root, "patient")))
+        conn_watch_latency(conn);
     if (!rpc_verbs_find(conn->config.verbs, message->name, &handler, &data))
         rpc_request_error(request, -ENOSYS, "there is no verb %.100s here", message->name);
     else if (rpc_verbs_admit(conn->config.verbs, request))
@@ -448,9 +478,12 @@ conn_line(struct rpc_conn *conn, const char *line, size_t size)
         conn_serve(conn, &message);
         return;
     }
+    uint64_t latency_ms = rpc_message_latency_ms(&message);
+    for (struct pending *pending = conn->pending; latency_ms && pending; pending = pending->next)
+        rpc_deadline_extend(&pending->deadline, latency_ms, clock_now_ms());
     if (message.kind != RPC_EVENT)
         conn_answered(conn, &message);
-    else if (conn->config.event)
+    else if (conn->config.event && !latency_ms)
         conn->config.event(conn->config.data, message.name, message.body);
     rpc_message_clear(&message);
 }
@@ -579,6 +612,9 @@ on_timeout(void *data)
 {
     struct pending *pending = data;
     struct rpc_conn *conn = pending->conn;
+    uint64_t left_ms = rpc_deadline_left_ms(&pending->deadline, clock_now_ms());
+    if (left_ms && !qb_loop_timer_add(conn->config.loop, QB_LOOP_MED, left_ms * NS_PER_MS, pending, on_timeout, &pending->timer))
+        return;
     struct pending **at = &conn->pending;
     while (*at != pending)
         at = &(*at)->next;
@@ -607,6 +643,7 @@ rpc_conn_call(struct rpc_conn *conn, const char *verb, json_t *args, uint64_t ti
     }
     *pending = (struct pending){ .next = conn->pending, .conn = conn, .id = id, .callback = *callback };
     if (timeout_ms) {
+        pending->deadline = rpc_deadline_new(timeout_ms, clock_now_ms());
         error = qb_loop_timer_add(conn->config.loop, QB_LOOP_MED, timeout_ms * NS_PER_MS, pending, on_timeout,
                                   &pending->timer);
         pending->timed = !error;

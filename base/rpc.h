@@ -10,6 +10,10 @@
  *      {"id":N,"progress":{...}}                   any number of these before the answer
  *      {"event":"name","data":{...}}               nobody answers
  *
+ * A call with "patient":true asks for the event "rpc.slow" {"latency_ms":N}, once a second while it
+ * is open and the callee's array is slow.  These events extend timeouts of RPC_PATIENT_MS or more
+ * (base/array_time.h); shorter ones belong to callers that can do without the answer.
+ *
  * Both sides may call; each counts its own ids.  Unknown members are ignored, so that versions can meet.
  * We do this instead of using libqb's IPC because the same bytes then go over TLS to other hosts, and because
  * `socat - UNIX:/run/botella/botellad.sock` is all one needs to look at it (try {"id":1,"call":"rpc.verbs"}).
@@ -41,6 +45,7 @@
 #include <sys/types.h>
 
 #define RPC_LINE_MAX     (1u << 20)
+#define RPC_PATIENT_MS   10000u
 #define RPC_INFLIGHT_MAX 256u
 #define RPC_OUT_PAUSE    (256u << 10)
 #define RPC_OUT_MAX      (4u << 20)
@@ -219,6 +224,7 @@ struct rpc_client_hooks {
     void (*ready)(void *data);
     int fd;
     void *data;
+    void (*slow)(void *data, uint64_t latency_ms);      /* the callee's array is slow; may be NULL */
 };
 
 /* Connects to the UNIX socket 'path'.  Returns 0 or a negative error as rpc_connect_unix(). */

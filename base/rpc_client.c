@@ -174,6 +174,27 @@ next_message(struct rpc_client *client, uint64_t deadline_ms, const struct rpc_c
     }
 }
 
+/* The same during a call ('deadline' NULL = for ever).  Reports of a slow array are handled here. */
+static int
+next_of_call(struct rpc_client *client, struct rpc_deadline *deadline, const struct rpc_client_hooks *hooks,
+             struct rpc_message *ret_message)
+{
+    for (;;) {
+        uint64_t now_ms = clock_now_ms(), left_ms = deadline ? rpc_deadline_left_ms(deadline, now_ms) : 0;
+        int error = next_message(client, deadline ? now_ms + left_ms : 0, hooks, ret_message);
+        if (error == -ETIMEDOUT && left_ms)
+            continue;
+        uint64_t latency_ms = error ? 0 : rpc_message_latency_ms(ret_message);
+        if (!latency_ms)
+            return error;
+        rpc_message_clear(ret_message);
+        if (deadline)
+            rpc_deadline_extend(deadline, latency_ms, clock_now_ms());
+        if (hooks && hooks->slow)
+            hooks->slow(hooks->data, latency_ms);
+    }
+}
+
 /* Looks whether 'message' ends call 'id'.  Returns true and the outcome if so. */
 static bool
 take_answer(struct rpc_client *client, json_int_t id, struct rpc_message *message,
@@ -232,13 +253,13 @@ rpc_client_call(struct rpc_client *client, const char *verb, json_t *args, uint6
     int error = rpc_message_line(RPC_CALL, id, verb, args, &line, &size);
     if (error)
         return say(client, error, error == -EMSGSIZE ? "the request exceeds the message limit of 1 MiB" : "the request cannot be encoded");
-    uint64_t deadline_ms = timeout_ms ? clock_now_ms() + timeout_ms : 0;
-    error = send_line(client, line, size, deadline_ms);
+    struct rpc_deadline deadline = rpc_deadline_new(timeout_ms, clock_now_ms());
+    error = send_line(client, line, size, timeout_ms ? deadline.until_ms : 0);
     free(line);
     bool answered = false;
     while (!error && !answered) {
         struct rpc_message message;
-        error = next_message(client, deadline_ms, hooks, &message);
+        error = next_of_call(client, timeout_ms ? &deadline : NULL, hooks, &message);
         if (error == -ETIMEDOUT)
             return say(client, BOT_EUNKNOWN, "no answer in time");
         if (error)

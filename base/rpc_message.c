@@ -117,6 +117,7 @@ build(enum rpc_kind kind, json_int_t id, const char *name, json_t *body)
     const char *body_key = "args";
     if (kind == RPC_CALL || kind == RPC_EVENT) {
         good = good && put(root, kind == RPC_CALL ? "call" : "event", json_string(name));
+        good = good && (kind != RPC_CALL || put(root, "patient", json_true()));
         body_key = kind == RPC_CALL ? "args" : "data";
     } else {
         body_key = keys[kind].key;
@@ -153,6 +154,35 @@ rpc_message_line(enum rpc_kind kind, json_int_t id, const char *name, json_t *bo
     }
     json_decref(root);
     return error;
+}
+
+uint64_t
+rpc_message_latency_ms(const struct rpc_message *message)
+{
+    if (message->kind != RPC_EVENT || strcmp(message->name, RPC_SLOW_EVENT) != 0)
+        return 0;
+    json_int_t latency_ms = json_integer_value(json_object_get(message->body, "latency_ms"));
+    return latency_ms > 0 ? (uint64_t)latency_ms : 0;
+}
+
+struct rpc_deadline
+rpc_deadline_new(uint64_t timeout_ms, uint64_t now_ms)
+{
+    return (struct rpc_deadline){ .until_ms = now_ms + timeout_ms, .patient = timeout_ms >= RPC_PATIENT_MS };
+}
+
+void
+rpc_deadline_extend(struct rpc_deadline *deadline, uint64_t latency_ms, uint64_t now_ms)
+{
+    if (deadline->patient)
+        array_clock_report(&deadline->clock, latency_ms, now_ms);
+}
+
+uint64_t
+rpc_deadline_left_ms(const struct rpc_deadline *deadline, uint64_t now_ms)
+{
+    uint64_t array_ms = array_clock_read(&deadline->clock, now_ms);
+    return deadline->until_ms > array_ms ? deadline->until_ms - array_ms : 0;
 }
 
 json_t *

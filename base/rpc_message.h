@@ -3,9 +3,11 @@
 #ifndef BOTELLA_BASE_RPC_MESSAGE_H
 #define BOTELLA_BASE_RPC_MESSAGE_H
 
+#include "base/array_time.h"
 #include "base/err.h"
 
 #include <jansson.h>
+#include <stdbool.h>
 #include <stddef.h>
 
 enum rpc_kind { RPC_CALL, RPC_RESULT, RPC_ERROR, RPC_PROGRESS, RPC_EVENT };
@@ -28,6 +30,23 @@ void rpc_message_clear(struct rpc_message *message);
  * for null.  '*ret_line' is the caller's to free.  Returns 0, -EMSGSIZE or -ENOMEM. */
 int rpc_message_line(enum rpc_kind kind, json_int_t id, const char *name, json_t *body, char **ret_line,
                      size_t *ret_size) BOT_CHECK_RESULT;
+
+#define RPC_SLOW_EVENT "rpc.slow"
+
+/* Returns the latency that 'message' reports, or 0 if it is no RPC_SLOW_EVENT. */
+uint64_t rpc_message_latency_ms(const struct rpc_message *message);
+
+/* The timeout of a call, which runs in the callee's array time. */
+struct rpc_deadline {
+    struct array_clock clock;
+    uint64_t until_ms;
+    bool patient;
+};
+
+struct rpc_deadline rpc_deadline_new(uint64_t timeout_ms, uint64_t now_ms);
+void rpc_deadline_extend(struct rpc_deadline *deadline, uint64_t latency_ms, uint64_t now_ms);
+/* Returns 0 if it has passed, or else the least time until it does. */
+uint64_t rpc_deadline_left_ms(const struct rpc_deadline *deadline, uint64_t now_ms);
 
 /* Returns the body of an error message, or NULL. */
 json_t *rpc_error_body(int error, const char *message);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/guest_files.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/log.h"
@@ -37,6 +38,7 @@ struct looking {
     size_t open;                        /* volumes that have not answered */
     char (*waits_for)[GUEST_PATH_SIZE]; /* they; "" = has answered */
     size_t asked;
+    uint64_t until_ms;                  /* in array time */
     qb_loop_timer_handle timer;
     void (*done)(void *arg);
     void *arg;
@@ -270,7 +272,10 @@ job_done(void *arg)
 static void
 on_late(void *arg)
 {
-    looking_end(arg);
+    struct looking *looking = arg;
+    uint64_t left_ms = looking->open ? array_time_left_ms(looking->until_ms) : 0;
+    if (!left_ms || qb_loop_timer_add(looking->host->loop, QB_LOOP_MED, left_ms * NS_PER_MS, looking, on_late, &looking->timer))
+        looking_end(looking);
 }
 
 /*
@@ -334,6 +339,7 @@ guest_host_look(struct guest_host *host, const char *volume, const char *const *
         any = any || !volume || !strcmp(volume, v->mountpoint);
     /* With nobody to ask it ends in the loop's next turn. */
     uint64_t look_ms = !any ? 0 : host->config.look_ms ? host->config.look_ms : GUEST_LOOK_MS;
+    looking->until_ms = array_time_ms() + look_ms;
     if (!error)
         error = qb_loop_timer_add(host->loop, QB_LOOP_MED, look_ms * NS_PER_MS, looking, on_late, &looking->timer);
     if (error) {

@@ -6,6 +6,7 @@
 #include "hypervisor/guest_autostart.h"
 #include "hypervisor/guest_outage.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -154,6 +155,7 @@ tick_guest(struct guest *guest, bool trim)
             log_warn("%s cannot be shortened: %s", path, bot_strerror(error));
     }
     if (!down) {
+        guest_machine_postpone(&guest->machine, TICK_MS - TICK_MS / array_time_scale(1), clock_now_ms());
         guest->machine.refused_briefly = guest_has_bypass(guest);
         guest_feed(guest, GUEST_EV_TICK);
     }

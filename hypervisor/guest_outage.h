@@ -10,4 +10,7 @@
 void guest_host_suspend(struct guest_host *host,
                         bool (*is_suspended)(void *arg, const char *volume), void *arg);
 
+/* Postpones the deadline of a start or a stop by the time that a slow array has cost. */
+void guest_machine_postpone(struct guest_machine *machine, uint64_t by_ms, uint64_t now_ms);
+
 #endif

@@ -7,6 +7,7 @@
  * QEMU answers `stop` only when its disk requests have completed, which may be after the outage.
  * So GUEST_PAUSED_STORAGE stays set, and `cont` is repeated, until QEMU says that the CPUs run.
  */
+#include "hypervisor/guest_outage.h"
 #include "hypervisor/guest_state.h"
 
 static bool
@@ -74,4 +75,13 @@ guest_machine_outage(struct guest_machine *machine, enum guest_event event, unsi
     if (machine->suspended)
         return hold(machine, event, actions);
     return machine->paused_by & GUEST_PAUSED_STORAGE ? actions | release(machine, event) : actions;
+}
+
+void
+guest_machine_postpone(struct guest_machine *machine, uint64_t by_ms, uint64_t now_ms)
+{
+    enum guest_state state = machine->state;
+    uint64_t later_ms = machine->entered_ms + by_ms;
+    if (state == GUEST_LAUNCHING || state == GUEST_STARTING || state == GUEST_STOPPING)
+        machine->entered_ms = later_ms < now_ms ? later_ms : now_ms;
 }

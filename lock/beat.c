@@ -542,6 +542,28 @@ beat_get_session(struct lockspace *ls)
 }
 
 static void
+beat_note_latency(struct lockspace *ls, uint64_t start_ns)
+{
+    if (ls->parts[LS_STATES].result < 0)
+        return;
+    pthread_mutex_lock(&ls->mutex);
+    ls->answered_ns = clock_now_ns();
+    ls->latencies_ms[ls->round % 3] = (uint32_t)((ls->answered_ns - start_ns) / NS_PER_MS);
+    pthread_mutex_unlock(&ls->mutex);
+}
+
+uint32_t
+lockspace_latency_ms(struct lockspace *ls)
+{
+    pthread_mutex_lock(&ls->mutex);
+    uint32_t a = ls->latencies_ms[0], b = ls->latencies_ms[1], c = ls->latencies_ms[2];
+    bool answers = clock_now_ns() - ls->answered_ns < ls->geometry.suspect_ms * NS_PER_MS;
+    pthread_mutex_unlock(&ls->mutex);
+    uint32_t low = a < b ? a : b, high = a < b ? b : a;
+    return !answers ? 0 : c < low ? low : c > high ? high : c;
+}
+
+static void
 beat_round(struct lockspace *ls)
 {
     bool alone = ls->geometry.lockop == LOCK_BY_RESERVE6;
@@ -554,6 +576,7 @@ beat_round(struct lockspace *ls)
     beat_wait_round(ls, start_ns);
     if (alone)
         pthread_mutex_unlock(&ls->reserve6);
+    beat_note_latency(ls, start_ns);
     beat_take_round(ls, count);
     /* Now: on a slow array that takes long, and the lease runs.  If this BEAT failed, and paths for the next one are back, those come first. */
     const struct ls_part *renew = &ls->parts[LS_RENEW];

@@ -163,6 +163,8 @@ int lockspace_check(const struct lockspace *ls) BOT_CHECK_RESULT;
 void lockspace_ride_through(struct lockspace *ls, uint64_t limit_ms);
 /* Cheap; from any thread. */
 bool lockspace_is_suspended(const struct lockspace *ls);
+/* Returns the median duration of the last three heartbeats, or 0 if the array has stopped answering them. */
+uint32_t lockspace_latency_ms(struct lockspace *ls);
 /* The same, but it stays true when the suspension ends in the loss of the volume. */
 bool lockspace_is_unresumed(const struct lockspace *ls);
 /* Returns when the volume is not suspended: resumed, or lost.  Not from a completion. */

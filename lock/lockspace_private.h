@@ -226,6 +226,8 @@ struct lockspace {
     bool beat_started, recover_started;
     uint64_t round;
     uint32_t round_resets;              /* 'resets' as it began */
+    uint32_t latencies_ms[3];           /* of the last rounds that were answered (under the mutex) */
+    uint64_t answered_ns;               /* when the last of them ended */
     bool round_broke;                   /* a RESERVE(6) of another host was broken in this round */
     struct ls_part parts[LS_PARTS];
     uint8_t *states, *beats, *beat_block;       /* buffers of the parts */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/volumes.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 
@@ -184,6 +185,10 @@ on_event(void *data, const char *name, json_t *body)
 {
     struct volume *volume = data;
     const char *what = rpc_args_text(body, "event");
+    if (strcmp(name, "latency") == 0) {
+        array_time_report((uint64_t)json_integer_value(json_object_get(body, "latency_ms")));
+        return;
+    }
     if (what && (strcmp(what, "lun_suspended") == 0 || strcmp(what, "lun_resumed") == 0)) {
         volume->outdated = true;
         take_suspended(volume, strcmp(what, "lun_suspended") == 0);

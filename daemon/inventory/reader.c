@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/inventory/reader.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/table.h"
@@ -38,7 +39,7 @@ bool
 reader_is_ok(const struct reader *reader)
 {
     return reader && reader->mounted && !reader->failed &&
-           (!reader->asked_ms || clock_now_ms() - reader->asked_ms < READER_HUNG_MS);
+           (!reader->asked_ms || array_time_ms() - reader->asked_ms < READER_HUNG_MS);
 }
 
 static int
@@ -237,7 +238,7 @@ start_listing(struct reader *reader)
     reader->asked = inventory_table_ticket(reader->readers->table);
     if (call(reader, reader->old_daemon ? "guest.list" : "guest.names",
              json_pack("{s:s}", "stamp", reader->loaded ? reader->stamp : ""), &callback) == 0) {
-        reader->asked_ms = clock_now_ms();
+        reader->asked_ms = array_time_ms();
         return;
     }
     reader->listed = reader->asked;

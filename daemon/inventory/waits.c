@@ -2,6 +2,7 @@
 /* Calls that wait until the inventory has caught up with the volumes. */
 #include "daemon/inventory/private.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -65,7 +66,7 @@ awaits_listing(const struct inventory_wait *wait, const struct reader *reader)
 static bool
 is_over(const struct inventory *inventory, const struct inventory_wait *wait)
 {
-    if (inventory->readers.stopped || clock_now_ms() >= wait->until_ms)
+    if (inventory->readers.stopped || array_time_ms() >= wait->until_ms)
         return true;
     for (const struct reader *reader = inventory->readers.first; reader; reader = reader->next)
         if (awaits_listing(wait, reader))
@@ -81,7 +82,7 @@ end(struct inventory *inventory, const struct inventory_wait *wait)
 {
     /* What could not be read in time must not pass for current. */
     for (size_t i = 0; wait->kind != SETTLE && i < inventory->table.count; i++)
-        if (clock_now_ms() >= wait->until_ms &&
+        if (array_time_ms() >= wait->until_ms &&
             awaits_entry(inventory, wait, inventory->table.entries[i]))
             inventory->table.entries[i]->unread = true;
     if (wait->kind == SETTLE || inventory->readers.stopped) {
@@ -123,7 +124,7 @@ begin(struct inventory *inventory, enum kind kind, uint64_t limit_ms, void (*don
     }
     *wait = (struct inventory_wait){ .kind = kind,
                                      .began_ms = clock_now_ms(),
-                                     .until_ms = clock_now_ms() + limit_ms,
+                                     .until_ms = array_time_ms() + limit_ms,
                                      .ticket = inventory_table_ticket(&inventory->table),
                                      .done = done,
                                      .arg = arg };

@@ -2,6 +2,7 @@
 /* The asking side of the feasibility check. */
 #include "daemon/plan/fit_private.h"
 
+#include "base/array_time.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -171,7 +172,9 @@ send_batch(struct fit_round *round, enum fit_purpose purpose, const char *host, 
             fit_on_call(request, args, round->fit);
         return;
     }
-    int error = agent_call_host(agent, host, "guest.fit", args, FIT_ASK_MS, &callback);
+    /* The callee waits for its files by its own latency, which may be higher than ours. */
+    uint64_t timeout_ms = array_time_latency_ms() ? RPC_PATIENT_MS : FIT_ASK_MS;
+    int error = agent_call_host(agent, host, "guest.fit", args, timeout_ms, &callback);
     if (error)
         on_answer(call, &(struct rpc_answer){ -ENOTCONN, bot_strerror(error), NULL });
 }

@@ -5,6 +5,7 @@
  */
 #include "daemon/plan/fit_private.h"
 
+#include "base/array_time.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -416,7 +417,7 @@ begin_probing(struct fit_exam *exam)
         drop_probing(probing);
         return false;
     }
-    agent_timer(agent, &exam->timer, FIT_PROBE_MS, on_late, exam);
+    agent_timer(agent, &exam->timer, array_time_scale(FIT_PROBE_MS), on_late, exam);
     return true;
 }
 

@@ -2,6 +2,7 @@
 /* Exclusive use of a guest by one change, and the configuration that it runs with. */
 #include "hypervisor/change/change_priv.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -159,7 +160,7 @@ change_acquire(struct change *change)
         return change_fail(change, -ENODEV, "volume %.100s is not mounted for writing here", name);
     if (volume && !change->volume[0])
         snprintf(change->volume, sizeof change->volume, "%s", json_text(volume, "mount_point"));
-    uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+    uint64_t until_ms = array_time_ms() + PATIENCE_MS;
     bool locks = change->request && !change->pid;
     for (;;) {
         /* Before the run record, so that changes from several hosts wait for each other. */
@@ -168,7 +169,7 @@ change_acquire(struct change *change)
             error = change_call(change, acquire_step, NULL);
         if (!error && locks)
             error = change_lock(change);
-        if (error != -EAGAIN || clock_now_ms() > until_ms)
+        if (error != -EAGAIN || array_time_ms() > until_ms)
             return error == -EAGAIN ? -EBUSY : error;
         if (locks)
             change_unlock(change); /* a recovery that we wait for may need it */
@@ -232,10 +233,10 @@ change_unless_stopped(struct change *change, int error)
 {
     if (!error || !change->live)
         return error;
-    uint64_t until_ms = clock_now_ms() + PATIENCE_MS;
+    uint64_t until_ms = array_time_ms() + PATIENCE_MS;
     int state;
     while ((state = change_call(change, stopped_step, NULL)) == -EAGAIN &&
-           clock_now_ms() < until_ms)
+           array_time_ms() < until_ms)
         clock_sleep_ms(CHANGE_POLL_MS);
     if (state)
         return error;

@@ -2,6 +2,7 @@
 /* QEMU's mirror jobs of a move.  They wait to be dismissed, so a restarted botellad finds them. */
 #include "hypervisor/change/move.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/table.h"
@@ -115,7 +116,7 @@ int
 move_mirror_wait(struct change *change, const struct move *move, struct move_meter *meter,
                  bool exactly)
 {
-    uint64_t until_ms = clock_now_ms() + SETTLE_MS;
+    uint64_t until_ms = array_time_ms() + SETTLE_MS;
     uint64_t left = meter->total > meter->done ? meter->total - meter->done : 0;
     for (;;) {
         double share = 0;
@@ -125,7 +126,7 @@ move_mirror_wait(struct change *change, const struct move *move, struct move_met
         int error = move_tell(change, move, meter, (uint64_t)((double)left * share));
         if (error)
             return error;
-        if (exactly && clock_now_ms() > until_ms)
+        if (exactly && array_time_ms() > until_ms)
             return change_fail(change, -ETIMEDOUT, "volume %s does not keep up", move->to);
         clock_sleep_ms(exactly ? SETTLE_POLL_MS : CHANGE_POLL_MS);
     }
@@ -135,7 +136,7 @@ move_mirror_wait(struct change *change, const struct move *move, struct move_met
 static int
 conclude(struct change *change, const struct move *move, bool pivot, json_t **ret_jobs)
 {
-    uint64_t until_ms = clock_now_ms() + SETTLE_MS;
+    uint64_t until_ms = array_time_ms() + SETTLE_MS;
     for (bool asked = false;; asked = true) {
         CLEANUP_JSON json_t *jobs = NULL;
         unsigned busy = 0;
@@ -154,7 +155,7 @@ conclude(struct change *change, const struct move *move, bool pivot, json_t **re
             *ret_jobs = json_incref(jobs);
             return error;
         }
-        if (clock_now_ms() > until_ms)
+        if (array_time_ms() > until_ms)
             return change_fail(change, -ETIMEDOUT, "QEMU does not finish its mirror jobs");
         clock_sleep_ms(SETTLE_POLL_MS);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/conf/guest_lock.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -52,12 +53,12 @@ attempt(struct guest_lock *lock)
 static int
 acquire(struct guest_lock *lock, uint64_t wait_ms)
 {
-    uint64_t until_ms = clock_now_ms() + wait_ms;
+    uint64_t until_ms = array_time_ms() + wait_ms;
     for (unsigned pause_ms = 4;; pause_ms = MIN_OF(2 * pause_ms, PAUSE_MAX_MS)) {
         int error = attempt(lock);
         if (error != -EAGAIN)
             return error;
-        if (clock_now_ms() >= until_ms)
+        if (array_time_ms() >= until_ms)
             return -EBUSY;
         clock_sleep_ms(pause_ms + arc4random_uniform(pause_ms));
     }

@@ -13,6 +13,7 @@
  */
 #include "hypervisor/qemu/qmp.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -37,6 +38,7 @@ struct command {
     uint64_t id;
     bool sent;
     char *text;                 /* until sent */
+    uint64_t until_ms;          /* in array time; 0: a short query, whose timer is not extended */
     qb_loop_timer_handle timer;
     qmp_done done;
     void *arg;
@@ -270,6 +272,9 @@ on_command_deadline(void *arg)
 {
     struct command *command = arg;
     struct qmp *qmp = command->qmp;
+    uint64_t left_ms = array_time_left_ms(command->until_ms);
+    if (left_ms && !qb_loop_timer_add(qmp->loop, QB_LOOP_MED, left_ms * NS_PER_MS, command, on_command_deadline, &command->timer))
+        return;
     command->timer = 0;
     enter(qmp);
     finish_command(command, command->sent ? BOT_EUNKNOWN : -ECANCELED, NULL, "QEMU did not respond in time");
@@ -307,6 +312,7 @@ add_command(struct qmp *qmp, const char *verb, const char *name, json_t *argumen
     }
     *command = (struct command){ .qmp = qmp, .id = qmp->next_id, .text = text, .done = done, .arg = arg };
     uint64_t ms = timeout_ms ? timeout_ms : QMP_TIMEOUT_MS;
+    command->until_ms = ms >= QMP_TIMEOUT_MS ? array_time_ms() + ms : 0;
     if (qb_loop_timer_add(qmp->loop, QB_LOOP_MED, ms * NS_PER_MS, command, on_command_deadline, &command->timer)) {
         command->timer = 0;
         free_command(command);
@@ -593,7 +599,7 @@ qmp_open(qb_loop_t *loop, const char *path, uint32_t timeout_ms, const struct qm
     if (!qmp)
         return -ENOMEM;
     *qmp = (struct qmp){ .magic = QMP_MAGIC, .loop = loop, .ops = ops, .arg = arg, .fd = -1, .passing = -1,
-                         .deadline_ms = clock_now_ms() + timeout_ms, .address.sun_family = AF_UNIX };
+                         .deadline_ms = clock_now_ms() + array_time_scale(timeout_ms), .address.sun_family = AF_UNIX };
     text_copy(qmp->address.sun_path, path);
     /* From the loop, so that closed() is never called from within this function. */
     if (qb_loop_timer_add(loop, QB_LOOP_MED, 1, qmp, try_connect, &qmp->timer)) {

@@ -13,6 +13,7 @@
  */
 #include "vmfs/inode/inode.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -130,7 +131,7 @@ static bool
 look_again(int err, struct looks *looks)
 {
     uint64_t now_ms = clock_now_ms();
-    looks->until_ms = looks->until_ms ? looks->until_ms : now_ms + LOOK_MS;
+    looks->until_ms = looks->until_ms ? looks->until_ms : now_ms + array_time_scale(LOOK_MS);
     if (err != -ESTALE || now_ms >= looks->until_ms)
         return false;
     looks->pause_ms = MIN_OF(looks->pause_ms + 1, LOOK_PAUSE_MS);

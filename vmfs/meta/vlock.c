@@ -4,6 +4,7 @@
  */
 #include "vmfs/meta/vlock.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "vmfs/as_of.h"
@@ -37,7 +38,7 @@ vmfs_locks_rights(const struct vmfs_volume *vol)
 uint64_t
 vmfs_lock_deadline_ms(const struct vmfs_volume *vol, uint64_t since_ms, uint64_t timeout_ms)
 {
-    return vol->ls && timeout_ms >= 1000 ? lockspace_deadline_ms(vol->ls, since_ms, timeout_ms) : since_ms + timeout_ms;
+    return vol->ls && timeout_ms >= 1000 ? lockspace_deadline_ms(vol->ls, since_ms, array_time_scale(timeout_ms)) : since_ms + timeout_ms;
 }
 
 struct vmfs_vlock *

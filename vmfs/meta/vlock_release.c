@@ -8,6 +8,7 @@
  *
  * After a release what was cached stays, tagged with the new sequence: if nobody takes the lock meanwhile, it is still good.
  */
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -168,7 +169,7 @@ vmfs_lock_release(struct vmfs_volume *vol, struct vmfs_lock *lock)
     if (!vlock->lock.held || vmfs_vlock_root_of(vlock) != vlock)
         return 0;
     do {
-        r = vmfs_vlock_give_back(vol->locks, vlock, clock_now_ms() + 1000);
+        r = vmfs_vlock_give_back(vol->locks, vlock, clock_now_ms() + array_time_scale(1000));
     } while (r == BOT_ELOCKED && vmfs_locks_rights(vol) == 0);
     return r;
 }
@@ -455,7 +456,7 @@ vlock_update(struct vmfs_volume *vol, struct vmfs_vlock *vlock, const uint8_t ap
     SCOPED_LOCK(&vol->locks->mutex);
     assert(vmfs_vlock_is_held(vlock) && (vlock->users > 0 || vmfs_vlock_root_of(vlock)->hooking));
     while (vlock->updating)
-        if ((r = vmfs_vlock_wait(vol->locks, vlock, clock_now_ms() + 1000)) < 0)
+        if ((r = vmfs_vlock_wait(vol->locks, vlock, clock_now_ms() + array_time_scale(1000))) < 0)
             return r;
     record = vlock->lock.record;
     vlock->updating = true;         /* (in use, so nobody can give it away meanwhile) */
@@ -515,7 +516,7 @@ vmfs_lock_set_app(struct vmfs_volume *vol, struct vmfs_lock *lock, const uint8_t
 static int
 vlock_be_alone(struct vmfs_locks *locks, struct vmfs_vlock *vlock)
 {
-    uint64_t until_ms = clock_now_ms() + VLOCK_ALONE_MS;
+    uint64_t until_ms = clock_now_ms() + array_time_scale(VLOCK_ALONE_MS);
     int r = 0;
 
     SCOPED_LOCK(&locks->mutex);
@@ -590,7 +591,7 @@ vmfs_lock_grant(struct vmfs_volume *vol, struct vmfs_lock *lock, struct lock_hos
     SCOPED_LOCK(&locks->mutex);
     if (!lock->held || vmfs_vlock_root_of(vlock) != vlock)
         return BOT_ESTALE;
-    r = vlock_quiesce(locks, vlock, clock_now_ms() + timeout_ms);
+    r = vlock_quiesce(locks, vlock, clock_now_ms() + array_time_scale(timeout_ms));
     if (r < 0)
         return r;
     r = vlock_settle(locks, vlock);
@@ -635,7 +636,7 @@ vlock_hand_over(struct vmfs_volume *vol, struct vmfs_lock *lock, enum vlock_hand
 
     SCOPED_LOCK(&locks->mutex);
     while (vlock->busy)
-        if ((r = vmfs_vlock_wait(locks, vlock, clock_now_ms() + 1000)) < 0)
+        if ((r = vmfs_vlock_wait(locks, vlock, clock_now_ms() + array_time_scale(1000))) < 0)
             return r;
     vmfs_vlock_set_busy(vlock, true);
     pthread_mutex_unlock(&locks->mutex);

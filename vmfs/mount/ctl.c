@@ -12,6 +12,7 @@
  */
 #include "vmfs/mount/ctl.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/loop.h"
@@ -38,6 +39,7 @@ struct vmfs_ctl {
     struct vmfs_net_lease net_lease;
     json_t *scrubbed;               /* what the last scrub has found; NULL: none was done */
     bool scrubbing;
+    qb_loop_timer_handle latency_timer;
     char disks_path[PATH_MAX];
     struct vhost_server *disks;     /* those served past the kernel */
     pthread_mutex_t mutex;
@@ -595,6 +597,20 @@ vmfs_ctl_notice(struct vmfs_ctl *ctl, const char *name, const json_t *body)
     tell(ctl, name, json_deep_copy(body));
 }
 
+/* Sets the array time of this process, and of botellad. */
+static void
+report_latency(void *data)
+{
+    struct vmfs_ctl *ctl = data;
+    struct lockspace *ls = vmfs_lockspace(ctl->options.vol);
+    uint32_t latency_ms = ls ? lockspace_latency_ms(ls) : 0;
+    array_time_report(latency_ms);
+    if (array_clock_factor(latency_ms) > 1)
+        rpc_server_event(ctl->server, "latency", json_pack("{s:I}", "latency_ms", (json_int_t)latency_ms));
+    if (qb_loop_timer_add(ctl->options.loop, QB_LOOP_MED, ARRAY_TIME_REPORT_MS * NS_PER_MS, ctl, report_latency, &ctl->latency_timer))
+        log_warn("timeouts no longer follow the array's latency: no timer");
+}
+
 /* --- calls that take long --------------------------------------------------------------------------------------------------------- */
 
 bool
@@ -684,6 +700,7 @@ vmfs_ctl_open(const struct vmfs_ctl_options *options, struct vmfs_ctl **ret_ctl)
         vmfs_ctl_close(ctl);
         return err;
     }
+    report_latency(ctl);
     *ret_ctl = ctl;
     return 0;
 }
@@ -692,6 +709,8 @@ void
 vmfs_ctl_stop(struct vmfs_ctl *ctl)
 {
     struct lockspace *ls = ctl->server ? vmfs_lockspace(ctl->options.vol) : NULL;
+    if (ctl->server)
+        (void)qb_loop_timer_del(ctl->options.loop, ctl->latency_timer);
     rpc_server_close(ctl->server);
     ctl->server = NULL;
     if (ls)

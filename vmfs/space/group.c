@@ -12,6 +12,7 @@
 #include "vmfs/space/group_private.h"
 #include "vmfs/meta/vlock.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -380,7 +381,7 @@ vmfs_space_wait(struct vmfs_volume *vol)
         int failed = atomic_load(&vol->failed);
         if (failed || better)
             return failed;
-        if (clock_now_ms() - began_ms >= (freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS))
+        if (clock_now_ms() - began_ms >= array_time_scale(freeing ? SPACE_PATIENCE_MS : SPACE_FULL_MS))
             return -ENOSPC;
         clock_sleep_ms(SPACE_LOOK_MS);
     }
