@@ -11,9 +11,11 @@ while read -r module; do
 done </modules/order
 echo /bin/true >/proc/sys/kernel/modprobe
 
+nic=eth0 disks=/dev/vd?
 for word in $(cat /proc/cmdline); do
     case $word in
     array.ip=*) ip=${word#*=} ;;
+    array.uml) nic=vec0 disks=/dev/ubd? ;;
     array.run_to_block) run_to_block=yes ;;
     esac
 done
@@ -25,11 +27,11 @@ if [ -n "$run_to_block" ]; then
         echo "cannot configure the scheduler"
 fi
 ip link set lo up
-ip addr add "$ip" dev eth0
-ip link set eth0 up
+ip addr add "$ip" dev $nic
+ip link set $nic up
 
 # is_state DISK: it is none of the array's disks but keeps what the array itself must remember without power.
-is_state() { [ "$(cat "/sys/block/${1#/dev/}/serial")" = state ]; }
+is_state() { [ "$(cat "/sys/block/${1#/dev/}/serial" 2>/dev/null)" = state ]; }
 
 # registrations FILE: those that were made with APTPL, in the kernel's words, one a line.  It writes them one name a line, and the type
 # with a zero in front, which it would then take for an octal number.
@@ -39,7 +41,7 @@ registrations() {
 }
 
 mkdir -p /var/target
-for disk in /dev/vd?; do
+for disk in $disks; do
     ! is_state "$disk" || mount -t ext4 -o sync "$disk" /var/target
 done
 mkdir -p /var/target/pr /var/target/alua
@@ -49,7 +51,7 @@ iscsi=/sys/kernel/config/target/iscsi
 mkdir -p "$iscsi"
 
 count=0
-for disk in /dev/vd?; do
+for disk in $disks; do
     ! is_state "$disk" || continue
     unit=$core/iblock_$count/unit$count
     mkdir -p "$unit"
@@ -90,6 +92,7 @@ for tag in 1 2; do
 done
 echo "LAB-ARRAY-READY $count logical unit(s)"
 
+[ $nic = eth0 ] || exec sleep inf
 # A shell on the second serial line, for looking inside.
 while :; do
     setsid sh -c 'exec sh -i </dev/ttyS1 >/dev/ttyS1 2>&1'

@@ -7,6 +7,7 @@
 #         persistent reservations work.
 #         As lio-aptpl it also keeps, on a disk of its own, the registrations that asked for that (APTPL), as real arrays do; the
 #         kernel writes them down, but nothing on an ordinary Linux target reads them again.
+#   uml   the same target in User-mode Linux, which needs no emulated CPU.  For labs with many hosts, and benchmarks.
 #   tgt   the user-space target: RESERVE(6) only.
 
 array_start() {
@@ -43,7 +44,7 @@ array_restart() {
 array_source() {
     local n=${1:-0}
     case $(cat "$LAB_DIR/array/kind") in
-    lio) echo "iscsi://$ARRAY_ADDRESS:3260/$TARGET_IQN/$n" ;;
+    lio | uml) echo "iscsi://$ARRAY_ADDRESS:3260/$TARGET_IQN/$n" ;;
     tgt) echo "iscsi://$ARRAY_ADDRESS:3260/$TARGET_IQN/$((n + 1))" ;;
     esac
 }
@@ -53,13 +54,23 @@ array_favor() {
     local id
     while read -r id; do
         renice -n -15 -p "$id" >/dev/null 2>&1 || continue
-        [[ $(<"/proc/$id/comm") != qemu* || ! -e /proc/$id/autogroup ]] || echo -15 2>/dev/null >"/proc/$id/autogroup" || :
+        [[ $(<"/proc/$id/comm") != @(qemu*|linux*) || ! -e /proc/$id/autogroup ]] || echo -15 2>/dev/null >"/proc/$id/autogroup" || :
     done <"$(lab_cgroup_root)/array/cgroup.threads"
 }
 
 array_listens() { timeout 1 nsenter -t "$(lab_pid net)" -n bash -c "exec 3<>/dev/tcp/$ARRAY_ADDRESS/3260" 2>/dev/null; }
 
 # --- LIO ------------------------------------------------------------------------------------------------------------------
+
+array_tap() {
+    if ! lab_net_on array ip link show tap0 >/dev/null 2>&1; then
+        lab_net_on array ip link add br0 type bridge forward_delay 0 mcast_snooping 0
+        lab_net_on array ip link set br0 up
+        lab_net_on array ip link set san0 master br0
+        lab_net_on array ip tuntap add tap0 mode tap
+        lab_net_on array ip link set tap0 master br0 up
+    fi
+}
 
 array_lio_start() {
     local dir=$LAB_DIR/array kver image drives=()
@@ -70,13 +81,7 @@ array_lio_start() {
     [[ ! -e $LAB_DATA/state.img ]] || drives+=(-drive "file=$LAB_DATA/state.img,format=raw,if=none,id=state,cache=unsafe"
         -device "virtio-blk-pci,drive=state,serial=state")
     [[ -e $dir/initramfs.gz ]] || array_lio_initramfs "$dir" "$kver"
-    if ! lab_net_on array ip link show tap0 >/dev/null 2>&1; then
-        lab_net_on array ip link add br0 type bridge forward_delay 0 mcast_snooping 0
-        lab_net_on array ip link set br0 up
-        lab_net_on array ip link set san0 master br0
-        lab_net_on array ip tuntap add tap0 mode tap
-        lab_net_on array ip link set tap0 master br0 up
-    fi
+    array_tap
     : >"$dir/console.log"
     # maxcpus=2: with one possible CPU, TCG leaves out memory barriers, and the virtio card stands still some day (hypervisor/qemu/qemu.c).
     # qemu64 and the kernel options: less to emulate for each command.  "max" would copy memory byte by byte.
@@ -93,18 +98,37 @@ tsc=reliable psi=0 nowatchdog preempt=none nosmp array.ip=$ARRAY_ADDRESS/24" \
     lab_wait 90 "the array (see $dir/console.log, $dir/qemu.log)" grep -q LAB-ARRAY-READY "$dir/console.log"
 }
 
+array_uml_start() {
+    local dir=$LAB_DIR/array image drives=()
+    for image in "$LAB_DATA"/lun?.img; do
+        drives+=("ubd${#drives[@]}=$image")
+    done
+    [[ -e $dir/initramfs.gz ]] || uml_module_files configfs target_core_mod target_core_iblock iscsi_target_mod | array_initramfs "$dir"
+    array_tap
+    : >"$dir/console.log"
+    # Its memory is an executable mapping of a file in TMPDIR.
+    lab_on array sh -c 'mkdir -p "$1" && mount -t tmpfs tmpfs "$1"' sh "$dir/memory"
+    lab_spawn array "$dir/console.log" env "TMPDIR=$dir/memory" "$LAB_CACHE/uml/usr/bin/linux.uml" mem=512M "uml_dir=$dir/memory" \
+        "initrd=$dir/initramfs.gz" "${drives[@]}" vec0:transport=tap,ifname=tap0,depth=128,gro=1,mac=52:54:00:12:34:56 \
+        con=null con0=null,fd:1 ssl=null quiet panic=-1 "array.ip=$ARRAY_ADDRESS/24" array.uml
+    lab_wait 90 "the array (see $dir/console.log)" grep -q LAB-ARRAY-READY "$dir/console.log"
+}
+
 array_lio_initramfs() {
-    local dir=$1 kver=$2 root=$1/initramfs module
+    kernel_module_files "$2" virtio_pci virtio_blk virtio_net configfs ext4 target_core_mod target_core_iblock iscsi_target_mod |
+        array_initramfs "$1"
+}
+
+# array_initramfs DIR <MODULE-FILES
+array_initramfs() {
+    local dir=$1 root=$1/initramfs module
     rm -rf "$root"
     mkdir -p "$root"/{bin,modules}
     cp "$(command -v busybox)" "$root/bin/busybox"
-    kernel_module_files "$kver" virtio_pci virtio_blk virtio_net configfs ext4 \
-        target_core_mod target_core_iblock iscsi_target_mod \
-        >"$dir/modules"
     while read -r module; do
         cp "$module" "$root/modules/"
         basename "$module" >>"$root/modules/order"
-    done <"$dir/modules"
+    done
     sed -e "s|@IQN@|$TARGET_IQN|g" "$lab_top/lab/array-init.sh" >"$root/init"
     chmod +x "$root/init"
     (cd "$root" && find . | cpio --quiet -o -H newc -R 0:0 | gzip -1) >"$dir/initramfs.gz"

@@ -26,11 +26,27 @@ kernel_fetch() {
     mv "$LAB_CACHE/kernel.new" "$LAB_CACHE/kernel"
 }
 
+# Debian's User-mode Linux, likewise.
+uml_fetch() {
+    local new=$LAB_CACHE/uml.new
+    [[ ! -e $LAB_CACHE/uml ]] || return 0
+    lab_say "downloading user-mode-linux"
+    rm -rf "$new"
+    mkdir -p "$new"
+    (cd "$new" && apt-get -qq -o APT::Sandbox::User=root download user-mode-linux && dpkg-deb -x ./*.deb . && rm ./*.deb) ||
+        lab_die "Debian's package user-mode-linux cannot be downloaded: run apt-get update, or use the array lio"
+    ln -s usr/lib/uml "$new/lib"
+    mv "$new" "$LAB_CACHE/uml"
+}
+
 # kernel_module_files VERSION MODULE...: their files and those they need, in the order of loading.
-kernel_module_files() {
-    local kver=$1 module
-    shift
+kernel_module_files() { module_files "$LAB_CACHE/kernel" "$@"; }
+uml_module_files() { module_files "$LAB_CACHE/uml" "$(ls "$LAB_CACHE/uml/lib/modules")" "$@"; }
+
+module_files() {
+    local root=$1 kver=$2 module
+    shift 2
     for module; do
-        modprobe -d "$LAB_CACHE/kernel" -S "$kver" --show-depends "$module"
+        modprobe -d "$root" -S "$kver" --show-depends "$module"
     done | awk '$1 == "insmod" && !seen[$2]++ { print $2 }'
 }

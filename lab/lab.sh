@@ -16,7 +16,7 @@ usage() {
     cat <<'HELP'
 Usage: ./setup lab VERB [ARGUMENT...]
 
-  up [--hosts N] [--array lio|lio-aptpl|tgt] [--luns N] [--size SIZE] [--profile fast|safe]
+  up [--hosts N] [--array lio|lio-aptpl|uml|tgt] [--luns N] [--size SIZE] [--profile fast|safe]
      [--zone HOST=ZONE[,ZONE]...]... [--no-cluster]
                       make N hosts (3), a bridge, an iSCSI array; start corosync and botellad on each
   down                take everything away again
@@ -76,12 +76,13 @@ lab_up() {
     done
     [[ $hosts =~ ^([1-9]|1[0-6])$ ]] || lab_die "up: --hosts takes 1 to 16"
     [[ $luns =~ ^[1-8]$ ]] || lab_die "up: --luns takes 1 to 8"
-    [[ $kind =~ ^(lio|lio-aptpl|tgt)$ ]] || lab_die "up: --array takes lio, lio-aptpl or tgt"
+    [[ $kind =~ ^(lio|lio-aptpl|uml|tgt)$ ]] || lab_die "up: --array takes lio, lio-aptpl, uml or tgt"
     lab_claim
     mkdir -p "$LAB_DATA" "$LAB_CACHE"
     cluster_programs_link
     node_dirs_make
     [[ $kind == tgt ]] || kernel_fetch
+    [[ $kind != uml ]] || uml_fetch
     node_net_start
     lab_say "array ($kind, $size)"
     array_start "$kind" "$size" "$luns"
