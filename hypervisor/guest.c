@@ -37,25 +37,8 @@ static void
 keep(const struct guest *guest)
 {
     bool here = !guest_is_down(guest) && guest->machine.state != GUEST_TAKING && guest->machine.state != GUEST_RELEASING;
-    if (here && !guest->owning && guest_save(guest))
+    if (here && !guest->launch.id && guest_save(guest))
         log_warn("guest %s: its state cannot be saved for a restart of botellad", guest->name);
-}
-
-const struct guest_conf *
-guest_conf_of_launch(const struct guest *guest, bool incoming)
-{
-    return !incoming && (guest->starting_fresh || !guest->resolved) ? &guest->conf : &guest->resolved->conf;
-}
-
-void
-guest_launch_or_fail(struct guest *guest, bool incoming)
-{
-    if (guest_launch(guest, incoming)) {
-        log_err("guest %s cannot be started: %s", guest->name, guest->why);
-        guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
-        return;
-    }
-    keep(guest);
 }
 
 static void
@@ -83,7 +66,7 @@ guest_perform(struct guest *guest, unsigned actions)
     if (actions & GUEST_DO_READ_RECORD)
         guest_read_record(guest);
     if (actions & (GUEST_DO_LAUNCH | GUEST_DO_LAUNCH_INCOMING))
-        guest_eject_and_launch(guest, actions & GUEST_DO_LAUNCH_INCOMING);
+        launch_begin(guest, actions & GUEST_DO_LAUNCH_INCOMING);
     if (actions & GUEST_DO_CONNECT)
         guest_connect(guest);
     if (actions & GUEST_DO_RESET)
@@ -503,7 +486,7 @@ bool
 guest_is_idle(const struct guest *guest)
 {
     return guest_is_down(guest) && guest->machine.wanted == GUEST_WANT_STOPPED && !guest->waiters && !guest->busy && !guest->editing &&
-           !guest->call && !guest->wanted_call && !guest->owning && !guest->autostarting && !guest->autostart_ms;
+           !guest->call && !guest->wanted_call && !guest->launch.id && !guest->autostarting && !guest->autostart_ms;
 }
 
 void

@@ -21,9 +21,8 @@
 #include <string.h>
 
 struct making {
-    struct guest_host *host;
-    char name[GUEST_NAME_SIZE], path[GUEST_PATH_SIZE * 2 + GUEST_NAME_SIZE + 8];
-    uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
+    struct launch_ticket ticket;
+    char path[GUEST_PATH_SIZE * 2 + GUEST_NAME_SIZE + 8];
     unsigned disk;
     char id[BYPASS_ID_SIZE];
     unsigned block_bytes;
@@ -49,20 +48,13 @@ guest_has_bypass(const struct guest *guest)
     return false;
 }
 
-/* The guest whose launch this is part of; NULL: it is over. */
-static struct guest *
-guest_of(const struct making *making)
-{
-    struct guest *guest = making->host->closing ? NULL : guest_find(making->host, making->name);
-    return guest && guest->launch_id == making->launch_id ? guest : NULL;
-}
-
 static void
 go_on(const struct making *making, struct guest *guest, const char *why)
 {
     if (why)
         log_note("guest %s: disk.%u goes through the mount: %s", guest->name, making->disk, why);
     make_next(guest, making->disk + 1);
+    launch_done(guest, 0);
 }
 
 /* --- on the volume's thread ------------------------------------------------------------------------------------------------ */
@@ -89,7 +81,7 @@ static void
 made(void *arg, int error)
 {
     struct making *making = arg;
-    struct guest *guest = guest_of(making);
+    struct guest *guest = launch_guest(&making->ticket);
     if (!guest)
         return;
     error = error ? error : making->error;
@@ -104,12 +96,12 @@ static void
 asked(void *arg, const char *id, unsigned block_bytes, const char *why)
 {
     struct making *making = arg;
-    struct guest *guest = guest_of(making);
+    struct guest *guest = launch_guest(&making->ticket);
     int error = -ECANCELED;
     if (guest && id) {
         text_copy(making->id, id);
         making->block_bytes = block_bytes;
-        error = guest_host_work(making->host, guest->volume, make, made, drop, making);
+        error = guest_host_work(guest->host, guest->volume, make, made, drop, making);
         if (!error)
             return;
         why = bot_strerror(error);
@@ -123,30 +115,21 @@ asked(void *arg, const char *id, unsigned block_bytes, const char *why)
 static void
 make_next(struct guest *guest, unsigned from)
 {
-    const struct guest_conf *conf = guest_conf_of_launch(guest, false);
+    const struct guest_conf *conf = launch_conf(guest);
     const struct guest_host_config *config = &guest->host->config;
     while (from < GUEST_DISKS_MAX && (!conf->disks[from].present || conf->disks[from].backend != GUEST_BACKEND_KERNEL))
         from++;
     struct making *making = from < GUEST_DISKS_MAX ? calloc(1, sizeof *making) : NULL;
-    guest->owning = making != NULL;
-    if (making) {
-        *making = (struct making){ .host = guest->host, .launch_id = guest->launch_id, .disk = from, .bypass = BYPASS_NONE };
-        text_copy(making->name, guest->name);
-        snprintf(making->path, sizeof making->path, "%s/%s", guest->directory, conf->disks[from].file);
-        config->record->bypass(config->record_context, guest->volume, guest->name, conf->disks[from].file, asked, making);
-    } else if (guest->machine.state == GUEST_LAUNCHING) {
-        guest_launch_or_fail(guest, false);
-    } else {
-        guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
-    }
+    if (!making)
+        return;
+    *making = (struct making){ .ticket = launch_wait(guest), .disk = from, .bypass = BYPASS_NONE };
+    snprintf(making->path, sizeof making->path, "%s/%s", guest->directory, conf->disks[from].file);
+    config->record->bypass(config->record_context, guest->volume, guest->name, conf->disks[from].file, asked, making);
 }
 
-void
-guest_bypass_and_launch(struct guest *guest, bool incoming)
+int
+launch_bypass_disks(struct guest *guest)
 {
-    guest_bypass_close(guest);
-    if (incoming)
-        guest_launch_or_fail(guest, true);
-    else
-        make_next(guest, 0);
+    make_next(guest, 0);
+    return 0;
 }

@@ -1,28 +1,26 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Disks past QEMU, which only keeps their files open (qemu.c): mount.botella serves them at a socket each (guest_export.h), which
- * must be there when QEMU is started.  It is asked for one after the other; the launch goes on when all are there.  They end with the guest's
+ * must be there when QEMU is started.  It is asked for several at a time; the launch goes on when all are there.  They end with the guest's
  * run record, or when they are asked for again.
  */
 #include "hypervisor/guest_priv.h"
 
 #include "base/log.h"
 #include "base/scope.h"
-#include "base/text.h"
 #include "hypervisor/conf/guest_backend.h"
 #include "hypervisor/guest_export.h"
 
 #include <errno.h>
 
+#define PARALLEL 4                      /* requests at a time: each works through every fourth disk */
+
 struct serving {
-    struct guest_host *host;
-    char name[GUEST_NAME_SIZE];
-    uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
-    bool incoming;
-    unsigned next;                      /* disk that is asked for next */
+    struct launch_ticket ticket;
+    unsigned disk;
 };
 
-static void serve_next(struct serving *serving, struct guest *guest);
+static int serve_from(struct guest *guest, unsigned first);
 
 /* Returns whether the launch can go on without the export of disk 'n'. */
 static bool
@@ -38,65 +36,44 @@ falls_back(struct guest *guest, const struct guest_conf *conf, unsigned n, int e
 }
 
 static void
-give_up(struct serving *serving, struct guest *guest)
-{
-    free(serving);
-    guest->owning = false;
-    guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
-}
-
-static void
 on_served(void *arg, int error, const struct run_record_state *state, const char *why)
 {
-    struct serving *serving = arg;
-    struct guest *guest = guest_find(serving->host, serving->name);
+    CLEANUP_FREE struct serving *serving = arg;
+    struct guest *guest = launch_guest(&serving->ticket);
     (void)state;
-    if (serving->host->closing || !guest || guest->launch_id != serving->launch_id) {
-        free(serving);
+    if (!guest)
         return;
-    }
-    bool wanted = guest->machine.state == GUEST_LAUNCHING || guest->machine.state == GUEST_INCOMING;
-    if (wanted && (!error || falls_back(guest, guest_conf_of_launch(guest, serving->incoming), serving->next - 1, error, why)))
-        serve_next(serving, guest);
-    else
-        give_up(serving, guest);
+    if (!error || falls_back(guest, launch_conf(guest), serving->disk, error, why))
+        error = serve_from(guest, serving->disk + PARALLEL);
+    launch_done(guest, error);
 }
 
-static void
-serve_next(struct serving *serving, struct guest *guest)
+static int
+serve_from(struct guest *guest, unsigned first)
 {
-    bool incoming = serving->incoming;
-    const struct guest_conf *conf = guest_conf_of_launch(guest, incoming);
-    while (serving->next < GUEST_DISKS_MAX) {
-        unsigned n = serving->next++;
+    const struct guest_conf *conf = launch_conf(guest);
+    for (unsigned n = first; n < GUEST_DISKS_MAX; n += PARALLEL) {
         if (!conf->disks[n].present || guest_backend_of(conf, n, guest->host->config.accel == ACCEL_TCG) != GUEST_BACKEND_VHOST_USER)
             continue;
+        struct serving *serving = malloc(sizeof *serving);
+        if (!serving)
+            return -ENOMEM;
+        *serving = (struct serving){ launch_wait(guest), n };
         bool restoring = guest->restoring >> n & 1;
         int error = restoring ? -EBUSY : guest_export_serve(guest, conf, n, on_served, serving);
-        if (!error)
-            return;
-        if (!falls_back(guest, conf, n, error, restoring ? "it is being restored" : bot_strerror(error))) {
-            give_up(serving, guest);
-            return;
-        }
+        if (error)
+            on_served(serving, error, NULL, restoring ? "it is being restored" : bot_strerror(error));
+        break;
     }
-    free(serving);
-    guest->owning = false;
-    guest_bypass_and_launch(guest, incoming);
+    return 0;
 }
 
-void
-guest_serve_and_launch(struct guest *guest, bool incoming)
+int
+launch_serve_disks(struct guest *guest)
 {
-    struct serving *serving = malloc(sizeof *serving);
-    if (!serving) {
-        guest_say(guest, -ENOMEM, "it cannot be started: %s", bot_strerror(-ENOMEM));
-        guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
-        return;
-    }
-    *serving = (struct serving){ .host = guest->host, .launch_id = guest->launch_id, .incoming = incoming };
-    text_copy(serving->name, guest->name);
+    int error = 0;
     guest->unserved = 0;
-    guest->owning = true;
-    serve_next(serving, guest);
+    for (unsigned n = 0; n < PARALLEL && !error; n++)
+        error = serve_from(guest, n);
+    return error;
 }

@@ -1,9 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Starting the QEMU of a guest, and removing what it leaves on this host.
- *
- *   decide (resolve, save) -> control group (must be empty) -> directories -> sockets -> taps -> command line
- *   -> process -> QMP
+ * The steps of a launch (guest_steps.h) that start QEMU, and removing what it leaves on this host.
  *
  * Whatever fails, what was made before is removed again by guest_clean(), which can be called at any time.  Sockets are
  * made here and handed over listening, so that QEMU needs no rights in RUNDIR, and QMP can be connected to at once.
@@ -68,9 +65,12 @@ ask_zone(const struct guest *guest, struct qemu_zone *zone, struct qemu_resolver
 }
 
 /* Decides anew from guest.conf, for a cold start. */
-static int
-decide(struct guest *guest)
+int
+launch_resolve(struct guest *guest)
 {
+    if (!guest->starting_fresh && guest->resolved)
+        return 0;
+    guest->starting_fresh = false;
     struct guest_host *host = guest->host;
     char why[GUEST_WHY_SIZE] = "";
     struct qemu_zone zone;
@@ -113,17 +113,19 @@ own(const struct guest_host *host, const char *path)
     return host->user.uid && chown(path, host->user.uid, host->user.gid) ? -errno : 0;
 }
 
-static int
-make_directories(struct guest *guest)
+int
+launch_make_folder(struct guest *guest)
 {
     char path[GUEST_PATH_SIZE];
+    guest->prepared = true;
     guest_run_path(guest, "", path, sizeof path);
     if (mkdir(path, 0711) && errno != EEXIST)
         return -errno;
     guest_run_path(guest, "io", path, sizeof path);
     if (mkdir(path, 0700) && errno != EEXIST)
         return -errno;
-    return own(guest->host, path);
+    int error = own(guest->host, path);
+    return error ? error : keep_copy(guest);
 }
 
 /* A process in the group is a guest of its name that runs, whatever we know about it. */
@@ -165,8 +167,8 @@ guest_apply_limits(struct guest *guest)
     return error;
 }
 
-static int
-make_group(struct guest *guest)
+int
+launch_make_group(struct guest *guest)
 {
     const struct guest_conf *conf = &guest->resolved->conf;
     char why[GUEST_WHY_SIZE] = "";
@@ -324,15 +326,7 @@ static int
 prepare_and_run(struct guest *guest, struct start *start)
 {
     char why[GUEST_WHY_SIZE] = "";
-    int error = make_group(guest);
-    if (error)
-        return error;
-    guest->prepared = true;
-    error = make_directories(guest);
-    if (!error)
-        error = keep_copy(guest);
-    if (!error)
-        error = open_logs(guest, start);
+    int error = open_logs(guest, start);
     if (!error)
         error = open_sockets(guest, start);
     if (!error)
@@ -354,16 +348,11 @@ prepare_and_run(struct guest *guest, struct start *start)
 }
 
 int
-guest_launch(struct guest *guest, bool incoming)
+launch_run_qemu(struct guest *guest)
 {
     struct start start = { .log = -1 };
-    int error = 0;
+    bool incoming = guest->launch.incoming;
     assert(guest->process.pidfd < 0);
-    guest->why[0] = '\0';
-    guest->error = 0;
-    if (!incoming && (guest->starting_fresh || !guest->resolved))
-        error = decide(guest);
-    guest->starting_fresh = false;
     guest_run_path(guest, "io", start.io_directory, sizeof start.io_directory);
     start.place = (struct qemu_place){
         .program = guest->host->qemu, .guest_directory = guest->directory, .io_directory = start.io_directory,
@@ -374,9 +363,7 @@ guest_launch(struct guest *guest, bool incoming)
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         guest_export_link(guest, n, start.place.disk_sockets[n], sizeof start.place.disk_sockets[n]);
     memcpy(start.place.bypasses, guest->bypasses, sizeof start.place.bypasses);
-    if (!error)
-        error = prepare_and_run(guest, &start);
-    guest_bypass_close(guest);
+    int error = prepare_and_run(guest, &start);
     guest_hardware_close(&start.place);
     qemu_command_free(&start.command);
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
@@ -389,16 +376,11 @@ guest_launch(struct guest *guest, bool incoming)
         close(start.place.console_log_fd);
     if (start.log >= 0)
         close(start.log);
-    if (error) {
-        if (!guest->why[0])
-            guest_say(guest, error, "it cannot be started: %s", bot_strerror(error));
+    if (error)
         return error;
-    }
     log_note("guest %s: QEMU %d started%s, %s, %s", guest->name, (int)guest->process.pid,
              incoming ? " for a migration" : "",
              guest->resolved->machine, accel_name(guest->resolved->accel));
-    guest_gate(guest);
-    guest_connect(guest);
     return 0;
 }
 
@@ -465,8 +447,7 @@ on_process(int32_t fd, int32_t revents, void *arg)
         log_note("guest %s: QEMU cannot use io_uring here (%s); falling back to threads", guest->name, guest->why);
         guest->aio = guest->host->aio = QEMU_AIO_THREADS;
         guest_clean(guest);
-        if (guest_launch(guest, guest->machine.state == GUEST_INCOMING))
-            guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
+        launch_begin(guest, guest->machine.state == GUEST_INCOMING);
         return 0;
     }
     guest_feed(guest, GUEST_EV_QEMU_ENDED);

@@ -14,9 +14,8 @@
 #include <string.h>
 
 struct search {
-    struct guest_host *host;
+    struct launch_ticket ticket;
     char name[GUEST_NAME_SIZE], folder[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
-    uint64_t launch_id; /* of the guest: a later launch makes this one void */
     struct guest_cdrom cdroms[GUEST_CDROMS_MAX];
 };
 
@@ -44,47 +43,32 @@ searched(void *arg)
 {
     struct search search = *(struct search *)arg;
     free(arg);
-    struct guest *guest = guest_find(search.host, search.name);
-    if (search.host->closing || !guest || guest->launch_id != search.launch_id)
+    struct guest *guest = launch_guest(&search.ticket);
+    if (!guest)
         return;
-    guest->owning = false;
-    if (guest->machine.state != GUEST_LAUNCHING) {
-        guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
-        return;
-    }
-    bool fresh = guest_conf_of_launch(guest, false) == &guest->conf;
-    memcpy(fresh ? guest->conf.cdroms : guest->resolved->conf.cdroms, search.cdroms,
-           sizeof search.cdroms);
-    guest_own_and_launch(guest, false);
+    memcpy(launch_conf(guest)->cdroms, search.cdroms, sizeof search.cdroms);
+    launch_done(guest, 0);
 }
 
-/* Returns whether the search has begun. */
-static bool
-begin_search(struct guest *guest, const struct guest_conf *conf)
+/* If the search cannot be made, QEMU reports a missing image. */
+int
+launch_check_media(struct guest *guest)
 {
     struct guest_host *host = guest->host;
-    if (!host->media_worker && worker_open(host->loop, &host->media_worker))
-        return false;
+    const struct guest_conf *conf = launch_conf(guest);
+    bool restart = guest->rescuing || !guest->starting_fresh, any = false;
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
+        any = any || has_media(&conf->cdroms[n]);
+    if (!restart || !any || (!host->media_worker && worker_open(host->loop, &host->media_worker)))
+        return 0;
     struct search *search = malloc(sizeof *search);
     if (!search)
-        return false;
-    *search = (struct search){ .host = host, .launch_id = guest->launch_id = ++host->launch_ids };
+        return 0;
+    search->ticket = launch_wait(guest);
     text_copy(search->name, guest->name);
     text_copy(search->folder, guest->directory);
     memcpy(search->cdroms, conf->cdroms, sizeof search->cdroms);
-    guest->owning = !worker_submit(host->media_worker, search_work, searched, free, search);
-    if (!guest->owning)
-        free(search);
-    return guest->owning;
-}
-
-void
-guest_eject_and_launch(struct guest *guest, bool incoming)
-{
-    const struct guest_conf *conf = guest_conf_of_launch(guest, incoming);
-    bool restart = !incoming && (guest->rescuing || !guest->starting_fresh), any = false;
-    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
-        any = any || has_media(&conf->cdroms[n]);
-    if (!restart || !any || !begin_search(guest, conf))
-        guest_own_and_launch(guest, incoming);
+    if (worker_submit(host->media_worker, search_work, searched, free, search))
+        searched(search);
+    return 0;
 }

@@ -29,10 +29,9 @@
 #define FILES_MAX (GUEST_DISKS_MAX + GUEST_CDROMS_MAX + 3)  /* with kernel, initrd and cloud-init */
 
 struct owning {
-    struct guest_host *host;
-    char name[GUEST_NAME_SIZE], directory[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
+    struct launch_ticket ticket;
+    char directory[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
     char volume[GUEST_PATH_SIZE];
-    uint64_t launch_id;                 /* of the guest: a later launch makes this one void */
     bool incoming, unconfirmed;
     bool unprivileged;                  /* else QEMU runs as we do, and needs no rights */
     struct file_user user;
@@ -179,10 +178,14 @@ static void
 owned(void *arg, int error)
 {
     struct owning *owning = arg;
-    struct guest *guest = guest_find(owning->host, owning->name);
-    if (owning->host->closing || !guest || guest->launch_id != owning->launch_id)
+    struct guest *guest = launch_guest(&owning->ticket);
+    if (!guest)
         return;
-    guest->owning = false;
+    if (error) {
+        guest_say(guest, error, "its volume became unavailable");
+        launch_done(guest, error);
+        return;
+    }
     guest->as_root = owning->as_root;
     guest->restoring = owning->restoring;
     if (owning->changed && !owning->incoming)
@@ -190,15 +193,9 @@ owned(void *arg, int error)
     if (guest->as_root)
         log_warn("guest %s: its disks are not owned by user %d, as the source host runs QEMU as another user: here its QEMU runs "
                  "as root until the guest is stopped and started", guest->name, (int)owning->user.uid);
-    bool wanted = guest->machine.state == GUEST_LAUNCHING || guest->machine.state == GUEST_INCOMING;
-    if (error)
-        guest_say(guest, error, "its volume became unavailable");
-    else if (owning->error)
+    if (owning->error)
         guest_say(guest, owning->error, "%s", owning->why);
-    if (!error && !owning->error && wanted)
-        guest_serve_and_launch(guest, owning->incoming);
-    else
-        guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
+    launch_done(guest, owning->error);
 }
 
 /* Those with an absolute path are not the guest's: who put them there decides who may read them. */
@@ -239,47 +236,36 @@ list_files(struct owning *owning, const struct guest_conf *conf)
     add_file(owning, conf->boot_initrd);
 }
 
-/* Returns 0 if the work has begun. */
-static int
-begin(struct guest *guest, bool incoming)
+int
+launch_own_files(struct guest *guest)
 {
     struct guest_host *host = guest->host;
+    const struct guest_conf *conf = launch_conf(guest);
+    bool incoming = guest->launch.incoming;
+    guest->as_root = false;
+    if (!host->config.unprivileged && !host->config.host_id && conf->firmware == GUEST_FIRMWARE_BIOS && !conf->tpm)
+        return 0;
+    if (host->no_user[0]) {
+        guest_say(guest, BOT_ECONFIG, "it cannot be started: %s", host->no_user);
+        return BOT_ECONFIG;
+    }
     struct owning *owning = calloc(1, sizeof *owning);
     if (!owning)
         return -ENOMEM;
-    owning->host = host;
-    text_copy(owning->name, guest->name);
     text_copy(owning->directory, guest->directory);
     text_copy(owning->volume, guest->volume);
-    owning->launch_id = guest->launch_id;
+    owning->ticket = launch_wait(guest);
     owning->incoming = incoming;
     owning->unconfirmed = guest->conf_unconfirmed && !incoming;
     guest->conf_unconfirmed = false;
     owning->unprivileged = host->config.unprivileged;
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
-    owning->conf = *guest_conf_of_launch(guest, incoming);
+    owning->conf = *conf;
     list_files(owning, &owning->conf);
     int error = guest_host_work_for(host, guest->volume, guest->name, own_work, owned, free, owning);
-    if (error)
+    if (error) {
         free(owning);
-    return error;
-}
-
-void
-guest_own_and_launch(struct guest *guest, bool incoming)
-{
-    struct guest_host *host = guest->host;
-    guest->launch_id = ++host->launch_ids;
-    guest->as_root = false;
-    const struct guest_conf *conf = guest_conf_of_launch(guest, incoming);
-    if (!host->config.unprivileged && !host->config.host_id && conf->firmware == GUEST_FIRMWARE_BIOS && !conf->tpm) {
-        guest_serve_and_launch(guest, incoming);
-        return;
+        launch_done(guest, error);
     }
-    int error = host->no_user[0] ? BOT_ECONFIG : begin(guest, incoming);
-    guest->owning = !error;
-    if (!error)
-        return;
-    guest_say(guest, error, "it cannot be started: %s", host->no_user[0] ? host->no_user : bot_strerror(error));
-    guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
+    return 0;
 }

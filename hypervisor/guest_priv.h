@@ -8,6 +8,7 @@
 #include "hypervisor/guest.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_qmp.h"
+#include "hypervisor/guest_steps.h"
 #include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 #include "hypervisor/qemu/qemu_user.h"
@@ -75,8 +76,7 @@ struct guest {
     bool cont_waits;                    /* `cont` follows when they are there */
     struct cgroup group;
     bool grouped;
-    uint64_t launch_id;                 /* the last launch */
-    bool owning;                        /* guest_own.c or guest_bypass.c is at work: there is no QEMU yet */
+    struct launch launch;
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for the next QEMU */
     uint64_t unserved;                  /* for the next QEMU: a bit for each disk for which auto falls back to the file */
     uint64_t restoring;                 /* for the next QEMU: a bit for each disk of guest_restore.h */
@@ -166,24 +166,12 @@ void guest_tell_wanted(struct guest *guest);
 /* Begins to keep the resolved configuration with the record. */
 int guest_keep_config(struct guest *guest) BOT_CHECK_RESULT;
 
-/* guest_media.c: before a restart, empties the drives whose image is gone; then launches. */
-void guest_eject_and_launch(struct guest *guest, bool incoming);
-/* guest_own.c: gives the disks to QEMU's user, then launches; LAUNCH_FAILED follows if that fails. */
-void guest_own_and_launch(struct guest *guest, bool incoming);
-/* guest_disks.c: has disks served past QEMU, then launches; LAUNCH_FAILED follows if that fails. */
-void guest_serve_and_launch(struct guest *guest, bool incoming);
-/* guest.c: what the guest is going to be launched with. */
-const struct guest_conf *guest_conf_of_launch(const struct guest *guest, bool incoming);
-/* guest_bypass.c: makes the ways past the mount that the guest shall have, then launches; LAUNCH_FAILED follows if that fails. */
-void guest_bypass_and_launch(struct guest *guest, bool incoming);
+/* guest_bypass.c: closes the kernel disks that were made for the next QEMU. */
 void guest_bypass_close(struct guest *guest);
 /* Whether QEMU may have one. */
 bool guest_has_bypass(const struct guest *guest);
-/* guest.c: launches now; LAUNCH_FAILED follows if that fails. */
-void guest_launch_or_fail(struct guest *guest, bool incoming);
 
 /* guest_launch.c */
-int guest_launch(struct guest *guest, bool incoming) BOT_CHECK_RESULT;
 /* Whether nothing of 'guest', which is down as far as we know, runs on this host: 0, or BOT_ERUNNING with a sentence in 'why'. */
 int guest_check_alone(const struct guest *guest, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Sets the limits of its control group from guest->resolved.  Returns 0 or a negative error. */

@@ -29,6 +29,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_snapshot.c hypervisor/guest_snapshot.h \
 	hypervisor/guest_state.c hypervisor/guest_state.h \
 	hypervisor/guest_state_look.c \
+	hypervisor/guest_steps.c hypervisor/guest_steps.h \
 	hypervisor/guest_talk.c \
 	hypervisor/guest_transfer.c hypervisor/guest_transfer.h \
 	hypervisor/run_record.c hypervisor/run_record.h \
