@@ -448,6 +448,8 @@ volume_call(struct volume *volume, const char *verb, json_t *args, uint64_t time
         json_decref(args);
         return -ENOTCONN;
     }
+    const char *guest = rpc_args_text(args, "name");
+    log_debug("volume %s: call %s %s", volume->label, verb, guest ? guest : "");
     return rpc_conn_call(volume->conn, verb, args, timeout_ms, callback);
 }
 

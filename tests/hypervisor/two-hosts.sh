@@ -34,7 +34,7 @@ mount_volume() {
 }
 
 start_host() {
-    "$builddir/daemon/botellad" --root "$dir/$1" --stderr >>"$dir/$1.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$dir/$1" --stderr ${debug:+--debug} >>"$dir/$1.log" 2>&1 &
     running[$1]=$!
     wait_until "$1" status
     chmod 755 "$dir/$1"
