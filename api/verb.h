@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #define API_PARAMS_MAX 24
+#define API_CHECKS_MAX 5
 #define API_TEXT_MAX 4096 /* bytes of a text */
 #define API_ITEMS_MAX 512 /* members of a list or of settings */
 #define API_SESSION_SECONDS 28800
@@ -68,6 +69,38 @@ enum api_object {
     API_OBJECT_TASK,
 };
 
+/* What a caller needs besides the verb's right on its object.  access/decide.c enforces it. */
+enum api_check_kind {
+    API_CHECK_END,
+    API_CHECK_ROOT,     /* only for root on the host itself */
+    API_CHECK_CLUSTER,  /* the right is needed on the cluster */
+    API_CHECK_GUEST,    /* API_FILTERS: the right is needed on the guest that is named */
+    API_CHECK_CREATES,  /* the right is needed on the new guest instead of the object */
+    API_CHECK_TEMPLATE, /* the guest is read: viewer suffices if it is a template */
+    API_CHECK_CLONES,   /* the right must also cover a clone, which has another UUID */
+    API_CHECK_COPIES,   /* a new or undeleted guest gets the keys of this one */
+    API_CHECK_VACATES,  /* the guest leaves its folder, and a copy must not inherit its grants */
+    API_CHECK_STARTS,   /* the guest starts on the host that handles the call */
+    API_CHECK_NICS,     /* a NIC is added, removed or connected elsewhere */
+    /* The parameter holds: */
+    API_CHECK_DESTINATION, /* the host that will run the guest */
+    API_CHECK_NEW_NAME,    /* the name that a guest gets */
+    API_CHECK_FILE,        /* a file of the guest */
+    API_CHECK_IMAGE,       /* a file of the guest, or an image of the ISO library */
+    API_CHECK_NEW_DISKS,   /* disks to create, each with an optional "file" */
+    API_CHECK_OLD_DISK,    /* the disk that is removed */
+    API_CHECK_KEY,         /* a key of guest.conf, which is set to "value" */
+    API_CHECK_SETTINGS,    /* keys of guest.conf with their values */
+    API_CHECK_TEXT,        /* a whole guest.conf, in pieces */
+    API_CHECK_SNAPSHOT,    /* the snapshot whose guest.conf is brought back */
+    API_CHECK_KINDS,
+};
+
+struct api_check {
+    enum api_check_kind kind;
+    const char *param; /* the check applies only if this is given; NULL: always */
+};
+
 /* Where a verb runs. */
 enum api_route {
     API_ROUTE_LOCAL,   /* on the host that is asked */
@@ -88,7 +121,7 @@ enum api_verb_flags {
     API_ANY_HOST = 1 << 3,       /* API_ROUTE_OWNER: tried elsewhere if the owner is unreachable */
     API_SHOWS = 1 << 4,          /* the result is a guest; the inventory adds where it runs */
     API_NO_DAEMON = 1 << 5,      /* for root it also works while botellad is not running */
-    API_FILTERS = 1 << 6,        /* a role on anything is enough: the handler filters its result */
+    API_FILTERS = 1 << 6,        /* a role on anything is enough: the result is filtered */
     API_AUDITED = 1 << 7,        /* audited even without API_MUTATES */
     API_NO_ROLE = 1 << 8,        /* for every caller who is authenticated */
     API_NO_LOGIN = 1 << 9,       /* for every caller; "auth" is ignored */
@@ -104,6 +137,7 @@ struct api_verb {
     const char *confirm; /* question that the command asks unless --yes is given; may be NULL */
     enum api_right right;
     enum api_object object;
+    struct api_check checks[API_CHECKS_MAX + 1];
     enum api_route route;
     unsigned flags;
     struct api_param params[API_PARAMS_MAX + 1];

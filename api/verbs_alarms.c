@@ -12,6 +12,7 @@ const struct api_verb api_alarms_verbs[] = {
         .call = "alarm.list",
         .summary = "list the cluster's alarms, and the hosts that report them",
         .right = API_RIGHT_VIEW,
+        .flags = API_FILTERS,
     },
     {
         .noun = "alarm",

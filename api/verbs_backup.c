@@ -146,6 +146,7 @@ const struct api_verb api_backup_verbs[] = {
                 "and MAC addresses.  Repeat the command to resume an interrupted live restore.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_STARTS, "live" }, { API_CHECK_NEW_NAME, "as" } },
         .route = API_ROUTE_VOLUME,
         .flags = API_MUTATES | API_TASK,
         .params = {

@@ -15,6 +15,7 @@ const struct api_verb api_bin_verbs[] = {
                 "newest is taken.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_VOLUME,
+        .checks = { { API_CHECK_COPIES } },
         .route = API_ROUTE_VOLUME,
         .flags = API_MUTATES | API_FILTERS,
         .params = {

@@ -64,6 +64,7 @@ const struct api_verb api_cluster_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
     },
     {
         .name = "check",
@@ -81,6 +82,7 @@ const struct api_verb api_cluster_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
         .params = {
             CLIENT_SWITCH("follow", "keep printing new events"),
             { "limit", API_INT, API_OPTION, "N",
@@ -97,6 +99,7 @@ const struct api_verb api_cluster_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
     },
     {
         .noun = "host",
@@ -165,6 +168,7 @@ const struct api_verb api_cluster_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_ZONE,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
     },
     {
         .noun = "zone",

@@ -25,6 +25,7 @@ const struct api_verb api_devices_verbs[] = {
         .summary = "add a disk to a running or stopped guest",
         .help = "With SIZE, creates a thin disk.  Without it, attaches the existing --file.",
         CHANGES(API_RIGHT_OWN, 0),
+        .checks = { { API_CHECK_FILE, "file" } },
         .params = {
             GUEST_ARG,
             OPTIONAL_ARG("size", "SIZE", "size of the new disk, such as 20G"),
@@ -59,6 +60,7 @@ const struct api_verb api_devices_verbs[] = {
         .summary = "remove a disk from a running or stopped guest",
         .help = "Unmount it in the guest first.  Its file is kept unless --delete is given.",
         CHANGES(API_RIGHT_OWN, 0),
+        .checks = { { API_CHECK_OLD_DISK, "disk" } },
         .params = {
             GUEST_ARG,
             DISK_ARG,
@@ -87,6 +89,7 @@ const struct api_verb api_devices_verbs[] = {
         .help = "A running guest stays on its host, and pauses briefly at the end.  Ctrl-C\n"
                 "cancels the move.",
         CHANGES(API_RIGHT_OWN, API_TASK),
+        .checks = { { API_CHECK_VACATES } },
         .params = {
             GUEST_ARG, TARGET_ARG, BANDWIDTH_OPTION, DRY_RUN_SWITCH, NO_WAIT_SWITCH, VOLUME_OPTION,
         },
@@ -97,6 +100,7 @@ const struct api_verb api_devices_verbs[] = {
         .call = "cdrom.insert",
         .summary = "put an ISO image into a guest's CD drive",
         CHANGES(API_RIGHT_OWN, 0),
+        .checks = { { API_CHECK_IMAGE, "file" } },
         .params = {
             GUEST_ARG,
             ARG("file", "IMAGE", "a name in the guest's folder or the ISO library, or a full path"),
@@ -119,6 +123,7 @@ const struct api_verb api_devices_verbs[] = {
         .call = "nic.add",
         .summary = "add a NIC to a running or stopped guest",
         CHANGES(API_RIGHT_OWN, 0),
+        .checks = { { API_CHECK_NICS } },
         .params = {
             GUEST_ARG,
             ARG("network", "NETWORK", "the network to connect it to"),
@@ -135,6 +140,7 @@ const struct api_verb api_devices_verbs[] = {
         .call = "nic.remove",
         .summary = "remove a NIC from a running or stopped guest",
         CHANGES(API_RIGHT_OWN, 0),
+        .checks = { { API_CHECK_NICS } },
         .params = { GUEST_ARG, NIC_ARG, TIMEOUT_OPTION, VOLUME_OPTION },
     },
     {
@@ -143,6 +149,7 @@ const struct api_verb api_devices_verbs[] = {
         .call = "nic.set",
         .summary = "change the link state or the network of a NIC",
         CHANGES(API_RIGHT_OWN, 0),
+        .checks = { { API_CHECK_NICS, "network" } },
         .params = {
             GUEST_ARG,
             NIC_ARG,

@@ -11,6 +11,7 @@ const struct api_verb api_guest_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
         .params = {
             OPTION("volume", "VOLUME", "only the guests on this volume"),
             SWITCH("refresh", "read every guest from its volume first"),
@@ -39,6 +40,8 @@ const struct api_verb api_guest_verbs[] = {
                 "named GUEST-1, GUEST-2 ..., or by a pattern: web## gives web01, web02 ...",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_CREATES }, { API_CHECK_NEW_NAME, "guest" },
+                    { API_CHECK_SETTINGS, "conf" }, { API_CHECK_NEW_DISKS, "disks" } },
         .route = API_ROUTE_VOLUME,
         .flags = API_MUTATES | API_SHOWS,
         .params = {
@@ -75,6 +78,7 @@ const struct api_verb api_guest_verbs[] = {
                 "running guest, changes to its hardware take effect at its next start.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_KEY, "key" }, { API_CHECK_SETTINGS, "conf" } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_SHOWS,
         .params = {
@@ -96,6 +100,7 @@ const struct api_verb api_guest_verbs[] = {
         .confirm = "Delete this guest and these files?",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_VACATES } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
         .params = {
@@ -118,6 +123,7 @@ const struct api_verb api_guest_verbs[] = {
                 "least loaded host that has the volume.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_STARTS } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_TASK,
         .params = {
@@ -224,6 +230,8 @@ const struct api_verb api_guest_verbs[] = {
                 "NEWNAME is a path, too.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_CLONES }, { API_CHECK_NEW_NAME, "to" },
+                    { API_CHECK_SNAPSHOT, "snapshot" }, { API_CHECK_COPIES } },
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_ANY_HOST,
         .params = {
@@ -243,6 +251,7 @@ const struct api_verb api_guest_verbs[] = {
         .confirm = "Discard the current contents of this guest's disks?",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_SNAPSHOT, "snapshot" } },
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK | API_ANY_HOST,
         .params = {
@@ -310,6 +319,7 @@ const struct api_verb api_guest_verbs[] = {
         .summary = "show the ranges changed since a snapshot, or between two",
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_FILE, "file" } },
         .route = API_ROUTE_OWNER,
         .flags = API_ANY_HOST,
         .params = {

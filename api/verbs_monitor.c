@@ -37,6 +37,7 @@ const struct api_verb api_monitor_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .flags = API_FILTERS,
         .params = {
             OPTION("sort", "KEY", "cpu (default), memory, disk, iops, net or name"),
             OPTION("on", "HOST", "only the guests on this host"),

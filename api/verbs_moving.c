@@ -13,6 +13,7 @@ const struct api_verb api_moving_verbs[] = {
                 "standby is used only if there is no other.  Ctrl-C cancels the migration.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_DESTINATION, "to" } },
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK | API_RESUMES,
         .params = {
@@ -31,6 +32,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
     },
     {
         .name = "evacuate",
@@ -103,6 +105,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_ALL,
+        .flags = API_FILTERS,
         .params = {
             SWITCH("running", "only tasks that are running"),
             { "limit", API_INT, API_OPTION, "N",

@@ -49,6 +49,7 @@ const struct api_verb api_operations_verbs[] = {
         .confirm = "Take this host out of its cluster permanently?",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
+        .checks = { { API_CHECK_ROOT } },
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
         .params = {

@@ -38,7 +38,7 @@ const struct api_verb api_storage_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_LOCAL,
-        .flags = API_NO_DAEMON,
+        .flags = API_NO_DAEMON | API_FILTERS,
     },
     {
         .noun = "volume",

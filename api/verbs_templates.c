@@ -15,6 +15,7 @@ const struct api_verb api_templates_verbs[] = {
                 "running guest, changes take effect at its next start.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_TEXT, "text" } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
         .params = {
@@ -33,6 +34,7 @@ const struct api_verb api_templates_verbs[] = {
         .help = "It keeps its UUID, MAC addresses and snapshots.",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_NEW_NAME, "to" }, { API_CHECK_VACATES } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
         .params = { GUEST_ARG, ARG("to", "NEWNAME", "its new name"), VOLUME_OPTION },
@@ -53,6 +55,9 @@ const struct api_verb api_templates_verbs[] = {
         .summary = "create guests from a template, for botella create --from",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_TEMPLATE }, { API_CHECK_CREATES },
+                    { API_CHECK_NEW_NAME, "name" }, { API_CHECK_SETTINGS, "conf" },
+                    { API_CHECK_COPIES } },
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_TASK,
         .params = {
@@ -129,6 +134,7 @@ const struct api_verb api_templates_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_VOLUME,
+        .flags = API_FILTERS,
         .params = { IMAGE_VOLUME_OPTION },
     },
     {

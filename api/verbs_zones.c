@@ -67,6 +67,7 @@ const struct api_verb api_zones_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .flags = API_FILTERS,
     },
     {
         .noun = "network",
