@@ -70,7 +70,7 @@ guest_perform(struct guest *guest, unsigned actions)
     if (actions & GUEST_DO_CONNECT)
         guest_connect(guest);
     if (actions & GUEST_DO_RESET)
-        guest_command(guest, "system_reset");
+        guest_command(guest, qmp_system_reset());
     if (actions & GUEST_DO_CONT)
         guest_cont(guest);
     if (actions & GUEST_DO_PAUSE)
@@ -78,7 +78,7 @@ guest_perform(struct guest *guest, unsigned actions)
     if (actions & GUEST_DO_POWERDOWN)
         guest_power_down(guest);
     if (actions & GUEST_DO_QUIT)
-        guest_command(guest, "quit");
+        guest_command(guest, qmp_quit());
     if (actions & GUEST_DO_KILL)
         guest_kill(guest);
     if (actions & GUEST_DO_LOOK)

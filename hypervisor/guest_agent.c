@@ -46,19 +46,17 @@ static void
 on_chardevs(void *arg, int error, json_t *result, const char *why)
 {
     struct guest *guest = arg;
-    const json_t *device;
-    size_t i;
+    bool is_open;
     (void)error, (void)why;
-    json_array_foreach(result, i, device)
-        if (guest->agent && !strcmp(json_text(device, "label"), CHANNEL))
-            set_listening(guest->agent, json_is_true(json_object_get(device, "frontend-open")));
+    if (guest->agent && qmp_port(result, CHANNEL, &is_open))
+        set_listening(guest->agent, is_open);
 }
 
 static void
 look_at_port(struct guest *guest)
 {
     /* Without the answer the agent would count as absent, so wait as long as QEMU is there. */
-    if (guest->qmp && qmp_send(guest->qmp, "query-chardev", NULL, UINT32_MAX, on_chardevs, guest))
+    if (guest->qmp && qmp_run(guest->qmp, qmp_query_chardev(), UINT32_MAX, on_chardevs, guest))
         log_warn("guest %s: cannot find out whether its agent is running", guest->name);
 }
 
@@ -85,13 +83,13 @@ guest_agent_open(struct guest *guest)
 }
 
 void
-guest_agent_event(struct guest *guest, const char *name, const json_t *data)
+guest_agent_event(struct guest *guest, const struct vm_event *event)
 {
     if (!guest->agent)
         return;
-    if (!strcmp(name, "VSERPORT_CHANGE") && !strcmp(json_text(data, "id"), CHANNEL))
-        set_listening(guest->agent, json_is_true(json_object_get(data, "open")));
-    else if (!strcmp(name, "RESUME") || !strcmp(name, "RESET"))
+    if (event->port && !strcmp(event->port, CHANNEL))
+        set_listening(guest->agent, event->kind == VM_EVENT_PORT_OPENED);
+    else if (event->kind == VM_EVENT_CPUS_RESUMED || event->kind == VM_EVENT_RESET)
         look_at_port(guest);
 }
 
@@ -128,7 +126,7 @@ on_shutdown(void *arg, const struct qga_outcome *outcome)
     if (accepted || !guest->agent || guest->machine.state != GUEST_SHUTTING)
         return;
     log_note("guest %s: %s; pressing the power button instead", guest->name, outcome->why);
-    guest_command(guest, "system_powerdown");
+    guest_command(guest, qmp_system_powerdown());
 }
 
 void
@@ -136,7 +134,7 @@ guest_power_down(struct guest *guest)
 {
     if (!is_listening(guest) ||
         qga_call(guest->agent->qga, "guest-shutdown", SHUTDOWN_MS, on_shutdown, guest))
-        guest_command(guest, "system_powerdown");
+        guest_command(guest, qmp_system_powerdown());
 }
 
 static void

@@ -8,7 +8,7 @@
 
 /* For guest_talk.c: QMP is ready, has sent an event, or has ended. */
 void guest_agent_open(struct guest *guest);
-void guest_agent_event(struct guest *guest, const char *name, const json_t *data);
+void guest_agent_event(struct guest *guest, const struct vm_event *event);
 void guest_agent_close(struct guest *guest);
 
 /* Asks the guest to power off: through its agent if that responds, else by the ACPI button. */

@@ -213,7 +213,7 @@ void guest_cont(struct guest *guest);
 void guest_stop_cpus(struct guest *guest);
 void guest_look(struct guest *guest);
 /* Sends a command without arguments whose answer matters to nobody but the log. */
-void guest_command(struct guest *guest, const char *command);
+void guest_command(struct guest *guest, struct qmp_command command);
 
 /* guest_save.c */
 int guest_save(const struct guest *guest) BOT_CHECK_RESULT;

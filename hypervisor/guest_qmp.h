@@ -4,7 +4,8 @@
 #define BOTELLA_HYPERVISOR_GUEST_QMP_H
 
 #include "hypervisor/guest.h"
-#include "hypervisor/qemu/qmp.h"
+#include "hypervisor/qemu/qmp_command.h"
+#include "hypervisor/qemu/qmp_reply.h"
 
 /* The guest's QMP connection; NULL until it is ready. */
 struct qmp *guest_qmp(const struct guest *guest);

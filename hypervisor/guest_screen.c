@@ -85,8 +85,7 @@ guest_screenshot(struct guest *guest, guest_screen_done *done, void *arg)
     *dump = (struct dump){ .done = done, .arg = arg };
     snprintf(name, sizeof name, "io/screen-%llx.png", (unsigned long long)clock_now_ns());
     guest_run_path(guest, name, dump->path, sizeof dump->path);
-    json_t *arguments = json_pack("{s:s, s:s}", "filename", dump->path, "format", "png");
-    int error = qmp_send(qmp, "screendump", arguments, DUMP_MS, on_dumped, dump);
+    int error = qmp_run(qmp, qmp_screendump(dump->path), DUMP_MS, on_dumped, dump);
     if (error)
         on_dumped(dump, error, NULL, bot_strerror(error));
 }

@@ -9,7 +9,6 @@
 
 #include "base/log.h"
 #include "hypervisor/guest_agent.h"
-#include "hypervisor/qemu/qmp_migration.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,22 +23,21 @@ static void
 on_event(void *arg, const struct qmp_event *event)
 {
     struct guest *guest = arg;
-    guest_agent_event(guest, event->name, event->data);
-    const char *reason = json_string_value(json_object_get(event->data, "reason"));
-    const char *action = json_string_value(json_object_get(event->data, "action"));
-    bool no_space = json_is_true(json_object_get(event->data, "nospace"));
-    if (!strcmp(event->name, "STOP"))
+    const struct vm_event decoded = qmp_decode_event(event);
+    guest_agent_event(guest, &decoded);
+    if (decoded.kind == VM_EVENT_CPUS_STOPPED)
         guest_feed(guest, GUEST_EV_CPUS_STOPPED);
-    else if (!strcmp(event->name, "RESUME"))
+    else if (decoded.kind == VM_EVENT_CPUS_RESUMED)
         guest_feed(guest, GUEST_EV_CPUS_RUN);
-    else if (!strcmp(event->name, "SHUTDOWN") && reason && !strncmp(reason, "guest-", 6))
-        guest_feed(guest, GUEST_EV_POWERED_OFF); /* host-...: we ended it, or somebody's signal; its end follows */
-    else if (!strcmp(event->name, "BLOCK_IO_ERROR") && action && !strcmp(action, "stop"))
-        guest_feed(guest, no_space ? GUEST_EV_NO_SPACE : GUEST_EV_IO_ERROR);
-    else if (!strcmp(event->name, "DEVICE_DELETED"))
+    else if (decoded.kind == VM_EVENT_POWERED_OFF)
+        guest_feed(guest, GUEST_EV_POWERED_OFF);
+    else if (decoded.kind == VM_EVENT_NO_SPACE)
+        guest_feed(guest, GUEST_EV_NO_SPACE);
+    else if (decoded.kind == VM_EVENT_IO_ERROR)
+        guest_feed(guest, GUEST_EV_IO_ERROR);
+    else if (decoded.kind == VM_EVENT_DEVICE_DELETED)
         guest->devices_changed = true; /* a guest may release a device long after it was asked to */
     const struct guest_host_ops *ops = guest->host->config.ops;
-    const struct vm_event decoded = qmp_decode_event(event);
     if (ops && ops->vm_event)
         ops->vm_event(guest->host->config.context, guest, &decoded);
 }
@@ -56,8 +54,7 @@ set_links(struct guest *guest)
         if (!nic->present || nic->link == GUEST_LINK_UP)
             continue;
         snprintf(id, sizeof id, QEMU_ID_NIC, n);
-        int error = qmp_send(guest->qmp, "set_link", json_pack("{s:s, s:b}", "name", id, "up", false), 0, on_plain,
-                             guest);
+        int error = qmp_run(guest->qmp, qmp_set_link(id, false), 0, on_plain, guest);
         if (error)
             log_warn("guest %s: the link of nic.%u stays up: %s", guest->name, n, bot_strerror(error));
     }
@@ -110,9 +107,9 @@ guest_disconnect(struct guest *guest)
 
 /* Sends; what cannot be sent ends like what failed. */
 static void
-send_command(struct guest *guest, const char *command, uint32_t timeout_ms, qmp_done done)
+send_command(struct guest *guest, struct qmp_command command, uint32_t timeout_ms, qmp_done done)
 {
-    int error = guest->qmp ? qmp_send(guest->qmp, command, NULL, timeout_ms, done, guest) : -ENOTCONN;
+    int error = qmp_run(guest->qmp, command, timeout_ms, done, guest);
     if (error && done)
         done(guest, error, NULL, bot_strerror(error));
 }
@@ -138,7 +135,7 @@ guest_cont(struct guest *guest)
     guest->cont_waits = guest->gates_wait > 0;
     if (guest->cont_waits)
         return;                         /* guest_gate.c goes on */
-    send_command(guest, "cont", CONT_MS, on_cont);
+    send_command(guest, qmp_cont(), CONT_MS, on_cont);
 }
 
 static void
@@ -156,7 +153,7 @@ void
 guest_stop_cpus(struct guest *guest)
 {
     guest->cont_waits = false;
-    send_command(guest, "stop", 0, on_stopped);
+    send_command(guest, qmp_stop(), 0, on_stopped);
 }
 
 static void
@@ -169,7 +166,7 @@ on_plain(void *arg, int error, json_t *result, const char *why)
 }
 
 void
-guest_command(struct guest *guest, const char *command)
+guest_command(struct guest *guest, struct qmp_command command)
 {
     send_command(guest, command, 0, on_plain);
 }
@@ -182,19 +179,10 @@ on_block(void *arg, int error, json_t *result, const char *why)
 {
     (void)why;
     struct guest *guest = arg;
-    size_t i;
-    json_t *device;
-    unsigned reasons = 0;
     if (error)
         return; /* the connection has gone; the next one looks again */
-    json_array_foreach (result, i, device) {
-        const char *status = json_string_value(json_object_get(device, "io-status"));
-        if (status && !strcmp(status, "nospace"))
-            reasons |= GUEST_PAUSED_SPACE;
-        else if (status && !strcmp(status, "failed"))
-            reasons |= GUEST_PAUSED_ERROR;
-    }
-    guest->machine.look_reasons = reasons;
+    guest->machine.look_reasons = (qmp_any_drive_full(result) ? GUEST_PAUSED_SPACE : 0) |
+                                  (qmp_any_drive_failed(result) ? GUEST_PAUSED_ERROR : 0);
     guest_feed(guest, GUEST_EV_LOOK_PAUSED);
 }
 
@@ -203,16 +191,16 @@ on_status(void *arg, int error, json_t *result, const char *why)
 {
     (void)why;
     struct guest *guest = arg;
-    const char *status = json_string_value(json_object_get(result, "status"));
-    if (error || !status)
+    enum qmp_state state = qmp_state(result);
+    if (error || state == QMP_STATE_UNKNOWN)
         return;
     guest->machine.look_reasons = 0;
-    if (!strcmp(status, "running") || !strcmp(status, "suspended"))
+    if (state == QMP_STATE_RUNNING)
         guest_feed(guest, GUEST_EV_LOOK_RUNNING);
-    else if (!strcmp(status, "shutdown"))
+    else if (state == QMP_STATE_OFF)
         guest_feed(guest, GUEST_EV_LOOK_OFF);
-    else if (!strcmp(status, "io-error"))
-        send_command(guest, "query-block", 0, on_block);
+    else if (state == QMP_STATE_IO_ERROR)
+        send_command(guest, qmp_query_block(), 0, on_block);
     else
         guest_feed(guest, GUEST_EV_LOOK_PAUSED);
 }
@@ -220,5 +208,5 @@ on_status(void *arg, int error, json_t *result, const char *why)
 void
 guest_look(struct guest *guest)
 {
-    send_command(guest, "query-status", 0, on_status);
+    send_command(guest, qmp_query_status(), 0, on_status);
 }

@@ -26,17 +26,6 @@ struct caller {
     void *arg;
 };
 
-static int
-decode_rate(const json_t *reply, int64_t *ret_bytes_per_s)
-{
-    const char *status = json_string_value(json_object_get(reply, "status"));
-    json_int_t mebibytes = json_integer_value(json_object_get(reply, "dirty-rate"));
-    if (!status || strcmp(status, "measured") != 0)
-        return -EAGAIN;
-    *ret_bytes_per_s = mebibytes * (1 << 20);
-    return mebibytes < 0 ? -ENODATA : 0;
-}
-
 static void
 on_reply(void *arg, int error, json_t *result, const char *why)
 {
@@ -47,7 +36,7 @@ on_reply(void *arg, int error, json_t *result, const char *why)
         caller.queried(caller.arg, error, &status, why);
     } else if (caller.sampled) {
         int64_t bytes_per_s = 0;
-        error = error ? error : decode_rate(result, &bytes_per_s);
+        error = error ? error : qmp_dirty_rate(result, &bytes_per_s);
         caller.sampled(caller.arg, error, bytes_per_s);
     } else {
         caller.done(caller.arg, error, why);
@@ -60,41 +49,40 @@ monitor_of(const struct guest *guest)
     return guest ? guest_qmp(guest) : NULL;
 }
 
-/* Takes over the reference to 'arguments', also on errors. */
 static int
-submit(struct guest *guest, const char *command, json_t *arguments, struct caller caller)
+submit(struct guest *guest, struct qmp_command command, struct caller caller)
 {
     struct qmp *qmp = monitor_of(guest);
     struct caller *kept = qmp ? malloc(sizeof *kept) : NULL;
     if (!kept) {
-        json_decref(arguments);
+        json_decref(command.arguments);
         return qmp ? -ENOMEM : -ENOTCONN;
     }
     *kept = caller;
-    int error = qmp_send(qmp, command, arguments, 0, on_reply, kept);
+    int error = qmp_run(qmp, command, 0, on_reply, kept);
     if (error)
         free(kept);
     return error;
 }
 
 static int
-run(struct guest *guest, const char *command, json_t *arguments, guest_done *done, void *arg)
+run(struct guest *guest, struct qmp_command command, guest_done *done, void *arg)
 {
-    return submit(guest, command, arguments, (struct caller){ .done = done, .arg = arg });
+    return submit(guest, command, (struct caller){ .done = done, .arg = arg });
 }
 
 int
 guest_transfer_prepare(struct guest *guest, bool source, guest_done *done, void *arg)
 {
-    return run(guest, "migrate-set-capabilities", qmp_migration_capabilities(source), done, arg);
+    return run(guest, qmp_migration_capabilities(source), done, arg);
 }
 
 int
 guest_transfer_set_limits(struct guest *guest, uint64_t downtime_ms, guest_done *done, void *arg)
 {
-    json_t *limits = qmp_migration_limits(guest ? guest_conf(guest)->migrate_bandwidth : 0,
-                                          downtime_ms);
-    return run(guest, "migrate-set-parameters", limits, done, arg);
+    struct qmp_command limits =
+        qmp_migration_limits(guest ? guest_conf(guest)->migrate_bandwidth : 0, downtime_ms);
+    return run(guest, limits, done, arg);
 }
 
 /* The name of the credentials object of migration 'id'. */
@@ -121,11 +109,12 @@ guest_transfer_use_key(struct guest *guest, const char *id, const char *key, boo
     explicit_bzero(line, sizeof line);
     if (error)
         return error;
-    json_t *credentials = qmp_migration_credentials(object_name(id, object), directory, listens);
-    error = run(guest, "object-add", credentials, done, arg);
+    struct qmp_command credentials = qmp_migration_credentials(object_name(id, object), directory,
+                                                               listens);
+    error = run(guest, credentials, done, arg);
     if (error)
         return error;
-    error = run(guest, "migrate-set-parameters", qmp_migration_tls(object), done, arg);
+    error = run(guest, qmp_migration_tls(object), done, arg);
     *ret_steps = error ? 1 : 2;
     return error;
 }
@@ -141,8 +130,7 @@ guest_transfer_forget_key(struct guest *guest, const char *id)
     if (!qmp)
         return;
     /* A failure is harmless: the next migration has its own object. */
-    json_t *arguments = json_pack("{s:s}", "id", object_name(id, object));
-    if (qmp_send(qmp, "object-del", arguments, 0, NULL, NULL))
+    if (qmp_run(qmp, qmp_object_del(object_name(id, object)), 0, NULL, NULL))
         log_debug("guest %s: the key of its last migration stays in its QEMU", guest_name(guest));
 }
 
@@ -150,8 +138,7 @@ int
 guest_transfer_listen(struct guest *guest, const char *uri, unsigned last_port, guest_done *done,
                       void *arg)
 {
-    json_t *arguments = json_pack("{s:o}", "uri", json_sprintf("%s,to=%u", uri, last_port));
-    return run(guest, "migrate-incoming", arguments, done, arg);
+    return run(guest, qmp_migration_listen(uri, last_port), done, arg);
 }
 
 int
@@ -171,35 +158,31 @@ guest_transfer_attach(struct guest *guest, int fd, guest_done *done, void *arg)
 int
 guest_transfer_send(struct guest *guest, guest_done *done, void *arg)
 {
-    return run(guest, "migrate", json_pack("{s:s}", "uri", "fd:" SOCKET_NAME), done, arg);
+    return run(guest, qmp_migration_start(SOCKET_NAME), done, arg);
 }
 
 int
 guest_transfer_query(struct guest *guest, guest_transfer_queried *done, void *arg)
 {
-    return submit(guest, "query-migrate", NULL, (struct caller){ .queried = done, .arg = arg });
+    return submit(guest, qmp_query_migrate(), (struct caller){ .queried = done, .arg = arg });
 }
 
 int
 guest_transfer_continue(struct guest *guest, guest_done *done, void *arg)
 {
-    return run(guest, "migrate-continue", json_pack("{s:s}", "state", "pre-switchover"), done, arg);
+    return run(guest, qmp_migration_continue(), done, arg);
 }
 
 int
 guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg)
 {
-    return run(guest, "migrate_cancel", NULL, done, arg);
+    return run(guest, qmp_migration_cancel(), done, arg);
 }
 
 int
 guest_transfer_disconnect(struct guest *guest)
 {
-    struct qmp *qmp = monitor_of(guest);
-    if (!qmp)
-        return -ENOTCONN;
-    json_t *arguments = json_pack("{s:[{s:s}]}", "instances", "type", "migration");
-    return qmp_send_at_once(qmp, "yank", arguments, 0, NULL, NULL);
+    return qmp_run(monitor_of(guest), qmp_migration_yank(), 0, NULL, NULL);
 }
 
 /* If QEMU refuses because it is sampling already, that result serves as well. */
@@ -213,14 +196,13 @@ guest_transfer_sample(struct guest *guest)
         return -ENODATA;
     uint64_t pages = SAMPLE_PAGES / ((guest_conf(guest)->memory_bytes >> 30) + 1);
     pages = pages < 128 ? 128 : pages > 4096 ? 4096 : pages;
-    json_t *arguments = json_pack("{s:i, s:i}", "calc-time", 1, "sample-pages", (int)pages);
-    return qmp_send(qmp, "calc-dirty-rate", arguments, 0, NULL, NULL);
+    return qmp_run(qmp, qmp_calc_dirty_rate((unsigned)pages), 0, NULL, NULL);
 }
 
 int
 guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done, void *arg)
 {
-    return submit(guest, "query-dirty-rate", NULL, (struct caller){ .sampled = done, .arg = arg });
+    return submit(guest, qmp_query_dirty_rate(), (struct caller){ .sampled = done, .arg = arg });
 }
 
 uint64_t

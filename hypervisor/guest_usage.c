@@ -198,7 +198,7 @@ count_disks(const struct guest *guest, struct sampling *sampling, json_t *counte
     *query = (struct query){ .sampling = sampling, .counters = counters, .open = 1 };
     text_copy(query->guest, guest->name);
     sampling->open++;
-    note_asked(query, qmp_send(qmp, "query-blockstats", NULL, QUERY_MS, on_statistics, query));
+    note_asked(query, qmp_run(qmp, qmp_query_blockstats(), QUERY_MS, on_statistics, query));
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         if (is_first_export(&guest->resolved->conf, n))
             note_asked(query, ask_volume(guest, n, query));

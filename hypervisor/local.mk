@@ -70,6 +70,8 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qemu_user.c hypervisor/qemu/qemu_user.h \
 	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \
 	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \
+	hypervisor/qemu/qmp_command.c hypervisor/qemu/qmp_command.h \
+	hypervisor/qemu/qmp_reply.c hypervisor/qemu/qmp_reply.h \
 	hypervisor/qemu/report.h
 HYPERVISOR_LIBS = hypervisor/libhypervisor.a lun/liblun.a $(URING_LIBS) $(BASE_LIBS) $(GNUTLS_LIBS)
 EXTRA_DIST += hypervisor/packages

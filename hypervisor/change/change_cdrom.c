@@ -32,11 +32,10 @@ static int
 query_drive(struct change *change, const char *id, bool *ret_open, char node[CHANGE_ID_SIZE])
 {
     CLEANUP_JSON json_t *blocks = NULL;
-    int error = change_qmp(change, "query-block", NULL, &blocks);
-    const json_t *drive = change_find(blocks, "qdev", id);
-    const char *name = rpc_args_text(json_object_get(drive, "inserted"), "node-name");
-    snprintf(node, CHANGE_ID_SIZE, "%s", name ? name : "");
-    *ret_open = json_is_true(json_object_get(drive, "tray_open"));
+    int error = change_qmp(change, qmp_query_block(), &blocks);
+    const struct qmp_drive drive = qmp_drive(blocks, id);
+    snprintf(node, CHANGE_ID_SIZE, "%s", drive.node ? drive.node : "");
+    *ret_open = drive.tray_open;
     return error;
 }
 
@@ -47,8 +46,7 @@ open_tray(struct change *change, const char *id)
     char node[CHANGE_ID_SIZE];
     uint64_t until_ms = clock_now_ms() + TRAY_MS;
     for (;;) {
-        int error = change_qmp(change, "blockdev-open-tray",
-                               json_pack("{s:s, s:b}", "id", id, "force", force), NULL);
+        int error = change_qmp(change, qmp_open_tray(id, force), NULL);
         if (!error)
             error = query_drive(change, id, &is_open, node);
         if (error || is_open)
@@ -69,23 +67,20 @@ swap_medium(struct change *change, unsigned n, const char *path)
     snprintf(id, sizeof id, "cdrom%u", n);
     int error = query_drive(change, id, &is_open, old);
     change_next_node(old[0] ? old : id, node);
-    (void)change_qmp_try(change, "blockdev-del", json_pack("{s:s}", "node-name", node));
+    (void)change_qmp_try(change, qmp_blockdev_del(node));
     if (!error && path) {
-        json_t *options = qemu_cdrom_node(n, path, change->aio);
-        json_object_set_new(options, "node-name", json_string(node));
-        error = change_qmp(change, "blockdev-add", options, NULL);
+        json_t *options = qemu_node_named(qemu_cdrom_node(n, path, change->aio), node);
+        error = change_qmp(change, qmp_blockdev_add(options), NULL);
     }
     if (!error)
         error = open_tray(change, id);
     if (!error)
-        error = change_qmp(change, "blockdev-remove-medium", json_pack("{s:s}", "id", id), NULL);
+        error = change_qmp(change, qmp_remove_medium(id), NULL);
     if (!error && path)
-        error = change_qmp(change, "blockdev-insert-medium",
-                           json_pack("{s:s, s:s}", "id", id, "node-name", node), NULL);
+        error = change_qmp(change, qmp_insert_medium(id, node), NULL);
     if (!error)
-        error = change_qmp(change, "blockdev-close-tray", json_pack("{s:s}", "id", id), NULL);
-    (void)change_qmp_try(change, "blockdev-del",
-                         json_pack("{s:s}", "node-name", error ? node : old));
+        error = change_qmp(change, qmp_close_tray(id), NULL);
+    (void)change_qmp_try(change, qmp_blockdev_del(error ? node : old));
     return error;
 }
 

@@ -227,7 +227,7 @@ plug(struct change *change, unsigned n, const char *path)
     if (!error)
         error = change_keep(change);
     if (!error && needs_controller)
-        error = change_qmp(change, "device_add", qemu_controller_device(config, (unsigned)bit),
+        error = change_qmp(change, qmp_device_add(qemu_controller_device(config, (unsigned)bit)),
                            NULL);
     return error ? error : change_qmp_all(change, qemu_disk_commands(config, n, path, change->aio));
 }
@@ -331,10 +331,7 @@ grow_running(struct change *change, unsigned n, int fd, uint64_t bytes, const ch
     if (disk->bus == GUEST_BUS_SATA || disk->bus == GUEST_BUS_IDE)
         change_say(change, "warning", "the guest sees the new size after a rescan or reboot");
     int error = change_root_node(change, n, node);
-    return error ? error
-                 : change_qmp(change, "block_resize",
-                              json_pack("{s:s, s:I}", "node-name", node, "size", (json_int_t)bytes),
-                              NULL);
+    return error ? error : change_qmp(change, qmp_block_resize(node, bytes), NULL);
 }
 
 static int

@@ -137,8 +137,8 @@ change_nic_forget(struct change *change, unsigned n)
 {
     char id[CHANGE_ID_SIZE];
     snprintf(id, sizeof id, QEMU_ID_NIC, n);
-    (void)change_qmp_try(change, "netdev_del", json_pack("{s:s}", "id", id));
-    (void)change_qmp_try(change, "closefd", json_pack("{s:s}", "fdname", id));
+    (void)change_qmp_try(change, qmp_netdev_del(id));
+    (void)change_qmp_try(change, qmp_closefd(id));
     (void)change_call(change, forget_tap_step, &n);
 }
 
@@ -163,13 +163,10 @@ plug(struct change *change, unsigned n)
     }
     error = change_call(change, open_vhost_step, &wiring);
     if (!error)
-        error = change_qmp(change, "netdev_add",
-                           json_pack("{s:s, s:s, s:s, s:b, s:s*}", "type", "tap", "id", wiring.id,
-                                     "fd", wiring.id, "vhost", wiring.vhost[0] != '\0', "vhostfd",
-                                     wiring.vhost[0] ? wiring.vhost : NULL),
+        error = change_qmp(change, qmp_netdev_add(wiring.id, wiring.vhost[0] ? wiring.vhost : NULL),
                            NULL);
     return error ? error
-                 : change_qmp(change, "device_add", qemu_nic_device(&change->running, n), NULL);
+                 : change_qmp(change, qmp_device_add(qemu_nic_device(&change->running, n)), NULL);
 }
 
 static int
@@ -281,7 +278,7 @@ change_nic_remove(struct change *change)
 static int
 set_link(struct change *change, const char *id, bool up)
 {
-    return change_qmp(change, "set_link", json_pack("{s:s, s:b}", "name", id, "up", up), NULL);
+    return change_qmp(change, qmp_set_link(id, up), NULL);
 }
 
 /* The link goes down while the network changes, so that the guest asks for a new address. */

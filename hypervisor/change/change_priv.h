@@ -175,12 +175,12 @@ int change_write(struct change *change, const json_t *settings) BOT_CHECK_RESULT
 /* Returns NULL if 'conf' is consistent, else 'why' with the reason. */
 const char *change_conflict(const struct guest_conf *conf, char *why, size_t why_size);
 
-/* --- change_qmp.c: 'arguments' and 'commands' are taken over ---------------------------------- */
+/* --- change_qmp.c: 'command' and 'commands' are taken over ------------------------------------ */
 
-int change_qmp(struct change *change, const char *command, json_t *arguments, json_t **ret_result);
+int change_qmp(struct change *change, struct qmp_command command, json_t **ret_result);
 /* The same, but a failure is not the reason of the change's. */
-int change_qmp_try(struct change *change, const char *command, json_t *arguments);
-/* Runs [{"execute", "arguments"}] up to the first failure. */
+int change_qmp_try(struct change *change, struct qmp_command command);
+/* Runs a list from qemu_device.h up to the first failure. */
 int change_qmp_all(struct change *change, json_t *commands) BOT_CHECK_RESULT;
 /* Returns the member of the array 'list' whose 'key' is 'value', or NULL. */
 json_t *change_find(const json_t *list, const char *key, const char *value);

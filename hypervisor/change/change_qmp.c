@@ -2,8 +2,6 @@
 /* QMP commands, from the thread of a change. */
 #include "hypervisor/change/change_priv.h"
 
-#include "base/table.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,8 +10,8 @@
 
 struct command {
     struct change *change;
-    const char *name;
-    json_t *arguments, *result;
+    struct qmp_command what;
+    json_t *result;
     char why[GUEST_WHY_SIZE];
 };
 
@@ -32,9 +30,11 @@ send_step(struct change *change, void *arg)
     struct command *command = arg;
     const struct guest *guest = change_guest(change);
     struct qmp *qmp = guest ? guest_qmp(guest) : NULL;
-    int error = qmp ? qmp_send(qmp, command->name, json_deep_copy(command->arguments), COMMAND_MS,
-                               on_reply, command)
-                    : BOT_ENOTRUNNING;
+    if (!qmp)
+        return BOT_ENOTRUNNING;
+    struct qmp_command copy = command->what;
+    copy.arguments = json_deep_copy(copy.arguments);
+    int error = qmp_run(qmp, copy, COMMAND_MS, on_reply, command);
     return error ? error : CHANGE_LATER;
 }
 
@@ -42,7 +42,7 @@ static int
 run(struct command *command, json_t **ret_result)
 {
     int error = change_call(command->change, send_step, command);
-    json_decref(command->arguments);
+    json_decref(command->what.arguments);
     if (ret_result && !error)
         *ret_result = command->result;
     else
@@ -51,22 +51,22 @@ run(struct command *command, json_t **ret_result)
 }
 
 int
-change_qmp(struct change *change, const char *command, json_t *arguments, json_t **ret_result)
+change_qmp(struct change *change, struct qmp_command command, json_t **ret_result)
 {
-    struct command call = { .change = change, .name = command, .arguments = arguments };
+    struct command call = { .change = change, .what = command };
     int error = run(&call, ret_result);
     if (error == BOT_ENOTRUNNING)
         return change_fail(change, error, "it has stopped meanwhile");
     if (error)
-        change_fail(change, error, "QEMU: %s: %s", command,
+        change_fail(change, error, "QEMU: %s: %s", command.name,
                     call.why[0] ? call.why : bot_strerror(error));
     return error;
 }
 
 int
-change_qmp_try(struct change *change, const char *command, json_t *arguments)
+change_qmp_try(struct change *change, struct qmp_command command)
 {
-    struct command call = { .change = change, .name = command, .arguments = arguments };
+    struct command call = { .change = change, .what = command };
     return run(&call, NULL);
 }
 
@@ -74,11 +74,8 @@ int
 change_qmp_all(struct change *change, json_t *commands)
 {
     int error = commands ? 0 : -ENOMEM;
-    for (size_t i = 0; !error && i < json_array_size(commands); i++) {
-        const json_t *command = json_array_get(commands, i);
-        error = change_qmp(change, json_text(command, "execute"),
-                           json_incref(json_object_get(command, "arguments")), NULL);
-    }
+    for (size_t i = 0; !error && i < json_array_size(commands); i++)
+        error = change_qmp(change, qmp_listed(commands, i), NULL);
     json_decref(commands);
     return error;
 }
@@ -108,17 +105,13 @@ change_next_node(const char *node, char to[CHANGE_ID_SIZE])
 int
 change_root_node(struct change *change, unsigned n, char to[CHANGE_ID_SIZE])
 {
-    char id[CHANGE_ID_SIZE], path[128];
+    char id[CHANGE_ID_SIZE];
     CLEANUP_JSON json_t *blocks = NULL;
-    int error = change_qmp(change, "query-block", NULL, &blocks);
+    int error = change_qmp(change, qmp_query_block(), &blocks);
     if (error)
         return error;
     snprintf(id, sizeof id, QEMU_ID_DISK, n);
-    snprintf(path, sizeof path, "/machine/peripheral/%s/virtio-backend", id);
-    const json_t *block = change_find(blocks, "qdev", id);
-    if (!block)
-        block = change_find(blocks, "qdev", path);
-    const char *node = rpc_args_text(json_object_get(block, "inserted"), "node-name");
+    const char *node = qmp_drive(blocks, id).node;
     if (!node)
         return change_fail(change, BOT_EQEMU, "QEMU has no disk.%u", n);
     snprintf(to, CHANGE_ID_SIZE, "%s", node);

@@ -74,7 +74,7 @@ add_cpus(struct change *change, uint64_t count)
     config->conf.cpu_count = count;
     int error = count > first ? change_keep(change) : 0;
     for (unsigned k = first; !error && k < count; k++)
-        error = change_qmp(change, "device_add", qemu_cpu_device(config, k), NULL);
+        error = change_qmp(change, qmp_device_add(qemu_cpu_device(config, k)), NULL);
     return error;
 }
 

@@ -32,15 +32,12 @@ use_file(struct change *change, unsigned n, const json_t *nodes)
         return error;
     CLEANUP_JSON json_t *raw = qemu_raw_node("file", node, path, change->aio, disk->readonly,
                                              disk->discard);
-    json_t *file = json_object_get(raw, "file");
-    json_object_set_new(file, "node-name", json_string(child));
-    json_object_set_new(file, "read-only", json_boolean(disk->readonly));
-    if (!change_find(nodes, "node-name", child))
-        error = change_qmp(change, "blockdev-add", json_deep_copy(file), NULL);
+    CLEANUP_JSON json_t *file = qemu_node_split(raw, child, disk->readonly);
+    if (!qmp_node(nodes, child).name)
+        error = change_qmp(change, qmp_blockdev_add(json_incref(file)), NULL);
     if (error)
         return error;
-    json_object_set_new(raw, "file", json_string(child));
-    return change_qmp(change, "blockdev-reopen", json_pack("{s:[O]}", "options", raw), NULL);
+    return change_qmp(change, qmp_blockdev_reopen(json_incref(raw)), NULL);
 }
 
 static bool
@@ -73,13 +70,12 @@ change_follow_restore(struct change *change)
     int error = change_acquire(change);
     change->unfinished = true;
     if (!error)
-        error = change_qmp(change, "query-named-block-nodes", json_pack("{s:b}", "flat", true),
-                           &nodes);
+        error = change_qmp(change, qmp_query_nodes(), &nodes);
     for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &change->running.conf.disks[n];
         char node[CHANGE_ID_SIZE];
         snprintf(node, sizeof node, QEMU_ID_DISK "-restore", n);
-        if (!change_find(nodes, "node-name", node))
+        if (!qmp_node(nodes, node).name)
             continue;
         if (!guest_restore_has(change->folder, disk))
             error = use_file(change, n, nodes);

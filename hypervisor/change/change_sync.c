@@ -23,19 +23,12 @@
 #define UNPLUG_SECONDS 30
 #define NODE_TRIES 50 /* QEMU lets go of a node shortly after its device has gone */
 
-static int
-list_devices(struct change *change, json_t **ret_devices)
-{
-    return change_qmp(change, "qom-list", json_pack("{s:s}", "path", "/machine/peripheral"),
-                      ret_devices);
-}
-
 static bool
 lacks(const json_t *devices, const char *prefix, unsigned n)
 {
     char id[CHANGE_ID_SIZE];
     snprintf(id, sizeof id, "%s%u", prefix, n);
-    return !change_find(devices, "name", id);
+    return !qmp_has_device(devices, id);
 }
 
 /* Returns whether all nodes of disk 'n' were gone already. */
@@ -51,13 +44,12 @@ delete_nodes(struct change *change, unsigned n)
     };
     CLEANUP_JSON json_t *nodes = NULL;
     bool gone = true;
-    if (change_qmp(change, "query-named-block-nodes", json_pack("{s:b}", "flat", true), &nodes))
+    if (change_qmp(change, qmp_query_nodes(), &nodes))
         return true;
     for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
         char node[CHANGE_ID_SIZE];
         snprintf(node, sizeof node, "%s%u%s", forms[i][0], n, forms[i][1]);
-        if (change_find(nodes, "node-name", node) &&
-            change_qmp_try(change, "blockdev-del", json_pack("{s:s}", "node-name", node)))
+        if (qmp_node(nodes, node).name && change_qmp_try(change, qmp_blockdev_del(node)))
             gone = false;
     }
     return gone;
@@ -69,7 +61,7 @@ end_export(struct change *change, unsigned n)
     char id[CHANGE_ID_SIZE];
     snprintf(id, sizeof id, QEMU_ID_DISK "-socket", n);
     for (unsigned turn = 0; turn < NODE_TRIES; turn++) {
-        if (!change_qmp_try(change, "chardev-remove", json_pack("{s:s}", "id", id)))
+        if (!change_qmp_try(change, qmp_chardev_remove(id)))
             break;
         clock_sleep_ms(CHANGE_POLL_MS);
     }
@@ -90,7 +82,7 @@ sync_disks(struct change *change, const json_t *devices)
         if (change_is_exported(change, n))
             end_export(change, n);
         snprintf(group, sizeof group, "limit%u", n);
-        (void)change_qmp_try(change, "object-del", json_pack("{s:s}", "id", group));
+        (void)change_qmp_try(change, qmp_object_del(group));
         memset(disk, 0, sizeof *disk);
         changed = true;
     }
@@ -115,7 +107,7 @@ sync_others(struct change *change, const json_t *devices, size_t cpus)
         if (!(config->controllers >> bit & 1))
             continue;
         CLEANUP_JSON json_t *device = qemu_controller_device(config, bit);
-        if (!device || change_find(devices, "name", json_text(device, "id")))
+        if (!device || qmp_has_device(devices, json_text(device, "id")))
             continue;
         config->controllers &= ~(1U << bit);
         changed = true;
@@ -123,7 +115,7 @@ sync_others(struct change *change, const json_t *devices, size_t cpus)
     while (config->dimm_count && lacks(devices, "dimm", config->dimm_count - 1)) {
         char backend[CHANGE_ID_SIZE];
         snprintf(backend, sizeof backend, "mem%u", --config->dimm_count);
-        (void)change_qmp_try(change, "object-del", json_pack("{s:s}", "id", backend));
+        (void)change_qmp_try(change, qmp_object_del(backend));
         config->conf.memory_bytes -= config->dimm_bytes[config->dimm_count];
         changed = true;
     }
@@ -137,12 +129,12 @@ change_sync(struct change *change)
     CLEANUP_JSON json_t *cpus = NULL;
     if (!change->live)
         return 0;
-    int error = list_devices(change, &devices);
+    int error = change_qmp(change, qmp_query_devices(), &devices);
     if (!error)
-        error = change_qmp(change, "query-cpus-fast", NULL, &cpus);
+        error = change_qmp(change, qmp_query_cpus(), &cpus);
     if (!error) {
         bool disks = sync_disks(change, devices);
-        if (sync_others(change, devices, json_array_size(cpus)) || disks)
+        if (sync_others(change, devices, qmp_count(cpus)) || disks)
             error = change_keep(change);
         if (!error && disks)
             error = change_record_tie(change, &change->running.conf);
@@ -172,15 +164,15 @@ change_unplug(struct change *change, const char *id)
     const json_t *timeout = json_object_get(change->args, "timeout");
     uint64_t seconds = timeout ? (uint64_t)json_integer_value(timeout) : UNPLUG_SECONDS;
     uint64_t until_ms = clock_now_ms() + seconds * 1000;
-    int error = change_qmp(change, "device_del", json_pack("{s:s}", "id", id), NULL);
-    if (error == BOT_EQEMU && strstr(change->why, "already in the process of unplug")) {
+    int error = change_qmp(change, qmp_device_del(id), NULL);
+    if (error == BOT_EQEMU && qmp_is_unplugging(change->why)) {
         change->why[0] = '\0';
         error = 0;
     }
     while (!error) {
         CLEANUP_JSON json_t *devices = NULL;
-        error = list_devices(change, &devices);
-        if (!error && !change_find(devices, "name", id))
+        error = change_qmp(change, qmp_query_devices(), &devices);
+        if (!error && !qmp_has_device(devices, id))
             return change_sync(change);
         if (!error && clock_now_ms() >= until_ms)
             return -ETIMEDOUT;

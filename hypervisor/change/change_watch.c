@@ -106,8 +106,8 @@ recover_running(struct change *change)
     }
     /* A volume that has not appeared yet may have the journal. */
     CLEANUP_JSON json_t *jobs = NULL;
-    error = change_qmp(change, "query-block-jobs", NULL, &jobs);
-    if (!error && json_array_size(jobs))
+    error = change_qmp(change, qmp_query_block_jobs(), &jobs);
+    if (!error && qmp_count(jobs))
         return change_fail(change, -ENODEV, "the journal of its move is on no mounted volume");
     return error ? error : change_sync(change);
 }

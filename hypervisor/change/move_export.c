@@ -115,7 +115,7 @@ move_exports_disconnect(struct change *change, const struct move *move)
             continue;
         error = ask(change, move, i, "disk.changes", json_pack("{s:b}", "disconnect", true), NULL);
         if (!error)
-            error = change_qmp(change, "query-status", NULL, NULL);
+            error = change_qmp(change, qmp_query_status(), NULL);
     }
     return error;
 }
@@ -139,9 +139,10 @@ hold_copy(struct change *change, const struct move *move, unsigned i)
     if (!move_item_path(change, move, i, true, path))
         return -ENODEV;
     snprintf(node, sizeof node, QEMU_ID_DISK CHANGE_FILE_NODE, (unsigned)move->items[i].disk);
-    (void)change_qmp_try(change, "blockdev-del", json_pack("{s:s}", "node-name", node));
-    return change_qmp(change, "blockdev-add",
-                      qemu_raw_node("file", node, path, change->aio, true, false), NULL);
+    (void)change_qmp_try(change, qmp_blockdev_del(node));
+    return change_qmp(change,
+                      qmp_blockdev_add(qemu_raw_node("file", node, path, change->aio, true, false)),
+                      NULL);
 }
 
 /* QEMU tries once a second.  Before 9.0, its device would not start if the guest were resumed

@@ -128,14 +128,14 @@ list_whole(struct change *change, struct move *move)
 static int
 find_node(struct change *change, const json_t *nodes, const char *path, struct move_item *item)
 {
-    const json_t *node;
-    size_t i, users = 0;
-    json_array_foreach(nodes, i, node) {
-        if (strcmp(json_text(node, "file"), path) != 0)
+    size_t users = 0;
+    for (size_t i = 0; i < qmp_count(nodes); i++) {
+        const struct qmp_node node = qmp_node_at(nodes, i);
+        if (!node.name || strcmp(node.path, path) != 0)
             continue;
-        users += strcmp(json_text(node, "drv"), "file") == 0;
-        if (strcmp(json_text(node, "drv"), "raw") == 0)
-            snprintf(item->node, sizeof item->node, "%s", json_text(node, "node-name"));
+        users += node.is_file;
+        if (node.is_raw)
+            snprintf(item->node, sizeof item->node, "%s", node.name);
     }
     bool must_be_open = item->disk >= 0 && change->running.conf.disks[item->disk].present;
     if (users > 1 || ((users || must_be_open) && !item->node[0]))
@@ -224,8 +224,7 @@ move_plan(struct change *change, int disk, struct move *move, uint64_t *ret_byte
         error = change_fail(change, BOT_EREFUSED, "disk.%d is on volume %s already", disk,
                             move->to);
     if (!error && change->live)
-        error = change_qmp(change, "query-named-block-nodes", json_pack("{s:b}", "flat", true),
-                           &nodes);
+        error = change_qmp(change, qmp_query_nodes(), &nodes);
     *ret_bytes = 0;
     for (unsigned i = 0; !error && i < move->count; i++)
         error = check_item(change, move, i, nodes, ret_bytes);

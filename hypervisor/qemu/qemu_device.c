@@ -215,15 +215,27 @@ qemu_disk_commands(const struct qemu_config *config, unsigned n, const char *pat
 }
 
 json_t *
-qemu_disk_cleanup_commands(const struct qemu_config *config, unsigned n)
+qemu_node_named(json_t *node, const char *name)
 {
-    struct disk_ids ids;
-    json_t *commands = json_array();
-    if (name_disk(&config->conf.disks[n], n, &ids)) {
-        commands = then(commands, "blockdev-del", json_pack("{s:s}", "node-name", ids.limited));
-        commands = then(commands, "object-del", json_pack("{s:s}", "id", ids.group));
-    }
-    return then(commands, "blockdev-del", json_pack("{s:s}", "node-name", ids.disk));
+    json_object_set_new(node, "node-name", json_string(name));
+    return node;
+}
+
+json_t *
+qemu_node_cached(json_t *node)
+{
+    json_object_del(node, "cache");
+    json_object_del(json_object_get(node, "file"), "cache");
+    return node;
+}
+
+json_t *
+qemu_node_split(json_t *node, const char *child, bool readonly)
+{
+    json_t *file = json_incref(json_object_get(node, "file"));
+    json_object_set_new(file, "read-only", json_boolean(readonly));
+    json_object_set_new(node, "file", json_string(child));
+    return qemu_node_named(file, child);
 }
 
 json_t *

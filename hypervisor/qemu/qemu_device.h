@@ -32,8 +32,11 @@ json_t *qemu_disk_commands(const struct qemu_config *config, unsigned n, const c
                            enum qemu_aio aio);
 /* The same with any 'node' that is named QEMU_ID_DISK; takes it over. */
 json_t *qemu_disk_commands_on(const struct qemu_config *config, unsigned n, json_t *node);
-/* Commands that remove what is left of disk 'n' after the event DEVICE_DELETED. */
-json_t *qemu_disk_cleanup_commands(const struct qemu_config *config, unsigned n);
+/* These two change 'node' and return it: with another name, and without O_DIRECT. */
+json_t *qemu_node_named(json_t *node, const char *name);
+json_t *qemu_node_cached(json_t *node);
+/* Returns the file of the raw 'node' as a separate node 'child', to which 'node' then refers. */
+json_t *qemu_node_split(json_t *node, const char *child, bool readonly);
 /* The device of a disk with backend = vhost-user, on the character device 'chardev'. */
 json_t *qemu_served_disk_device(const struct qemu_config *config, unsigned n, const char *chardev);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qmp_migration.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define DEFAULT_BYTES_PER_S (16ULL << 30)
@@ -12,7 +13,7 @@ enable(json_t *list, const char *name)
     json_array_append_new(list, json_pack("{s:s, s:b}", "capability", name, "state", true));
 }
 
-json_t *
+struct qmp_command
 qmp_migration_capabilities(bool source)
 {
     json_t *list = json_array();
@@ -23,20 +24,20 @@ qmp_migration_capabilities(bool source)
         enable(list, "pause-before-switchover");
         enable(list, "auto-converge"); /* or a write-heavy guest would never finish */
     }
-    return json_pack("{s:o}", "capabilities", list);
+    return qmp_command("migrate-set-capabilities", json_pack("{s:o}", "capabilities", list));
 }
 
-json_t *
+struct qmp_command
 qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms)
 {
     uint64_t bandwidth = bytes_per_s ? bytes_per_s : DEFAULT_BYTES_PER_S;
     json_t *limits = json_pack("{s:I}", "max-bandwidth", (json_int_t)bandwidth);
     if (downtime_ms)
         json_object_set_new(limits, "downtime-limit", json_integer((json_int_t)downtime_ms));
-    return limits;
+    return qmp_command("migrate-set-parameters", limits);
 }
 
-json_t *
+struct qmp_command
 qmp_migration_credentials(const char *object, const char *directory, bool listens)
 {
     json_t *credentials = json_pack("{s:s, s:s, s:s, s:s, s:s}", "qom-type", "tls-creds-psk", "id",
@@ -44,14 +45,66 @@ qmp_migration_credentials(const char *object, const char *directory, bool listen
                                     listens ? "server" : "client", "priority", TLS_PRIORITY);
     if (!listens) /* QEMU refuses a user name for a server, which reads it from the key file */
         json_object_set_new(credentials, "username", json_string(QMP_PSK_USER));
-    return credentials;
+    return qmp_command("object-add", credentials);
 }
 
-json_t *
+struct qmp_command
 qmp_migration_tls(const char *object)
 {
     /* QEMU requires a host name, although it does not check it with a pre-shared key. */
-    return json_pack("{s:s, s:s}", "tls-creds", object, "tls-hostname", QMP_PSK_USER);
+    return qmp_command("migrate-set-parameters",
+                       json_pack("{s:s, s:s}", "tls-creds", object, "tls-hostname", QMP_PSK_USER));
+}
+
+struct qmp_command
+qmp_migration_listen(const char *uri, unsigned last_port)
+{
+    return qmp_command("migrate-incoming",
+                       json_pack("{s:o}", "uri", json_sprintf("%s,to=%u", uri, last_port)));
+}
+
+struct qmp_command
+qmp_migration_start(const char *fd_name)
+{
+    return qmp_command("migrate", json_pack("{s:s+}", "uri", "fd:", fd_name));
+}
+
+struct qmp_command
+qmp_migration_continue(void)
+{
+    return qmp_command("migrate-continue", json_pack("{s:s}", "state", "pre-switchover"));
+}
+
+struct qmp_command
+qmp_migration_cancel(void)
+{
+    return qmp_command("migrate_cancel", NULL);
+}
+
+struct qmp_command
+qmp_query_migrate(void)
+{
+    return qmp_command("query-migrate", NULL);
+}
+
+struct qmp_command
+qmp_calc_dirty_rate(unsigned pages_per_gib)
+{
+    return qmp_command("calc-dirty-rate",
+                       json_pack("{s:i, s:i}", "calc-time", 1, "sample-pages", (int)pages_per_gib));
+}
+
+struct qmp_command
+qmp_query_dirty_rate(void)
+{
+    return qmp_command("query-dirty-rate", NULL);
+}
+
+struct qmp_command
+qmp_migration_yank(void)
+{
+    json_t *arguments = json_pack("{s:[{s:s}]}", "instances", "type", "migration");
+    return (struct qmp_command){ .name = "yank", .arguments = arguments, .out_of_band = true };
 }
 
 static const char *
@@ -105,18 +158,13 @@ qmp_migration_status(const json_t *reply)
     };
 }
 
-struct vm_event
-qmp_decode_event(const struct qmp_event *event)
+int
+qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s)
 {
-    struct vm_event decoded = { .wall_us = event->wall_us, .seen_ns = event->seen_ns };
-    if (strcmp(event->name, "STOP") == 0) {
-        decoded.kind = VM_EVENT_CPUS_STOPPED;
-    } else if (strcmp(event->name, "RESUME") == 0) {
-        decoded.kind = VM_EVENT_CPUS_RESUMED;
-    } else if (strcmp(event->name, "MIGRATION") == 0) {
-        decoded.kind = VM_EVENT_TRANSFER;
-        decoded.phase_name = string_member(event->data, "status");
-        decoded.phase = phase_of(decoded.phase_name);
-    }
-    return decoded;
+    const char *status = json_string_value(json_object_get(reply, "status"));
+    json_int_t mebibytes = json_integer_value(json_object_get(reply, "dirty-rate"));
+    if (!status || strcmp(status, "measured") != 0)
+        return -EAGAIN;
+    *ret_bytes_per_s = mebibytes * (1 << 20);
+    return mebibytes < 0 ? -ENODATA : 0;
 }

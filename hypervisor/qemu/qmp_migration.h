@@ -1,25 +1,35 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The QMP encoding of live migration: builds command arguments, decodes replies and events. */
+/* The QMP encoding of live migration: builds commands for qmp_run(), and decodes replies. */
 #ifndef BOTELLA_HYPERVISOR_QEMU_QMP_MIGRATION_H
 #define BOTELLA_HYPERVISOR_QEMU_QMP_MIGRATION_H
 
-#include "hypervisor/qemu/qmp.h"
+#include "hypervisor/qemu/qmp_command.h"
 #include "hypervisor/qemu/report.h"
 
 /* The user name of the pre-shared key. */
 #define QMP_PSK_USER "botella"
 
-/* Arguments of migrate-set-capabilities. */
-json_t *qmp_migration_capabilities(bool source);
-/* Arguments of migrate-set-parameters.  0 selects the default. */
-json_t *qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms);
-/* Arguments of object-add for TLS credentials 'object', whose key file is in 'directory'. */
-json_t *qmp_migration_credentials(const char *object, const char *directory, bool listens);
-/* Arguments of migrate-set-parameters that select those credentials. */
-json_t *qmp_migration_tls(const char *object);
+struct qmp_command qmp_migration_capabilities(bool source);
+/* 0 selects the default. */
+struct qmp_command qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms);
+/* Adds the TLS credentials 'object', whose key file is in 'directory'. */
+struct qmp_command qmp_migration_credentials(const char *object, const char *directory,
+                                             bool listens);
+/* Selects those credentials. */
+struct qmp_command qmp_migration_tls(const char *object);
+struct qmp_command qmp_migration_listen(const char *uri, unsigned last_port);
+struct qmp_command qmp_migration_start(const char *fd_name);
+struct qmp_command qmp_migration_continue(void);
+struct qmp_command qmp_migration_cancel(void);
+struct qmp_command qmp_query_migrate(void);
+struct qmp_command qmp_calc_dirty_rate(unsigned pages_per_gib);
+struct qmp_command qmp_query_dirty_rate(void);
+/* Shuts the connection down, even if QEMU's main loop hangs. */
+struct qmp_command qmp_migration_yank(void);
 
 /* Decodes the reply to query-migrate, and borrows its strings.  NULL gives TRANSFER_NONE. */
 struct transfer_status qmp_migration_status(const json_t *reply);
-struct vm_event qmp_decode_event(const struct qmp_event *event);
+/* Returns 0, -EAGAIN while QEMU is sampling, or -ENODATA. */
+int qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s);
 
 #endif

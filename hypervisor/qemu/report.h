@@ -34,12 +34,20 @@ enum vm_event_kind {
     VM_EVENT_CPUS_STOPPED,
     VM_EVENT_CPUS_RESUMED,
     VM_EVENT_TRANSFER,
+    VM_EVENT_RESET,
+    VM_EVENT_POWERED_OFF, /* by the guest itself */
+    VM_EVENT_NO_SPACE,    /* a full volume has stopped the CPUs */
+    VM_EVENT_IO_ERROR,    /* another disk error has */
+    VM_EVENT_DEVICE_DELETED,
+    VM_EVENT_PORT_OPENED,
+    VM_EVENT_PORT_CLOSED,
 };
 
 struct vm_event {
     enum vm_event_kind kind;
     enum transfer_phase phase; /* TRANSFER_NONE unless the kind is VM_EVENT_TRANSFER */
     const char *phase_name;    /* as in transfer_status */
+    const char *port;          /* the virtio serial port that was opened or closed, else NULL */
     int64_t wall_us;           /* when it happened, in microseconds since 1970; 0 if unknown */
     uint64_t seen_ns;          /* clock_now_ns() when it was received */
 };

@@ -8,7 +8,7 @@ set -euo pipefail
 source "$(dirname "$0")/../cli/common.sh"
 need nbdkit jq qemu-system-x86_64
 
-option() { sed -n "s/^#define $1 //p" "${srcdir:?}/hypervisor/change/move_mirror.c"; }
+option() { sed -n "s/^#define $1 //p" "${srcdir:?}/hypervisor/qemu/qmp_command.c"; }
 qmp() { jq -nc "{execute: \"$1\", arguments: {${2:-}}}" >&3; }
 io() { qmp human-monitor-command "\"command-line\": \"qemu-io disk \\\"$1\\\"\""; }
 

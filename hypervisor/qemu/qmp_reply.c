@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/qemu/qmp_reply.h"
+
+#include "base/table.h"
+#include "hypervisor/qemu/qmp_migration.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static const char *
+text(const json_t *object, const char *key)
+{
+    return json_string_value(json_object_get(object, key));
+}
+
+static bool
+is(const json_t *object, const char *key, const char *value)
+{
+    const char *found = text(object, key);
+    return found && strcmp(found, value) == 0;
+}
+
+static bool
+flag(const json_t *object, const char *key)
+{
+    return json_is_true(json_object_get(object, key));
+}
+
+static const json_t *
+find(const json_t *list, const char *key, const char *value)
+{
+    const json_t *item;
+    size_t i;
+    json_array_foreach(list, i, item)
+        if (is(item, key, value))
+            return item;
+    return NULL;
+}
+
+static enum vm_event_kind
+kind_of(const char *name, const json_t *data)
+{
+    if (strcmp(name, "STOP") == 0)
+        return VM_EVENT_CPUS_STOPPED;
+    if (strcmp(name, "RESUME") == 0)
+        return VM_EVENT_CPUS_RESUMED;
+    if (strcmp(name, "MIGRATION") == 0)
+        return VM_EVENT_TRANSFER;
+    if (strcmp(name, "RESET") == 0)
+        return VM_EVENT_RESET;
+    if (strcmp(name, "DEVICE_DELETED") == 0)
+        return VM_EVENT_DEVICE_DELETED;
+    /* After a reason "host-...", such as a signal, QEMU exits. */
+    if (strcmp(name, "SHUTDOWN") == 0 && strncmp(json_text(data, "reason"), "guest-", 6) == 0)
+        return VM_EVENT_POWERED_OFF;
+    if (strcmp(name, "BLOCK_IO_ERROR") == 0 && is(data, "action", "stop"))
+        return flag(data, "nospace") ? VM_EVENT_NO_SPACE : VM_EVENT_IO_ERROR;
+    if (strcmp(name, "VSERPORT_CHANGE") == 0)
+        return flag(data, "open") ? VM_EVENT_PORT_OPENED : VM_EVENT_PORT_CLOSED;
+    return VM_EVENT_OTHER;
+}
+
+struct vm_event
+qmp_decode_event(const struct qmp_event *event)
+{
+    struct vm_event decoded = { .kind = kind_of(event->name, event->data),
+                                .wall_us = event->wall_us,
+                                .seen_ns = event->seen_ns };
+    if (decoded.kind == VM_EVENT_TRANSFER) {
+        const struct transfer_status status = qmp_migration_status(event->data);
+        decoded.phase = status.phase;
+        decoded.phase_name = status.phase_name;
+    } else if (decoded.kind == VM_EVENT_PORT_OPENED || decoded.kind == VM_EVENT_PORT_CLOSED) {
+        decoded.port = text(event->data, "id");
+    }
+    return decoded;
+}
+
+size_t
+qmp_count(const json_t *reply)
+{
+    return json_array_size(reply);
+}
+
+enum qmp_state
+qmp_state(const json_t *reply)
+{
+    if (!text(reply, "status"))
+        return QMP_STATE_UNKNOWN;
+    if (is(reply, "status", "running") || is(reply, "status", "suspended"))
+        return QMP_STATE_RUNNING;
+    if (is(reply, "status", "shutdown"))
+        return QMP_STATE_OFF;
+    return is(reply, "status", "io-error") ? QMP_STATE_IO_ERROR : QMP_STATE_PAUSED;
+}
+
+bool
+qmp_has_device(const json_t *reply, const char *id)
+{
+    return find(reply, "name", id);
+}
+
+/* QEMU has no error class for this. */
+bool
+qmp_is_unplugging(const char *why)
+{
+    return strstr(why, "already in the process of unplug");
+}
+
+bool
+qmp_port(const json_t *reply, const char *id, bool *ret_open)
+{
+    const json_t *port = find(reply, "label", id);
+    *ret_open = flag(port, "frontend-open");
+    return port;
+}
+
+struct qmp_drive
+qmp_drive(const json_t *reply, const char *id)
+{
+    char path[128];
+    snprintf(path, sizeof path, "/machine/peripheral/%s/virtio-backend", id);
+    const json_t *drive = find(reply, "qdev", id);
+    if (!drive)
+        drive = find(reply, "qdev", path);
+    return (struct qmp_drive){
+        .node = text(json_object_get(drive, "inserted"), "node-name"),
+        .tray_open = flag(drive, "tray_open"),
+    };
+}
+
+bool
+qmp_any_drive_full(const json_t *reply)
+{
+    return find(reply, "io-status", "nospace");
+}
+
+bool
+qmp_any_drive_failed(const json_t *reply)
+{
+    return find(reply, "io-status", "failed");
+}
+
+static struct qmp_node
+decode_node(const json_t *node)
+{
+    return (struct qmp_node){
+        .name = text(node, "node-name"),
+        .path = json_text(node, "file"),
+        .is_file = is(node, "drv", "file"),
+        .is_raw = is(node, "drv", "raw"),
+        .readonly = flag(node, "ro"),
+    };
+}
+
+struct qmp_node
+qmp_node(const json_t *reply, const char *name)
+{
+    return decode_node(find(reply, "node-name", name));
+}
+
+struct qmp_node
+qmp_node_at(const json_t *reply, size_t i)
+{
+    return decode_node(json_array_get(reply, i));
+}
+
+struct qmp_job
+qmp_job(const json_t *reply, const char *id)
+{
+    const json_t *job = find(reply, "id", id);
+    if (!job)
+        job = find(reply, "device", id);
+    return (struct qmp_job){
+        .exists = job != NULL,
+        .ready = is(job, "status", "ready"),
+        .concluded = is(job, "status", "concluded"),
+        .error = text(job, "error"),
+        .done_bytes = json_number(job, "offset"),
+        .total_bytes = json_number(job, "len"),
+    };
+}

@@ -1,0 +1,62 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Decodes the replies to the queries of qmp_command.h, and QEMU's events.  Strings are borrowed
+ * from the reply.  A reply that is NULL or malformed decodes as an empty one.
+ */
+#ifndef BOTELLA_HYPERVISOR_QEMU_QMP_REPLY_H
+#define BOTELLA_HYPERVISOR_QEMU_QMP_REPLY_H
+
+#include "hypervisor/qemu/qmp.h"
+#include "hypervisor/qemu/report.h"
+
+struct vm_event qmp_decode_event(const struct qmp_event *event);
+
+/* The number of CPUs, nodes or jobs in a reply. */
+size_t qmp_count(const json_t *reply);
+
+/* qmp_query_status() */
+enum qmp_state {
+    QMP_STATE_UNKNOWN,
+    QMP_STATE_RUNNING,
+    QMP_STATE_PAUSED,
+    QMP_STATE_IO_ERROR,
+    QMP_STATE_OFF
+};
+enum qmp_state qmp_state(const json_t *reply);
+
+/* qmp_query_devices() */
+bool qmp_has_device(const json_t *reply, const char *id);
+/* Whether qmp_device_del() was refused, with 'why', only because the guest has been asked before.
+ */
+bool qmp_is_unplugging(const char *why);
+
+/* qmp_query_chardev(): returns false if there is no such port. */
+bool qmp_port(const json_t *reply, const char *id, bool *ret_open);
+
+/* qmp_query_block() */
+struct qmp_drive {
+    const char *node; /* NULL: no such drive, or no medium */
+    bool tray_open;
+};
+struct qmp_drive qmp_drive(const json_t *reply, const char *id);
+bool qmp_any_drive_full(const json_t *reply);
+bool qmp_any_drive_failed(const json_t *reply);
+
+/* qmp_query_nodes() */
+struct qmp_node {
+    const char *name; /* NULL: no such node */
+    const char *path;
+    bool is_file, is_raw, readonly;
+};
+struct qmp_node qmp_node(const json_t *reply, const char *name);
+struct qmp_node qmp_node_at(const json_t *reply, size_t i);
+
+/* qmp_query_jobs(), qmp_query_block_jobs(); only the latter reports bytes. */
+struct qmp_job {
+    bool exists, ready, concluded;
+    const char *error; /* NULL: none */
+    int64_t done_bytes, total_bytes;
+};
+struct qmp_job qmp_job(const json_t *reply, const char *id);
+
+#endif
