@@ -16,6 +16,7 @@
 #include <string.h>
 #include <sys/signalfd.h>
 
+#define SLOW_LINE_MS 5000
 #define PROGRESS_LINE_MS 2000       /* without a terminal: a line so often */
 #define PROGRESS_TTY_MS  100
 
@@ -148,6 +149,19 @@ on_progress(void *data, json_t *progress)
     command->progress_line = tty;
 }
 
+/* Explains a wait that has no progress of its own to show. */
+static void
+on_slow(void *data, uint64_t latency_ms)
+{
+    const struct command *command = data;
+    if (command->json || clock_now_ms() - command->progress_ms < SLOW_LINE_MS)
+        return;
+    json_t *progress = json_pack("{s:o}", "text", json_sprintf("Waiting; the array is slow: %llu ms per command",
+                                                               (unsigned long long)latency_ms));
+    on_progress(data, progress);
+    json_decref(progress);
+}
+
 static int
 ask_socket(struct command *command, const char *path, const char *verb, json_t *args, uint64_t timeout_ms, bool words,
            json_t **ret_result)
@@ -158,7 +172,7 @@ ask_socket(struct command *command, const char *path, const char *verb, json_t *
         json_decref(args);
         return error;
     }
-    const struct rpc_client_hooks hooks = { .progress = on_progress, .data = command };
+    const struct rpc_client_hooks hooks = { .progress = on_progress, .slow = on_slow, .data = command };
     error = rpc_client_call(client, verb, args, timeout_ms, &hooks, ret_result);
     if (error && words)
         command_fail(command, error, "%s", rpc_client_message(client));
@@ -236,7 +250,7 @@ command_on_interrupt(struct command *command, void (*interrupted)(void *arg), vo
 struct rpc_client_hooks
 command_hooks(struct command *command)
 {
-    return (struct rpc_client_hooks){ .progress = on_progress, .data = command, .fd = command->interrupt_fd,
+    return (struct rpc_client_hooks){ .progress = on_progress, .slow = on_slow, .data = command, .fd = command->interrupt_fd,
                                       .ready = command->interrupted ? on_interrupt : NULL };
 }
 
