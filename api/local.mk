@@ -3,7 +3,8 @@ noinst_LIBRARIES += api/libapi.a
 api_libapi_a_SOURCES = \
 	api/args.c api/args.h \
 	api/hosts.c api/hosts.h \
-	api/news.c api/news.h \
+	api/alarm.c api/alarm.h api/message.c api/message.h \
+	api/notice.c api/notice.h api/notices.def \
 	api/space_history.c api/space_history.h \
 	api/verb.c api/verb.h api/verbs.h \
 	api/verbs_backup.c api/verbs_devices.c api/verbs_import.c api/verbs_jobs.c \

@@ -2,6 +2,7 @@
 /* Starts and ends what botellad consists of, and passes news to its parts.  See daemon/agent.h. */
 #include "daemon/agent.h"
 
+#include "api/message.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -17,30 +18,27 @@
 #include <assert.h>
 #include <errno.h>
 #include <malloc.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #define TRIM_MS 5000
 
 void
-agent_tell(struct agent *agent, const char *event, json_t *body, const char *format, ...)
+agent_event(struct agent *agent, enum event_kind kind, json_t *values)
 {
+    const char *event = event_kinds[kind].name;
     char text[400];
-    va_list list;
-    va_start(list, format);
-    vsnprintf(text, sizeof text, format, list);
-    va_end(list);
-    log_note("%s: %s", event, text);
-    json_t *full = body ? body : json_object();
+    json_t *full = values ? values : json_object();
     if (!full)
         return;
     const char *actor = dispatch_actor(agent->dispatcher, rpc_args_text(full, "guest"));
     if (actor || !rpc_args_text(full, "actor"))
         json_object_set_new(full, "actor", json_string(actor ? actor : "botellad"));
     json_object_set_new(full, "event", json_string(event));
-    json_object_set_new(full, "text", rpc_json_text(text));
+    json_object_set_new(full, "severity", json_string(notice_severities[event_kinds[kind].severity]));
     json_object_set_new(full, "host", rpc_json_text(agent->host.name));
+    json_object_set_new(full, "text", rpc_json_text(message_render(event_kinds[kind].message, full, text, sizeof text)));
+    log_note("%s: %s", event, text);
     json_object_set_new(full, "time_ms", json_integer(clock_wall_ns() / (json_int_t)NS_PER_MS));
     if (agent->inventory)
         inventory_stamp_event(inventory_known(agent->inventory), full, dispatch_subject(agent->dispatcher, rpc_args_text(full, "guest")));
@@ -53,14 +51,15 @@ agent_tell(struct agent *agent, const char *event, json_t *body, const char *for
 }
 
 void
-agent_alarm(json_t *status, const char *format, ...)
+agent_event_named(struct agent *agent, const char *name, json_t *values)
 {
-    char text[300];
-    va_list list;
-    va_start(list, format);
-    vsnprintf(text, sizeof text, format, list);
-    va_end(list);
-    alarm_add(status, subject_host(rpc_args_text(status, "host")), "%s", text);
+    const struct notice_kind *kind = event_kind_find(name);
+    if (kind) {
+        agent_event(agent, (enum event_kind)(kind - event_kinds), values);
+        return;
+    }
+    log_err("event %s is not declared", name);
+    json_decref(values);
 }
 
 int
@@ -113,20 +112,6 @@ trim_heap(void *data)
     agent_timer(agent, &agent->trim_timer, TRIM_MS, trim_heap, agent);
 }
 
-/* Something that should be there could not be started. */
-__attribute__((format(printf, 2, 3))) static void
-start_alarm(struct agent *agent, const char *format, ...)
-{
-    va_list list;
-    if (agent->alarm_count == ARRAY_SIZE(agent->alarms))
-        return;
-    char *text = agent->alarms[agent->alarm_count++];
-    va_start(list, format);
-    vsnprintf(text, sizeof agent->alarms[0], format, list);
-    va_end(list);
-    log_err("%s", text);
-}
-
 /* ---- news, passed to the parts ---- */
 
 static void
@@ -138,8 +123,7 @@ on_ping(void *data, const char *name, bool silent)
         return;
     if (!silent && agent->channel)
         channel_heard(agent->channel, name);
-    agent_tell(agent, silent ? "host.silent" : "host.heard", json_pack("{s:s}", "which", name),
-               "host %s is %s on the network", name, silent ? "silent" : "heard");
+    agent_event(agent, silent ? EVENT_HOST_SILENT : EVENT_HOST_HEARD, notice_values("which", name));
     AGENT_FOR_PARTS(agent, network, host, silent);
 }
 
@@ -150,16 +134,15 @@ on_link(void *data, const char *name, unsigned link, bool down)
     struct agent *agent = data;
     if (down && agent->channel)
         channel_leave_link(agent->channel, name, link);
-    agent_tell(agent, down ? "link.down" : "link.up", json_pack("{s:s,s:i}", "which", name, "link", (int)link + 1),
-               "cluster link %u to host %s is %s", link + 1, name, down ? "down" : "up");
+    agent_event(agent, down ? EVENT_LINK_DOWN : EVENT_LINK_UP,
+                notice_values("which", name, "link", link + 1));
 }
 
 static void
 on_corosync(void *data, bool up)
 {
     struct agent *agent = data;
-    agent_tell(agent, up ? "corosync.up" : "corosync.down", NULL, "%s",
-               up ? "corosync is there" : "no corosync: hints do not go; nothing else changes");
+    agent_event(agent, up ? EVENT_COROSYNC_UP : EVENT_COROSYNC_DOWN, NULL);
     if (agent->ring)
         ring_look(agent->ring);
 }
@@ -173,7 +156,7 @@ on_joined(void *data, uint32_t id)
         return;
     if (agent->channel)
         channel_heard(agent->channel, host->name);
-    agent_tell(agent, "corosync.joined", json_pack("{s:s}", "which", host->name), "host %s is in the ring", host->name);
+    agent_event(agent, EVENT_COROSYNC_JOINED, notice_values("which", host->name));
 }
 
 static void
@@ -183,8 +166,8 @@ on_left(void *data, uint32_t id, enum membership_left why)
     const struct roster_host *host = roster_find_id(agent->host.roster, id);
     if (!host || host == agent->host.self)
         return;
-    agent_tell(agent, "corosync.left", json_pack("{s:s,s:s}", "which", host->name, "why", membership_left_name(why)),
-               "host %s is gone from the group: %s", host->name, membership_left_name(why));
+    agent_event(agent, EVENT_COROSYNC_LEFT,
+                notice_values("which", host->name, "why", membership_left_name(why)));
 }
 
 static void
@@ -251,8 +234,8 @@ on_ring_reloaded(void *data, int error)
     unsigned tries;
     (void)ring_state(agent->ring, &tries);
     if (tries <= RING_TRIES_ALARM)      /* then it becomes an alarm of `botella status` */
-        agent_tell(agent, "corosync.reload", NULL, "corosync had other hosts than the roster and was told to read its configuration%s%s",
-                   error ? ", which failed: " : "", error ? bot_strerror(error) : "");
+        agent_event(agent, EVENT_COROSYNC_RELOAD,
+                    notice_values("why", error ? bot_strerror(error) : NULL));
 }
 
 int
@@ -266,10 +249,10 @@ agent_set_roster(struct agent *agent, struct roster *roster)
         return error;
     }
     host_set_roster(&agent->host, roster);
-    agent_tell(agent, "roster.changed", json_pack("{s:I}", "generation", (json_int_t)roster->generation),
-               "roster %llu is in force: %u hosts", (unsigned long long)roster->generation, roster->host_count);
+    agent_event(agent, EVENT_ROSTER_CHANGED,
+                notice_values("generation", roster->generation, "count", roster->host_count));
     if (!agent->host.self)
-        agent_tell(agent, "roster.removed", NULL, "this host was removed from the cluster");
+        agent_event(agent, EVENT_ROSTER_REMOVED, NULL);
     if (agent->ring)
         ring_look(agent->ring);
     if (agent->channel)
@@ -314,9 +297,10 @@ start_channel(struct agent *agent)
     char why[256];
     int error = channel_open(&config, &agent->channel);
     if (pki_check(pki, agent->host.name, agent->host.uuid, time(NULL), why, sizeof why))
-        start_alarm(agent, "no commands between hosts: %s; put it back from a copy, or remove this host and join again", why);
+        alarm_raise(agent->start_alarms, ALARM_KEYS_INVALID, NULL, "why", why);
     else if (error)
-        start_alarm(agent, "no commands between hosts: the keys in %.100s cannot be used: %s", pki, bot_strerror(error));
+        alarm_raise(agent->start_alarms, ALARM_KEYS_INVALID, NULL, "folder", pki,
+                    "why", bot_strerror(error));
 }
 
 static void
@@ -328,8 +312,8 @@ start_ping(struct agent *agent)
     if (!error)
         error = ping_open(&config, &agent->ping);
     if (error)
-        start_alarm(agent, "no ping, failures of hosts are not noticed: %.100s: %s; each host has the same: copy it from another",
-                    path, bot_strerror(error));
+        alarm_raise(agent->start_alarms, ALARM_NO_PING, NULL, "file", path,
+                    "why", bot_strerror(error));
 }
 
 static void
@@ -340,7 +324,8 @@ start_ring(struct agent *agent)
         return;
     int error = ring_open(&config, &agent->ring);
     if (error)
-        start_alarm(agent, "corosync does not learn of changes of the roster: %s", bot_strerror(error));
+        alarm_raise(agent->start_alarms, ALARM_COROSYNC_UNMANAGED, NULL,
+                    "why", bot_strerror(error));
 }
 
 static void
@@ -351,7 +336,8 @@ start_parts(struct agent *agent)
         assert(i < AGENT_PARTS_MAX);
         int error = agent_parts[i]->open ? agent_parts[i]->open(agent, &self) : 0;
         if (error) {
-            start_alarm(agent, "%s does not start: %s", agent_parts[i]->name, bot_strerror(error));
+            alarm_raise(agent->start_alarms, ALARM_PART_FAILED, NULL, "part", agent_parts[i]->name,
+                        "why", bot_strerror(error));
             continue;
         }
         agent->parts[agent->part_count].part = agent_parts[i];
@@ -421,11 +407,15 @@ agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct c
         agent_close(agent);
         return error;
     }
+    agent->start_alarms = json_pack("{s:s}", "host", agent->host.name);
     start_ring(agent);
     start_parts(agent);                 /* before the network: their verbs must be there */
     start_channel(agent);
     start_ping(agent);
-    agent_tell(agent, "botellad.started", NULL, "botellad %s of host %s", PACKAGE_VERSION, agent->host.name);
+    const json_t *failures = json_object_get(agent->start_alarms, "alarms");
+    for (size_t i = 0; i < json_array_size(failures); i++)
+        log_err("%s", json_string_value(json_array_get(failures, i)));
+    agent_event(agent, EVENT_STARTED, notice_values("version", PACKAGE_VERSION));
     dispatch_resume(agent->dispatcher);
     trim_heap(agent);
     *ret_agent = agent;
@@ -464,5 +454,6 @@ agent_close(struct agent *agent)
     rpc_verbs_free(agent->peer_verbs);
     rpc_verbs_free(agent->stranger_verbs);
     host_clear(&agent->host);
+    json_decref(agent->start_alarms);
     free(agent);
 }

@@ -21,9 +21,9 @@
 #ifndef BOTELLA_DAEMON_AGENT_H
 #define BOTELLA_DAEMON_AGENT_H
 
+#include "api/alarm.h"
 #include "base/loop.h"
 #include "base/rpc.h"
-#include "base/subject.h"
 #include "cluster/channel.h"
 #include "cluster/host.h"
 #include "cluster/membership.h"
@@ -51,7 +51,7 @@ struct agent_part {
     void (*hint)(void *self, const struct roster_host *from, const json_t *hint);
     /* Our channel to 'host' is up (calls go), or down. */
     void (*channel)(void *self, const char *host, bool up);
-    /* Adds its members to the answer of "status", and its alarms (base/subject.h). */
+    /* Adds its members to the answer of "status", and its alarms (api/alarm.h). */
     void (*status)(void *self, json_t *status);
     /* Adds its members to what this host reports to the inventory (daemon/inventory/table.h). */
     void (*report)(void *self, json_t *report);
@@ -94,8 +94,7 @@ struct agent {
     json_t *protocols;                  /* dispatch/protocol.h; freed by the part "hosts" */
     uint64_t started_ms;
     qb_loop_timer_handle trim_timer;
-    char alarms[8][400];                /* from starting */
-    unsigned alarm_count;
+    json_t *start_alarms;               /* what could not be started (api/alarm.h) */
     struct { const struct agent_part *part; void *self; } parts[AGENT_PARTS_MAX];
     unsigned part_count;
     int exit_code;
@@ -108,10 +107,11 @@ void agent_close(struct agent *agent);
 /* Reads the configuration again (SIGHUP). */
 void agent_reload(struct agent *agent);
 
-/* Tells an event: to the log, to those who follow, to the list of `botella events`.  'text' is for people; 'body' (an
- * object, taken over, may be NULL) for programs.  Its "actor" is the user whose call causes it, else that of 'body', else "botellad". */
-void agent_tell(struct agent *agent, const char *event, json_t *body, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+/* Logs an event, stores it, and sends it to subscribers.  'values' (an object, taken over, may be NULL) become its members.
+ * Its "actor" is the user whose call causes it, else that of 'values', else "botellad". */
+void agent_event(struct agent *agent, enum event_kind kind, json_t *values);
+/* The same for the libraries that report events by name. */
+void agent_event_named(struct agent *agent, const char *name, json_t *values);
 
 /* Calls another host's botellad, as channel_call(). */
 int agent_call_host(struct agent *agent, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
@@ -126,9 +126,6 @@ void agent_timer_stop(struct agent *agent, qb_loop_timer_handle *timer);
 
 /* Sends a hint (an object, taken over) to the agents of the other hosts through corosync.  Lost when there is none. */
 void agent_hint(struct agent *agent, json_t *hint);
-
-/* Adds an alarm about this host to a status that is being built.  One that names a guest, volume or zone needs alarm_add(). */
-void agent_alarm(json_t *status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Makes 'roster' (taken over) ours: written, in force, corosync told, parts told.  Returns 0 or a negative error;
  * then the old one stays. */

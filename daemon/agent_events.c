@@ -30,6 +30,7 @@
 struct event {
     json_int_t time_ms, seq;
     uint64_t change; /* its place in the order of arrival */
+    bool has_guest;
     char host[ROSTER_NAME_SIZE];
     char line[]; /* as JSON */
 };
@@ -84,6 +85,7 @@ keep(struct agent_events *events, const json_t *json)
         return false;
     event->time_ms = json_number(json, "time_ms");
     event->seq = json_number(json, "seq");
+    event->has_guest = json_object_get(json, "guest");
     snprintf(event->host, sizeof event->host, "%s", host);
     while (at && compare(events->kept[at - 1], event) > 0)
         at--;
@@ -226,6 +228,8 @@ agent_events_add(struct agent_events *events, json_t *event)
         if (json_is_array(value) || json_is_object(value) ||
             json_string_length(value) > TEXT_BYTES_MAX)
             json_object_del(kept, key);
+    if (kept != event)
+        json_object_set_new(kept, "truncated", json_true());
     if (keep(events, kept))
         gossip_changed(events->agent->gossip);
     json_decref(kept);
@@ -238,7 +242,7 @@ agent_events_last(const struct agent_events *events, size_t limit, const char *h
     json_t *list = json_array();
     for (size_t i = events->count; list && i-- > 0 && json_array_size(list) < limit;) {
         if ((host && strcmp(events->kept[i]->host, host) != 0) ||
-            (guest && !strstr(events->kept[i]->line, "\"guest\":")))
+            (guest && !events->kept[i]->has_guest))
             continue;
         json_t *event = json_loads(events->kept[i]->line, 0, NULL);
         inventory_upgrade_record(inventory_known(events->agent->inventory), event);

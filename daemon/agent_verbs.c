@@ -33,18 +33,19 @@ add_reachability(struct agent *agent, const struct roster_host *host, json_t *js
         json_object_set_new(json, "heard_ms_ago",
                             ping.ever ? json_integer((json_int_t)(now_ms - ping.heard_ms)) : json_null());
         if (ping.silent)
-            agent_alarm(status, "host %s is %s on the network", host->name, ping.ever ? "silent" : "not heard");
+            alarm_raise(status, ALARM_HOST_SILENT, NULL, "which", host->name, "heard", ping.ever);
         for (unsigned link = 0; link < ROSTER_LINKS; link++)
             if (ping.link_down[link])
-                agent_alarm(status, "cluster link %u to host %s (%s) is down; the other one carries the traffic", link + 1,
-                            host->name, host->address[link]);
+                alarm_raise(status, ALARM_LINK_DOWN, NULL, "which", host->name, "link", link + 1,
+                            "address", host->address[link]);
     }
     if (agent->channel && channel_status(agent->channel, host->name, &channel)) {
         json_object_set_new(json, "channel", json_string(redial_state_name(channel.state)));
         json_object_set_new(json, "channel_since_ms", json_integer((json_int_t)(now_ms - channel.since_ms)));
         json_object_set_new(json, "channel_why", rpc_json_text(channel.why));
         if (channel.state != REDIAL_UP && channel.why[0])
-            agent_alarm(status, "no connection to host %s: %s", host->name, channel.why);
+            alarm_raise(status, ALARM_HOST_DISCONNECTED, NULL, "which", host->name,
+                        "why", channel.why);
     }
 }
 
@@ -75,11 +76,9 @@ add_ring(struct agent *agent, json_t *status)
     unsigned tries;
     enum ring_state state = agent->ring ? ring_state(agent->ring, &tries) : RING_UNKNOWN;
     if (state == RING_DIFFERS && tries > RING_TRIES_ALARM)
-        agent_alarm(status, "corosync has other hosts than the roster, and reading %s/corosync.conf again does not help: "
-                    "restart corosync (guests keep running)", agent->host.corosync_dir);
+        alarm_raise(status, ALARM_COROSYNC_OUTDATED, NULL, "folder", agent->host.corosync_dir);
     if (state == RING_FOREIGN)
-        agent_alarm(status, "corosync runs for another cluster: restart it, so that it reads %s/corosync.conf (guests keep running)",
-                    agent->host.corosync_dir);
+        alarm_raise(status, ALARM_COROSYNC_FOREIGN, NULL, "folder", agent->host.corosync_dir);
 }
 
 json_t *
@@ -92,18 +91,17 @@ agent_host_status(struct agent *agent)
                                "ca_host", roster->ca_host, "corosync", membership_up(agent->membership), "listening",
                                agent->channel && channel_listening(agent->channel), "up_ms",
                                (json_int_t)(clock_now_ms() - agent->started_ms), "version", PACKAGE_VERSION, "alarms",
-                               "alarm_subjects");
+                               "alarm_details");
     if (!status)
         return NULL;
-    for (unsigned i = 0; i < agent->alarm_count; i++)
-        agent_alarm(status, "%s", agent->alarms[i]);
+    alarm_add_all(status, agent->start_alarms);
     if (!agent->host.self)
-        agent_alarm(status, "this host was removed from the cluster: to rejoin, see botella join --help");
+        alarm_raise(status, ALARM_HOST_REMOVED, NULL);
     if (!membership_up(agent->membership))
-        agent_alarm(status, "no corosync: locks move slowly between hosts; nothing else is lost");
+        alarm_raise(status, ALARM_COROSYNC_DOWN, NULL);
     add_ring(agent, status);
     if (agent->channel && !channel_listening(agent->channel))
-        agent_alarm(status, "port %u is taken by another program: other hosts cannot connect", roster->port);
+        alarm_raise(status, ALARM_PORT_TAKEN, NULL, "port", roster->port);
     json_object_set_new(status, "hosts", json_hosts(agent, status));
     AGENT_FOR_PARTS(agent, status, status);
     inventory_add_alarms(agent->inventory, status);

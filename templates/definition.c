@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "templates/definition.h"
 
+#include "api/notice.h"
 #include "base/conf.h"
 #include "base/file.h"
 #include "base/rpc.h"
@@ -145,8 +146,7 @@ mark(struct change *change)
     if (wanted && guest_conf_foreign_disk(&change->old, why, sizeof why))
         return work_fail(work, BOT_EREFUSED, "guest %s cannot be a template: %s", change->name,
                          why);
-    snprintf(work->news, sizeof work->news, "guest %s: %s a template", change->name,
-             wanted ? "is now" : "is no longer");
+    work->event = notice_values("on", wanted);
     return wanted ? save_stopped(change) : save(change);
 }
 
@@ -234,7 +234,7 @@ move(struct change *change)
         return work_fail(work, BOT_EUNKNOWN, "guest %s was renamed, but not durably: %s",
                          change->name, bot_strerror(error));
     json_object_set_new(work->result, "name", json_string(to));
-    snprintf(work->news, sizeof work->news, "guest %s: renamed to %s", change->name, to);
+    work->event = notice_values("to", to);
     return 0;
 }
 
@@ -343,7 +343,7 @@ edit(struct change *change)
     json_object_set_new(work->result, "changed", json_boolean(differs));
     if (error || !differs || work_has(work, "dry_run"))
         return error;
-    snprintf(work->news, sizeof work->news, "guest %s: guest.conf edited", change->name);
+    work->event = notice_values();
     return save(change);
 }
 

@@ -2,6 +2,7 @@
 #include "templates/deploy.h"
 
 #include "api/args.h"
+#include "api/notice.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -411,11 +412,9 @@ deploy(struct deployment *job)
     if (dry_run)
         json_object_set_new(work->result, "dry_run", json_true());
     else
-        snprintf(work->news, sizeof work->news, "template %s: deployed as %s%s%s on volume %s",
-                 job->template, json_text(json_array_get(job->guests, 0), "name"),
-                 count > 1 ? " to " : "",
-                 count > 1 ? json_text(json_array_get(job->guests, count - 1), "name") : "",
-                 work->destination->label);
+        work->event = notice_values(
+            "first", json_text(json_array_get(job->guests, 0), "name"), "last",
+            count > 1 ? json_text(json_array_get(job->guests, count - 1), "name") : NULL);
     return 0;
 }
 

@@ -2,6 +2,7 @@
 #include "templates/iso.h"
 
 #include "api/args.h"
+#include "api/notice.h"
 #include "base/file.h"
 #include "base/file_use.h"
 #include "base/rpc.h"
@@ -240,8 +241,7 @@ add(struct work *work, const char *from, const char *name)
     error = describe(work, work->volume, name, images);
     work->result = json_incref(json_array_get(images, 0));
     json_decref(images);
-    snprintf(work->news, sizeof work->news, "volume %s: ISO image %.160s added",
-             work->volume->label, name);
+    work->event = notice_values("image", name);
     return error;
 }
 
@@ -332,8 +332,7 @@ iso_remove(struct work *work)
         return error;
     if (work_has(work, "dry_run"))
         return json_object_set_new(image, "dry_run", json_true()) ? -ENOMEM : 0;
-    snprintf(work->news, sizeof work->news, "volume %s: ISO image %.160s removed",
-             json_text(image, "volume"), json_text(image, "name"));
+    work->event = notice_values("image", json_text(image, "name"));
     error = file_remove(json_text(image, "path"));
     return error ? work_fail_at(work, error, json_text(image, "path")) : 0;
 }

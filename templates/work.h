@@ -41,7 +41,7 @@ struct work {
 
     json_t *result;
     json_t *referrers; /* rename: [{guest, volume, by_name}], whose rules had the old name */
-    char news[256];    /* text of the event about what was changed; "": nothing was */
+    json_t *event;     /* values of the event about what was changed; NULL: nothing was */
     char why[1024];
 };
 

@@ -5,7 +5,7 @@ zones_libzones_a_SOURCES = zones/zone.c zones/zone.h \
 	zones/path.c zones/path.h \
 	zones/reach.c zones/reach.h \
 	zones/wiring.c zones/wiring.h
-ZONES_LIBS = zones/libzones.a $(BASE_LIBS)
+ZONES_LIBS = zones/libzones.a $(API_LIBS) $(BASE_LIBS)
 EXTRA_DIST += zones/packages
 
 hypervisor_libhypervisor_a_SOURCES += \

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "zones/reach.h"
 
-#include "base/subject.h"
+#include "api/alarm.h"
+#include "api/verb.h"
 #include "base/scope.h"
 
 #include <stdio.h>
@@ -90,14 +91,27 @@ is_foreign(const struct reach *reach, const char *zone)
 
 /* --- objects ---------------------------------------------------------------------------------- */
 
+/* The target of a task is its verb's first argument, which may as well be a host, job or file. */
+static const char *
+zone_of_target(const struct reach *reach, const json_t *task)
+{
+    const char *call = text_of(task, "call"), *target = text_of(task, "target");
+    const struct api_verb *verb = call && target ? api_verb_by_call(call) : NULL;
+    const char *key = verb && verb->params[0].key ? verb->params[0].key : "";
+    if (strcmp(key, "guest") == 0 || strcmp(key, "guests") == 0)
+        return reach->lookup->guest(reach->data, target);
+    return strcmp(key, "volume") == 0 ? reach->lookup->volume(reach->data, target) : NULL;
+}
+
 const char *
 reach_zone_of(const struct reach *reach, const json_t *item)
 {
     static const struct {
         const char *key;
         bool is_volume;
-    } keys[] = { { "volume_uuid", true }, { "volume", true },  { "guest_uuid", false },
-                 { "guest", false },      { "target", false }, { "target", true } };
+    } keys[] = {
+        { "volume_uuid", true }, { "volume", true }, { "guest_uuid", false }, { "guest", false }
+    };
     const char *zone = text_of(item, "zone"), *several = NULL;
     if (zone && *zone)
         return zone;
@@ -113,7 +127,8 @@ reach_zone_of(const struct reach *reach, const json_t *item)
             return several; /* its name may be another guest's by now */
     }
     const json_t *args = json_object_get(item, "args");
-    return several || !args ? several : reach_zone_of(reach, args);
+    zone = several ? several : zone_of_target(reach, item);
+    return zone || !args ? zone : reach_zone_of(reach, args);
 }
 
 /* What a standby says about itself is for all of its zones. */
@@ -138,20 +153,26 @@ sees_subjects(const void *arg, const json_t *subjects)
     return json_array_size(subjects) > 0;
 }
 
-/* Whether events of this kind name no guest and no volume, unless they do so as data. */
+/* The peer may not raise alarms about other zones. */
+static bool
+has_no_foreign_subject(const void *reach, const json_t *subjects)
+{
+    const json_t *subject;
+    size_t i;
+    json_array_foreach(subjects, i, subject)
+        if (is_foreign(reach, reach_zone_of(reach, subject)))
+            return false;
+    return true;
+}
+
 static bool
 is_host_event(const struct reach *reach, const json_t *event)
 {
-    static const char *const prefixes[] = {
-        "botellad.", "corosync.", "failover.", "host.", "link.", "net_lease.", "roster.", "zone.",
-    };
-    const char *kind = text_of(event, "event"), *which = text_of(event, "which");
-    if (strcmp(kind, "host.rolling") == 0)
+    const char *which = text_of(event, "which");
+    unsigned subjects = event_subjects(event);
+    if (subjects & NOTICE_PEER)
         return which && reach_covers(reach, roster_find(reach->roster, which));
-    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
-        if (strncmp(kind, prefixes[i], strlen(prefixes[i])) == 0)
-            return true;
-    return false;
+    return subjects & NOTICE_HOST;
 }
 
 bool
@@ -159,6 +180,8 @@ reach_sees(const struct reach *reach, const json_t *item)
 {
     if (reach_is_equal(reach))
         return true;
+    if (text_of(item, "event") && event_subjects(item) & NOTICE_CLUSTER)
+        return false;
     if (json_object_get(item, "subjects"))
         return sees_subjects(reach, json_object_get(item, "subjects"));
     const char *zone = reach_zone_of(reach, item), *name = text_of(item, "host");
@@ -241,11 +264,11 @@ reach_report(const struct reach *reach, json_t *json, bool incoming)
     if (reach_is_manager(reach, reach->peer) || (!incoming && reach_is_equal(reach)))
         return json_incref(json);
     json_t *copy = json_copy(json);
-    if (!incoming)
-        alarm_keep_if(copy, sees_subjects, reach);
+    if (json_is_array(json_object_get(copy, "alarms")))
+        alarm_keep_if(copy, incoming ? has_no_foreign_subject : sees_subjects, reach);
     json_t *report = filter(reach, copy, false);
     /* An alarm that lost one of its subjects would be shown to more users. */
-    json_object_set(report, "alarm_subjects", json_object_get(copy, "alarm_subjects"));
+    json_object_set(report, "alarm_details", json_object_get(copy, "alarm_details"));
     json_decref(copy);
     drop_orphans(report);
     return report;
@@ -283,9 +306,8 @@ reach_events(const struct reach *reach, json_t *json, bool incoming)
         const char *name = text_of(event, "host");
         const struct roster_host *host = name ? roster_find(reach->roster, name) : NULL;
         bool may_tell = reach_covers(reach, host) && !is_foreign(reach, text_of(event, "zone"));
-        const char *what = text_of(event, "event");
-        /* Managers raise these for the whole cluster. */
-        if (what && strncmp(what, "alarm.", 6) == 0 && !reach_is_manager(reach, reach->peer))
+        const struct notice_kind *kind = event_kind_find(text_of(event, "event"));
+        if (kind && kind->subjects & NOTICE_CLUSTER && !reach_is_manager(reach, reach->peer))
             continue;
         if (incoming ? may_tell : reach_sees(reach, event))
             json_array_append(kept, event);

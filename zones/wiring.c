@@ -58,9 +58,12 @@ check_bond(json_t *findings, const json_t *links, const char *name, const json_t
         if (!is_port_of(link, bond))
             continue;
         ports++;
-        if (json_number(link, "bond_state") || !json_is_true(json_object_get(link, "carrier")))
-            wiring_add(findings, "error", "link", "link %s of bond %s on this host is down", port,
-                       name);
+        if (!json_number(link, "bond_state") && json_is_true(json_object_get(link, "carrier")))
+            continue;
+        wiring_add(findings, "error", "link", "link %s of bond %s on this host is down", port,
+                   name);
+        json_object_update_new(json_array_get(findings, json_array_size(findings) - 1),
+                               json_pack("{s:s, s:s}", "port", port, "bond", name));
     }
     if (ports == 1)
         wiring_add(findings, "warning", "bond", "bond %s has only one link", name);

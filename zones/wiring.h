@@ -8,7 +8,7 @@
 #include <jansson.h>
 
 /* Returns the findings for 'host' (may be NULL): [{ level: "error" | "warning", what, text }].
- * 'what' is "link" for a failure, else "stp", "bond" or "network". */
+ * 'what' is "link" for a failed "port" of a "bond", else "stp", "bond" or "network". */
 json_t *wiring_check(const json_t *links, const json_t *networks, const struct roster_host *host);
 void wiring_add(json_t *findings, const char *level, const char *what, const char *format, ...)
     __attribute__((format(printf, 4, 5)));

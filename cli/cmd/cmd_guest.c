@@ -2,7 +2,8 @@
 /* Guests: their life, failover. */
 #include "cli/cmd/cmd.h"
 #include "cli/run.h"
-#include "api/news.h"
+#include "api/message.h"
+#include "api/notice.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "cli/cmd/cmd_templates.h"
@@ -252,7 +253,7 @@ show_failover_status(const json_t *status)
                (long long)json_integer_value(json_object_get(host, "since_ms")) / 1000,
                orphan_reason(host));
     json_array_foreach(json_object_get(status, "unseen"), i, unseen)
-        puts(news_text("failover.unseen", unseen, text, sizeof text));
+        puts(message_render(alarm_kinds[ALARM_FAILOVER_UNSEEN].message, unseen, text, sizeof text));
 }
 
 int

@@ -319,8 +319,7 @@ logins_add_alarms(const struct logins *logins, json_t *status)
 {
     if (logins->directory_error[0] &&
         settings_get(logins->agent->settings, SETTINGS_DIRECTORY, DIRECTORY_KEY))
-        agent_alarm(status, "the last directory login on this host failed: %.240s",
-                    logins->directory_error);
+        alarm_raise(status, ALARM_DIRECTORY_FAILED, NULL, "why", logins->directory_error);
 }
 
 int

@@ -22,6 +22,17 @@ struct trial {
     } attempts[CHANNEL_COUNT];
 };
 
+static json_t *
+list_item(const json_t *alarm)
+{
+    static const char *const keys[] = { "id",   "text",     "hosts",  "since_ms",
+                                        "kind", "subjects", "values", NULL };
+    json_t *item = json_object();
+    for (const char *const *key = keys; *key; key++)
+        json_object_set(item, *key, json_object_get(alarm, *key));
+    return alarm_annotate(item);
+}
+
 static void
 on_list(struct rpc_request *request, json_t *args, void *data)
 {
@@ -32,10 +43,7 @@ on_list(struct rpc_request *request, json_t *args, void *data)
     json_object_foreach(alarms->seen, id, alarm) {
         json_t *hosts = json_object_get(alarm, "hosts");
         if (json_array_size(hosts) && json_array_size(list) < LIST_MAX)
-            json_array_append_new(list, json_pack("{s:s, s:s, s:O, s:I, s:O*}", "id", id, "text",
-                                                  json_text(alarm, "text"), "hosts", hosts,
-                                                  "since_ms", json_number(alarm, "since_ms"),
-                                                  "subjects", json_object_get(alarm, "subjects")));
+            json_array_append_new(list, list_item(alarm));
     }
     rpc_request_result(request, json_pack("{s:o, s:o}", "alarms", list, "unreachable",
                                           gossip_unreachable(alarms->agent->gossip)));

@@ -1,13 +1,24 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 dist_doc_DATA += docs/guide/alarms.md
 
+# The lists in botella-events(7) come from the table of kinds.
+MAN_PODS += docs/man/botella-events.7.pod
+EXTRA_DIST += api/notices.pl
+CLEANFILES += docs/man/botella-events.7.full
+docs/man/botella-events.7.full: docs/man/botella-events.7.pod api/notices.def api/notices.pl
+	@$(MKDIR_P) docs/man
+	$(AM_V_GEN)perl $(srcdir)/api/notices.pl pod <$< >$@.tmp && mv $@.tmp $@
+docs/man/botella-events.7: docs/man/botella-events.7.full
+	$(AM_V_GEN)$(pod_to_man)
+
 # The rules, without I/O.
 noinst_LIBRARIES += daemon/alarms/libalarms.a
 daemon_alarms_libalarms_a_SOURCES = \
+	daemon/alarms/legacy.c daemon/alarms/legacy.h \
 	daemon/alarms/seen.c daemon/alarms/seen.h \
 	daemon/alarms/syslog_url.c daemon/alarms/syslog_url.h \
 	daemon/alarms/told.c daemon/alarms/told.h
-ALARMS_LIBS = daemon/alarms/libalarms.a $(BASE_LIBS)
+ALARMS_LIBS = daemon/alarms/libalarms.a $(API_LIBS) $(BASE_LIBS)
 
 base_libbase_a_SOURCES += base/helper_main.c base/helper_main.h
 daemon_botellad_SOURCES += daemon/run/helper.c daemon/run/helper.h \

@@ -24,10 +24,8 @@ add_watchdog_alarms(struct volumes *volumes, json_t *status)
     for (const struct volume *volume = volumes ? volumes_first(volumes) : NULL; volume;
          volume = volume->next)
         if (!volume->lost && strcmp(volume->watchdog, "missing") == 0)
-            alarm_add(status, subject_volume(volume->uuid),
-                      "volume %s is fenced by time, and this host has no watchdog for it: mount "
-                      "it with -o watchdog=/dev/watchdog, or accept the risk with watchdog=off",
-                      volume->label);
+            alarm_raise(status, ALARM_NO_WATCHDOG, subject_volume(volume->uuid),
+                        "volume", volume->label);
 }
 
 static void
@@ -36,8 +34,8 @@ add_status(void *self, json_t *status)
     const struct alarms *alarms = self;
     for (unsigned channel = CHANNEL_SYSLOG; channel < CHANNEL_COUNT; channel++)
         if (alarms->routes[channel].error[0])
-            agent_alarm(status, "this host cannot send alarms by %s: %s",
-                        alarms_channel_name(channel), alarms->routes[channel].error);
+            alarm_raise(status, ALARM_CHANNEL_FAILED, NULL, "channel", alarms_channel_name(channel),
+                        "why", alarms->routes[channel].error);
     add_watchdog_alarms(alarms->agent->volumes, status);
 }
 

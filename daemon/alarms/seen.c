@@ -1,104 +1,95 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/alarms/seen.h"
 
-#include "base/subject.h"
 #include "base/rpc.h"
-#include "base/scope.h"
-#include "base/siphash.h"
 #include "base/table.h"
+#include "daemon/alarms/legacy.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #define TEXT_SIZE 400
-#define CLAUSE_WORDS_MIN 4
 
-static bool
-is_local(const char *text)
+struct round {
+    json_t *seen;
+    json_t *typed; /* { LEGACY ID: an alarm with a kind that is reported now } */
+    const struct alarm_time *time;
+};
+
+static json_t *
+find_or_add(const struct round *round, const char *id)
 {
-    return strstr(text, "this host");
+    if (!json_object_get(round->seen, id))
+        json_object_set_new(round->seen, id,
+                            notice_values("id", id, "hosts", json_array(), "subjects", json_array(),
+                                          "since_ms", round->time->wall_ms, "first_ms",
+                                          round->time->now_ms));
+    return json_object_get(round->seen, id);
 }
 
-/* A name may be a number. */
+/* Returns whether 'host' is the first in this round, whose text is taken. */
 static bool
-precedes_name(const char *word)
+add_reporter(const struct round *round, json_t *alarm, const char *host, const char *text,
+             bool is_local)
 {
-    static const char *const words[] = { "guest", "guests", "host", "volume", "job", "zone" };
-    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        if (strcmp(word, words[i]) == 0)
-            return true;
-    return false;
-}
-
-static bool
-is_number(const char *word)
-{
-    return *word >= '0' && *word <= '9' && !word[strspn(word, "0123456789.,:-%")];
-}
-
-void
-alarm_id(const char *host, const char *text, char ret_id[ALARM_ID_SIZE])
-{
-    static const uint8_t key[16];
-    char words[TEXT_SIZE], identity[TEXT_SIZE + 80], *rest = NULL;
-    const char *previous = "";
-    bool is_unit = false;
-    unsigned count = 0;
-    /* What a host says of another depends on whether it has heard it since its own start. */
-    const char *unheard = strstr(text, " is not heard on the network");
-    snprintf(words, sizeof words, "%.*s%s", unheard ? (int)(unheard - text) : TEXT_SIZE, text,
-             unheard ? " is silent on the network" : "");
-    int used = snprintf(identity, sizeof identity, "%.63s", is_local(text) ? host : "");
-    for (char *word = strtok_r(words, " ", &rest); word; word = strtok_r(NULL, " ", &rest)) {
-        char *last = word + strlen(word) - 1;
-        bool ends = ++count >= CLAUSE_WORDS_MIN && (*last == ':' || *last == ';');
-        if (ends)
-            *last = '\0';
-        bool is_quantity = is_number(word) && !precedes_name(previous);
-        if (!is_quantity && !is_unit)
-            used += snprintf(identity + used, sizeof identity - (size_t)used, " %s", word);
-        if (ends)
-            break;
-        is_unit = is_quantity;
-        previous = word;
-    }
-    snprintf(ret_id, ALARM_ID_SIZE, "%016llx",
-             (unsigned long long)siphash24(key, identity, (size_t)used));
+    char shown[TEXT_SIZE];
+    json_t *hosts = json_object_get(alarm, "hosts");
+    const char *last = json_string_value(json_array_get(hosts, json_array_size(hosts) - 1));
+    if (!last || strcmp(last, host) != 0)
+        json_array_append_new(hosts, json_string(host));
+    if (last)
+        return false;
+    if (is_local)
+        snprintf(shown, sizeof shown, "host %s: %s", host, text);
+    else
+        snprintf(shown, sizeof shown, "%s", text);
+    json_object_update_new(alarm, notice_values("text", shown, "host", is_local ? host : NULL,
+                                                "last_ms", round->time->now_ms));
+    return true;
 }
 
 static void
-observe(json_t *seen, const char *host, const char *text, json_t *subjects,
-        const struct alarm_time *time)
+copy_member(json_t *to, const json_t *from, const char *key)
 {
-    char id[ALARM_ID_SIZE], shown[TEXT_SIZE];
-    alarm_id(host, text, id);
-    json_t *alarm = json_object_get(seen, id);
-    if (!alarm) {
-        alarm = json_pack("{s:s, s:[], s:s*, s:I, s:I}", "id", id, "hosts", "host",
-                          is_local(text) ? host : NULL, "since_ms", (json_int_t)time->wall_ms,
-                          "first_ms", (json_int_t)time->now_ms);
-        if (json_object_set_new(seen, id, alarm))
-            return;
+    if (json_object_set(to, key, json_object_get(from, key)))
+        json_object_del(to, key);
+}
+
+static void
+observe_typed(const struct round *round, const char *host, const char *text, const json_t *details)
+{
+    char id[ALARM_ID_SIZE], legacy[ALARM_ID_SIZE];
+    alarm_id(host, details, id);
+    legacy_id(host, text, legacy);
+    json_t *alarm = find_or_add(round, id), *before = json_object_get(round->seen, legacy);
+    if (!add_reporter(round, alarm, host, text, alarm_is_local(details)))
+        return;
+    copy_member(alarm, details, "kind");
+    copy_member(alarm, details, "subjects");
+    copy_member(alarm, details, "values");
+    json_object_set_new(alarm, "legacy_id", json_string(legacy));
+    json_object_set(round->typed, legacy, alarm);
+    if (before && before != alarm) { /* an older host has reported it so far */
+        copy_member(alarm, before, "since_ms");
+        copy_member(alarm, before, "first_ms");
+        json_object_del(round->seen, legacy);
     }
-    json_t *hosts = json_object_get(alarm, "hosts");
-    const char *last = json_string_value(json_array_get(hosts, json_array_size(hosts) - 1));
-    /* The text and its subjects come from one host; an older one has no subjects. */
-    if (!last || (subjects && !json_array_size(json_object_get(alarm, "subjects")))) {
-        json_object_set_new(alarm, "subjects", subjects ? json_incref(subjects) : json_array());
-        if (is_local(text))
-            snprintf(shown, sizeof shown, "host %s: %s", host, text);
-        else
-            snprintf(shown, sizeof shown, "%s", text);
-        json_object_set_new(alarm, "text", rpc_json_text(shown));
-        json_object_set_new(alarm, "last_ms", json_integer(time->now_ms));
-    }
-    if (!last || strcmp(last, host) != 0)
-        json_array_append_new(hosts, json_string(host));
+}
+
+static void
+observe_untyped(const struct round *round, const char *host, const char *text)
+{
+    char id[ALARM_ID_SIZE];
+    legacy_id(host, text, id);
+    json_t *alarm = json_object_get(round->typed, id);
+    add_reporter(round, alarm ? alarm : find_or_add(round, id), host, text, legacy_is_local(text));
 }
 
 void
 alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *time)
 {
+    json_auto_t *typed = json_object();
+    const struct round round = { seen, typed, time };
     json_t *alarm, *report, *text;
     const char *id, *host;
     void *next;
@@ -107,8 +98,13 @@ alarms_observe(json_t *seen, const json_t *reports, const struct alarm_time *tim
         json_object_set_new(alarm, "hosts", json_array());
     json_object_foreach((json_t *)reports, host, report)
         json_array_foreach(json_object_get(report, "alarms"), i, text)
-            if (json_is_string(text))
-                observe(seen, host, json_string_value(text), alarm_subjects(report, i), time);
+            if (json_is_string(text) && alarm_details(report, i))
+                observe_typed(&round, host, json_string_value(text), alarm_details(report, i));
+    /* These come second, so that their text is never shown under another alarm's subjects. */
+    json_object_foreach((json_t *)reports, host, report)
+        json_array_foreach(json_object_get(report, "alarms"), i, text)
+            if (json_is_string(text) && !alarm_details(report, i))
+                observe_untyped(&round, host, json_string_value(text));
     json_object_foreach_safe(seen, next, id, alarm)
         if (!json_array_size(json_object_get(alarm, "hosts")) &&
             time->now_ms - json_number(alarm, "last_ms") >= time->delay_ms)

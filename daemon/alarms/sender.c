@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/alarms/syslog_url.h"
 #include "daemon/alarms/told.h"
+#include "daemon/dispatch/protocol.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/settings.h"
@@ -23,6 +24,7 @@
 #define RETRY_MIN_MS 2000
 #define RETRY_MAX_MS 60000
 #define SEND_MS 90000
+#define KINDS_PROTOCOL 3
 /* Summands of a rank.  Among equals the sender stays, as a handover can repeat a notice. */
 enum { RANK_ANY = 1, RANK_SENDER = 1, RANK_LISTED = 2, RANK_MANAGER = 4 };
 
@@ -148,9 +150,10 @@ tell_events(struct alarms *alarms)
     size_t i;
     json_array_foreach(notices, i, notice) {
         bool raised = strcmp(json_text(notice, "state"), "raised") == 0;
-        agent_tell(alarms->agent, raised ? "alarm.raised" : "alarm.cleared",
-                   json_pack("{s:s}", "alarm", json_text(notice, "id")), "%s%s",
-                   raised ? "" : "cleared: ", json_text(notice, "text"));
+        agent_event(alarms->agent, raised ? EVENT_ALARM_RAISED : EVENT_ALARM_CLEARED,
+                    notice_values("alarm", json_text(notice, "id"),
+                                  "alarm_kind", rpc_args_text(notice, "kind"),
+                                  "message", json_text(notice, "text")));
         told_confirm(alarms->told, 1u << CHANNEL_EVENT, notice);
     }
     json_decref(notices);
@@ -268,6 +271,7 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
     struct told_input input = {
         .seen = alarms->seen,
         .away = away,
+        .has_older_hosts = protocol_of_cluster(alarms->agent) < KINDS_PROTOCOL,
         .time = { (int64_t)clock_now_ms(), clock_wall_ns() / (int64_t)NS_PER_MS,
                   (int64_t)duration_ms(alarms, "delay") },
     };

@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/alarms/told.h"
 
+#include "base/rpc.h"
 #include "base/table.h"
 
 #include <string.h>
-
-#define OVERFLOW_TEXT "there are too many alarms to notify each one; see botella alarm ls"
 
 static unsigned
 bits(const json_t *entry, const char *key)
@@ -46,6 +45,35 @@ make_room(json_t *state, size_t needed, size_t *used)
     return *used + needed <= TOLD_BYTES_MAX;
 }
 
+static void
+link_entry(json_t *entry, const char *key, const json_t *alarm)
+{
+    json_object_set(entry, "kind", json_object_get(alarm, "kind"));
+    if (strcmp(key, json_text(alarm, "id")) != 0)
+        json_object_set(entry, "alarm", json_object_get(alarm, "id"));
+}
+
+/* Returns the alarms of input->seen by the keys that they have, or will get, in 'state'. */
+static json_t *
+by_key(const json_t *state, const struct told_input *input)
+{
+    json_auto_t *linked = json_object(); /* { ID: KEY } */
+    json_t *alarms = json_object(), *entry, *alarm;
+    const char *id, *key;
+    json_object_foreach((json_t *)state, key, entry)
+        json_object_set_new(linked, rpc_args_text(entry, "alarm"), json_string(key));
+    json_object_foreach((json_t *)input->seen, id, alarm) {
+        const char *legacy = rpc_args_text(alarm, "legacy_id");
+        entry = json_object_get(state, legacy);
+        bool is_free = entry ? !json_object_get(entry, "alarm") : input->has_older_hosts;
+        key = json_object_get(state, id) ? id : rpc_args_text(linked, id);
+        if (!key)
+            key = legacy && is_free && !json_object_get(alarms, legacy) ? legacy : id;
+        json_object_set(alarms, key, alarm);
+    }
+    return alarms;
+}
+
 /* Returns false if there is no room.  '*used' is the size of 'state'; NULL: there is no limit. */
 static bool
 raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
@@ -57,11 +85,17 @@ raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
         json_object_set(entry, "raised_ms", json_object_get(alarm, "since_ms"));
         json_object_del(entry, "cleared_ms");
     }
+    if (entry && used && !json_object_get(entry, "kind") && *used < TOLD_BYTES_MAX) {
+        *used -= bytes_of(entry);
+        link_entry(entry, id, alarm);
+        *used += bytes_of(entry);
+    }
     if (entry)
         return true;
     entry = json_pack("{s:s, s:O, s:O*, s:I, s:i, s:i}", "text", json_text(alarm, "text"), "hosts",
                       json_object_get(alarm, "hosts"), "host", json_object_get(alarm, "host"),
                       "raised_ms", json_number(alarm, "since_ms"), "raised", 0, "cleared", 0);
+    link_entry(entry, id, alarm);
     size_t needed = bytes_of(entry) + ALARM_ID_SIZE + 4;
     if (used && !make_room(state, needed, used)) {
         json_decref(entry);
@@ -75,19 +109,20 @@ raise_alarm(json_t *state, const char *id, const json_t *alarm, size_t *used)
 
 /* Returns whether some did not fit. */
 static bool
-raise_due(json_t *state, const struct told_input *input)
+raise_due(json_t *state, json_t *alarms, const struct told_input *input)
 {
     size_t used = bytes_of(state);
     bool overflow = false;
     const char *id;
     json_t *alarm;
-    json_object_foreach((json_t *)input->seen, id, alarm)
+    json_object_foreach(alarms, id, alarm)
         if (json_array_size(json_object_get(alarm, "hosts")) &&
             input->time.now_ms - json_number(alarm, "first_ms") >= input->time.delay_ms)
             overflow |= !raise_alarm(state, id, alarm, &used);
     if (overflow) {
-        alarm = json_pack("{s:s, s:[], s:I}", "text", OVERFLOW_TEXT, "hosts", "since_ms",
-                          (json_int_t)input->time.wall_ms);
+        const struct notice_kind *kind = &alarm_kinds[ALARM_OVERFLOW];
+        alarm = notice_values("kind", kind->name, "text", kind->message, "hosts", json_array(),
+                              "since_ms", input->time.wall_ms);
         raise_alarm(state, TOLD_OVERFLOW_ID, alarm, NULL);
         json_decref(alarm);
     }
@@ -100,9 +135,10 @@ told_step(json_t *state, const struct told_input *input)
     const char *id;
     json_t *entry;
     void *next;
-    bool overflow = input->may_raise && raise_due(state, input);
+    json_auto_t *alarms = by_key(state, input);
+    bool overflow = input->may_raise && raise_due(state, alarms, input);
     json_object_foreach_safe(state, next, id, entry) {
-        bool stands = json_object_get(input->seen, id) ||
+        bool stands = json_object_get(alarms, id) ||
                       json_object_get(input->away, json_text(entry, "host")) ||
                       (overflow && strcmp(id, TOLD_OVERFLOW_ID) == 0);
         if (!stands && !has_cleared(entry))
@@ -115,9 +151,9 @@ told_step(json_t *state, const struct told_input *input)
 static json_t *
 notice_of(const char *id, const json_t *entry, const char *state, const char *time_key)
 {
-    return json_pack("{s:s, s:s, s:s, s:O?, s:I}", "id", id, "state", state, "text",
+    return alarm_annotate(json_pack("{s:s, s:s, s:s, s:O?, s:I, s:s*}", "id", id, "state", state, "text",
                      json_text(entry, "text"), "hosts", json_object_get(entry, "hosts"), "time_ms",
-                     json_number(entry, time_key));
+                     json_number(entry, time_key), "kind", rpc_args_text(entry, "kind")));
 }
 
 json_t *

@@ -2,12 +2,15 @@
 /*
  * Which channel has been told of which alarm.  No I/O, no clock.  The state is an object
  *
- *      ID: { text, hosts, host?, raised_ms, cleared_ms?, raised, cleared }
+ *      ID: { text, hosts, host?, raised_ms, cleared_ms?, raised, cleared, kind?, alarm? }
  *
  * 'raised' and 'cleared' have a bit for each channel that has been told so.  An entry stays until
  * all channels know that it has cleared, so a channel that was down catches up.
  *
- * A notice is { id, state: "raised" | "cleared", text, hosts, time_ms }.
+ * An alarm that is raised under its legacy ID (legacy.h) clears under it; 'alarm' is its own ID.
+ *
+ * A notice is { id, state: "raised" | "cleared", text, hosts, time_ms }, and for an alarm with a
+ * kind also { kind, severity, runbook }.
  */
 #ifndef BOTELLA_DAEMON_ALARMS_TOLD_H
 #define BOTELLA_DAEMON_ALARMS_TOLD_H
@@ -26,6 +29,7 @@ struct told_input {
     unsigned channels;  /* the bits of those that are configured */
     bool may_raise;
     struct alarm_time time;
+    bool has_older_hosts; /* one of them may become the sender, and knows only legacy IDs */
 };
 
 void told_step(json_t *state, const struct told_input *input);

@@ -17,16 +17,13 @@ static const char *const calls[] = {
 static void
 tell_backup(struct agent *agent, const json_t *args, json_t *progress, json_t *report)
 {
-    const char *guest = json_text(report, "guest");
     json_t *body = json_copy(report);
     json_object_set(body, "target", json_object_get(args, "to"));
     json_object_set(body, "session", json_object_get(progress, "session"));
     if (json_is_true(json_object_get(report, "ok")))
-        agent_tell(agent, "backup.done", body, "guest %s: backed up to %s as %s", guest,
-                   json_text(args, "to"), json_text(report, "point"));
+        agent_event(agent, EVENT_BACKUP_DONE, body);
     else
-        agent_tell(agent, "backup.failed", body, "guest %s: backup failed: %s", guest,
-                   json_text(report, "error"));
+        agent_event(agent, EVENT_BACKUP_FAILED, body);
 }
 
 static void
@@ -41,8 +38,7 @@ observe(struct agent *agent, const json_t *args, json_t *progress)
         return;
     inventory_refresh(agent->inventory, json_text(restored, "volume_uuid"),
                       json_text(restored, "guest"));
-    agent_tell(agent, "guest.restored", json_copy(restored), "guest %s: restored from %s",
-               json_text(restored, "guest"), json_text(restored, "point"));
+    agent_event(agent, EVENT_GUEST_RESTORED, json_copy(restored));
 }
 
 static void

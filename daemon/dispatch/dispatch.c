@@ -651,11 +651,10 @@ void
 dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status)
 {
     if (dispatcher->audit.file.failed)
-        agent_alarm(status, "this host cannot write its audit log %.200s: is the disk full?",
-                    dispatcher->audit.file.path);
+        alarm_raise(status, ALARM_AUDIT_UNWRITABLE, NULL, "file", dispatcher->audit.file.path);
     if (dispatcher->users_socket_error)
-        agent_alarm(status, "only root can use this host: %.100s/users.sock cannot be opened: %s",
-                    dispatcher->agent->host.run_dir, bot_strerror(dispatcher->users_socket_error));
+        alarm_raise(status, ALARM_USERS_SOCKET, NULL, "folder", dispatcher->agent->host.run_dir,
+                    "why", bot_strerror(dispatcher->users_socket_error));
 }
 
 int

@@ -158,7 +158,7 @@ filter_status(const struct filter *filter, json_t *status)
 {
     static const char *const keys[] = {
         "host",  "cluster", "cluster_uuid", "profile",    "up_ms",           "version",
-        "hosts", "alarms",  "failover",     "migrations", "cluster_volumes", "alarm_subjects",
+        "hosts", "alarms",  "failover",     "migrations", "cluster_volumes", "alarm_details",
     };
     static const char *const failover_keys[] = { "armed", "hosts" };
     json_t *guests = inventory_list(filter->table, NULL, 0, SIZE_MAX, NULL);
@@ -190,7 +190,7 @@ filter_events(const struct filter *filter, json_t *result)
 {
     json_t *events = json_object_get(result, "events");
     const json_t *selected = json_object_get(result, "selected");
-    if (selected && !viewer_sees_event(filter->viewer, filter->table, selected))
+    if (selected && !viewer_record_role(filter->viewer, filter->table, selected))
         json_object_del(result, "selected");
     keep_if(filter, events, sees_event);
     while (json_array_size(events) > limit_of(filter, 50))

@@ -152,22 +152,19 @@ viewer_sees_subjects(const struct viewer *viewer, const struct inventory_table *
     return sees;
 }
 
-/* A deployment names guests that the viewers of its template need not see. */
-static bool
-is_deployment(const json_t *object, const char *key)
-{
-    return strncmp(json_text(object, key), "template.deploy", strlen("template.deploy")) == 0;
-}
-
 bool
 viewer_sees_event(const struct viewer *viewer, const struct inventory_table *table,
                   const json_t *event)
 {
-    const char *guest = rpc_args_text(event, "guest");
-    if (access_on_zone(&viewer->rights, rpc_args_text(event, "zone")) ||
-        viewer_is(viewer, rpc_args_text(event, "actor")))
+    unsigned subjects = event_subjects(event);
+    if (viewer->rights.cluster || subjects & NOTICE_CLUSTER)
+        return viewer->rights.cluster;
+    if (viewer_is(viewer, rpc_args_text(event, "actor")))
         return true;
-    return guest && !is_deployment(event, "event") && viewer_record_role(viewer, table, event);
+    if (subjects & NOTICE_IN_ZONE && access_on_zone(&viewer->rights, rpc_args_text(event, "zone")))
+        return true;
+    return subjects & NOTICE_GUEST && rpc_args_text(event, "guest") &&
+           viewer_record_role(viewer, table, event);
 }
 
 enum api_right
@@ -176,7 +173,8 @@ viewer_task_role(const struct viewer *viewer, const struct inventory_table *tabl
 {
     if (viewer_is(viewer, rpc_args_text(task, "owner")))
         return API_RIGHT_ADMIN;
-    if (is_deployment(task, "call") || !rpc_args_text(task, "guest"))
+    /* A deployment names guests that the viewers of its template need not see. */
+    if (strcmp(json_text(task, "call"), "template.deploy") == 0 || !rpc_args_text(task, "guest"))
         return viewer_role(viewer, table, rpc_args_text(task, "volume"), NULL);
     return viewer_record_role(viewer, table, task);
 }

@@ -44,8 +44,7 @@ guests_set_maintenance(struct guests *guests, struct rpc_request *request, bool 
     if (!on)
         start_waiting(guests);
     if (on != was)
-        agent_tell(guests->agent, "host.maintenance", json_pack("{s:b}", "on", on), "this host %s", on ? "is in maintenance: it accepts no guests"
-                                                                                                   : "accepts guests again");
+        agent_event(guests->agent, EVENT_HOST_MAINTENANCE, notice_values("on", on));
     return true;
 }
 
@@ -99,8 +98,7 @@ on_failover_arm(struct rpc_request *request, json_t *args, void *data)
     struct guests *guests = data;
     bool armed = json_is_true(json_object_get(args, "armed"));
     failover_arm(guests->failover, armed);
-    agent_tell(guests->agent, armed ? "failover.armed" : "failover.disarmed", NULL, "failover: this host %s",
-               armed ? "is armed again" : "is disarmed");
+    agent_event(guests->agent, armed ? EVENT_FAILOVER_ARMED : EVENT_FAILOVER_DISARMED, NULL);
     rpc_request_result(request, NULL);
 }
 
@@ -118,7 +116,7 @@ on_release(struct rpc_request *request, json_t *args, void *data)
     }
     int error = failover_release(guests->failover, host, &was);
     if (!error && was)
-        agent_tell(guests->agent, "host.released", json_pack("{s:s}", "which", host), "host %s: released from quarantine", host);
+        agent_event(guests->agent, EVENT_HOST_RELEASED, notice_values("which", host));
     rpc_request_result(request, json_pack("{s:s, s:b}", "host", host, "was_quarantined", was));
 }
 

@@ -132,6 +132,19 @@ guests_identity_check(void *self, const char *mount_point, const struct guest_co
     return error;
 }
 
+static void
+raise_same_uuid(json_t *status, const struct inventory_table *table,
+                const struct inventory_entry *first, const struct inventory_entry *second)
+{
+    json_auto_t *one = inventory_view(table, first);
+    json_auto_t *other = inventory_view(table, second);
+    json_t *subjects = json_pack("[oo]", inventory_subject(table, first->volume, first->name),
+                                 inventory_subject(table, second->volume, second->name));
+    alarm_raise(status, ALARM_SAME_UUID, subjects, "first", first->name, "first_volume",
+                json_text(one, "volume_label"), "second", second->name, "second_volume",
+                json_text(other, "volume_label"));
+}
+
 void
 guests_identity_alarms(struct guests *guests, json_t *status)
 {
@@ -139,7 +152,7 @@ guests_identity_alarms(struct guests *guests, json_t *status)
     const struct inventory_table *table = inventory_table(inventory);
     const struct inventory_entry *pairs[ALARMS_MAX][2];
     json_t *seen = json_object(); /* UUID: index of its first entry */
-    char uuid[37], one[160], other[160];
+    char uuid[37];
     size_t count = 0;
     for (size_t i = 0; i < table->count && count < ALARMS_MAX; i++) {
         const struct inventory_entry *entry = table->entries[i];
@@ -157,12 +170,7 @@ guests_identity_alarms(struct guests *guests, json_t *status)
     }
     json_decref(seen);
     for (size_t i = 0; i < count; i++) {
-        json_t *subjects = json_array();
-        for (size_t n = 0; n < 2; n++)
-            json_array_append_new(subjects,
-                                  inventory_subject(table, pairs[i][n]->volume, pairs[i][n]->name));
-        alarm_add(status, subjects, "guests %s and %s have the same UUID; " REMEDY,
-                  describe(table, pairs[i][0], one), describe(table, pairs[i][1], other));
+        raise_same_uuid(status, table, pairs[i][0], pairs[i][1]);
         inventory_refresh(inventory, pairs[i][0]->volume, pairs[i][0]->name);
         inventory_refresh(inventory, pairs[i][1]->volume, pairs[i][1]->name);
     }

@@ -64,8 +64,8 @@ void guests_disks_gone(struct guests *guests, struct volume *volume);
 /* Adds what people and other hosts may ask about guests, their moves and failover. */
 int guests_add_verbs(struct guests *guests) BOT_CHECK_RESULT;
 
-/* Why 'guest' stands still though nobody has paused it; "" if that is not so. */
-const char *guests_pause_reason(const struct guest *guest);
+/* Returns "io-error" or "space" if storage has paused the guest, else NULL. */
+const char *guests_pause_cause(const struct guest *guest);
 /* Returns a guest of this host as the subject of an alarm. */
 json_t *guests_subject(const struct agent *agent, const struct guest *guest);
 

@@ -8,7 +8,6 @@
 #include "daemon/guests/net_lease.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/plan/plan.h"
-#include "api/news.h"
 #include "base/table.h"
 
 #include "base/clock.h"
@@ -18,14 +17,14 @@
 #define UNSEEN_SUBJECTS_MAX 16
 
 const char *
-guests_pause_reason(const struct guest *guest)
+guests_pause_cause(const struct guest *guest)
 {
     const struct guest_machine *machine = guest_machine(guest);
     if (machine->state != GUEST_PAUSED || machine->paused_by & GUEST_PAUSED_ADMIN)
-        return "";
+        return NULL;
     if (machine->paused_by & GUEST_PAUSED_ERROR)
-        return "a disk returns I/O errors; retrying every 30 s";
-    return machine->paused_by & GUEST_PAUSED_SPACE ? "its volume is full; it resumes automatically when space is available" : "";
+        return "io-error";
+    return machine->paused_by & GUEST_PAUSED_SPACE ? "space" : NULL;
 }
 
 json_t *
@@ -43,14 +42,12 @@ static void
 alarm_guest(void *arg, struct guest *guest)
 {
     const struct walk *walk = arg;
-    const char *reason = guests_pause_reason(guest);
-    if (reason[0])
-        alarm_add(walk->status, guests_subject(walk->agent, guest),
-                  "guest %s is paused: %s", guest_name(guest), reason);
+    const char *cause = guests_pause_cause(guest);
+    if (cause)
+        alarm_raise(walk->status, ALARM_GUEST_PAUSED, guests_subject(walk->agent, guest),
+                    "cause", cause);
     if (guest_machine(guest)->state == GUEST_CRASHED)
-        alarm_add(walk->status, guests_subject(walk->agent, guest),
-                  "guest %s is down, as its QEMU crashed repeatedly: see %s.qemu.log in /var/lib/botella/log, then botella start %s",
-                  guest_name(guest), guest_name(guest), guest_name(guest));
+        alarm_raise(walk->status, ALARM_GUEST_CRASHED, guests_subject(walk->agent, guest));
 }
 
 /* What is wrong, since when, and the way back. */
@@ -59,20 +56,16 @@ add_alarms(struct guests *guests, json_t *status)
 {
     const json_t *host;
     uint64_t now_ns = clock_now_ns();
-    char age[32];
     size_t i;
     for (const struct volume *volume = volumes_first(guests->agent->volumes); volume; volume = volume->next)
         if (volume->known && volume->lost)
-            alarm_add(status, subject_volume(volume->uuid),
-                      "this host has lost volume %s %s ago: %s; to recover: umount %s, then mount it again",
-                      volume->label, text_duration((now_ns - volume->lost_ns) / NS_PER_MS, age, sizeof age),
-                      volume->lost_why, volume->mount_point);
+            alarm_raise(status, ALARM_VOLUME_LOST, subject_volume(volume->uuid),
+                        "volume", volume->label, "age_ms", (now_ns - volume->lost_ns) / NS_PER_MS,
+                        "why", volume->lost_why, "mount_point", volume->mount_point);
     json_array_foreach(json_object_get(json_object_get(status, "failover"), "hosts"), i, host)
         if (json_is_true(json_object_get(host, "quarantined")))
-            agent_alarm(status, "host %s is in quarantine for %s, as it died three times in an hour: it accepts no guests until "
-                        "`botella host release %s`", json_text(host, "host"),
-                        text_duration((unsigned long long)json_number(host, "quarantined_ms"), age, sizeof age),
-                        json_text(host, "host"));
+            alarm_raise(status, ALARM_HOST_QUARANTINED, NULL, "which", json_text(host, "host"),
+                        "age_ms", json_number(host, "quarantined_ms"));
 }
 
 /* Guests that stay down though they are wanted. */
@@ -84,8 +77,9 @@ alarm_orphans(const struct inventory_table *table, json_t *status, const json_t 
     json_array_foreach(orphans, i, orphan) {
         const char *reason = rpc_args_text(orphan, "reason");
         if (reason && reason[0] && !json_is_true(json_object_get(orphan, "starting")))
-            alarm_add(status, inventory_subject(table, json_text(orphan, "volume"), json_text(orphan, "guest")),
-                      "guest %s is down (desired state: running): %s", rpc_args_text(orphan, "guest"), reason);
+            alarm_raise(status, ALARM_GUEST_DOWN,
+                        inventory_subject(table, json_text(orphan, "volume"), json_text(orphan, "guest")),
+                        "why", reason);
     }
 }
 
@@ -109,11 +103,11 @@ static void
 alarm_unseen(const struct inventory_table *table, json_t *status, const json_t *unseen)
 {
     const json_t *of_volume;
-    char text[280];
     size_t i;
     json_array_foreach(unseen, i, of_volume)
-        alarm_add(status, unseen_subjects(table, of_volume),
-                  "%s", news_text("failover.unseen", of_volume, text, sizeof text));
+        alarm_raise(status, ALARM_FAILOVER_UNSEEN, unseen_subjects(table, of_volume),
+                    "volume", json_text(of_volume, "volume"), "why", json_text(of_volume, "why"),
+                    "guests", json_incref(json_object_get(of_volume, "guests")));
 }
 
 /* What `botella host ls` shows of this host as the others show it of theirs. */
@@ -121,15 +115,14 @@ static void
 add_maintenance(const struct guests *guests, json_t *status)
 {
     json_t *host;
-    char age[32];
     size_t i;
     bool on = maintenance_is_on(&guests->maintenance);
     json_array_foreach(json_object_get(status, "hosts"), i, host)
         if (json_is_true(json_object_get(host, "self")))
             json_object_set_new(host, "maintenance", json_boolean(on));
     if (on)
-        agent_alarm(status, "this host is in maintenance for %s: it accepts no guests until `botella host maintenance %s off`",
-                    text_duration(maintenance_age_ms(&guests->maintenance), age, sizeof age), guests->agent->host.name);
+        alarm_raise(status, ALARM_HOST_MAINTENANCE, NULL, "which", guests->agent->host.name,
+                    "age_ms", maintenance_age_ms(&guests->maintenance));
 }
 
 void
@@ -144,12 +137,10 @@ guests_add_status(void *self, json_t *status)
     alarm_orphans(table, status, orphans);
     alarm_unseen(table, status, unseen);
     plan_add_alarms(guests->plan, status);
-    char overcommitted[400];
-    if (capacity_warn(guests, 0, overcommitted, sizeof overcommitted))
-        agent_alarm(status, "%s", overcommitted);
+    capacity_add_alarm(guests, 0, status);
     net_lease_status(guests->net_lease, status);
     if (!failover_is_armed(guests->failover))
-        agent_alarm(status, "failover is disarmed on this host");
+        alarm_raise(status, ALARM_FAILOVER_DISARMED, NULL);
     guest_host_each(guests->host, alarm_guest, &(struct walk){ guests->agent, status });
     guests_watch_alarms(guests->watch, guests->agent, status);
     guests_identity_alarms(guests, status);

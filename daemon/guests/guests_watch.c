@@ -184,22 +184,15 @@ guests_watch_alarms(const struct guests_watch *watch, const struct agent *agent,
         if (!guest || guest_is_down(guest))
             continue;
         if (g->fault[0])
-            alarm_add(status, guests_subject(agent, guest),
-                      "guest %s has an invalid guest.conf (%s): once stopped it cannot be "
-                      "started; failover uses the definition it runs with",
-                      g->name, g->fault);
+            alarm_raise(status, ALARM_CONF_INVALID, guests_subject(agent, guest), "why", g->fault);
         for (size_t n = 0; n < ARRAY_SIZE(g->images); n++)
             if (g->image_missing[n])
-                alarm_add(status, guests_subject(agent, guest),
-                          "guest %s: CD image %s is missing: it cannot be migrated; failover "
-                          "starts it with an empty drive",
-                          g->name, g->images[n]);
+                alarm_raise(status, ALARM_IMAGE_MISSING, guests_subject(agent, guest),
+                            "file", g->images[n]);
         for (size_t n = 0; n < ARRAY_SIZE(g->boot); n++)
             if (g->boot_missing[n])
-                alarm_add(status, guests_subject(agent, guest),
-                          "guest %s: boot file %s is missing: restore it, or migration and "
-                          "failover may fail",
-                          g->name, g->boot[n]);
+                alarm_raise(status, ALARM_BOOT_FILE_MISSING, guests_subject(agent, guest),
+                            "file", g->boot[n]);
     }
 }
 

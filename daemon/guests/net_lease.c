@@ -9,9 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CONSEQUENCE "a host that stalls and resumes may send frames with the addresses of guests that were restarted elsewhere, " \
-                    "until the array rejects its I/O or its lease expires and botellad has stopped them"
-
 struct net_lease {
     struct agent *agent;
     struct netgate *gate;               /* NULL: off */
@@ -24,9 +21,8 @@ static void
 on_told(void *context, bool works, const char *why)
 {
     struct net_lease *lease = context;
-    agent_tell(lease->agent, works ? "net_lease.on" : "net_lease.off", json_pack("{s:s}", "why", why),
-               works ? "network lease: guests of this host are bound to it%s" : "network lease: guests of this host are not bound "
-               "to it: %s; " CONSEQUENCE, why);
+    agent_event(lease->agent, works ? EVENT_NET_LEASE_ON : EVENT_NET_LEASE_OFF,
+                notice_values("why", why));
 }
 
 static void
@@ -85,9 +81,8 @@ net_lease_volume(struct net_lease *lease, const struct volume *volume)
     if (!lease->gate)
         return;
     if (!strcmp(state, "failed"))
-        agent_tell(lease->agent, "net_lease.failed", json_pack("{s:s, s:s}", "volume", volume->label, "why", volume->net_lease_why),
-                   "network lease: the daemon of volume %s cannot maintain it: %s; its guests are not bound to it; " CONSEQUENCE,
-                   volume->label, volume->net_lease_why);
+        agent_event(lease->agent, EVENT_NET_LEASE_FAILED,
+                    notice_values("volume", volume->label, "why", volume->net_lease_why));
     if (!state[0])                      /* a daemon that knows of none */
         netgate_volume_gone(lease->gate, volume->uuid);
     else
@@ -138,9 +133,9 @@ net_lease_status(struct net_lease *lease, json_t *status)
     json_object_set_new(status, "net_lease", json_pack("{s:s, s:b, s:s}", "mode", host_lease_name(lease->agent->host.network_lease),
                                                        "works", works, "why", why));
     if (lease->gate && !works)
-        agent_alarm(status, "no network lease: %s; " CONSEQUENCE, why);
+        alarm_raise(status, ALARM_NET_LEASE_OFF, NULL, "why", why);
     for (const struct volume *volume = volumes_first(lease->agent->volumes); lease->gate && volume; volume = volume->next)
         if (volume->known && !volume->lost && !strcmp(volume->net_lease, "failed"))
-            alarm_add(status, subject_volume(volume->uuid),
-                      "no network lease on volume %s: %s; " CONSEQUENCE, volume->label, volume->net_lease_why);
+            alarm_raise(status, ALARM_NET_LEASE_FAILED, subject_volume(volume->uuid),
+                        "volume", volume->label, "why", volume->net_lease_why);
 }

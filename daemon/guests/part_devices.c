@@ -68,8 +68,7 @@ tell(void *context, const char *event, const json_t *result)
 {
     struct agent *agent = context;
     inventory_changed(agent->inventory);
-    agent_tell(agent, event, json_deep_copy(result), "guest %s: %s%s", json_text(result, "guest"),
-               json_text(result, "summary"), json_object_get(result, "reason") ? " (pending)" : "");
+    agent_event_named(agent, event, json_deep_copy(result));
 }
 
 static const struct changes_ops ops = { list_volumes, call, publish, tell };
@@ -100,11 +99,9 @@ add_status(void *self, json_t *status)
     json_t *stuck = changes_stuck(self), *move;
     size_t i;
     json_array_foreach(stuck, i, move)
-        alarm_add(status,
-                  subject_guest(rpc_args_text(move, "guest_uuid"),
-                                rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
-                  "guest %s has an unfinished move, so both copies are kept: %s",
-                  json_text(move, "guest"), json_text(move, "why"));
+        alarm_raise(status, ALARM_MOVE_UNFINISHED,
+                    subject_guest(rpc_args_text(move, "guest_uuid"), rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
+                    "why", json_text(move, "why"));
     json_decref(stuck);
 }
 

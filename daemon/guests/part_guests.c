@@ -9,6 +9,7 @@
  * What people ask is in guests_calls.c, what `botella status` says in guests_status.c.
  */
 #include "daemon/dispatch/dispatch.h"
+#include "base/table.h"
 #include "daemon/parts.h"
 
 #include "daemon/guests/guests_identity.h"
@@ -18,7 +19,6 @@
 #include "daemon/guests/net_lease.h"
 #include "daemon/storage/part_bin.h"
 #include "daemon/plan/plan.h"
-#include "api/news.h"
 #include "daemon/storage/rejoin.h"
 #include "daemon/zones/zones.h"
 
@@ -135,7 +135,6 @@ static void
 tell(void *context, const char *event, const json_t *body)
 {
     struct guests *guests = context;
-    char text[500];
     json_t *full = json_deep_copy(body), *host = json_object_get(body, "host");
     if (full && host)
         json_object_set(full, "which", host);
@@ -143,7 +142,7 @@ tell(void *context, const char *event, const json_t *body)
         json_object_set_new(full, "actor", json_string("failover"));
         dispatch_yield(guests->agent->dispatcher);
     }
-    agent_tell(guests->agent, event, full, "%s", news_text(event, body, text, sizeof text));
+    agent_event_named(guests->agent, event, full);
 }
 
 static void
@@ -197,25 +196,24 @@ changed(void *context, struct guest *guest, enum guest_state before)
     migrations_guest_changed(guests->migrations, guest);
     failover_guest_changed(guests->failover, guest);
     guests_report_change(guests, guest, before);
-    const char *reason = guests_pause_reason(guest);
     /* A start that no call has asked for is failover's, or automatic. */
     bool starts = machine->state == GUEST_TAKING || before == GUEST_TAKING || before == GUEST_LAUNCHING || before == GUEST_STARTING;
     const char *actor = starts && !machine->crashes && guest_by(guest)[0] ? guest_by(guest) : NULL;
-    agent_tell(guests->agent, "guest.state",
-               json_pack("{s:s*, s:s, s:s, s:s, s:s, s:s, s:I}", "actor", actor, "guest", guest_name(guest), "guest_uuid",
-                         guest_conf(guest)->uuid, "volume", guest_volume(guest), "before",
-                         guest_state_name(before), "state", guest_state_name(machine->state), "now_ns", (json_int_t)clock_now_ns()),
-               "guest %s: %s%s%s", guest_name(guest), guest_state_name(machine->state), reason[0] ? ": " : "", reason);
+    agent_event(guests->agent, EVENT_GUEST_STATE,
+                notice_values("actor", actor, "guest", guest_name(guest),
+                              "guest_uuid", guest_conf(guest)->uuid, "volume", guest_volume(guest),
+                              "before", guest_state_name(before),
+                              "state", guest_state_name(machine->state),
+                              "cause", guests_pause_cause(guest), "now_ns", clock_now_ns()));
 }
 
 static void
 crashed(void *context, struct guest *guest, bool again, const char *how)
 {
     struct guests *guests = context;
-    agent_tell(guests->agent, "guest.crashed",
-               json_pack("{s:s, s:s, s:b, s:s}", "guest", guest_name(guest), "guest_uuid", guest_conf(guest)->uuid,
-                         "again", again, "how", how),
-               "guest %s: its QEMU died (%s)%s", guest_name(guest), how, again ? "; restarting it" : "");
+    agent_event(guests->agent, EVENT_GUEST_CRASHED,
+                notice_values("guest", guest_name(guest), "guest_uuid", guest_conf(guest)->uuid,
+                              "again", again, "how", how));
 }
 
 static void
@@ -225,11 +223,9 @@ vm_event_seen(void *context, struct guest *guest, const struct vm_event *event)
     migrations_vm_event(guests->migrations, guest, event);
     bool stopped = event->kind == VM_EVENT_CPUS_STOPPED;
     if (stopped || event->kind == VM_EVENT_CPUS_RESUMED)
-        agent_tell(guests->agent, "guest.cpus",
-                   json_pack("{s:s, s:s, s:s, s:I}", "guest", guest_name(guest), "guest_uuid", guest_conf(guest)->uuid,
-                             "what", stopped ? "STOP" : "RESUME", "now_ns",
-                             (json_int_t)event->seen_ns),
-                   "guest %s: CPUs %s", guest_name(guest), stopped ? "stopped" : "running");
+        agent_event(guests->agent, EVENT_GUEST_CPUS,
+                    notice_values("guest", guest_name(guest), "guest_uuid", guest_conf(guest)->uuid,
+                                  "what", stopped ? "STOP" : "RESUME", "now_ns", event->seen_ns));
 }
 
 static int
@@ -338,8 +334,8 @@ volume_added(void *context, struct volume *volume)
     failover_volume_added(guests->failover, volume);
     rejoin_volume_back(guests->rejoin, volume);
     rejoin_volume_added(guests->rejoin, volume);
-    agent_tell(guests->agent, "volume.mounted", json_pack("{s:s, s:s}", "volume", volume->label, "mount_point", volume->mount_point),
-               "volume %s is mounted on %s", volume->label, volume->mount_point);
+    agent_event(guests->agent, EVENT_VOLUME_MOUNTED,
+                notice_values("volume", volume->label, "mount_point", volume->mount_point));
     inventory_changed(guests->agent->inventory);
     guests_autostart(guests, volume);
 }
@@ -361,13 +357,9 @@ volume_gone(void *context, struct volume *volume, bool lost, const char *why)
 {
     struct guests *guests = context;
     struct running running = { .mount_point = volume->mount_point };
-    char what[80] = "no guest ran on it here";
     guest_host_each(guests->host, count_running, &running);
-    if (running.count)
-        snprintf(what, sizeof what, "its guests are stopped (%d)", running.count);
-    agent_tell(guests->agent, lost ? "volume.lost" : "volume.gone",
-               json_pack("{s:s, s:s, s:i}", "volume", volume->label, "why", why, "guests", running.count), "volume %s: %s, %s: %s",
-               volume->label, lost ? "this host has lost it" : "unmounted, or its daemon has died", what, why);
+    agent_event(guests->agent, lost ? EVENT_VOLUME_LOST : EVENT_VOLUME_GONE,
+                notice_values("volume", volume->label, "why", why, "guests", running.count));
     /* Without its daemon a guest's disk answers nothing: its QEMU cannot go on either way. */
     guest_host_remove_volume(guests->host, volume->mount_point, true);
     guests_disks_gone(guests, volume);
@@ -393,9 +385,8 @@ static void
 volume_resumed(struct guests *guests, struct volume *volume, const json_t *body)
 {
     long long away_ms = json_integer_value(json_object_get(body, "away_ms"));
-    agent_tell(guests->agent, "volume.resumed", json_pack("{s:s, s:I}", "volume", volume->label, "away_ms", (json_int_t)away_ms),
-               "volume %s: mount.botella exited, and a new one took over after %lld ms; its guests' I/O was paused meanwhile",
-               volume->label, away_ms);
+    agent_event(guests->agent, EVENT_VOLUME_RESUMED,
+                notice_values("volume", volume->label, "away_ms", away_ms));
     net_lease_volume(guests->net_lease, volume);
     rejoin_volume_added(guests->rejoin, volume);
 }
@@ -407,9 +398,9 @@ disk_waits(struct guests *guests, const struct volume *volume, const json_t *bod
     const char *guest = rpc_args_text(body, "guest"), *why = rpc_args_text(body, "why");
     if (guest && guest_export_waits(guests->host, guest, json_is_true(json_object_get(body, "full"))))
         return;
-    agent_tell(guests->agent, "guest.disk", json_pack("{s:s, s:s, s:b}", "guest", guest ? guest : "", "volume", volume->label, "waits",
-                                                      why != NULL),
-               "guest %s: requests to its disk %s%s", guest ? guest : "?", why ? "are on hold: " : "have resumed", why ? why : "");
+    agent_event(guests->agent, EVENT_GUEST_DISK,
+                notice_values("guest", guest ? guest : "", "volume", volume->label,
+                              "waits", (bool)why, "why", why));
 }
 
 static void
@@ -433,9 +424,9 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
     else if (strcmp(name, "resumed") == 0)
         volume_resumed(guests, volume, body);
     else if (strcmp(name, "damage") == 0)
-        agent_tell(guests->agent, "volume.damage", json_pack("{s:s, s:O}", "volume", volume->label, "found", body),
-                   "volume %s: scrubbing has found %lld damaged blocks of metadata", volume->label,
-                   (long long)json_integer_value(json_object_get(body, "damaged")));
+        agent_event(guests->agent, EVENT_VOLUME_DAMAGE,
+                    notice_values("volume", volume->label, "found", json_incref(body),
+                                  "blocks", json_number(body, "damaged")));
     else if (strcmp(name, "disk_waits") == 0)
         disk_waits(guests, volume, body);
     else if (strcmp(name, "disk_silent") == 0 && rpc_args_text(body, "guest"))
@@ -443,9 +434,9 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
     else if (strcmp(name, "bin_purged") == 0)
         bin_tell(guests->agent, volume->uuid, body, "space");
     else if (strcmp(name, "file_misled") == 0)
-        agent_tell(guests->agent, "volume.damage", json_pack("{s:s, s:O}", "volume", volume->label, "found", body),
-                   "volume %s: metadata of inode %lld is damaged: operations that need it fail", volume->label,
-                   (long long)json_integer_value(json_object_get(body, "inode")));
+        agent_event(guests->agent, EVENT_VOLUME_DAMAGE,
+                    notice_values("volume", volume->label, "found", json_incref(body),
+                                  "inode", json_number(body, "inode")));
 }
 
 static const struct volumes_ops volume_ops = { .added = volume_added, .gone = volume_gone, .event = volume_event };

@@ -110,17 +110,17 @@ submit(struct ask *ask, void (*work)(void *data), void (*done)(void *data))
 static void
 tell(const struct ask *ask)
 {
-    static const struct { const char *verb, *event, *text; } events[] = {
-        { "snapshot.create", "guest.snapshot", "snapshot taken:" },
-        { "snapshot.delete", "guest.snapshot_deleted", "snapshot deleted:" },
-        { "snapshot.rollback", "guest.rollback", "rolled back to snapshot" },
-        { "snapshot.clone", "guest.cloned", "cloned as" },
+    static const struct { const char *verb; enum event_kind event; } events[] = {
+        { "snapshot.create", EVENT_GUEST_SNAPSHOT },
+        { "snapshot.delete", EVENT_GUEST_SNAPSHOT_DELETED },
+        { "snapshot.rollback", EVENT_GUEST_ROLLBACK },
+        { "snapshot.clone", EVENT_GUEST_CLONED },
     };
     const char *what = is(ask, "snapshot.clone") ? rpc_args_text(ask->args, "to") : ask->snapshot;
     for (size_t i = 0; i < ARRAY_SIZE(events); i++)
         if (is(ask, events[i].verb))
-            agent_tell(ask->agent, events[i].event, json_pack("{s:s, s:s, s:s}", "guest", ask->guest, "volume", ask->label, "what", what),
-                       "guest %s: %s %s", ask->guest, events[i].text, what);
+            agent_event(ask->agent, events[i].event,
+                        notice_values("guest", ask->guest, "volume", ask->label, "what", what));
 }
 
 static void

@@ -53,14 +53,12 @@ add_status(void *self, json_t *status)
 {
     const struct history *history = self;
     if (history->store_error[0])
-        agent_alarm(status, "this host cannot store its history: %.120s: %s%s", history->path,
-                    history->store_error, history->lost ? "; records were lost" : "");
+        alarm_raise(status, ALARM_HISTORY_UNWRITABLE, NULL, "file", history->path,
+                    "why", history->store_error, "lost", history->lost);
     if (history->export_error[0])
-        agent_alarm(status,
-                    "this host cannot write to the history database: %.160s; %lld rows wait, and "
-                    "%lld were dropped",
-                    history->export_error, json_number(history->usage, "outbox_rows"),
-                    json_number(history->usage, "dropped_rows"));
+        alarm_raise(status, ALARM_HISTORY_EXPORT_FAILED, NULL, "why", history->export_error,
+                    "waiting", json_number(history->usage, "outbox_rows"),
+                    "dropped", json_number(history->usage, "dropped_rows"));
 }
 
 /* Those from before this part opened, or that a crash kept from being stored. */

@@ -228,7 +228,7 @@ handle_invite(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, error, "the token cannot be created: %s", bot_strerror(error));
         return;
     }
-    agent_tell(agent, "host.invited", NULL, "a token for a host of zone %s was created", zones);
+    agent_event(agent, EVENT_HOST_INVITED, notice_values("zones", zones));
     rpc_request_result(request, json_pack("{s:s,s:I}", "token", token_text(&token, text), "expires_s",
                                           (json_int_t)grant.expires_s));
 }
@@ -338,8 +338,7 @@ handle_join(struct rpc_request *request, json_t *args, void *data)
     }
     json_t *package = welcome_package(agent, &host, certificate);
     free(certificate);
-    agent_tell(agent, "host.joined", json_pack("{s:s}", "which", host.name), "host %s has joined the cluster",
-               host.name);
+    agent_event(agent, EVENT_HOST_JOINED, notice_values("which", host.name));
     if (package)
         rpc_request_result(request, package);
     else
@@ -371,7 +370,7 @@ handle_remove(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, error, "the roster cannot be written: %s", bot_strerror(error));
         return;
     }
-    agent_tell(agent, "host.removed", json_pack("{s:s}", "which", name), "host %s was removed from the cluster", name);
+    agent_event(agent, EVENT_HOST_REMOVED, notice_values("which", name));
     rpc_request_result(request, json_pack("{s:s}", "removed", name));
 }
 

@@ -64,13 +64,10 @@ detach(struct transfer *transfer)
 }
 
 static void
-tell(const struct transfer *transfer, const char *event, const char *guest, const char *uuid,
-     const char *what)
+tell(const struct transfer *transfer, enum event_kind kind, const char *guest, const char *uuid)
 {
-    agent_tell(transfer->part->agent, event,
-               json_pack("{s:s, s:s*, s:s}", "guest", guest, "guest_uuid", uuid, "volume",
-                         transfer->label),
-               "guest %s: %s", guest, what);
+    agent_event(transfer->part->agent, kind,
+                notice_values("guest", guest, "guest_uuid", uuid, "volume", transfer->label));
 }
 
 static void
@@ -90,14 +87,13 @@ reap(void *data)
     detach(transfer);
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
-        tell(transfer, "guest.exported", member_text(transfer->result, "guest"), NULL, "exported");
+        tell(transfer, EVENT_GUEST_EXPORTED, member_text(transfer->result, "guest"), NULL);
     if (!transfer->is_import || member_flag(transfer->result, "dry_run")) {
         answer(transfer);
         return;
     }
     json_array_foreach(json_object_get(transfer->result, "guests"), i, guest)
-        tell(transfer, "guest.imported", member_text(guest, "name"), member_text(guest, "uuid"),
-             "imported");
+        tell(transfer, EVENT_GUEST_IMPORTED, member_text(guest, "name"), member_text(guest, "uuid"));
     inventory_settle(agent->inventory, NULL, answer, transfer);
 }
 

@@ -198,7 +198,7 @@ enter(struct agent *agent, const char *uuid, const json_t *volume)
     const json_t *old = entered(agent, uuid);
     json_auto_t *entry = json_pack("{s:s?, s:s*}", "zone", rpc_args_text(volume, "zone"), "label",
                                    rpc_args_text(volume, "label"));
-    if (!entry || json_equal(old, entry) || !agent->settings || settings_alarm(agent->settings) ||
+    if (!entry || json_equal(old, entry) || !agent->settings || settings_fault(agent->settings) ||
         !zones_reaches_all(agent, agent->host.name))
         return;
     if (protocol_of_cluster(agent) < FILTERING_PROTOCOL) {
@@ -281,8 +281,7 @@ forget(struct agent *agent, struct rpc_request *request, const char *uuid, const
     }
     json_t *result = json_pack("{s:s, s:s, s:s*}", "volume", label ? label : uuid, "volume_uuid",
                                uuid, "zone", rpc_args_text(volume, "zone"));
-    agent_tell(agent, "volume.forgotten", json_copy(result), "volume %s was retired",
-               json_text(result, "volume"));
+    agent_event(agent, EVENT_VOLUME_FORGOTTEN, json_copy(result));
     json_t *names = json_array();
     json_object_foreach(json_object_get(volume, "guests"), name, guest)
         json_array_append_new(names, json_string(name));

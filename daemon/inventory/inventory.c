@@ -285,14 +285,11 @@ inventory_add_alarms(const struct inventory *inventory, json_t *status)
         struct volumes *volumes = inventory->agent->volumes;
         const struct volume *volume = volumes ? volumes_find(volumes, reader->volume) : NULL;
         if (volume && reader->old_daemon)
-            alarm_add(status, subject_volume(volume->uuid),
-                      "volume %s is served by an older mount.botella, so its guests are listed "
-                      "incompletely; run: botella volume restart %s",
-                      volume->label, volume->label);
+            alarm_raise(status, ALARM_VOLUME_OUTDATED, subject_volume(volume->uuid),
+                        "volume", volume->label);
         if (volume && reader->too_many)
-            alarm_add(status, subject_volume(volume->uuid),
-                      "volume %s exceeds the limit of 4096 guests: some are not listed",
-                      volume->label);
+            alarm_raise(status, ALARM_TOO_MANY_GUESTS, subject_volume(volume->uuid),
+                        "volume", volume->label);
     }
 }
 
@@ -300,34 +297,21 @@ void
 inventory_add_status(struct inventory *inventory, json_t *status)
 {
     const struct inventory_table *table = inventory_table(inventory);
-    json_t *told = json_object(), *alarm;
-    size_t total, n;
+    json_auto_t *others = json_object();
+    for (size_t i = 0; i < table->host_count; i++)
+        if (table->hosts[i].reachable && strcmp(table->hosts[i].name, table->self) != 0)
+            json_object_set(others, table->hosts[i].name, table->hosts[i].report);
+    alarm_merge(status, others);
+    size_t total, n, used = json_dumpb(status, NULL, 0, JSON_COMPACT);
     json_t *guests = inventory_list(table, NULL, 0, STATUS_GUESTS_MAX, &total);
     /* Long tags and error texts could make even these too many. */
     while (json_array_size(guests) > STATUS_GUESTS_SAFE &&
-           json_dumpb(guests, NULL, 0, JSON_COMPACT) > RPC_LINE_MAX * 3 / 4)
+           used + json_dumpb(guests, NULL, 0, JSON_COMPACT) > RPC_LINE_MAX * 3 / 4)
         for (n = json_array_size(guests) / 4; n > 0; n--)
             json_array_remove(guests, json_array_size(guests) - 1);
     json_object_set_new(status, "guests", guests);
     json_object_set_new(status, "guests_total", json_integer((json_int_t)total));
     json_object_set_new(status, "cluster_volumes", inventory_list_volumes(table));
-    json_array_foreach(json_object_get(status, "alarms"), n, alarm)
-        json_object_set(told, json_string_value(alarm), alarm);
-    for (size_t i = 0; i < table->host_count; i++) {
-        const struct inventory_host *host = &table->hosts[i];
-        if (!host->reachable || strcmp(host->name, table->self) == 0)
-            continue;
-        json_array_foreach(json_object_get(host->report, "alarms"), n, alarm) {
-            const char *text = json_string_value(alarm);
-            /* What all hosts see alike is listed once. */
-            if (!text || (json_object_get(told, text) && !strstr(text, "this host")))
-                continue;
-            json_object_set(told, text, alarm);
-            alarm_add(status, json_incref(alarm_subjects(host->report, n)), "host %s: %s",
-                      host->name, text);
-        }
-    }
-    json_decref(told);
 }
 
 struct listing {

@@ -92,13 +92,11 @@ may_change(struct jobs *jobs, struct rpc_request *request)
 }
 
 static bool
-commit(struct jobs *jobs, struct rpc_request *request, const char *name, const char *event)
+commit(struct jobs *jobs, struct rpc_request *request, const char *name, enum event_kind kind)
 {
     int error = jobs_changed(jobs);
-    agent_tell(jobs->agent, event,
-               json_pack("{s:s, s:s*}", "job", name, "zone",
-                         jobs_zone(ledger_job(&jobs->ledger, name))),
-               "backup job %s %s", name, strchr(event, '.') + 1);
+    agent_event(jobs->agent, kind,
+                notice_values("job", name, "zone", jobs_zone(ledger_job(&jobs->ledger, name))));
     if (error)
         rpc_request_error(request, error, "the change is in effect, but cannot be stored in %s: %s",
                           jobs->path, bot_strerror(error));
@@ -170,7 +168,7 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
     json_auto_t *fields = fields_of(jobs, old, settings, changes);
     if (old) {
         replica_change(&jobs->ledger.map, name, fields, now_ms);
-        return commit(jobs, request, name, "job.changed");
+        return commit(jobs, request, name, EVENT_JOB_CHANGED);
     }
     if (job_text(settings, "guests"))
         json_object_set(settings, "guests", json_object_get(fields, "settings/guests"));
@@ -179,7 +177,7 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
                              json_object_get(fields, "places"), "created_ms", now_ms, "created_on",
                              jobs->agent->host.name, "since_ms", now_ms),
                    now_ms);
-    return commit(jobs, request, name, "job.created");
+    return commit(jobs, request, name, EVENT_JOB_CREATED);
 }
 
 static void
@@ -247,7 +245,7 @@ on_delete(struct rpc_request *request, json_t *args, void *data)
     if (!jobs_find(jobs, request, args) || !may_change(jobs, request))
         return;
     ledger_set_job(&jobs->ledger, name, NULL, jobs_now_ms());
-    if (commit(jobs, request, name, "job.deleted"))
+    if (commit(jobs, request, name, EVENT_JOB_DELETED))
         rpc_request_result(request, json_pack("{s:s}", "job", name));
 }
 

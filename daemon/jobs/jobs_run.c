@@ -88,12 +88,7 @@ record_end(const struct job_run *run, const struct rpc_answer *answer)
         return;
     json_t *body = json_copy(record);
     json_object_set_new(body, "job", json_string(run->name));
-    if (run_is(record, "ok"))
-        agent_tell(run->jobs->agent, "job.done", body, "backup job %s: %lld guests backed up",
-                   run->name, json_number(record, "ok"));
-    else
-        agent_tell(run->jobs->agent, "job.failed", body, "backup job %s failed: %s", run->name,
-                   json_text(record, "message"));
+    agent_event(run->jobs->agent, run_is(record, "ok") ? EVENT_JOB_DONE : EVENT_JOB_FAILED, body);
 }
 
 static void

@@ -209,7 +209,7 @@ jobs_describe(const struct jobs *jobs, const char *name, const json_t *view, boo
 /* Names the guests that have 'flag', a few in each alarm. */
 static void
 add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const char *flag,
-                 const char *what)
+                 enum alarm_kind kind, int64_t max_age_ms)
 {
     json_auto_t *flagged = json_array();
     json_t *guest;
@@ -230,10 +230,8 @@ add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const c
                                                           rpc_args_text(guest, "volume_uuid"),
                                                           json_text(guest, "guest")));
         }
-        if (made == ALARMS_MAX && at < count)
-            snprintf(names + used, sizeof names - used, " and %zu more", count - at);
-        alarm_add(alarms, subjects, "backup job %s: %s of %s; see: botella job show %s", name, what,
-                  names, name);
+        alarm_raise(alarms, kind, subjects, "job", name, "guests", names, "max_age_ms", max_age_ms,
+                    "more", made == ALARMS_MAX ? count - at : 0);
     }
 }
 
@@ -243,18 +241,13 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
     const json_t *job = ledger_job(&jobs->ledger, name);
     json_auto_t *coverage = coverage_of(jobs, name, view);
     const json_t *guests = json_object_get(coverage, "guests");
-    char age[32], too_old[80];
-    json_t *run = last_run(jobs, name, true);
-    const char *what = run_is(run, "failed")                               ? "failed"
-                       : run_is(run, "interrupted")                        ? "was interrupted"
-                       : json_array_size(json_object_get(run, "warnings")) ? "had warnings"
-                                                                           : NULL;
-    if (what)
-        alarm_add(alarms, jobs_zone(job) ? subject_zone(jobs_zone(job)) : NULL,
-                  "backup job %s: the last run %s; see: botella job log %s", name, what, name);
-    json_decref(run);
-    text_duration((uint64_t)job_max_age_ms(json_object_get(job, "settings")), age, sizeof age);
-    snprintf(too_old, sizeof too_old, "no good backup in the last %s", age);
-    add_guest_alarms(alarms, name, guests, "too_old", too_old);
-    add_guest_alarms(alarms, name, guests, "damaged", "damage was found in the newest backup");
+    json_auto_t *run = last_run(jobs, name, true);
+    if (run_is(run, "failed") || run_is(run, "interrupted"))
+        alarm_raise(alarms, ALARM_JOB_FAILED, subject_job(name, jobs_zone(job)), "job", name,
+                    "interrupted", run_is(run, "interrupted"));
+    else if (json_array_size(json_object_get(run, "warnings")))
+        alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name);
+    int64_t max_age_ms = job_max_age_ms(json_object_get(job, "settings"));
+    add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms);
+    add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms);
 }

@@ -228,12 +228,10 @@ add_status(void *self, json_t *status)
     const struct jobs *jobs = self;
     alarm_add_all(status, jobs->alarms);
     if (jobs->store_error)
-        agent_alarm(status, "cannot store the backup jobs in %.200s: %s", jobs->path,
-                    bot_strerror(jobs->store_error));
+        alarm_raise(status, ALARM_JOBS_UNWRITABLE, NULL, "file", jobs->path,
+                    "why", bot_strerror(jobs->store_error));
     if (jobs->set_aside && !json_object_size(jobs->ledger.map.entries))
-        agent_alarm(status,
-                    "the backup jobs could not be read and do not run: see %.200s.unreadable",
-                    jobs->path);
+        alarm_raise(status, ALARM_JOBS_UNREADABLE, NULL, "file", jobs->path);
 }
 
 static void

@@ -276,9 +276,10 @@ show(struct rolling *rolling, const struct rolling_view *view)
     if (strcmp(text, rolling->shown) == 0)
         return;
     memcpy(rolling->shown, text, sizeof text);
-    agent_tell(rolling->part->agent, "host.rolling",
-               json_pack("{s:s, s:s}", "which", host, "phase", phase), "rolling maintenance: %s",
-               text);
+    agent_event(rolling->part->agent, EVENT_HOST_ROLLING,
+                notice_values("which", host, "phase", phase, "activity", activity(rolling, view),
+                              "number", json_number(rolling->record, "next") + 1,
+                              "count", json_array_size(json_object_get(rolling->record, "hosts"))));
     rpc_request_progress(rolling->request,
                          json_pack("{s:s, s:{s:s, s:s, s:s}}", "text", text, "step", "host", host,
                                    "phase", phase, "text", text));

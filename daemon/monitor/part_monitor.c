@@ -78,10 +78,7 @@ add_alarm(void *arg, struct guest *guest)
 {
     const struct walk *walk = arg;
     if (guest_thaw_is_overdue(guest))
-        alarm_add(walk->status, guests_subject(walk->agent, guest),
-                  "guest %s: its file systems may be frozen, as its agent has not confirmed the "
-                  "thaw; if this lasts, check its console or reset it",
-                  guest_name(guest));
+        alarm_raise(walk->status, ALARM_GUEST_FROZEN, guests_subject(walk->agent, guest));
 }
 
 static void

@@ -89,8 +89,7 @@ finish(struct certificate *certificate, int error, const char *why)
         return;
     }
     certificate->why[0] = '\0';
-    agent_tell(agent, "host.renewed", NULL, "the certificate of host %s was renewed for %lld days",
-               agent->host.name, days_left(certificate));
+    agent_event(agent, EVENT_HOST_RENEWED, notice_values("days", days_left(certificate)));
     if (request)
         rpc_request_result(request, json_pack("{s:s, s:I}", "host", agent->host.name, "expires_s",
                                               (json_int_t)certificate->until));
@@ -156,8 +155,7 @@ certificate_add_alarm(const struct certificate *certificate, json_t *status)
     if (!certificate->until || days_left(certificate) >= PKI_ALARM_DAYS || !certificate->why[0])
         return;
     strftime(date, sizeof date, "%F", gmtime_r(&certificate->until, &end));
-    agent_alarm(status, "the certificate of this host expires on %s and cannot be renewed: %s",
-                date, certificate->why);
+    alarm_raise(status, ALARM_CERTIFICATE_EXPIRING, NULL, "date", date, "why", certificate->why);
 }
 
 int

@@ -27,8 +27,8 @@ remove_leaver(void *data)
         log_err("host %s has left, but is still in the roster: %s; run: botella host remove %s",
                 leave->leaver, bot_strerror(error), leave->leaver);
     else
-        agent_tell(leave->agent, "host.removed", json_pack("{s:s}", "which", leave->leaver),
-                   "host %s has left the cluster", leave->leaver);
+        agent_event(leave->agent, EVENT_HOST_REMOVED,
+                    notice_values("which", leave->leaver, "left", json_true()));
 }
 
 static void

@@ -136,20 +136,25 @@ capacity_check(struct guests *guests, uint64_t bytes, char *why, size_t why_size
     return BOT_EREFUSED;
 }
 
+void
+capacity_add_alarm(struct guests *guests, uint64_t bytes, json_t *status)
+{
+    uint64_t all, used;
+    if (!guests->may_overcommit)
+        return;
+    measure(guests, &all, &used);
+    if (used + bytes > all)
+        alarm_raise(status, ALARM_HOST_OVERCOMMITTED, NULL, "which", guests->agent->host.name,
+                    "bytes", all);
+}
+
 bool
 capacity_warn(struct guests *guests, uint64_t bytes, char *text, size_t text_size)
 {
-    const char *name = guests->agent->host.name;
-    uint64_t all, used;
-    char size[32];
-    if (!guests->may_overcommit)
-        return false;
-    measure(guests, &all, &used);
-    if (used + bytes <= all)
-        return false;
-    snprintf(text, text_size,
-             "memory is overcommitted on host %s, which has %s for guests and no limit; set one "
-             "with botella host capacity %s SIZE|auto",
-             name, text_format_size(all, size, sizeof size), name);
-    return true;
+    json_auto_t *status = json_object();
+    capacity_add_alarm(guests, bytes, status);
+    const json_t *alarm = json_array_get(json_object_get(status, "alarms"), 0);
+    if (alarm)
+        snprintf(text, text_size, "%s", json_string_value(alarm));
+    return alarm != NULL;
 }

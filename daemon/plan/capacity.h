@@ -20,5 +20,7 @@ int capacity_check(struct guests *guests, uint64_t bytes, char *why,
                    size_t why_size) BOT_CHECK_RESULT;
 /* Whether the host has no limit and is overcommitted with 'bytes' more; then 'text' says so. */
 bool capacity_warn(struct guests *guests, uint64_t bytes, char *text, size_t text_size);
+/* The same as an alarm. */
+void capacity_add_alarm(struct guests *guests, uint64_t bytes, json_t *status);
 
 #endif

@@ -480,7 +480,7 @@ plan_add_alarms(const struct plan *plan, json_t *status)
     if (!count || self->roster->host_count < 2 || clock_now_ms() - plan->gap_ms < ALARM_MS)
         return;
     const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
-    json_t *subjects = json_pack("[o]", subject_host(self->name));
+    json_t *subjects = json_array();
     json_array_foreach(plan->placed, i, spec) {
         size_t length = strlen(names);
         if (!stays_down(spec) || named++ > ALARM_GUESTS)
@@ -492,10 +492,8 @@ plan_add_alarms(const struct plan *plan, json_t *status)
             json_array_append_new(subjects, inventory_subject(table, json_text(spec, "volume"),
                                                               json_text(spec, "guest")));
     }
-    alarm_add(status, subjects,
-              "failover plan: if host %s failed, %zu guest%s could not be restarted: %s "
-              "(%.150s); see botella failover plan %s",
-              self->name, count, count == 1 ? "" : "s", names, json_text(first, "why"), self->name);
+    alarm_raise(status, ALARM_FAILOVER_GAP, subjects, "which", self->name, "count", count,
+                "guests", names, "why", json_text(first, "why"));
 }
 
 /* --- what the other hosts have told ----------------------------------------------------------- */

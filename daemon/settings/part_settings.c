@@ -48,9 +48,7 @@ on_changed(void *data)
 static void
 add_status(void *self, json_t *status)
 {
-    const char *alarm = settings_alarm(((struct agent *)self)->settings);
-    if (alarm)
-        agent_alarm(status, "%s", alarm);
+    settings_add_alarms(((struct agent *)self)->settings, status);
 }
 
 static void

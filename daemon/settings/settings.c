@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/settings/settings.h"
 
+#include "api/alarm.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/replica.h"
@@ -32,7 +33,6 @@ struct settings {
     char path[PATH_MAX - 16];
     int store_error; /* the map is newer than the file */
     bool set_aside;
-    char alarm[300];
 };
 
 struct receiver {
@@ -160,21 +160,21 @@ settings_retry(struct settings *settings)
         settings->store_error = save(settings);
 }
 
-const char *
-settings_alarm(struct settings *settings)
+bool
+settings_fault(const struct settings *settings)
+{
+    return settings->store_error ||
+           (settings->set_aside && !json_object_size(settings->map.entries));
+}
+
+void
+settings_add_alarms(const struct settings *settings, json_t *status)
 {
     if (settings->store_error)
-        snprintf(settings->alarm, sizeof settings->alarm,
-                 "the cluster settings cannot be written to %.150s: %s", settings->path,
-                 bot_strerror(settings->store_error));
-    else if (settings->set_aside && !json_object_size(settings->map.entries))
-        snprintf(settings->alarm, sizeof settings->alarm,
-                 "the cluster settings could not be read and no other host has sent them: see "
-                 "%.150s.unreadable",
-                 settings->path);
-    else
-        return NULL;
-    return settings->alarm;
+        alarm_raise(status, ALARM_SETTINGS_UNWRITABLE, NULL, "file", settings->path, "why",
+                    bot_strerror(settings->store_error));
+    else if (settings_fault(settings))
+        alarm_raise(status, ALARM_SETTINGS_UNREADABLE, NULL, "file", settings->path);
 }
 
 /* --- changing --------------------------------------------------------------------------------- */

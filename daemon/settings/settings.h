@@ -83,8 +83,9 @@ int settings_open(const struct settings_config *config,
 void settings_close(struct settings *settings);
 /* Writes the file again if that has failed. */
 void settings_retry(struct settings *settings);
-/* Returns the text of an alarm about the file, or NULL. */
-const char *settings_alarm(struct settings *settings);
+/* Whether the file cannot be written, or was unreadable and nothing has replaced it. */
+bool settings_fault(const struct settings *settings);
+void settings_add_alarms(const struct settings *settings, json_t *status);
 
 /* As in struct gossip_source. */
 uint64_t settings_changes(const struct settings *settings);

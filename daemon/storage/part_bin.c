@@ -94,25 +94,25 @@ void
 bin_tell(struct agent *agent, const char *name, const json_t *entry, const char *reason)
 {
     static const struct {
-        const char *reason, *event, *text;
+        const char *reason;
+        enum event_kind event;
     } kinds[] = {
-        { "deleted", "guest.deleted", "moved to the recycle bin" },
-        { "undeleted", "guest.undeleted", "undeleted" },
-        { "interrupted", "guest.undeleted", "put back after an interrupted delete or undelete" },
-        { "command", "bin.purged", "purged from the recycle bin" },
-        { "expired", "bin.purged", "purged from the recycle bin after its retention time" },
-        { "space", "bin.purged", "purged from the recycle bin, as the volume needs the space" },
+        { "deleted", EVENT_GUEST_DELETED },
+        { "undeleted", EVENT_GUEST_UNDELETED },
+        { "interrupted", EVENT_GUEST_UNDELETED },
+        { "command", EVENT_BIN_PURGED },
+        { "expired", EVENT_BIN_PURGED },
+        { "space", EVENT_BIN_PURGED },
     };
     const struct volume *volume = volumes_find(agent->volumes, name);
     const char *id = rpc_args_text(entry, "id"), *guest = json_text(entry, "guest");
     guest = text_check_name(guest) ? "unknown" : guest;
     for (size_t i = 0; volume && i < ARRAY_SIZE(kinds); i++)
         if (!strcmp(kinds[i].reason, reason))
-            agent_tell(agent, kinds[i].event,
+            agent_event(agent, kinds[i].event,
                        json_pack("{s:s, s:s?, s:s, s:s?, s:s}", "guest", guest, "guest_uuid",
                                  rpc_args_text(entry, "uuid"), "volume", volume->label, "bin", id,
-                                 "reason", reason),
-                       "guest %s: %s", guest, id ? kinds[i].text : "deleted permanently");
+                                 "reason", reason));
 }
 
 /* --- sweeping --------------------------------------------------------------------------------- */

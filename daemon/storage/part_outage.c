@@ -36,18 +36,12 @@ static void
 on_change(void *self, struct volume *volume, uint64_t lasted_ms)
 {
     struct guests *guests = self;
-    char lasted[32];
     guest_host_suspend(guests->host, names_suspended, guests->agent->volumes);
     if (is_suspended(volume))
-        agent_tell(guests->agent, "volume.suspended", json_pack("{s:s}", "volume", volume->label),
-                   "volume %s is suspended: all paths to its LUN are down; its guests are paused",
-                   volume->label);
+        agent_event(guests->agent, EVENT_VOLUME_SUSPENDED, notice_values("volume", volume->label));
     else
-        agent_tell(guests->agent, "volume.restored",
-                   json_pack("{s:s, s:I}", "volume", volume->label, "suspended_ms",
-                             (json_int_t)lasted_ms),
-                   "volume %s is available again after %s; its guests resume", volume->label,
-                   text_duration(lasted_ms, lasted, sizeof lasted));
+        agent_event(guests->agent, EVENT_VOLUME_RESTORED,
+                    notice_values("volume", volume->label, "suspended_ms", lasted_ms));
     inventory_changed(guests->agent->inventory);
 }
 
@@ -103,16 +97,11 @@ static void
 add_status(void *self, json_t *status)
 {
     struct agent *agent = ((struct guests *)self)->agent;
-    char age[32];
     for (const struct volume *v = volumes_first(agent->volumes); v; v = v->next)
         if (is_suspended(v))
-            alarm_add(status, subject_volume(v->uuid),
-                      "volume %s has been suspended for %s: all paths to its LUN are down. Its "
-                      "guests resume when the LUN is back; `umount -f %s` stops them instead",
-                      v->label,
-                      text_duration((clock_now_ns() - v->suspended_ns) / NS_PER_MS, age,
-                                    sizeof age),
-                      v->mount_point);
+            alarm_raise(status, ALARM_VOLUME_SUSPENDED, subject_volume(v->uuid), "volume", v->label,
+                        "age_ms", (clock_now_ns() - v->suspended_ns) / NS_PER_MS,
+                        "mount_point", v->mount_point);
 }
 
 static int

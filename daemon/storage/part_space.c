@@ -71,16 +71,6 @@ forecast(struct watched *watched, int64_t now_s, uint64_t free_bytes)
     watched->has_forecast = space_history_forecast(&watched->history, now_s, free_bytes, &watched->days);
 }
 
-/* Writes ", full in 12 days if it goes on like this" into 'to', or nothing. */
-static const char *
-forecast_text(const struct watched *watched, char *to, size_t size)
-{
-    to[0] = '\0';
-    if (watched->has_forecast)
-        snprintf(to, size, ", full in %u days at the current rate", watched->days);
-    return to;
-}
-
 /* --- looking -------------------------------------------------------------------------------------------------------------- */
 
 /* Those of volumes that are no longer mounted stay: they are few, and come again. */
@@ -124,13 +114,13 @@ note(struct space *space, const struct volume *volume, struct watched *watched, 
 static void
 tell_level(struct space *space, const struct volume *volume, const struct watched *watched, bool more)
 {
-    char left[32], soon[64];
-    json_t *body = json_pack("{s:s, s:i, s:i, s:I, s:I}", "volume", volume->label, "threshold", (int)watched->level,
-                             "used_percent", (int)watched->percent, "free_bytes", (json_int_t)volume->free_bytes,
-                             "total_bytes", (json_int_t)volume->total_bytes);
-    agent_tell(space->agent, "volume.space", body, "volume %s is %s%u %% full: %s are free%s", volume->label, more ? "" : "only ",
-               watched->percent, text_format_size(room_of(volume), left, sizeof left),
-               forecast_text(watched, soon, sizeof soon));
+    agent_event(space->agent, EVENT_VOLUME_SPACE,
+                notice_values("volume", volume->label, "used_percent", watched->percent,
+                              "available_bytes", room_of(volume), "forecast", watched->has_forecast,
+                              "days", watched->has_forecast ? watched->days : 0,
+                              "threshold", watched->level, "falling", (bool)!more,
+                              "free_bytes", volume->free_bytes,
+                              "total_bytes", volume->total_bytes));
 }
 
 static void
@@ -151,8 +141,8 @@ look_at(struct space *space, const struct volume *volume)
     if (watched->level != before || now.time_s - last_s >= SPACE_EVERY_S || now.time_s < last_s)
         note(space, volume, watched, &now);
     if (watched->pool_full != volume->pool_full)
-        agent_tell(space->agent, "volume.pool", json_pack("{s:s, s:b}", "volume", volume->label, "full", volume->pool_full),
-                   "volume %s: the array %s", volume->label, volume->pool_full ? "has no space left for it" : "has space for it again");
+        agent_event(space->agent, EVENT_VOLUME_POOL,
+                    notice_values("volume", volume->label, "full", (bool)volume->pool_full));
     watched->pool_full = volume->pool_full;
     if (watched->level != before)
         tell_level(space, volume, watched, watched->level > before);
@@ -181,18 +171,16 @@ static void
 add_status(void *self, json_t *status)
 {
     struct space *space = self;
-    char left[32], soon[64];
     for (const struct volume *volume = volumes_first(space->agent->volumes); volume; volume = volume->next) {
         const struct watched *watched = is_known(volume) ? find(space, volume) : NULL;
         if (watched && volume->pool_full)
-            alarm_add(status, subject_volume(volume->uuid),
-                      "the array has no space left for volume %s: its guests are paused until the array's pool is extended",
-                      volume->label);
+            alarm_raise(status, ALARM_POOL_FULL, subject_volume(volume->uuid),
+                        "volume", volume->label);
         if (watched && (watched->level >= ALARM_PERCENT || (watched->has_forecast && watched->days < ALARM_DAYS)))
-            alarm_add(status, subject_volume(volume->uuid),
-                      "volume %s is %u %% full: %s are free%s; guests pause when it is full: botella volume df %s",
-                      volume->label, watched->percent, text_format_size(room_of(volume), left, sizeof left),
-                      forecast_text(watched, soon, sizeof soon), volume->label);
+            alarm_raise(status, ALARM_VOLUME_FULL, subject_volume(volume->uuid),
+                        "volume", volume->label, "used_percent", watched->percent,
+                        "available_bytes", room_of(volume), "forecast", watched->has_forecast,
+                        "days", watched->has_forecast ? watched->days : 0);
     }
 }
 

@@ -91,12 +91,12 @@ tell(const struct entry *entry, const struct attempt *attempt)
 {
     struct agent *agent = entry->rejoin->agent;
     if (attempt->error)
-        agent_tell(agent, "volume.rejoin_failed", json_pack("{s:s, s:s, s:s}", "volume", entry->label, "mount_point",
-                                                            entry->mount_point, "why", attempt->why),
-                   "volume %s cannot be mounted again yet: %s; retrying", entry->label, attempt->why);
+        agent_event(agent, EVENT_VOLUME_REJOIN_FAILED,
+                    notice_values("volume", entry->label, "mount_point", entry->mount_point,
+                                  "why", attempt->why));
     else
-        agent_tell(agent, "volume.rejoined", json_pack("{s:s, s:s}", "volume", entry->label, "mount_point", entry->mount_point),
-                   "volume %s, which was lost, is mounted again on %s", entry->label, entry->mount_point);
+        agent_event(agent, EVENT_VOLUME_REJOINED,
+                    notice_values("volume", entry->label, "mount_point", entry->mount_point));
 }
 
 static void

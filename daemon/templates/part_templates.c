@@ -36,22 +36,22 @@
 struct operation {
     const char *call;
     work_operation *run;
-    const char *event;
+    enum event_kind event; /* used if the work sets its values */
     const char *doing; /* text of its progress; NULL: it is no task */
     bool of_guest;     /* else it is about volumes */
     bool adds_names;   /* to the folder vms/ */
 };
 
 static const struct operation operations[] = {
-    { "guest.edit", definition_edit, "guest.edited", NULL, true, false },
-    { "guest.rename", definition_rename, "guest.renamed", NULL, true, true },
-    { "guest.template", definition_template, "guest.template", NULL, true, false },
-    { "template.deploy", deploy_run, "template.deployed", "deploying", true, true },
-    { "iso.add", iso_add, "iso.added", "copying", false, false },
-    { "iso.upload", iso_upload, "iso.added", "uploading", false, false },
-    { "iso.list", iso_list, NULL, NULL, false, false },
-    { "iso.verify", iso_verify, NULL, "verifying", false, false },
-    { "iso.remove", iso_remove, "iso.removed", NULL, false, false },
+    { "guest.edit", definition_edit, EVENT_GUEST_EDITED, NULL, true, false },
+    { "guest.rename", definition_rename, EVENT_GUEST_RENAMED, NULL, true, true },
+    { "guest.template", definition_template, EVENT_GUEST_TEMPLATE, NULL, true, false },
+    { "template.deploy", deploy_run, EVENT_TEMPLATE_DEPLOYED, "deploying", true, true },
+    { "iso.add", iso_add, EVENT_ISO_ADDED, "copying", false, false },
+    { "iso.upload", iso_upload, EVENT_ISO_ADDED, "uploading", false, false },
+    { "iso.list", iso_list, EVENT_KINDS, NULL, false, false },
+    { "iso.verify", iso_verify, EVENT_KINDS, "verifying", false, false },
+    { "iso.remove", iso_remove, EVENT_ISO_REMOVED, NULL, false, false },
     { "guest.undelete", bin_call_undelete },
     { "bin.list", bin_call_list },
     { "bin.purge", bin_call_purge },
@@ -92,6 +92,7 @@ job_free(void *data)
     json_decref(job->work.rule_map);
     json_decref(job->work.referrers);
     json_decref(job->work.result);
+    json_decref(job->work.event);
     free(job->work.volumes);
     free(job);
 }
@@ -147,6 +148,15 @@ publish_referrers(void *data)
         await_plans(job);
 }
 
+static json_t *
+event_values(const struct work *work)
+{
+    json_t *values = notice_values("guest", rpc_args_text(work->args, "guest"), "volume",
+                                   json_text(work->result, "volume"));
+    json_object_update(values, work->event);
+    return values;
+}
+
 static void
 tell_purged(struct agent *agent, const struct work *work)
 {
@@ -174,15 +184,12 @@ finish(void *data)
     struct job *job = data;
     struct agent *agent = job->part->agent;
     const struct work *work = &job->work;
-    bool changed = !job->error && work->news[0];
+    bool changed = !job->error && work->event;
     job->timer = 0;
     worker_close(job->worker);
     job->worker = NULL;
     if (changed)
-        agent_tell(agent, job->operation->event,
-                   json_pack("{s:s*, s:s}", "guest", rpc_args_text(work->args, "guest"), "volume",
-                             json_text(work->result, "volume")),
-                   "%s", work->news);
+        agent_event(agent, job->operation->event, event_values(work));
     if (job->operation->run == bin_call_purge)
         tell_purged(agent, work);
     if (!job->error && job->operation->run == bin_call_undelete)

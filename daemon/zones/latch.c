@@ -108,8 +108,7 @@ zones_guests_changed(struct agent *agent)
         return;
     zones->committed = true;
     store(zones);
-    agent_tell(agent, "zone.latched", json_pack("{s:s}", "zone", zones->serving),
-               "standby %s now serves zone %s only", agent->host.name, zones->serving);
+    agent_event(agent, EVENT_ZONE_LATCHED, notice_values("zone", zones->serving));
 }
 
 const char *
@@ -166,8 +165,7 @@ zones_release(struct agent *agent, char *why, size_t why_size)
     zones->serving[0] = '\0';
     zones->committed = false;
     zones->store_error = 0;
-    agent_tell(agent, "zone.released", json_pack("{s:s}", "zone", before),
-               "standby %s no longer serves zone %s", agent->host.name, before);
+    agent_event(agent, EVENT_ZONE_RELEASED, notice_values("zone", before));
     zones_guests_changed(agent);
     inventory_changed(agent->inventory);
     return 0;
@@ -204,16 +202,11 @@ latch_add_alarms(struct zones *zones, json_t *status)
     if (zones->store_error)
         store(zones);
     if (zones->store_error)
-        agent_alarm(status, "standby %s cannot store its zone in %.150s: %s", self,
-                    zones->latch_path, bot_strerror(zones->store_error));
+        alarm_raise(status, ALARM_STANDBY_UNWRITABLE, NULL, "which", self,
+                    "file", zones->latch_path, "why", bot_strerror(zones->store_error));
     if (census.foreign)
-        agent_alarm(status,
-                    "standby %s serves zone %s but also runs guests of other zones (%u): "
-                    "migrate them away",
-                    self, zones->serving, census.foreign);
+        alarm_raise(status, ALARM_STANDBY_MIXED, NULL, "which", self, "serving", zones->serving,
+                    "count", census.foreign);
     else if (!census.guests)
-        agent_alarm(status,
-                    "standby %s runs no guests but is reserved for zone %s, so the other "
-                    "zones cannot use it: botella zone release %s",
-                    self, zones->serving, self);
+        alarm_raise(status, ALARM_STANDBY_RESERVED, NULL, "which", self, "serving", zones->serving);
 }

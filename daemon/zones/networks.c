@@ -194,8 +194,7 @@ commit(struct agent *agent, struct rpc_request *request, json_t *network, bool a
         rpc_request_error(request, error, "%s", settings_strerror(error));
         return;
     }
-    agent_tell(agent, adds ? "network.added" : "network.removed", json_copy(network),
-               "network %s of zone %s was %s", name, zone, adds ? "added" : "removed");
+    agent_event(agent, adds ? EVENT_NETWORK_ADDED : EVENT_NETWORK_REMOVED, json_copy(network));
     if (adds)
         confirm_setting(agent, request, ZONES_NETWORKS, key, "network", json_incref(network));
     else

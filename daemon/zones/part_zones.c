@@ -64,7 +64,8 @@ add_status(void *self, json_t *status)
     latch_add_alarms(zones, status);
     json_array_foreach(findings, i, finding)
         if (strcmp(json_text(finding, "what"), "link") == 0)
-            agent_alarm(status, "%s", json_text(finding, "text"));
+            alarm_raise(status, ALARM_BOND_DEGRADED, NULL, "port", json_text(finding, "port"),
+                        "bond", json_text(finding, "bond"));
     json_object_set_new(status, "network_findings", findings);
     json_object_set_new(status, "manager",
                         json_boolean(zones_reaches_all(agent, agent->host.name)));

@@ -190,10 +190,8 @@ admit(struct rpc_request *request, json_t *args, void *data)
                           peer->host, agent->host.name);
         return false;
     }
-    agent_tell(agent, "zone.refused",
-               json_pack("{s:s, s:s}", "which", peer->host, "call", rpc_request_verb(request)),
-               "refused %s from host %s, which is not entitled to it by its zone",
-               rpc_request_verb(request), peer->host);
+    agent_event(agent, EVENT_ZONE_REFUSED,
+                notice_values("which", peer->host, "call", rpc_request_verb(request)));
     rpc_request_error(request, BOT_EZONE,
                       "host %s does not accept %s from host %s, which manages "
                       "only its own zone: run this on host %s or another manager",
@@ -305,8 +303,7 @@ on_manager(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, error, "%s", settings_strerror(error));
     } else {
         bool is = zones_reaches_all(agent, host->name);
-        agent_tell(agent, "zone.manager", json_pack("{s:s, s:b}", "which", host->name, "on", is),
-                   "host %s manages %s", host->name, is ? "all zones" : "only its own zone");
+        agent_event(agent, EVENT_ZONE_MANAGER, notice_values("which", host->name, "on", is));
         rpc_request_result(request, json_pack("{s:s, s:b, s:b}", "host", host->name, "manager", is,
                                               "appointed", on));
     }

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/alarms/legacy.h"
 #include "daemon/alarms/syslog_url.h"
 #include "daemon/settings/settings.h"
 #include "tests/test.h"
@@ -25,13 +26,13 @@ static bool
 same_alarm(const char *text_on_a, const char *text_on_b)
 {
     char one[ALARM_ID_SIZE], other[ALARM_ID_SIZE];
-    alarm_id("a", text_on_a, one);
-    alarm_id("b", text_on_b, other);
+    legacy_id("a", text_on_a, one);
+    legacy_id("b", text_on_b, other);
     return strcmp(one, other) == 0;
 }
 
 static void
-test_identity(void **state)
+test_legacy_identity(void **state)
 {
     (void)state;
     assert_true(same_alarm("volume v is 91 % full: 9.0 GiB are free",
@@ -208,7 +209,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_identity),
+        cmocka_unit_test(test_legacy_identity),
         cmocka_unit_test(test_syslog_url),
         cmocka_unit_test(test_random_alarms_outages_and_handovers),
         cmocka_unit_test(test_delay_and_absent_host),

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What people read of an event. */
-#include "api/news.h"
+#include "api/message.h"
+#include "api/notice.h"
 
 #include "tests/test.h"
 
@@ -16,7 +17,7 @@ a_migration_that_failed_says_what_became_of_the_guest(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         json_t *body = json_pack("{s:s, s:s, s:s, s:s}", "guest", "web", "to", "h2", "outcome", cases[i].outcome, "why", cases[i].why);
-        assert_string_equal(news_text("migrate.failed", body, text, sizeof text), cases[i].text);
+        assert_string_equal(message_render(event_kinds[EVENT_MIGRATE_FAILED].message, body, text, sizeof text), cases[i].text);
         json_decref(body);
     }
 }

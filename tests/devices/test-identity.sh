@@ -47,7 +47,7 @@ case_alarms() {
     is "$(get .uuid a show twin)" "$(get '.alarms[0].subjects[1].guest_uuid' as "$ours" a alarm ls)"
     create maintenance owner=others
     expect 0 "" a host maintenance a on
-    is "[] []" "$(get '"\(.alarms) \(.alarm_subjects)"' as "$theirs" b status)"
+    is "[] []" "$(get '"\(.alarms) \(.alarm_details)"' as "$theirs" b status)"
     expect 0 "" a host maintenance a off
     rm -r "$vms/twin2"
 }

@@ -230,12 +230,12 @@ test_file(void **state)
     assert_int_equal(st.st_mode & 0777, 0600);
     open_node(&node, 0, path);
     assert_int_equal(json_integer_value(settings_get(node.settings, "s", "k")), 7);
-    assert_null(settings_alarm(node.settings));
+    assert_false(settings_fault(node.settings));
     close_node(&node);
 
     assert_int_equal(file_replace(path, "{\"version\":2}", 13, 0600), 0);
     open_node(&node, 0, path);
-    assert_non_null(settings_alarm(node.settings));
+    assert_true(settings_fault(node.settings));
     assert_int_equal(unlink(aside), 0);
     assert_int_equal(rmdir(folder), 0);
     assert_int_equal(settings_set(node.settings, "s", "k", json_true()), -ENOENT);

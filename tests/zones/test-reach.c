@@ -148,15 +148,18 @@ reports_lose_other_zones(void **state)
                            "'guests':{'" INNER "/a':{},'" OUTER "/b':{},'unknown/c':{}},"
                            "'macs':{'intranet/n/m':'x','dmz/n/m':'y'},"
                            "'alarms':['guest payroll.','no corosync','volume inner: lost'],"
-                           "'alarm_subjects':[[{'guest':'payroll','volume_uuid':'" INNER "'}],"
-                           "[{'host':'spare'}],[{'volume_uuid':'" INNER "'}]]}");
+                           "'alarm_details':["
+                           "{'kind':'k','subjects':[{'guest':'payroll','volume_uuid':'" INNER "'}]},"
+                           "{'kind':'k','subjects':[{'host':'spare'}]},"
+                           "{'kind':'k','subjects':[{'volume_uuid':'" INNER "'}]}]}");
     (void)state;
     assert_json(reach_report(&reach, report, false),
                 "{'serial':7,'volumes':{'" OUTER "':{}},'guests':{'" OUTER "/b':{}},"
                 "'macs':{'dmz/n/m':'y'},'alarms':['no corosync'],"
-                "'alarm_subjects':[[{'host':'spare'}]]}");
+                "'alarm_details':[{'kind':'k','subjects':[{'host':'spare'}]}]}");
     json_t *taken = reach_report(&reach, report, true);
     assert_json(json_incref(json_object_get(taken, "guests")), "{'" OUTER "/b':{}}");
+    assert_json(json_incref(json_object_get(taken, "alarms")), "['no corosync']");
     json_decref(taken);
     json_decref(report);
 }
@@ -166,9 +169,13 @@ only_subjects_decide_on_alarms(void **state)
 {
     const struct reach reach = between("spare", "edge");
     json_t *report = parse("{'alarms':['dns is down','both','unknown','lab','dmz','none','old'],"
-                           "'alarm_subjects':[[{'guest':'dns','volume_uuid':'" OUTER "'}],"
-                           "[{'volume_uuid':'" OUTER "'},{'volume_uuid':'" INNER "'}],"
-                           "[{'volume_uuid':null}],[{'zone':'lab'}],[{'zone':'dmz'}],[]]}");
+                           "'alarm_details':["
+                           "{'kind':'k','subjects':[{'guest':'dns','volume_uuid':'" OUTER "'}]},"
+                           "{'kind':'k','subjects':"
+                           "[{'volume_uuid':'" OUTER "'},{'volume_uuid':'" INNER "'}]},"
+                           "{'kind':'k','subjects':[{'volume_uuid':null}]},"
+                           "{'kind':'k','subjects':[{'zone':'lab'}]},"
+                           "{'kind':'k','subjects':[{'job':'payroll','zone':'dmz'}]},{}]}");
     json_t *sent = reach_report(&reach, report, false);
     (void)state;
     assert_json(json_incref(json_object_get(sent, "alarms")), "['dns is down','dmz']");
@@ -190,6 +197,13 @@ words_do_not_decide_on_events(void **state)
         { "ca", "core", "{'event':'job.failed','subjects':[{'zone':'intranet'}]}", true },
         { "ca", "core", "{'event':'host.rolling','which':'edge'}", false },
         { "ca", "core", "{'call':'host.evacuate','target':'ca'}", true },
+        /* A host or job may have the name of a guest. */
+        { "spare", "edge", "{'call':'job.run','target':'www'}", false },
+        { "spare", "edge", "{'call':'host.evacuate','target':'www'}", false },
+        { "ca", "core", "{'call':'host.evacuate','target':'www'}", true },
+        /* A newer host's kind may name anything. */
+        { "spare", "edge", "{'event':'host.unheard_of'}", false },
+        { "spare", "edge", "{'event':'guest.unheard_of','zone':'dmz'}", false },
         { "ca", "core", "{'call':'job.run','target':'nightly'}", false },
         { "spare", "edge", "{'guest':'www','guest_uuid':'" INNER "'}", false },
     };
@@ -210,15 +224,16 @@ facts_events_and_answers(void **state)
     json_t *facts = parse("[{'volume':'" INNER "'},{'volume':'" OUTER "'},{'volume':'x'},{},5]");
     json_t *events = parse("[{'host':'spare','guest':'gone'},{'host':'spare','zone':'dmz'},"
                            "{'host':'core','zone':'intranet'},{'host':'core'},{'host':'edge'},"
-                           "{'host':'edge','zone':'intranet'},{'host':'edge','event':'alarm.x'}]");
-    json_t *tasks = parse("{'tasks':[{'target':'www'},{'target':'payroll'},{'target':'dns'},"
-                          "{'target':'nightly'},{'args':{'guest':'payroll'}}]}");
+                           "{'host':'edge','zone':'intranet'},"
+                           "{'host':'edge','event':'alarm.raised'}]");
+    json_t *tasks = parse("{'tasks':[{'call':'guest.start','target':'www'},{'call':'guest.start','target':'payroll'},{'call':'guest.start','target':'dns'},"
+                          "{'call':'guest.start','target':'nightly'},{'args':{'guest':'payroll'}}]}");
     (void)state;
     assert_json(reach_facts(&reach, facts), "[{'volume':'" OUTER "'}]");
     assert_json(reach_events(&reach, events, false),
                 "[{'host':'spare','zone':'dmz'},{'host':'edge'}]");
     assert_json(reach_events(&reach, events, true), "[{'host':'edge'}]");
-    assert_json(reach_answer(&reach, tasks), "{'tasks':[{'target':'www'}]}");
+    assert_json(reach_answer(&reach, tasks), "{'tasks':[{'call':'guest.start','target':'www'}]}");
     json_decref(facts);
     json_decref(events);
     json_decref(tasks);
