@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_confine.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/host/logs.h"
 
@@ -454,6 +455,7 @@ guest_free(struct guest *guest)
         guest->waiters = waiter->next;
         finish(waiter, -ECANCELED, "botellad is shutting down");
     }
+    guest_confine_forget(guest);
     free(guest->resolved);
     free(guest);
 }

@@ -32,6 +32,7 @@
 #define GUEST_WHY_SIZE 1024
 
 struct guest;
+struct guest_confinement;
 struct guest_host;
 struct rpc_request;
 
@@ -52,6 +53,8 @@ struct guest_host_ops {
     bool (*closed)(void *context, char *why, size_t why_size);
     /* May the guest start (or come) here: zones, capacity.  Returns 0, or BOT_EZONE or BOT_EREFUSED with 'why'. */
     int (*may_start)(void *context, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+    /* Fills in how its QEMU is confined (guest_confine.h).  Returns 0 or a negative error. */
+    int (*confine)(void *context, const char *volume, const struct guest_conf *conf, struct guest_confinement *ret_confinement);
     /* Is there room for it now: memory, placement rules.  'placed': its host was chosen by them.  0, or BOT_EREFUSED with 'why'. */
     int (*has_room)(void *context, const char *volume, const struct guest_conf *conf, bool placed, char *why, size_t why_size);
     /* At a cold start: what all hosts that may run the guest have.  Returns 0, or a negative error

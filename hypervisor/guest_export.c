@@ -105,7 +105,7 @@ guest_export_serve(const struct guest *guest, const struct guest_conf *conf, uns
         .file = disk->file,
         .socket = socket,
         .serial = disk->serial,
-        .user = guest->as_root ? 0 : guest->host->user.uid,
+        .user = guest->uid,
         .read_only = disk->readonly,
         .discard = disk->discard,
         .tell_errors = disk->on_error == GUEST_ON_ERROR_REPORT,

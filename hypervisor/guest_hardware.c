@@ -42,7 +42,7 @@ static int
 lend_pci_devices(const struct guest *guest, char *why, size_t why_size)
 {
     char list[GUEST_NAME_SIZE], path[32];
-    uid_t uid = guest->host->user.uid;
+    uid_t uid = guest->uid;
     text_copy(list, guest->resolved->conf.passthrough);
     for (char *rest = *list ? list : NULL; rest;) {
         int group = vfio_group(VFIO_DEVICES, strsep(&rest, ","), why, why_size);

@@ -16,6 +16,7 @@
 #include "hypervisor/guest_export.h"
 #include "hypervisor/guest_nic.h"
 #include "hypervisor/host/console.h"
+#include "hypervisor/host/landlock.h"
 #include "hypervisor/host/logs.h"
 #include "hypervisor/qemu/dh_params.h"
 
@@ -108,9 +109,11 @@ keep_copy(struct guest *guest)
 /* --- surroundings ------------------------------------------------------------------------------------------------- */
 
 static int
-own(const struct guest_host *host, const char *path)
+own(const struct guest *guest, const char *path)
 {
-    return host->user.uid && chown(path, host->user.uid, host->user.gid) ? -errno : 0;
+    if (guest->uid && chown(path, guest->uid, guest->host->user.gid))
+        return -errno;
+    return guest->ruleset ? landlock_allow(guest->ruleset, path, "rwc") : 0;
 }
 
 int
@@ -124,7 +127,7 @@ launch_make_folder(struct guest *guest)
     guest_run_path(guest, "io", path, sizeof path);
     if (mkdir(path, 0700) && errno != EEXIST)
         return -errno;
-    int error = own(guest->host, path);
+    int error = own(guest, path);
     return error ? error : keep_copy(guest);
 }
 
@@ -192,8 +195,8 @@ int
 guest_keep_secret(struct guest *guest, const char *text, char *ret_directory, size_t size)
 {
     char path[GUEST_PATH_SIZE];
-    uid_t uid = guest->host->user.uid ? guest->host->user.uid : (uid_t)-1;
-    gid_t gid = guest->host->user.uid ? guest->host->user.gid : (gid_t)-1;
+    uid_t uid = guest->uid ? guest->uid : (uid_t)-1;
+    gid_t gid = guest->uid ? guest->host->user.gid : (gid_t)-1;
     guest_run_path(guest, "io/" GUEST_SECRET_FILE, path, sizeof path);
     /* The folder is QEMU's, which runs and may have been taken over by its guest: nothing is given away by name. */
     int error = file_replace_for(path, text, strlen(text), 0600, uid, gid);
@@ -292,7 +295,8 @@ guest_spawn(const struct guest *guest, struct process_options *options, struct p
     int count = guest->grouped ? cgroup_open_entries(&guest->group, entries) : 0;
     if (count < 0)
         return count;
-    options->uid = guest->as_root ? 0 : user->uid;
+    options->uid = guest->uid;
+    options->ruleset = guest->ruleset;
     options->gid = user->gid;
     options->groups = user->groups;
     options->group_count = (size_t)user->group_count;
@@ -391,8 +395,9 @@ static void
 say_rights(struct guest *guest, bool kvm)
 {
     size_t length = strlen(guest->why);
-    snprintf(guest->why + length, sizeof guest->why - length, ". QEMU runs as user %d, not as root: %s", (int)guest->host->user.uid,
+    snprintf(guest->why + length, sizeof guest->why - length, ". QEMU runs as user %d, not as root: %s", (int)guest->uid,
              kvm ? "/dev/kvm must belong to a group that may read and write it, as group kvm"
+                 : guest->mounts ? "the file must be world-readable, and guest-policy.conf(5) of this host must allow its real path"
                  : "make the file and its parent directories world-readable, or put it into the guest's directory");
 }
 
@@ -414,7 +419,7 @@ guest_say_log(struct guest *guest, const char *what)
     char *message = strstr(line, "qemu-system-x86_64: ");
     message = message ? message + strlen("qemu-system-x86_64: ") : line;
     guest_say(guest, BOT_EQEMU, "%s%s%.600s", what, *line ? ": " : "", message);
-    if (guest->host->user.uid && !guest->as_root && strstr(message, strerror(EACCES)))
+    if (guest->uid && strstr(message, strerror(EACCES)))
         say_rights(guest, strstr(message, "kvm"));
 }
 

@@ -5,8 +5,8 @@
  * happened to the guest meanwhile (it was stopped, its volume is lost) its machine knows: then the launch has failed.
  *
  * The disks of a guest that comes from another host are that host's: nobody else can change whose they are, and its QEMU must be
- * able to open them again if the guest stays there.  If they belong to somebody else (that host is of a version that ran QEMU as
- * root, or its QEMU has another number) the QEMU here runs as root until it is started anew.  So that the other host sees whose
+ * able to open them again if the guest stays there.  So the QEMU here runs as their owner, if this host allows that user
+ * (guest_confine.h).  So that the other host sees whose
  * they are, a change is published: it would reach the LUN much later.
  */
 #include "hypervisor/guest_priv.h"
@@ -16,12 +16,14 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_confine.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_nvram.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/host/file_rights.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -41,7 +43,9 @@ struct owning {
     unsigned disk_count, file_count;
 
     bool changed;                       /* something was */
-    bool as_root;                       /* QEMU must run as root */
+    struct guest_confinement confinement;
+    uid_t owner;                        /* of the disks that it writes; see guest_confine_user() */
+    int ruleset;                        /* 0: none */
     uint64_t restoring;
     int error;
     char why[GUEST_WHY_SIZE];
@@ -55,9 +59,7 @@ note(struct owning *owning, const char *file, const char *what, int result)
 {
     if (result >= 0) {
         owning->changed = owning->changed || result > 0;
-    } else if (owning->incoming) {
-        owning->as_root = true;
-    } else {
+    } else if (!owning->incoming) {
         owning->error = result;
         snprintf(owning->why, sizeof owning->why, "%.500s%s%.300s cannot be %s the user of QEMU: %s", owning->directory, *file ? "/" : "",
                  file, what, strerror(-result));
@@ -69,9 +71,9 @@ own_disk(struct owning *owning, int folder, const char *file)
 {
     struct stat st;
     CLEANUP_CLOSE int fd = file_rights_open(folder, file);
-    if (fd < 0 || fstat(fd, &st) || st.st_uid == owning->user.uid)
+    if (fd < 0 || fstat(fd, &st) || !S_ISREG(st.st_mode) || owning->incoming)
         return;
-    note(owning, file, "given to", owning->incoming ? -EPERM : file_rights_give(fd, &owning->user));
+    note(owning, file, "given to", file_rights_give(fd, &owning->user));
 }
 
 static void
@@ -82,19 +84,77 @@ lend_file(struct owning *owning, int folder, const char *file)
         note(owning, file, "opened to", file_rights_lend(fd, &owning->user, 4));
 }
 
+/* Opens MOUNT/disks/UUID on the volume of disk 'n', through no link. */
+static int
+open_foreign_folder(const struct owning *owning, unsigned n)
+{
+    char path[GUEST_DISK_PATH_SIZE];
+    int error = guest_disk_path(owning->directory, &owning->conf, n, path, sizeof path);
+    if (error)
+        return error;
+    char *end = path + strlen(path) - strlen(owning->conf.disks[n].file) - 1;
+    char *inside = end - strlen(owning->conf.uuid) - strlen(GUEST_DISKS_FOLDER "/");
+    *end = inside[-1] = '\0';
+    CLEANUP_CLOSE int volume = file_rights_open_folder(path);
+    return volume < 0 ? volume : file_rights_open(volume, inside);
+}
+
+/* The target of a link is not given away, and may belong to the shared user. */
+static void
+note_owner(struct owning *owning, int folder, const char *file)
+{
+    struct stat st;
+    CLEANUP_CLOSE int fd = folder < 0 ? folder : file_rights_open(folder, file);
+    if (fd == -ELOOP)
+        owning->confinement.prefers_zone_user = false;
+    if (fd >= 0 && owning->incoming && fstat(fd, &st) == 0)
+        owning->owner = owning->owner == GUEST_OWNER_NONE || owning->owner == st.st_uid ? st.st_uid : GUEST_OWNER_MIXED;
+}
+
+static int
+choose_user(struct owning *owning, int folder)
+{
+    bool looks = owning->incoming || (owning->confinement.prefers_zone_user && !owning->confinement.restricted);
+    owning->owner = GUEST_OWNER_NONE;
+    for (unsigned n = 0; looks && n < owning->disk_count; n++)
+        note_owner(owning, folder, owning->disks[n]);
+    for (unsigned n = 0; looks && n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &owning->conf.disks[n];
+        CLEANUP_CLOSE int other = disk->present && disk->volume[0] && !disk->readonly ? open_foreign_folder(owning, n) : -ENOENT;
+        note_owner(owning, other, disk->file);
+    }
+    return guest_confine_user(&owning->confinement, owning->user.uid, owning->owner, &owning->user.uid, owning->why,
+                              sizeof owning->why);
+}
+
+static int
+confine(struct owning *owning)
+{
+    const struct guest_confinement *confinement = &owning->confinement;
+    if (owning->restoring && confinement->no_restore[0]) {
+        text_copy(owning->why, confinement->no_restore);
+        return BOT_EZONE;
+    }
+    int error = guest_confine_check_files(owning->directory, &owning->conf, confinement->mounts, owning->why, sizeof owning->why);
+    if (error || !confinement->paths)
+        return error;
+    int ruleset = guest_confine_ruleset(confinement->paths, &owning->conf);
+    if (ruleset < 0) {
+        snprintf(owning->why, sizeof owning->why, "its Landlock ruleset cannot be created: %s", bot_strerror(ruleset));
+        return ruleset;
+    }
+    owning->ruleset = ruleset;
+    return 0;
+}
+
 /* MOUNT/disks/UUID/FILE on another volume, which nobody else may be able to enter. */
 static void
 own_foreign_disk(struct owning *owning, unsigned n)
 {
     const struct guest_disk *disk = &owning->conf.disks[n];
-    char path[GUEST_DISK_PATH_SIZE];
-    if (guest_disk_path(owning->directory, &owning->conf, n, path, sizeof path))
-        return;
-    path[strlen(path) - strlen(disk->file) - 1] = '\0';
-    CLEANUP_CLOSE int folder = file_rights_open_folder(path);
-    *strrchr(path, '/') = '\0';
-    CLEANUP_CLOSE int parent = file_rights_open_folder(path);
-    if (folder < 0 || parent < 0)
+    CLEANUP_CLOSE int folder = open_foreign_folder(owning, n);
+    CLEANUP_CLOSE int parent = folder < 0 ? folder : openat(folder, "..", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (parent < 0)
         return;
     note(owning, disk->file, "opened to", file_rights_lend(parent, &owning->user, 1));
     note(owning, disk->file, "opened to", file_rights_lend(folder, &owning->user, 1));
@@ -110,10 +170,14 @@ own_files(struct owning *owning)
 {
     if (!owning->incoming)
         owning->restoring = guest_restore_disks(owning->directory, &owning->conf);
-    if (!owning->incoming)
+    if (owning->confinement.restricted)
+        owning->error = confine(owning);
+    if (!owning->incoming && !owning->error)
         owning->error = guest_nvram_make(owning->directory, &owning->conf, owning->why, sizeof owning->why);
     CLEANUP_CLOSE int folder = file_rights_open_folder(owning->directory);
-    if (folder < 0 || owning->error || !owning->unprivileged)
+    if (!owning->error && owning->unprivileged)
+        owning->error = choose_user(owning, folder);
+    if (folder < 0 || owning->error || !owning->user.uid)
         return;
     note(owning, "", "opened to", file_rights_lend(folder, &owning->user, 1));
     for (unsigned n = 0; n < owning->disk_count && !owning->error; n++)
@@ -186,16 +250,29 @@ owned(void *arg, int error)
         launch_done(guest, error);
         return;
     }
-    guest->as_root = owning->as_root;
+    guest->uid = owning->user.uid;
+    guest->ruleset = owning->ruleset;
+    guest->mounts = owning->ruleset ? json_deep_copy(owning->confinement.mounts) : NULL;
+    owning->ruleset = 0;
     guest->restoring = owning->restoring;
     if (owning->changed && !owning->incoming)
         guest->host->config.record->publish(guest->host->config.record_context, guest->volume, guest->name, published, NULL);
-    if (guest->as_root)
-        log_warn("guest %s: its disks are not owned by user %d, as the source host runs QEMU as another user: here its QEMU runs "
-                 "as root until the guest is stopped and started", guest->name, (int)owning->user.uid);
+    if (owning->unprivileged && !guest->uid)
+        log_warn("guest %s: its disks belong to an unknown user: by root = yes in guest-policy.conf, its QEMU runs as root until "
+                 "the guest is stopped and started", guest->name);
     if (owning->error)
         guest_say(guest, owning->error, "%s", owning->why);
     launch_done(guest, owning->error);
+}
+
+static void
+drop(void *arg)
+{
+    struct owning *owning = arg;
+    if (owning->ruleset)
+        close(owning->ruleset);
+    guest_confinement_clear(&owning->confinement);
+    free(owning);
 }
 
 /* Those with an absolute path are not the guest's: who put them there decides who may read them. */
@@ -242,7 +319,13 @@ launch_own_files(struct guest *guest)
     struct guest_host *host = guest->host;
     const struct guest_conf *conf = launch_conf(guest);
     bool incoming = guest->launch.incoming;
-    guest->as_root = false;
+    char why[GUEST_WHY_SIZE] = "";
+    guest_confine_forget(guest);
+    int error = guest_confine_check(guest, conf, why, sizeof why);
+    if (error) {
+        guest_say(guest, error, "%s", why);
+        return error;
+    }
     if (!host->config.unprivileged && !host->config.host_id && conf->firmware == GUEST_FIRMWARE_BIOS && !conf->tpm)
         return 0;
     if (host->no_user[0]) {
@@ -262,9 +345,11 @@ launch_own_files(struct guest *guest)
     owning->user = (struct file_user){ host->user.uid, host->user.gid };
     owning->conf = *conf;
     list_files(owning, &owning->conf);
-    int error = guest_host_work_for(host, guest->volume, guest->name, own_work, owned, free, owning);
+    error = guest_confine_ask(guest, conf, &owning->confinement);
+    if (!error)
+        error = guest_host_work_for(host, guest->volume, guest->name, own_work, owned, drop, owning);
     if (error) {
-        free(owning);
+        drop(owning);
         launch_done(guest, error);
     }
     return 0;

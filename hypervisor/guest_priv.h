@@ -80,7 +80,9 @@ struct guest {
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for the next QEMU */
     uint64_t unserved;                  /* for the next QEMU: a bit for each disk for which auto falls back to the file */
     uint64_t restoring;                 /* for the next QEMU: a bit for each disk of guest_restore.h */
-    bool as_root;                       /* its QEMU cannot be host->user (guest_own.c) */
+    uid_t uid;                          /* of its QEMU (guest_own.c); 0: as we run */
+    int ruleset;                        /* for the next QEMU; 0: none */
+    json_t *mounts;                     /* those that existed for its ruleset; NULL: it has none */
     char change[48];                    /* the change in progress (hypervisor/change/), which bars migration; "": none */
     bool switching;                     /* its disks are being switched to their copies: it stays paused */
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */

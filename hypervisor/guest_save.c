@@ -6,7 +6,7 @@
  *   {"version": 1, "boot": "...", "volume": "/vmfs/fast", "state": "running", "wanted": "running", "held": true,
  *    "ran": true, "paused_by": 0, "crashes": 0, "force": false, "reboot": false, "cold": false, "pid": 4711,
  *    "start_ticks": 123456, "taps": ["guest0"], "volume_uuid": "...", "by": "root", "rescuing": false,
- *    "asleep": false, "change": "", "switching": false}
+ *    "asleep": false, "change": "", "switching": false, "mounts": {...}}
  */
 #include "hypervisor/guest_priv.h"
 
@@ -18,6 +18,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define STATE_VERSION 1
@@ -50,6 +51,7 @@ guest_save(const struct guest *guest)
         taps_to_json(guest), "volume_uuid", guest->volume_uuid, "by", rpc_json_text(guest->by), "rescuing", guest->rescuing, "asleep",
         machine->asleep);
     if (!json || json_object_set_new(json, "change", json_string(guest->change)) ||
+        (guest->mounts && json_object_set(json, "mounts", guest->mounts)) ||
         json_object_set_new(json, "switching", json_boolean(guest->switching))) {
         json_decref(json);
         return -ENOMEM;
@@ -125,6 +127,16 @@ read_change(struct guest *guest, json_t *json)
     guest->devices_changed = true;      /* events were missed */
 }
 
+static void
+read_confinement(struct guest *guest, json_t *json, pid_t pid)
+{
+    char path[32];
+    struct stat st;
+    snprintf(path, sizeof path, "/proc/%d", (int)pid);
+    guest->uid = guest->host->user.uid && stat(path, &st) == 0 ? st.st_uid : guest->host->user.uid;
+    guest->mounts = json_incref(json_object_get(json, "mounts"));
+}
+
 /* Loads what it runs with: the copy on this host. */
 static void
 read_resolved(struct guest *guest)
@@ -166,6 +178,7 @@ guest_adopt(struct guest_host *host, const char *name)
         saved.machine.asleep = json_is_true(json_object_get(json, "asleep"));
         read_resolved(guest);
         read_taps(guest, json);
+        read_confinement(guest, json, saved.pid);
         guest_gate_adopt(guest, json_string_value(json_object_get(json, "volume_uuid")));
         saved.machine.shutdown_ms = (uint32_t)guest->conf.shutdown_timeout_ms;
         int error = process_find(saved.pid, saved.start_ticks, &guest->process);

@@ -67,6 +67,8 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qemu_config.c hypervisor/qemu/qemu_config.h \
 	hypervisor/qemu/qemu_device.c hypervisor/qemu/qemu_device.h \
 	hypervisor/qemu/qemu_offer.c hypervisor/qemu/qemu_offer.h \
+	hypervisor/guest_confine.c hypervisor/guest_confine.h \
+	hypervisor/host/landlock.c hypervisor/host/landlock.h \
 	hypervisor/qemu/qemu_user.c hypervisor/qemu/qemu_user.h \
 	hypervisor/qemu/qmp.c hypervisor/qemu/qmp.h \
 	hypervisor/qemu/qmp_migration.c hypervisor/qemu/qmp_migration.h \

@@ -178,7 +178,7 @@ change_target_volume(struct change *change, const char *name, const json_t **ret
                            json_text(volume, "label"), json_text(home, "label"));
     warn_of_hosts(change, home, volume);
     *ret_volume = volume;
-    return 0;
+    return change_check_reach(change, volume);
 }
 
 /* --- beginning and end ------------------------------------------------------------------------ */

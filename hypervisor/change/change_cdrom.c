@@ -135,6 +135,8 @@ change_cdrom_insert(struct change *change)
     change_setting(settings, "cdrom", n, "file", file);
     change_setting(settings, "cdrom", n, "media", NULL);
     error = change_plan(change, settings, NULL);
+    if (!error)
+        error = change_check_policy(change, &change->conf);
     if (error)
         return error;
     if (stat(guest_folder_path(change->folder, file, path), &st))

@@ -219,7 +219,9 @@ plug(struct change *change, unsigned n, const char *path)
     bool needs_controller = bit >= 0 && !(config->controllers >> bit & 1);
     if (needs_controller)
         config->controllers |= 1U << bit;
-    int error = change_let_qemu(change, path, !config->conf.disks[n].readonly);
+    int error = change_check_policy(change, &config->conf);
+    if (!error)
+        error = change_let_qemu(change, path, !config->conf.disks[n].readonly);
     if (!error) {
         mark_used(path);
         error = change_record_tie(change, &config->conf);

@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/guest_confine.h"
 #include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
@@ -52,6 +53,39 @@ change_let_qemu(struct change *change, const char *path, bool writes)
     return result >= 0 ? 0
                        : change_fail(change, result, "%s cannot be opened to the user of QEMU: %s",
                                      path, bot_strerror(result));
+}
+
+static int
+policy_step(struct change *change, void *conf)
+{
+    const struct guest *guest = change_guest(change);
+    char why[GUEST_WHY_SIZE] = "";
+    int error = guest ? guest_confine_check(guest, conf, why, sizeof why) : 0;
+    return error ? change_fail(change, error, "%s", why) : 0;
+}
+
+int
+change_check_policy(struct change *change, struct guest_conf *conf)
+{
+    return change->live ? change_call(change, policy_step, conf) : 0;
+}
+
+static int
+reach_step(struct change *change, void *volume)
+{
+    const struct guest *guest = change_guest(change);
+    if (!guest || guest_confine_reaches(guest, json_text(volume, "mount_point")))
+        return 0;
+    return change_fail(change, BOT_EREFUSED,
+                       "volume %s was mounted after its QEMU was confined; migrate the guest, or "
+                       "stop it first",
+                       json_text(volume, "label"));
+}
+
+int
+change_check_reach(struct change *change, const json_t *volume)
+{
+    return change->live ? change_call(change, reach_step, (json_t *)volume) : 0;
 }
 
 int

@@ -31,7 +31,8 @@ note_place(struct change *change, const struct guest *guest)
 {
     text_copy(change->volume, guest->volume);
     text_copy(change->folder, guest->directory);
-    change->user = (struct file_user){ guest->host->user.uid, guest->host->user.gid };
+    change->user = (struct file_user){ guest_is_down(guest) ? guest->host->user.uid : guest->uid,
+                                       guest->host->user.gid };
     change->aio = guest->aio;
 }
 

@@ -225,7 +225,9 @@ change_nic_add(struct change *change)
         error = change_write(change, settings);
     if (error)
         return error;
-    error = change_unless_stopped(change, attach(change, n));
+    error = change_check_policy(change, &change->conf); /* guest.conf was read again */
+    if (!error)
+        error = change_unless_stopped(change, attach(change, n));
     if (error && !change_sync(change) && !runs_with(change, n)) {
         json_object_clear(settings);
         change_setting(settings, "nic", n, "", NULL);
@@ -321,6 +323,8 @@ change_nic_set(struct change *change)
         change_setting(settings, "nic", n, "link", link);
     if (!error)
         error = change_plan(change, settings, NULL);
+    if (!error && network)
+        error = change_check_policy(change, &change->conf);
     if (!error && runs_with(change, n))
         error = set_running(change, n, network != NULL, link != NULL);
     if (!error)

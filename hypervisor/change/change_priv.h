@@ -204,6 +204,10 @@ int change_unplug(struct change *change, const char *id) BOT_CHECK_RESULT;
 int change_make_folders(struct change *change, const char *path, mode_t mode) BOT_CHECK_RESULT;
 /* Lets QEMU read the file 'path', or with 'writes' own it. */
 int change_let_qemu(struct change *change, const char *path, bool writes) BOT_CHECK_RESULT;
+/* Whether this host's policy allows the running guest to have 'conf'. */
+int change_check_policy(struct change *change, struct guest_conf *conf) BOT_CHECK_RESULT;
+/* Whether the running guest's QEMU can open files on 'volume'. */
+int change_check_reach(struct change *change, const json_t *volume) BOT_CHECK_RESULT;
 /* Removes a file that may have been closed only a moment ago; a missing one is no error.  The
  * snapshots that backups keep of it go with it. */
 int change_remove_file(struct change *change, const char *path) BOT_CHECK_RESULT;

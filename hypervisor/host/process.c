@@ -20,6 +20,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -105,6 +106,12 @@ drop_rights(const struct process_options *options)
     return 0;
 }
 
+static int
+enter_ruleset(int ruleset)
+{
+    return ruleset > 0 && (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || syscall(SYS_landlock_restrict_self, ruleset, 0)) ? -1 : 0;
+}
+
 /* systemd's soft limit is 1024, and QEMU needs several descriptors for each queue of each disk. */
 static void
 allow_all_descriptors(void)
@@ -134,7 +141,8 @@ child(const struct process_options *options, const cpu_set_t *cpus, int pipe_fd)
     allow_all_descriptors();
     (void)setsid();
     (void)umask(077);
-    if (enter_cgroups(options) == 0 && (!cpus || sched_setaffinity(0, sizeof *cpus, cpus) == 0)) {
+    if (enter_cgroups(options) == 0 && (!cpus || sched_setaffinity(0, sizeof *cpus, cpus) == 0) &&
+        enter_ruleset(options->ruleset) == 0) {
         int moved = place_fds(options, pipe_fd);
         if (moved >= 0) {
             pipe_fd = moved;

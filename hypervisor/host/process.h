@@ -37,6 +37,7 @@ struct process_options {
     size_t group_count;
     const int *cgroup_fds;      /* open cgroup.procs files that the child enters before it becomes the program */
     size_t cgroup_count;
+    int ruleset;                /* of landlock(7), entered before the program runs; 0: none */
     const char *cpus;           /* "0-3,6": CPUs to run on; NULL or empty: all */
 };
 

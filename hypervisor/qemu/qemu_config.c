@@ -360,7 +360,9 @@ qemu_config_from_json(const json_t *json, struct qemu_config *ret_config, char *
         snprintf(why, why_size, "not a resolved configuration: %s", wrong.text);
         return BOT_ECONFIG;
     }
-    if (version < 1 || strlen(machine) >= sizeof config->machine || strlen(cpu_model) >= sizeof config->cpu_model ||
+    /* After a comma, a machine type could name files of this host. */
+    if (version < 1 || strpbrk(machine, ",=") || strchr(cpu_model, '/') ||
+        strlen(machine) >= sizeof config->machine || strlen(cpu_model) >= sizeof config->cpu_model ||
         (strcmp(accel, "tcg") && strcmp(accel, "kvm"))) {
         snprintf(why, why_size, "version, machine, accel or cpu_model is not valid");
         return BOT_ECONFIG;

@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qemu_user.h"
 
+#include "base/crc32c.h"
+
 #include <grp.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 /* The user of our name, with its groups. */
@@ -61,4 +64,10 @@ qemu_user_find(struct qemu_user *ret_user, char *why, size_t why_size)
     join_kvm(&user);
     *ret_user = user;
     return 0;
+}
+
+uid_t
+qemu_user_of_zone(const char *zone)
+{
+    return QEMU_ZONE_USER_FIRST + crc32c(zone, strlen(zone)) % QEMU_ZONE_USERS;
 }

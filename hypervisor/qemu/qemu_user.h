@@ -17,6 +17,8 @@
 
 #define QEMU_USER "botella-qemu"
 #define QEMU_USER_ID 74210              /* user and group */
+#define QEMU_ZONE_USER_FIRST 2100000000u
+#define QEMU_ZONE_USERS (1u << 24)
 #define QEMU_GROUPS_MAX 32
 
 struct qemu_user {
@@ -28,5 +30,8 @@ struct qemu_user {
 
 /* Finds out who QEMU runs as on this host.  Returns 0, or BOT_ECONFIG with a sentence in 'why'. */
 int qemu_user_find(struct qemu_user *ret_user, char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* The user of the guests of 'zone' ("": of none), the same on all hosts.  It has the groups of the shared user. */
+uid_t qemu_user_of_zone(const char *zone);
 
 #endif

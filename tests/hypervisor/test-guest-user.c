@@ -161,7 +161,7 @@ has_disks_served(void **state)
     must(GUEST_EV_STOP);
 }
 
-/* The host that it comes from may run QEMU as root, as older ones did: the disks stay as they are, as it has them open. */
+/* The disks stay as they are, as the source has them open; their owner does not make QEMU root. */
 static void
 comes_as_whose_its_disks_are(void **state)
 {
@@ -178,9 +178,14 @@ comes_as_whose_its_disks_are(void **state)
         if (guest_open_incoming(guest, config, false, on_done, &result, result.why, sizeof result.why))
             fail_msg("%s", result.why);
         assert_true(wait_until(record.loop, wait_flag, &result.done, LIMIT_MS));
-        assert_int_equal(result.error, 0);
-        assert_int_equal(user_of_qemu(), i == 1 ? QEMU_USER_ID : 0);
+        assert_int_equal(result.error == 0, i == 1);
         assert_int_equal(stat_of("%s/vms/web1/disk.img", volume).st_uid, owners[i]);
+        if (result.error) {
+            assert_non_null(strstr(result.why, "its disks belong to user"));
+            assert_true(guest_pid(guest) <= 0);
+            continue;
+        }
+        assert_int_equal(user_of_qemu(), QEMU_USER_ID);
         result.done = false;
         assert_int_equal(guest_migration(guest, GUEST_EV_INCOMING_LOST, on_done, &result), 0);
         assert_true(wait_until(record.loop, wait_flag, &result.done, LIMIT_MS));
