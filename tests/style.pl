@@ -120,6 +120,23 @@ sub check_single_writer {
     }
 }
 
+# No decision reads a message.  These files read those of other programs, which have no codes, and legacy.c is a stored format.
+my %reads_messages = map { $_ => 1 } qw(backup/target/ftp.c backup/target/nfs.c import/image.c lun/iscsi/iscsi_login.c
+    hypervisor/guest_launch.c hypervisor/qemu/qmp_reply.c daemon/alarms/legacy.c);
+
+sub check_decisions {
+    my ($file, $text) = @_;
+    my $message = qr/\b(?:\w*why(?:(?:\.|->)text)?|message)\b(?![-.])|, "(?:text|error|warning|summary)"\)/;
+    my $search = qr/\b(?:strstr|strcasestr|memmem|sscanf|regexec|fnmatch|has_prefix|has_suffix)(\((?:[^()]|(?-1))*\))/;
+    my $tell = sub { tell_wrong($file, 1 + (substr($text, 0, $_[0]) =~ tr/\n//), "decide by a code or kind, not by a message's text") };
+    while ($text =~ /$search/g) {
+        my ($at, $arguments) = ($-[0], $1);
+        $tell->($at) if $arguments =~ /$message|"[a-z]+ [a-z]+ [a-z]/;
+    }
+    $tell->($-[0]) while $text =~ /\bstrn?(?:case)?cmp\([^;()]*(?:\([^;()]*)?$message(?:"\))?, "\w+ /g;
+    $tell->($-[0]) while $text =~ /\b(?:message|why|\w+\.text)\??\.(?:includes|startsWith|endsWith|match)\(|\.test\([\w.?]*message\)/g;
+}
+
 sub check_c {
     my ($file, $text, $lines) = @_;
     my $test = $file =~ m{^tests/};
@@ -127,6 +144,7 @@ sub check_c {
     check_functions($file, @code);
     check_includes($file, @$lines);
     check_single_writer($file, $text) if !$test && $file ne 'hypervisor/conf/guest_update.c';
+    check_decisions($file, $text) if exists $rank{ $file =~ s{/.*}{}r } && !$reads_messages{$file};
     check_guard($file, $text) if $file =~ /\.h$/;
     my $most = $budget{$test ? 'testfile' : 'file'};
     tell_wrong($file, scalar @$lines, @$lines . " lines; $most are the limit") if @$lines > $most;
@@ -184,6 +202,7 @@ while (my $folder = shift @folders) {
 }
 die "style.pl: $top: no sources here\n" if @files < 100;
 check_file($_) for @files;
+check_decisions($_, do { local (@ARGV, $/) = $_; <> }) for glob 'web/console/src/*/*.ts*';
 my @manuals = glob 'docs/man/*.pod';
 check_manual($_) for @manuals;
 printf "%d files and %d manuals looked at, %d complaints\n", scalar @files, scalar @manuals, $wrong;

@@ -98,7 +98,8 @@ zone_of_target(const struct reach *reach, const json_t *task)
     const char *call = text_of(task, "call"), *target = text_of(task, "target");
     const struct api_verb *verb = call && target ? api_verb_by_call(call) : NULL;
     const char *key = verb && verb->params[0].key ? verb->params[0].key : "";
-    if (strcmp(key, "guest") == 0 || strcmp(key, "guests") == 0)
+    if (strcmp(key, "guest") == 0 ||
+        (strcmp(key, "guests") == 0 && !json_object_get(task, "by_selector")))
         return reach->lookup->guest(reach->data, target);
     return strcmp(key, "volume") == 0 ? reach->lookup->volume(reach->data, target) : NULL;
 }

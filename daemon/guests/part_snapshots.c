@@ -247,8 +247,9 @@ done(void *data, const struct rpc_answer *answer)
         return;
     if (answer->error == BOT_ERUNNING)
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, ask->agent->host.name);
-    else if (answer->error == -EBUSY && !strstr(answer->message, "in use on host"))
-        REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted", ask->guest);
+    else if (answer->error == -EBUSY)
+        REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted: %s", ask->guest,
+               answer->message);
     else if (answer->error == -E2BIG)
         REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest, ask->mount_point, ask->guest);
     else if (answer->error == -EEXIST && is(ask, "snapshot.clone"))

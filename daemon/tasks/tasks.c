@@ -77,6 +77,9 @@ add_object(json_t *summary, const struct api_verb *verb, const json_t *args)
 {
     const char *guest = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
     bool of_guest = verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST;
+    /* Then the target is a tag or zone, and not the guest of that name. */
+    if (api_verb_param(verb, "guests") && !json_array_size(json_object_get(args, "guests")))
+        json_object_set_new(summary, "by_selector", json_true());
     if (of_guest && guest && !text_check_name(guest))
         json_object_set_new(summary, "guest", json_string(guest));
     if ((of_guest || verb->route == API_ROUTE_VOLUME) && volume && !text_check_name(volume))

@@ -77,13 +77,10 @@ on_taken(void *arg, int error, const struct run_record_state *state, const char 
     change_reply(change, error);
 }
 
-/* guest_get() begins its reasons as our caller does. */
 static int
 refuse(struct change *change, int error, const char *why)
 {
-    const char *rest = strstr(why, ": ");
-    bool named = strncmp(why, "guest ", 6) == 0 && rest == why + 6 + strlen(change->name);
-    return change_fail(change, error, "%s", named ? rest + 2 : *why ? why : bot_strerror(error));
+    return change_fail(change, error, "%s", *why ? why : bot_strerror(error));
 }
 
 static int
@@ -97,7 +94,9 @@ acquire_looked(struct change *change)
         return refuse(change, error, why);
     if (!guest_is_down(guest))
         return acquire_running(change, guest);
-    error = guest_check_idle(guest, why, sizeof why);
+    if (guest->editing)
+        return refuse(change, -EBUSY, "its files are being modified");
+    error = guest_check_alone(guest, why, sizeof why);
     if (error)
         return refuse(change, error, why);
     note_place(change, guest);

@@ -149,7 +149,8 @@ reports_lose_other_zones(void **state)
                            "'macs':{'intranet/n/m':'x','dmz/n/m':'y'},"
                            "'alarms':['guest payroll.','no corosync','volume inner: lost'],"
                            "'alarm_details':["
-                           "{'kind':'k','subjects':[{'guest':'payroll','volume_uuid':'" INNER "'}]},"
+                           "{'kind':'k','subjects':[{'guest':'payroll','volume_uuid':'" INNER
+                           "'}]},"
                            "{'kind':'k','subjects':[{'host':'spare'}]},"
                            "{'kind':'k','subjects':[{'volume_uuid':'" INNER "'}]}]}");
     (void)state;
@@ -197,7 +198,9 @@ words_do_not_decide_on_events(void **state)
         { "ca", "core", "{'event':'job.failed','subjects':[{'zone':'intranet'}]}", true },
         { "ca", "core", "{'event':'host.rolling','which':'edge'}", false },
         { "ca", "core", "{'call':'host.evacuate','target':'ca'}", true },
-        /* A host or job may have the name of a guest. */
+        /* A host, job or tag may have the name of a guest. */
+        { "spare", "edge", "{'call':'backup.run','target':'www'}", true },
+        { "spare", "edge", "{'call':'backup.run','target':'www','by_selector':true}", false },
         { "spare", "edge", "{'call':'job.run','target':'www'}", false },
         { "spare", "edge", "{'call':'host.evacuate','target':'www'}", false },
         { "ca", "core", "{'call':'host.evacuate','target':'www'}", true },
@@ -226,8 +229,11 @@ facts_events_and_answers(void **state)
                            "{'host':'core','zone':'intranet'},{'host':'core'},{'host':'edge'},"
                            "{'host':'edge','zone':'intranet'},"
                            "{'host':'edge','event':'alarm.raised'}]");
-    json_t *tasks = parse("{'tasks':[{'call':'guest.start','target':'www'},{'call':'guest.start','target':'payroll'},{'call':'guest.start','target':'dns'},"
-                          "{'call':'guest.start','target':'nightly'},{'args':{'guest':'payroll'}}]}");
+    json_t *tasks = parse("{'tasks':[{'call':'guest.start','target':'www'},"
+                          "{'call':'guest.start','target':'payroll'},"
+                          "{'call':'guest.start','target':'dns'},"
+                          "{'call':'guest.start','target':'nightly'},"
+                          "{'args':{'guest':'payroll'}}]}");
     (void)state;
     assert_json(reach_facts(&reach, facts), "[{'volume':'" OUTER "'}]");
     assert_json(reach_events(&reach, events, false),
