@@ -23,6 +23,8 @@ detail_of(json_t *record)
             most = MAX_OF(most, bytes);
         }
         json_object_del(record, largest);
+        if (json_object_get(record, "event"))
+            json_object_set_new(record, "truncated", json_true());
     }
     CLEANUP_FREE char *text = json_dumps(record, DETAIL_FLAGS);
     return json_string(text);

@@ -140,6 +140,7 @@ history_records(struct history_store *store, const json_t *input)
         "      OR (substr(:type, -1) = '.' AND instr(operation, :type) = 1))"
         " AND (coalesce(:guest, :guest_uuid) IS NULL OR guest = :guest OR guest_uuid = :guest_uuid)"
         " AND (:visible IS NULL OR guest_uuid IN (SELECT value FROM json_each(:visible)))"
+        " AND (:types IS NULL OR operation IN (SELECT value FROM json_each(:types)))"
         " ORDER BY time_ms DESC, number DESC",
         input);
     while (result && sql_next(store, row)) {

@@ -39,8 +39,8 @@ history_op history_write;
 /* -> { database_bytes, outbox_rows, outbox_bytes, dropped_rows } */
 history_op history_usage;
 
-/* { kind, limit, since_ms?, before_ms?, host?, user?, type?, guest?, guest_uuid?, visible?: [UUID]
- * }
+/* { kind, limit, since_ms?, before_ms?, host?, user?, type?, guest?, guest_uuid?,
+ *   visible?: [UUID], types?: [TYPE] }
  * -> { records, horizon_ms? }, newest first */
 history_op history_records;
 /* { uuid, step_s, from_s } -> { points } as in metrics.h */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "web/prometheus.h"
 
+#include "api/alarm.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 
@@ -27,6 +28,8 @@ struct family {
 };
 
 static const struct source cluster = { "cluster", { { "cluster", "cluster" } } };
+static const struct source alarms = { "alarms",
+                                      { { "kind", "kind" }, { "severity", "severity" } } };
 static const struct source hosts = { "hosts", { { "host", "name" } } };
 static const struct source volumes = { "volumes", { { "volume", "label" }, { "uuid", "uuid" } } };
 static const struct source guests = { "guests",
@@ -46,6 +49,7 @@ static const struct source web = { "web" };
 
 static const struct family families[] = {
     { &cluster, "alarms", "alarms", "Alarms in botella status." },
+    { &alarms, "alarms_active", "count", "Alarms of this kind; see botella-events(7)." },
     { &hosts, "host_up", "up", "Whether the host is reachable from the one that answers." },
     { &hosts, "host_standby", "standby", "Whether the host is a standby." },
     { &volumes, "volume_size_bytes", "total_bytes", "Size of the volume." },
@@ -103,6 +107,25 @@ has(const json_t *object, const char *key, const char *text)
     return rpc_args_text(object, key) && strcmp(rpc_args_text(object, key), text) == 0;
 }
 
+/* Every kind has a series, so that a rule can tell "none" from "no data". */
+static json_t *
+count_alarms(const json_t *status)
+{
+    unsigned counts[ALARM_KINDS + 1] = { 0 };
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(json_object_get(status, "alarms")); i++) {
+        const char *name = rpc_args_text(alarm_details(status, i), "kind");
+        const struct notice_kind *kind = alarm_kind_find(name);
+        counts[kind ? kind - alarm_kinds : ALARM_KINDS]++;
+    }
+    for (size_t i = 0; status && i <= ALARM_KINDS; i++) {
+        json_t *item = notice_values("kind", i < ALARM_KINDS ? alarm_kinds[i].name : "unknown",
+                                     "severity", "unknown", "count", counts[i]);
+        json_array_append_new(list, alarm_annotate(item));
+    }
+    return list;
+}
+
 /* Returns 'facts' with a list for each source, and the values that are derived. */
 static json_t *
 derive(json_t *facts)
@@ -110,6 +133,7 @@ derive(json_t *facts)
     json_t *lists = json_copy(facts), *status = json_object_get(facts, "status"), *item;
     size_t i;
     json_object_set(lists, "hosts", json_object_get(status, "hosts"));
+    json_object_set_new(lists, "alarms", count_alarms(status));
     json_object_set_new(lists, "web", json_pack("[O*]", json_object_get(facts, "web")));
     json_object_set_new(lists, "cluster",
                         json_pack("[{s:s, s:I}]", "cluster", rpc_args_text(status, "cluster"),

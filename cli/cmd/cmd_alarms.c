@@ -16,10 +16,14 @@ show_list(const json_t *result)
     size_t i;
     if (!json_array_size(alarms))
         printf("No alarms.\n");
-    json_array_foreach(alarms, i, alarm)
+    json_array_foreach(alarms, i, alarm) {
         printf("%s\n    since %s, reported by %s\n", json_text(alarm, "text"),
                fields_date(json_number(alarm, "since_ms"), date),
                json_list(alarm, "hosts", hosts, sizeof hosts));
+        if (rpc_args_text(alarm, "runbook"))
+            printf("    %s: %s; see %s\n", json_text(alarm, "severity"), json_text(alarm, "kind"),
+                   json_text(alarm, "runbook"));
+    }
     fields_warn_unreachable(result, "alarms");
 }
 

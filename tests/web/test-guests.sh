@@ -120,6 +120,8 @@ http 200 /metrics
 promtool check metrics <"$dir/last.out" || fail "promtool refuses the metrics"
 says 'host="b",state="paused",tags="one,two"} 1'
 says 'botella_host_up{host="c"} 1'
+says 'botella_alarms_active{kind="corosync.down",severity="warning"} 1'
+says 'botella_alarms_active{kind="volume.lost",severity="critical"} 0'
 says 'botella_guest_memory_resident_bytes{guest="web",host="c"}'
 says 'botella_volume_free_bytes{volume="fast"'
 ! grep -q 'scrape_success.* 0$' "$dir/last.out" || fail "a call of the scrape has failed"
