@@ -6,9 +6,11 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/uio.h>
 
 #define STALE_TRIES 100
 
@@ -78,7 +80,6 @@ file_sync_folder_of(const char *path)
     return fd < 0 || fsync(fd) ? -errno : 0;
 }
 
-/* Writes all and syncs. */
 static int
 write_all(int fd, const char *text, size_t size)
 {
@@ -91,7 +92,7 @@ write_all(int fd, const char *text, size_t size)
             size -= (size_t)n;
         }
     }
-    return fsync(fd) ? -errno : 0;
+    return 0;
 }
 
 int
@@ -100,8 +101,8 @@ file_replace(const char *path, const void *text, size_t size, mode_t mode)
     return file_replace_for(path, text, size, mode, (uid_t)-1, (gid_t)-1);
 }
 
-int
-file_replace_for(const char *path, const void *text, size_t size, mode_t mode, uid_t uid, gid_t gid)
+static int
+replace(const char *path, const void *text, size_t size, mode_t mode, uid_t uid, gid_t gid, bool syncs)
 {
     char temporary[PATH_MAX];
     /* Hidden, or a snapshot of a guest's folder would include it. */
@@ -115,13 +116,48 @@ file_replace_for(const char *path, const void *text, size_t size, mode_t mode, u
     int error = fchown(fd, uid, gid) || fchmod(fd, mode) ? -errno : 0;
     if (!error)
         error = write_all(fd, text, size);
-    if (!error && rename(temporary, path))
+    if (!error && ((syncs && fsync(fd)) || rename(temporary, path)))
         error = -errno;
     if (error) {
         unlink(temporary);
         return error;
     }
-    return file_sync_folder_of(path);
+    return syncs ? file_sync_folder_of(path) : 0;
+}
+
+int
+file_replace_for(const char *path, const void *text, size_t size, mode_t mode, uid_t uid, gid_t gid)
+{
+    return replace(path, text, size, mode, uid, gid, true);
+}
+
+int
+file_replace_unsynced(const char *path, const void *text, size_t size, mode_t mode)
+{
+    return replace(path, text, size, mode, (uid_t)-1, (gid_t)-1, false);
+}
+
+int
+file_append_line(const char *path, const char *line, off_t limit)
+{
+    const int flags = O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW;
+    char old[PATH_MAX + 2], last, newline = '\n';
+    CLEANUP_CLOSE int fd = open(path, flags, 0600);
+    if (fd < 0)
+        return -errno;
+    off_t size = lseek(fd, 0, SEEK_END);
+    /* A line that was cut short must not swallow the next one. */
+    bool is_cut = size > 0 && pread(fd, &last, 1, size - 1) == 1 && last != '\n';
+    const struct iovec parts[] = { { &newline, is_cut }, { (char *)line, strlen(line) }, { &newline, 1 } };
+    ssize_t written = writev(fd, parts, ARRAY_SIZE(parts));
+    if (written != (ssize_t)(is_cut + strlen(line) + 1))
+        return written < 0 ? -errno : -ENOSPC;
+    snprintf(old, sizeof old, "%s.1", path);
+    if (size + written >= limit && rename(path, old) == 0) {
+        close(fd);
+        fd = open(path, flags, 0600);
+    }
+    return 0;
 }
 
 int

@@ -20,6 +20,12 @@ int file_replace(const char *path, const void *text, size_t size, mode_t mode) B
  * nothing else is given to them. */
 int file_replace_for(const char *path, const void *text, size_t size, mode_t mode, uid_t uid, gid_t gid) BOT_CHECK_RESULT;
 
+/* As file_replace(), but a crash of the host may leave the old file or an empty one. */
+int file_replace_unsynced(const char *path, const void *text, size_t size, mode_t mode) BOT_CHECK_RESULT;
+
+/* Appends 'line' and a newline, unsynced.  A file that reaches 'limit' bytes becomes PATH.1, replacing the last one. */
+int file_append_line(const char *path, const char *line, off_t limit) BOT_CHECK_RESULT;
+
 /* Removes 'path', a file, and syncs the folder: it does not come back.  Returns 0 or a negative error; -ENOENT: it is not there. */
 int file_remove(const char *path) BOT_CHECK_RESULT;
 

@@ -10,8 +10,10 @@ base_libbase_a_SOURCES = \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
 	base/file_use.c base/file_use.h \
+	base/helper.c base/helper.h \
 	base/log.c base/log.h \
 	base/loop.c base/loop.h \
+	base/process.c base/process.h \
 	base/read_batch.h \
 	base/rpc.c base/rpc.h base/rpc_private.h \
 	base/rpc_client.c \
@@ -19,10 +21,12 @@ base_libbase_a_SOURCES = \
 	base/rpc_message.c base/rpc_message.h \
 	base/rpc_server.c \
 	base/rpc_verbs.c \
+	base/runner.c base/runner.h \
 	base/scope.h \
 	base/siphash.c base/siphash.h \
 	base/subject.c base/subject.h \
 	base/table.c base/table.h \
 	base/text.c base/text.h \
 	base/wire.c base/wire.h \
-	base/worker.c base/worker.h
+	base/worker.c base/worker.h \
+	base/writer.c base/writer.h

@@ -5,6 +5,7 @@
  */
 #include "hypervisor/guest_luns.h"
 
+#include "base/helper.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -55,7 +56,11 @@ spawn_server(const struct guest *guest, const char *const *argv, int log, int *r
         return -errno;
     *ret_fd = ends[0];
     const struct process_options options = {
-        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = log
+        .argv = (char *const *)argv,
+        .fds = &ends[1],
+        .fd_count = 1,
+        .output = log,
+        .keeps_oom_score = strcmp(argv[1], GUEST_LUN_VERB) == 0,
     };
     int error = process_start(&options, &server);
     close(ends[1]);
@@ -104,7 +109,7 @@ serve_restores(struct guest *guest, struct qemu_place *place, int log)
                       GUEST_RESTORE_UNFINISHED);
             return BOT_ECONFIG;
         }
-        guest_restore_program(program);
+        helper_path(HELPER_BACKUP, program);
         const char *argv[] = { program, GUEST_RESTORE_VERB, guest->directory, disk->file, NULL };
         int error = spawn_server(guest, argv, log, &place->lun_fds[n]);
         if (error) {

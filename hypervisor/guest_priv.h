@@ -3,13 +3,13 @@
 #ifndef BOTELLA_HYPERVISOR_GUEST_PRIV_H
 #define BOTELLA_HYPERVISOR_GUEST_PRIV_H
 
+#include "base/process.h"
 #include "base/worker.h"
 #include "hypervisor/host/cgroup.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_qmp.h"
 #include "hypervisor/guest_steps.h"
-#include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 #include "hypervisor/qemu/qemu_user.h"
 #include "hypervisor/net/tap.h"

@@ -7,8 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRAM "botella-backup"
-
 _Static_assert(GUEST_DISKS_MAX <= 64, "a bit for each disk");
 
 const char *
@@ -33,18 +31,4 @@ guest_restore_disks(const char *folder, const struct guest_conf *conf)
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
         disks |= (uint64_t)guest_restore_has(folder, &conf->disks[n]) << n;
     return disks;
-}
-
-/* In a build tree it is ../backup/PROGRAM from botellad. */
-void
-guest_restore_program(char ret_path[PATH_MAX])
-{
-    char self[PATH_MAX - 64] = "";
-    char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    if (slash)
-        *slash = '\0';
-    snprintf(ret_path, PATH_MAX, "%s/../backup/" PROGRAM, self);
-    if (!slash || !(slash = strrchr(self, '/')) || strcmp(slash, "/daemon") != 0 ||
-        access(ret_path, X_OK))
-        snprintf(ret_path, PATH_MAX, "%s", BOTELLA_LIBEXECDIR "/" PROGRAM);
 }

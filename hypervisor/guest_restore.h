@@ -34,7 +34,5 @@ const char *guest_restore_path(const char *folder, const char *prefix, const cha
 bool guest_restore_has(const char *folder, const struct guest_disk *disk);
 /* Returns a bit for each unfinished disk.  File I/O on a volume. */
 uint64_t guest_restore_disks(const char *folder, const struct guest_conf *conf);
-/* Finds botella-backup. */
-void guest_restore_program(char ret_path[PATH_MAX]);
 
 #endif

@@ -56,7 +56,6 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/host/sysfs.c hypervisor/host/sysfs.h \
 	hypervisor/host/vfio.c hypervisor/host/vfio.h \
 	hypervisor/host/logs.c hypervisor/host/logs.h \
-	hypervisor/host/process.c hypervisor/host/process.h \
 	hypervisor/net/netgate.c hypervisor/net/netgate.h \
 	hypervisor/net/netgate_nft.c \
 	hypervisor/net/netgate_script.c \

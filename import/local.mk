@@ -6,7 +6,6 @@ dist_doc_DATA += docs/guide/from-vmware.md
 # What botella and botellad need to use the helper.
 noinst_LIBRARIES += import/libimport-client.a
 import_libimport_client_a_SOURCES = \
-	import/helper.c import/helper.h \
 	import/machine.c import/machine.h \
 	import/why.c import/why.h
 IMPORT_CLIENT_LIBS = import/libimport-client.a $(HYPERVISOR_LIBS)

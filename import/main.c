@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * botella-convert: does one inspection, import or export for botella or botellad (import/helper.h).
+ * botella-convert: does one inspection, import or export for botella or botellad.  It answers one
+ * call of base/rpc.h.  Anything else on its socket cancels the call; so does the end of the caller.
  *
  * As a process of its own it keeps XML and archive libraries out of both, can fork into jails, and
  * may hang on a dead file server without harm.
  */
+#include "base/helper.h"
 #include "import/calls.h"
-#include "import/helper.h"
 #include "import/source.h"
 
 #include <errno.h>
@@ -22,7 +23,8 @@ main(void)
     json_t *result = NULL;
     const char *call = job_begin(&job, HELPER_FD);
     if (!call) {
-        fprintf(stderr, "%s is started by botella import and botella export\n", HELPER_NAME);
+        fprintf(stderr, "%s is started by botella import and botella export\n",
+                helper_name(HELPER_CONVERT));
         return 2;
     }
     signal(SIGPIPE, SIG_IGN);

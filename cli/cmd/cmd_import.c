@@ -2,10 +2,10 @@
 /* Runners and formatters of the verbs for import and export. */
 #include "cli/run.h"
 
+#include "base/helper.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "import/helper.h"
 #include "import/machine.h"
 
 #include <errno.h>
@@ -159,10 +159,9 @@ static int
 inspect(struct command *command, json_t *args)
 {
     struct process process;
-    struct why why;
-    int fd = helper_start(&process, &why);
+    int fd = helper_start(HELPER_CONVERT, -1, &process);
     if (fd < 0)
-        return command_fail(command, fd, "%s", why.text);
+        return command_fail(command, fd, "cannot run botella-convert: %s", bot_strerror(fd));
     json_auto_t *answer = ask_helper(fd, args);
     (void)process_wait(&process, EXIT_WAIT_MS, NULL);
     process_forget(&process);
@@ -171,7 +170,7 @@ inspect(struct command *command, json_t *args)
         return command_fail(command, (int)json_number(error, "number"), "%s",
                             json_text(error, "message"));
     if (!json_object_get(answer, "result"))
-        return command_fail(command, -EIO, HELPER_NAME " exited unexpectedly");
+        return command_fail(command, -EIO, "botella-convert exited unexpectedly");
     return command_show(command, json_incref(json_object_get(answer, "result")), show_inspection);
 }
 

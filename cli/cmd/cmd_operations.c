@@ -2,6 +2,7 @@
 /* Runners and formatters for certificates and support bundles. */
 #include "cli/cmd/cmd_operations.h"
 
+#include "base/helper.h"
 #include "base/scope.h"
 #include "base/table.h"
 
@@ -13,8 +14,6 @@
 #include <string.h>
 #include <sys/wait.h>
 #include <time.h>
-
-#define REPORT_SCRIPT "/report.sh"
 
 bool
 run_program(const char *const *argv, int output)
@@ -49,7 +48,6 @@ show_report(const json_t *result)
                     "it.\n");
 }
 
-/* In a build tree, the script lies beside the command. */
 static int
 write_report(struct command *command, const struct host *host, int fd)
 {
@@ -57,9 +55,7 @@ write_report(struct command *command, const struct host *host, int fd)
     char script[PATH_MAX];
     if (!self)
         return -errno;
-    snprintf(script, sizeof script, "%.*s" REPORT_SCRIPT, (int)(strrchr(self, '/') - self), self);
-    if (access(script, R_OK))
-        snprintf(script, sizeof script, BOTELLA_LIBEXECDIR REPORT_SCRIPT);
+    helper_path(HELPER_REPORT, script);
     if (command->root && setenv("BOTELLA_ROOT", command->root, 1))
         return -errno;
     const char *const argv[] = {

@@ -3,6 +3,7 @@
 #include "cli/cmd/nbd_export.h"
 
 #include "backup/target/url.h"
+#include "base/helper.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -19,26 +20,17 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#define PLUGIN "nbdkit-botella-plugin.so"
 #define WORDS_MAX 20
 #define GUESTS_AT_ONCE 500
 #define LIST_MS 30000
 
 static const char *const point_keys[] = { "from", "at", "session", "credentials", "key_file" };
 
-/* The one of the build tree, if this program runs from there. */
 static json_t *
 find_plugin(void)
 {
-    CLEANUP_FREE char *self = realpath("/proc/self/exe", NULL);
     char path[PATH_MAX];
-    if (self) {
-        *strrchr(self, '/') = 0;
-        snprintf(path, sizeof path, "%s/../backup/jobs/" PLUGIN, self);
-        if (access(path, R_OK) == 0)
-            return json_string_nocheck(path);
-    }
-    return json_string(BOTELLA_LIBEXECDIR "/" PLUGIN);
+    return json_string_nocheck(helper_path(HELPER_NBD_PLUGIN, path));
 }
 
 static int

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/access/checker.h"
 
+#include "base/helper.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -11,23 +12,7 @@
 #include <stdio.h>
 #include <sys/socket.h>
 
-#define PROGRAM "botella-login"
 #define REAP_MS 5
-
-/* The one of the same build tree or installation comes first. */
-static void
-find_program(char path[PATH_MAX])
-{
-    static const char *const places[] = { "../access", "../libexec/botella" };
-    char self[PATH_MAX] = "";
-    const char *folder = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? dirname(self)
-                                                                               : NULL;
-    for (size_t i = 0; folder && i < ARRAY_SIZE(places); i++)
-        if (snprintf(path, PATH_MAX, "%s/%s/" PROGRAM, folder, places[i]) < PATH_MAX &&
-            access(path, X_OK) == 0)
-            return;
-    snprintf(path, PATH_MAX, "%s", BOTELLA_LIBEXECDIR "/" PROGRAM);
-}
 
 static void
 reap(void *data)
@@ -70,32 +55,22 @@ on_closed(void *data, int error)
 static int
 start_process(struct checker *checker)
 {
-    char path[PATH_MAX];
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
-        return -errno;
-    find_program(path);
-    const struct process_options options = {
-        .argv = (char *[]){ path, NULL },
-        .fds = &ends[1],
-        .fd_count = 1,
-        .output = -1,
-    };
+    int fd = helper_start(HELPER_LOGIN, -1, &checker->process);
+    if (fd < 0)
+        return fd;
+    checker->running = true;
     const struct rpc_conn_config config = {
         .loop = checker->agent->loop,
-        .fd = ends[0],
+        .fd = fd,
         .closed = on_closed,
         .data = checker,
     };
-    int error = fcntl(ends[0], F_SETFL, O_NONBLOCK) ? -errno : 0;
-    if (!error)
-        error = process_start(&options, &checker->process);
-    checker->running = !error;
-    close(ends[1]);
+    int error = fcntl(fd, F_SETFL, O_NONBLOCK) ? -errno : 0;
+
     if (!error)
         error = rpc_conn_open(&config, &checker->conn);
     if (error)
-        close(ends[0]);
+        close(fd);
     return error;
 }
 

@@ -3,8 +3,8 @@
 #ifndef BOTELLA_DAEMON_ACCESS_CHECKER_H
 #define BOTELLA_DAEMON_ACCESS_CHECKER_H
 
+#include "base/process.h"
 #include "daemon/agent.h"
-#include "hypervisor/host/process.h"
 
 struct checker {
     struct agent *agent;

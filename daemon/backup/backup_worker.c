@@ -2,32 +2,21 @@
 #include "daemon/backup/backup_worker.h"
 
 #include "base/clock.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "daemon/inventory/inventory.h"
-#include "hypervisor/guest_restore.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 
-#define PROGRAM "botella-backup"
 #define CANCEL_GRACE_MS 10000
-#define REAP_MS 100
 
 struct child {
     struct child *next;
     struct backup_workers *workers;
-    struct rpc_request *request; /* NULL once it is answered */
+    struct rpc_request *request;
     json_t *args;
-    struct process process;
-    struct rpc_conn *conn;
-    qb_loop_timer_handle timer;
-    bool cancelled;
     char record[40]; /* the name of its undo record */
 };
 
@@ -36,7 +25,7 @@ struct backup_workers {
     backup_observer *observe;
     struct backup_undo *undo;
     struct child *children;
-    bool closing;
+    struct runner runner;
 };
 
 static bool
@@ -44,7 +33,7 @@ record_in_use(void *arg, const char *name)
 {
     const struct backup_workers *workers = arg;
     for (const struct child *child = workers->children; child; child = child->next)
-        if (child->request && strncmp(name, child->record, strlen(child->record)) == 0)
+        if (strncmp(name, child->record, strlen(child->record)) == 0)
             return true;
     return false;
 }
@@ -56,30 +45,8 @@ free_child(struct child *child)
     while (*link != child)
         link = &(*link)->next;
     *link = child->next;
-    agent_timer_stop(child->workers->agent, &child->timer);
-    process_forget(&child->process);
     json_decref(child->args);
     free(child);
-}
-
-/* A process that hangs in the kernel, on a mounted share, exits long after it was killed. */
-static void
-reap(void *data)
-{
-    struct child *child = data;
-    child->timer = 0;
-    if (!child->conn && process_ended(&child->process, NULL))
-        free_child(child);
-    else
-        agent_timer(child->workers->agent, &child->timer, REAP_MS, reap, child);
-}
-
-static void
-on_closed(void *data, int error)
-{
-    struct child *child = data;
-    (void)error;
-    child->conn = NULL;
 }
 
 struct settling {
@@ -134,27 +101,21 @@ on_answer(void *data, const struct rpc_answer *answer)
     struct child *child = data;
     struct backup_workers *workers = child->workers;
     struct rpc_request *request = child->request;
-    bool died = answer->error == BOT_EUNKNOWN;
-    child->request = NULL;
-    rpc_request_on_gone(request, NULL, NULL);
-    if (!workers->closing && !answer->error)
+    bool stopping = workers->runner.stopped;
+    if (!stopping && !answer->error)
         tell_jobs(child, request, answer->result);
-    if (workers->closing)
+    free_child(child);
+    if (stopping)
         rpc_request_error(request, -ECANCELED, "botellad is stopping");
-    else if (died && child->cancelled)
-        rpc_request_error(request, -ECANCELED, "cancelled");
-    else if (died)
-        rpc_request_error(request, -EIO, PROGRAM " was killed or has crashed: %s", answer->message);
     else if (answer->error)
-        rpc_request_error(request, answer->error, "%s", answer->message);
+        rpc_request_error(request, answer->error == BOT_EUNKNOWN ? -EIO : answer->error, "%s",
+                          answer->message);
     else if (strstr(rpc_request_verb(request), ".restore"))
         answer_settled(workers->agent, request, json_incref(answer->result));
     else
         rpc_request_result(request, json_incref(answer->result));
-    if (workers->closing)
-        return;
-    backup_undo_look(workers->undo);
-    agent_timer(workers->agent, &child->timer, REAP_MS, reap, child);
+    if (!stopping)
+        backup_undo_look(workers->undo);
 }
 
 static void
@@ -162,52 +123,6 @@ on_progress(void *data, json_t *progress)
 {
     struct child *child = data;
     child->workers->observe(child->workers->agent, child->args, progress);
-    rpc_request_progress(child->request, json_incref(progress));
-}
-
-static void
-kill_child(void *data)
-{
-    struct child *child = data;
-    struct rpc_conn *conn = child->conn;
-    child->timer = 0;
-    child->conn = NULL;
-    process_signal(&child->process, SIGKILL);
-    rpc_conn_close(conn);
-}
-
-static void
-on_cancel(void *data)
-{
-    struct child *child = data;
-    if (child->cancelled)
-        return;
-    child->cancelled = true;
-    process_signal(&child->process, SIGTERM);
-    agent_timer(child->workers->agent, &child->timer, CANCEL_GRACE_MS, kill_child, child);
-}
-
-static int
-start_child(struct child *child, char *program)
-{
-    char *const argv[] = { program, NULL };
-    int pair[2];
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
-        return -errno;
-    const struct process_options options = {
-        .argv = argv, .fds = &pair[1], .fd_count = 1, .output = STDERR_FILENO
-    };
-    const struct rpc_conn_config config = {
-        .loop = child->workers->agent->loop, .fd = pair[0], .closed = on_closed, .data = child
-    };
-    int error = fcntl(pair[0], F_SETFL, O_NONBLOCK) ? -errno
-                                                    : process_start(&options, &child->process);
-    close(pair[1]);
-    if (!error)
-        error = rpc_conn_open(&config, &child->conn);
-    if (error)
-        close(pair[0]);
-    return error;
 }
 
 static json_t *
@@ -230,54 +145,30 @@ context_of(const struct child *child)
                      "volumes", volumes, "cluster_volumes", inventory_volumes(agent->inventory));
 }
 
-static unsigned
-count_running(const struct backup_workers *workers)
-{
-    unsigned count = 0;
-    for (const struct child *child = workers->children; child; child = child->next)
-        count += child->request != NULL;
-    return count;
-}
-
 void
 backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
 {
     struct backup_workers *workers = data;
-    char program[PATH_MAX];
-    if (count_running(workers) >= BACKUP_WORKERS_MAX) {
-        rpc_request_error(request, -EBUSY,
-                          "host %s has reached the limit of %d backup commands at a time",
-                          workers->agent->host.name, BACKUP_WORKERS_MAX);
-        return;
-    }
     struct child *child = malloc(sizeof *child);
     if (!child) {
         rpc_request_error(request, -ENOMEM, "out of memory");
         return;
     }
-    *child = (struct child){ workers->children, workers, request, json_copy(args), PROCESS_NONE };
+    *child = (struct child){ workers->children, workers, request, json_copy(args) };
     workers->children = child;
     snprintf(child->record, sizeof child->record, "%016llx", (unsigned long long)clock_wall_ns());
     json_object_set_new(child->args, "context", context_of(child));
-    guest_restore_program(program);
-    const struct rpc_callback callback = { on_answer, on_progress, child };
-    int error = start_child(child, program);
-    if (!error)
-        error = rpc_conn_call(child->conn, rpc_request_verb(request), json_incref(child->args), 0,
-                              &callback);
-    if (!error) {
-        rpc_request_on_gone(request, on_cancel, child);
+    const struct run_config config = {
+        .arg = child,
+        .done = on_answer,
+        .request = request,
+        .cancellable = true,
+        .observe = on_progress,
+        .process = { HELPER_BACKUP, rpc_request_verb(request), child->args,
+                     .grace_ms = CANCEL_GRACE_MS },
+    };
+    if (run_start(&workers->runner, &config))
         rpc_request_progress(request, json_pack("{s:{}}", "begun"));
-        return;
-    }
-    rpc_request_error(request, error, "cannot start %s: %s", program, bot_strerror(error));
-    child->request = NULL;
-    if (!child->process.pid) {
-        free_child(child);
-        return;
-    }
-    kill_child(child);
-    reap(child);
 }
 
 int
@@ -292,6 +183,7 @@ backup_workers_open(struct agent *agent, backup_observer *observe,
         free(workers);
         return -ENOMEM;
     }
+    workers->runner = (struct runner){ agent->loop, BACKUP_WORKERS_MAX, "backup commands" };
     *ret_workers = workers;
     return 0;
 }
@@ -299,13 +191,7 @@ backup_workers_open(struct agent *agent, backup_observer *observe,
 void
 backup_workers_close(struct backup_workers *workers)
 {
-    workers->closing = true;
-    for (struct child *child = workers->children, *next; child; child = next) {
-        next = child->next;
-        agent_timer_stop(workers->agent, &child->timer);
-        kill_child(child);
-        free_child(child);
-    }
+    runner_stop(&workers->runner);
     backup_undo_close(workers->undo);
     free(workers);
 }

@@ -3,12 +3,12 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/process.h"
 #include "base/scope.h"
 #include "base/siphash.h"
 #include "hypervisor/guest_luns.h"
 #include "hypervisor/host/lun_fence.h"
 #include "hypervisor/host/lun_nbd.h"
-#include "hypervisor/host/process.h"
 #include "vmfs/core.h"
 
 #include <errno.h>

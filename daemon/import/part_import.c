@@ -1,34 +1,29 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Import and export as tasks.  Each runs in a botella-convert process (import/helper.h). */
+/* Import and export as tasks.  Each runs in a botella-convert process. */
 #include "daemon/parts.h"
 
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
-#include "import/helper.h"
 #include "import/machine.h"
+#include "import/why.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
 #define TRANSFERS_MAX 16
-#define REAP_MS 5
+#define CLEAN_UP_MS 600000 /* for a cancelled process to remove its partial files */
 
 struct transfers {
     struct agent *agent;
-    struct transfer *first;
-    unsigned count;
+    struct runner runner;
 };
 
 struct transfer {
-    struct transfer *next;
     struct transfers *part;
     struct rpc_request *request;
-    struct process process;
-    struct rpc_conn *conn;
-    qb_loop_timer_handle timer;
     bool is_import;
     char label[64], volume[37];
     int error;
@@ -50,20 +45,6 @@ answer(void *data)
 }
 
 static void
-detach(struct transfer *transfer)
-{
-    struct transfer **link = &transfer->part->first;
-    while (*link != transfer)
-        link = &(*link)->next;
-    *link = transfer->next;
-    transfer->part->count--;
-    rpc_conn_close(transfer->conn);
-    transfer->conn = NULL;
-    agent_timer_stop(transfer->part->agent, &transfer->timer);
-    process_forget(&transfer->process);
-}
-
-static void
 tell(const struct transfer *transfer, enum event_kind kind, const char *guest, const char *uuid)
 {
     agent_event(transfer->part->agent, kind,
@@ -71,20 +52,18 @@ tell(const struct transfer *transfer, enum event_kind kind, const char *guest, c
 }
 
 static void
-reap(void *data)
+on_done(void *data, const struct rpc_answer *outcome)
 {
     struct transfer *transfer = data;
     struct agent *agent = transfer->part->agent;
     size_t i;
     const json_t *guest;
-    transfer->timer = 0;
-    rpc_conn_close(transfer->conn);
-    transfer->conn = NULL;
-    if (!process_ended(&transfer->process, NULL)) {
-        agent_timer(agent, &transfer->timer, REAP_MS, reap, transfer);
+    transfer->error = WHY(&transfer->why, outcome->error, "%s", outcome->message);
+    transfer->result = json_deep_copy(outcome->result);
+    if (transfer->part->runner.stopped) {
+        answer(transfer);
         return;
     }
-    detach(transfer);
     member_set_text(transfer->result, "volume", transfer->label);
     if (!transfer->is_import && !transfer->error)
         tell(transfer, EVENT_GUEST_EXPORTED, member_text(transfer->result, "guest"), NULL);
@@ -93,67 +72,9 @@ reap(void *data)
         return;
     }
     json_array_foreach(json_object_get(transfer->result, "guests"), i, guest)
-        tell(transfer, EVENT_GUEST_IMPORTED, member_text(guest, "name"), member_text(guest, "uuid"));
+        tell(transfer, EVENT_GUEST_IMPORTED, member_text(guest, "name"),
+             member_text(guest, "uuid"));
     inventory_settle(agent->inventory, NULL, answer, transfer);
-}
-
-static void
-on_done(void *data, const struct rpc_answer *outcome)
-{
-    struct transfer *transfer = data;
-    transfer->error = outcome->error;
-    transfer->result = json_deep_copy(outcome->result);
-    why_set(&transfer->why, "%s%s",
-            outcome->error == BOT_EUNKNOWN ? HELPER_NAME " exited unexpectedly: " : "",
-            outcome->message);
-    agent_timer(transfer->part->agent, &transfer->timer, 0, reap, transfer);
-}
-
-static void
-on_progress(void *data, json_t *progress)
-{
-    const struct transfer *transfer = data;
-    rpc_request_progress(transfer->request, json_incref(progress));
-}
-
-static void
-on_closed(void *data, int error)
-{
-    struct transfer *transfer = data;
-    (void)error;
-    transfer->conn = NULL;
-}
-
-static void
-on_cancel(void *data)
-{
-    const struct transfer *transfer = data;
-    if (transfer->conn)
-        rpc_conn_event(transfer->conn, "cancel", json_object());
-}
-
-static int
-launch(struct transfer *transfer, json_t *args)
-{
-    int fd = helper_start(&transfer->process, &transfer->why);
-    if (fd < 0)
-        return fd;
-    const struct rpc_conn_config config = {
-        .loop = transfer->part->agent->loop,
-        .fd = fd,
-        .closed = on_closed,
-        .data = transfer,
-    };
-    const struct rpc_callback callback = { on_done, on_progress, transfer };
-    int error = fcntl(fd, F_SETFL, O_NONBLOCK) ? -errno : rpc_conn_open(&config, &transfer->conn);
-    if (error)
-        close(fd);
-    else
-        error = rpc_conn_call(transfer->conn, transfer->is_import ? "import" : "export",
-                              json_incref(args), 0, &callback);
-    if (error)
-        on_done(transfer, &(struct rpc_answer){ error, bot_strerror(error), NULL });
-    return 0;
 }
 
 /* 'name' NULL: the only one. */
@@ -249,22 +170,18 @@ on_call(struct rpc_request *request, json_t *given, void *data)
     transfer->is_import = !strcmp(rpc_request_verb(request), "guest.import");
     transfer->error = transfer->is_import ? prepare_import(transfer, args)
                                           : prepare_export(transfer, args);
-    if (!transfer->error && part->count == TRANSFERS_MAX)
-        transfer->error = WHY(&transfer->why, -EBUSY,
-                              "the limit of %d imports and exports at a "
-                              "time is reached on this host",
-                              TRANSFERS_MAX);
-    int error = transfer->error ? transfer->error : launch(transfer, args);
-    if (error) {
-        transfer->error = error;
+    const struct run_config config = {
+        .arg = transfer,
+        .done = on_done,
+        .request = request,
+        .cancellable = true,
+        .process = { HELPER_CONVERT, transfer->is_import ? "import" : "export", args, .quiet = true,
+                     .watches_socket = true, .grace_ms = CLEAN_UP_MS },
+    };
+    if (transfer->error)
         answer(transfer);
-        return;
-    }
-    transfer->next = part->first;
-    part->first = transfer;
-    part->count++;
-    rpc_request_on_gone(request, on_cancel, transfer);
-    rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "volume", transfer->label));
+    else if (run_start(&part->runner, &config))
+        rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "volume", transfer->label));
 }
 
 /* Each helper sees its socket close, removes its partial files and exits. */
@@ -272,12 +189,7 @@ static void
 close_part(void *self)
 {
     struct transfers *part = self;
-    for (struct transfer *transfer = part->first, *next; transfer; transfer = next) {
-        next = transfer->next;
-        detach(transfer);
-        transfer->error = WHY(&transfer->why, -ECANCELED, "botellad is stopping");
-        answer(transfer);
-    }
+    runner_stop(&part->runner);
     free(part);
 }
 
@@ -287,7 +199,7 @@ open_part(struct agent *agent, void **ret_self)
     struct transfers *part = calloc(1, sizeof *part);
     if (!part)
         return -ENOMEM;
-    part->agent = agent;
+    *part = (struct transfers){ agent, { agent->loop, TRANSFERS_MAX, "imports and exports" } };
     int error = rpc_verbs_add(agent->verbs, "guest.import", on_call, part);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "guest.export", on_call, part);

@@ -6,8 +6,8 @@
 #ifndef BOTELLA_DAEMON_MIGRATION_PART_H
 #define BOTELLA_DAEMON_MIGRATION_PART_H
 
+#include "base/process.h"
 #include "daemon/agent.h"
-#include "hypervisor/host/process.h"
 
 struct migration_part {
     struct agent *agent;

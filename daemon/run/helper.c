@@ -2,8 +2,8 @@
 #include "daemon/run/helper.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "base/scope.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <limits.h>

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/storage/mounts.h"
 
+#include "base/process.h"
 #include "base/scope.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <mntent.h>
@@ -32,7 +32,9 @@ int
 mounts_run(char *const *argv, char *why, size_t why_size)
 {
     CLEANUP_CLOSE int output = memfd_create("output", MFD_CLOEXEC);
-    const struct process_options options = { .argv = argv, .output = output };
+    const struct process_options options = { .argv = argv,
+                                             .output = output,
+                                             .keeps_oom_score = true };
     struct process process = PROCESS_NONE;
     int status = 0, error = output < 0 ? -errno : process_start(&options, &process);
     if (error) {

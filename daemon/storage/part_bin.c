@@ -3,10 +3,10 @@
 #include "daemon/storage/part_bin.h"
 
 #include "base/clock.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "base/worker.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/bin/sweep.h"
@@ -28,12 +28,12 @@
 struct swept {
     struct swept *next;
     struct agent *agent;
-    struct worker *worker;
+    struct runner *runner;
     char uuid[37], mount_point[VOLUME_PATH_SIZE];
     char stamp[80];
     uint64_t look_ms, purge_ms;
     bool asking;  /* for the stamp; the answer frees all if 'agent' is NULL by then */
-    bool working; /* the worker has what follows, and frees all if it is closed */
+    bool working; /* the thread has what follows */
 
     struct bin_sweeper sweeper;
     json_t *survey, *news;
@@ -43,6 +43,7 @@ struct swept {
 
 struct bins {
     struct agent *agent;
+    struct runner runner;
     struct swept *first;
 };
 
@@ -97,12 +98,9 @@ bin_tell(struct agent *agent, const char *name, const json_t *entry, const char 
         const char *reason;
         enum event_kind event;
     } kinds[] = {
-        { "deleted", EVENT_GUEST_DELETED },
-        { "undeleted", EVENT_GUEST_UNDELETED },
-        { "interrupted", EVENT_GUEST_UNDELETED },
-        { "command", EVENT_BIN_PURGED },
-        { "expired", EVENT_BIN_PURGED },
-        { "space", EVENT_BIN_PURGED },
+        { "deleted", EVENT_GUEST_DELETED },       { "undeleted", EVENT_GUEST_UNDELETED },
+        { "interrupted", EVENT_GUEST_UNDELETED }, { "command", EVENT_BIN_PURGED },
+        { "expired", EVENT_BIN_PURGED },          { "space", EVENT_BIN_PURGED },
     };
     const struct volume *volume = volumes_find(agent->volumes, name);
     const char *id = rpc_args_text(entry, "id"), *guest = json_text(entry, "guest");
@@ -110,9 +108,9 @@ bin_tell(struct agent *agent, const char *name, const json_t *entry, const char 
     for (size_t i = 0; volume && i < ARRAY_SIZE(kinds); i++)
         if (!strcmp(kinds[i].reason, reason))
             agent_event(agent, kinds[i].event,
-                       json_pack("{s:s, s:s?, s:s, s:s?, s:s}", "guest", guest, "guest_uuid",
-                                 rpc_args_text(entry, "uuid"), "volume", volume->label, "bin", id,
-                                 "reason", reason));
+                        json_pack("{s:s, s:s?, s:s, s:s?, s:s}", "guest", guest, "guest_uuid",
+                                  rpc_args_text(entry, "uuid"), "volume", volume->label, "bin", id,
+                                  "reason", reason));
 }
 
 /* --- sweeping --------------------------------------------------------------------------------- */
@@ -127,8 +125,8 @@ swept_free(void *arg)
     free(swept);
 }
 
-/* On the worker's thread. */
-static void
+/* On a thread. */
+static int
 sweep(void *arg)
 {
     struct swept *swept = arg;
@@ -138,16 +136,19 @@ sweep(void *arg)
         bin_sweep(&swept->sweeper, swept->survey, volume, clock_now_ms(), swept->needs_space,
                   swept->news);
     swept->reclaimable_bytes = recycle_reclaimable_bytes(mount);
+    return 0;
 }
 
 static void
-on_swept(void *arg)
+on_swept(void *arg, const struct rpc_answer *outcome)
 {
     struct swept *swept = arg;
     struct volume *volume = volumes_find(swept->agent->volumes, swept->uuid);
     const json_t *entry;
     size_t i;
     swept->working = false;
+    if (outcome->error)
+        swept->stamp[0] = '\0'; /* try again */
     if (volume)
         volume->bin_bytes = swept->reclaimable_bytes;
     json_array_foreach(swept->news, i, entry) {
@@ -166,10 +167,9 @@ find(struct bins *bins, const struct volume *volume)
         if (!strcmp(swept->uuid, volume->uuid))
             return swept;
     struct swept *swept = calloc(1, sizeof *swept);
-    if (!swept || worker_open(bins->agent->loop, &swept->worker)) {
-        free(swept);
+    if (!swept)
         return NULL;
-    }
+    swept->runner = &bins->runner;
     swept->agent = bins->agent;
     swept->news = json_array();
     text_copy(swept->uuid, volume->uuid);
@@ -220,7 +220,8 @@ on_stamp(void *arg, const struct rpc_answer *answer)
     text_copy(swept->mount_point, volume->mount_point);
     json_decref(swept->survey);
     swept->survey = json_pack("{s:o}", "volumes", list_mounted(swept->agent));
-    swept->working = !worker_submit(swept->worker, sweep, on_swept, swept_free, swept);
+    const struct run_config config = { swept, on_swept, .thread = { sweep, .drop = swept_free } };
+    swept->working = run_start(swept->runner, &config);
 }
 
 /* Asks mount.botella whether the bin has changed: polling the mount could make a umount fail. */
@@ -247,13 +248,12 @@ close_part(void *self)
 {
     struct bins *bins = self;
     for (struct swept *swept; (swept = bins->first);) {
-        struct worker *worker = swept->worker;
         bins->first = swept->next;
         swept->agent = NULL;
         if (!swept->working && !swept->asking)
             swept_free(swept);
-        worker_close(worker);
     }
+    runner_stop(&bins->runner);
     free(bins);
 }
 
@@ -263,7 +263,7 @@ open_part(struct agent *agent, void **ret_self)
     struct bins *bins = calloc(1, sizeof *bins);
     if (!bins)
         return -ENOMEM;
-    bins->agent = agent;
+    *bins = (struct bins){ agent, { agent->loop } };
     *ret_self = bins;
     return 0;
 }

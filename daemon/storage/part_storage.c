@@ -3,12 +3,11 @@
 #include "daemon/parts.h"
 
 #include "api/args.h"
+#include "base/runner.h"
 #include "base/table.h"
 #include "storage/calls.h"
 
 #include <errno.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,38 +17,26 @@
 /* Counted separately, so that queries that wait for a hung volume cannot prevent fencing. */
 #define QUERIES_MAX 32
 #define CHANGES_MAX 8
-#define STACK_BYTES (256 << 10)
 
 struct storage {
     struct agent *agent;
-    struct loop_inbox *inbox;
-    struct job *jobs;
-    bool closing;
+    struct runner queries, changes;
 };
 
-/* While the thread runs, 'op', 'args', 'error' and 'result' are its alone. */
+/* While the thread runs, 'op', 'args' and 'result' are its alone. */
 struct job {
-    struct job *next;
-    struct storage *storage;
     struct rpc_request *request;
     const char *call;
-    bool mutates;
-    pthread_t thread;
     char run_dir[HOST_PATH_SIZE], state_dir[HOST_PATH_SIZE];
     char relayed_to[ROSTER_NAME_SIZE]; /* this host, if the caller is on another one */
     struct storage_op op;
     json_t *args, *result;
-    int error;
-};
-
-struct progress {
-    struct job *job;
-    json_t *body;
 };
 
 static void
-job_free(struct job *job)
+job_free(void *data)
 {
+    struct job *job = data;
     if (job->op.cancel_fd >= 0)
         close(job->op.cancel_fd);
     storage_op_clear(&job->op);
@@ -66,88 +53,34 @@ job_cancel(void *data)
 }
 
 static void
-job_answer(struct job *job)
+on_done(void *data, const struct rpc_answer *outcome)
 {
-    if (job->storage->closing && job->op.cancelled && job->mutates)
-        rpc_request_error(job->request, BOT_EUNKNOWN,
-                          "botellad was stopped during %s: the outcome is unknown", job->call);
-    else if (job->storage->closing && job->op.cancelled)
-        rpc_request_error(job->request, -ESHUTDOWN, "botellad was stopped during %s", job->call);
-    else if (job->error)
-        rpc_request_error(job->request, job->error, "%s", job->op.message);
+    struct job *job = data;
+    if (outcome->error)
+        rpc_request_error(job->request, outcome->error, "%s",
+                          outcome->message[0] ? outcome->message : job->op.message);
     else
         rpc_request_result(job->request, json_incref(job->result));
-}
-
-static void
-on_done(void *data)
-{
-    struct job *job = data, **link = &job->storage->jobs;
-    if (!job->storage->closing)
-        pthread_join(job->thread, NULL); /* posting this was its last action */
-    while (*link != job)
-        link = &(*link)->next;
-    *link = job->next;
-    job_answer(job);
     job_free(job);
 }
 
-/* The job still exists: its end is posted later. */
-static void
-on_progress(void *data)
-{
-    struct progress *progress = data;
-    rpc_request_progress(progress->job->request, progress->body);
-    free(progress);
-}
-
-/* On the job's thread. */
 static void
 post_progress(void *data, json_t *body)
 {
-    struct job *job = data;
-    struct progress *progress = malloc(sizeof *progress);
-    if (!progress)
-        return;
-    *progress = (struct progress){ job, json_deep_copy(body) };
-    if (!progress->body || loop_inbox_post(job->storage->inbox, on_progress, progress)) {
-        json_decref(progress->body);
-        free(progress);
-    }
+    (void)data;
+    run_progress(body);
 }
 
-static void *
-job_thread(void *data)
+static int
+job_work(void *data)
 {
     struct job *job = data;
     if (job->relayed_to[0])
         storage_warn(&job->op, "the volume is not mounted here; \"this host\" below is %s",
                      job->relayed_to);
-    job->error = storage_run(&job->op, job->call, job->args, &job->result);
-    if (!job->error && job->relayed_to[0])
+    int error = storage_run(&job->op, job->call, job->args, &job->result);
+    if (!error && job->relayed_to[0])
         json_object_set_new(job->result, "answered_by", json_string(job->relayed_to));
-    if (loop_inbox_post(job->storage->inbox, on_done, job))
-        abort(); /* the caller would wait forever */
-    return NULL;
-}
-
-static int
-job_start(struct job *job)
-{
-    pthread_attr_t attr;
-    sigset_t all, before;
-    job->op.cancel_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (job->op.cancel_fd < 0)
-        return -errno;
-    int error = -pthread_attr_init(&attr);
-    if (error)
-        return error;
-    pthread_attr_setstacksize(&attr, STACK_BYTES);
-    sigfillset(&all); /* signals are for the loop */
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    error = -pthread_create(&job->thread, &attr, job_thread, job);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    pthread_attr_destroy(&attr);
     return error;
 }
 
@@ -171,14 +104,13 @@ job_new(struct storage *storage, struct rpc_request *request, const struct api_v
     if (!job)
         return NULL;
     *job = (struct job){
-        .storage = storage,
         .request = request,
         .call = verb->call,
-        .mutates = api_mutates(verb, args),
-        .op = { job->run_dir, job->state_dir, -1, post_progress, job },
+        .op = { job->run_dir, job->state_dir, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), post_progress,
+                job },
         .args = json_deep_copy(args),
     };
-    if (!job->args) {
+    if (!job->args || job->op.cancel_fd < 0) {
         job_free(job);
         return NULL;
     }
@@ -190,52 +122,32 @@ job_new(struct storage *storage, struct rpc_request *request, const struct api_v
     return job;
 }
 
-static int
-count_jobs(const struct storage *storage, bool mutating)
-{
-    int count = 0;
-    for (const struct job *job = storage->jobs; job; job = job->next)
-        count += job->mutates == mutating;
-    return count;
-}
-
 static void
 on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct storage *storage = data;
     const struct api_verb *verb = api_verb_by_call(rpc_request_verb(request));
     bool mutates = api_mutates(verb, args);
-    int limit = mutates ? CHANGES_MAX : QUERIES_MAX;
-    if (count_jobs(storage, mutates) >= limit) {
-        rpc_request_error(request, -EBUSY,
-                          "the limit of %d concurrent storage %s is reached; try again later",
-                          limit, mutates ? "changes" : "queries");
-        return;
-    }
     struct job *job = job_new(storage, request, verb, args);
-    int error = job ? job_start(job) : -ENOMEM;
-    if (error) {
-        rpc_request_error(request, error, "cannot start %s: %s", verb->call, bot_strerror(error));
-        if (job)
-            job_free(job);
-        return;
-    }
-    job->next = storage->jobs;
-    storage->jobs = job;
-    if (!mutates) /* a change runs to its end, so that the audit log has its outcome */
-        rpc_request_on_gone(request, job_cancel, job);
+    const struct run_config config = {
+        .arg = job,
+        .done = on_done,
+        .request = request,
+        .cancellable = !mutates, /* the audit log needs the outcome of a change */
+        .thread = { job_work, job_cancel, .drop = job_free },
+    };
+    if (job)
+        run_start(mutates ? &storage->changes : &storage->queries, &config);
+    else
+        rpc_request_error(request, -ENOMEM, "out of memory or file descriptors");
 }
 
 static void
 storage_close(void *self)
 {
     struct storage *storage = self;
-    storage->closing = true;
-    for (struct job *job = storage->jobs; job; job = job->next)
-        job_cancel(job);
-    for (struct job *job = storage->jobs; job; job = job->next)
-        pthread_join(job->thread, NULL);
-    loop_inbox_close(storage->inbox); /* answers and frees the jobs */
+    runner_stop(&storage->queries);
+    runner_stop(&storage->changes);
     free(storage);
 }
 
@@ -246,7 +158,9 @@ storage_open(struct agent *agent, void **ret_self)
     if (!storage)
         return -ENOMEM;
     storage->agent = agent;
-    int error = loop_inbox_open(agent->loop, &storage->inbox);
+    storage->queries = (struct runner){ agent->loop, QUERIES_MAX, "storage queries" };
+    storage->changes = (struct runner){ agent->loop, CHANGES_MAX, "storage changes" };
+    int error = 0;
     for (size_t i = 0; !error && storage_call_at(i); i++)
         error = rpc_verbs_add(agent->verbs, storage_call_at(i), on_call, storage);
     if (error) {

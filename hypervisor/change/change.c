@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The thread of a change, and its way to the loop. */
+/* The beginning and end of a change, and the way from its thread to the loop. */
 #include "hypervisor/change/change_priv.h"
 
 #include "base/log.h"
@@ -32,33 +32,23 @@ static const struct change_kind kinds[] = {
 void
 change_reply(struct change *change, int result)
 {
-    SCOPED_LOCK(&change->mutex);
-    change->reply = result;
-    change->waiting = false;
-    pthread_cond_signal(&change->replied);
+    run_reply(change->run, result);
 }
 
-static void
-run_step(void *arg)
+static int
+run_step(struct run *run, void *arg)
 {
     struct change *change = arg;
-    int result = change->abandoned ? -ESHUTDOWN : change->step(change, change->step_arg);
-    if (result != CHANGE_LATER)
-        change_reply(change, result);
+    change->run = run;
+    return change->step(change, change->step_arg);
 }
 
 int
 change_call(struct change *change, change_step *step, void *arg)
 {
-    SCOPED_LOCK(&change->mutex);
     change->step = step;
     change->step_arg = arg;
-    change->waiting = true;
-    int error = change->abandoned ? -ESHUTDOWN
-                                  : loop_inbox_post(change->changes->inbox, run_step, change);
-    while (!error && change->waiting)
-        pthread_cond_wait(&change->replied, &change->mutex);
-    return error ? error : change->reply;
+    return run_on_loop(run_step, change);
 }
 
 /* --- outcome ---------------------------------------------------------------------------------- */
@@ -100,18 +90,11 @@ change_applied(struct change *change, const char *reason)
         change_say(change, "reason", "%s", reason);
 }
 
-static int
-send_progress(struct change *change, void *progress)
-{
-    if (change->request)
-        rpc_request_progress(change->request, json_deep_copy(progress));
-    return 0;
-}
-
 void
 change_progress(struct change *change, json_t *progress)
 {
-    (void)change_call(change, send_progress, progress);
+    if (change->request)
+        run_progress(progress);
     json_decref(progress);
 }
 
@@ -184,49 +167,45 @@ change_target_volume(struct change *change, const char *name, const json_t **ret
 /* --- beginning and end ------------------------------------------------------------------------ */
 
 static void
-change_free(struct change *change)
+change_free(void *arg)
 {
+    struct change *change = arg;
     json_decref(change->args);
     json_decref(change->result);
     json_decref(change->volumes);
-    pthread_mutex_destroy(&change->mutex);
-    pthread_cond_destroy(&change->replied);
     free(change);
 }
 
-static int
-answer(struct change *change, void *arg)
+static void
+answer(void *arg, const struct rpc_answer *outcome)
 {
+    struct change *change = arg;
     struct changes *changes = change->changes;
     struct change **link = &changes->first;
-    const char *why = change->why[0] ? change->why : bot_strerror(change->outcome);
-    (void)arg;
+    const char *why = change->why[0] ? change->why : bot_strerror(outcome->error);
     while (*link != change)
         link = &(*link)->next;
     *link = change->next;
-    if (!change->outcome && json_object_get(change->result, "applied"))
+    if (!outcome->error && json_object_get(change->result, "applied"))
         changes->ops->tell(changes->context,
                            json_object_get(change->result, "to") ? "guest.moved" : "guest.changed",
                            change->result);
-    if (change->request && change->outcome)
-        rpc_request_error(change->request, change->outcome, "guest %s: %s", change->name, why);
+    if (change->request && outcome->error)
+        rpc_request_error(change->request, outcome->error, "guest %s: %s", change->name, why);
     else if (change->request)
         rpc_request_result(change->request, json_deep_copy(change->result));
-    else if (change->outcome)
+    else if (outcome->error)
         log_info("guest %s: an interrupted change is not settled yet: %s", change->name, why);
-    return 0;
+    change_free(change);
 }
 
-static void *
-run_thread(void *arg)
+static int
+work(void *arg)
 {
     struct change *change = arg;
-    change->outcome = change->kind->run(change);
+    int error = change->kind->run(change);
     change_release(change);
-    while (change_call(change, answer, NULL) == -ENOMEM)
-        sleep(1);
-    change_free(change);
-    return NULL;
+    return error;
 }
 
 static void
@@ -241,7 +220,6 @@ change_begin(struct changes *changes, const struct change_kind *kind, struct rpc
              const json_t *args)
 {
     struct change *change = calloc(1, sizeof *change);
-    pthread_t thread;
     if (!change)
         return -ENOMEM;
     change->changes = changes;
@@ -251,20 +229,20 @@ change_begin(struct changes *changes, const struct change_kind *kind, struct rpc
     change->args = json_deep_copy(args);
     change->result = json_pack("{s:s}", "guest", change->name);
     change->volumes = changes->ops->volumes(changes->context);
-    pthread_mutex_init(&change->mutex, NULL);
-    pthread_cond_init(&change->replied, NULL);
-    int error = change->args && change->result && change->volumes
-                    ? -pthread_create(&thread, NULL, run_thread, change)
-                    : -ENOMEM;
-    if (error) {
+    if (!change->args || !change->result || !change->volumes) {
         change_free(change);
-        return error;
+        return -ENOMEM;
     }
-    pthread_detach(thread);
     change->next = changes->first;
     changes->first = change;
-    if (request && kind->is_move)
-        rpc_request_on_gone(request, cancel, change);
+    const struct run_config config = {
+        .arg = change,
+        .done = answer,
+        .request = request,
+        .cancellable = kind->is_move,
+        .thread = { work, cancel, .drop = change_free },
+    };
+    run_start(&changes->runner, &config);
     return 0;
 }
 
@@ -292,9 +270,8 @@ changes_open(struct guest_host *host, struct rpc_verbs *verbs, const struct chan
     if (!changes)
         return -ENOMEM;
     *changes = (struct changes){ .host = host, .ops = ops, .context = context };
-    int error = loop_inbox_open(host->loop, &changes->inbox);
-    if (!error)
-        error = change_watch_open(changes);
+    changes->runner.loop = host->loop;
+    int error = change_watch_open(changes);
     for (size_t i = 0; !error && i < ARRAY_SIZE(kinds); i++)
         error = rpc_verbs_add(verbs, kinds[i].call, on_call, changes);
     if (error)
@@ -310,17 +287,8 @@ changes_close(struct changes *changes)
     if (!changes)
         return;
     change_watch_close(changes);
-    for (struct change *change = changes->first, *next; change; change = next) {
-        next = change->next;
-        if (change->request)
-            rpc_request_error(change->request, BOT_EUNKNOWN,
-                              "botellad is stopping; the change of guest %s is completed or undone "
-                              "after its restart",
-                              change->name);
-        change->cancelled = true;
-        SCOPED_LOCK(&change->mutex);
+    for (struct change *change = changes->first; change; change = change->next)
         change->abandoned = true;
-    }
-    loop_inbox_close(changes->inbox);
+    runner_stop(&changes->runner);
     free(changes);
 }

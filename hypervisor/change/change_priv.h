@@ -9,7 +9,7 @@
 #ifndef BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 #define BOTELLA_HYPERVISOR_CHANGE_CHANGE_PRIV_H
 
-#include "base/loop.h"
+#include "base/runner.h"
 #include "hypervisor/bin/survey.h"
 #include "hypervisor/change/change.h"
 #include "hypervisor/conf/guest_paths.h"
@@ -17,13 +17,12 @@
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/host/file_rights.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 
 #define CHANGE_PATH_SIZE GUEST_DISK_PATH_SIZE
 #define CHANGE_ID_SIZE 32        /* of a device, node or key */
 #define CHANGE_FILE_NODE "-file" /* after a raw node's name: its child, if it was added apart */
-#define CHANGE_LATER 1           /* a step's result: it calls change_reply() later */
+#define CHANGE_LATER RUN_LATER   /* a step's result: it calls change_reply() later */
 #define CHANGE_POLL_MS 100       /* between two questions to QEMU */
 
 static inline void
@@ -47,7 +46,7 @@ struct changes {
     struct guest_host *host;
     const struct changes_ops *ops;
     void *context;
-    struct loop_inbox *inbox;
+    struct runner runner;
     struct change *first;
     struct change_watch *watch;
 };
@@ -61,7 +60,6 @@ struct change {
     json_t *volumes; /* changes_ops.volumes() at its beginning */
     char name[GUEST_NAME_SIZE];
     char why[2 * GUEST_WHY_SIZE];
-    int outcome;
     atomic_bool cancelled;
 
     /* Set by change_acquire(). */
@@ -78,18 +76,16 @@ struct change {
     struct qemu_config running; /* if 'live' */
     struct guest_conf conf;     /* guest.conf, after change_read() or change_plan() */
 
-    pthread_mutex_t mutex;
-    pthread_cond_t replied;
+    struct run *run;
     change_step *step;
     void *step_arg;
-    int reply;
-    bool waiting, abandoned;
+    bool abandoned; /* 'changes' is gone; only the loop may look */
 };
 
 /* --- change.c --------------------------------------------------------------------------------- */
 
-/* From the loop: begins a change of the guest in 'args', which are copied.  Returns 0 or a negative
- * errno. */
+/* From the loop: begins a change of the guest in 'args', which are copied.  Returns 0 or -ENOMEM.
+ */
 int change_begin(struct changes *changes, const struct change_kind *kind,
                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
 /* Runs 'step' on the loop and returns its result; -ESHUTDOWN once botellad is stopping. */

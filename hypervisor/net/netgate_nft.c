@@ -6,8 +6,8 @@
 #include "hypervisor/net/netgate.h"
 
 #include "base/file.h"
+#include "base/process.h"
 #include "base/scope.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -7,8 +7,8 @@
 #include "hypervisor/qemu/accel.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "base/scope.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -5,10 +5,10 @@
  */
 #include "hypervisor/qemu/qemu.h"
 
+#include "base/process.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_profile.h"
-#include "hypervisor/host/process.h"
 
 #include <assert.h>
 #include <errno.h>

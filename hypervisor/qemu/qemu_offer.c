@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qemu_offer.h"
 
+#include "base/process.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 
 #include <errno.h>

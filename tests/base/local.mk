@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 base_tests = tests/base/test-array-time tests/base/test-conf tests/base/test-crc32c tests/base/test-file tests/base/test-log tests/base/test-loop tests/base/test-rpc tests/base/test-siphash tests/base/test-text tests/base/test-wire tests/base/test-worker
+base_tests += tests/base/test-runner tests/base/test-writer
 check_PROGRAMS += $(base_tests)
 TESTS += $(base_tests)
 THREAD_TESTS += tests/base/test-log tests/base/test-loop tests/base/test-rpc
 tests_base_test_array_time_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+THREAD_TESTS += tests/base/test-runner tests/base/test-writer
+tests_base_test_runner_LDADD = $(BASE_LIBS) $(TEST_LIBS)
+tests_base_test_writer_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_base_test_conf_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 tests_base_test_crc32c_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 # What is made durable.

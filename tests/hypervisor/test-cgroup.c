@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/test.h"
 
+#include "base/process.h"
 #include "base/scope.h"
 #include "hypervisor/host/cgroup.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <signal.h>

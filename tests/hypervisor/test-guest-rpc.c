@@ -2,10 +2,10 @@
 /* The guest verbs over a socket, with real QEMUs whose guests have nothing to boot. */
 #include "tests/test.h"
 
+#include "base/process.h"
 #include "base/scope.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
-#include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 #include "hypervisor/qemu/qemu_user.h"
 #include "tests/hypervisor/fake_record.h"

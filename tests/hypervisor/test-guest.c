@@ -9,10 +9,10 @@
 #include "tests/test.h"
 
 #include "base/clock.h"
+#include "base/process.h"
 #include "base/scope.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/guest_qmp.h"
-#include "hypervisor/host/process.h"
 #include "hypervisor/qemu/qemu.h"
 #include "migrate/secret.h"
 #include "tests/hypervisor/fake_record.h"

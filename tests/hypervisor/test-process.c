@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "tests/test.h"
 
+#include "base/process.h"
 #include "base/scope.h"
-#include "hypervisor/host/process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -149,6 +149,27 @@ rights_can_be_dropped(void **state)
     close(output);
 }
 
+/* A positive score, as lowering it below 0 needs a capability. */
+static void
+oom_score_is_inherited_only_on_request(void **state)
+{
+    char *const argv[] = { (char *)"/bin/sh", (char *)"-c", (char *)"exit $(($(cat /proc/self/oom_score_adj) / 10))", NULL };
+    (void)state;
+    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (write(fd, "0", 1) != 1)
+        skip();                 /* a container's minimum is higher */
+    assert_int_equal(write(fd, "70", 2), 2);
+    close(fd);
+    for (int keeps = 0; keeps < 2; keeps++) {
+        struct process process;
+        int status;
+        assert_int_equal(process_start(&(struct process_options){ .argv = argv, .output = -1, .keeps_oom_score = keeps }, &process), 0);
+        assert_true(process_wait(&process, 60000, &status));
+        assert_int_equal(WEXITSTATUS(status), keeps ? 7 : 0);
+        process_forget(&process);
+    }
+}
+
 int
 main(void)
 {
@@ -156,6 +177,7 @@ main(void)
         cmocka_unit_test(children_inherit_nothing_but_what_they_are_given), cmocka_unit_test(descriptors_come_in_order),
         cmocka_unit_test(failures_to_start_are_told), cmocka_unit_test(is_known_by_number_and_time),
         cmocka_unit_test(output_has_a_limit_of_time), cmocka_unit_test(rights_can_be_dropped),
+        cmocka_unit_test(oom_score_is_inherited_only_on_request),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,7 +2,7 @@
 /* Who QEMU runs as on hosts with all kinds of users: /etc/passwd and /etc/group are ours, in a mount namespace. */
 #include "tests/test.h"
 
-#include "hypervisor/host/process.h"
+#include "base/process.h"
 #include "hypervisor/qemu/qemu_user.h"
 
 #include <sched.h>

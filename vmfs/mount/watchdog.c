@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/helper.h"
 #include "base/log.h"
 #include "base/scope.h"
 
@@ -42,19 +43,6 @@ watchdog_renew(struct watchdog *watchdog, uint64_t lease_end_ms)
                                              watchdog->wait_ms);
     if (pwrite(watchdog->file, &deadline, sizeof deadline, 0) != sizeof deadline)
         log_err("cannot write to %s: %s", watchdog->folder, strerror(errno));
-}
-
-/* In a build tree it is beside mount.botella. */
-static void
-find_program(char ret_path[PATH_MAX])
-{
-    char self[PATH_MAX - 64] = "";
-    char *slash = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? strrchr(self, '/') : NULL;
-    if (slash)
-        *slash = '\0';
-    snprintf(ret_path, PATH_MAX, "%s/" PROGRAM, self);
-    if (!slash || access(ret_path, X_OK))
-        snprintf(ret_path, PATH_MAX, "%s", BOTELLA_LIBEXECDIR "/" PROGRAM);
 }
 
 /* The program exits once a feeder runs, or says why none does. */
@@ -156,7 +144,7 @@ watchdog_start(const char *device, const char *run_dir, uint32_t wait_ms,
     pthread_mutex_init(&watchdog->mutex, NULL);
     snprintf(watchdog->device, PATH_SIZE, "%s", device);
     snprintf(watchdog->folder, PATH_SIZE, "%s/watchdog", run_dir);
-    find_program(watchdog->program);
+    helper_path(HELPER_WATCHDOG, watchdog->program);
     int error = open_files(watchdog);
     if (error)
         snprintf(why, why_size, "%s: %s", watchdog->folder, bot_strerror(error));

@@ -4,8 +4,8 @@
  * known by its number AND the time at which it started; a number alone may be somebody else's by now.  Signals go
  * through a pidfd, which cannot hit another process either.
  */
-#ifndef BOTELLA_HYPERVISOR_HOST_PROCESS_H
-#define BOTELLA_HYPERVISOR_HOST_PROCESS_H
+#ifndef BOTELLA_BASE_PROCESS_H
+#define BOTELLA_BASE_PROCESS_H
 
 #include "base/err.h"
 
@@ -39,6 +39,7 @@ struct process_options {
     size_t cgroup_count;
     int ruleset;                /* of landlock(7), entered before the program runs; 0: none */
     const char *cpus;           /* "0-3,6": CPUs to run on; NULL or empty: all */
+    bool keeps_oom_score;       /* else it gets 0: only what serves guests' storage shares botellad's protection */
 };
 
 /* Starts a process in a session of its own, with default signals and no inherited descriptors.  Returns 0, or the error

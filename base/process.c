@@ -5,7 +5,7 @@
  * Between fork and exec only what is async-signal-safe is done: everything is prepared before.  The child tells what
  * failed through a pipe that closes by itself when exec succeeds.
  */
-#include "hypervisor/host/process.h"
+#include "base/process.h"
 
 #include "base/clock.h"
 #include "base/scope.h"
@@ -124,6 +124,14 @@ allow_all_descriptors(void)
 }
 
 static void
+reset_oom_score(void)
+{
+    CLEANUP_CLOSE int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    if (fd >= 0)
+        (void)!write(fd, "0", 1);
+}
+
+static void
 default_signals(void)
 {
     for (int signal = 1; signal < 32; signal++)
@@ -139,6 +147,8 @@ child(const struct process_options *options, const cpu_set_t *cpus, int pipe_fd)
 {
     default_signals();
     allow_all_descriptors();
+    if (!options->keeps_oom_score)
+        reset_oom_score();
     (void)setsid();
     (void)umask(077);
     if (enter_cgroups(options) == 0 && (!cpus || sched_setaffinity(0, sizeof *cpus, cpus) == 0) &&

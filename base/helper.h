@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Finds and starts the programs and plugins that Botella installs in libexec. */
+#ifndef BOTELLA_BASE_HELPER_H
+#define BOTELLA_BASE_HELPER_H
+
+#include "base/process.h"
+
+#include <limits.h>
+
+enum helper {
+    HELPER_BACKUP,
+    HELPER_CONVERT,
+    HELPER_EXPORT,
+    HELPER_LOGIN,
+    HELPER_NBD_PLUGIN,
+    HELPER_NOTIFY,
+    HELPER_REPORT,
+    HELPER_WATCHDOG,
+};
+
+#define HELPER_FD PROCESS_FD_FIRST
+
+const char *helper_name(enum helper helper);
+/* Prefers the copy in the build tree or installation of the calling program.  Returns 'to'. */
+char *helper_path(enum helper helper, char to[PATH_MAX]);
+/* Starts 'helper' with a socket as HELPER_FD, and 'output' as in process_options.  Returns the
+ * other end of the socket, or a negative errno. */
+int helper_start(enum helper helper, int output, struct process *ret_process) BOT_CHECK_RESULT;
+
+#endif
