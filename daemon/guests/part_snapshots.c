@@ -12,10 +12,10 @@
 #include "daemon/parts.h"
 
 #include "base/log.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "base/worker.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/monitor/monitor.h"
 #include "hypervisor/conf/guest_clone.h"
@@ -26,7 +26,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/queue.h>
 #include <time.h>
 
 #define LIST_MS 10000
@@ -39,7 +38,7 @@ static const char *const verbs[] = {
 
 struct snapshots {
     struct agent *agent;
-    LIST_HEAD(, ask) working;           /* those that have a worker */
+    struct runner runner;
 };
 
 struct ask {
@@ -61,8 +60,8 @@ struct ask {
     bool is_restoring;                  /* the reason of 'error' */
     bool was_active, wants_freeze;      /* create */
     struct freeze freeze;
-    LIST_ENTRY(ask) link;
-    struct worker *worker;              /* waits for the lock, reads and writes definitions */
+    void (*work)(void *data), (*worked)(void *data);    /* waits for the lock, reads or writes definitions */
+    bool asked_lock;
     struct guest_lock *lock;
     json_t *effects;                    /* rollback: see guest_snapshot_load() */
 };
@@ -72,9 +71,6 @@ ask_free(void *data)
 {
     struct ask *ask = data;
     freeze_abandon(&ask->freeze);
-    if (ask->worker)
-        LIST_REMOVE(ask, link);
-    worker_close(ask->worker);
     guest_unlock_soon(ask->lock);
     json_decref(ask->effects);
     json_decref(ask->args);
@@ -96,13 +92,30 @@ is(const struct ask *ask, const char *verb)
     return strcmp(ask->verb, verb) == 0;
 }
 
+static int
+run_work(void *data)
+{
+    struct ask *ask = data;
+    ask->work(ask);
+    return 0;
+}
+
+static void
+on_worked(void *data, const struct rpc_answer *outcome)
+{
+    struct ask *ask = data;
+    if (outcome->error)
+        REFUSE(ask, outcome->error, "%s", outcome->message);
+    else
+        ask->worked(ask);
+}
+
 static void
 submit(struct ask *ask, void (*work)(void *data), void (*done)(void *data))
 {
-    if (!ask->worker)
-        REFUSE(ask, BOT_EUNKNOWN, "botellad is stopping");
-    else if (worker_submit(ask->worker, work, done, ask_free, ask))
-        REFUSE(ask, -ENOMEM, "out of memory");
+    ask->work = work;
+    ask->worked = done;
+    run_start(&ask->part->runner, &(struct run_config){ ask, on_worked, ask->request, .thread = { run_work, .drop = ask_free } });
 }
 
 /* --- doing it ------------------------------------------------------------------------------------------------------------------ */
@@ -512,12 +525,10 @@ locked(void *data)
 static void
 lock_and_proceed(struct ask *ask)
 {
-    if (ask->worker || is(ask, "snapshot.list") || is(ask, "snapshot.diff")) {
+    if (ask->asked_lock || is(ask, "snapshot.list") || is(ask, "snapshot.diff")) {
         proceed(ask);
-    } else if (worker_open(ask->agent->loop, &ask->worker)) {
-        REFUSE(ask, -ENOMEM, "no thread can be started");
     } else {
-        LIST_INSERT_HEAD(&ask->part->working, ask, link);
+        ask->asked_lock = true;
         submit(ask, take_lock, locked);
     }
 }
@@ -585,12 +596,7 @@ static void
 close_part(void *self)
 {
     struct snapshots *part = self;
-    for (struct ask *ask; (ask = LIST_FIRST(&part->working));) {
-        struct worker *worker = ask->worker;
-        LIST_REMOVE(ask, link);
-        ask->worker = NULL;
-        worker_close(worker);
-    }
+    runner_stop(&part->runner);
     free(part);
 }
 
@@ -600,7 +606,7 @@ open_part(struct agent *agent, void **ret_self)
     struct snapshots *part = calloc(1, sizeof *part);
     if (!part)
         return -ENOMEM;
-    part->agent = agent;
+    *part = (struct snapshots){ agent, { agent->loop } };
     int error = 0;
     for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
         error = rpc_verbs_add(agent->verbs, verbs[i], on_call, part);
