@@ -19,7 +19,7 @@ failover_setup() {
     failover_hosts=(h1 h2 h3)
     say "failover: bringing up a lab (profile $profile)"
     bench_at_end=lab_down
-    lab_up --profile "$profile"
+    lab_up --array "${BENCH_ARRAY:-uml}" --profile "$profile"
     lab_on h1 mkfs.botella -q --label fast --zone intranet --profile "$profile" "$(array_source)"
     for host in "${failover_hosts[@]}"; do failover_mount "$host"; done
     mkdir -p "$LAB_DIR/guest"

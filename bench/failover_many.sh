@@ -42,7 +42,7 @@ many_setup() {
     say "failover: bringing up $many_hosts hosts (profile $profile)"
     # shellcheck disable=SC2034 # for bench/lib.sh
     bench_at_end=many_down
-    lab_up --hosts "$many_hosts" --size 16G --profile "$profile"
+    lab_up --array "${BENCH_ARRAY:-uml}" --hosts "$many_hosts" --size 16G --profile "$profile"
     array_favor
     lab_on h1 mkfs.botella -q --label fast --zone intranet --profile "$profile" "$(array_source)"
     for host in "${failover_hosts[@]}"; do failover_mount "$host"; done

@@ -10,6 +10,8 @@
  *      --least N               records that each host must have printed (0)
  *      --copying FROM:TO:N     and how many the first host must have written while memory was copied, in nanoseconds of the clock
  *      --faults                hosts die, stand still and come back, and the guest with them; see below
+ *      --snapshots N           the first record after each reaches the LUN inside a copied cluster, where its write cannot be
+ *                              recognized; it is still checked on the disk
  *      --now                   only print the present time of that clock
  *
  * What it finds wrong, each found from other evidence than the rest:
@@ -505,7 +507,7 @@ was_under_way(uint64_t number)
 }
 
 static uint64_t
-not_seen(uint64_t *ret_under_way)
+not_seen(uint64_t snapshots, uint64_t *ret_under_way)
 {
     uint64_t count = 0;
     *ret_under_way = 0;
@@ -516,7 +518,7 @@ not_seen(uint64_t *ret_under_way)
             else
                 count++;
         }
-    if (count)
+    if (count > snapshots)
         wrong("not seen: %" PRIu64 " records are on the disk that no host was seen to write", count);
     return count;
 }
@@ -551,7 +553,7 @@ hosts_json(void)
 struct arguments {
     char *disk, *cpus, *consoles[HOSTS_MAX], *writes[HOSTS_MAX];
     int console_hosts[HOSTS_MAX], console_count, writes_count;
-    uint64_t least, copy_from_ns, copy_to_ns, copy_least;
+    uint64_t least, snapshots, copy_from_ns, copy_to_ns, copy_least;
 };
 
 /* Splits HOST=REST at the equals sign, counts the host in, returns REST; NULL if there is none. */
@@ -574,7 +576,7 @@ parse(int argc, char **argv, struct arguments *a)
         { "writes", required_argument, NULL, 'w' }, { "cpus", required_argument, NULL, 'r' },
         { "dead", required_argument, NULL, 'k' }, { "least", required_argument, NULL, 'l' },
         { "copying", required_argument, NULL, 'y' }, { "faults", no_argument, NULL, 'f' },
-        { "now", no_argument, NULL, 'n' }, { 0 },
+        { "now", no_argument, NULL, 'n' }, { "snapshots", required_argument, NULL, 's' }, { 0 },
     };
     int host;
     char *rest;
@@ -592,6 +594,8 @@ parse(int argc, char **argv, struct arguments *a)
             faults = true;
         else if (c == 'r')
             a->cpus = optarg;
+        else if (c == 's')
+            a->snapshots = strtoull(optarg, NULL, 10);
         else if (c == 'l')
             a->least = strtoull(optarg, NULL, 10);
         else if (c == 'w' && a->writes_count < HOSTS_MAX)
@@ -645,7 +649,7 @@ main(int argc, char **argv)
     /* The order in which the sentences come: causes before what follows from them. */
     uint64_t running = two_running(), writing = faults ? two_writing_in_turns() : two_writing(), foreign = foreign_writes();
     uint64_t doubled = flagged(offsetof(struct place, doubled), "double"), lost = beyond + flagged(offsetof(struct place, lost), "lost");
-    uint64_t under_way, unseen = not_seen(&under_way), copied_count = copied(a.copy_from_ns, a.copy_to_ns), printed = 0;
+    uint64_t under_way, unseen = not_seen(a.snapshots, &under_way), copied_count = copied(a.copy_from_ns, a.copy_to_ns), printed = 0;
     too_few(&a, copied_count);
     for (uint64_t i = 0; i < place_count; i++)
         printed += places[i].printer >= 0;

@@ -70,12 +70,6 @@ await_progress() {
     await "$1" "guests to write: ${*:2}" have_progressed "$EVIDENCE/before" "${@:2}"
 }
 
-# is_snapshot_copy ZONE VERDICT: the first record after the backup's snapshot reaches the LUN inside
-# a copied cluster, where the judge cannot recognize its write.  It still checks it on the disk.
-is_snapshot_copy() {
-    [[ $1 == extranet ]] && jq -e '.not_seen == 1 and (.broken | length) == 1' "$2" >/dev/null
-}
-
 # judge_guest GUEST: its disk is in $LAB_DATA/disks.
 judge_guest() {
     local zone host console arguments=() status=0 boots expected
@@ -85,11 +79,11 @@ judge_guest() {
         [[ ! -e $console ]] || arguments+=(--console "$host=$console")
         arguments+=(--writes "$EVIDENCE/writes/$zone.$host")
     done
+    [[ $zone != extranet ]] || arguments+=(--snapshots 1) # of the backup
     "$LAB_BUILD/lab/demo-check" --faults --disk "$LAB_DATA/disks/$1" --cpus "$EVIDENCE/cpus/$1" \
         "${arguments[@]}" >"$EVIDENCE/verdicts/$1" || status=$?
     ((status <= 1)) || mec_failed "there is no evidence for $1"
-    ((status == 0)) || is_snapshot_copy "$zone" "$EVIDENCE/verdicts/$1" ||
-        mec_failed "$1: $(jq -r '.broken | join("; ")' "$EVIDENCE/verdicts/$1")"
+    ((status == 0)) || mec_failed "$1: $(jq -r '.broken | join("; ")' "$EVIDENCE/verdicts/$1")"
     boots=$(consoles "$1" | awk '/^guest: booted / { n++ } END { print n + 0 }')
     expected=$(awk -v guest="$1" '$1 == guest { n++ } END { print n + 1 }' "$EVIDENCE/restarted")
     ((boots == expected)) || mec_failed "$1 has booted $boots times, not $expected"

@@ -60,7 +60,7 @@ site_hosts() {
     done
     options+=(--zone "$STANDBY=$(IFS=, && echo "${ZONES[*]}")")
     step "10 hosts in three zones, and an array with three LUNs"
-    lab_up --hosts 10 --luns 3 --size 8G --profile "$1" "${options[@]}"
+    lab_up --array uml --hosts 10 --luns 3 --size 8G --profile "$1" "${options[@]}"
     cgroups=$(lab_cgroup_root)
     array_favor
 }

@@ -253,9 +253,9 @@ test_cpus() {
     done | sort -n -k 3
 }
 
-# judge HOST: HOST has the guest; it is stopped, everything is unmounted, and lab/demo-check looks at what was left behind.
+# judge HOST [OPTION...]: HOST has the guest; it is stopped, everything is unmounted, and lab/demo-check looks at what was left behind.
 judge() {
-    local host arguments=() verdict=0
+    local host arguments=("${@:2}") verdict=0
     test_say "the end: stop, unmount, look from outside"
     on "$1" 60 botella stop $GUEST || test_fail "botella stop"
     test_cpus >"$LAB_DIR/cpus"

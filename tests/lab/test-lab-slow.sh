@@ -50,7 +50,7 @@ live_and_fail_over() {
     last=$(last_record h1)
     goes_on h3 600 "$last"
     comes_back_on h3 "$boot" "$last"
-    judge h3
+    judge h3 --snapshots 2
 }
 
 for method in ${CASES:-caw reserve6}; do
