@@ -259,9 +259,9 @@ job_schedule(const json_t *settings)
     return text && schedule_parse(text, &schedule) == 0 ? schedule : (struct schedule){ 0 };
 }
 
-/* The default is the longest gap of the schedule, plus as much again but at most a day. */
-int64_t
-job_max_age_ms(const json_t *settings)
+/* The default is the longest gap of the schedule, plus as much again but at most 'grace_s'. */
+static int64_t
+age_limit_ms(const json_t *settings, int64_t grace_s)
 {
     if (job_text(settings, "max-age"))
         return job_duration_ms(settings, "max-age");
@@ -272,7 +272,20 @@ job_max_age_ms(const json_t *settings)
         gap = MAX_OF(gap, next - time);
         time = next;
     }
-    return (gap + MIN_OF(gap, 86400)) * 1000;
+    return (gap + MIN_OF(gap, grace_s)) * 1000;
+}
+
+int64_t
+job_max_age_ms(const json_t *settings)
+{
+    return age_limit_ms(settings, 86400);
+}
+
+/* The grace covers a takeover, and a change of daylight saving time. */
+int64_t
+job_idle_age_ms(const json_t *settings)
+{
+    return age_limit_ms(settings, 5400);
 }
 
 int

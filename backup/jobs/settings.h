@@ -27,6 +27,8 @@ bool job_has_word(const char *text, const char *word);
 struct schedule job_schedule(const json_t *settings);
 /* The age at which a guest's last good backup raises an alarm; 0: never. */
 int64_t job_max_age_ms(const json_t *settings);
+/* The same while the job is not running. */
+int64_t job_idle_age_ms(const json_t *settings);
 
 int job_retries(const json_t *settings);
 

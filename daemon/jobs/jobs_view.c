@@ -110,6 +110,16 @@ last_backup(const json_t *good, const json_t *item)
     return then && json_object_get(item, "shared") && !json_equal(then, now) ? NULL : last;
 }
 
+static json_t *last_run(const struct jobs *jobs, const char *name, bool ended);
+
+static int64_t
+age_limit_ms(const struct jobs *jobs, const char *name)
+{
+    const json_t *settings = json_object_get(ledger_job(&jobs->ledger, name), "settings");
+    json_auto_t *run = last_run(jobs, name, false);
+    return run_is(run, "running") ? job_max_age_ms(settings) : job_idle_age_ms(settings);
+}
+
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), too_old, damaged,
  * error? }], deleted, errors: [TEXT] }.  "errors" are about what is not a known guest. */
 static json_t *
@@ -119,7 +129,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
     json_auto_t *good = ledger_good(&jobs->ledger, name), *selector = jobs_selector(job);
     json_auto_t *selection = select_guests(view, selector);
     json_t *guests = json_array(), *errors = json_array();
-    int64_t max_age_ms = job_max_age_ms(json_object_get(job, "settings"));
+    int64_t max_age_ms = age_limit_ms(jobs, name);
     size_t i, failures = 0;
     json_array_foreach(json_object_get(selection, "guests"), i, item) {
         const char *uuid = rpc_args_text(item, "uuid"), *error = rpc_args_text(item, "error");
@@ -247,7 +257,7 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
                     "interrupted", run_is(run, "interrupted"));
     else if (json_array_size(json_object_get(run, "warnings")))
         alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name);
-    int64_t max_age_ms = job_max_age_ms(json_object_get(job, "settings"));
+    int64_t max_age_ms = age_limit_ms(jobs, name);
     add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms);
     add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms);
 }

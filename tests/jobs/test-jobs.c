@@ -129,17 +129,19 @@ test_default_max_age(void **state)
 {
     static const struct {
         const char *schedule;
-        int64_t hours;
+        int64_t hours, period_hours;
     } cases[] = {
-        { "every 4h", 8 },
-        { "02:00", 48 },
-        { "mon-fri 02:00", 96 },
-        { "manual", 0 },
+        { "every 4h", 8, 4 },
+        { "02:00", 48, 24 },
+        { "mon-fri 02:00", 96, 72 },
+        { "manual", 0, 0 },
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         json_t *settings = settings_with("schedule", cases[i].schedule);
         assert_int_equal(job_max_age_ms(settings), cases[i].hours * HOUR_MS);
+        assert_in_range(job_idle_age_ms(settings), cases[i].period_hours * HOUR_MS,
+                        cases[i].hours ? (cases[i].period_hours + 2) * HOUR_MS : 0);
         json_decref(settings);
     }
 }
