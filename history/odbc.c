@@ -17,6 +17,8 @@
 #define STATEMENT_SIZE 2048
 #define LOGIN_S 20
 #define ID_CHARACTERS 200
+#define NUMBER_DIGITS 19
+#define ORACLE_LOGON_DENIED 1017
 
 enum column_type { TEXT, LONG_TEXT, NUMBER, FIGURE };
 
@@ -54,9 +56,16 @@ static const struct column metric_columns[] = {
 /* By the name that the driver reports; the last one is the default. */
 static const struct dialect {
     const char *dbms, *types[FIGURE + 1];
+    /* SQL_WLONGVARCHAR is ntext on SQL Server, which _SC and _UTF8 collations refuse (error 4189).
+     * SQL_WVARCHAR of size 0 is nvarchar(max). */
+    bool has_varchar_max;
+    /* Oracle's driver has no SQL_C_SBIGINT (Oracle Database Administrator's Reference, E.1). */
+    bool lacks_bigint;
 } dialects[] = {
-    { "Microsoft SQL Server", { "NVARCHAR", "NVARCHAR(MAX)", "BIGINT", "FLOAT" } },
-    { "Oracle", { "NVARCHAR2", "CLOB", "NUMBER(19)", "BINARY_DOUBLE" } },
+    { "Microsoft SQL Server",
+      { "NVARCHAR", "NVARCHAR(MAX)", "BIGINT", "FLOAT" },
+      .has_varchar_max = true },
+    { "Oracle", { "NVARCHAR2", "CLOB", "NUMBER(19)", "BINARY_DOUBLE" }, .lacks_bigint = true },
     { "", { "VARCHAR", "TEXT", "BIGINT", "DOUBLE PRECISION" } },
 };
 
@@ -74,6 +83,8 @@ struct session {
     bool connected;
     iconv_t to_wide;
     struct sql_table tables[4];
+    const struct dialect *dialect;
+    SQLINTEGER native_error;
     char dbms[64], state[6], error[400];
 };
 
@@ -82,6 +93,7 @@ struct parameter {
     SQLBIGINT number;
     SQLDOUBLE figure;
     SQLLEN size;
+    char digits[NUMBER_DIGITS + 2];
 };
 
 static bool
@@ -91,7 +103,7 @@ check(struct session *session, SQLRETURN code, SQLSMALLINT type, SQLHANDLE handl
         return true;
     snprintf(session->error, sizeof session->error, "ODBC error %d", code);
     session->state[0] = '\0';
-    SQLGetDiagRec(type, handle, 1, (SQLCHAR *)session->state, &(SQLINTEGER){ 0 },
+    SQLGetDiagRec(type, handle, 1, (SQLCHAR *)session->state, &session->native_error,
                   (SQLCHAR *)session->error, sizeof session->error, &(SQLSMALLINT){ 0 });
     for (char *at = session->error; *at; at++)
         if ((unsigned char)*at < ' ')
@@ -125,12 +137,13 @@ write_attribute(FILE *out, const char *key, const char *value, bool quoted)
         return;
     fprintf(out, ";%s=%s", key, quoted ? "{" : "");
     for (; *value; value++)
-        fprintf(out, "%c%s", *value, *value == '}' ? "}" : "");
+        fprintf(out, "%c%s", *value, quoted && *value == '}' ? "}" : "");
     fputs(quoted ? "}" : "", out);
 }
 
 static bool
-connect_to(struct session *session, const char *connection, const char *user, const char *password)
+log_in(struct session *session, const char *connection, const char *user, const char *password,
+       bool quoted)
 {
     char text[8192] = "";
     size_t length = strlen(connection);
@@ -140,21 +153,34 @@ connect_to(struct session *session, const char *connection, const char *user, co
         abort();
     fprintf(out, "%.*s", (int)(length - (length && connection[length - 1] == ';')), connection);
     write_attribute(out, "UID", user, strpbrk(user, ";{}"));
-    write_attribute(out, "PWD", password, true);
+    write_attribute(out, "PWD", password, quoted);
     (void)fclose(out);
     CLEANUP_FREE SQLWCHAR *wide = widen(session, text, sizeof text, &size);
+    return CHECK_CONNECTION(session, SQLDriverConnectW(session->connection, NULL, wide, SQL_NTS,
+                                                       NULL, 0, NULL, SQL_DRIVER_NOPROMPT));
+}
+
+/* PostgreSQL's driver decodes % and + outside of braces.  Oracle's takes braces for a part of the
+ * password, and shows who it is only by its refusal. */
+static bool
+connect_to(struct session *session, const char *connection, const char *user, const char *password)
+{
+    bool quoted = strpbrk(password, ";{}%+= ");
     /* NOLINTBEGIN(performance-no-int-to-ptr): ODBC passes numbers as pointers */
     SQLAllocHandle(SQL_HANDLE_ENV, SQL_NULL_HANDLE, &session->environment);
     SQLSetEnvAttr(session->environment, SQL_ATTR_ODBC_VERSION, (SQLPOINTER)SQL_OV_ODBC3, 0);
     SQLAllocHandle(SQL_HANDLE_DBC, session->environment, &session->connection);
     SQLSetConnectAttr(session->connection, SQL_ATTR_LOGIN_TIMEOUT, (SQLPOINTER)LOGIN_S, 0);
     /* NOLINTEND(performance-no-int-to-ptr) */
-    session->connected = CHECK_CONNECTION(session, SQLDriverConnectW(session->connection, NULL,
-                                                                     wide, SQL_NTS, NULL, 0, NULL,
-                                                                     SQL_DRIVER_NOPROMPT));
+    session->connected = log_in(session, connection, user, password, quoted) ||
+                         (quoted && session->native_error == ORACLE_LOGON_DENIED &&
+                          !strchr(password, ';') &&
+                          log_in(session, connection, user, password, false));
     if (!session->connected)
         return false;
     SQLGetInfo(session->connection, SQL_DBMS_NAME, session->dbms, sizeof session->dbms, NULL);
+    while (!strstr(session->dbms, session->dialect->dbms))
+        session->dialect++;
     return CHECK_CONNECTION(session, SQLAllocHandle(SQL_HANDLE_STMT, session->connection,
                                                     &session->statement));
 }
@@ -219,10 +245,8 @@ create(struct session *session, const char *name, const char *columns, bool inde
 static bool
 create_table(struct session *session, const struct sql_table *table)
 {
-    const struct dialect *dialect = dialects;
+    const struct dialect *dialect = session->dialect;
     char text[STATEMENT_SIZE], *at = text, *end = text + sizeof text;
-    while (!strstr(session->dbms, dialect->dbms))
-        dialect++;
     for (const struct column *column = table->columns; column->name; column++) {
         at += snprintf(at, (size_t)(end - at), "%s %s", column->name, dialect->types[column->type]);
         if (column->type == TEXT)
@@ -300,6 +324,13 @@ bind_value(struct session *session, SQLHSTMT statement, size_t index, const stru
     SQLUSMALLINT number = (SQLUSMALLINT)(index + 1);
     *parameter = (struct parameter){ NULL, json_integer_value(value), json_number_value(value),
                                      json_is_number(value) ? 0 : SQL_NULL_DATA };
+    if (column->type == NUMBER && session->dialect->lacks_bigint) {
+        int length = snprintf(parameter->digits, sizeof parameter->digits, "%lld",
+                              (long long)parameter->number);
+        parameter->size = json_is_number(value) ? length : SQL_NULL_DATA;
+        return SQLBindParameter(statement, number, SQL_PARAM_INPUT, SQL_C_CHAR, SQL_DECIMAL,
+                                NUMBER_DIGITS, 0, parameter->digits, length + 1, &parameter->size);
+    }
     if (column->type == NUMBER)
         return SQLBindParameter(statement, number, SQL_PARAM_INPUT, SQL_C_SBIGINT, SQL_BIGINT, 0, 0,
                                 &parameter->number, 0, &parameter->size);
@@ -313,9 +344,11 @@ bind_value(struct session *session, SQLHSTMT statement, size_t index, const stru
     parameter->size = json_is_string(value) ? size : SQL_NULL_DATA;
     for (SQLWCHAR *at = parameter->text; ascii && *at; at++)
         *at = *at > 0x7e ? '?' : *at;
+    bool is_max = column->type == LONG_TEXT && session->dialect->has_varchar_max;
     return SQLBindParameter(statement, number, SQL_PARAM_INPUT, SQL_C_WCHAR,
-                            column->type == TEXT ? SQL_WVARCHAR : SQL_WLONGVARCHAR,
-                            column->characters, 0, parameter->text, size + 2, &parameter->size);
+                            column->type == TEXT || is_max ? SQL_WVARCHAR : SQL_WLONGVARCHAR,
+                            is_max ? 0 : column->characters, 0, parameter->text, size + 2,
+                            &parameter->size);
 }
 
 /* Runs 'statement' with the first 'count' columns of 'row'. */
@@ -414,7 +447,7 @@ json_t *
 history_export(const char *connection, const char *user, const char *password, const json_t *input)
 {
     const char *wide = BYTE_ORDER == LITTLE_ENDIAN ? "UTF-16LE" : "UTF-16BE";
-    struct session session = { .to_wide = iconv_open(wide, "UTF-8") };
+    struct session session = { .to_wide = iconv_open(wide, "UTF-8"), .dialect = dialects };
     _Static_assert(sizeof(SQLWCHAR) == 2, "unixODBC uses UTF-16");
     if ((intptr_t)session.to_wide == -1)
         return json_pack("{s:s}", "error", "iconv cannot convert to UTF-16");

@@ -8,6 +8,12 @@ check_PROGRAMS += tests/history/test-store
 TESTS += tests/history/test-store
 tests_history_test_store_LDADD = $(HISTORY_LIBS) $(SQLITE_LIBS) $(ODBC_LIBS) $(TEST_LIBS)
 
+check_PROGRAMS += tests/history/test-dialects
+TESTS += tests/history/test-dialects
+tests_history_test_dialects_LDADD = $(tests_history_test_store_LDADD)
+tests_history_test_dialects_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=SQLGetInfo,--wrap=SQLGetDiagRec,--wrap=SQLDriverConnectW,--wrap=SQLBindParameter
+
 history_system_tests = tests/history/test-queries.sh tests/history/test-postgresql.sh \
 	tests/history/test-migrated.sh
 SYSTEM_TESTS += $(history_system_tests)
