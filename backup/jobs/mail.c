@@ -5,6 +5,7 @@
 #include "backup/target/credentials.h"
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/text.h"
 
 #include <curl/curl.h>
 #include <errno.h>
@@ -72,10 +73,40 @@ set_login(CURL *curl, const struct credentials *credentials)
     }
 }
 
+struct dialogue {
+    char recipient[300]; /* whose reply is next; "": none */
+    char refused[600];
+};
+
+/* Only libcurl's trace tells which recipients were refused. */
+static int
+on_trace(CURL *curl, curl_infotype type, char *data, size_t size, void *arg)
+{
+    static const char command[] = "RCPT TO:";
+    struct dialogue *dialogue = arg;
+    size_t used = strlen(dialogue->refused);
+    char line[sizeof dialogue->recipient];
+    (void)curl;
+    if (type != CURLINFO_HEADER_OUT && type != CURLINFO_HEADER_IN)
+        return 0;
+    snprintf(line, sizeof line, "%.*s", (int)size, data);
+    line[strcspn(line, "\r\n")] = '\0';
+    if (type == CURLINFO_HEADER_OUT && strncmp(line, command, strlen(command)) == 0)
+        text_copy(dialogue->recipient, line + strlen(command));
+    if (type == CURLINFO_HEADER_OUT || !dialogue->recipient[0])
+        return 0;
+    if (line[0] != '2')
+        snprintf(dialogue->refused + used, sizeof dialogue->refused - used, "%s%s (%.100s)",
+                 used ? ", " : "", dialogue->recipient, line);
+    dialogue->recipient[0] = '\0';
+    return 0;
+}
+
 static int
 transmit(CURL *curl, const char *server, const char *from, const json_t *recipients, FILE *message,
-         struct target_error *why)
+         bool *ret_sent, struct target_error *why)
 {
+    struct dialogue dialogue = { "", "" };
     char detail[CURL_ERROR_SIZE] = "";
     struct curl_slist *list = NULL;
     const json_t *recipient;
@@ -89,11 +120,21 @@ transmit(CURL *curl, const char *server, const char *from, const json_t *recipie
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, detail);
     curl_easy_setopt(curl, CURLOPT_MAIL_FROM, from);
     curl_easy_setopt(curl, CURLOPT_MAIL_RCPT, list);
+    curl_easy_setopt(curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS, 1L); /* so spelled before 8.2 */
+    curl_easy_setopt(curl, CURLOPT_DEBUGFUNCTION, on_trace);
+    curl_easy_setopt(curl, CURLOPT_DEBUGDATA, &dialogue);
+    curl_easy_setopt(curl, CURLOPT_VERBOSE, 1L);
     curl_easy_setopt(curl, CURLOPT_UPLOAD, 1L);
     curl_easy_setopt(curl, CURLOPT_READDATA, message);
     CURLcode code = curl_easy_perform(curl);
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
+    curl_easy_setopt(curl, CURLOPT_VERBOSE, 0L);
     curl_slist_free_all(list);
+    if (ret_sent)
+        *ret_sent = code == CURLE_OK;
+    if (code == CURLE_OK && dialogue.refused[0])
+        return target_fail(why, -EIO, "%s refused %s; the mail went to the other recipients",
+                           server, dialogue.refused);
     if (code == CURLE_OK)
         return 0;
     return target_fail(why, code == CURLE_LOGIN_DENIED ? BOT_EAUTH : -EIO,
@@ -105,7 +146,7 @@ transmit(CURL *curl, const char *server, const char *from, const json_t *recipie
 
 int
 mail_send(const json_t *settings, const char *host, const char *subject, const char *body,
-          struct target_error *why)
+          bool *ret_sent, struct target_error *why)
 {
     const char *file = job_text(settings, "mail-credentials");
     struct credentials credentials;
@@ -124,7 +165,8 @@ mail_send(const json_t *settings, const char *host, const char *subject, const c
         write_message(message, from, recipients, subject, body);
         if (file)
             set_login(curl, &credentials);
-        error = transmit(curl, job_text(settings, "mail-server"), from, recipients, message, why);
+        error = transmit(curl, job_text(settings, "mail-server"), from, recipients, message,
+                         ret_sent, why);
     } else {
         error = target_fail(why, -ENOMEM, "out of memory");
     }

@@ -7,8 +7,9 @@
 
 #include <jansson.h>
 
-/* 'subject' is ASCII; 'body' is any UTF-8 text.  With mail-credentials, TLS is required. */
+/* 'subject' is ASCII; 'body' is any UTF-8 text.  With mail-credentials, TLS is required.
+ * If the server refuses only some recipients, it sets '*ret_sent' (may be NULL) and still fails. */
 int mail_send(const json_t *settings, const char *host, const char *subject, const char *body,
-              struct target_error *why) BOT_CHECK_RESULT;
+              bool *ret_sent, struct target_error *why) BOT_CHECK_RESULT;
 
 #endif

@@ -119,7 +119,7 @@ send_report(struct backup_job *job)
     backup_job_activity(job, "sending the report");
     CLEANUP_FREE char *body = report_text(job->result);
     report_subject(job->result, subject, sizeof subject);
-    if (mail_send(settings, backup_job_host(job), subject, body ? body : subject, &job->why))
+    if (mail_send(settings, backup_job_host(job), subject, body ? body : subject, NULL, &job->why))
         warn(job, job->why.text);
 }
 
@@ -191,7 +191,7 @@ test_job(struct backup_job *job)
     set_text(job, "mail_to", to);
     snprintf(text, sizeof text, "Backup job %s: test from host %s", name, backup_job_host(job));
     return mail_send(settings_of(job), backup_job_host(job), text,
-                     "The reports of this job will be sent to this address.\n", &job->why);
+                     "The reports of this job will be sent to this address.\n", NULL, &job->why);
 }
 
 int

@@ -29,6 +29,7 @@ struct delivery {
     const json_t *settings, *notices;
     const char *cluster, *host;
     json_t *sent;
+    bool is_final; /* nothing is to be repeated, even after an error */
     struct target_error why;
 };
 
@@ -153,8 +154,9 @@ send_mail(struct delivery *delivery)
         snprintf(more, sizeof more, " (and %zu more)", count - 1);
     snprintf(subject, sizeof subject, "[%.63s] %.120s%s", delivery->cluster, line_of(first, line),
              more);
-    int error = mail_send(delivery->settings, delivery->host, subject, body, &delivery->why);
-    if (!error)
+    int error = mail_send(delivery->settings, delivery->host, subject, body, &delivery->is_final,
+                          &delivery->why);
+    if (delivery->is_final)
         json_array_extend(delivery->sent, (json_t *)delivery->notices);
     return error;
 }
@@ -219,7 +221,7 @@ deliver(const json_t *input)
     int error = strcmp(channel, "mail") == 0   ? send_mail(&delivery)
                 : strcmp(channel, "hook") == 0 ? send_to_hook(&delivery)
                                                : send_syslog(&delivery);
-    return json_pack("{s:o, s:o*}", "sent", delivery.sent, "error",
+    return json_pack("{s:o, s:b, s:o*}", "sent", delivery.sent, "final", delivery.is_final, "error",
                      error ? rpc_json_text(delivery.why.text) : NULL);
 }
 

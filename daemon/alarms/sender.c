@@ -3,6 +3,7 @@
 
 #include "backup/jobs/settings.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -133,6 +134,11 @@ on_sent(void *data, json_t *result)
     const char *error = rpc_args_text(result, "error");
     const json_t *notice;
     size_t i;
+    /* One wrong address must not delay the mail of the others. */
+    if (error && json_is_true(json_object_get(result, "final"))) {
+        log_warn("alarm notification: %s", error);
+        error = NULL;
+    }
     json_array_foreach(json_object_get(result, "sent"), i, notice)
         told_confirm(route->alarms->told, 1u << route->channel, notice);
     snprintf(route->error, sizeof route->error, "%s", error ? error : "");
@@ -151,9 +157,9 @@ tell_events(struct alarms *alarms)
     json_array_foreach(notices, i, notice) {
         bool raised = strcmp(json_text(notice, "state"), "raised") == 0;
         agent_event(alarms->agent, raised ? EVENT_ALARM_RAISED : EVENT_ALARM_CLEARED,
-                    notice_values("alarm", json_text(notice, "id"),
-                                  "alarm_kind", rpc_args_text(notice, "kind"),
-                                  "message", json_text(notice, "text")));
+                    notice_values("alarm", json_text(notice, "id"), "alarm_kind",
+                                  rpc_args_text(notice, "kind"), "message",
+                                  json_text(notice, "text")));
         told_confirm(alarms->told, 1u << CHANNEL_EVENT, notice);
     }
     json_decref(notices);

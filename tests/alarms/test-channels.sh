@@ -43,3 +43,23 @@ a alarm set "hook=$dir/failing" mail-server=smtp://127.0.0.1:2526 syslog=udp://1
 expect 1 "exited with status 3: pager is down" a alarm test
 grep -q "mail: FAILED: cannot send mail" "$dir/last.out" || fail "the mail did not fail"
 wait_until grep "TEST: this is a test" "$dir/udp.log"
+
+echo "# one refused recipient does not cost the others their mail"
+cat >"$dir/picky.py" <<'PYTHON'
+from aiosmtpd.handlers import Mailbox
+class Picky(Mailbox):
+    async def handle_RCPT(self, server, session, envelope, address, options):
+        if address.startswith("gone"):
+            return "550 no such user"
+        envelope.rcpt_tos.append(address)
+        return "250 OK"
+PYTHON
+PYTHONPATH=$dir /usr/bin/python3 -m aiosmtpd -n -l 127.0.0.1:2527 -c picky.Picky "$dir/picky" &
+running[picky]=$!
+wait_until listens 2527
+a alarm set syslog= hook= mail-server=smtp://127.0.0.1:2527 \
+    mail-to=gone@example.org,ops@example.org >/dev/null
+expect 1 "refused <gone@example.org> (550 no such user)" a alarm test
+grep -q '^X-RcptTo: ops@example.org' "$dir"/picky/new/* || fail "no mail for the other recipient"
+a alarm set mail-to=gone@example.org >/dev/null
+expect 1 "cannot send mail" a alarm test
