@@ -24,19 +24,20 @@ static const char usage[] =
     "  --debug        log more\n"
     "  --stderr       log to standard error too (the default on a terminal)\n"
     "  --help, --version\n"
-    "It stays in the foreground.  SIGTERM: exit; guests and tasks keep running.\n";
+    "It stays in the foreground.  SIGTERM: exit; guests and tasks keep running.\n"
+    "SIGHUP: read the certificate and its key again.\n";
 
 struct options {
     const char *config, *root;
     bool debug, to_stderr;
 };
 
-static volatile sig_atomic_t stop;
+static volatile sig_atomic_t stop, reload;
 
 static void
 on_signal(int number)
 {
-    stop = number;
+    *(number == SIGHUP ? &reload : &stop) = 1;
 }
 
 static int
@@ -102,7 +103,7 @@ configure(const struct options *options, struct config *config, struct conf_erro
     if (!error || (error == -ENOENT && !options->config))
         error = config_load(conf, root, config, why);
     conf_free(conf);
-    return error ? error : certificate_prepare(config, why);
+    return error;
 }
 
 /* Root is needed, if at all, only for the key and the port. */
@@ -136,19 +137,20 @@ prepare_process(void)
     (void)mallopt(M_MMAP_THRESHOLD, 256 << 10); /* large buffers go back to the system */
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, on_signal);
+    signal(SIGHUP, on_signal);
     signal(SIGINT, on_signal);
 }
 
 static int
-serve(const struct config *config, struct conf_error *why)
+serve(const struct config *config, struct certificate *certificate, struct conf_error *why)
 {
     struct server server;
-    int error = server_open(&server, config, why);
+    int error = server_open(&server, config, certificate, why);
     if (!error)
         error = drop_privileges(config->user, why);
     if (!error) {
         log_note("listening on %s", server.url);
-        server_run(&server, &stop);
+        server_run(&server, &stop, &reload);
     }
     server_close(&server);
     return error;
@@ -159,6 +161,7 @@ main(int argc, char **argv)
 {
     static struct config config;
     struct options options = { .root = getenv("BOTELLA_ROOT"), .to_stderr = isatty(STDERR_FILENO) };
+    struct certificate certificate = { .status_fd = -1 };
     struct conf_error why = { "" };
     int code = parse(argc, argv, &options);
     if (code >= 0)
@@ -167,7 +170,10 @@ main(int argc, char **argv)
     log_open("botella-web", options.to_stderr, options.debug);
     int error = configure(&options, &config, &why);
     if (!error)
-        error = serve(&config, &why);
+        error = certificate_open(&certificate, &config, &why);
+    if (!error)
+        error = serve(&config, &certificate, &why);
+    certificate_close(&certificate);
     if (error)
         fprintf(stderr, "botella-web: %s\n", why.text[0] ? why.text : bot_strerror(error));
     log_close();

@@ -1,23 +1,28 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "web/certificate.h"
 
+#include "api/web_status.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <gnutls/crypto.h>
 #include <gnutls/x509.h>
 #include <ifaddrs.h>
 #include <netinet/in.h>
+#include <openssl/err.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/file.h>
 #include <time.h>
 
 #define DAY_S ((time_t)86400)
 #define VALID_DAYS 825 /* the most that Apple's systems accept */
 #define RENEW_DAYS 30
+#define ALARM_DAYS 21 /* ACME clients renew 30 days ahead */
 #define ADDRESSES_MAX 32
 
 static int
@@ -98,41 +103,6 @@ create(const struct config *config)
     return error;
 }
 
-struct facts {
-    time_t expires;
-    char fingerprint[65];
-};
-
-/* Returns 0 or an error of GnuTLS. */
-static int
-inspect(const struct config *config, struct facts *facts)
-{
-    gnutls_certificate_credentials_t pair = NULL;
-    gnutls_x509_crt_t certificate = NULL;
-    gnutls_datum_t der;
-    unsigned char digest[32];
-    int error = gnutls_certificate_allocate_credentials(&pair);
-    if (error)
-        return error;
-    error = gnutls_certificate_set_x509_key_file(pair, config->certificate, config->key,
-                                                 GNUTLS_X509_FMT_PEM);
-    if (!error)
-        error = gnutls_certificate_get_crt_raw(pair, 0, 0, &der);
-    if (!error)
-        error = gnutls_hash_fast(GNUTLS_DIG_SHA256, der.data, der.size, digest);
-    if (!error)
-        error = gnutls_x509_crt_init(&certificate);
-    if (!error)
-        error = gnutls_x509_crt_import(certificate, &der, GNUTLS_X509_FMT_DER);
-    if (!error) {
-        facts->expires = gnutls_x509_crt_get_expiration_time(certificate);
-        text_hex(digest, sizeof digest, facts->fingerprint);
-    }
-    gnutls_x509_crt_deinit(certificate);
-    gnutls_certificate_free_credentials(pair);
-    return error;
-}
-
 static int
 fail(struct conf_error *why, int error, const char *doing, const char *path, const char *reason)
 {
@@ -140,30 +110,166 @@ fail(struct conf_error *why, int error, const char *doing, const char *path, con
     return error;
 }
 
-int
-certificate_prepare(struct config *config, struct conf_error *why)
+/* Returns NULL, or what is wrong.  'key' NULL: the one in its file. */
+static const char *
+load_into(SSL_CTX *to, const struct config *config, EVP_PKEY *key)
 {
-    struct facts facts = { 0 };
-    time_t soon = time(NULL) + RENEW_DAYS * DAY_S;
-    if (!config->certificate[0]) {
+    SSL_CTX_set_default_passwd_cb_userdata(to, (char *)""); /* never ask for a passphrase */
+    ERR_clear_error();
+    if (!(key ? SSL_CTX_use_PrivateKey(to, key)
+              : SSL_CTX_use_PrivateKey_file(to, config->key, SSL_FILETYPE_PEM)))
+        return "the key is damaged or encrypted";
+    if (!SSL_CTX_use_certificate_chain_file(to, config->certificate)) {
+        const char *reason = ERR_reason_error_string(ERR_peek_error());
+        return reason ? reason : "the certificate is damaged";
+    }
+    if (SSL_CTX_check_private_key(to))
+        return NULL;
+    return key ? "its new key is not readable without privileges; restart the service"
+               : "they do not match";
+}
+
+/* A key that only root could read is kept, and may fit a renewed certificate. */
+static int
+load(struct certificate *certificate, struct conf_error *why)
+{
+    const struct config *config = certificate->config;
+    EVP_PKEY *key = NULL;
+    if (access(config->certificate, R_OK))
+        return fail(why, BOT_ECONFIG, "read", config->certificate, bot_strerror(-errno));
+    if (access(config->key, R_OK)) {
+        if (errno != EACCES || !certificate->loaded)
+            return fail(why, BOT_ECONFIG, "read", config->key, bot_strerror(-errno));
+        key = SSL_CTX_get0_privatekey(certificate->loaded);
+    }
+    SSL_CTX *loaded = SSL_CTX_new(TLS_server_method());
+    const char *wrong = loaded ? load_into(loaded, config, key) : "out of memory";
+    ERR_clear_error(); /* or the next connection would take them for its own */
+    SSL_CTX_free(wrong ? loaded : certificate->loaded);
+    if (wrong)
+        return fail(why, BOT_ECONFIG, "use the PEM certificate and key of", config->certificate,
+                    wrong);
+    certificate->loaded = loaded;
+    return 0;
+}
+
+static time_t
+time_of(const ASN1_TIME *stamp)
+{
+    struct tm parts;
+    return ASN1_TIME_to_tm(stamp, &parts) ? timegm(&parts) : 0;
+}
+
+static time_t
+expiry_of(const struct certificate *certificate)
+{
+    return time_of(X509_get0_notAfter(SSL_CTX_get0_certificate(certificate->loaded)));
+}
+
+static int
+load_or_renew(struct certificate *certificate, struct conf_error *why)
+{
+    int error = load(certificate, why);
+    if (!certificate->is_self_signed ||
+        (!error && expiry_of(certificate) >= time(NULL) + RENEW_DAYS * DAY_S))
+        return error;
+    error = create(certificate->config);
+    if (error)
+        return fail(why, error, "create", certificate->config->certificate, bot_strerror(error));
+    return load(certificate, why);
+}
+
+static void
+publish(struct certificate *certificate)
+{
+    const X509 *leaf = SSL_CTX_get0_certificate(certificate->loaded);
+    time_t expires = expiry_of(certificate), life = expires - time_of(X509_get0_notBefore(leaf));
+    time_t alarm_from = expires - MIN_OF(ALARM_DAYS * DAY_S, life / 4);
+    char text[WEB_STATUS_BYTES], fingerprint[sizeof certificate->fingerprint];
+    unsigned char digest[32] = "";
+    (void)X509_digest(leaf, EVP_sha256(), digest, NULL);
+    text_hex(digest, sizeof digest, fingerprint);
+    if (strcmp(fingerprint, certificate->fingerprint) != 0)
+        log_note("certificate %s has the SHA-256 fingerprint %s", certificate->config->certificate,
+                 fingerprint);
+    text_copy(certificate->fingerprint, fingerprint);
+    /* Always of the same length, as it is overwritten in place. */
+    int length = snprintf(text, sizeof text,
+                          "{\"expires_s\":%20lld,\"alarm_s\":%20lld,\"reload_failed\":%5s}\n",
+                          (long long)expires, (long long)alarm_from,
+                          certificate->failed ? "true" : "false");
+    if (certificate->status_fd >= 0 && pwrite(certificate->status_fd, text, (size_t)length, 0) < 0)
+        log_warn("cannot tell botellad when the certificate expires: %s", bot_strerror(-errno));
+}
+
+/* Returns -1 if there is no such file, or another botella-web has it. */
+static int
+open_status(const struct config *config)
+{
+    char folder[PATH_MAX + 8], path[PATH_MAX + 32];
+    snprintf(folder, sizeof folder, "%.*s" WEB_STATUS_SUFFIX,
+             (int)(strrchr(config->socket, '/') - config->socket), config->socket);
+    snprintf(path, sizeof path, "%s/" WEB_STATUS_NAME, folder);
+    int error = file_make_folder(folder, 0755);
+    int fd = error ? -1 : open(path, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) == 0)
+        return fd;
+    log_warn("the certificate's expiry will raise no alarm: %s: %s", path,
+             bot_strerror(error ? error : -errno));
+    scope_close(&fd);
+    return -1;
+}
+
+int
+certificate_open(struct certificate *certificate, struct config *config, struct conf_error *why)
+{
+    *certificate = (struct certificate){ config, !config->certificate[0], .status_fd = -1 };
+    if (certificate->is_self_signed) {
         snprintf(config->certificate, PATH_MAX, "%.3000s/web.crt", config->state_dir);
         snprintf(config->key, PATH_MAX, "%.3000s/web.key", config->state_dir);
-        int error = inspect(config, &facts) || facts.expires < soon ? create(config) : 0;
-        if (error)
-            return fail(why, error, "create", config->certificate, bot_strerror(error));
     }
-    const char *const paths[] = { config->certificate, config->key };
-    for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
-        if (access(paths[i], R_OK))
-            return fail(why, BOT_ECONFIG, "read", paths[i], bot_strerror(-errno));
-    int error = inspect(config, &facts);
+    int error = load_or_renew(certificate, why);
     if (error)
-        return fail(why, BOT_ECONFIG, "use the PEM certificate and key of", config->certificate,
-                    gnutls_strerror(error));
-    log_note("certificate %s has the SHA-256 fingerprint %s", config->certificate,
-             facts.fingerprint);
-    if (facts.expires < soon)
-        log_warn("certificate %s has expired or expires within %d days", config->certificate,
-                 RENEW_DAYS);
+        return error;
+    certificate->status_fd = open_status(config);
+    publish(certificate);
     return 0;
+}
+
+void
+certificate_reload(struct certificate *certificate)
+{
+    struct conf_error why = { "" };
+    bool failed = load_or_renew(certificate, &why);
+    if (failed)
+        log_warn("%s; the previous certificate stays in use", why.text);
+    certificate->failed = failed;
+    publish(certificate);
+}
+
+/* OpenSSL keeps one certificate per type of key, so the first one is cleared, not just replaced. */
+static int
+on_handshake(SSL *connection, void *arg)
+{
+    SSL_CTX *loaded = ((const struct certificate *)arg)->loaded;
+    STACK_OF(X509) *chain = NULL;
+    SSL_certs_clear(connection);
+    return SSL_CTX_get0_chain_certs(loaded, &chain) &&
+           SSL_use_cert_and_key(connection, SSL_CTX_get0_certificate(loaded),
+                                SSL_CTX_get0_privatekey(loaded), chain, 1);
+}
+
+void
+certificate_attach(struct certificate *certificate, SSL_CTX *server)
+{
+    SSL_CTX_set_cert_cb(server, on_handshake, certificate);
+}
+
+void
+certificate_close(struct certificate *certificate)
+{
+    if (certificate->status_fd >= 0)
+        (void)!ftruncate(certificate->status_fd, 0);
+    scope_close(&certificate->status_fd);
+    SSL_CTX_free(certificate->loaded);
 }

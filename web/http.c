@@ -254,9 +254,10 @@ on_event(struct client *client, enum lws_callback_reasons reason, const char *in
 int
 http_callback(struct lws *wsi, enum lws_callback_reasons reason, void *user, void *in, size_t size)
 {
-    (void)user;
     /* The first protocol also hears of the library's own business and of other protocols. */
     struct server *server = wsi ? lws_context_user(lws_get_context(wsi)) : NULL;
+    if (server && reason == LWS_CALLBACK_OPENSSL_LOAD_EXTRA_SERVER_VERIFY_CERTS)
+        certificate_attach(server->certificate, user);
     struct client *client = server ? server_find_client(server, wsi) : NULL;
     return client ? on_event(client, reason, in, size) : 0;
 }

@@ -20,6 +20,7 @@
 #define TICK_US (250 * LWS_US_PER_MS)
 #define ACCEPTS_PER_TURN 16
 #define KEEPALIVE_S 60
+#define RELOAD_MS 300000
 #define REFUSED_LOG_MS 60000
 
 struct client *
@@ -181,11 +182,18 @@ on_alarm(lws_sorted_usec_list_t *alarm)
 }
 
 void
-server_run(struct server *server, const volatile sig_atomic_t *stop)
+server_run(struct server *server, const volatile sig_atomic_t *stop, volatile sig_atomic_t *reload)
 {
+    uint64_t loaded_ms = clock_now_ms();
     on_alarm(&server->alarm);
-    while (!*stop && lws_service(server->context, 0) >= 0)
+    while (!*stop && lws_service(server->context, 0) >= 0) {
         service(server);
+        if (*reload || clock_now_ms() > loaded_ms + RELOAD_MS) {
+            *reload = 0;
+            loaded_ms = clock_now_ms();
+            certificate_reload(server->certificate);
+        }
+    }
     lws_sul_cancel(&server->alarm);
 }
 
@@ -270,10 +278,11 @@ open_listener(struct server *server)
 }
 
 int
-server_open(struct server *server, const struct config *config, struct conf_error *why)
+server_open(struct server *server, const struct config *config, struct certificate *certificate,
+            struct conf_error *why)
 {
     json_t *document = openapi_document();
-    *server = (struct server){ config, .links.path = config->socket,
+    *server = (struct server){ config, certificate, .links.path = config->socket,
                                .openapi = json_dumps(document, JSON_COMPACT) };
     json_decref(document);
     server->console = open(config->console, O_PATH | O_DIRECTORY | O_CLOEXEC);

@@ -3,8 +3,8 @@
 #ifndef BOTELLA_WEB_SERVER_H
 #define BOTELLA_WEB_SERVER_H
 
+#include "web/certificate.h"
 #include "web/client.h"
-#include "web/config.h"
 
 #include <signal.h>
 
@@ -13,6 +13,7 @@
 
 struct server {
     const struct config *config;
+    struct certificate *certificate;
     struct lws_context *context;
     struct lws *listener;
     lws_sorted_usec_list_t alarm; /* keeps the loop turning */
@@ -26,12 +27,13 @@ struct server {
     char url[128];
 };
 
-/* Loads the certificate and starts to listen.  Returns 0, or a negative error with '*why'; in
+/* Starts to listen.  Returns 0, or a negative error with '*why'; in
  * either case server_close() follows. */
-int server_open(struct server *server, const struct config *config,
+int server_open(struct server *server, const struct config *config, struct certificate *certificate,
                 struct conf_error *why) BOT_CHECK_RESULT;
-/* Serves until '*stop' is set. */
-void server_run(struct server *server, const volatile sig_atomic_t *stop);
+/* Serves until '*stop' is set.  Reloads the certificate every few minutes, and at '*reload'. */
+void server_run(struct server *server, const volatile sig_atomic_t *stop,
+                volatile sig_atomic_t *reload);
 void server_close(struct server *server);
 
 /* Returns the client of 'wsi', or NULL if that is something else. */

@@ -1,13 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/operations/certificate.h"
 
+#include "api/web_status.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/table.h"
 #include "cluster/pki.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -147,11 +150,31 @@ certificate_tick(struct certificate *certificate)
         renew(certificate, NULL);
 }
 
+/* botella-web is not trusted: the file may be a link or a FIFO. */
+static void
+add_web_alarms(const struct agent *agent, json_t *status)
+{
+    char path[HOST_PATH_SIZE + 32], text[WEB_STATUS_BYTES], date[32];
+    struct tm end;
+    snprintf(path, sizeof path, "%s" WEB_STATUS_SUFFIX "/" WEB_STATUS_NAME, agent->host.run_dir);
+    int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+    ssize_t size = fd < 0 ? 0 : read(fd, text, sizeof text);
+    scope_close(&fd);
+    json_auto_t *served = size > 0 ? json_loadb(text, (size_t)size, 0, NULL) : NULL;
+    time_t expires = (time_t)json_number(served, "expires_s");
+    if (served && json_number(served, "alarm_s") <= time(NULL) && gmtime_r(&expires, &end) &&
+        strftime(date, sizeof date, "%F", &end))
+        alarm_raise(status, ALARM_WEB_CERTIFICATE_EXPIRING, NULL, "date", date);
+    if (json_is_true(json_object_get(served, "reload_failed")))
+        alarm_raise(status, ALARM_WEB_CERTIFICATE_UNUSABLE, NULL);
+}
+
 void
 certificate_add_alarm(const struct certificate *certificate, json_t *status)
 {
     char date[16];
     struct tm end;
+    add_web_alarms(certificate->agent, status);
     if (!certificate->until || days_left(certificate) >= PKI_ALARM_DAYS || !certificate->why[0])
         return;
     strftime(date, sizeof date, "%F", gmtime_r(&certificate->until, &end));
