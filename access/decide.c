@@ -3,40 +3,41 @@
 
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
-static bool
-is_call(const struct api_verb *verb, const char *call)
-{
-    return verb->call && strcmp(verb->call, call) == 0;
-}
+struct decision {
+    const struct api_verb *verb;
+    const json_t *args;
+    const struct access_target *target;
+    struct access_change change;
+};
 
 static bool
-creates(const struct api_verb *verb)
+applies(const struct api_check *check, const json_t *args)
 {
-    return is_call(verb, "guest.create") || is_call(verb, "template.deploy");
+    const json_t *value = json_object_get(args, check->param);
+    return !check->param || (value && !json_is_null(value) && !json_is_false(value));
 }
 
-static bool
-copies(const struct api_verb *verb)
+const struct api_check *
+access_find_check(const struct api_verb *verb, const json_t *args, enum api_check_kind kind)
 {
-    return is_call(verb, "template.deploy") || is_call(verb, "snapshot.clone");
+    for (const struct api_check *check = verb->checks; check->kind; check++)
+        if (check->kind == kind && applies(check, args))
+            return check;
+    return NULL;
 }
 
-static bool
-changes_nics(const struct api_verb *verb, const json_t *args)
+static int
+deny(char *why, const char *reason)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(json_object_get(args, "conf"), key, value)
-        if (is_call(verb, "guest.set") && access_is_nic_key(key))
-            return true;
-    return is_call(verb, "nic.add") || is_call(verb, "nic.remove") ||
-           (is_call(verb, "nic.set") && json_object_get(args, "network")) ||
-           (is_call(verb, "guest.set") && access_is_nic_key(rpc_args_text(args, "key")));
+    snprintf(why, ACCESS_WHY_SIZE, "%s", reason);
+    return -EACCES;
 }
 
 static enum api_right
@@ -84,7 +85,7 @@ role_on_object(const struct access_rights *rights, const struct api_verb *verb, 
 
 /* The same words whether or not the object exists. */
 static int
-lacks_role(const struct api_verb *verb, const json_t *args, enum api_right needed, char *why)
+lacks_role(enum api_object object, const json_t *args, enum api_right needed, char *why)
 {
     static const char *const keys[API_OBJECT_TASK + 1] = {
         [API_OBJECT_GUEST] = "guest",
@@ -92,7 +93,7 @@ lacks_role(const struct api_verb *verb, const json_t *args, enum api_right neede
         [API_OBJECT_VOLUME] = "volume",
         [API_OBJECT_ZONE] = "zone",
     };
-    const char *key = keys[verb->object], *name = key ? rpc_args_text(args, key) : NULL;
+    const char *key = keys[object], *name = key ? rpc_args_text(args, key) : NULL;
     if (name)
         snprintf(why, ACCESS_WHY_SIZE, "it needs the role %s on %s %.100s, or there is no such %s",
                  access_role_name(needed), key, name, key);
@@ -138,53 +139,78 @@ check_text(const struct access_change *change, const char *definition, const jso
 }
 
 static int
-check_paths(const struct access_change *change, const struct api_verb *verb, const json_t *args,
-            const struct access_target *target)
+check_new_disks(const struct access_change *change, const json_t *disks)
 {
-    const char *guest = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
-    const char *file = rpc_args_text(args, "file");
     const json_t *disk;
+    int error = 0;
     size_t i;
-    if ((guest && strchr(guest, '/')) || (volume && !target->zone && strchr(volume, '/'))) {
-        snprintf(change->why, ACCESS_WHY_SIZE, "only an administrator may name a path or a LUN");
-        return -EACCES;
-    }
-    int error = file ? access_check_file(change, file, is_call(verb, "cdrom.insert")) : 0;
-    json_array_foreach(json_object_get(args, "disks"), i, disk)
+    json_array_foreach(disks, i, disk)
         if (!error && rpc_args_text(disk, "file"))
             error = access_check_file(change, rpc_args_text(disk, "file"), false);
     return error;
 }
 
+/* 'disk' is "1", "disk1" or "disk.1"; the handler refuses anything else. */
 static int
-check_args(const struct access_change *change, const struct api_verb *verb, const json_t *args,
-           const struct access_target *target)
+check_old_disk(const struct access_change *change, const char *disk)
 {
-    if (change->role == API_RIGHT_ADMIN)
-        return 0;
-    int error = check_paths(change, verb, args, target);
-    if (!error)
-        error = check_conf(change, json_object_get(args, "conf"));
-    if (!error && is_call(verb, "guest.set") && rpc_args_text(args, "key"))
-        error = access_check_key(change, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
-    if (error || !target->definition || !access_needs_definition(verb, args))
-        return error;
-    if (changes_nics(verb, args))
+    uint64_t number;
+    if (strncmp(disk, "disk", 4) == 0)
+        disk += 4 + (disk[4] == '.');
+    return text_u64(disk, &number) ? 0 : access_check_disk(change, (unsigned)number);
+}
+
+/* The checks from which an administrator of the object is exempt. */
+static int
+check_definition(const struct decision *decision, const struct api_check *check)
+{
+    const struct access_change *change = &decision->change;
+    const char *present = change->definition, *saved = decision->target->saved;
+    json_t *value = json_object_get(decision->args, check->param);
+    const char *text = json_is_string(value) ? json_string_value(value) : "";
+    switch (check->kind) {
+    case API_CHECK_FILE:
+    case API_CHECK_IMAGE:
+        return access_check_file(change, text, check->kind == API_CHECK_IMAGE);
+    case API_CHECK_NEW_DISKS:
+        return check_new_disks(change, value);
+    case API_CHECK_OLD_DISK:
+        return check_old_disk(change, text);
+    case API_CHECK_NICS:
         return access_check_nics(change);
-    if (is_call(verb, "guest.edit"))
-        return check_text(change, target->definition, json_object_get(args, "text"));
-    if (target->saved)
-        error = access_check_revert(change, target->definition, target->saved);
-    if (error || !copies(verb))
-        return error;
-    return access_check_copy(change, target->definition);
+    case API_CHECK_KEY:
+        return access_check_key(change, text, rpc_args_text(decision->args, "value"));
+    case API_CHECK_SETTINGS:
+        return check_conf(change, value);
+    case API_CHECK_TEXT:
+        return present ? check_text(change, present, value) : 0;
+    case API_CHECK_SNAPSHOT:
+        return present && saved ? access_check_revert(change, present, saved) : 0;
+    case API_CHECK_COPIES:
+        return present ? access_check_copy(change, present) : 0;
+    default:
+        return deny(change->why, "it needs the role administrator");
+    }
 }
 
 bool
 access_needs_definition(const struct api_verb *verb, const json_t *args)
 {
-    return copies(verb) || is_call(verb, "snapshot.rollback") || changes_nics(verb, args) ||
-           (is_call(verb, "guest.edit") && json_is_array(json_object_get(args, "text")));
+    static const bool always[API_CHECK_KINDS] = {
+        [API_CHECK_COPIES] = true, [API_CHECK_NICS] = true,     [API_CHECK_OLD_DISK] = true,
+        [API_CHECK_TEXT] = true,   [API_CHECK_SNAPSHOT] = true,
+    };
+    bool needs = false;
+    for (const struct api_check *check = verb->checks; check->kind; check++) {
+        json_t *given = json_object_get(args, check->param), *value;
+        const char *key;
+        needs |= always[check->kind] && applies(check, args);
+        if (check->kind == API_CHECK_KEY && json_is_string(given))
+            needs |= access_key_needs_definition(json_string_value(given));
+        json_object_foreach(given, key, value)
+            needs |= access_key_needs_definition(key);
+    }
+    return needs && (verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST);
 }
 
 /* --- new guests ------------------------------------------------------------------------------- */
@@ -209,9 +235,12 @@ void
 access_complete_args(const struct access_rights *rights, const struct api_verb *verb, json_t *args,
                      const struct access_target *target)
 {
-    if (!creates(verb) || access_on_zone(rights, target->zone) >= API_RIGHT_OWN)
+    if (!access_find_check(verb, args, API_CHECK_CREATES) ||
+        access_on_zone(rights, target->zone) >= API_RIGHT_OWN)
         return;
-    const struct access_guest *template = is_call(verb, "template.deploy") ? target->guest : NULL;
+    const struct access_guest *template = access_find_check(verb, args, API_CHECK_TEMPLATE)
+                                              ? target->guest
+                                              : NULL;
     json_t *given = json_object_get(args, "conf");
     json_t *conf = json_is_object(given) ? json_copy(given) : json_object();
     json_t *inherited = access_split_tags(template ? template->tags : NULL);
@@ -226,32 +255,136 @@ access_complete_args(const struct access_rights *rights, const struct api_verb *
     json_decref(inherited);
 }
 
-static int
-decide_creation(const struct access_rights *rights, const struct api_verb *verb, const json_t *args,
-                const struct access_target *target, char *why)
+static enum api_right
+role_on_new_guest(const struct access_rights *rights, const json_t *args,
+                  const struct access_target *target)
 {
-    const struct access_guest empty = { .zone = target->zone };
     const struct access_guest planned = {
         .zone = target->zone,
         .tags = target->sees_zone ? rpc_args_text(json_object_get(args, "conf"), "tags") : NULL,
     };
-    const struct access_change change = { rights,
-                                          &empty,
-                                          access_on_guest(rights, &planned),
-                                          target->mount_points,
-                                          why,
-                                          target->definition };
-    if (is_call(verb, "template.deploy")) {
-        /* A viewer may copy a template, but not the disks of other guests. */
-        enum api_right needed = target->is_template ? API_RIGHT_VIEW : API_RIGHT_OWN;
-        if (role_on_object(rights, verb, args, target) < needed)
-            return lacks_role(verb, args, API_RIGHT_VIEW, why);
-    }
-    if (change.role >= API_RIGHT_OWN)
-        return check_args(&change, verb, args, target);
+    return access_on_guest(rights, &planned);
+}
+
+/* --- the decision ----------------------------------------------------------------------------- */
+
+/* Whoever may not release the standby may not take it from the other zones either. */
+int
+access_decide_latch(const struct access_rights *rights, const struct roster_host *standby,
+                    char why[ACCESS_WHY_SIZE])
+{
+    if (!standby || role_on_host(rights, &standby->zones) == API_RIGHT_ADMIN)
+        return 0;
     snprintf(why, ACCESS_WHY_SIZE,
-             "it needs the role owner on the zone of the volume; or tags=TAG with a tag that you "
-             "own, and a volume in a zone where you see a guest or template");
+             "this would reserve standby %s for one zone, which needs the role administrator on "
+             "all its zones; choose another host",
+             standby->name);
+    return -EACCES;
+}
+
+/* Denies the call if only a grant on the guest's UUID allows it. */
+static int
+check_without_uuid(const struct decision *decision, const char *reason)
+{
+    struct access_guest other = *decision->change.guest;
+    other.uuid = NULL;
+    if (access_on_guest(decision->change.rights, &other) >= decision->verb->right)
+        return 0;
+    return deny(decision->change.why, reason);
+}
+
+static int
+check_named_guest(const struct decision *decision, enum api_right needed, enum api_right shown)
+{
+    const struct access_rights *rights = decision->change.rights;
+    const struct access_guest *guest = decision->target->guest;
+    if ((guest ? access_on_guest(rights, guest) : rights->cluster) >= needed)
+        return 0;
+    return lacks_role(API_OBJECT_GUEST, decision->args, shown, decision->change.why);
+}
+
+static int
+run_check(const struct decision *decision, const struct api_check *check)
+{
+    const struct access_change *change = &decision->change;
+    const struct access_target *target = decision->target;
+    enum api_right right = decision->verb->right;
+    switch (check->kind) {
+    case API_CHECK_CLUSTER:
+        if (change->rights->cluster >= right)
+            return 0;
+        return lacks_role(API_OBJECT_CLUSTER, NULL, right, change->why);
+    case API_CHECK_GUEST: /* other hosts may not know the guest, and only filter */
+        return target->is_relayed ? 0 : check_named_guest(decision, right, right);
+    case API_CHECK_TEMPLATE:
+        return check_named_guest(decision, target->is_template ? API_RIGHT_VIEW : right,
+                                 API_RIGHT_VIEW);
+    case API_CHECK_CREATES:
+        if (change->role >= right)
+            return 0;
+        return deny(change->why,
+                    "it needs the role owner on the zone of the volume; or tags=TAG with a tag "
+                    "that you own, and a volume in a zone where you see a guest or template");
+    case API_CHECK_CLONES:
+        return check_without_uuid(decision, "a grant on a single guest does not cover its clones");
+    case API_CHECK_VACATES:
+        if (!target->has_copy)
+            return 0;
+        return check_without_uuid(decision, "a copy has this guest's UUID; ask an administrator");
+    case API_CHECK_STARTS:
+    case API_CHECK_DESTINATION:
+        return access_decide_latch(change->rights, target->standby, change->why);
+    case API_CHECK_NEW_NAME: /* see check_names() */
+        return 0;
+    default:
+        return change->role == API_RIGHT_ADMIN ? 0 : check_definition(decision, check);
+    }
+}
+
+static int
+run_checks(const struct decision *decision)
+{
+    int error = 0;
+    for (const struct api_check *check = decision->verb->checks; !error && check->kind; check++)
+        if (applies(check, decision->args))
+            error = run_check(decision, check);
+    return error;
+}
+
+/* A name is unique only on its volume, but a host knows its running guests by name alone.  So
+ * nobody may take the name of a foreign guest, or act on a host where such a namesake runs. */
+static int
+check_names(const struct decision *decision)
+{
+    const struct access_target *target = decision->target;
+    const char *guest = rpc_args_text(decision->args, "guest");
+    const char *volume = target->zone ? NULL : rpc_args_text(decision->args, "volume");
+    if (decision->change.role < API_RIGHT_ADMIN &&
+        ((guest && strchr(guest, '/')) || (volume && strchr(volume, '/'))))
+        return deny(decision->change.why, "only an administrator may name a path or a LUN");
+    if (!target->namesake.name || target->namesake.role >= decision->verb->right)
+        return 0;
+    snprintf(decision->change.why, ACCESS_WHY_SIZE, "another guest has the name %s%s",
+             target->namesake.name,
+             target->namesake.runs_here
+                 ? " and runs on this host; ask an administrator to rename one"
+                 : "");
+    return -EACCES;
+}
+
+/* To cancel a task takes the right to start it. */
+static int
+decide_task(const struct api_verb *verb, const json_t *args, const struct access_target *target,
+            char *why)
+{
+    enum api_right needed = verb->right;
+    if (needed > API_RIGHT_VIEW && target->task.verb && target->task.verb->right > needed)
+        needed = target->task.verb->right;
+    if (target->task.is_elsewhere || target->task.role >= needed)
+        return 0;
+    snprintf(why, ACCESS_WHY_SIZE,
+             "it needs the role %s on the object of task %.100s, or there is no such task",
+             access_role_name(target->task.role ? needed : verb->right), json_text(args, "task"));
     return -EACCES;
 }
 
@@ -260,25 +393,46 @@ access_decide(const struct access_rights *rights, const struct api_verb *verb, c
               const struct access_target *target, char why[ACCESS_WHY_SIZE])
 {
     if (verb->right == API_RIGHT_NONE)
-        return lacks_role(verb, args, API_RIGHT_ADMIN, why);
+        return lacks_role(verb->object, args, API_RIGHT_ADMIN, why);
+    if (access_find_check(verb, args, API_CHECK_ROOT))
+        return target->is_root ? 0 : deny(why, "run the command as root on that host");
     if (verb->flags & (API_NO_ROLE | API_NO_LOGIN) || rights->cluster == API_RIGHT_ADMIN)
         return 0;
-    if (creates(verb))
-        return decide_creation(rights, verb, args, target, why);
-    struct access_guest guest = target->guest ? *target->guest : (struct access_guest){ 0 };
-    const struct access_change change = { rights,
-                                          &guest,
-                                          role_on_object(rights, verb, args, target),
-                                          target->mount_points,
-                                          why,
-                                          target->definition };
-    bool is_listing = target->is_filtered && verb->right < API_RIGHT_ADMIN;
-    if ((is_listing ? target->anywhere : change.role) < verb->right)
-        return lacks_role(verb, args, verb->right, why);
-    guest.uuid = NULL; /* a clone gets another one */
-    if (is_call(verb, "snapshot.clone") && access_on_guest(rights, &guest) < API_RIGHT_OWN) {
-        snprintf(why, ACCESS_WHY_SIZE, "a grant on a single guest does not cover its clones");
-        return -EACCES;
-    }
-    return check_args(&change, verb, args, target);
+    if (verb->route == API_ROUTE_TASK && verb->right < API_RIGHT_ADMIN)
+        return decide_task(verb, args, target, why);
+    bool creates = access_find_check(verb, args, API_CHECK_CREATES);
+    bool is_listing = verb->flags & API_FILTERS && verb->right < API_RIGHT_ADMIN;
+    const struct access_guest empty = { .zone = creates ? target->zone : NULL };
+    const struct access_change change = {
+        .rights = rights,
+        .guest = target->guest && !creates ? target->guest : &empty,
+        .role = creates ? role_on_new_guest(rights, args, target)
+                        : role_on_object(rights, verb, args, target),
+        .mount_points = target->mount_points,
+        .why = why,
+        .definition = target->definition,
+    };
+    if (!creates && (is_listing ? target->anywhere : change.role) < verb->right)
+        return lacks_role(verb->object, args, verb->right, why);
+    const struct decision decision = { verb, args, target, change };
+    int error = run_checks(&decision);
+    return error ? error : check_names(&decision);
+}
+
+int
+access_decide_item(const struct access_rights *rights, const struct api_verb *verb,
+                   const struct access_guest *guest, const char *definition,
+                   char why[ACCESS_WHY_SIZE])
+{
+    const struct access_target target = { .guest = guest };
+    const struct decision decision = {
+        .verb = verb,
+        .target = &target,
+        .change = { rights, guest, access_on_guest(rights, guest), NULL, why, definition },
+    };
+    if (decision.change.role >= verb->right)
+        return run_checks(&decision);
+    snprintf(why, ACCESS_WHY_SIZE, "it needs the role %s on the guest, or there is no such guest",
+             access_role_name(verb->right));
+    return -EACCES;
 }

@@ -3,7 +3,7 @@
  * Whether a caller may make a call.  No I/O: the dispatcher looks up what the arguments name.
  *
  * The verb's 'right' is needed on its 'object'.  If the arguments name no such object, or it is
- * unknown, the right is needed on the cluster.
+ * unknown, the right is needed on the cluster.  Then each of its 'checks' must pass.
  */
 #ifndef BOTELLA_ACCESS_DECIDE_H
 #define BOTELLA_ACCESS_DECIDE_H
@@ -20,9 +20,28 @@ struct access_target {
     const json_t *mount_points;            /* of the volumes of that zone */
     const struct roster_zones *host_zones; /* of "host"; NULL: unknown */
     bool sees_zone;                        /* the caller has a role on 'zone' or a guest in it */
-    bool is_filtered;                      /* the result is cut down to what the caller may see */
     enum api_right anywhere;               /* the caller's highest role on anything */
+    bool is_root;                          /* the caller is root on this host, without a token */
+    bool is_relayed;                       /* another host has decided first */
+    bool has_copy;                         /* another guest has the UUID of 'guest' */
+    const struct roster_host *standby;     /* that the call would latch to a zone; NULL: none */
+    /* Of the guests that have a name which the call gives, or which run here under the name of
+     * 'guest': the one on which the caller has the lowest role. */
+    struct {
+        const char *name; /* NULL: there is none */
+        enum api_right role;
+        bool runs_here;
+    } namesake;
+    struct {
+        const struct api_verb *verb; /* that has started it; may be NULL */
+        enum api_right role;
+        bool is_elsewhere; /* only its host can decide */
+    } task;
 };
+
+/* Returns the check of this kind that applies to a call with 'args', or NULL. */
+const struct api_check *access_find_check(const struct api_verb *verb, const json_t *args,
+                                          enum api_check_kind kind);
 
 /* Whether the decision depends on the present guest.conf of the guest. */
 bool access_needs_definition(const struct api_verb *verb, const json_t *args);
@@ -37,5 +56,16 @@ void access_complete_args(const struct access_rights *rights, const struct api_v
 int access_decide(const struct access_rights *rights, const struct api_verb *verb,
                   const json_t *args, const struct access_target *target,
                   char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
+
+/* The parts of that decision whose object only a handler finds. */
+
+/* Whether the caller may latch 'standby' (may be NULL) to a zone. */
+int access_decide_latch(const struct access_rights *rights, const struct roster_host *standby,
+                        char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
+/* Whether a verb with API_FILTERS may act on 'guest'.  'definition' may be NULL to select by the
+ * role alone. */
+int access_decide_item(const struct access_rights *rights, const struct api_verb *verb,
+                       const struct access_guest *guest, const char *definition,
+                       char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
 
 #endif

@@ -3,29 +3,14 @@
 
 #include "base/conf.h"
 #include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
-/* clang-format off */
-static const char *const owner_keys[] = {
-    "version", "name", "description", "zone", "template", "os",
-    "cpu.count", "cpu.max", "cpu.sockets", "cpu.threads", "cpu.model",
-    "memory", "memory.max", "balloon",
-    "machine", "firmware", "secure-boot", "tpm", "hotplug", "rtc", "boot.order", "boot.append",
-    "cloud-init", "display", "serial", "agent", "watchdog", "rng", "usb",
-    "failover", "failover.hosts", "start", "start.order", "start.delay", "shutdown.timeout",
-    "migrate", "migrate.max-downtime",
-    "disk.#.volume", "disk.#.bus", "disk.#.serial", "disk.#.discard", "disk.#.readonly",
-    "disk.#.backup", "disk.#.hotplug", "disk.#.on-error", "disk.#.format",
-    "cdrom.#.media",
-    "nic.#.network", "nic.#.mac", "nic.#.model", "nic.#.link", "nic.#.hotplug",
-};
-/* clang-format on */
-static const char *const file_keys[] = { "disk.#.file", "boot.kernel", "boot.initrd" };
-static const char *const device_keys[] = { "qemu.args", "passthrough", "disk.#.lun" };
 /* A guest that had one of these as a disk could rewrite its own definition or state. */
 static const char *const reserved_prefixes[] = { ".", "guest.conf", "run.json", "tpm.state",
                                                  "uefi-vars" };
@@ -40,13 +25,17 @@ deny(const struct access_change *change, const char *format, ...)
     return -EACCES;
 }
 
-static bool
-is_listed(const char *key, const char *const *patterns, size_t count)
+/* An unknown key may be one of a later version. */
+static enum guest_key_setter
+setter_of(const char *key, unsigned *ret_number)
 {
-    for (size_t i = 0; i < count; i++)
-        if (conf_match(patterns[i], key))
-            return true;
-    return false;
+    struct guest_key_ref ref;
+    char unused[1];
+    if (guest_key_find(key, &ref, unused, sizeof unused))
+        return GUEST_SET_ADMIN;
+    if (ret_number)
+        *ret_number = ref.number;
+    return ref.key->setter;
 }
 
 /* Only what the parser of guest.conf reads literally: it strips blanks, also non-ASCII ones. */
@@ -141,8 +130,17 @@ check_owner(const struct access_change *change, const char *value)
     return deny(change, "only an owner of the zone or an administrator may change the key owner");
 }
 
-int
-access_check_nics(const struct access_change *change)
+static bool
+is_set(const struct conf_entry *entry)
+{
+    bool yes = true;
+    return entry->value[0] && strcasecmp(entry->value, "none") != 0 &&
+           (text_bool(entry->value, &yes) || yes);
+}
+
+/* Denies 'action' if the present definition sets a key that matches 'pattern'. */
+static int
+deny_with_key(const struct access_change *change, const char *pattern, const char *action)
 {
     const char *text = change->definition ? change->definition : "";
     struct conf *conf = NULL;
@@ -150,35 +148,58 @@ access_check_nics(const struct access_change *change)
     int error = conf_parse("guest.conf", text, strlen(text), &conf, &why);
     if (error)
         return deny(change, "only an administrator may repair this file: %.300s", why.text);
-    for (size_t i = 0; !error && i < conf->count; i++) {
-        const struct conf_entry *entry = &conf->entries[i];
-        if (conf_match("nic.#.filter", entry->key) && entry->value[0] &&
-            strcasecmp(entry->value, "none") != 0)
-            error = deny(change, "only an administrator may change the NICs of a guest that has %s",
-                         entry->key);
-    }
+    for (size_t i = 0; !error && i < conf->count; i++)
+        if (conf_match(pattern, conf->entries[i].key) && is_set(&conf->entries[i]))
+            error = deny(change, "only an administrator may %s that has %s", action,
+                         conf->entries[i].key);
     conf_free(conf);
     return error;
 }
 
-bool
-access_is_nic_key(const char *key)
+int
+access_check_nics(const struct access_change *change)
 {
-    return key && strncmp(key, "nic.", 4) == 0 && !conf_match("nic.#.link", key);
+    return deny_with_key(change, "nic.#.filter", "change the NICs of a guest");
+}
+
+int
+access_check_disk(const struct access_change *change, unsigned number)
+{
+    char key[32];
+    snprintf(key, sizeof key, "disk.%u.lun", number);
+    return deny_with_key(change, key, "remove, or change the write protection of, a disk");
+}
+
+bool
+access_key_needs_definition(const char *key)
+{
+    enum guest_key_setter setter = setter_of(key, NULL);
+    return setter == GUEST_SET_NIC || setter == GUEST_SET_DISK;
 }
 
 int
 access_check_key(const struct access_change *change, const char *key, const char *value)
 {
-    bool is_image = conf_match("cdrom.#.file", key);
-    if (strcmp(key, "tags") == 0)
+    unsigned number = 0;
+    enum guest_key_setter setter = setter_of(key, &number);
+    switch (setter) {
+    case GUEST_SET_OWNER:
+        return 0;
+    case GUEST_SET_FILE:
+    case GUEST_SET_IMAGE:
+        return value && value[0] ? access_check_file(change, value, setter == GUEST_SET_IMAGE) : 0;
+    case GUEST_SET_DISK:
+        return access_check_disk(change, number);
+    case GUEST_SET_NIC:
+        return access_check_nics(change);
+    case GUEST_SET_TAGS:
         return check_tags(change, value);
-    if (strcmp(key, "owner") == 0)
+    case GUEST_SET_ZONE_OWNER:
         return check_owner(change, value);
-    if (is_image || is_listed(key, file_keys, ARRAY_SIZE(file_keys)))
-        return value && value[0] ? access_check_file(change, value, is_image) : 0;
-    if (is_listed(key, owner_keys, ARRAY_SIZE(owner_keys)))
-        return access_is_nic_key(key) ? access_check_nics(change) : 0;
+    case GUEST_SET_ADMIN:
+    case GUEST_SET_HOST:
+        break;
+    }
     return deny(change, "the key %.64s is for administrators, or unknown; see guest.conf(5)", key);
 }
 
@@ -242,10 +263,9 @@ access_check_copy(const struct access_change *change, const char *definition)
         return deny(change, "only an administrator may copy this guest: %.300s", why.text);
     for (size_t i = 0; !error && i < conf->count; i++) {
         const struct conf_entry *entry = &conf->entries[i];
-        bool is_unset = !entry->value[0] || (strcmp(entry->key, "passthrough") == 0 &&
-                                             strcasecmp(entry->value, "none") == 0);
-        if (!is_unset && is_listed(entry->key, device_keys, ARRAY_SIZE(device_keys)))
-            error = deny(change, "only an administrator may copy a guest that has %s", entry->key);
+        if (is_set(entry) && setter_of(entry->key, NULL) == GUEST_SET_HOST)
+            error = deny(change, "only an administrator may copy or undelete a guest that has %s",
+                         entry->key);
     }
     conf_free(conf);
     return error;

@@ -2,7 +2,7 @@
 /*
  * Which changes of guest.conf the owner of a guest may make.  No I/O.
  *
- * A key that is not listed in keys.c is for administrators.  Each check returns 0, or -EACCES with
+ * hypervisor/conf/guest_key.c declares who may set each key.  Each check returns 0, or -EACCES with
  * the reason in 'why'.
  */
 #ifndef BOTELLA_ACCESS_KEYS_H
@@ -28,8 +28,10 @@ int access_check_file(const struct access_change *change, const char *name,
                       bool is_image) BOT_CHECK_RESULT;
 /* Whether NICs may be added, removed or changed: any of that could get around a nic.N.filter. */
 int access_check_nics(const struct access_change *change) BOT_CHECK_RESULT;
-/* Whether access_check_key() needs the definition for this key.  Accepts NULL. */
-bool access_is_nic_key(const char *key);
+/* Whether a disk may be removed or made writable: not if it is a raw LUN. */
+int access_check_disk(const struct access_change *change, unsigned number) BOT_CHECK_RESULT;
+/* Whether access_check_key() needs the definition for this key. */
+bool access_key_needs_definition(const char *key);
 /* A 'value' of NULL removes the key. */
 int access_check_key(const struct access_change *change, const char *key,
                      const char *value) BOT_CHECK_RESULT;

@@ -8,7 +8,7 @@ access_libaccess_a_SOURCES = \
 	access/rights.c access/rights.h \
 	access/secret.c access/secret.h \
 	access/throttle.c access/throttle.h
-ACCESS_LIBS = access/libaccess.a $(API_LIBS) $(BASE_LIBS) $(GNUTLS_LIBS)
+ACCESS_LIBS = access/libaccess.a $(API_LIBS) $(HYPERVISOR_LIBS)
 
 pkglibexec_PROGRAMS += access/botella-login
 access_botella_login_SOURCES = \
@@ -23,6 +23,7 @@ daemon_botellad_SOURCES += \
 	daemon/access/directory.c \
 	daemon/access/grants.c \
 	daemon/access/login.c \
+	daemon/access/originals.c daemon/access/originals.h \
 	daemon/access/sessions.c \
 	daemon/access/tokens.c \
 	daemon/dispatch/authorize.c \

@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "templates/bin.h"
 
+#include "access/decide.h"
 #include "api/args.h"
 #include "base/clock.h"
+#include "base/conf.h"
+#include "base/file.h"
 #include "base/rpc.h"
+#include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/bin/sweep.h"
 #include "hypervisor/bin/undelete.h"
+#include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -68,16 +73,48 @@ report_unseen(struct work *work)
 
 /* --- finding entries -------------------------------------------------------------------------- */
 
+/* Whether it was deleted from another folder than the one that the grants on its UUID cover. */
 static bool
-is_selected(const struct work *work, const struct bin_entry *entry, enum api_right needed)
+is_copy(const struct work *work, const struct bin_entry *entry)
+{
+    const json_t *original = json_object_get(work->originals, json_text(entry->record, "uuid"));
+    if (!original)
+        return false;
+    const char *home = json_text(bin_home(entry), "label");
+    for (unsigned i = 0; i < work->volume_count; i++)
+        if (!strcmp(work->volumes[i].uuid, json_text(original, "volume")))
+            return strcmp(work->volumes[i].label, home) ||
+                   strcmp(json_text(original, "name"), json_text(entry->record, "guest"));
+    return true;
+}
+
+static struct access_guest
+guest_of(const struct work *work, const struct bin_entry *entry)
+{
+    return (struct access_guest){
+        .uuid = is_copy(work, entry) ? NULL : rpc_args_text(entry->record, "uuid"),
+        .tags = rpc_args_text(entry->record, "tags"),
+        .owner = rpc_args_text(entry->record, "owner"),
+        .zone = rpc_args_text(entry->parts[0].volume, "zone"),
+    };
+}
+
+static int
+authorize(struct work *work, const struct access_guest *guest, const char *definition)
+{
+    char why[ACCESS_WHY_SIZE];
+    int error = access_decide_item(&work->rights, work->verb, guest, definition, why);
+    return error ? work_fail(work, error, "permission denied: %s", why) : 0;
+}
+
+static bool
+is_selected(const struct work *work, const struct bin_entry *entry)
 {
     const char *wanted = rpc_args_text(work->args, "entry");
     const json_t *record = entry->record;
-    const struct access_guest guest = { rpc_args_text(record, "uuid"),
-                                        rpc_args_text(record, "tags"),
-                                        rpc_args_text(record, "owner"),
-                                        rpc_args_text(entry->parts[0].volume, "zone") };
-    if (access_on_guest(&work->rights, &guest) < needed)
+    const struct access_guest guest = guest_of(work, entry);
+    char why[ACCESS_WHY_SIZE];
+    if (access_decide_item(&work->rights, work->verb, &guest, NULL, why))
         return false;
     if (record && !entry->is_home && !work->volume && bin_home(entry) && bin_may_have_home(entry))
         return false; /* it is listed with its home */
@@ -118,7 +155,7 @@ retention_of(const json_t *volume)
 
 /* Entries of one volume keep their sequence; only between volumes does the clock decide. */
 static int
-find_on(struct work *work, const json_t *volume, enum api_right needed, json_t *found)
+find_on(struct work *work, const json_t *volume, json_t *found)
 {
     json_auto_t *ids = json_array();
     json_int_t retention_s = retention_of(volume);
@@ -127,7 +164,7 @@ find_on(struct work *work, const json_t *volume, enum api_right needed, json_t *
         CLEANUP_BIN_ENTRY struct bin_entry entry = { 0 };
         error = bin_entry_read(&entry, work->survey, volume,
                                json_string_value(json_array_get(ids, i)), false, work->why);
-        if (!error && is_selected(work, &entry, needed)) {
+        if (!error && is_selected(work, &entry)) {
             while (at < json_array_size(found) &&
                    json_number(json_array_get(found, at), "deleted_ns") <=
                        json_number(entry.record, "deleted_ns"))
@@ -141,20 +178,18 @@ find_on(struct work *work, const json_t *volume, enum api_right needed, json_t *
 
 /* Appends the entries that the call names, or all, oldest first. */
 static int
-find(struct work *work, enum api_right needed, json_t *found)
+find(struct work *work, json_t *found)
 {
     json_auto_t *volumes = select_volumes(work);
     const char *wanted = rpc_args_text(work->args, "entry");
     int error = volumes ? 0 : -ENODEV;
     for (size_t i = 0; !error && i < json_array_size(volumes); i++)
-        error = find_on(work, json_array_get(volumes, i), needed, found);
+        error = find_on(work, json_array_get(volumes, i), found);
     if (error || json_array_size(found))
         return error;
-    if (needed > API_RIGHT_VIEW && work->rights.cluster < needed)
-        return work_fail(work, -EACCES,
-                         "permission denied: it needs the role %s on the deleted guest, or the "
-                         "recycle bin has no such guest",
-                         access_role_name(needed));
+    /* A missing entry looks like a foreign one. */
+    if (work->verb->flags & API_MUTATES && authorize(work, &(struct access_guest){ 0 }, NULL))
+        return -EACCES;
     if (!wanted)
         return 0;
     bool elsewhere = !work->volume && json_array_size(json_object_get(work->survey, "unseen"));
@@ -204,7 +239,7 @@ bin_call_list(struct work *work)
     json_auto_t *entries = json_array();
     work->result = json_pack("{s:o, s:o}", "volumes", list_volumes(work), "unseen",
                              list_unseen(work));
-    int error = find(work, API_RIGHT_VIEW, entries);
+    int error = find(work, entries);
     set_list(work, "entries", entries);
     return error;
 }
@@ -225,6 +260,21 @@ check_namesakes(struct work *work, const char *name, const char *volume)
     return 0;
 }
 
+/* bin_undelete() explains an entry that has no definition. */
+static int
+authorize_definition(struct work *work, const struct bin_entry *entry)
+{
+    const struct access_guest guest = guest_of(work, entry);
+    CLEANUP_FREE char *text = NULL;
+    char path[PATH_MAX];
+    size_t size;
+    int error = file_read(bin_path(entry, 0, BIN_GUEST "/" GUEST_CONF_NAME, path), CONF_SIZE_MAX,
+                          &text, &size);
+    if (error)
+        return error == -ENOENT ? 0 : work_fail_at(work, error, path);
+    return authorize(work, &guest, text);
+}
+
 int
 bin_call_undelete(struct work *work)
 {
@@ -234,7 +284,7 @@ bin_call_undelete(struct work *work)
     if (name && text_check_name(name))
         return work_fail(work, -EINVAL,
                          "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
-    int error = find(work, API_RIGHT_OWN, found);
+    int error = find(work, found);
     if (error)
         return error;
     const json_t *newest = json_array_get(found, json_array_size(found) - 1);
@@ -243,6 +293,8 @@ bin_call_undelete(struct work *work)
     error = check_namesakes(work, name, volume);
     if (!error)
         error = lock_entry(work, newest, &entry);
+    if (!error)
+        error = authorize_definition(work, &entry);
     if (!error)
         error = bin_undelete(&entry, name, work->why);
     if (error)
@@ -299,7 +351,7 @@ bin_call_purge(struct work *work)
     const char *wanted = rpc_args_text(work->args, "entry");
     json_t *listed;
     size_t i;
-    int error = find(work, API_RIGHT_OWN, found);
+    int error = find(work, found);
     if (error)
         return error;
     if (!wanted == !work_has(work, "all"))

@@ -34,6 +34,8 @@ struct work {
 
     json_t *survey;              /* hypervisor/bin/survey.h; not for an operation on a guest */
     struct access_rights rights; /* the caller's; likewise */
+    const struct api_verb *verb; /* likewise */
+    json_t *originals;           /* daemon/access/originals.h; likewise */
 
     atomic_bool cancelled;
     atomic_uint_fast64_t done_bytes, total_bytes;

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/access/originals.h"
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>
@@ -91,7 +92,7 @@ find_guest(struct agent *agent, const json_t *args, struct grant *grant, char *w
     grant->name = entry->name;
     grant->uuid = rpc_args_text(entry->facts, "uuid");
     snprintf(why, why_size, "guest %s has no valid guest.conf; see botella check", entry->name);
-    return grant->uuid ? 0 : BOT_ECONFIG;
+    return grant->uuid ? originals_add(agent, table, entry, why, why_size) : BOT_ECONFIG;
 }
 
 static bool
@@ -155,9 +156,14 @@ current_grants(struct agent *agent)
     json_t *stored = settings_list(agent->settings, SETTINGS_GRANTS), *grant;
     json_t *grants = json_deep_copy(stored), *names = json_object();
     const char *key;
-    for (size_t i = 0; i < table->count; i++)
-        json_object_set_new(names, rpc_args_text(table->entries[i]->facts, "uuid"),
-                            json_string(table->entries[i]->name));
+    json_object_foreach(grants, key, grant)
+        json_object_set(names, rpc_args_text(grant, "uuid"), json_object_get(grant, "name"));
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        const char *uuid = json_text(entry->facts, "uuid");
+        if (json_object_get(names, uuid) && originals_has(agent, table, entry))
+            json_object_set_new(names, uuid, json_string(entry->name));
+    }
     json_object_foreach(grants, key, grant)
         json_object_set(grant, "name", json_object_get(names, json_text(grant, "uuid")));
     json_decref(stored);

@@ -3,6 +3,7 @@
 #include "daemon/parts.h"
 
 #include "daemon/access/access.h"
+#include "daemon/access/originals.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -68,9 +69,17 @@ on_status(void *self, json_t *status)
     logins_add_alarms(((const struct access_part *)self)->logins, status);
 }
 
+static void
+on_inventory(void *self, const struct inventory_table *table)
+{
+    const struct access_part *part = self;
+    originals_follow(part->agent, table);
+}
+
 const struct agent_part part_access = {
     .name = "access",
     .open = open_part,
     .close = close_part,
     .status = on_status,
+    .inventory = on_inventory,
 };

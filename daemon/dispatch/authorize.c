@@ -5,7 +5,10 @@
 #include "access/decide.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/access/originals.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/zones/zones.h"
+#include "templates/series.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -100,7 +103,8 @@ default_volume(struct call *call, const struct inventory_table *table)
 {
     const struct inventory_host *self = inventory_table_host(table, table->self);
     json_t *volumes = self ? json_object_get(self->report, "volumes") : NULL;
-    if (strcmp(call->verb->call, "guest.create") == 0 && !rpc_args_text(call->args, "volume") &&
+    if (access_find_check(call->verb, call->args, API_CHECK_CREATES) &&
+        call->verb->route == API_ROUTE_VOLUME && !rpc_args_text(call->args, "volume") &&
         json_object_size(volumes) == 1)
         json_object_set_new(call->args, "volume",
                             json_string(json_object_iter_key(json_object_iter(volumes))));
@@ -118,21 +122,102 @@ mount_points_of(const struct inventory_table *table, const char *zone)
     return mount_points;
 }
 
+/* Returns { NAME: true } for the names that the call gives to guests.  A deployment numbers them.
+ */
+static json_t *
+new_names(const struct call *call)
+{
+    const struct api_check *check = access_find_check(call->verb, call->args, API_CHECK_NEW_NAME);
+    const json_t *count = json_object_get(call->args, "count");
+    const json_t *first = json_object_get(call->args, "first");
+    unsigned from = json_is_integer(first) ? (unsigned)json_integer_value(first) : 1;
+    bool numbered = json_is_integer(count) || json_is_integer(first);
+    char name[SERIES_NAME_SIZE], why[200];
+    json_t *names = json_object();
+    for (unsigned i = 0; check && (i == 0 || i < json_integer_value(count)); i++)
+        if (!series_name(json_text(call->args, check->param), numbered, from + i, name, why,
+                         sizeof why))
+            json_object_set_new(names, name, json_true());
+    return names;
+}
+
+static void
+find_namesake(const struct call *call, const struct inventory_table *table,
+              struct access_target *target)
+{
+    json_auto_t *names = new_names(call);
+    bool runs_here = call->route.guest[0] && !call->route.host[0];
+    for (size_t i = 0; (json_object_size(names) || runs_here) && i < table->count; i++) {
+        const struct inventory_entry *other = table->entries[i];
+        bool is_taken = json_object_get(names, other->name) && inventory_shows(table, other);
+        bool is_in_the_way = runs_here && strcmp(other->name, call->route.guest) == 0 &&
+                             strcmp(other->volume, call->route.volume) != 0 &&
+                             inventory_holds(table, other, table->self);
+        if (!is_taken && !is_in_the_way)
+            continue;
+        enum api_right role = viewer_role(&call->viewer, table, other->volume, other->name);
+        if (target->namesake.name && role >= target->namesake.role)
+            continue;
+        target->namesake.name = other->name;
+        target->namesake.role = role;
+        target->namesake.runs_here = !is_taken;
+    }
+}
+
+/* Returns the host 'name' if running the call's guest there would latch it, else NULL. */
+static const struct roster_host *
+latched_by(const struct call *call, const char *name)
+{
+    struct agent *agent = call->viewer.agent;
+    const struct roster_host *host = roster_find(agent->host.roster, name);
+    const char *zone = viewer_zone_of(inventory_known(agent->inventory), call->route.volume);
+    bool is_spare = host && host->zones.count > 1 && !zones_serving(agent, name);
+    return is_spare && (!zone || roster_zones_have(&host->zones, zone)) ? host : NULL;
+}
+
+int
+authorize_destination(const struct call *call, const char *host, char why[ACCESS_WHY_SIZE])
+{
+    return access_decide_latch(&call->viewer.rights, latched_by(call, host), why);
+}
+
+/* A guest starts by default on the host that is asked, which may be the standby. */
+static void
+avoid_standby(struct call *call, const struct inventory_table *table)
+{
+    char why[ACCESS_WHY_SIZE];
+    if (!access_find_check(call->verb, call->args, API_CHECK_STARTS) || !call->route.guest[0] ||
+        call->hops || call->route.host[0] || rpc_args_text(call->args, "on") ||
+        !authorize_destination(call, table->self, why))
+        return;
+    const char *other = inventory_pick_other_host(table, call->route.volume);
+    if (other)
+        snprintf(call->route.host, sizeof call->route.host, "%s", other);
+}
+
+static const struct roster_host *
+find_standby(const struct call *call, const struct inventory_table *table)
+{
+    const struct api_check *to = access_find_check(call->verb, call->args, API_CHECK_DESTINATION);
+    return latched_by(call, to                    ? json_text(call->args, to->param)
+                            : call->route.host[0] ? call->route.host
+                                                  : table->self);
+}
+
 static int
 decide(struct call *call, const struct inventory_table *table, const json_t *definition, char *why)
 {
     const struct viewer *viewer = &call->viewer;
-    default_volume(call, table);
     const struct inventory_entry *entry = find_guest(call, table);
-    const struct access_guest guest = entry ? viewer_guest_of(table, entry)
+    const struct access_guest guest = entry ? viewer_guest_of(viewer, table, entry)
                                             : (struct access_guest){ 0 };
     const char *name = rpc_args_text(call->args, "host");
     const struct roster_host *host = name ? roster_find(viewer->agent->host.roster, name) : NULL;
     const char *key = rpc_args_text(call->args, "destination") ? "destination" : "volume";
     char volume[37];
     const char *zone = find_volume(call, table, key, volume) ? viewer_zone_of(table, volume) : NULL;
-    json_t *zones = viewer_zones(viewer, table), *mount_points = mount_points_of(table, zone);
-    const struct access_target target = {
+    json_auto_t *zones = viewer_zones(viewer, table), *mount_points = mount_points_of(table, zone);
+    struct access_target target = {
         .guest = entry ? &guest : NULL,
         .is_template = entry && json_is_true(json_object_get(entry->facts, "template")),
         .definition = rpc_args_text(definition, "text"),
@@ -141,72 +226,14 @@ decide(struct call *call, const struct inventory_table *table, const json_t *def
         .mount_points = mount_points,
         .host_zones = host ? &host->zones : NULL,
         .sees_zone = zone && (viewer->rights.cluster || json_object_get(zones, zone)),
-        .is_filtered = filter_covers(call->verb),
         .anywhere = viewer_best_role(viewer, table),
+        .is_relayed = call->hops > 0,
+        .has_copy = entry && originals_is_shared(table, entry),
+        .standby = find_standby(call, table),
     };
+    find_namesake(call, table, &target);
     access_complete_args(&viewer->rights, call->verb, call->args, &target);
-    int error = access_decide(&viewer->rights, call->verb, call->args, &target, why);
-    json_decref(zones);
-    json_decref(mount_points);
-    return error;
-}
-
-/* Returns the name that the call gives to a guest, or NULL. */
-static const char *
-new_name(const struct call *call)
-{
-    static const char *const keys[][2] = {
-        { "guest.create", "guest" },
-        { "guest.rename", "to" },
-        { "snapshot.clone", "to" },
-        { "template.deploy", "name" },
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (strcmp(call->verb->call, keys[i][0]) == 0)
-            return rpc_args_text(call->args, keys[i][1]);
-    return NULL;
-}
-
-/* A name is unique only on its volume, but a host knows its running guests by name alone.  So
- * nobody may take the name of a foreign guest, or act on a host where such a namesake runs. */
-static int
-check_namesakes(const struct call *call, const struct inventory_table *table, char *why)
-{
-    const char *name = new_name(call);
-    bool runs_here = call->route.guest[0] && !call->route.host[0];
-    for (size_t i = 0; (name || runs_here) && i < table->count; i++) {
-        const struct inventory_entry *other = table->entries[i];
-        bool is_taken = name && strcmp(other->name, name) == 0 && inventory_shows(table, other);
-        bool is_in_the_way = runs_here && strcmp(other->name, call->route.guest) == 0 &&
-                             strcmp(other->volume, call->route.volume) != 0 &&
-                             inventory_holds(table, other, table->self);
-        if ((!is_taken && !is_in_the_way) ||
-            viewer_role(&call->viewer, table, other->volume, other->name) >= call->verb->right)
-            continue;
-        snprintf(why, ACCESS_WHY_SIZE, "another guest has the name %s%s", other->name,
-                 is_taken ? "" : " and runs on this host; ask an administrator to rename one");
-        return -EACCES;
-    }
-    return 0;
-}
-
-/* Only the host that has the task can tell.  To cancel it takes the right to start it. */
-static int
-decide_task(const struct call *call, const struct inventory_table *table, const json_t *task,
-            char *why)
-{
-    const struct api_verb *started = api_verb_by_call(json_text(task, "call"));
-    enum api_right needed = call->verb->right;
-    enum api_right role = viewer_task_role(&call->viewer, table, task);
-    if (needed > API_RIGHT_VIEW && started && started->right > needed)
-        needed = started->right;
-    if (call->route.host[0] || role >= needed)
-        return 0;
-    snprintf(why, ACCESS_WHY_SIZE,
-             "it needs the role %s on the object of task %.100s, or there is "
-             "no such task",
-             access_role_name(role ? needed : call->verb->right), json_text(call->args, "task"));
-    return -EACCES;
+    return access_decide(&viewer->rights, call->verb, call->args, &target, why);
 }
 
 int
@@ -214,11 +241,18 @@ authorize_call(struct call *call, const json_t *task, const json_t *definition,
                char why[ACCESS_WHY_SIZE])
 {
     const struct viewer *viewer = &call->viewer;
-    if (viewer->rights.cluster == API_RIGHT_ADMIN || call->verb->flags & API_NO_LOGIN)
-        return 0;
+    bool is_admin = viewer->rights.cluster == API_RIGHT_ADMIN;
+    struct access_target target = { .is_root = is_admin && !viewer->identity && !call->hops };
+    if (is_admin || call->verb->flags & API_NO_LOGIN) /* nothing else needs to be looked up */
+        return access_decide(&viewer->rights, call->verb, call->args, &target, why);
     const struct inventory_table *table = inventory_table(viewer->agent->inventory);
-    if (call->verb->route == API_ROUTE_TASK && call->verb->right < API_RIGHT_ADMIN)
-        return decide_task(call, table, task, why);
-    int error = decide(call, table, definition, why);
-    return error ? error : check_namesakes(call, table, why);
+    if (call->verb->route == API_ROUTE_TASK) {
+        target.task.verb = api_verb_by_call(json_text(task, "call"));
+        target.task.role = viewer_task_role(viewer, table, task);
+        target.task.is_elsewhere = call->route.host[0];
+        return access_decide(&viewer->rights, call->verb, call->args, &target, why);
+    }
+    default_volume(call, table);
+    avoid_standby(call, table);
+    return decide(call, table, definition, why);
 }

@@ -52,10 +52,11 @@ bool authorize_is_possible(const struct call *call);
  * that it names, and 'definition' a result of definition_read(); both may be NULL. */
 int authorize_call(struct call *call, const json_t *task, const json_t *definition,
                    char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
+/* Whether the call may bring its guest to 'host'; see access_decide_latch(). */
+int authorize_destination(const struct call *call, const char *host,
+                          char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
 
-/* filter.c: whether the result of 'verb' is filtered, here or by its handler. */
-bool filter_covers(const struct api_verb *verb);
-/* Makes the handler of a filtered call return all items instead of one page. */
+/* filter.c: makes the handler of a filtered call return all items instead of one page. */
 void filter_prepare(struct call *call);
 /* Removes what the caller may not see, and adds the caller's role to each guest. */
 void filter_result(struct call *call);

@@ -85,10 +85,10 @@ free_call(struct call *call)
 }
 
 /* Returns the call whose handler has a request from 'caller', or NULL. */
-static const struct call *
+static struct call *
 call_of(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
 {
-    const struct call *call = caller->call_id ? dispatcher->calls : NULL;
+    struct call *call = caller->call_id ? dispatcher->calls : NULL;
     while (call && call->caller.call_id != caller->call_id)
         call = call->next;
     return call;
@@ -444,7 +444,7 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
     filter_prepare(call);
     if (error)
         fail(call, error, why);
-    else if (route->host[0])
+    else if (call->route.host[0])
         relay(call);
     else if (call->viewer.rights.cluster < API_RIGHT_ADMIN &&
              access_needs_definition(call->verb, call->args))
@@ -593,6 +593,19 @@ dispatch_viewer(const struct dispatcher *dispatcher, const struct rpc_peer *call
     if (call)
         return &call->viewer;
     return caller->user[0] && (caller->uid == 0 || caller->uid == geteuid()) ? &root : &nobody;
+}
+
+int
+dispatch_check_destination(struct dispatcher *dispatcher, const struct rpc_peer *caller,
+                           const char *host, char *why, size_t why_size)
+{
+    struct call *call = call_of(dispatcher, caller);
+    char reason[ACCESS_WHY_SIZE];
+    if (!call || !authorize_destination(call, host, reason))
+        return 0;
+    call->denied = true;
+    snprintf(why, why_size, "permission denied: %s", reason);
+    return -EACCES;
 }
 
 bool

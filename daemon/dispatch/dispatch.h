@@ -72,4 +72,8 @@ void dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status);
 /* A failover is in progress: users' guest lists are held back for a moment. */
 void dispatch_yield(struct dispatcher *dispatcher);
 
+/* Applies API_CHECK_DESTINATION to a host that the handler has chosen.  Returns 0 or -EACCES. */
+int dispatch_check_destination(struct dispatcher *dispatcher, const struct rpc_peer *caller,
+                               const char *host, char *why, size_t why_size) BOT_CHECK_RESULT;
+
 #endif

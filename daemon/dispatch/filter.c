@@ -240,12 +240,6 @@ rule_of(const struct api_verb *verb)
 
 /* --- interface -------------------------------------------------------------------------------- */
 
-bool
-filter_covers(const struct api_verb *verb)
-{
-    return verb->flags & API_FILTERS || rule_of(verb);
-}
-
 static bool
 is_filtered(const struct call *call)
 {

@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/access/originals.h"
 #include "daemon/dispatch/identity.h"
 #include "daemon/settings/settings.h"
 
@@ -40,10 +41,14 @@ viewer_zone_of(const struct inventory_table *table, const char *volume)
 }
 
 struct access_guest
-viewer_guest_of(const struct inventory_table *table, const struct inventory_entry *entry)
+viewer_guest_of(const struct viewer *viewer, const struct inventory_table *table,
+                const struct inventory_entry *entry)
 {
+    const char *uuid = rpc_args_text(entry->facts, "uuid");
+    bool is_copy = json_object_get(viewer->rights.guests, uuid) &&
+                   !originals_has(viewer->agent, table, entry);
     return (struct access_guest){
-        .uuid = rpc_args_text(entry->facts, "uuid"),
+        .uuid = is_copy ? NULL : uuid,
         .tags = rpc_args_text(entry->facts, "tags"),
         .owner = rpc_args_text(entry->facts, "owner"),
         .zone = viewer_zone_of(table, entry->volume),
@@ -54,7 +59,7 @@ static enum api_right
 role_on(const struct viewer *viewer, const struct inventory_table *table,
         const struct inventory_entry *entry)
 {
-    const struct access_guest guest = viewer_guest_of(table, entry);
+    const struct access_guest guest = viewer_guest_of(viewer, table, entry);
     return access_on_guest(&viewer->rights, &guest);
 }
 

@@ -19,8 +19,9 @@ void viewer_clear(struct viewer *viewer);
 
 /* Returns the zone of the volume with this UUID ("": it has none), or NULL if it is unknown. */
 const char *viewer_zone_of(const struct inventory_table *table, const char *volume);
-/* The texts are borrowed from the table. */
-struct access_guest viewer_guest_of(const struct inventory_table *table,
+/* The texts are borrowed from the table.  A copy lacks the UUID that its original is granted by. */
+struct access_guest viewer_guest_of(const struct viewer *viewer,
+                                    const struct inventory_table *table,
                                     const struct inventory_entry *entry);
 
 /* Returns the role on the guest 'name' (or UUID; may be NULL) of 'volume' (any of its names).

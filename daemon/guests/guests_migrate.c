@@ -9,6 +9,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/dispatch/dispatch.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/plan.h"
@@ -324,6 +325,7 @@ on_planned(void *data, json_t *plan)
     struct move *move = data;
     const char *to = rpc_args_text(json_array_get(plan, 0), "to");
     const char *reason = rpc_args_text(json_array_get(plan, 0), "why");
+    char why[GUEST_WHY_SIZE];
     if (!plan) {
         finish(move, -ECANCELED, "botellad is stopping");
         return;
@@ -332,6 +334,10 @@ on_planned(void *data, json_t *plan)
     if (guest && !to) {
         refuse(move, BOT_EREFUSED, "no host can take guest %s: %s", move->guest,
                reason ? reason : "its volume is unavailable");
+    } else if (guest &&
+               dispatch_check_destination(move->guests->agent->dispatcher,
+                                          rpc_request_peer(move->request), to, why, sizeof why)) {
+        finish(move, -EACCES, why);
     } else if (guest) {
         snprintf(move->to, sizeof move->to, "%s", to);
         go(move, guest);

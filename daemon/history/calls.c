@@ -111,7 +111,7 @@ refuse(const struct history *history, struct rpc_request *request, int error, co
         rpc_request_error(request, error, "%s", why);
 }
 
-/* A caller with rights on only some guests cannot tell the others from missing ones. */
+/* On another host than the one that was asked, the name may be that of a foreign guest. */
 static int
 find_guest(const struct history *history, const struct rpc_request *request, const json_t *args,
            const struct inventory_entry **ret_entry, char why[WHY_SIZE])
@@ -122,11 +122,10 @@ find_guest(const struct history *history, const struct rpc_request *request, con
     int error = volume ? inventory_find_volume(table, volume, uuid, why, WHY_SIZE) : 0;
     if (!error)
         error = inventory_find_guest(table, name, volume ? uuid : NULL, ret_entry, why, WHY_SIZE);
-    if (sees_all(history, request) ||
-        (!error && sees_guest(history, request, (*ret_entry)->volume, (*ret_entry)->name)))
+    if (error || sees_guest(history, request, (*ret_entry)->volume, (*ret_entry)->name))
         return error;
-    snprintf(why, WHY_SIZE, "you have no right to view a guest %.64s", name);
-    return -EACCES;
+    snprintf(why, WHY_SIZE, "there is no guest %.64s", name);
+    return BOT_EREFUSED;
 }
 
 /* --- records ---------------------------------------------------------------------------------- */
@@ -208,11 +207,8 @@ find_object(const struct history *history, const struct rpc_request *request, co
     int error = 0;
     if (guest) {
         error = find_guest(history, request, args, &entry, why);
-        if (error == -ENOENT && uuid_parse(guest, binary) == 0)
+        if (error == -ENOENT && sees_all(history, request) && uuid_parse(guest, binary) == 0)
             error = 0;
-    } else if (!sees_all(history, request)) {
-        snprintf(why, WHY_SIZE, "a host's figures need a role on the cluster");
-        error = -EACCES;
     } else if (!host) {
         snprintf(why, WHY_SIZE, "there is no host %.64s in the cluster", name);
         error = -ENOENT;

@@ -157,14 +157,14 @@ suitability(const struct inventory_table *table, const struct inventory_host *ho
     return json_is_true(json_object_get(host->report, "standby")) ? 5 : 6;
 }
 
-const char *
-inventory_pick_host(const struct inventory_table *table, const char *volume)
+static const char *
+pick_host(const struct inventory_table *table, const char *volume, const char *except)
 {
     const struct inventory_host *picked = NULL;
     unsigned best = 0;
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
-        unsigned suits = suitability(table, host, volume);
+        unsigned suits = strcmp(host->name, except) ? suitability(table, host, volume) : 0;
         if (suits > best ||
             (picked && suits == best &&
              json_number(host->report, "used_bytes") < json_number(picked->report, "used_bytes"))) {
@@ -173,4 +173,16 @@ inventory_pick_host(const struct inventory_table *table, const char *volume)
         }
     }
     return picked ? picked->name : NULL;
+}
+
+const char *
+inventory_pick_host(const struct inventory_table *table, const char *volume)
+{
+    return pick_host(table, volume, "");
+}
+
+const char *
+inventory_pick_other_host(const struct inventory_table *table, const char *volume)
+{
+    return pick_host(table, volume, table->self);
 }

@@ -81,10 +81,6 @@ on_leave(struct rpc_request *request, json_t *args, void *data)
     const struct roster *roster = agent->host.roster;
     const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     bool has_ca = strcmp(roster->ca_host, agent->host.name) == 0;
-    if (rpc_request_peer(request)->uid != 0) { /* only the command can remove the host's files */
-        rpc_request_error(request, BOT_EREFUSED, "run botella leave as root on that host");
-        return;
-    }
     if (volume || (has_ca && roster->host_count > 1) || leave->request) {
         if (volume)
             rpc_request_error(request, BOT_EREFUSED,

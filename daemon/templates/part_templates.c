@@ -10,6 +10,8 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/access/originals.h"
+#include "daemon/settings/settings.h"
 #include "daemon/dispatch/rules.h"
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/dispatch/viewer.h"
@@ -37,9 +39,9 @@ struct operation {
     const char *call;
     work_operation *run;
     enum event_kind event; /* used if the work sets its values */
-    const char *doing; /* text of its progress; NULL: it is no task */
-    bool of_guest;     /* else it is about volumes */
-    bool adds_names;   /* to the folder vms/ */
+    const char *doing;     /* text of its progress; NULL: it is no task */
+    bool of_guest;         /* else it is about volumes */
+    bool adds_names;       /* to the folder vms/ */
 };
 
 static const struct operation operations[] = {
@@ -88,6 +90,7 @@ job_free(void *data)
     json_decref(job->work.args);
     json_decref(job->work.running);
     json_decref(job->work.survey);
+    json_decref(job->work.originals);
     access_rights_clear(&job->work.rights);
     json_decref(job->work.rule_map);
     json_decref(job->work.referrers);
@@ -408,6 +411,10 @@ prepare(struct job *job, const json_t *args)
     work->volume = find_volume(agent, work, rpc_args_text(args, "volume"));
     if (job->operation->of_guest)
         return prepare_for_guest(agent, work);
+    json_auto_t *originals = agent->settings ? settings_list(agent->settings, SETTINGS_ORIGINALS)
+                                             : NULL;
+    work->originals = json_deep_copy(originals);
+    work->verb = api_verb_by_call(job->operation->call);
     work->survey = bin_survey(agent);
     work->rights = copy_rights(agent, job->request);
     return strncmp(job->operation->call, "iso.", 4) ? 0 : prepare_for_images(agent, work);

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/access/originals.h"
 #include "daemon/dispatch/identity.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/catalog.h"
@@ -257,6 +258,8 @@ may_receive(void *data, const char *host, const char *section, const char *key)
                             : NULL;
     if (guest)
         return zones_reaches(agent, host, zone_of_guest(agent, guest));
+    if (strcmp(section, SETTINGS_ORIGINALS) == 0)
+        return zones_reaches(agent, host, zone_of_guest(agent, key));
     if (strcmp(section, CATALOG_SECTION) == 0)
         return zones_reaches(agent, host,
                              rpc_args_text(settings_get(agent->settings, section, key), "zone"));

@@ -39,8 +39,22 @@ enum guest_key_class {
     GUEST_CLASS_ADMIN,
 };
 
+/* Who may set, change or remove a key, besides administrators.  access/keys.c enforces it. */
+enum guest_key_setter {
+    GUEST_SET_ADMIN,      /* nobody */
+    GUEST_SET_HOST,       /* nobody, nor copy or undelete a guest with it: it uses the host's devices */
+    GUEST_SET_OWNER,      /* the guest's owner */
+    GUEST_SET_FILE,       /* the owner, to a file in the guest's folder */
+    GUEST_SET_IMAGE,      /* the same, or to an image of the ISO library */
+    GUEST_SET_DISK,       /* the owner, unless the disk is a raw LUN */
+    GUEST_SET_NIC,        /* the owner, unless a NIC has a filter */
+    GUEST_SET_TAGS,       /* the owner, if that gives or takes no role of others */
+    GUEST_SET_ZONE_OWNER, /* an owner of the guest's zone */
+};
+
 struct guest_key {
     const char *name;       /* within its group: "memory", or "bus" of disk.N.bus */
+    enum guest_key_setter setter;
     enum guest_key_kind kind;
     size_t offset, size;    /* in struct guest_conf, or guest_disk, ... */
     uint64_t minimum, maximum;

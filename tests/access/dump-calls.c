@@ -4,20 +4,29 @@
 
 #include <stdio.h>
 
+/* With "x" there, these calls would change the cluster for the next ones. */
+static const char *const spoiled[][2] = {
+    { "guest.create", "guest" },
+    { "host.fence", "host" },
+    { "host.remove", "host" },
+    { "failover.rehearse", "zone" },
+    { NULL },
+};
+
 int
 main(void)
 {
     json_t *list = json_array();
     const struct api_verb *verb;
-    for (size_t i = 0; (verb = api_verb_at(i)); i++)
-        if (verb->call)
-            json_array_append_new(list, json_pack("{s:s, s:i, s:b, s:b, s:b, s:b, s:o}", "call",
-                                                  verb->call, "rank", (int)verb->right, "mutates",
-                                                  !!(verb->flags & API_MUTATES), "filters",
-                                                  !!(verb->flags & API_FILTERS), "no_role",
-                                                  !!(verb->flags & API_NO_ROLE), "no_login",
-                                                  !!(verb->flags & API_NO_LOGIN), "args",
-                                                  sample_args(verb, "no such thing")));
+    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
+        if (!verb->call)
+            continue;
+        json_t *args = sample_args(verb, "no such thing");
+        for (size_t n = 0; spoiled[n][0]; n++)
+            if (!strcmp(verb->call, spoiled[n][0]))
+                json_object_set_new(args, spoiled[n][1], json_string("no such thing"));
+        json_array_append_new(list, json_pack("{s:s, s:o}", "call", verb->call, "args", args));
+    }
     int failed = json_dumpf(list, stdout, JSON_COMPACT);
     json_decref(list);
     return failed != 0;

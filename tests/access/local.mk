@@ -6,11 +6,12 @@ tests_access_test_decide_SOURCES = tests/access/test-decide.c tests/access/sampl
 tests_access_test_decide_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
 tests_access_test_throttle_LDADD = $(ACCESS_LIBS) $(TEST_LIBS)
 tests_access_fuzz_access_SOURCES = tests/access/fuzz-access.c $(FUZZ_DRIVER)
-tests_access_fuzz_access_LDADD = $(ACCESS_LIBS) $(HYPERVISOR_LIBS)
+tests_access_fuzz_access_LDADD = $(ACCESS_LIBS)
 tests_access_dump_calls_LDADD = $(API_LIBS) $(BASE_LIBS)
 
 access_scripts = tests/access/test-directory.sh tests/access/test-every-call.sh \
-	tests/access/test-login.sh tests/access/test-rights.sh
+	tests/access/test-login.sh tests/access/test-rights.sh tests/access/test-scopes.sh
 SYSTEM_TESTS += $(access_scripts)
 dist_check_SCRIPTS += $(access_scripts)
-EXTRA_DIST += tests/access/accounts.sh tests/access/common.sh tests/access/corpus lab/directory.sh
+EXTRA_DIST += tests/access/accounts.sh tests/access/common.sh tests/access/corpus lab/directory.sh \
+	tests/access/authority.txt

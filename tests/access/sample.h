@@ -8,18 +8,18 @@
 #include <jansson.h>
 #include <string.h>
 
-/* Has the required parameters and those that name the verb's object.  Every text is 'text', so they
- * name nothing that exists.  A verb that has a dry run only does that. */
+/* Has the required parameters, and those that name a guest, host, volume or zone, which are "x".
+ * Other texts are 'text'.  A verb that has a dry run only does that. */
 static inline json_t *
 sample_args(const struct api_verb *verb, const char *text)
 {
-    static const char *const objects[API_OBJECT_TASK + 1] = {
-        "", "guest", "host", "volume", "zone", "task",
-    };
     json_t *args = json_object();
     for (const struct api_param *param = verb->params; param->key; param++) {
-        bool wanted = param->flags & API_REQUIRED || !strcmp(param->key, objects[verb->object]) ||
-                      !strcmp(param->key, "dry_run");
+        bool is_object = !strcmp(param->key, "guest") || !strcmp(param->key, "volume") ||
+                         !strcmp(param->key, "zone") ||
+                         (!strcmp(param->key, "host") &&
+                          (param->flags & API_REQUIRED || !api_verb_param(verb, "guest")));
+        bool wanted = param->flags & API_REQUIRED || is_object || !strcmp(param->key, "dry_run");
         if (!wanted || param->flags & API_CLIENT)
             continue;
         json_t *value = param->type == API_BOOL       ? json_true()
@@ -27,7 +27,7 @@ sample_args(const struct api_verb *verb, const char *text)
                         : param->type == API_LIST     ? json_array()
                         : param->type == API_SETTINGS ? json_object()
                         : !strcmp(param->key, "key")  ? json_string("description")
-                                                      : json_string(text);
+                                                      : json_string(is_object ? "x" : text);
         json_object_set_new(args, param->key, value);
     }
     return args;

@@ -3,6 +3,7 @@
 #include "access/decide.h"
 
 #include "base/scope.h"
+#include "hypervisor/conf/guest_key.h"
 #include "tests/access/sample.h"
 #include "tests/test.h"
 
@@ -46,8 +47,15 @@ decide(json_t *grants, const struct api_verb *verb, json_t *args, const struct a
     char why[ACCESS_WHY_SIZE] = "";
     assert_non_null(args);
     access_rights_init(&rights, grants, groups);
-    access_complete_args(&rights, verb, args, about);
-    int error = access_decide(&rights, verb, args, about, why);
+    struct access_target known = *about;
+    known.anywhere = rights.best;
+    known.task.role = access_on_guest(&rights, &guest);
+    if (!access_needs_definition(verb, args))
+        known.definition = known.saved = NULL;
+    access_complete_args(&rights, verb, args, &known);
+    int error = access_decide(&rights, verb, args, &known, why);
+    if (!error && verb->flags & API_FILTERS && verb->flags & API_MUTATES)
+        error = access_decide_item(&rights, verb, about->guest, about->definition, why);
     assert_true(!error || why[0]);
     access_rights_clear(&rights);
     json_decref(groups);
@@ -73,50 +81,86 @@ needs_no_role(const struct api_verb *verb)
     return verb->flags & (API_NO_ROLE | API_NO_LOGIN);
 }
 
-/* The rule of docs/guide/access.md, written independently of access/decide.c. */
-static bool
-is_in_scope(const struct api_verb *verb, enum scope scope)
+/* The scopes, as bits, that suffice if they do or do not contain the object. */
+static const struct reach {
+    const char *name;
+    unsigned inside, outside;
+} reaches[] = {
+    { "any", 15, 15 }, { "guest", 15, 1 }, { "task", 15, 1 },   { "bin", 15, 1 }, { "new", 7, 5 },
+    { "tag", 7, 1 },   { "zone", 3, 1 },   { "cluster", 1, 1 }, { "root", 0, 0 },
+};
+
+static void
+check_verb(const struct api_verb *verb, enum api_right needed, const struct reach *reach)
 {
-    bool runs_anywhere = verb->route == API_ROUTE_LOCAL || verb->route == API_ROUTE_ALL;
-    if (scope == CLUSTER)
-        return true;
-    if (verb->right == API_RIGHT_ADMIN && runs_anywhere)
-        return false;
-    if (verb->object == API_OBJECT_ZONE)
-        return scope == ZONE && api_verb_param(verb, "zone");
-    if (scope == ZONE)
-        return verb->object != API_OBJECT_CLUSTER && verb->object != API_OBJECT_TASK;
-    if (!strcmp(verb->call, "guest.create") || !strcmp(verb->call, "template.deploy") ||
-        !strcmp(verb->call, "snapshot.clone"))
-        return scope == TAG;
-    return verb->object == API_OBJECT_GUEST && verb->route != API_ROUTE_VOLUME;
+    for (enum api_right role = API_RIGHT_NONE; role <= API_RIGHT_ADMIN; role++) {
+        for (enum scope scope = CLUSTER; scope < SCOPES; scope++) {
+            bool inside = role >= needed && reach->inside >> scope & 1;
+            bool outside = role >= needed && reach->outside >> scope & 1;
+            if (allows(verb, "team", role, scope, "x") != inside ||
+                allows(verb, "team", role, scope, "y") != outside ||
+                allows(verb, "others", role, scope, "x") != !needed)
+                fail_msg("%s differs from authority.txt for the role %s on a %s", verb->call,
+                         access_role_name(role), scope_names[scope]);
+        }
+    }
 }
 
 static void
-check_verb(const struct api_verb *verb, enum api_right role, enum scope scope)
+check_line(char *line, json_t *checked)
 {
-    bool expected = needs_no_role(verb) || (role >= verb->right && is_in_scope(verb, scope));
-    if (allows(verb, "team", role, scope, "x") != expected)
-        fail_msg("%s is %s for the role %s on the %s", verb->call, expected ? "denied" : "allowed",
-                 access_role_name(role), scope_names[scope]);
-    if (allows(verb, "others", role, scope, "x") != needs_no_role(verb))
-        fail_msg("%s is allowed by another group's grant", verb->call);
-    /* The owner of any tag may create a guest with that tag. */
-    bool creates = scope == TAG && !strcmp(verb->call, "guest.create");
-    if (scope != CLUSTER && !creates &&
-        allows(verb, "team", role, scope, "y") != needs_no_role(verb))
-        fail_msg("%s is allowed by a grant on another %s", verb->call, scope_names[scope]);
+    enum api_right needed = access_role_parse(strsep(&line, " "));
+    const char *reach = strsep(&line, " ");
+    for (const char *call; (call = strsep(&line, " \n")) && *call;) {
+        assert_non_null(api_verb_by_call(call));
+        for (size_t i = 0; i < ARRAY_SIZE(reaches); i++) {
+            if (strcmp(reaches[i].name, reach) != 0)
+                continue;
+            check_verb(api_verb_by_call(call), needed, &reaches[i]);
+            json_object_set_new(checked, call, json_true());
+        }
+    }
 }
 
 static void
 every_verb_with_every_role_on_every_scope(void **state)
 {
+    const char *source = getenv("srcdir");
+    json_auto_t *checked = json_object();
+    const struct api_verb *verb;
+    char line[4096];
+    (void)state;
+    snprintf(line, sizeof line, "%s/tests/access/authority.txt", source ? source : ".");
+    FILE *file = fopen(line, "re");
+    assert_non_null(file);
+    while (fgets(line, sizeof line, file))
+        if (line[0] != '#' && line[0] != '\n')
+            check_line(line, checked);
+    fclose(file);
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        if (verb->call && !json_object_get(checked, verb->call))
+            fail_msg("add %s to tests/access/authority.txt", verb->call);
+}
+
+static void
+parameters_that_reach_guest_conf_are_checked(void **state)
+{
+    static const char *const keys[] = { "conf", "key", "text", "file", "disks" };
     const struct api_verb *verb;
     (void)state;
-    for (size_t i = 0; (verb = api_verb_at(i)); i++)
-        for (int role = API_RIGHT_NONE; verb->call && role <= API_RIGHT_ADMIN; role++)
-            for (int scope = CLUSTER; scope < SCOPES; scope++)
-                check_verb(verb, (enum api_right)role, (enum scope)scope);
+    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
+        json_auto_t *checked = json_object();
+        for (const struct api_check *check = verb->checks; check->kind; check++) {
+            assert_true(check->param ? !!api_verb_param(verb, check->param)
+                                     : check->kind < API_CHECK_DESTINATION);
+            json_object_set(checked, check->param, json_true());
+        }
+        for (size_t n = 0; verb->right < API_RIGHT_ADMIN && n < ARRAY_SIZE(keys); n++) {
+            const struct api_param *param = api_verb_param(verb, keys[n]);
+            if (param && !(param->flags & API_CLIENT) && !json_object_get(checked, keys[n]))
+                fail_msg("%s declares no check for \"%s\"", verb->call, keys[n]);
+        }
+    }
 }
 
 /* Catches a new verb whose right is too low for its parameters. */
@@ -203,6 +247,64 @@ an_owner_sets_only_what_stays_in_the_guest(void **state)
     for (size_t i = 0; i < ARRAY_SIZE(denied); i++)
         if (set(denied[i][0], denied[i][1]) != -EACCES)
             fail_msg("%s = %s is allowed", denied[i][0], denied[i][1]);
+}
+
+static bool
+is_among(const char *words, const char *key)
+{
+    char word[80];
+    snprintf(word, sizeof word, " %s ", key);
+    return strstr(words, word);
+}
+
+static void
+expect_change(const char *key, const char *call, json_t *args, const char *present,
+              const char *saved, bool allowed)
+{
+    struct access_target about = target;
+    about.definition = present;
+    about.saved = saved;
+    if (as_owner(call, args, &about) != (allowed ? 0 : -EACCES))
+        fail_msg("%s with %s is %s", call, key, allowed ? "denied" : "allowed");
+}
+
+/* The lists are those of docs/guide/access.md. */
+static void
+try_key(void *arg, const struct guest_key_ref *ref)
+{
+    char key[64], with[200];
+    (void)arg;
+    if (ref->number || is_among(" tags owner uuid ", guest_key_name(ref, key, sizeof key)))
+        return;
+    bool copies = !is_among(" qemu.args passthrough disk.0.lun ", key);
+    bool sets = copies && !is_among(" disk.0.shared disk.0.backend cpu.pin memory.hugepages "
+                                    "memory.share cpu.weight cpu.limit disk.0.iops "
+                                    "disk.0.bandwidth nic.0.limit nic.0.filter nic.0.addresses "
+                                    "migrate.bandwidth failover.priority failover.limit together "
+                                    "apart ",
+                                    key);
+    snprintf(with, sizeof with, "%s = v\n", key);
+    json_auto_t *conf = json_pack("{s:{s:s, s:s}}", "conf", "tags", "x", key, "v");
+    json_auto_t *snapshot = json_pack("{s:s}", "snapshot", "s");
+    expect_change(key, "guest.create", json_copy(conf), "", NULL, sets);
+    expect_change(key, "template.deploy", json_copy(conf), "", NULL, sets);
+    expect_change(key, "guest.set", json_copy(conf), "", NULL, sets);
+    expect_change(key, "guest.set", json_pack("{s:s}", "key", key), with, NULL, sets);
+    expect_change(key, "guest.edit", json_pack("{s:[s]}", "text", with), "", NULL, sets);
+    expect_change(key, "guest.edit", json_pack("{s:[]}", "text"), with, NULL, sets);
+    expect_change(key, "snapshot.rollback", json_copy(snapshot), "", with, sets);
+    expect_change(key, "snapshot.rollback", json_copy(snapshot), with, "", sets);
+    expect_change(key, "snapshot.clone", json_copy(snapshot), "", with, sets);
+    expect_change(key, "snapshot.clone", json_object(), with, NULL, copies);
+    expect_change(key, "template.deploy", json_object(), with, NULL, copies);
+    expect_change(key, "guest.undelete", json_object(), with, NULL, copies);
+}
+
+static void
+every_key_by_every_way_to_change_it(void **state)
+{
+    (void)state;
+    guest_key_walk(try_key, NULL);
 }
 
 static int
@@ -303,6 +405,8 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_verb_with_every_role_on_every_scope),
+        cmocka_unit_test(parameters_that_reach_guest_conf_are_checked),
+        cmocka_unit_test(every_key_by_every_way_to_change_it),
         cmocka_unit_test(locations_on_the_host_are_for_administrators),
         cmocka_unit_test(an_owner_sets_only_what_stays_in_the_guest),
         cmocka_unit_test(an_edit_is_judged_by_what_it_changes),

@@ -1,44 +1,72 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Sends every call of the verb table to a botellad with every role, and with none.
+# Sends every call to a botellad with every role on every kind of scope, inside and outside of it,
+# and compares the answers with authority.txt.
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 set -euo pipefail
-# shellcheck source=tests/access/common.sh
-source "$(dirname "$0")/common.sh"
+# shellcheck source=tests/zones/hosts.sh
+source "$(dirname "$0")/../zones/hosts.sh"
+need socat
+own_network
 begin every-call
+is() { [[ $1 == "$2" ]] || fail "$3: got \"$1\", expected \"$2\""; }
+jq -Rn '[inputs | select(test("^[a-z]")) | split(" ") | {(.[2:][]): {role: .[0], reach: .[1]}}] |
+    add' "$(dirname "$0")/authority.txt" >"$dir/authority.json"
 cd "$dir"
-start_first_host
-"$builddir/tests/access/dump-calls" >calls.json
 
-# check WHO TOKEN FILTER: FILTER gives "allowed", "EACCES" or "BOT_EAUTH" for a verb.
+# The calls are about the template, volume, zone and host "x".  Guest "near" is in the same zone,
+# and guest "far" in zone "y".
+add_host x x
+add_host y y
+add_volume x x x
+add_volume y y y
+for guest in x:x near:x far:y; do
+    expect 0 "" on x create "${guest%:*}" memory=32M "tags=${guest%:*}" --volume "${guest#*:}"
+done
+expect 0 "" on x template x
+"$builddir/tests/access/dump-calls" >calls.json
+is "$(jq -r '[.[].call] | sort[]' calls.json)" "$(jq -r 'keys[]' authority.json)" "the calls"
+
+# check WHO TOKEN RANK REACHES: calls of these reaches are allowed up to this rank.
 check() {
     jq -c --arg auth "$2" 'to_entries[] |
-        {id: .key, call: .value.call, args: (.value.args + {$auth})}' calls.json | send >last.out
-    is "$(wc -l <last.out)" "$(jq length calls.json)" "answers for $1"
-    is "$(jq -r --slurpfile verbs calls.json '
-        (.error.message // "") as $message | $verbs[0][.id] as $verb |
-        (if $message | startswith("permission denied: ") then "EACCES"
-         elif $message | startswith("not logged in") then "BOT_EAUTH" else "allowed" end) as $got |
-        select($got != ($verb | if .no_login then "allowed" else '"$3"' end)) |
-        "\($verb.call): \($got) \($message)"' last.out)" "" "$1"
+        {id: .key, call: .value.call, args: (.value.args + {$auth})}' calls.json |
+        socat -t 120 - UNIX-CONNECT:x/run/botella/users.sock >last.out
+    is "$(jq -rs --slurpfile calls calls.json --slurpfile authority authority.json \
+        --argjson rank "$3" --arg reaches "$4" '
+        map(select(.progress | not)) | (length | select(. != ($calls[0] | length))), (.[] |
+        (.error.message // "") as $message | $calls[0][.id].call as $call |
+        $authority[0][$call] as {$role, $reach} |
+        {none: 0, viewer: 1, operator: 2, owner: 3, administrator: 4}[$role] as $needed |
+        ($call == "session.login" or
+            ($needed <= $rank and any($reaches / " " | .[]; . == $reach))) as $allowed |
+        select($allowed ==
+            ($message | startswith(if $rank < 0 then "not logged in" else "permission denied: " end))
+            or ($reaches == "any" and any(.result | .. | objects | .guest, .name; . == "near"))) |
+        "\($call): allowed should be \($allowed): \($message)")' last.out)" "" "$1"
 }
 
-check "no token" "" '"BOT_EAUTH"'
-check "no role" "$(new_token none)" 'if .no_role then "allowed" else "EACCES" end'
-
-# A role on a tag that no guest has opens nothing but lists, which are then empty.
-token=$(new_token tagged)
-a grant add token:tagged administrator --tag unused >/dev/null
-# shellcheck disable=SC2016 # a variable of jq
-check "a tag" "$token" 'if .no_role or (.rank < 4 and $got == "allowed" and (.mutates | not))
-    then "allowed" else "EACCES" end'
-is "$(jq -r --slurpfile verbs calls.json '$verbs[0][.id] as $verb |
-    select(.result and ($verb.no_role or $verb.filters | not) and $verb.call != "status") |
-    select([.result | .. | arrays | .[]] != []) | $verb.call' last.out)" "" "unfiltered results"
-
-rank=0
-for role in viewer operator owner administrator; do
-    rank=$((rank + 1))
-    check "$role" "$(new_token "$role" --role "$role")" \
-        "if .no_role or .rank <= $rank then \"allowed\" else \"EACCES\" end"
-done
+token=$(on x token create t --json | jq -r .token)
+check "no token" "" -1 ""
+check "no role" "$token" 0 any
+# No task or deleted guest is named, so only a role on the cluster reaches "task" and "bin".
+while IFS=: read -r scope reaches; do
+    read -ra words <<<"$scope"
+    rank=0
+    for role in viewer operator owner administrator; do
+        expect 0 "" on x grant add token:t "$role" "${words[@]}"
+        check "$role $scope" "$token" $((++rank)) "$reaches"
+    done
+    expect 0 "" on x grant rm token:t "${words[@]}"
+done <<'SCOPES'
+--guest far:any
+--tag far:any
+--tag unused:any
+--zone y:any
+--guest near:any near
+--tag near:any new
+--guest x:any guest
+--tag x:any guest tag new
+--zone x:any guest tag new zone
+--cluster:any guest tag new zone task bin cluster
+SCOPES
