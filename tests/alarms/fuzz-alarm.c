@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Fuzz target for the alarm texts and the sender's state that other hosts send, and for a syslog
+/* Fuzz target for the alarms and the sender's state that other hosts send, and for a syslog
  * URL.  Whatever is taken clears in the end. */
 #include "tests/fuzz.h"
 
+#include "api/message.h"
 #include "base/table.h"
 #include "daemon/alarms/syslog_url.h"
 #include "daemon/alarms/told.h"
@@ -19,6 +20,11 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t i;
     if (syslog_url_parse(json_text(input, "syslog"), &url))
         assert(url.host[0] && url.port[0]);
+    char text[40];
+    json_auto_t *status = json_object();
+    message_render(json_text(input, "message"), input, text, sizeof text);
+    alarm_merge(status, json_object_get(input, "reports"));
+    step.has_older_hosts = size % 2;
     told_adopt(state, json_object_get(input, "state"));
     for (int round = 0; round < 3; round++) {
         alarms_observe(seen, round ? NULL : json_object_get(input, "reports"), &step.time);

@@ -2,6 +2,7 @@
 /* The identity of alarms, and what each channel is told. */
 #include "daemon/alarms/told.h"
 
+#include "api/message.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/alarms/legacy.h"
@@ -9,6 +10,7 @@
 #include "daemon/settings/settings.h"
 #include "tests/test.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define ALARMS 4
@@ -20,6 +22,7 @@ struct world {
     json_t *standing[CHANNELS]; /* what each receiver believes: { ID: true } */
     unsigned raised[CHANNELS];
     int64_t now_ms;
+    bool has_older_hosts;
 };
 
 static bool
@@ -107,17 +110,18 @@ receive(struct world *world, unsigned channel)
     json_decref(notices);
 }
 
-/* One second in which hosts a and b report 'texts'; 'working' has a bit per channel. */
+/* One second in which hosts a and b send 'report'; 'working' has a bit per channel. */
 static void
-tick(struct world *world, json_t *texts, unsigned working)
+tick(struct world *world, json_t *report, unsigned working)
 {
     world->now_ms += 1000;
     const struct told_input input = { world->seen,
                                       world->away,
                                       (1u << CHANNELS) - 1,
                                       true,
-                                      { world->now_ms, world->now_ms, DELAY_MS } };
-    json_t *reports = json_pack("{s:{s:O}, s:{s:O}}", "a", "alarms", texts, "b", "alarms", texts);
+                                      { world->now_ms, world->now_ms, DELAY_MS },
+                                      world->has_older_hosts };
+    json_t *reports = json_pack("{s:O, s:O}", "a", report, "b", report);
     alarms_observe(world->seen, reports, &input.time);
     json_decref(reports);
     told_step(world->state, &input);
@@ -127,21 +131,30 @@ tick(struct world *world, json_t *texts, unsigned working)
 }
 
 static void
-run_for(struct world *world, unsigned seconds, json_t *texts)
+run_for(struct world *world, unsigned seconds, json_t *report)
 {
     while (seconds--)
-        tick(world, texts, 3);
-    json_decref(texts);
+        tick(world, report, 3);
+    json_decref(report);
 }
 
 static json_t *
-texts_of(unsigned present, unsigned figure)
+report_of(unsigned present, unsigned figure)
 {
-    json_t *texts = json_array();
+    static const char *const names[ALARMS] = { "v0", "v1", "v2", "v3" };
+    json_t *report = json_object();
     for (unsigned i = 0; i < ALARMS; i++)
         if (present >> i & 1)
-            json_array_append_new(texts, json_sprintf("volume v%u is %u %% full", i, figure));
-    return texts;
+            alarm_raise(report, ALARM_VOLUME_FULL, subject_volume(names[i]), "volume", names[i],
+                        "used_percent", figure);
+    return report;
+}
+
+static json_t *
+of_older_host(json_t *report)
+{
+    json_object_del(report, "alarm_details");
+    return report;
 }
 
 static void
@@ -154,19 +167,22 @@ test_random_alarms_outages_and_handovers(void **state)
         for (unsigned step = 0; step < 150; step++) {
             present ^= 1u << rand_r(&seed) % (2 * ALARMS);
             working ^= 1u << rand_r(&seed) % 12;
-            json_t *texts = texts_of(present, step), *old = world.state;
-            tick(&world, texts, working);
-            json_decref(texts);
+            json_t *report = report_of(present, step), *old = world.state;
+            world.has_older_hosts = step < first * 3;
+            tick(&world,
+                 world.has_older_hosts && rand_r(&seed) % 2 ? of_older_host(report) : report,
+                 working);
+            json_decref(report);
             if (rand_r(&seed) % 10 == 0) {
                 told_adopt(world.state = json_object(), old);
                 json_decref(old);
             }
         }
-        run_for(&world, 6, texts_of(present, 1));
+        run_for(&world, 6, report_of(present, 1));
         for (unsigned channel = 0; channel < CHANNELS; channel++)
             assert_int_equal(json_object_size(world.standing[channel]),
                              __builtin_popcount(present % (1u << ALARMS)));
-        run_for(&world, 6, json_array());
+        run_for(&world, 6, json_object());
         assert_int_equal(json_object_size(world.state), 0);
         free_world(&world);
     }
@@ -177,13 +193,15 @@ test_delay_and_absent_host(void **state)
 {
     struct world world = new_world();
     (void)state;
-    run_for(&world, 2, texts_of(1, 90));
-    run_for(&world, 5, json_array());
+    run_for(&world, 2, report_of(1, 90));
+    run_for(&world, 5, json_object());
     assert_int_equal(world.raised[0], 0);
-    run_for(&world, 5, json_pack("[s]", "failover is disarmed on this host"));
+    json_t *report = json_object();
+    alarm_raise(report, ALARM_FAILOVER_DISARMED, NULL);
+    run_for(&world, 5, report);
     assert_int_equal(world.raised[0], 2);
     json_object_set_new(world.away, "b", json_true());
-    run_for(&world, 9, json_array());
+    run_for(&world, 9, json_object());
     assert_int_equal(json_object_size(world.standing[0]), 1);
     free_world(&world);
 }
@@ -192,17 +210,138 @@ static void
 test_storm_fits_the_settings(void **state)
 {
     struct world world = new_world();
-    json_t *texts = json_array();
+    json_t *report = json_object();
     (void)state;
-    for (unsigned i = 0; i < 640; i++)
-        json_array_append_new(texts, json_sprintf("guest g%u is paused: no space", i));
-    run_for(&world, 5, texts);
+    for (unsigned i = 0; i < 640; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "g%u", i);
+        alarm_raise(report, ALARM_GUEST_PAUSED, subject_guest(NULL, "v", name));
+        json_array_set_new(json_object_get(report, "alarms"), i,
+                           json_sprintf("guest %s is paused: no space", name));
+    }
+    run_for(&world, 5, report);
     assert_non_null(json_object_get(world.standing[0], TOLD_OVERFLOW_ID));
     assert_true(world.raised[0] > 150);
-    run_for(&world, 3, json_array());
+    run_for(&world, 3, json_object());
     assert_true(json_dumpb(world.state, NULL, 0, JSON_COMPACT) <= SETTINGS_VALUE_MAX);
     assert_int_equal(json_object_size(world.standing[0]), 0);
     free_world(&world);
+}
+
+static void
+test_upgrade_neither_repeats_nor_clears(void **state)
+{
+    struct world world = new_world();
+    (void)state;
+    world.has_older_hosts = true;
+    run_for(&world, 5, of_older_host(report_of(1, 90)));
+    run_for(&world, 5, report_of(3, 91));
+    run_for(&world, 9, of_older_host(report_of(3, 92)));
+    world.has_older_hosts = false;
+    json_object_clear(world.seen); /* a restart */
+    run_for(&world, 9, report_of(3, 93));
+    json_t *reworded = report_of(3, 94);
+    json_object_set_new(reworded, "alarms", json_pack("[ss]", "other words", "other words"));
+    run_for(&world, 9, reworded);
+    assert_int_equal(world.raised[0], 2);
+    assert_int_equal(json_object_size(world.standing[0]), 2);
+    run_for(&world, 5, json_object());
+    assert_int_equal(json_object_size(world.standing[0]), 0);
+    free_world(&world);
+}
+
+/* Returns how many alarms the status of host a lists, if b reports a second one. */
+static size_t
+merged(enum alarm_kind kind, json_t *of_a, json_t *of_b, const char *key)
+{
+    json_auto_t *a = json_pack("{s:s}", "host", "a");
+    json_auto_t *others = json_pack("{s:{s:s}}", "b", "host", "b");
+    alarm_raise(a, kind, of_a, key, "this host");
+    alarm_raise(json_object_get(others, "b"), kind, of_b, key, "7: x");
+    alarm_merge(a, others);
+    return json_array_size(json_object_get(a, "alarms"));
+}
+
+static void
+test_identity(void **state)
+{
+    static const struct {
+        enum alarm_kind kind;
+        const char *uuid, *volume, *name, *differing;
+        size_t count;
+    } cases[] = {
+        { ALARM_GUEST_DOWN, "1", "v", "renamed", "why", 1 },
+        { ALARM_GUEST_DOWN, "2", "v", "host", "why", 2 },
+        { ALARM_GUEST_DOWN, "1", "copy", "host", "why", 2 },
+        { ALARM_IMAGE_MISSING, "1", "v", "host", "file", 2 },
+        { ALARM_FAILOVER_GAP, "2", "v", "a", "guests", 1 },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        json_t *other = subject_guest(cases[i].uuid, cases[i].volume, cases[i].name);
+        assert_int_equal(merged(cases[i].kind, subject_guest("1", "v", "host"), other,
+                                cases[i].differing),
+                         cases[i].count);
+    }
+    assert_int_equal(merged(ALARM_HOST_DISCONNECTED, NULL, NULL, "why"), 1);
+    assert_int_equal(merged(ALARM_HOST_DISCONNECTED, NULL, NULL, "which"), 2);
+    assert_int_equal(merged(ALARM_PORT_TAKEN, NULL, NULL, "why"), 2);
+}
+
+static void
+test_undeclared_subjects_are_dropped(void **state)
+{
+    json_auto_t *status = json_pack("{s:s}", "host", "a");
+    (void)state;
+    alarm_raise(status, ALARM_FAILOVER_GAP, NULL);
+    alarm_raise(status, ALARM_VOLUME_LOST, subject_guest("1", "v", "web"));
+    for (size_t i = 0; i < 2; i++) {
+        assert_non_null(alarm_details(status, i));
+        assert_int_equal(json_array_size(json_object_get(alarm_details(status, i), "subjects")), 0);
+    }
+}
+
+static void
+test_older_text_never_gets_subjects(void **state)
+{
+    json_auto_t *seen = json_object();
+    json_auto_t *reports = json_pack("{s:{s:[s]}, s:o}", "a", "alarms",
+                                     "volume v0 is 1 % full: secret", "b", report_of(1, 90));
+    (void)state;
+    alarms_observe(seen, reports, &(struct alarm_time){ 0 });
+    assert_int_equal(json_object_size(seen), 1);
+    assert_null(
+        strstr(json_text(json_object_iter_value(json_object_iter(seen)), "text"), "secret"));
+    json_object_del(reports, "b");
+    alarms_observe(seen, reports, &(struct alarm_time){ 0 });
+    const json_t *alarm = json_object_iter_value(json_object_iter(seen));
+    assert_non_null(strstr(json_text(alarm, "text"), "secret"));
+    assert_int_equal(json_array_size(json_object_get(alarm, "subjects")), 0);
+}
+
+/* The console's renderer gets the same cases. */
+static void
+test_messages(void **state)
+{
+    char path[4096], text[100];
+    const char *top = getenv("srcdir"), *message, *expected;
+    json_t *one, *values;
+    size_t i;
+    (void)state;
+    snprintf(path, sizeof path, "%s/tests/alarms/messages.json", top ? top : ".");
+    json_auto_t *cases = json_load_file(path, 0, NULL);
+    assert_true(json_array_size(cases));
+    json_array_foreach(cases, i, one) {
+        assert_int_equal(json_unpack(one, "[sos]", &message, &values, &expected), 0);
+        assert_string_equal(message_render(message, values, text, sizeof text), expected);
+        for (size_t size = 1; size <= strlen(expected); size++) {
+            json_auto_t *valid = json_string(message_render(message, values, text, size));
+            assert_true(valid && strlen(text) < size && !strncmp(text, expected, strlen(text)));
+        }
+    }
+    json_auto_t *figures = notice_values("n", 1536, "bad", "\xff");
+    message_render("{n:size} {n:duration} {bad}", figures, text, sizeof text);
+    assert_string_equal(text, "1.5 KiB 1.5 s ?");
 }
 
 int
@@ -210,6 +349,11 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_legacy_identity),
+        cmocka_unit_test(test_identity),
+        cmocka_unit_test(test_undeclared_subjects_are_dropped),
+        cmocka_unit_test(test_older_text_never_gets_subjects),
+        cmocka_unit_test(test_upgrade_neither_repeats_nor_clears),
+        cmocka_unit_test(test_messages),
         cmocka_unit_test(test_syslog_url),
         cmocka_unit_test(test_random_alarms_outages_and_handovers),
         cmocka_unit_test(test_delay_and_absent_host),

@@ -93,6 +93,8 @@ await runSteps({
       ]),
       ['es', 'dark'],
     );
+    await page.goto('/activity/events');
+    await sees(main(page), 'máquina web1: en ejecución');
     await button(page, 'English').click();
   },
 

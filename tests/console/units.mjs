@@ -56,6 +56,12 @@ assert.deepEqual(parseConf('# a = b\nos = linux # why\r\nname=a#b\ndescription =
   description: ' x # " ',
 });
 
+const { render } = await load('src/lib/message.ts');
+const cases = JSON.parse(fs.readFileSync(new URL('../alarms/messages.json', import.meta.url)));
+for (const [message, values, expected] of cases) {
+  assert.equal(render(message, values, {}), expected);
+}
+
 const { es } = await load('src/i18n/es.ts');
 const sources = filesIn('src')
   .filter((file) => file !== 'src/i18n/es.ts')

@@ -24,6 +24,7 @@ copy_sources() {
     mkdir tests
     cp -R --no-preserve=mode "$tree"/web/console/{src,public,.npmrc,*.json,*.js} .
     cp --no-preserve=mode "$tree"/tests/console/*.mjs tests/
+    perl "$tree/api/notices.pl" ts >src/i18n/kinds.ts
 }
 
 # install_modules SET [OPTION]: unless that set or all are installed from this lock file.

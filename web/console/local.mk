@@ -10,7 +10,7 @@ AM_DISTCHECK_CONFIGURE_FLAGS = --disable-console
 console_work = web/console/work
 console_installed = $(DESTDIR)$(pkgdatadir)/console
 
-$(console_work)/dist/index.html: $(console_files)
+$(console_work)/dist/index.html: api/notices.def api/notices.pl $(console_files)
 	$(AM_V_GEN)$(srcdir)/web/console/build.sh build $(srcdir) $(console_work)
 console: $(console_work)/dist/index.html
 # In a folder of its own, as CI lints while the tests use the other.

@@ -2,6 +2,7 @@
 // The guests, hosts, volumes and zones that the user may see.
 import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
+import type { Alarm } from '../i18n/notices';
 import { compare } from '../lib/format';
 import { call } from './client';
 import { useCall } from './queries';
@@ -23,7 +24,7 @@ async function listGuests() {
 export interface Inventory {
   cluster: string;
   version: string;
-  alarms: string[];
+  alarms: Alarm[];
   guests: Guest[];
   hosts: Host[];
   volumes: Volume[];
@@ -34,6 +35,7 @@ export function useInventory() {
   const status = useCall('status', {}, { every: EVERY_MS });
   const guests = useQuery({ queryKey: ['guests'], queryFn: listGuests, refetchInterval: EVERY_MS });
   const { cluster, version, alarms, hosts, cluster_volumes: volumes } = status.data ?? {};
+  const details = status.data?.alarm_details;
   const assessed = status.data?.failover?.hosts;
   const data = useMemo((): Inventory | undefined => {
     if (cluster === undefined || !guests.data) return undefined;
@@ -44,7 +46,7 @@ export function useInventory() {
     return {
       cluster,
       version: version ?? '',
-      alarms: alarms ?? [],
+      alarms: (alarms ?? []).map((text, index) => ({ ...details?.[index], text })),
       guests: guests.data,
       hosts: (hosts ?? []).map((host) => ({
         ...host,
@@ -53,7 +55,7 @@ export function useInventory() {
       volumes: volumes ?? [],
       zones: [...new Set(zones)].filter(Boolean).sort(compare),
     };
-  }, [cluster, version, alarms, hosts, assessed, volumes, guests.data]);
+  }, [cluster, version, alarms, details, hosts, assessed, volumes, guests.data]);
   return {
     data,
     error: status.error ?? guests.error,

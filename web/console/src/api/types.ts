@@ -113,6 +113,7 @@ export interface Status {
   cluster: string;
   version: string;
   alarms?: string[];
+  alarm_details?: { id?: string; kind?: string; severity?: string; host?: string }[];
   hosts?: Host[];
   cluster_volumes?: Volume[];
   failover?: { hosts?: ({ host: string } & Pick<Host, 'state' | 'maintenance' | 'quarantined'>)[] };

@@ -6,6 +6,7 @@ import { hostState, isOn, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { mayOnCluster } from '../api/rights';
 import { t } from '../i18n';
+import { alarmText, type Alarm } from '../i18n/notices';
 import { bytes, dateTime, sum } from '../lib/format';
 import { EventTable } from '../ui/history';
 import { Card, Figure, Page } from '../ui/parts';
@@ -14,7 +15,7 @@ import { GuestTable } from './Guests';
 import { HostTable } from './Hosts';
 import { VolumeTable } from './Volumes';
 
-function Alarms({ alarms }: { alarms: string[] }) {
+function Alarms({ alarms }: { alarms: Alarm[] }) {
   // The status has an alarm at once; alarm.list knows since when.
   const known = useCall(
     'alarm.list',
@@ -30,12 +31,13 @@ function Alarms({ alarms }: { alarms: string[] }) {
         </div>
       )}
       <div className="alarms">
-        {alarms.map((text, index) => {
-          const since = known?.find((alarm) => text.endsWith(alarm.text))?.since_ms;
+        {alarms.map((alarm, index) => {
+          const since = known?.find(({ id }) => id === alarm.id)?.since_ms;
+          const tone = alarm.severity === 'critical' ? 'bad' : 'warning';
           return (
             <div key={index} className="alarm">
-              <TriangleAlert size={17} color="var(--warning)" />
-              <span className="message">{text}</span>
+              <TriangleAlert size={17} color={`var(--${tone})`} />
+              <span className="message">{alarmText(alarm)}</span>
               {since && (
                 <Text size="xs" c="dimmed" className="end nowrap">
                   {t('Since {time}', { time: dateTime(since) })}

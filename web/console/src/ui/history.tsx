@@ -7,6 +7,7 @@ import { useHasHistory } from '../api/history';
 import { useCall } from '../api/queries';
 import type { Answers, ClusterEvent } from '../api/types';
 import { t } from '../i18n';
+import { eventText } from '../i18n/notices';
 import { DataTable } from './DataTable';
 import { Card, Tool } from './parts';
 import { Empty, Loaded, Unreachable } from './states';
@@ -98,7 +99,7 @@ export function EventTable({ events, file }: { events: ClusterEvent[]; file?: st
       empty={<Empty title={t('No events')} />}
       columns={(column) => [
         column.time(t('Time'), (event) => event.time_ms),
-        column.text(t('Event'), (event) => event.text),
+        column.text(t('Event'), eventText),
         column.text(t('User'), (event) => event.actor),
         column.text(t('Host'), (event) => event.host),
       ]}
