@@ -23,8 +23,7 @@ static bool
 may_start(const struct pace_item *item, const struct pace_item *items, size_t count,
           uint64_t now_ms)
 {
-    unsigned busy = 0, begun = 0;
-    bool head = false;
+    unsigned busy = 0;
     for (const struct pace_item *other = items; other < items + count; other++) {
         bool starting = is_within(other, PACE_STARTING, PACE_PATIENCE_MS, now_ms);
         if (other->order < item->order && (starting || other->state == PACE_WAITING ||
@@ -33,12 +32,8 @@ may_start(const struct pace_item *item, const struct pace_item *items, size_t co
         if (strcmp(other->host, item->host) == 0)
             busy += starting ||
                     (item->cold && is_within(other, PACE_STARTED, PACE_COLD_MS, now_ms));
-        begun += other->state != PACE_WAITING;
-        head = head || is_within(other, PACE_STARTING, PACE_HEAD_MS, now_ms);
     }
-    if (item->cold)
-        return busy < PACE_COLD_PARALLEL;
-    return busy < PACE_PARALLEL && !(head && begun == 1);
+    return busy < (item->cold ? PACE_COLD_PARALLEL : PACE_PARALLEL);
 }
 
 int

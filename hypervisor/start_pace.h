@@ -3,8 +3,7 @@
  * Which of several guests starts next: a pure step, for failover and for start = auto.
  *
  * A guest waits for all guests with a lower start.order, and then for its start.delay.  Those of
- * one order start in parallel, the highest priority first, a few per host at a time.  After a host
- * failure the first one has a short head start, so that it is up as soon as if it were alone.  In a
+ * one order start in parallel, the highest priority first, a few per host at a time.  In a
  * cold start a guest keeps its place for a while after it has started, to spread the boot storm.
  */
 #ifndef BOTELLA_HYPERVISOR_START_PACE_H
@@ -17,7 +16,6 @@
 #define PACE_PARALLEL 8        /* starts per host after a host failure */
 #define PACE_COLD_PARALLEL 4   /* the same in a cold start */
 #define PACE_COLD_MS 2000      /* for how long a started guest still counts then */
-#define PACE_HEAD_MS 600       /* the longest head start */
 #define PACE_PATIENCE_MS 30000 /* a start that takes longer holds up no other */
 
 enum pace_state {

@@ -13,6 +13,7 @@
 
 #define TICK_MS         50
 #define WORDS_EVERY_MS  1000
+#define LOST_AGAIN_MS   30000   /* a connection that flaps must not hold up the listings for ever */
 #define RECOVER_MS      60000
 
 static void feed(struct peer *peer, enum judge_event event, uint64_t now_ns);
@@ -239,12 +240,35 @@ feed(struct peer *peer, enum judge_event event, uint64_t now_ns)
 /* --- what comes in ---------------------------------------------------------------------------------------------------- */
 
 void
+failover_lost(struct failover *failover, const char *host)
+{
+    struct peer *peer = failover->stopped ? NULL : failover_peer(failover, host);
+    if (!peer || (peer->lost_ns && clock_now_ns() - peer->lost_ns < LOST_AGAIN_MS * NS_PER_MS))
+        return;
+    peer->lost_ns = clock_now_ns();
+    for (struct volume *volume = volumes_first(failover->config.volumes); volume; volume = volume->next)
+        if (volume->known && !volume->lost && volume_slot_of(volume, peer->uuid) >= 0)
+            rescue_host_failing(failover->rescue, host, volume);
+}
+
+bool
+failover_is_busy(const struct failover *failover)
+{
+    const struct volume *volume = failover->stopped ? NULL : volumes_first(failover->config.volumes);
+    while (volume && !volume->failing_over)
+        volume = volume->next;
+    return volume != NULL;
+}
+
+void
 failover_network(struct failover *failover, const char *host, const char *host_uuid, bool silent, uint64_t now_ns)
 {
     struct peer *peer = get_peer(failover, host, host_uuid);
     if (!peer || peer->judge.net_silent == silent)
         return;
     peer->silent_ns = silent ? now_ns : 0;
+    if (silent)
+        failover_lost(failover, host);
     /* The lock layer may go on sooner with this word, whoever needs a lock of that host. */
     failover_words_network(peer, silent, now_ns);
     feed(peer, silent ? JUDGE_EV_NET_SILENT : JUDGE_EV_NET_HEARD, now_ns);

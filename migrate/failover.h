@@ -63,6 +63,10 @@ void failover_close(struct failover *failover);
 
 /* The network's word about a host: 'silent' true = corosync and ping say that it is gone.  At 'now_ns'. */
 void failover_network(struct failover *failover, const char *host, const char *host_uuid, bool silent, uint64_t now_ns);
+/* The connection to 'host' has ended, so its failover may follow. */
+void failover_lost(struct failover *failover, const char *host);
+/* Whether some volume is failing_over. */
+bool failover_is_busy(const struct failover *failover);
 /* Another host can be called now: it is asked for its memory. */
 void failover_reached(struct failover *failover);
 /* An event of a volume's daemon. */

@@ -16,11 +16,13 @@
 #define RECOVERED_MAX RESCUE_RECOVERED_MAX
 #define RECOVERED_MS 10000
 #define GUESTS_MAX   256        /* placed at a time; the rest follows with the next look */
+#define CHECKS_MAX   32         /* records read at a time; for more orphans a listing is cheaper */
+#define RETRIES_HELD 2          /* retries of a start that background work waits for */
 
-/* A listing under way. */
+/* A listing, or the read of one guest's record, under way. */
 struct listing {
     struct rescue *rescue;
-    char volume[37];
+    char volume[37], guest[RESCUE_NAME_MAX];
     uint64_t began_ns;
 };
 
@@ -198,7 +200,7 @@ gather(struct rescue *rescue, struct volume *volume)
     return specs;
 }
 
-/* Places the orphans of 'specs' (taken over) and queues their starts.  What a 'planned' one lacks is left to a listing. */
+/* Places the orphans of 'specs' (taken over) and queues their starts.  What a 'planned' one lacks is left to check_orphans(). */
 static void
 place_and_queue(struct rescue *rescue, const struct volume *volume, json_t *specs, bool planned)
 {
@@ -317,6 +319,28 @@ keep_unseen(struct rescue *rescue, struct looked *looked, const struct volume *v
     looked->unseen = unseen;
 }
 
+/* Marks the guest as seen if its record is that of an orphan.  'dead' as for rescue_needs_host(). */
+static void
+note_record(const struct listing *listing, const struct volume *volume, const json_t *item, const char *dead)
+{
+    struct rescue *rescue = listing->rescue;
+    uint64_t now_ns = clock_now_ns();
+    bool ours = volume && is_left_behind(rescue, volume, item);
+    if (!rpc_args_text(item, "name") || !(ours || rescue_needs_host(item, dead)))
+        return;
+    struct orphan *orphan = get_orphan(rescue, listing->volume, rpc_args_text(item, "name"), now_ns);
+    if (!orphan)
+        return;
+    orphan->step.seen = true;
+    if (rescue_is_outdated(&orphan->step, listing->began_ns))
+        return;
+    orphan->settled = false;
+    orphan->step.ours = ours;
+    orphan->unwanted = !is_wanted(item);
+    orphan->step.deaths = (unsigned)json_integer_value(json_object_get(item, "deaths_next"));
+    mark_urgent(rescue, orphan, json_object_get(item, "owner"), now_ns);
+}
+
 static void
 listed(void *data, const struct rpc_answer *answer)
 {
@@ -326,7 +350,6 @@ listed(void *data, const struct rpc_answer *answer)
         return;
     struct volume *volume = volumes_find(rescue->config.volumes, listing->volume);
     struct looked *looked = get_looked(rescue, listing->volume);
-    uint64_t now_ns = clock_now_ns();
     const json_t *item;
     size_t i;
     if (looked)
@@ -337,22 +360,8 @@ listed(void *data, const struct rpc_answer *answer)
         return;
     for (struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
         orphan->step.seen = false;
-    json_array_foreach(answer->result, i, item) {
-        bool ours = volume && is_left_behind(rescue, volume, item);
-        if (!rpc_args_text(item, "name") || !(ours || rescue_needs_host(item, "")))
-            continue;
-        struct orphan *orphan = get_orphan(rescue, listing->volume, rpc_args_text(item, "name"), now_ns);
-        if (!orphan)
-            return;
-        orphan->step.seen = true;
-        if (rescue_is_outdated(&orphan->step, listing->began_ns))
-            continue;
-        orphan->settled = false;
-        orphan->step.ours = ours;
-        orphan->unwanted = !is_wanted(item);
-        orphan->step.deaths = (unsigned)json_integer_value(json_object_get(item, "deaths_next"));
-        mark_urgent(rescue, orphan, json_object_get(item, "owner"), now_ns);
-    }
+    json_array_foreach(answer->result, i, item)
+        note_record(listing, volume, item, "");
     forget_unseen(rescue, listing->volume);
     if (volume && !volume->lost)
         look_at_due(rescue, volume);
@@ -371,6 +380,67 @@ list(struct rescue *rescue, struct volume *volume, struct looked *looked)
     looked->listing = !volume_call(volume, "guest.list", NULL, CALL_MS, &callback);
     if (!looked->listing)
         free(listing);
+}
+
+/* An orphan whose record cannot be read is left to a listing, which reports that. */
+static void
+checked(void *data, const struct rpc_answer *answer)
+{
+    CLEANUP_FREE struct listing *check = data;
+    struct rescue *rescue = check->rescue;
+    if (rescue->stopped)
+        return;
+    struct volume *volume = volumes_find(rescue->config.volumes, check->volume);
+    struct looked *looked = get_looked(rescue, check->volume);
+    struct orphan *orphan = rescue_find_orphan(rescue, check->volume, check->guest);
+    for (struct orphan *other = rescue->orphans; other; other = other->next)
+        other->step.seen = other != orphan;
+    /* The volume's daemon takes a moment to see that a recovered host is not alive. */
+    bool recent = orphan && check->began_ns < orphan->step.since_ns + RESCUE_HOLD_MS * NS_PER_MS;
+    if (!answer->error)
+        note_record(check, volume, answer->result, recent ? orphan->host : "");
+    else if (looked && answer->error != -ENOENT)
+        looked->next_ns = 0;
+    forget_unseen(rescue, check->volume);
+    if (looked && looked->checking && --looked->checking == 0 && volume && !volume->lost)
+        look_at_due(rescue, volume);
+}
+
+static bool
+needs_check(const struct rescue *rescue, const struct orphan *orphan, const struct volume *volume)
+{
+    if (volume->failing_over)
+        return is_due(rescue, orphan, volume);
+    return !orphan->step.starting && strcmp(orphan->step.volume, volume->uuid) == 0;
+}
+
+/* Reads the records of the known orphans, and then starts those that are due. */
+static void
+check_orphans(struct rescue *rescue, struct volume *volume, struct looked *looked)
+{
+    size_t count = 0;
+    for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
+        count += needs_check(rescue, orphan, volume);
+    if (count)
+        looked->check_ns = clock_now_ns() + RESCUE_LIST_BUSY_MS * NS_PER_MS;
+    if (count > CHECKS_MAX) {
+        if (!looked->listing && !rescue_is_starting(rescue, volume->uuid))
+            list(rescue, volume, looked);
+        return;
+    }
+    for (const struct orphan *orphan = rescue->orphans; count && orphan; orphan = orphan->next) {
+        struct listing *check = needs_check(rescue, orphan, volume) ? malloc(sizeof *check) : NULL;
+        if (!check)
+            continue;
+        *check = (struct listing){ .rescue = rescue, .began_ns = clock_now_ns() };
+        text_copy(check->volume, volume->uuid);
+        text_copy(check->guest, orphan->step.guest);
+        const struct rpc_callback callback = { .done = checked, .data = check };
+        if (volume_call(volume, "guest.show", json_pack("{s:s}", "name", check->guest), CALL_MS, &callback))
+            free(check);
+        else
+            looked->checking++;
+    }
 }
 
 /* --- interface --------------------------------------------------------------------------------------------------- */
@@ -453,35 +523,38 @@ rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsi
     if (!looked)
         return;
     looked->next_ns = 0;
-    looked->death_ns = room->planned ? now_ns : 0;
+    if (by_us || !room->planned)        /* else rescue_host_failing() has seen the recovery */
+        looked->death_ns = room->planned ? now_ns : 0;
     if (!room->planned && !looked->listing)
         list(rescue, volume, looked);
 }
 
 void
-rescue_host_failing(struct rescue *rescue, const char *host, const struct volume *volume)
+rescue_host_failing(struct rescue *rescue, const char *host, struct volume *volume)
 {
     struct looked *looked = get_looked(rescue, volume->uuid);
     json_t *planned = rescue->config.planned(rescue->config.context, host, volume->uuid);
-    if (looked && planned)
+    if (looked && planned) {
         looked->death_ns = clock_now_ns();
+        volume->failing_over = true;
+    }
     json_decref(planned);
 }
 
-/* A listing reads every run record, and takes the LUN and the guests' folders from the starts.  So it waits for them, unless a guest
- * needs it. */
+/* Background work would take the LUN and the guests' folders from the starts. */
 static bool
-must_wait(const struct rescue *rescue, const struct looked *looked, uint64_t now_ns)
+is_failing_over(const struct rescue *rescue, const struct looked *looked, uint64_t now_ns)
 {
     uint64_t age_ms = now_ns > looked->death_ns ? (now_ns - looked->death_ns) / NS_PER_MS : 0;
-    if (!looked->death_ns || age_ms >= PACE_PATIENCE_MS)
+    if (!looked->death_ns || age_ms >= RESCUE_YIELD_MS)
         return false;
-    if (rescue_is_starting(rescue, looked->volume))
+    if (age_ms < RESCUE_HOLD_MS || rescue_is_starting(rescue, looked->volume))
         return true;
-    for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
-        if (orphan->step.urgent && !orphan->settled && !orphan->step.starting && strcmp(orphan->step.volume, looked->volume) == 0)
-            return false;
-    return age_ms < RESCUE_HOLD_MS || rescue->config.is_busy_elsewhere(rescue->config.context, looked->volume);
+    for (const struct orphan *orphan = rescue->orphans; orphan && age_ms < PACE_PATIENCE_MS; orphan = orphan->next)
+        if (orphan->step.urgent && !orphan->settled && !orphan->step.starting && !orphan->reason[0] &&
+            orphan->step.tries <= RETRIES_HELD && strcmp(orphan->step.volume, looked->volume) == 0)
+            return true;
+    return rescue->config.is_busy_elsewhere(rescue->config.context, looked->volume);
 }
 
 /* How soon to look at a volume again. */
@@ -491,9 +564,6 @@ look_pause_ms(const struct rescue *rescue, const char *volume, uint64_t now_ns)
     for (size_t i = 0; i < RECOVERED_MAX; i++)
         if (rescue->recovered[i].until_ns > now_ns && !rescue->recovered[i].planned && strcmp(rescue->recovered[i].volume, volume) == 0)
             return RESCUE_LIST_URGENT_MS;
-    for (const struct orphan *orphan = rescue->orphans; orphan; orphan = orphan->next)
-        if (strcmp(orphan->step.volume, volume) == 0)
-            return RESCUE_LIST_BUSY_MS;
     return RESCUE_LIST_MS;
 }
 
@@ -504,7 +574,12 @@ rescue_tick(struct rescue *rescue, uint64_t now_ns)
     rescue_pump(rescue);
     for (struct volume *volume = volumes_first(rescue->config.volumes); volume; volume = volume->next) {
         struct looked *looked = volume->known && !volume->lost && !volume->read_only ? get_looked(rescue, volume->uuid) : NULL;
-        if (!looked || looked->listing || now_ns < looked->next_ns || !self.armed || must_wait(rescue, looked, now_ns))
+        volume->failing_over = looked && is_failing_over(rescue, looked, now_ns);
+        if (!looked || !self.armed)
+            continue;
+        if (!looked->checking && now_ns >= looked->check_ns)
+            check_orphans(rescue, volume, looked);
+        if (looked->listing || now_ns < looked->next_ns || volume->failing_over)
             continue;
         uint64_t pause_ms = look_pause_ms(rescue, volume->uuid, now_ns);
         looked->next_ns = now_ns + pause_ms * NS_PER_MS;

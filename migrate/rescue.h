@@ -6,6 +6,7 @@
  *      rescue_tick()  every few seconds, volume by volume: guest.list             >  place -> queue -> start here, or failover.start
  *
  * A plan only says where to look: each guest's run record is read before its start.  The listing finds what no plan has told.
+ * It reads every guest of the volume, so it waits for a failover; known orphans are followed, and retried, by their own records.
  *
  * A guest counts as an orphan if it is wanted running and its run record is free, or names a life of a host that is over (a record that
  * is being handed over to a living host is that host's to accept).  Or if it names this life of this host, which does not run it: the
@@ -24,9 +25,10 @@
 #include "migrate/volumes.h"
 
 #define RESCUE_LIST_MS      10000       /* between two looks at a volume */
-#define RESCUE_LIST_BUSY_MS 1000        /* the same while there are orphans */
-#define RESCUE_LIST_URGENT_MS 250       /* the same just after we have recovered a host of it */
+#define RESCUE_LIST_BUSY_MS 1000        /* between two looks at the records of its orphans */
+#define RESCUE_LIST_URGENT_MS 250       /* between two listings after we have recovered a host without a plan */
 #define RESCUE_HOLD_MS      5000        /* without one, around the recovery of a host whose plan is known */
+#define RESCUE_YIELD_MS     120000      /* the longest wait for the starts of another host */
 
 struct rescue;
 
@@ -63,7 +65,7 @@ void rescue_close(struct rescue *rescue);
 /* The guests that 'host' had in 'slot' of 'volume' are ours to see to, now.  'by_us': we have just recovered that slot. */
 void rescue_host(struct rescue *rescue, const char *host, struct volume *volume, unsigned slot, bool by_us);
 /* Some host is about to restart the guests that 'host' has on 'volume'. */
-void rescue_host_failing(struct rescue *rescue, const char *host, const struct volume *volume);
+void rescue_host_failing(struct rescue *rescue, const char *host, struct volume *volume);
 /* Returns the volumes with starts in the queue: { UUID: true }. */
 json_t *rescue_busy_volumes(const struct rescue *rescue);
 /* To be called every 50 to 250 ms. */

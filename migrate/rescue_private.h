@@ -30,6 +30,8 @@ struct rescue {
         uint64_t next_ns;
         uint64_t death_ns; /* a host whose plan is known was recovered then; 0: none */
         bool listing;
+        uint64_t check_ns; /* the records of its orphans are read next then */
+        unsigned checking; /* such reads in progress */
         bool left_out;  /* the last list did not show all guests */
         json_t *unseen; /* what it left out, if the one before did so, too (unseen.h), or NULL */
     } looked[VOLUME_SLOTS_MAX];
@@ -55,7 +57,7 @@ bool rescue_needs_host(const json_t *record, const char *dead);
 void rescue_enqueue(struct rescue *rescue, struct orphan *orphan, json_t *spec, bool unread);
 /* Begins the starts that are due. */
 void rescue_pump(struct rescue *rescue);
-/* Whether a start of a guest of 'volume' is in progress. */
+/* Whether a start of a guest of 'volume' is in progress, and does not seem to hang. */
 bool rescue_is_starting(const struct rescue *rescue, const char *volume);
 /* Adds the guests in the queue to an array of residents (placing.h). */
 void rescue_add_queued(const struct rescue *rescue, json_t *residents);

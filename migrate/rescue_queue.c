@@ -2,6 +2,7 @@
 /* The starts that failover has decided on, here and on other hosts, paced by start_pace.h. */
 #include "migrate/rescue_private.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -24,7 +25,8 @@ struct start {
     struct pace_item pace; /* has the guest's name and the target */
     const char *volume;
     char from[RESCUE_NAME_MAX]; /* the failed host; empty: not known */
-    bool unread;
+    bool unread;   /* its run record has not shown yet that it needs a host */
+    bool scanning; /* its folder is being read meanwhile */
 };
 
 /* --- a start on this host --------------------------------------------------------------------- */
@@ -91,9 +93,11 @@ local_looked(void *arg)
         local->done(local->arg, error, why[0] ? why : bot_strerror(error));
 }
 
-/* 'done' is called exactly once, possibly before this returns. */
+/* 'done' is called exactly once, possibly before this returns.  'scanned': the caller is the
+ * callback of a guest_host_look() at it. */
 static void
-start_here(struct rescue *rescue, const char *guest, const char *uuid, guest_done *done, void *arg)
+start_here(struct rescue *rescue, const char *guest, const char *uuid, bool scanned,
+           guest_done *done, void *arg)
 {
     const struct volume *volume = volumes_find(rescue->config.volumes, uuid);
     char why[GUEST_WHY_SIZE] = "the guest's volume is not mounted here";
@@ -106,6 +110,10 @@ start_here(struct rescue *rescue, const char *guest, const char *uuid, guest_don
         *local = (struct local_start){ .rescue = rescue, .done = done, .arg = arg };
         snprintf(local->guest, sizeof local->guest, "%s", guest);
         text_copy(local->mount_point, volume->mount_point);
+    }
+    if (local && scanned) {
+        local_looked(local);
+        return;
     }
     if (!local || guest_host_look(rescue->config.guests, local->mount_point,
                                   (const char *const[]){ local->guest }, 1, local_looked, local)) {
@@ -129,7 +137,7 @@ on_start(struct rpc_request *request, json_t *args, void *rescue)
     if (!rpc_args_text(args, "guest") || !rpc_args_text(args, "volume"))
         rpc_request_error(request, BOT_EREFUSED, "\"guest\" or \"volume\" is missing");
     else
-        start_here(rescue, json_text(args, "guest"), json_text(args, "volume"), started_for,
+        start_here(rescue, json_text(args, "guest"), json_text(args, "volume"), false, started_for,
                    request);
 }
 
@@ -154,7 +162,7 @@ orphan_of(const struct start *start)
     return rescue_find_orphan(start->rescue, start->volume, start->pace.name);
 }
 
-/* Ends it without an attempt.  Unless it is 'settled', the next listing sees to the guest. */
+/* Ends it without an attempt.  Unless it is 'settled', rescue_tick() sees to the guest. */
 static void
 withdraw(struct start *start, bool settled)
 {
@@ -182,7 +190,7 @@ log_end(const char *guest, const char *to, int error, const char *why)
 }
 
 /* After a failure the guest is wanted as before (guest_rescue()), unless somebody has stopped it
- * meanwhile: the next listing tells. */
+ * meanwhile: its record tells. */
 static void
 start_ended(void *arg, int error, const char *why)
 {
@@ -232,7 +240,7 @@ order(struct start *start)
     log_note("failover: guest %s of %s: to be started on %s", guest,
              start->from[0] ? start->from : "a dead host", to);
     if (strcmp(to, config->self) == 0) {
-        start_here(start->rescue, guest, start->volume, start_ended, start);
+        start_here(start->rescue, guest, start->volume, start->scanning, start_ended, start);
         return;
     }
     const struct rpc_callback callback = { .done = started_there, .data = start };
@@ -256,11 +264,26 @@ on_record(void *data, const struct rpc_answer *answer)
         orphan->step.deaths = (unsigned)json_number(answer->result, "deaths_next");
     if (needed &&
         !rescue_is_too_often(&orphan->step, (uint64_t)json_number(start->spec, "limit"))) {
-        order(start);
+        start->unread = false;
+        if (!start->scanning)
+            order(start);
         return;
     }
     withdraw(start, orphan && !needed);
     rescue_pump(rescue);
+}
+
+/* If the record takes longer than the folder, the start reads the folder again. */
+static void
+on_scanned(void *arg)
+{
+    struct start *start = arg;
+    if (start->rescue->stopped)
+        return;
+    if (!start->unread)
+        order(start);
+    start->scanning = false;
+    rescue_pump(start->rescue);
 }
 
 static void
@@ -275,6 +298,9 @@ begin(struct start *start)
              volume_call(volume, "guest.show", json_pack("{s:s}", "name", start->pace.name),
                          RESCUE_CALL_MS, &callback))
         withdraw(start, false);
+    else if (strcmp(start->pace.host, start->rescue->config.self) == 0)
+        start->scanning = !guest_host_look(start->rescue->config.guests, volume->mount_point,
+                                           &start->pace.name, 1, on_scanned, start);
 }
 
 /* --- the queue -------------------------------------------------------------------------------- */
@@ -337,7 +363,7 @@ rescue_pump(struct rescue *rescue)
     for (struct start *start = rescue->starts; start; start = start->next) {
         if (!armed && start->pace.state == PACE_WAITING)
             withdraw(start, false);
-        open = open || is_open(start);
+        open = open || is_open(start) || start->scanning;
     }
     if (!open)
         rescue_clear_queue(rescue);
@@ -358,7 +384,8 @@ bool
 rescue_is_starting(const struct rescue *rescue, const char *volume)
 {
     for (const struct start *start = rescue->starts; start; start = start->next)
-        if (start->pace.state == PACE_STARTING && strcmp(start->volume, volume) == 0)
+        if (start->pace.state == PACE_STARTING && strcmp(start->volume, volume) == 0 &&
+            clock_now_ms() - start->pace.since_ms < array_time_scale(PACE_PATIENCE_MS))
             return true;
     return false;
 }

@@ -41,6 +41,7 @@ struct volume {
     char lost_why[256];
     uint64_t suspended_ns;          /* all paths are down, and I/O waits since then; 0: not so */
     bool asking, outdated;          /* volume.status is under way; an event has come since it was sent */
+    bool failing_over;              /* guests are being restarted, or about to be: background work waits; rescue.c keeps it */
     bool starts_wait;               /* guests with start = auto are started when the host's maintenance ends */
     char label[64], uuid[37], zone[64], mount_point[VOLUME_PATH_SIZE], source[VOLUME_PATH_SIZE];
     char rejoin[VOLUME_OPTIONS_SIZE];   /* options to mount it with again when it was lost; "" = nobody shall */

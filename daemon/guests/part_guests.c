@@ -607,9 +607,10 @@ static void
 on_channel(void *self, const char *host, bool up)
 {
     struct guests *guests = self;
-    (void)host;
     if (up)
         failover_reached(guests->failover);
+    else
+        failover_lost(guests->failover, host);
 }
 
 static void
@@ -629,7 +630,8 @@ on_inventory(void *self, const struct inventory_table *table)
     size_t running = 0;
     for (size_t i = 0; i < table->host_count; i++)
         running += json_object_size(json_object_get(table->hosts[i].report, "guests"));
-    guests_watch_tick(guests->watch, running);
+    if (!failover_is_busy(guests->failover))
+        guests_watch_tick(guests->watch, running);
 }
 
 const struct agent_part part_guests = {

@@ -16,7 +16,6 @@
 #define CALL_MS 30000
 #define READS_MAX 4         /* at a time, per volume */
 #define YIELD_MS 30000      /* the longest time without a background round */
-#define LOST_MS 4000        /* for which the guests of a failed host are left to failover */
 #define OLD_PERIOD_MS 10000 /* an old mount.botella reads every guest for a listing */
 
 struct reading {
@@ -147,13 +146,18 @@ reader_read_now(struct reader *reader, struct inventory_entry *entry)
     start_read(reader, entry, true);
 }
 
+/* Each host begins at another guest, so that they share the reading of many new folders. */
 static void
-start_due(struct reader *reader, enum inventory_due due)
+start_due(struct reader *reader, enum inventory_due due, bool known_only)
 {
     const struct inventory_table *table = reader->readers->table;
+    const struct inventory_host *self = inventory_table_host(table, table->self);
+    size_t rank = self ? (size_t)(self - table->hosts) : 0;
+    size_t first = rank ? table->count * rank / table->host_count : 0;
     for (size_t i = 0; i < table->count && reader->reading < READS_MAX; i++) {
-        struct inventory_entry *entry = table->entries[i];
-        if (entry->due == due && !entry->reading && is_of(reader, entry))
+        struct inventory_entry *entry = table->entries[(first + i) % table->count];
+        if (entry->due == due && !entry->reading && is_of(reader, entry) &&
+            (entry->facts || !known_only))
             start_read(reader, entry, false);
     }
 }
@@ -265,7 +269,7 @@ static void
 background_round(struct reader *reader, const struct volume *volume)
 {
     const struct inventory_table *table = reader->readers->table;
-    bool swept = false, lost = false;
+    bool swept = false;
     size_t start = reader->sweep;
     reader->next_ms = clock_now_ms() + (reader->old_daemon ? OLD_PERIOD_MS : READER_PERIOD_MS);
     reader->round_ms = clock_now_ms();
@@ -275,21 +279,14 @@ background_round(struct reader *reader, const struct volume *volume)
         struct inventory_entry *entry = table->entries[at];
         if (!is_of(reader, entry) || entry->due || entry->reading)
             continue;
-        if (entry->unread) {
+        if (entry->unread || has_lost_owner(volume, entry)) {
             entry->due = INVENTORY_DUE_LATER;
-        } else if (has_lost_owner(volume, entry)) {
-            /* Every host's read would take locks that the restart has to ask back. */
-            lost = true;
-            if (reader->lost_ms && clock_now_ms() - reader->lost_ms >= LOST_MS)
-                entry->due = INVENTORY_DUE_LATER;
         } else if (entry->facts && !swept) {
             entry->due = INVENTORY_DUE_LATER;
             reader->sweep = at + 1;
             swept = true;
         }
     }
-    if (!lost || !reader->lost_ms)
-        reader->lost_ms = lost ? clock_now_ms() : 0;
 }
 
 /* An old mount.botella tells no definitions, and a read-only mount cannot tell which owners are
@@ -353,14 +350,16 @@ readers_work(struct readers *readers)
         follow_mount(reader, volume);
         if (!volume || !reader->mounted)
             continue;
-        if (clock_now_ms() >= reader->next_ms)
+        bool yields = volume->failing_over && reader->loaded;
+        if (!yields && clock_now_ms() >= reader->next_ms)
             background_round(reader, volume);
         if (reader->wanted && !reader->asked_ms)
             start_listing(reader);
         if (!reader->loaded)
             continue;
-        start_due(reader, INVENTORY_DUE_NOW);
-        start_due(reader, INVENTORY_DUE_LATER);
+        start_due(reader, INVENTORY_DUE_NOW, yields && !readers->waiting);
+        if (!yields)
+            start_due(reader, INVENTORY_DUE_LATER, false);
     }
 }
 

@@ -4,7 +4,8 @@
  *
  * It asks mount.botella's control socket and never touches the mount, which would make `umount`
  * fail now and then.  When nothing happens, each volume costs one look at the folder vms/ and the
- * read of one guest per READER_PERIOD_MS, however many guests there are.
+ * read of one guest per READER_PERIOD_MS, however many guests there are.  During a failover it
+ * reads only guests that have changed, and what a call waits for.
  */
 #ifndef BOTELLA_DAEMON_INVENTORY_READER_H
 #define BOTELLA_DAEMON_INVENTORY_READER_H
@@ -35,7 +36,6 @@ struct reader {
     uint64_t round_ms; /* of the last one */
     uint64_t since;    /* ticket at the time of the mount */
     uint64_t event_ms; /* a host has come or gone then, and failover has not listed it since */
-    uint64_t lost_ms;  /* some guest has had a failed owner since then; 0: none has */
     unsigned reading;  /* guests being read */
     size_t sweep;      /* index in the table of the guest that is read next */
 };
@@ -46,6 +46,7 @@ struct readers {
     struct reader *first;
     void (*progress)(void *arg); /* an answer has come */
     void *arg;
+    unsigned waiting; /* calls that wait for new folders to be read */
     bool stopped;
 };
 

@@ -200,6 +200,8 @@ apply_item(struct inventory_table *table, const json_t *item, bool all)
     bool wins = (uint64_t)version > entry->version ||
                 ((uint64_t)version == entry->version && strcmp(origin, entry->origin) > 0);
     bool concurrent = (uint64_t)version == entry->version;
+    if (wins && !known && !all && facts && entry->unread)
+        entry->due = INVENTORY_NOT_DUE; /* a new folder: one host's read serves all */
     if (wins) {
         store(table, entry, facts, (uint64_t)version, origin);
         entry->seen = inventory_table_ticket(table);

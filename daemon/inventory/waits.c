@@ -103,6 +103,7 @@ inventory_check_waits(struct inventory *inventory)
             continue;
         }
         *link = wait->next;
+        inventory->readers.waiting -= wait->kind != PUBLISH;
         end(inventory, wait);
         free(wait);
         if (!inventory->readers.stopped && clock_now_ms() > until_ms) {
@@ -132,6 +133,7 @@ begin(struct inventory *inventory, enum kind kind, uint64_t limit_ms, void (*don
     while (*last)
         last = &(*last)->next;
     *last = wait;
+    inventory->readers.waiting += kind != PUBLISH;
     for (struct reader *reader = inventory->readers.first; reader; reader = reader->next)
         reader->wanted = reader->wanted || kind != PUBLISH;
     inventory_kick(inventory);

@@ -393,7 +393,7 @@ plan_tick(struct plan *plan, const struct inventory_table *table)
     bool due = plan->changed_ms
                    ? (!changing && !survey.starting) || now_ms - plan->changed_ms >= SETTLE_MS
                    : now_ms - plan->asked_ms >= PLAN_ASK_MS;
-    if (any && due && !plan->refreshing)
+    if (any && due && !plan->refreshing && !failover_is_busy(plan->guests->failover))
         (void)!plan_refresh(plan, NULL, NULL);
     place(plan);
 }
@@ -578,7 +578,7 @@ plan_of_host(struct plan *plan, const char *name, const char *uuid)
 bool
 plan_is_busy_elsewhere(struct plan *plan, const char *volume)
 {
-    const struct inventory_table *table = inventory_table(plan->guests->agent->inventory);
+    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
     for (size_t i = 0; i < table->host_count; i++) {
         const struct inventory_host *host = &table->hosts[i];
         if (json_object_get(json_object_get(host->report, "restarting"), volume) &&

@@ -197,7 +197,7 @@ random_clusters_keep_the_rules(void **state)
 }
 
 static void
-the_first_has_a_head_start(void **state)
+guests_start_together_by_priority(void **state)
 {
     struct pace_item items[] = { { "a", "h", .priority = 1 },
                                  { "b", "h", .priority = 3 },
@@ -205,9 +205,7 @@ the_first_has_a_head_start(void **state)
     (void)state;
     assert_int_equal(pace_next(items, 3, 0), 1);
     items[1].state = PACE_STARTING;
-    assert_int_equal(pace_next(items, 3, PACE_HEAD_MS - 1), -1);
-    assert_int_equal(pace_next(items, 3, PACE_HEAD_MS), 2);
-    items[1].state = PACE_STARTED;
+    assert_int_equal(pace_next(items, 3, 0), 2);
     items[2].state = PACE_STARTING;
     assert_int_equal(pace_next(items, 3, 1), 0);
 }
@@ -276,7 +274,7 @@ main(void)
         cmocka_unit_test(objections_and_queued_guests_count),
         cmocka_unit_test(priority_gets_memory_and_order_starts),
         cmocka_unit_test(random_clusters_keep_the_rules),
-        cmocka_unit_test(the_first_has_a_head_start),
+        cmocka_unit_test(guests_start_together_by_priority),
         cmocka_unit_test(a_hanging_start_holds_nobody_for_ever),
         cmocka_unit_test(random_starts_keep_order_and_limits),
     };
