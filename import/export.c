@@ -62,7 +62,7 @@ read_definition(struct exporter *exporter)
     snprintf(exporter->folder, sizeof exporter->folder, "%s/vms/%s",
              member_text(args, "mount_point"), member_text(args, "guest"));
     json_object_foreach(json_object_get(args, "volumes"), label, mount_point)
-        (void)guest_paths_set_volume(json_string_value(mount_point), label);
+        (void)guest_paths_set_volume(json_string_value(mount_point), label, "");
     watch(exporter, paths_join(exporter->folder, "run.json", path));
     int error = guest_conf_read(paths_join(exporter->folder, GUEST_CONF_NAME, path),
                                 &(struct guest_conf_report){ guest_conf_collect, &collected },
@@ -83,8 +83,8 @@ add_disk(struct exporter *exporter, unsigned n)
         return 0;
     }
     if (error)
-        return WHY(why, error, "disk.%u: its volume %s is not mounted on this host", n,
-                   exporter->conf.disks[n].volume);
+        return WHY(why, error, "disk.%u: its volume %s is not mounted on this host, or of another zone",
+                   n, exporter->conf.disks[n].volume);
     /* QEMU's user can write to the folder: a link in it must not be followed. */
     if (lstat(path, &st) || !realpath(path, exporter->sources[exporter->count]))
         return WHY_ERRNO(why, path);

@@ -21,12 +21,17 @@ foreign_find(struct foreign_disks *foreign, const char *directory)
     if (!conf || guest_conf_read(path, NULL, conf))
         return 0;
     text_lower(conf->uuid);
+    const char *zone = json_text(backup_job_volume(foreign->job, foreign->home), "zone");
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
         struct foreign_disk *found = &foreign->disks[n];
         if (!disk->present || disk->lun[0] || !disk->volume[0])
             continue;
         found->volume = backup_job_volume(foreign->job, disk->volume);
+        if (found->volume && strcmp(json_text(found->volume, "zone"), zone) != 0)
+            return backup_fail(&foreign->job->why, BOT_EZONE,
+                               "disk.%u is on volume %s, which belongs to another zone", n,
+                               disk->volume);
         if (!found->volume && disk->backup)
             return backup_fail(&foreign->job->why, BOT_EREFUSED,
                                "disk.%u is on volume %s, which is not mounted on host %s; mount "

@@ -62,7 +62,7 @@ guests_zone(void *context, const char *mount_point, const struct guest_conf *con
 void
 guests_disks_came(const struct volume *volume)
 {
-    if (guest_paths_set_volume(volume->mount_point, volume->label))
+    if (guest_paths_set_volume(volume->mount_point, volume->label, volume->zone))
         log_err("volume %s cannot hold disks of other volumes' guests: no memory", volume->label);
 }
 
@@ -75,6 +75,6 @@ end_if_on(void *label, struct guest *guest)
 void
 guests_disks_gone(struct guests *guests, struct volume *volume)
 {
-    guest_paths_set_volume(volume->mount_point, NULL);
+    guest_paths_set_volume(volume->mount_point, NULL, "");
     guest_host_each(guests->host, end_if_on, volume->label);
 }

@@ -146,9 +146,10 @@ prepare_export(struct transfer *transfer, json_t *args)
     error = use_volume(transfer, entry->volume, args);
     if (error)
         return error;
+    const struct volume *home = volumes_find(agent->volumes, entry->volume);
     json_t *mounted = json_object();
     for (const struct volume *volume = volumes_first(agent->volumes); volume; volume = volume->next)
-        if (volume->known && !volume->lost)
+        if (volume->known && !volume->lost && home && strcmp(volume->zone, home->zone) == 0)
             member_set_text(mounted, volume->label, volume->mount_point);
     json_object_set_new(args, "volumes", mounted);
     member_set_text(args, "guest", entry->name);

@@ -16,6 +16,12 @@ const char *
 move_mount(struct change *change, const char *label)
 {
     const json_t *volume = change_find(change->volumes, "label", label);
+    const json_t *home = change_volume(change, change->volume);
+    /* The label may come from a journal, which any host of the guest's volume can write. */
+    if (volume && home && strcmp(json_text(volume, "zone"), json_text(home, "zone")) != 0) {
+        change_fail(change, BOT_EZONE, "volume %s belongs to another zone", label);
+        return NULL;
+    }
     if (!volume)
         change_fail(change, -ENODEV, "volume %s is not mounted for writing on its host", label);
     return rpc_args_text(volume, "mount_point");

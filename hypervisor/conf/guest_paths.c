@@ -11,7 +11,7 @@
 
 struct mounted {
     struct mounted *next;
-    char label[GUEST_NAME_SIZE], mountpoint[GUEST_PATH_SIZE];
+    char label[GUEST_NAME_SIZE], zone[GUEST_NAME_SIZE], mountpoint[GUEST_PATH_SIZE];
 };
 
 /* Mounts are a property of the process, and every thread that opens a disk needs them. */
@@ -19,7 +19,7 @@ static pthread_mutex_t mutex = PTHREAD_MUTEX_INITIALIZER;
 static struct mounted *mounts;
 
 int
-guest_paths_set_volume(const char *mountpoint, const char *label)
+guest_paths_set_volume(const char *mountpoint, const char *label, const char *zone)
 {
     struct mounted *added = label ? calloc(1, sizeof *added) : NULL;
     if (label && !added)
@@ -33,6 +33,7 @@ guest_paths_set_volume(const char *mountpoint, const char *label)
         *link = old->next;
     if (added) {
         text_copy(added->label, label);
+        text_copy(added->zone, zone);
         text_copy(added->mountpoint, mountpoint);
         added->next = mounts;
         mounts = added;
@@ -42,9 +43,23 @@ guest_paths_set_volume(const char *mountpoint, const char *label)
     return 0;
 }
 
-/* Returns the length of the path, or -ENODEV. */
+static bool
+is_of_other_zone(const struct mounted *target, const char *folder)
+{
+    const struct mounted *home = NULL;
+    for (const struct mounted *mount = mounts; mount; mount = mount->next) {
+        size_t length = strlen(mount->mountpoint);
+        if (strncmp(folder, mount->mountpoint, length) == 0 && folder[length] == '/' &&
+            (!home || length > strlen(home->mountpoint)))
+            home = mount;
+    }
+    return home && target->zone[0] && strcmp(home->zone, target->zone) != 0;
+}
+
+/* Returns the length of the path, -ENODEV or BOT_EZONE. */
 static int
-foreign_path(const struct guest_conf *conf, const struct guest_disk *disk, char *to, size_t size)
+foreign_path(const char *folder, const struct guest_conf *conf, const struct guest_disk *disk,
+             char *to, size_t size)
 {
     char uuid[sizeof conf->uuid];
     int length = -ENODEV;
@@ -53,8 +68,10 @@ foreign_path(const struct guest_conf *conf, const struct guest_disk *disk, char 
     pthread_mutex_lock(&mutex);
     for (const struct mounted *mount = mounts; mount && length < 0; mount = mount->next)
         if (strcmp(mount->label, disk->volume) == 0)
-            length = snprintf(to, size, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount->mountpoint, uuid,
-                              disk->file);
+            length = is_of_other_zone(mount, folder)
+                         ? BOT_EZONE
+                         : snprintf(to, size, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount->mountpoint,
+                                    uuid, disk->file);
     pthread_mutex_unlock(&mutex);
     return length;
 }
@@ -65,7 +82,7 @@ guest_disk_path(const char *folder, const struct guest_conf *conf, unsigned n, c
 {
     const struct guest_disk *disk = &conf->disks[n];
     int length = disk->lun[0]      ? -ENOTBLK
-                 : disk->volume[0] ? foreign_path(conf, disk, to, size)
+                 : disk->volume[0] ? foreign_path(folder, conf, disk, to, size)
                                    : snprintf(to, size, "%s/%s", folder, disk->file);
     if (length >= 0 && (size_t)length < size)
         return 0;

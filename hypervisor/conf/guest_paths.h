@@ -13,10 +13,11 @@
 
 /* Notes that the volume 'label' is mounted at 'mountpoint'; a 'label' of NULL: nothing is mounted
  * there any more.  Returns 0 or -ENOMEM. */
-int guest_paths_set_volume(const char *mountpoint, const char *label);
+int guest_paths_set_volume(const char *mountpoint, const char *label, const char *zone);
 
 /* Writes the path of disk 'n' of the guest in 'folder' into 'to'.  Returns 0, -ENODEV (its volume
- * is not mounted), -ENOTBLK (it is a LUN) or -ENAMETOOLONG; 'to' is empty then. */
+ * is not mounted), BOT_EZONE (it is of another zone), -ENOTBLK (it is a LUN) or -ENAMETOOLONG;
+ * 'to' is empty then. */
 int guest_disk_path(const char *folder, const struct guest_conf *conf, unsigned n, char *to,
                     size_t size) BOT_CHECK_RESULT;
 

@@ -350,7 +350,7 @@ set_up(void **state)
     (void)state;
     survey = json_pack("{s:[{s:s, s:s}, {s:s, s:s}]}", "volumes", "label", "one", "mount_point",
                        "one", "label", "two", "mount_point", "two");
-    return !mkdtemp(top) || chdir(top) || guest_paths_set_volume("two", "two");
+    return !mkdtemp(top) || chdir(top) || guest_paths_set_volume("two", "two", "");
 }
 
 static int

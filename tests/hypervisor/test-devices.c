@@ -188,11 +188,11 @@ disks_on_other_volumes(void **state)
     (void)state;
     assert_int_equal(resolve(HEAD "disk.0.file = a\ndisk.1.file = a\ndisk.1.volume = cold\n"), 0);
     assert_int_equal(guest_disk_path("/g", &config.conf, 1, path, sizeof path), -ENODEV);
-    assert_int_equal(guest_paths_set_volume("/cold", "cold"), 0);
+    assert_int_equal(guest_paths_set_volume("/cold", "cold", ""), 0);
     assert_int_equal(guest_disk_path("/g", &config.conf, 1, path, sizeof path), 0);
     assert_string_equal(path, "/cold/disks/" UUID "/a");
     assert_int_equal(guest_disk_path("/g", &config.conf, 1, path, 8), -ENAMETOOLONG);
-    assert_int_equal(guest_paths_set_volume("/cold", NULL), 0);
+    assert_int_equal(guest_paths_set_volume("/cold", NULL, ""), 0);
     assert_int_equal(guest_disk_path("/g", &config.conf, 1, path, sizeof path), -ENODEV);
 }
 

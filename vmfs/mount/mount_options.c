@@ -28,7 +28,8 @@ static const char *const ignored[] = {
     "silent", "loud", "comment", "allow_other", "default_permissions",
 };
 
-static const char *const for_kernel[] = { "nosuid", "suid", "nodev", "dev", "noexec", "exec", "sync", "dirsync" };
+static const char *const for_kernel[] = { "nosuid", "suid", "nodev", "dev", "noexec", "exec", "sync", "dirsync",
+                                          "nosymfollow" };
 
 static bool
 is_in(const char *const *list, size_t count, const char *word)
@@ -201,6 +202,10 @@ mount_options_parse(int argc, char **argv, struct mount_options *ret_options, ch
     int err = lists && options.given ? take_list(&options, lists, why, why_size) : -ENOMEM;
     if (!err && options.range_locks && options.local_locks) {
         snprintf(why, why_size, "the options range-locks and local-locks cannot be combined");
+        err = -EINVAL;
+    }
+    if (!err && !options.remount && strstr(options.kernel, "nosymfollow")) {
+        snprintf(why, why_size, "the option nosymfollow is only for a remount");
         err = -EINVAL;
     }
     bool asks = options.help || options.version;
