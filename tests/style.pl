@@ -137,6 +137,16 @@ sub check_decisions {
     $tell->($-[0]) while $text =~ /\b(?:message|why|\w+\.text)\??\.(?:includes|startsWith|endsWith|match)\(|\.test\([\w.?]*message\)/g;
 }
 
+# Outside hypervisor/qemu/, a QMP command comes from a typed function.  The guest agent has its own protocol.
+sub check_qmp {
+    my ($file, @lines) = @_;
+    my $raw = qr/\bqmp_(send|send_at_once|command)\s*\(|struct qmp_command(\)| \w+ =) ?\{|"(query|blockdev|qom)-[a-z-]+\\?"/;
+    for my $n (0 .. $#lines) {
+        tell_wrong($file, $n + 1, "only hypervisor/qemu/ speaks QMP; add a function to qmp_command.h")
+            if $lines[$n] =~ $raw || ($lines[$n] =~ /"execute\\?"/ && $file !~ m{^hypervisor/agent/});
+    }
+}
+
 sub check_c {
     my ($file, $text, $lines) = @_;
     my $test = $file =~ m{^tests/};
@@ -145,6 +155,7 @@ sub check_c {
     check_includes($file, @$lines);
     check_single_writer($file, $text) if !$test && $file ne 'hypervisor/conf/guest_update.c';
     check_decisions($file, $text) if exists $rank{ $file =~ s{/.*}{}r } && !$reads_messages{$file};
+    check_qmp($file, @$lines) if $file !~ m{^(tests|lab|bench|hypervisor/qemu)/};
     check_guard($file, $text) if $file =~ /\.h$/;
     my $most = $budget{$test ? 'testfile' : 'file'};
     tell_wrong($file, scalar @$lines, @$lines . " lines; $most are the limit") if @$lines > $most;

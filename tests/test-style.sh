@@ -47,3 +47,4 @@ printf '# SPDX-License-Identifier: GPL-2.0-or-later\necho "not ok 1"\nexit 0\n' 
 printf '# SPDX-License-Identifier: GPL-2.0-or-later\nset -o pipefail\na | grep -q b\n' | complains 'behind a pipe' lun/bad.sh
 printf '# SPDX-License-Identifier: GPL-2.0-or-later\nif true; then\n' | complains 'bash -n' lun/bad.sh
 printf '=head1 NAME\n\n=over\n\n=head2 X\n' | complains 'podchecker' docs/man/bad.8.pod
+printf '%s\nint a = qmp_send(q, "stop");\n' "$spdx" | complains 'speaks QMP' cli/bad.c
