@@ -182,13 +182,6 @@ ask_socket(struct command *command, const char *path, const char *verb, json_t *
 }
 
 int
-command_call_socket(struct command *command, const char *path, const char *verb, json_t *args, uint64_t timeout_ms,
-                    json_t **ret_result)
-{
-    return ask_socket(command, path, verb, args, timeout_ms, true, ret_result);
-}
-
-int
 command_ask_socket(struct command *command, const char *path, const char *verb, json_t *args, uint64_t timeout_ms,
                    json_t **ret_result)
 {

@@ -46,9 +46,6 @@ bool command_has(const struct command *command, const char *name);
 /* Calls 'verb' of botellad ('args' is taken over), showing progress.  '*ret_result' is the caller's.  Returns 0, or
  * the exit code after having told on stderr what is wrong. */
 int command_call(struct command *command, const char *verb, json_t *args, json_t **ret_result);
-/* The same through any socket, without words when there is nobody: then -ENOENT or -ECONNREFUSED. */
-int command_call_socket(struct command *command, const char *path, const char *verb, json_t *args,
-                        uint64_t timeout_ms, json_t **ret_result);
 
 /* The same, never with words: the caller has its own.  Returns 0 or the error. */
 int command_ask_socket(struct command *command, const char *path, const char *verb, json_t *args, uint64_t timeout_ms,

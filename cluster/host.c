@@ -172,9 +172,3 @@ host_clear(struct host *host)
     host->roster = NULL;
     host->self = NULL;
 }
-
-bool
-host_in_zone(const struct host *host, const char *zone)
-{
-    return host->self && roster_zones_have(&host->self->zones, zone);
-}

@@ -65,7 +65,4 @@ const char *host_path(const char *folder, const char *name, char *to, size_t siz
 /* "on", "required", "off". */
 const char *host_lease_name(enum host_lease lease);
 
-/* Does this host belong to 'zone'? */
-bool host_in_zone(const struct host *host, const char *zone);
-
 #endif

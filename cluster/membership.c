@@ -37,7 +37,6 @@ struct membership {
     int wake_fd;                        /* eventfd: something to send, or to stop */
     atomic_bool stop;
     atomic_uint letters;                /* in the inbox */
-    atomic_ullong dropped;
     pthread_mutex_t mutex;              /* over first, last, queued; a leaf */
     struct hint *first, *last;
     unsigned queued;
@@ -145,12 +144,6 @@ membership_list(const struct membership *membership, uint32_t ids[MEMBERSHIP_HOS
     return membership->count;
 }
 
-uint64_t
-membership_dropped(const struct membership *membership)
-{
-    return atomic_load(&membership->dropped);
-}
-
 /* May another hint be sent now?  A bucket that fills with MEMBERSHIP_HINTS_A_S. */
 static bool
 allowed(struct membership *membership)
@@ -216,10 +209,8 @@ membership_send(struct membership *membership, const void *bytes, size_t size)
 static void
 post(struct membership *membership, struct letter *letter)
 {
-    if (!letter) {
-        atomic_fetch_add(&membership->dropped, 1);
+    if (!letter)
         return;
-    }
     letter->membership = membership;
     bool full = letter->kind == LETTER_HINT && atomic_load(&membership->letters) >= LETTERS_MAX;
     if (!full) {
@@ -228,7 +219,6 @@ post(struct membership *membership, struct letter *letter)
             return;
         atomic_fetch_sub(&membership->letters, 1);
     }
-    atomic_fetch_add(&membership->dropped, 1);
     free(letter);
 }
 

@@ -87,8 +87,6 @@ bool membership_up(const struct membership *membership);
 bool membership_has(const struct membership *membership, uint32_t id);
 /* Copies the ids of the members to 'ids'; returns how many. */
 size_t membership_list(const struct membership *membership, uint32_t ids[MEMBERSHIP_HOSTS_MAX]);
-/* Hints that were dropped here because they came faster than the loop could take them. */
-uint64_t membership_dropped(const struct membership *membership);
 
 const char *membership_left_name(enum membership_left why);
 

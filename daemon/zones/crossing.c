@@ -49,7 +49,7 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
 {
     const struct roster_host *self = agent->host.self;
     const char *serving = zones_serving(agent, agent->host.name);
-    struct zone_host host = { .standby = self && self->standby };
+    struct zone_host host = { 0 };
     struct zone_volume on = { 0 };
     struct zone_guest guest = { .volumes = &on, .volume_count = 1 };
     text_copy(host.name, agent->host.name);
@@ -59,8 +59,7 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     text_copy(guest.zone.name, conf->zone);
     text_copy(on.name, volume->label);
     text_copy(on.zone.name, volume->zone);
-    host.serving = on.zone;
-    int error = zone_allows_start(&host, &guest, ZONE_FOR_START, NULL, why, why_size);
+    int error = zone_allows_start(&host, &guest, why, why_size);
     if (error || !differ(serving, volume->zone))
         return error;
     snprintf(why, why_size,

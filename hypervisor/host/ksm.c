@@ -25,11 +25,3 @@ ksm_saved_bytes(void)
 {
     return (sysfs_number(KSM, "pages_sharing") + sysfs_number(KSM, "ksm_zero_pages")) * PAGE_BYTES;
 }
-
-uint64_t
-ksm_process_bytes(pid_t pid)
-{
-    char directory[32];
-    snprintf(directory, sizeof directory, "/proc/%d", (int)pid);
-    return sysfs_number(directory, "ksm_merging_pages") * PAGE_BYTES;
-}

@@ -15,7 +15,4 @@ int ksm_start(void) BOT_CHECK_RESULT;
 /* Memory that merging saves on this host; 0 without KSM. */
 uint64_t ksm_saved_bytes(void);
 
-/* Memory of process 'pid' that is merged; 0 if there is none, and before Linux 5.19. */
-uint64_t ksm_process_bytes(pid_t pid);
-
 #endif

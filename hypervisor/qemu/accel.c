@@ -101,18 +101,6 @@ accel_name(enum accel accel)
     return accel == ACCEL_KVM ? "kvm" : "tcg";
 }
 
-int
-accel_wish_parse(const char *text, enum accel_wish *ret_wish)
-{
-    static const char *const words[] = { "auto", "tcg", "kvm" };
-    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        if (!strcmp(text, words[i])) {
-            *ret_wish = (enum accel_wish)i;
-            return 0;
-        }
-    return -EINVAL;
-}
-
 /* --- trying ------------------------------------------------------------------------------------------------------- */
 
 /* Returns a file in memory with the floppy image, or -errno. */

@@ -35,9 +35,6 @@ struct accel_verdict {
 /* "tcg" or "kvm". */
 const char *accel_name(enum accel accel);
 
-/* Reads "auto", "tcg" or "kvm".  Returns 0 or -EINVAL. */
-int accel_wish_parse(const char *text, enum accel_wish *ret_wish) BOT_CHECK_RESULT;
-
 /* Tries the accelerator 'accel' of the QEMU program 'qemu' for at most 'limit_ms'.  Blocks so long.  Returns 0 if it
  * works, BOT_EQEMU if not (time over, or QEMU said no), another negative error if it could not be tried;
  * 'ret_verdict' is always written, its accel is 'accel' if it works and ACCEL_TCG otherwise. */

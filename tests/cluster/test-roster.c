@@ -206,8 +206,8 @@ host_files(void **state)
     assert_string_equal(again.name, "alpha");
     assert_string_equal(again.run_dir, host.run_dir);
     assert_ptr_equal(again.self, roster_find(again.roster, "alpha"));
-    assert_true(host_in_zone(&again, "internal"));
-    assert_false(host_in_zone(&again, "other"));
+    assert_true(roster_zones_have(&again.self->zones, "internal"));
+    assert_false(roster_zones_have(&again.self->zones, "other"));
     assert_int_equal(file_replace(path, good, sizeof good - 40, 0644), 0);
     assert_int_equal(host_reread_roster(&again, &why), BOT_ECONFIG);
     assert_non_null(again.self);                                        /* the old one stays */

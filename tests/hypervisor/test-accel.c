@@ -74,17 +74,6 @@ the_verdict_is_true_and_kept(void **state)
     assert_int_equal(rmdir(rundir), 0);
 }
 
-static void
-wishes(void **state)
-{
-    (void)state;
-    enum accel_wish wish;
-    assert_int_equal(accel_wish_parse("kvm", &wish), 0);
-    assert_int_equal(wish, ACCEL_FORCE_KVM);
-    assert_int_equal(accel_wish_parse("auto", &wish), 0);
-    assert_int_equal(accel_wish_parse("xen", &wish), -EINVAL);
-}
-
 int
 main(void)
 {
@@ -95,7 +84,6 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tcg_gets_through), cmocka_unit_test(what_does_not_end_is_killed_in_time),
         cmocka_unit_test(what_cannot_be_started_says_so), cmocka_unit_test(the_verdict_is_true_and_kept),
-        cmocka_unit_test(wishes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

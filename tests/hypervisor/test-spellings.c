@@ -155,7 +155,7 @@ host_and_cluster(void **state)
     assert_string_equal(host.uuid, UUID);
     assert_int_equal(host.network_lease, HOST_LEASE_OFF);
     assert_int_equal(host.roster->profile, ROSTER_FAST);
-    assert_true(host.self && host.self->standby && host_in_zone(&host, "y"));
+    assert_true(host.self && host.self->standby && roster_zones_have(&host.self->zones, "y"));
     host_clear(&host);
     assert_int_equal(unlink(own) || unlink(shared) || rmdir(folder), 0);
 }

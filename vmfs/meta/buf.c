@@ -456,13 +456,6 @@ vmfs_cache_drop(struct vmfs_volume *vol, struct vmfs_vlock *vlock)
     }
 }
 
-bool
-vmfs_cache_has(struct vmfs_volume *vol, struct vmfs_vlock *vlock)
-{
-    SCOPED_LOCK(&vol->cache->mutex);
-    return !LIST_EMPTY(&vlock->cached);
-}
-
 void
 vmfs_cache_drop_clean(struct vmfs_volume *vol, struct vmfs_vlock *vlock)
 {

@@ -75,8 +75,6 @@ void vmfs_cache_close(struct vmfs_volume *vol);
 void vmfs_cache_drop(struct vmfs_volume *vol, struct vmfs_vlock *vlock);
 /* Drops those that are clean: the same place begins a new life, for which nothing counts that was read before. */
 void vmfs_cache_drop_clean(struct vmfs_volume *vol, struct vmfs_vlock *vlock);
-/* Whether any block under 'vlock' is cached. */
-bool vmfs_cache_has(struct vmfs_volume *vol, struct vmfs_vlock *vlock);
 
 /* --- for tx.c ------------------------------------------------------------------------------------------------------------------ */
 

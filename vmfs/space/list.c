@@ -130,26 +130,6 @@ out:
     return ret;
 }
 
-int
-vmfs_list_first(const struct vmfs_list *list, struct vmfs_disk_run *ret_run)
-{
-    struct vmfs_disk_list_ref *ref = vmfs_list_ref(list);
-    struct vmfs_buf *buf;
-
-    if (!ref->entries || !ref->head)
-        return -ENOENT;
-    int ret = list_get(list, le64toh(ref->head), &buf);
-    if (ret < 0)
-        return ret;
-    uint32_t first = le32toh(buf->list->first);
-    if (first < le32toh(buf->list->count))
-        *ret_run = buf->list->run[first];
-    else
-        ret = BOT_ECORRUPT;
-    vmfs_buf_put(list->vol, buf);
-    return ret;
-}
-
 /* Takes the first block 'buf' out of the chain; 'entries' of the list were or go with it. */
 static int BOT_CHECK_RESULT
 list_unlink_first(struct vmfs_tx *tx, const struct vmfs_list *list, const struct vmfs_buf *buf, uint64_t entries)

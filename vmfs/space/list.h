@@ -40,9 +40,6 @@ int vmfs_list_next(const struct vmfs_list *list, const struct vmfs_buf *block, s
 int vmfs_list_append(struct vmfs_tx *tx, const struct vmfs_list *list, const struct vmfs_disk_run *run)
     BOT_CHECK_RESULT;
 
-/* The first entry; -ENOENT if the list is empty. */
-int vmfs_list_first(const struct vmfs_list *list, struct vmfs_disk_run *ret_run) BOT_CHECK_RESULT;
-
 /* Takes the first 'count' entries away, which must all be in the first block; frees that block by vmfs_free_node()
  * if it holds no more. */
 int vmfs_list_pop(struct vmfs_tx *tx, const struct vmfs_list *list, uint32_t count) BOT_CHECK_RESULT;
