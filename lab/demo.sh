@@ -179,7 +179,7 @@ demo_kill() {
     say "h2 dies: $([[ $order == cut ]] && echo 'its network is cut, then everything on it is killed' ||
         echo 'everything on it is killed, then its network is cut')"
     for host in h1 h3; do
-        ! lab_runs "$host" qemu-system || demo_failed "a QEMU waits on $host"
+        ! lab_runs "$host" qemu-system || demo_failed "a second guest exists on $host"
     done
     cut_ns=$(now_ns)
     if [[ $order == cut ]]; then

@@ -90,11 +90,21 @@ lab_pid() {
 
 lab_alive() { lab_pid "$1" >/dev/null; }
 
-# lab_runs NODE TEXT: whether a process on the node has TEXT in its command line.
+# lab_is_prestarted PID: whether it is a standby's QEMU that waits for a failover, and so has no CPU yet.  Does not fork.
+lab_is_prestarted() {
+    local words=() file name
+    mapfile -d '' words 2>/dev/null <"/proc/$1/cmdline" || return 1
+    [[ ${words[*]} == *id=qmp,fd=3,server=on,wait=on* ]] || return 1
+    for file in "/proc/$1"/task/*/comm; do
+        ! read -r name 2>/dev/null <"$file" || [[ $name != *CPU* ]] || return 1
+    done
+}
+
+# lab_runs NODE TEXT: whether a process on the node has TEXT in its command line.  Prestarted QEMUs do not count.
 lab_runs() {
     local pid
     while read -r pid; do
-        [[ $({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) != *"$2"* ]] || return 0
+        [[ $({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) != *"$2"* ]] || lab_is_prestarted "$pid" || return 0
     done < <(find "$(lab_cgroup_root)/$1" -name cgroup.procs -exec cat {} + 2>/dev/null)
     return 1
 }

@@ -36,9 +36,9 @@ await() {
 
 # guests_on HOST: by its processes, not by what Botella says.
 guests_on() {
-    local file
+    local file pid
     for file in "$cgroups/$1"/guests/*/cgroup.procs; do
-        ! read -r _ 2>/dev/null <"$file" || basename "${file%/*}"
+        ! read -r pid 2>/dev/null <"$file" || lab_is_prestarted "$pid" || basename "${file%/*}"
     done
 }
 

@@ -84,11 +84,11 @@ refused() {
 event() { jq -r "$2" "$LAB_DIR/$1/var-lib-botella/events.jsonl" 2>/dev/null || :; }
 has_event() { [[ -n $(event "$1" "$2") ]]; }
 
-# pid_of HOST NAME: the process (its id here) of that name on a host.
+# pid_of HOST NAME: the process (its id here) of that name on a host; not a prestarted QEMU.
 pid_of() {
     local pid
     while read -r pid; do
-        [[ $({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) != *"$2"* ]] || echo "$pid"
+        [[ $({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) != *"$2"* ]] || lab_is_prestarted "$pid" || echo "$pid"
     done < <(cat "$(lab_cgroup_root)/$1/cgroup.procs" "$(lab_cgroup_root)/$1"/*/cgroup.procs \
         "$(lab_cgroup_root)/$1"/*/*/cgroup.procs 2>/dev/null)
 }
