@@ -49,9 +49,9 @@ as_team() { BOTELLA_TOKEN=$token "$@"; }
 is '["web"]' "$(as_team query b '[.records[].target] | unique' tasks)"
 is '[]' "$(as_team query a '[.records[].guest] - ["web"]' events)"
 is '[]' "$(as_team query b .unreachable metrics web)"
-expect 3 "no right" as_team a history metrics payroll
-expect 3 "no right" as_team a history events --guest nobody
-expect 3 "role on the cluster" as_team a history metrics --host a
+expect 3 "needs the role viewer on guest" as_team a history metrics payroll
+expect 3 "needs the role viewer on guest" as_team a history events --guest nobody
+expect 3 "needs the role viewer on the cluster" as_team a history metrics --host a
 expect 3 "" as_team a history audit
 
 echo "# a crash, and a host that is down"
