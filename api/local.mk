@@ -2,6 +2,9 @@
 noinst_LIBRARIES += api/libapi.a
 api_libapi_a_SOURCES = \
 	api/args.c api/args.h \
+	api/conform.c api/conform.h api/page.c api/page.h api/shape.c api/shape.h api/shapes.h \
+	api/shapes_backup.c api/shapes_cluster.c api/shapes_common.c api/shapes_guests.c \
+	api/shapes_storage.c \
 	api/hosts.c api/hosts.h \
 	api/alarm.c api/alarm.h api/message.c api/message.h \
 	api/notice.c api/notice.h api/notices.def \
@@ -18,3 +21,9 @@ api_libapi_a_SOURCES = \
 	api/verbs_operations.c \
 	api/verbs_cluster.c api/verbs_guests.c api/verbs_moving.c api/verbs_storage.c
 API_LIBS = api/libapi.a
+
+# Prints the console's types and the body of botella-json(7).
+noinst_PROGRAMS += api/describe/describe
+api_describe_describe_SOURCES = api/describe/describe.h api/describe/main.c \
+	api/describe/manual.c api/describe/typescript.c
+api_describe_describe_LDADD = $(API_LIBS)

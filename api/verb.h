@@ -141,6 +141,9 @@ struct api_verb {
     enum api_route route;
     unsigned flags;
     struct api_param params[API_PARAMS_MAX + 1];
+    const struct api_shape *result; /* see api/shape.h */
+    const struct api_shape *prints; /* with --json, if that is not 'result' */
+    const struct api_list *list;    /* how its result is paged and filtered; may be NULL */
 };
 
 /* Returns the verb at 'index', in the order of --help, or NULL past the last one. */

@@ -3,6 +3,8 @@
 #ifndef BOTELLA_API_VERBS_H
 #define BOTELLA_API_VERBS_H
 
+#include "api/page.h"
+#include "api/shapes.h"
 #include "api/verb.h"
 
 /* Each ends with an entry that has no summary. */
@@ -32,6 +34,17 @@ extern const struct api_verb api_storage_verbs[];
 #define SWITCH(key, help) { key, API_BOOL, API_OPTION, NULL, help }
 #define CLIENT_OPTION(key, value, help) { key, API_TEXT, API_OPTION | API_CLIENT, value, help }
 #define CLIENT_SWITCH(key, help) { key, API_BOOL, API_OPTION | API_CLIENT, NULL, help }
+
+/* A list has .list and these parameters; see api/page.h. */
+#define LIST(...) (&(const struct api_list){ __VA_ARGS__ })
+#define LOG(key, limit) \
+    LIST(key, { "time_ms" }, .from_end = true, .default_limit = (limit), .handler_limits = true)
+#define CURSOR_AND_FILTER \
+    OPTION("cursor", "CURSOR", "continue after the page that had this next_cursor"), \
+    OPTION("filter", "CONDITIONS", "only items that match: KEY=VALUE,KEY!=VALUE,...")
+#define PAGE_OPTIONS \
+    { "limit", API_INT, API_OPTION, "N", "at most N items", .min = 1, .max = INT32_MAX }, \
+    CURSOR_AND_FILTER
 /* clang-format on */
 
 #define GUEST_ARG ARG("guest", "GUEST", "name or UUID of the guest")

@@ -31,6 +31,7 @@ const struct api_verb api_access_verbs[] = {
               .min = 1, .max = API_SESSION_SECONDS },
             { "source", API_TEXT, .help = "the client's IP address, for throttling and the audit" },
         },
+        .result = &shape_session,
     },
     {
         .name = "logout",
@@ -40,6 +41,7 @@ const struct api_verb api_access_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_NO_ROLE | API_AUDITED,
+        .result = &shape_empty,
     },
     {
         .name = "whoami",
@@ -49,6 +51,7 @@ const struct api_verb api_access_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_NO_ROLE,
+        .result = &shape_session,
     },
     {
         .noun = "session",
@@ -58,6 +61,9 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .result = OBJECT(
+            KEY("sessions", "the open sessions", ARRAY(&shape_login)),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "session",
@@ -69,6 +75,9 @@ const struct api_verb api_access_verbs[] = {
         .route = API_ROUTE_ALL,
         .flags = API_MUTATES,
         .params = { ARG("user", "USER", "as botella session ls shows it") },
+        .result = OBJECT(
+            KEY("revoked", "number of sessions ended", INTEGER),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "grant",
@@ -86,6 +95,7 @@ const struct api_verb api_access_verbs[] = {
             SCOPE_OPTIONS,
             VOLUME_OPTION,
         },
+        .result = &shape_grant,
     },
     {
         .noun = "grant",
@@ -95,6 +105,8 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .result = OBJECT(
+            KEY("grants", "the grants", ARRAY(&shape_grant))),
     },
     {
         .noun = "grant",
@@ -106,6 +118,7 @@ const struct api_verb api_access_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
         .params = { GROUP_ARG, SCOPE_OPTIONS },
+        .result = &shape_grant,
     },
     {
         .noun = "token",
@@ -123,6 +136,9 @@ const struct api_verb api_access_verbs[] = {
             OPTION("role", "ROLE", "grant it this role on the cluster"),
             OPTION("expires", "TIME", "its lifetime, such as 90d (default: until it is revoked)"),
         },
+        .result = OBJECT(
+            INCLUDE(shape_token),
+            KEY("token", "the secret, which is shown only now", STRING)),
     },
     {
         .noun = "token",
@@ -132,6 +148,8 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .result = OBJECT(
+            KEY("tokens", "the tokens", ARRAY(&shape_token))),
     },
     {
         .noun = "token",
@@ -143,6 +161,8 @@ const struct api_verb api_access_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
         .params = { ARG("name", "NAME", "name of the token") },
+        .result = OBJECT(
+            KEY("name", "name of the token", STRING)),
     },
     {
         .noun = "directory",
@@ -159,6 +179,7 @@ const struct api_verb api_access_verbs[] = {
             CLIENT_OPTION("ca", "FILE", "trust only this CA (default: the system's CAs)"),
             { "ca_pem", API_LIST, API_PRIVATE, .help = "certificates in PEM format, in pieces" },
         },
+        .result = &shape_directory,
     },
     {
         .noun = "directory",
@@ -168,6 +189,7 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .result = &shape_directory,
     },
     {
         .noun = "directory",
@@ -179,6 +201,7 @@ const struct api_verb api_access_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
+        .result = &shape_directory,
     },
     {
         .name = "audit",
@@ -198,6 +221,9 @@ const struct api_verb api_access_verbs[] = {
             { "limit", API_INT, API_OPTION, "N", "the last N records (default: 50)", .min = 1,
               .max = 1000 },
         },
+        .result = OBJECT(
+            KEY("records", "the calls, oldest first", ARRAY(&shape_audit_record)),
+            INCLUDE(shape_older)),
     },
     { 0 },
 };

@@ -13,6 +13,9 @@ const struct api_verb api_alarms_verbs[] = {
         .summary = "list the cluster's alarms, and the hosts that report them",
         .right = API_RIGHT_VIEW,
         .flags = API_FILTERS,
+        .result = OBJECT(
+            KEY("alarms", "the active alarms", ARRAY(&shape_alarm)),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "alarm",
@@ -29,6 +32,9 @@ const struct api_verb api_alarms_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES,
         .params = { { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" } },
+        .result = OBJECT(
+            INCLUDE(shape_settings),
+            KEY("sender", "the host that sends the notifications", NULLABLE(STRING))),
     },
     {
         .noun = "alarm",
@@ -36,6 +42,9 @@ const struct api_verb api_alarms_verbs[] = {
         .call = "alarm.show",
         .summary = "show the notification settings, and the host that sends",
         .right = API_RIGHT_ADMIN,
+        .result = OBJECT(
+            INCLUDE(shape_settings),
+            KEY("sender", "the host that sends the notifications", NULLABLE(STRING))),
     },
     {
         .noun = "alarm",
@@ -46,6 +55,13 @@ const struct api_verb api_alarms_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = { OPTION("host", "HOST", "send it from this host; default: the local one") },
+        .result = OBJECT(
+            KEY("host", "the host that sent the messages", STRING),
+            KEY("channels", "for each channel", ARRAY(OBJECT(
+                KEY("channel", "its name", STRING),
+                KEY("ok", "the message was sent", BOOLEAN),
+                OPT("error", "why it was not", STRING)))),
+            OPT("incomplete", "set if a message was not sent", &shape_failure)),
     },
     { 0 },
 };

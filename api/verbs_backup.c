@@ -48,6 +48,7 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("hook_timeout", "TIME", "how long each may take (default: 10min)"),
             NO_WAIT_SWITCH,
         },
+        .result = &shape_backup_run,
     },
     {
         .call = "backup.guest",
@@ -57,6 +58,7 @@ const struct api_verb api_backup_verbs[] = {
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES | API_TASK,
         .params = { GUEST_ARG, VOLUME_OPTION, RUN_OPTIONS, NO_WAIT_SWITCH },
+        .result = &shape_backup_run,
     },
     {
         .call = "backup.disk",
@@ -74,6 +76,10 @@ const struct api_verb api_backup_verbs[] = {
             { "to", API_TEXT, .help = "diff: the newer snapshot" },
             { "offset", API_INT, .help = "diff: continue there", .max = INT64_MAX },
         },
+        .result = ONE_OF(
+            CASE("create and delete", &shape_snapshot_change),
+            CASE("diff", &shape_snapshot_diff),
+            CASE("list", ARRAY(&shape_snapshot))),
     },
     {
         .noun = "backup",
@@ -84,6 +90,10 @@ const struct api_verb api_backup_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .params = { ANY_GUEST, FROM, ANY_SESSION, ANY_POINT, CREDENTIALS },
+        .result = OBJECT(
+            KEY("points", "the restore points", ARRAY(&shape_restore_point)),
+            INCLUDE(shape_counted),
+            OPT("incomplete", "set if entries cannot be read", &shape_failure)),
     },
     {
         .noun = "backup",
@@ -104,6 +114,11 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("volume", "VOLUME", "with --boot: where the temporary guest goes"),
             CREDENTIALS, RETRY_FOR, KEY_FILE, NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("points", "the restore points that were checked", ARRAY(&shape_restore_point)),
+            KEY("read_bytes", "data read", INTEGER),
+            INCLUDE(shape_counted),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "backup",
@@ -120,6 +135,17 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("at", "POINT", "instead of --keep: delete this restore point"),
             CREDENTIALS, RETRY_FOR, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("guests", "for each guest and session", ARRAY(OBJECT(
+                INCLUDE(shape_folder),
+                OPT("removed", "restore points that were removed", ARRAY(STRING)),
+                OPT("kept", "number of those that remain", INTEGER),
+                OPT("freed_bytes", "space freed", INTEGER),
+                OPT("warnings", "warnings", ARRAY(STRING))))),
+            KEY("freed_bytes", "space freed in all", INTEGER),
+            KEY("dry_run", "nothing was changed", BOOLEAN),
+            INCLUDE(shape_counted),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "backup",
@@ -137,6 +163,11 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("to_credentials", "FILE", "login for the destination (mode 0600)"),
             RETRY_FOR, NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("points", "the restore points", ARRAY(&shape_restore_point)),
+            KEY("copied_bytes", "data copied", INTEGER),
+            INCLUDE(shape_counted),
+            INCLUDE(shape_tasked)),
     },
     {
         .name = "restore",
@@ -163,6 +194,20 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("bwlimit", "RATE", "bytes per second from the target, such as 5M"),
             CREDENTIALS, RETRY_FOR, KEY_FILE, NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            INCLUDE(shape_restored),
+            OPT("resumed", "an interrupted live restore was continued", BOOLEAN),
+            OPT("started_ms", "in a live restore: time until the guest was started", INTEGER),
+            OPT("running_ms", "in a live restore: when the guest ran", INTEGER),
+            OPT("lost", "ranges that could not be salvaged", ARRAY(OBJECT(
+                KEY("file", "the file", STRING),
+                KEY("offset", "start of the range", INTEGER),
+                KEY("length", "its length in bytes", INTEGER),
+                KEY("why", "what is damaged", STRING)))),
+            OPT("lost_bytes", "their total size", INTEGER),
+            OPT("omitted", "ranges that are not listed", INTEGER),
+            OPT("map", "the file that lists them all", STRING),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "zone",
@@ -183,6 +228,13 @@ const struct api_verb api_backup_verbs[] = {
             OPTION("volume", "VOLUME", "where they go (default: the volumes they were on)"),
             CREDENTIALS, RETRY_FOR, KEY_FILE, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("zone", "the zone", STRING),
+            KEY("guests", "for each guest", ARRAY(&shape_restored)),
+            KEY("warnings", "warnings", ARRAY(STRING)),
+            KEY("dry_run", "nothing was changed", BOOLEAN),
+            INCLUDE(shape_counted),
+            INCLUDE(shape_tasked)),
     },
     { 0 },
 };

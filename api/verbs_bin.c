@@ -23,6 +23,11 @@ const struct api_verb api_bin_verbs[] = {
             OPTION("as", "NAME", "give it this name"),
             BIN_VOLUME_OPTION,
         },
+        .result = OBJECT(
+            KEY("guest", "its name", STRING),
+            KEY("uuid", "its UUID", STRING),
+            KEY("volume", "label of its volume", STRING),
+            KEY("id", "the id that it had in the bin", STRING)),
     },
     {
         .noun = "bin",
@@ -34,6 +39,12 @@ const struct api_verb api_bin_verbs[] = {
         .route = API_ROUTE_VOLUME,
         .flags = API_FILTERS,
         .params = { OPTIONAL_ARG("entry", "ENTRY", ENTRY_HELP), BIN_VOLUME_OPTION },
+        .result = OBJECT(
+            KEY("entries", "the deleted guests", ARRAY(&shape_bin_entry)),
+            KEY("total", "their number, including any that are not listed", INTEGER),
+            KEY("volumes", "the volumes that were searched", ARRAY(&shape_bin_retention)),
+            KEY("unseen", "volumes that were not", ARRAY(STRING)),
+            OPT("incomplete", "set if a volume could not be searched", &shape_failure)),
     },
     {
         .noun = "bin",
@@ -53,6 +64,11 @@ const struct api_verb api_bin_verbs[] = {
             DRY_RUN_SWITCH,
             YES_SWITCH,
         },
+        .result = OBJECT(
+            KEY("purged", "the purged guests", ARRAY(&shape_bin_entry)),
+            KEY("total", "their number, including any that are not listed", INTEGER),
+            KEY("dry_run", "nothing was changed", BOOLEAN),
+            OPT("incomplete", "set if only part of the work was done", &shape_failure)),
     },
     {
         .noun = "bin",
@@ -68,6 +84,9 @@ const struct api_verb api_bin_verbs[] = {
             ARG("time", "TIME", "such as 30d or 12h (a new volume has 7d)"),
             BIN_VOLUME_OPTION,
         },
+        .result = OBJECT(
+            KEY("volumes", "for each volume", ARRAY(&shape_bin_retention)),
+            OPT("incomplete", "set if a volume was left out", &shape_failure)),
     },
     { 0 },
 };

@@ -29,6 +29,7 @@ const struct api_verb api_cluster_verbs[] = {
             CLIENT_OPTION("port", "PORT", "TCP and UDP port between hosts (default: 7421)"),
             CLIENT_SWITCH("standby", "this host is a standby"),
         },
+        .result = &shape_membership,
     },
     {
         .name = "join",
@@ -56,6 +57,10 @@ const struct api_verb api_cluster_verbs[] = {
             CLIENT_OPTION("address2", "ADDRESS", "address on a second network"),
             CLIENT_OPTION("listen", "ADDRESS", "listen on this address only (default: on all)"),
         },
+        .result = &shape_invitation,
+        .prints = ONE_OF(
+            CASE("after joining", &shape_membership),
+            CASE("with --token", &shape_invitation)),
     },
     {
         .name = "status",
@@ -65,6 +70,11 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .result = &shape_status,
+        .prints = OBJECT(
+            INCLUDE(shape_status),
+            KEY("volumes", "the volumes that are mounted here", ARRAY(&shape_mounted_volume)),
+            KEY("volumes_silent", "a mount daemon did not answer", BOOLEAN)),
     },
     {
         .name = "check",
@@ -74,6 +84,13 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
         .params = { OPTIONAL_ARG("guest", "GUEST", "name or UUID of the guest"), VOLUME_OPTION },
+        .result = &shape_guest_check,
+        .prints = ONE_OF(
+            CASE("with a guest", &shape_guest_check),
+            CASE("without one: the checks of this host", ARRAY(OBJECT(
+                KEY("verdict", "the verdict", ENUM("ok", "warn", "FAIL")),
+                KEY("what", "what was checked", STRING),
+                KEY("text", "description", STRING))))),
     },
     {
         .name = "events",
@@ -90,6 +107,10 @@ const struct api_verb api_cluster_verbs[] = {
             OPTION("host", "HOST", "only events reported by this host"),
             OPTION("guest", "GUEST", "only events about the guest of this name"),
         },
+        .result = OBJECT(
+            KEY("events", "the events, oldest first", ARRAY(&shape_cluster_event)),
+            OPT("selected", "the guest that was asked for", &shape_guest_reference),
+            INCLUDE(shape_older)),
     },
     {
         .noun = "host",
@@ -100,6 +121,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .result = ARRAY(&shape_host),
     },
     {
         .noun = "host",
@@ -110,6 +132,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .params = { OPTIONAL_ARG("host", "HOST", "name or UUID of the host") },
+        .result = &shape_host,
     },
     {
         .noun = "host",
@@ -129,6 +152,9 @@ const struct api_verb api_cluster_verbs[] = {
             YES_SWITCH,
             CLIENT_SWITCH("dry_run", "only show what would be done"),
         },
+        .result = OBJECT(
+            KEY("removed", "name of the host", STRING),
+            OPT("dry_run", "nothing was changed", BOOLEAN)),
     },
     {
         .noun = "host",
@@ -146,6 +172,10 @@ const struct api_verb api_cluster_verbs[] = {
             { "mode", API_TEXT, API_ARG | API_REQUIRED | API_CLIENT, "on|off", "the new mode" },
             { "on", API_BOOL, .help = "true: on; false or absent: off" },
         },
+        .result = OBJECT(
+            KEY("host", "name of the host", STRING),
+            KEY("on", "it is in maintenance now", BOOLEAN),
+            KEY("was", "it was before", BOOLEAN)),
     },
     {
         .noun = "host",
@@ -159,6 +189,10 @@ const struct api_verb api_cluster_verbs[] = {
         .route = API_ROUTE_ALL,
         .flags = API_MUTATES,
         .params = { HOST_ARG },
+        .result = OBJECT(
+            KEY("host", "name of the host", STRING),
+            KEY("was_quarantined", "it was in quarantine", BOOLEAN),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "zone",
@@ -169,6 +203,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_ZONE,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .result = ARRAY(&shape_zone),
     },
     {
         .noun = "zone",
@@ -179,6 +214,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_ZONE,
         .route = API_ROUTE_LOCAL,
         .params = { ARG("zone", "ZONE", "name of the zone") },
+        .result = &shape_zone,
     },
     { 0 },
 };

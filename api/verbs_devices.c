@@ -38,6 +38,7 @@ const struct api_verb api_devices_verbs[] = {
             SWITCH("readonly", "the guest cannot write to it"),
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     {
         .noun = "disk",
@@ -52,6 +53,7 @@ const struct api_verb api_devices_verbs[] = {
             ARG("size", "SIZE", "the new size, such as 40G; or the increase, such as +10G"),
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     {
         .noun = "disk",
@@ -69,6 +71,7 @@ const struct api_verb api_devices_verbs[] = {
             DRY_RUN_SWITCH,
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     {
         .noun = "disk",
@@ -81,6 +84,7 @@ const struct api_verb api_devices_verbs[] = {
             GUEST_ARG, DISK_ARG, TARGET_ARG, BANDWIDTH_OPTION, DRY_RUN_SWITCH, NO_WAIT_SWITCH,
             VOLUME_OPTION,
         },
+        .result = &shape_storage_move,
     },
     {
         .name = "move",
@@ -93,6 +97,7 @@ const struct api_verb api_devices_verbs[] = {
         .params = {
             GUEST_ARG, TARGET_ARG, BANDWIDTH_OPTION, DRY_RUN_SWITCH, NO_WAIT_SWITCH, VOLUME_OPTION,
         },
+        .result = &shape_storage_move,
     },
     {
         .noun = "cdrom",
@@ -108,6 +113,7 @@ const struct api_verb api_devices_verbs[] = {
             FORCE_SWITCH,
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     {
         .noun = "cdrom",
@@ -116,6 +122,7 @@ const struct api_verb api_devices_verbs[] = {
         .summary = "empty a guest's CD drive",
         CHANGES(API_RIGHT_OWN, 0),
         .params = { GUEST_ARG, DRIVE_OPTION, FORCE_SWITCH, VOLUME_OPTION },
+        .result = &shape_device_change,
     },
     {
         .noun = "nic",
@@ -133,6 +140,7 @@ const struct api_verb api_devices_verbs[] = {
               .max = 11 },
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     {
         .noun = "nic",
@@ -142,6 +150,7 @@ const struct api_verb api_devices_verbs[] = {
         CHANGES(API_RIGHT_OWN, 0),
         .checks = { { API_CHECK_NICS } },
         .params = { GUEST_ARG, NIC_ARG, TIMEOUT_OPTION, VOLUME_OPTION },
+        .result = &shape_device_change,
     },
     {
         .noun = "nic",
@@ -157,6 +166,7 @@ const struct api_verb api_devices_verbs[] = {
             OPTION("network", "NETWORK", "connect it to this network"),
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     {
         .name = "resize",
@@ -171,6 +181,7 @@ const struct api_verb api_devices_verbs[] = {
             { "cpus", API_INT, API_OPTION, "N", "the new number of vCPUs", .min = 1, .max = 255 },
             VOLUME_OPTION,
         },
+        .result = &shape_device_change,
     },
     { 0 },
 };

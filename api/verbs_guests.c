@@ -19,6 +19,7 @@ const struct api_verb api_guest_verbs[] = {
             { "offset", API_INT, .help = "skip so many guests", .max = INT32_MAX },
             { "limit", API_INT, .help = "at most so many guests", .min = 1, .max = INT32_MAX },
         },
+        .result = ARRAY(&shape_guest),
     },
     {
         .name = "show",
@@ -29,6 +30,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_ANY_HOST | API_SHOWS,
         .params = { GUEST_ARG, VOLUME_OPTION },
+        .result = &shape_guest_details,
     },
     {
         .name = "create",
@@ -69,6 +71,10 @@ const struct api_verb api_guest_verbs[] = {
             CLIENT_SWITCH("dry_run", "only show what would be done"),
             CLIENT_SWITCH("no_wait", "return once the task has started; see botella tasks"),
         },
+        .result = &shape_guest_details,
+        .prints = ONE_OF(
+            CASE("the new guest", &shape_guest_details),
+            CASE("with --from", &shape_deployment)),
     },
     {
         .name = "set",
@@ -90,6 +96,7 @@ const struct api_verb api_guest_verbs[] = {
             { "conf", API_SETTINGS, API_PRIVATE, .help = "several keys to change at once" },
             VOLUME_OPTION,
         },
+        .result = &shape_guest_details,
     },
     {
         .name = "delete",
@@ -114,6 +121,13 @@ const struct api_verb api_guest_verbs[] = {
             DRY_RUN_SWITCH,
             YES_SWITCH,
         },
+        .result = OBJECT(
+            KEY("removed", "the files that were removed", ARRAY(STRING)),
+            KEY("left", "the files that were kept", ARRAY(STRING)),
+            KEY("notes", "remarks", ARRAY(STRING)),
+            KEY("purged", "it was deleted permanently", BOOLEAN),
+            KEY("bin", "its id in the recycle bin", NULLABLE(STRING)),
+            KEY("host", "the host that did the work", STRING)),
     },
     {
         .name = "start",
@@ -132,6 +146,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
         },
+        .result = &shape_guest_state,
     },
     {
         .name = "shutdown",
@@ -147,6 +162,7 @@ const struct api_verb api_guest_verbs[] = {
             NO_WAIT_SWITCH,
             SWITCH("force", "stop it if it does not power off in time"),
         },
+        .result = &shape_guest_state,
     },
     {
         .name = "stop",
@@ -157,6 +173,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
         .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .result = &shape_guest_state,
     },
     {
         .name = "reboot",
@@ -167,6 +184,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES | API_TASK,
         .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .result = &shape_guest_state,
     },
     {
         .name = "reset",
@@ -177,6 +195,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES,
         .params = { GUEST_ARG, VOLUME_OPTION },
+        .result = &shape_guest_state,
     },
     {
         .name = "pause",
@@ -191,6 +210,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             { "no_wait", API_BOOL, .help = "do not wait until it is paused" },
         },
+        .result = &shape_guest_state,
     },
     {
         .name = "resume",
@@ -205,6 +225,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             { "no_wait", API_BOOL, .help = "do not wait until it runs" },
         },
+        .result = &shape_guest_state,
     },
     {
         .name = "console",
@@ -219,6 +240,9 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             CLIENT_SWITCH("path", "only print the paths of its sockets and its log"),
         },
+        .result = OBJECT(
+            INCLUDE(shape_console_paths),
+            KEY("host", "the host that has these paths", STRING)),
     },
     {
         .name = "clone",
@@ -241,6 +265,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             { "dry_run", API_BOOL, .help = "only check" },
         },
+        .result = &shape_snapshot_change,
     },
     {
         .name = "rollback",
@@ -262,6 +287,10 @@ const struct api_verb api_guest_verbs[] = {
             NO_WAIT_SWITCH,
             YES_SWITCH,
         },
+        .result = OBJECT(
+            INCLUDE(shape_snapshot_change),
+            OPT("task", "id of the task", STRING),
+            OPT("running", "with no_wait: the task has started", BOOLEAN)),
     },
     {
         .noun = "snapshot",
@@ -284,6 +313,7 @@ const struct api_verb api_guest_verbs[] = {
             SWITCH("partial", "leave out disks on other volumes and raw LUNs, instead of refusing"),
             { "dry_run", API_BOOL, .help = "only check" },
         },
+        .result = &shape_snapshot_change,
     },
     {
         .noun = "snapshot",
@@ -294,6 +324,7 @@ const struct api_verb api_guest_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
         .params = { ARG("guest", "GUEST|FILE", "name or UUID of the guest"), VOLUME_OPTION },
+        .result = ARRAY(&shape_snapshot),
     },
     {
         .noun = "snapshot",
@@ -311,6 +342,7 @@ const struct api_verb api_guest_verbs[] = {
             VOLUME_OPTION,
             DRY_RUN_SWITCH,
         },
+        .result = &shape_snapshot_change,
     },
     {
         .noun = "snapshot",
@@ -331,6 +363,7 @@ const struct api_verb api_guest_verbs[] = {
             { "offset", API_INT, .help = "continue there", .max = INT64_MAX },
             { "dry_run", API_BOOL, .help = "only check" },
         },
+        .result = &shape_snapshot_diff,
     },
     { 0 },
 };

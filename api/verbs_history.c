@@ -33,6 +33,9 @@ const struct api_verb api_history_verbs[] = {
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
         .params = RECORD_PARAMS("only this event, or with a final dot this family: guest."),
+        .result = OBJECT(
+            KEY("records", "the events, oldest first", ARRAY(&shape_cluster_event)),
+            INCLUDE(shape_older)),
     },
     {
         .noun = "history",
@@ -44,6 +47,9 @@ const struct api_verb api_history_verbs[] = {
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
         .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
+        .result = OBJECT(
+            KEY("records", "the finished tasks, oldest first", ARRAY(&shape_task)),
+            INCLUDE(shape_older)),
     },
     {
         .noun = "history",
@@ -53,6 +59,9 @@ const struct api_verb api_history_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_ALL,
         .params = RECORD_PARAMS("only this call, or with a final dot this family: guest."),
+        .result = OBJECT(
+            KEY("records", "the calls, oldest first", ARRAY(&shape_audit_record)),
+            INCLUDE(shape_older)),
     },
     {
         .noun = "history",
@@ -70,6 +79,7 @@ const struct api_verb api_history_verbs[] = {
             OPTION("range", "RANGE", "hour (default), day, week, month or year"),
             CSV_SWITCH,
         },
+        .result = &shape_metrics,
     },
     {
         .call = "history.latest",
@@ -77,6 +87,10 @@ const struct api_verb api_history_verbs[] = {
         .right = API_RIGHT_VIEW,
         .route = API_ROUTE_ALL,
         .flags = API_FILTERS,
+        .result = OBJECT(
+            KEY("guests", "the last sample of each guest", ARRAY(&shape_usage)),
+            KEY("hosts", "the last sample of each host", ARRAY(&shape_host_usage)),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "history",
@@ -85,6 +99,10 @@ const struct api_verb api_history_verbs[] = {
         .summary = "show the database settings, and each host's history and outbox",
         .right = API_RIGHT_ADMIN,
         .route = API_ROUTE_ALL,
+        .result = OBJECT(
+            KEY("settings", "the settings of the export", NULLABLE(MAP(STRING))),
+            KEY("hosts", "for each host", ARRAY(&shape_history_host)),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "history",
@@ -99,6 +117,7 @@ const struct api_verb api_history_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES,
         .params = { { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" } },
+        .result = &shape_settings,
     },
     {
         .noun = "history",
@@ -109,6 +128,8 @@ const struct api_verb api_history_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = { OPTION("host", "HOST", "connect from this host; default: the local one") },
+        .result = OBJECT(
+            KEY("dbms", "name and version of the database server", STRING)),
     },
     { 0 },
 };

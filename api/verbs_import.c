@@ -31,6 +31,15 @@ const struct api_verb api_import_verbs[] = {
             DRY_RUN_SWITCH,
             NO_WAIT_SWITCH,
         },
+        .result = &shape_imported,
+        .prints = ONE_OF(
+            CASE("an import", &shape_imported),
+            CASE("with --inspect", OBJECT(
+                KEY("format", "format of the source", STRING),
+                OPT("version", "version of a VMFS datastore", INTEGER),
+                INCLUDE_OPTIONAL(shape_source_machine),
+                OPT("guests", "all guests, if the source can have several",
+                    ARRAY(&shape_source_machine))))),
     },
     {
         .name = "export",
@@ -48,6 +57,15 @@ const struct api_verb api_import_verbs[] = {
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("guest", "name of the guest", STRING),
+            KEY("format", "format of the export", STRING),
+            OPT("volume", "with no_wait: the guest's volume", STRING),
+            KEY("files", "the files that were written", ARRAY(OBJECT(
+                KEY("path", "its path", STRING),
+                KEY("bytes", "its size", INTEGER)))),
+            KEY("notes", "what was changed or left out", ARRAY(STRING)),
+            INCLUDE(shape_tasked)),
     },
     { 0 },
 };

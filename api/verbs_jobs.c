@@ -29,6 +29,8 @@ const struct api_verb api_jobs_verbs[] = {
             OPTION("socket", "PATH", "create this UNIX socket"),
             OPTION("run", "COMMAND", "run a shell command with $uri and $unixsocket set"),
         },
+        .result = OBJECT(
+            KEY("done", "the export has ended", BOOLEAN)),
     },
     {
         .noun = "job",
@@ -49,6 +51,7 @@ const struct api_verb api_jobs_verbs[] = {
             JOB_ARG,
             { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see botella(8)" },
         },
+        .result = &shape_job,
     },
     {
         .noun = "job",
@@ -62,6 +65,7 @@ const struct api_verb api_jobs_verbs[] = {
             JOB_ARG,
             { "settings", API_SETTINGS, SETTINGS_FLAGS, "KEY=VALUE", "see job create --help" },
         },
+        .result = &shape_job,
     },
     {
         .noun = "job",
@@ -69,6 +73,8 @@ const struct api_verb api_jobs_verbs[] = {
         .call = "job.list",
         .summary = "list the backup jobs, with their last and next run",
         .right = API_RIGHT_VIEW,
+        .result = OBJECT(
+            KEY("jobs", "the jobs", ARRAY(&shape_job))),
     },
     {
         .noun = "job",
@@ -77,6 +83,7 @@ const struct api_verb api_jobs_verbs[] = {
         .summary = "show a job's settings, and the last good backup of its guests",
         .right = API_RIGHT_VIEW,
         .params = { JOB_ARG },
+        .result = &shape_job,
     },
     {
         .noun = "job",
@@ -88,6 +95,9 @@ const struct api_verb api_jobs_verbs[] = {
             JOB_ARG,
             { "limit", API_INT, API_OPTION, "N", "only the last N; default: 20", NULL, 1, 200 },
         },
+        .result = OBJECT(
+            KEY("job", "name of the job", STRING),
+            KEY("runs", "its runs, oldest first", ARRAY(&shape_job_run))),
     },
     {
         .noun = "job",
@@ -98,6 +108,10 @@ const struct api_verb api_jobs_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES | API_TASK,
         .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
+        .result = OBJECT(
+            KEY("job", "name of the job", STRING),
+            INCLUDE(shape_backup_run),
+            INCLUDE(shape_slotted)),
     },
     {
         .noun = "job",
@@ -108,6 +122,11 @@ const struct api_verb api_jobs_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES | API_TASK,
         .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
+        .result = OBJECT(
+            KEY("job", "name of the job", STRING),
+            KEY("target", "the target that was tested", STRING),
+            OPT("mail_to", "who was sent a test mail", STRING),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "job",
@@ -118,6 +137,8 @@ const struct api_verb api_jobs_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES,
         .params = { JOB_ARG, YES_SWITCH },
+        .result = OBJECT(
+            KEY("job", "name of the job", STRING)),
     },
     {
         .call = "guest.select",
@@ -133,6 +154,11 @@ const struct api_verb api_jobs_verbs[] = {
             { "for_job", API_TEXT, .help = "the guests of this job's run in progress" },
             { "more", API_TEXT, .help = "from the last answer: the next guests" },
         },
+        .result = OBJECT(
+            KEY("guests", "the selected guests, and failures", ARRAY(&shape_selected_guest)),
+            OPT("deleted", "named guests that have been deleted", ARRAY(&shape_selected_guest)),
+            OPT("matched", "guests that matched the tag, zone or all", INTEGER),
+            OPT("more", "pass this back to get the remaining guests", STRING)),
     },
     { 0 },
 };

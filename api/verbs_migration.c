@@ -24,6 +24,10 @@ const struct api_verb api_migration_verbs[] = {
             PARALLEL_OPTION,
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("moved", "the migrations", ARRAY(&shape_migration)),
+            KEY("left", "guests that were not migrated", ARRAY(&shape_placement)),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "host",
@@ -46,6 +50,12 @@ const struct api_verb api_migration_verbs[] = {
             SWITCH("dry_run", "only show the hosts and their order"),
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("done", "hosts that are finished", ARRAY(STRING)),
+            KEY("left", "hosts that are not", ARRAY(STRING)),
+            KEY("skipped", "hosts that were left out", NULLABLE(ARRAY(STRING))),
+            KEY("migrations", "number of migrations", INTEGER),
+            INCLUDE(shape_tasked)),
     },
     {
         .call = "host.hook_run",
@@ -55,6 +65,8 @@ const struct api_verb api_migration_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = { HOST_ARG, HOOK_ID },
+        .result = OBJECT(
+            KEY("state", "state of the hook", STRING)),
     },
     {
         .call = "host.hook_status",
@@ -63,6 +75,8 @@ const struct api_verb api_migration_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_HOST,
         .params = { HOST_ARG, HOOK_ID },
+        .result = OBJECT(
+            KEY("state", "state of the hook", STRING)),
     },
     { 0 },
 };

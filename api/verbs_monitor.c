@@ -27,6 +27,14 @@ const struct api_verb api_monitor_verbs[] = {
             { "image", API_TEXT, .help = "fetch more of this image, instead of taking one" },
             { "offset", API_INT, .help = "\"next\" of the previous answer", .max = INT32_MAX },
         },
+        .result = OBJECT(
+            INCLUDE(shape_picture),
+            KEY("image", "id of the image, for fetching further pieces", STRING),
+            KEY("png_base64", "a piece of the PNG file", STRING),
+            OPT("next", "offset of the next piece", INTEGER)),
+        .prints = OBJECT(
+            INCLUDE(shape_picture),
+            KEY("file", "the file that was written", STRING)),
     },
     {
         .name = "top",
@@ -49,6 +57,10 @@ const struct api_verb api_monitor_verbs[] = {
             { "interval", API_INT, API_OPTION | API_CLIENT, "SECONDS",
               "time from one sample to the next (default: 3)", .min = 1, .max = 3600 },
         },
+        .result = OBJECT(
+            KEY("guests", "the running guests, in the order asked for", ARRAY(&shape_usage)),
+            KEY("total", "their number, including any that are not listed", INTEGER),
+            INCLUDE(shape_merged)),
     },
     {
         .call = "console.open",
@@ -62,6 +74,10 @@ const struct api_verb api_monitor_verbs[] = {
             { "volume", API_TEXT, .help = "the guest's volume" },
             { "device", API_TEXT, API_REQUIRED, .help = "screen (RFB) or serial" },
         },
+        .result = OBJECT(
+            INCLUDE(shape_of_guest),
+            OPT("volume", "its volume", STRING),
+            KEY("stream", "id of the stream", STRING)),
     },
     {
         .call = "console.read",
@@ -70,6 +86,9 @@ const struct api_verb api_monitor_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_HOST,
         .params = { STREAM_PARAMS },
+        .result = OBJECT(
+            KEY("data", "the bytes, as pieces of base64", ARRAY(STRING)),
+            KEY("host", "the host of the stream", STRING)),
     },
     {
         .call = "console.write",
@@ -81,6 +100,8 @@ const struct api_verb api_monitor_verbs[] = {
             STREAM_PARAMS,
             { "data", API_LIST, API_PRIVATE, .help = "the bytes, as pieces of base64" },
         },
+        .result = OBJECT(
+            KEY("host", "the host of the stream", STRING)),
     },
     {
         .call = "console.close",
@@ -89,6 +110,8 @@ const struct api_verb api_monitor_verbs[] = {
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_HOST,
         .params = { STREAM_PARAMS },
+        .result = OBJECT(
+            KEY("host", "the host of the stream", STRING)),
     },
     { 0 },
 };

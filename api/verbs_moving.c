@@ -25,6 +25,7 @@ const struct api_verb api_moving_verbs[] = {
             NO_WAIT_SWITCH,
             { "from", API_TEXT, .help = "only if the guest runs on this host" },
         },
+        .result = &shape_migration,
     },
     {
         .call = "migrate.list",
@@ -33,6 +34,7 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .result = ARRAY(&shape_active_migration),
     },
     {
         .name = "evacuate",
@@ -50,6 +52,13 @@ const struct api_verb api_moving_verbs[] = {
             PARALLEL_OPTION,
             NO_WAIT_SWITCH,
         },
+        .result = ONE_OF(
+            CASE("an evacuation", OBJECT(
+                OPT("moved", "the migrations", ARRAY(&shape_migration)),
+                OPT("left", "guests that are still on the host", ARRAY(&shape_placement)),
+                OPT("resumed", "botellad was restarted meanwhile", BOOLEAN),
+                INCLUDE(shape_tasked))),
+            CASE("a dry run", ARRAY(&shape_placement))),
     },
     {
         .call = "host.plan",
@@ -58,6 +67,7 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_HOST,
         .params = { HOST_ARG },
+        .result = ARRAY(&shape_placement),
     },
     {
         .noun = "failover",
@@ -67,6 +77,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .result = &shape_failover_status,
     },
     {
         .noun = "failover",
@@ -76,6 +87,7 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .result = ARRAY(&shape_failover),
     },
     {
         .noun = "failover",
@@ -87,6 +99,9 @@ const struct api_verb api_moving_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
         .params = { { "armed", API_BOOL, .help = "true arms; false or absent disarms" } },
+        .result = &shape_empty,
+        .prints = OBJECT(
+            KEY("armed", "this host takes over from failed hosts", BOOLEAN)),
     },
     {
         .noun = "failover",
@@ -97,6 +112,9 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
+        .result = &shape_empty,
+        .prints = OBJECT(
+            KEY("armed", "this host takes over from failed hosts", BOOLEAN)),
     },
     {
         .name = "tasks",
@@ -111,6 +129,9 @@ const struct api_verb api_moving_verbs[] = {
             { "limit", API_INT, API_OPTION, "N",
               "the last N finished tasks (default: 20)", .min = 1, .max = 200 },
         },
+        .result = OBJECT(
+            KEY("tasks", "the tasks, oldest first", ARRAY(&shape_task)),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "task",
@@ -121,6 +142,7 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_TASK,
         .params = { ARG("task", "TASK", "id of the task, such as h1:17") },
+        .result = &shape_task,
     },
     {
         .noun = "task",
@@ -132,6 +154,7 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_TASK,
         .params = { ARG("task", "TASK", "id of the task, such as h1:17") },
+        .result = &shape_task,
     },
     {
         .noun = "task",
@@ -147,6 +170,7 @@ const struct api_verb api_moving_verbs[] = {
             ARG("task", "TASK", "id of the task, such as h1:17"),
             SWITCH("no_wait", "do not wait for the task to stop"),
         },
+        .result = &shape_task,
     },
     { 0 },
 };

@@ -16,6 +16,9 @@ const struct api_verb api_operations_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = { OPTIONAL_ARG("host", "HOST", "name or UUID of the host (default: this one)") },
+        .result = OBJECT(
+            KEY("host", "name of the host", STRING),
+            KEY("expires_s", "when its new certificate expires", INTEGER)),
     },
     {
         .noun = "host",
@@ -28,6 +31,10 @@ const struct api_verb api_operations_verbs[] = {
         .route = API_ROUTE_OFFLINE,
         .flags = API_MUTATES,
         .params = { CLIENT_SWITCH("unmount", "then unmount its volumes") },
+        .result = OBJECT(
+            KEY("host", "name of this host", STRING),
+            KEY("migrated", "number of guests migrated", INTEGER),
+            KEY("shut_down", "guests that were shut down instead", ARRAY(&shape_drained_guest))),
     },
     {
         .noun = "host",
@@ -39,6 +46,9 @@ const struct api_verb api_operations_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_OFFLINE,
         .flags = API_MUTATES,
+        .result = OBJECT(
+            KEY("host", "name of this host", STRING),
+            KEY("started", "guests that were started again", ARRAY(&shape_drained_guest))),
     },
     {
         .name = "leave",
@@ -56,6 +66,14 @@ const struct api_verb api_operations_verbs[] = {
             SWITCH("force", "leave even if the host with the CA cannot be told"),
             YES_SWITCH,
         },
+        .result = OBJECT(
+            KEY("removed", "the cluster has removed this host", BOOLEAN)),
+        .prints = OBJECT(
+            KEY("host", "name of this host", STRING),
+            KEY("cluster", "name of the cluster", STRING),
+            KEY("ca_host", "the host that has the CA key", STRING),
+            KEY("removed", "the cluster has removed this host", BOOLEAN),
+            KEY("archive", "the folder with its former state", STRING)),
     },
     {
         .name = "report",
@@ -69,6 +87,8 @@ const struct api_verb api_operations_verbs[] = {
             CLIENT_OPTION("output", "FILE",
                           "where to write it (default: botella-report-HOST-TIME.tar.gz)"),
         },
+        .result = OBJECT(
+            KEY("file", "the archive that was written", STRING)),
     },
     { 0 },
 };

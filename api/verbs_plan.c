@@ -14,6 +14,13 @@ const struct api_verb api_plan_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
         .params = { OPTIONAL_ARG("host", "HOST", "only the failure of this host") },
+        .result = OBJECT(
+            KEY("ok", "the failure of any one host is covered", BOOLEAN),
+            KEY("hosts", "for each host", ARRAY(OBJECT(
+                KEY("host", "its name", STRING),
+                KEY("ok", "all its guests have a destination", BOOLEAN),
+                KEY("guests", "its guests", ARRAY(&shape_planned_guest))))),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "failover",
@@ -34,6 +41,21 @@ const struct api_verb api_plan_verbs[] = {
             OPTION("timeout", "TIME", "how long a guest may take to boot (default: 2min)"),
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("on", "the host that started the clones", STRING),
+            KEY("guests", "for each guest", ARRAY(OBJECT(
+                KEY("guest", "its name", STRING),
+                OPT("guest_uuid", "its UUID", STRING),
+                KEY("volume", "UUID of its volume", STRING),
+                KEY("host", "the host that runs it", STRING),
+                KEY("clone", "name of its temporary clone", STRING),
+                OPT("clone_uuid", "UUID of the clone", NULLABLE(STRING)),
+                KEY("outcome", "the verdict", STRING),
+                OPT("why", "the reason for it", STRING),
+                OPT("sign", "what showed that the clone had booted", STRING),
+                OPT("boot_ms", "how long that took", INTEGER),
+                OPT("unverified", "the clone could not be identified, and was kept", BOOLEAN)))),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "host",
@@ -46,6 +68,13 @@ const struct api_verb api_plan_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = { HOST_ARG, OPTIONAL_ARG("size", "SIZE", "such as 256G, or auto") },
+        .result = OBJECT(
+            KEY("host", "name of the host", STRING),
+            KEY("memory_bytes", "memory available to guests", INTEGER),
+            KEY("used_bytes", "memory that its guests have", INTEGER),
+            KEY("maintenance", "it is in maintenance", BOOLEAN),
+            KEY("automatic", "the capacity follows the host's memory", BOOLEAN),
+            KEY("enforced", "starts beyond it are refused", BOOLEAN)),
     },
     { 0 },
 };

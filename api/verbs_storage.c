@@ -29,6 +29,12 @@ const struct api_verb api_storage_verbs[] = {
             DRY_RUN_SWITCH,
             PLAN_PARAM,
         },
+        .result = OBJECT(
+            KEY("host", "the host", STRING),
+            KEY("volumes", "the volumes on which it is fenced", ARRAY(STRING)),
+            KEY("dry_run", "nothing was changed", BOOLEAN),
+            OPT("plan", "what a dry run would do; pass it back to do only that", ARRAY(STRING)),
+            INCLUDE(shape_stored)),
     },
     {
         .noun = "volume",
@@ -39,6 +45,10 @@ const struct api_verb api_storage_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_LOCAL,
         .flags = API_NO_DAEMON | API_FILTERS,
+        .result = OBJECT(
+            KEY("volumes", "the volumes that are mounted here", ARRAY(&shape_mounted_volume)),
+            INCLUDE(shape_stored)),
+        .prints = ARRAY(&shape_mounted_volume),
     },
     {
         .noun = "volume",
@@ -50,6 +60,10 @@ const struct api_verb api_storage_verbs[] = {
         .route = API_ROUTE_VOLUME,
         .flags = API_NO_DAEMON,
         .params = { ARG("volume", "VOLUME", "label, UUID or mount point") },
+        .result = OBJECT(
+            INCLUDE(shape_mounted_volume),
+            OPT("registrations", "its SCSI reservation", NULLABLE(&shape_registrations)),
+            INCLUDE(shape_stored)),
     },
     {
         .noun = "volume",
@@ -61,6 +75,10 @@ const struct api_verb api_storage_verbs[] = {
         .route = API_ROUTE_VOLUME,
         .flags = API_NO_DAEMON,
         .params = { OPTIONAL_ARG("volume", "VOLUME", "label, UUID or mount point (default: all)") },
+        .result = OBJECT(
+            KEY("volumes", "for each volume", ARRAY(&shape_space)),
+            INCLUDE(shape_stored)),
+        .prints = ARRAY(&shape_space),
     },
     {
         .noun = "volume",
@@ -79,6 +97,18 @@ const struct api_verb api_storage_verbs[] = {
               .min = 1, .max = 100000 },
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("volumes", "for each volume", ARRAY(&shape_scrub)),
+            OPT("task", "id of the task", STRING),
+            OPT("host", "with no_wait: the host that runs it", STRING),
+            OPT("running", "with no_wait: it has started", BOOLEAN),
+            INCLUDE(shape_stored)),
+        .prints = ONE_OF(
+            CASE("for each volume", ARRAY(&shape_scrub)),
+            CASE("with --no-wait", OBJECT(
+                OPT("running", "it has started", BOOLEAN),
+                OPT("volumes", "the outcome, if it has ended already", ARRAY(&shape_scrub)),
+                INCLUDE(shape_tasked)))),
     },
     {
         .noun = "volume",
@@ -94,6 +124,16 @@ const struct api_verb api_storage_verbs[] = {
             DRY_RUN_SWITCH,
             ISCSI_OPTIONS,
         },
+        .result = OBJECT(
+            KEY("label", "label of the volume", STRING),
+            KEY("old_bytes", "its size before", INTEGER),
+            KEY("size_bytes", "its new size", INTEGER),
+            KEY("finished", "the new space can be used", BOOLEAN),
+            KEY("waits_for", "hosts that have not seen the new size", ARRAY(OBJECT(
+                KEY("slot", "its slot", INTEGER),
+                KEY("host", "its name", STRING)))),
+            KEY("dry_run", "nothing was changed", BOOLEAN),
+            INCLUDE(shape_stored)),
     },
     {
         .noun = "volume",
@@ -106,6 +146,10 @@ const struct api_verb api_storage_verbs[] = {
         .route = API_ROUTE_LOCAL, /* each host has a mount.botella of its own */
         .flags = API_MUTATES | API_NO_DAEMON,
         .params = { ARG("volume", "VOLUME", "label, UUID or mount point") },
+        .result = OBJECT(
+            KEY("label", "label of the volume", STRING),
+            KEY("away_ms", "how long its I/O was paused", INTEGER),
+            INCLUDE(shape_stored)),
     },
     {
         .noun = "volume",
@@ -120,6 +164,11 @@ const struct api_verb api_storage_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_MUTATES,
         .params = { ARG("name", "VOLUME", "label or UUID"), YES_SWITCH },
+        .result = OBJECT(
+            KEY("volume", "its label", STRING),
+            KEY("volume_uuid", "its UUID", STRING),
+            OPT("zone", "its zone", STRING),
+            KEY("guests", "its last known guests", ARRAY(STRING))),
     },
     {
         .noun = "volume",
@@ -139,6 +188,10 @@ const struct api_verb api_storage_verbs[] = {
             CLIENT_SWITCH("dry_run", "only show what would be done"),
             ISCSI_OPTIONS,
         },
+        .result = OBJECT(
+            INCLUDE(shape_registrations),
+            INCLUDE(shape_stored)),
+        .prints = &shape_cleared_reservations,
     },
     {
         .call = "volume.clear_reservations",
@@ -152,6 +205,7 @@ const struct api_verb api_storage_verbs[] = {
             DRY_RUN_SWITCH,
             PLAN_PARAM,
         },
+        .result = &shape_cleared_reservations,
     },
     {
         .noun = "volume",
@@ -165,6 +219,11 @@ const struct api_verb api_storage_verbs[] = {
             { "places", API_LIST, API_ARG, "PORTAL|DEVICE|FILE", "where to look" },
             ISCSI_OPTIONS,
         },
+        .result = ARRAY(OBJECT(
+            INCLUDE(shape_volume_identity),
+            KEY("size_bytes", "its size", INTEGER),
+            KEY("source", "its LUN", STRING),
+            KEY("mount_point", "where it is mounted here", NULLABLE(STRING)))),
     },
     {
         .noun = "volume",
@@ -183,6 +242,23 @@ const struct api_verb api_storage_verbs[] = {
             SWITCH("force", "even if the LUN is not empty"),
             ISCSI_OPTIONS,
         },
+        .result = OBJECT(
+            KEY("source", "the LUN", STRING),
+            KEY("lockop", "how a volume on it would lock", STRING),
+            KEY("fence", "how it would fence", STRING),
+            KEY("caw", "COMPARE AND WRITE works", BOOLEAN),
+            KEY("reserve6", "RESERVE(6) works", BOOLEAN),
+            KEY("pr_type", "the persistent reservation type that works", INTEGER),
+            KEY("preempt_abort", "PREEMPT AND ABORT works", BOOLEAN),
+            KEY("fence_needs_reset", "fencing needs a LUN reset", BOOLEAN),
+            KEY("fence_wait_ms", "time to wait after fencing", INTEGER),
+            KEY("aptpl", "registrations survive a power loss", BOOLEAN),
+            KEY("registrations_end", "registrations end with their session", BOOLEAN),
+            KEY("unmap", "UNMAP works", BOOLEAN),
+            KEY("zero_after_unmap", "unmapped blocks read as zeros", BOOLEAN),
+            KEY("unmap_granule_bytes", "granularity of UNMAP", INTEGER),
+            KEY("late_writes", "writes that landed after fencing", INTEGER),
+            KEY("reasons", "explanation of the verdict", STRING)),
     },
     {
         .noun = "volume",
@@ -205,6 +281,16 @@ const struct api_verb api_storage_verbs[] = {
             DRY_RUN_SWITCH,
             ISCSI_OPTIONS,
         },
+        .result = OBJECT(
+            KEY("label", "label of the volume", STRING),
+            KEY("replaces", "it takes the place of the original", BOOLEAN),
+            OPT("uuid", "its UUID now", STRING),
+            OPT("resigned", "it was given a new signature", BOOLEAN),
+            OPT("guests", "guests that got a new identity", ARRAY(OBJECT(
+                KEY("name", "its name", STRING),
+                KEY("uuid", "its new UUID", STRING)))),
+            OPT("dry_run", "nothing was changed", BOOLEAN),
+            OPT("copy", "in a dry run: the LUN is a copy", BOOLEAN)),
     },
     {
         .noun = "volume",
@@ -218,6 +304,7 @@ const struct api_verb api_storage_verbs[] = {
             SWITCH("udev", "as udev properties; fails for a copy made by the array"),
             ISCSI_OPTIONS,
         },
+        .result = &shape_volume_identity,
     },
     {
         .noun = "volume",
@@ -234,6 +321,10 @@ const struct api_verb api_storage_verbs[] = {
             OPTIONAL_ARG("number", "N", "its number"),
             ISCSI_OPTIONS,
         },
+        .result = OPEN_OBJECT(ANY_JSON,
+            OPT("block", "number of the block", INTEGER),
+            OPT("type", "its type; the other keys are its fields, as in format.md", STRING),
+            OPT("damage", "what is wrong with it", STRING)),
     },
     {
         .noun = "lock",
@@ -248,6 +339,10 @@ const struct api_verb api_storage_verbs[] = {
             OPTION("volume", "VOLUME", "only of this mounted volume"),
             SWITCH("all", "also locks that are known but not held"),
         },
+        .result = OBJECT(
+            KEY("volumes", "for each volume", ARRAY(&shape_volume_locks)),
+            INCLUDE(shape_stored)),
+        .prints = ARRAY(&shape_volume_locks),
     },
     {
         .noun = "lock",
@@ -262,6 +357,18 @@ const struct api_verb api_storage_verbs[] = {
             ARG("volume", "VOLUME", "label, UUID or mount point"),
             ARG("what", "GUEST|PATH|ADDRESS", "the guest, file or lock"),
         },
+        .result = OBJECT(
+            KEY("address", "address of the lock", INTEGER),
+            KEY("asked", "the address that was asked for", INTEGER),
+            KEY("kind", "what it protects", STRING),
+            KEY("mode", "how it is held", STRING),
+            KEY("phase", "its phase", STRING),
+            KEY("sequence", "counts its changes", INTEGER),
+            KEY("parent", "the lock that covers it", INTEGER),
+            KEY("owner", "its exclusive holder", NULLABLE(&shape_lock_holder)),
+            KEY("other", "the other host of a handover", NULLABLE(&shape_lock_holder)),
+            KEY("sharers", "its shared holders", ARRAY(&shape_lock_holder)),
+            INCLUDE(shape_stored)),
     },
     {
         .noun = "lock",
@@ -280,6 +387,11 @@ const struct api_verb api_storage_verbs[] = {
             DRY_RUN_SWITCH,
             PLAN_PARAM,
         },
+        .result = OBJECT(
+            KEY("broken", "the lock was broken", BOOLEAN),
+            KEY("text", "what was done, or would be", STRING),
+            OPT("plan", "what a dry run would do; pass it back to do only that", ARRAY(STRING)),
+            INCLUDE(shape_stored)),
     },
     { 0 },
 };

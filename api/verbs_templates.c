@@ -26,6 +26,12 @@ const struct api_verb api_templates_verbs[] = {
             { "checksum", API_TEXT, .help = "of the guest.conf that the text is based on" },
             { "dry_run", API_BOOL, .help = "only check the text; without one, return the present" },
         },
+        .result = OBJECT(
+            INCLUDE(shape_of_guest),
+            KEY("volume", "label of its volume", STRING),
+            OPT("text", "in a dry run without text: its guest.conf", STRING),
+            OPT("checksum", "checksum of that text", STRING),
+            OPT("changed", "the new text differs", BOOLEAN)),
     },
     {
         .name = "rename",
@@ -38,6 +44,10 @@ const struct api_verb api_templates_verbs[] = {
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
         .params = { GUEST_ARG, ARG("to", "NEWNAME", "its new name"), VOLUME_OPTION },
+        .result = OBJECT(
+            INCLUDE(shape_of_guest),
+            KEY("volume", "label of its volume", STRING),
+            KEY("name", "its new name", STRING)),
     },
     {
         .name = "template",
@@ -49,6 +59,10 @@ const struct api_verb api_templates_verbs[] = {
         .route = API_ROUTE_GUEST,
         .flags = API_MUTATES,
         .params = { GUEST_ARG, VOLUME_OPTION, SWITCH("undo", "turn it back into a guest") },
+        .result = OBJECT(
+            INCLUDE(shape_of_guest),
+            KEY("volume", "label of its volume", STRING),
+            KEY("template", "it is a template now", BOOLEAN)),
     },
     {
         .call = "template.deploy",
@@ -81,6 +95,7 @@ const struct api_verb api_templates_verbs[] = {
             { "dry_run", API_BOOL, .help = "only check" },
             { "no_wait", API_BOOL, .help = "return once the task has started" },
         },
+        .result = &shape_deployment,
     },
     {
         .noun = "iso",
@@ -98,6 +113,9 @@ const struct api_verb api_templates_verbs[] = {
             OPTION("sha256", "HEX", "refuse the image unless it has this checksum"),
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            INCLUDE(shape_image),
+            INCLUDE(shape_tasked)),
     },
     {
         .call = "iso.upload",
@@ -113,6 +131,10 @@ const struct api_verb api_templates_verbs[] = {
             { "sha256", API_TEXT, .help = "refuse the image unless it has this checksum" },
             { "no_wait", API_BOOL, .help = "return at once, with the stream for iso.write" },
         },
+        .result = OBJECT(
+            INCLUDE(shape_image),
+            OPT("stream", "with no_wait: the stream for iso.write", STRING),
+            INCLUDE(shape_tasked)),
     },
     {
         .call = "iso.write",
@@ -125,6 +147,7 @@ const struct api_verb api_templates_verbs[] = {
             { "stream", API_TEXT, API_REQUIRED | API_PRIVATE, .help = "from that result too" },
             { "data", API_LIST, API_PRIVATE, .help = "the bytes, as pieces of base64" },
         },
+        .result = &shape_empty,
     },
     {
         .noun = "iso",
@@ -136,6 +159,7 @@ const struct api_verb api_templates_verbs[] = {
         .route = API_ROUTE_VOLUME,
         .flags = API_FILTERS,
         .params = { IMAGE_VOLUME_OPTION },
+        .result = ARRAY(&shape_image),
     },
     {
         .noun = "iso",
@@ -151,6 +175,11 @@ const struct api_verb api_templates_verbs[] = {
             IMAGE_VOLUME_OPTION,
             NO_WAIT_SWITCH,
         },
+        .result = OBJECT(
+            KEY("images", "the images that were checked", ARRAY(OBJECT(
+                INCLUDE(shape_image),
+                OPT("state", "the verdict", STRING)))),
+            INCLUDE(shape_tasked)),
     },
     {
         .noun = "iso",
@@ -167,6 +196,9 @@ const struct api_verb api_templates_verbs[] = {
             SWITCH("force", "also if the guests of some volume cannot be checked from here"),
             DRY_RUN_SWITCH,
         },
+        .result = OBJECT(
+            INCLUDE(shape_image),
+            OPT("dry_run", "nothing was changed", BOOLEAN)),
     },
     { 0 },
 };

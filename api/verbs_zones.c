@@ -17,6 +17,8 @@ const struct api_verb api_zones_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .params = { CLIENT_SWITCH("csv", "print comma-separated values; sizes are in bytes") },
+        .result = OBJECT(
+            KEY("zones", "for each zone", ARRAY(&shape_zone_report))),
     },
     {
         .noun = "zone",
@@ -28,6 +30,9 @@ const struct api_verb api_zones_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .result = OBJECT(
+            KEY("findings", "the findings of all hosts", ARRAY(&shape_finding)),
+            INCLUDE(shape_merged)),
     },
     {
         .noun = "zone",
@@ -41,6 +46,9 @@ const struct api_verb api_zones_verbs[] = {
         .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = { HOST_ARG },
+        .result = OBJECT(
+            KEY("host", "name of the standby", STRING),
+            KEY("released", "the zone that it served", NULLABLE(STRING))),
     },
     {
         .noun = "zone",
@@ -58,6 +66,10 @@ const struct api_verb api_zones_verbs[] = {
             { "mode", API_TEXT, API_ARG | API_REQUIRED | API_CLIENT, "on|off", "the new mode" },
             { "on", API_BOOL, .help = "true: on; false or absent: off" },
         },
+        .result = OBJECT(
+            KEY("host", "name of the host", STRING),
+            KEY("manager", "it manages all zones now", BOOLEAN),
+            KEY("appointed", "it has been appointed to do so", BOOLEAN)),
     },
     {
         .noun = "network",
@@ -68,6 +80,7 @@ const struct api_verb api_zones_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .result = ARRAY(&shape_network),
     },
     {
         .noun = "network",
@@ -89,6 +102,7 @@ const struct api_verb api_zones_verbs[] = {
               .min = 1, .max = 4094 },
             OPTION("subnet", "SUBNET", "where hosts have their addresses, such as 10.0.5.0/24"),
         },
+        .result = &shape_network,
     },
     {
         .noun = "network",
@@ -104,6 +118,7 @@ const struct api_verb api_zones_verbs[] = {
             ZONE_OPTION,
             SWITCH("force", "even if running guests use it; they stay connected"),
         },
+        .result = &shape_network,
     },
     { 0 },
 };

@@ -2,6 +2,7 @@
 /* Calls, results, errors and progress of a command; its command line is read in cli/parse.c. */
 #include "cli/command.h"
 
+#include "api/conform.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -282,6 +283,8 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
 int
 command_show(struct command *command, json_t *result, void (*show)(const json_t *result))
 {
+    conform_log(command->verb, result,
+                CONFORM_PRINTED | (command_has(command, "no-wait") ? CONFORM_STARTED : 0));
     if (command->json) {
         assert(!command->shown);
         command->shown = true;

@@ -117,6 +117,7 @@ lab_on() {
     (
         echo "$BASHPID" >"$(lab_cgroup_root)/$node/cgroup.procs"
         exec nsenter -t "$pid" -m -n -p -u -i -- env -i \
+            BOTELLA_RESULT_LOG="${BOTELLA_RESULT_LOG-}" \
             PATH="$LAB_DIR/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" \
             HOME=/root TERM="${TERM:-dumb}" LANG=C.UTF-8 LAB_HOST="$node" "$@"
     )

@@ -13,7 +13,8 @@ web_libweb_a_SOURCES = \
 	web/config.c web/config.h \
 	web/openapi.c web/openapi.h \
 	web/prometheus.c web/prometheus.h \
-	web/request.c web/request.h
+	web/request.c web/request.h \
+	web/schema.c web/schema.h
 WEB_LIBS = web/libweb.a $(API_LIBS) $(BASE_LIBS) $(NETTLE_LIBS)
 
 sbin_PROGRAMS += web/botella-web

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "web/openapi.h"
 
+#include "api/shapes.h"
 #include "web/request.h"
+#include "web/schema.h"
 
 #include <string.h>
 
@@ -78,8 +80,8 @@ static json_t *
 add(json_t *paths, const char *path, const char *method, const char *id, const char *summary,
     const char *type)
 {
-    json_t *success = type ? json_pack("{s:s, s:{s:{s:{}}}}", "description", "The result",
-                                       "content", type, "schema")
+    json_t *success = type ? json_pack("{s:s, s:{s:{s:{s:s}}}}", "description", "The result",
+                                       "content", type, "schema", "type", "string")
                            : json_pack("{s:s}", "description", "A WebSocket");
     json_t *operation = json_pack("{s:s, s:s, s:{s:o, s:{s:s}}}", "operationId", id, "summary",
                                   summary, "responses", type ? "200" : "101", success, "default",
@@ -89,13 +91,25 @@ add(json_t *paths, const char *path, const char *method, const char *id, const c
     return json_object_set_new(json_object_get(paths, path), method, operation) ? NULL : operation;
 }
 
+/* Adds an operation that answers with the result of 'call'. */
+static json_t *
+add_json(json_t *paths, const char *path, const char *method, const char *id, const char *summary,
+         const char *call)
+{
+    json_t *operation = add(paths, path, method, id, summary, "application/json"), *media = NULL;
+    json_unpack(operation, "{s:{s:{s:{s:o}}}}", "responses", "200", "content", "application/json",
+                &media);
+    json_object_set_new(media, "schema", schema_of_result(api_verb_by_call(call)));
+    return operation;
+}
+
 static void
 add_call(json_t *paths, const struct api_verb *verb, bool get)
 {
     char path[REQUEST_NAME_SIZE], id[REQUEST_NAME_SIZE];
     snprintf(id, sizeof id, "%s%s", verb->call, get ? ".get" : "");
-    json_t *operation = add(paths, request_path_of(verb, path), get ? "get" : "post", id,
-                            verb->summary, "application/json");
+    json_t *operation = add_json(paths, request_path_of(verb, path), get ? "get" : "post", id,
+                                 verb->summary, verb->call);
     json_object_set_new(operation, "description", json_string(verb->help));
     json_object_set_new(operation, "tags", json_pack("[s%]", verb->call, strcspn(verb->call, ".")));
     json_object_set_new(operation, "x-botella-role", json_string(roles[verb->right]));
@@ -111,12 +125,14 @@ add_call(json_t *paths, const struct api_verb *verb, bool get)
 static void
 add_session(json_t *paths)
 {
-    const char *path = REQUEST_API "session", *type = "application/json";
-    json_t *login = add(paths, path, "post", "cookie.create", "log in and set the cookie", type);
+    const char *path = REQUEST_API "session";
+    json_t *login = add_json(paths, path, "post", "cookie.create", "log in and set the cookie",
+                             "session.login");
     json_object_set_new(login, "requestBody", body_of(api_verb_by_call("session.login")));
     json_object_set_new(login, "security", json_array());
-    add(paths, path, "get", "cookie.show", "show the user and their rights", type);
-    add(paths, path, "delete", "cookie.delete", "log out and delete the cookie", type);
+    add_json(paths, path, "get", "cookie.show", "show the user and their rights", "session.show");
+    add_json(paths, path, "delete", "cookie.delete", "log out and delete the cookie",
+             "session.logout");
 }
 
 static void
@@ -137,8 +153,8 @@ add_streams(json_t *paths)
                 "connect to the screen of a guest (RFB)");
     add_console(paths, REQUEST_API "guests/{guest}/serial", "serial.connect",
                 "connect to the serial port of a guest");
-    json_t *upload = add(paths, REQUEST_API "isos/{name}", "put", "image.put",
-                         "upload a CD image into the ISO library", "application/json");
+    json_t *upload = add_json(paths, REQUEST_API "isos/{name}", "put", "image.put",
+                              "upload a CD image into the ISO library", "iso.upload");
     json_object_set_new(upload, "parameters",
                         json_pack("[o, o, o]", parameter("path", "name", true, "its name", NULL),
                                   parameter("query", "volume", false, "where to store it", NULL),
@@ -152,13 +168,10 @@ add_streams(json_t *paths)
 static json_t *
 components(void)
 {
-    json_t *error = json_pack("{s:s, s:{s:{s:s}, s:{s:s}, s:{s:s}}}", "type", "object",
-                              "properties", "code", "type", "string", "number", "type", "integer",
-                              "message", "type", "string");
-    json_t *response = json_pack("{s:s, s:{s:{s:{s:s, s:{s:o}}}}}", "description", "An error",
-                                 "content", "application/json", "schema", "type", "object",
-                                 "properties", "error", error);
-    return json_pack("{s:{s:o}, s:{s:{s:s, s:s}, s:{s:s, s:s, s:s}}}", "responses", "Error",
+    json_t *error = schema_of(OBJECT(KEY("error", "what went wrong", &shape_failure)));
+    json_t *response = json_pack("{s:s, s:{s:{s:o}}}", "description", "An error",
+                                 "content", "application/json", "schema", error);
+    return json_pack("{s:o, s:{s:o}, s:{s:{s:s, s:s}, s:{s:s, s:s, s:s}}}", "schemas", schema_components(), "responses", "Error",
                      response, "securitySchemes", "token", "type", "http", "scheme", "bearer",
                      "cookie", "type", "apiKey", "in", "cookie", "name", REQUEST_COOKIE);
 }
@@ -178,6 +191,6 @@ openapi_document(void)
     add_streams(paths);
     return json_pack("{s:s, s:{s:s, s:s, s:s}, s:[{s:[]}, {s:[]}], s:o, s:o}", "openapi", "3.0.3",
                      "info", "title", "Botella", "version", PACKAGE_VERSION, "description",
-                     "A result is what botella(8) prints with --json.", "security", "token",
+                     "botella-json(7) describes results and paging.", "security", "token",
                      "cookie", "paths", paths, "components", components());
 }

@@ -3,6 +3,7 @@
 
 #include "access/decide.h"
 #include "api/args.h"
+#include "api/conform.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -124,6 +125,8 @@ answer(void *arg)
         filter_result(call);
         names_update(dispatcher->agent, call);
     }
+    if (!call->error && !call->hops)
+        conform_log(call->verb, call->result, call->no_wait && call->request ? CONFORM_STARTED : 0);
     if (call->request && call->error)
         rpc_request_error(call->request, call->error, "%s", call->message);
     else if (call->request)
@@ -137,7 +140,7 @@ keep_outcome(struct call *call, const struct rpc_answer *outcome)
     call->error = outcome->error;
     snprintf(call->message, sizeof call->message, "%s", outcome->message);
     json_decref(call->result);
-    call->result = json_incref(outcome->result);
+    call->result = json_is_null(outcome->result) ? json_object() : json_incref(outcome->result);
 }
 
 static void
@@ -325,6 +328,7 @@ on_progress(void *data, json_t *progress)
     json_t *result = json_copy(begun);
     json_object_set_new(result, "task", json_string(call->task_id));
     json_object_set_new(result, "host", json_string(call->dispatcher->agent->host.name));
+    conform_log(call->verb, result, CONFORM_STARTED);
     rpc_request_result(call->request, result);
     call->request = NULL;
 }

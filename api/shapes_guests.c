@@ -1,0 +1,325 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Shapes of guests and their parts. */
+#include "api/shapes.h"
+
+/* clang-format off */
+static const struct api_shape shape_guest_base = GROUP(
+    KEY("name", "its name", STRING),
+    KEY("uuid", "its UUID; empty if guest.conf cannot be read", STRING),
+    KEY("state", "stopped, starting, running, paused, migrating, crashed, unknown, ...",
+        STRING),
+    KEY("wanted", "the desired state: running or stopped", STRING),
+    KEY("paused_by", "why it is paused", ARRAY(STRING)),
+    OPT("why", "the reason for its state", STRING),
+    KEY("volume", "mount point of its volume", STRING),
+    KEY("held", "the host that was asked holds it", BOOLEAN),
+    KEY("memory_bytes", "its memory", INTEGER),
+    KEY("cpus", "its virtual CPUs", INTEGER),
+    KEY("tags", "its tags, separated by commas", STRING),
+    OPT("shutdown_timeout_ms", "how long it may take to shut down", INTEGER),
+    OPT("owner", "the group that owns it", STRING),
+    OPT("template", "it is a template", BOOLEAN),
+    OPT("errors", "what is wrong with its guest.conf", STRING),
+    OPT("record", "its run record", OBJECT(
+        OPT("phase", "phase of the record's lock", STRING),
+        OPT("owner", "the host that holds it", STRING),
+        OPT("ours", "that is the host that was asked", BOOLEAN),
+        OPT("error", "why the record cannot be read", STRING))),
+    OPT("stale_why", "why it is stale", STRING),
+    OPT("role", "the caller's role on it; not for root", &shape_role));
+
+static const struct api_shape shape_guest_place = GROUP(
+    KEY("host", "the host that runs it", NULLABLE(STRING)),
+    KEY("volume_label", "label of its volume", STRING),
+    KEY("volume_uuid", "UUID of its volume", STRING),
+    KEY("stale", "this is only the last known state", BOOLEAN));
+
+const struct api_shape shape_guest = TYPE("Guest", "a guest in a list",
+    INCLUDE(shape_guest_base),
+    INCLUDE(shape_guest_place),
+    INCLUDE(shape_paged));
+
+const struct api_shape shape_disk = TYPE("Disk", "a virtual disk",
+    KEY("number", "N of disk.N", INTEGER),
+    KEY("file", "its file", STRING),
+    KEY("bus", "its controller", STRING),
+    KEY("readonly", "the guest cannot write to it", BOOLEAN),
+    OPT("backend", "how QEMU reaches it", STRING),
+    OPT("backend_reason", "why that backend is used", STRING),
+    OPT("volume", "its volume, if that is not the guest's", STRING),
+    OPT("lun", "the raw LUN that it is", STRING),
+    OPT("size_bytes", "its size", INTEGER),
+    OPT("used_bytes", "the space that it uses", INTEGER),
+    OPT("restoring", "a live restore is still filling it", BOOLEAN),
+    OPT("missing", "its file does not exist", BOOLEAN));
+
+const struct api_shape shape_nic = TYPE("Nic", "a network adapter",
+    KEY("number", "N of nic.N", INTEGER),
+    KEY("network", "its network", STRING),
+    KEY("mac", "its MAC address", STRING),
+    OPT("interface", "its tap device on the host", STRING));
+
+const struct api_shape shape_console_paths = TYPE("ConsolePaths",
+    "the consoles of a guest, on its host",
+    KEY("log", "path of the serial log", STRING),
+    OPT("serial", "path of the serial port's socket", STRING),
+    OPT("vnc", "path of the screen's socket", STRING));
+
+const struct api_shape shape_guest_details = TYPE("GuestDetails",
+    "a guest; one whose host does not answer has only the keys of a list",
+    INCLUDE(shape_guest_base),
+    INCLUDE_OPTIONAL(shape_guest_place),
+    OPT("description", "its description", STRING),
+    OPT("zone", "its zone", STRING),
+    OPT("directory", "path of its folder", STRING),
+    OPT("disks", "its disks", ARRAY(&shape_disk)),
+    OPT("nics", "its network adapters", ARRAY(&shape_nic)),
+    OPT("pending", "changes that take effect at its next start", ARRAY(OBJECT(
+        KEY("key", "a key of guest.conf", STRING),
+        KEY("current", "the value that it runs with", NULLABLE(STRING)),
+        KEY("next", "the stored value", NULLABLE(STRING))))),
+    OPT("failover", "what happens when its host fails", OBJECT(
+        KEY("restart", "it is restarted", BOOLEAN),
+        KEY("priority", "its priority", INTEGER),
+        KEY("limit", "the most restarts in a row", INTEGER),
+        KEY("hosts", "the hosts that it may go to", STRING))),
+    OPT("together", "guests to keep on the same host", STRING),
+    OPT("apart", "guests to keep on other hosts", STRING),
+    OPT("migrate", "it may be migrated", BOOLEAN),
+    OPT("start", "auto or manual", STRING),
+    OPT("console", "its consoles", &shape_console_paths),
+    OPT("restoring", "a live restore is in progress", BOOLEAN),
+    OPT("unsupported", "keys of guest.conf that are used at your own risk", MAP(STRING)),
+    OPT("process", "its QEMU", OBJECT(
+        KEY("pid", "process id", INTEGER),
+        KEY("machine", "machine type", STRING),
+        KEY("accel", "accelerator", STRING),
+        KEY("cpu_model", "CPU model", STRING),
+        KEY("qmp", "its monitor is connected", BOOLEAN),
+        KEY("crashes", "recent crashes", INTEGER))),
+    OPT("addresses", "its IP addresses, from the guest agent", ARRAY(STRING)),
+    OPT("agent", "its guest agent", OBJECT(
+        KEY("state", "whether the agent answers", STRING),
+        KEY("interfaces", "the interfaces that it reports", ARRAY(OBJECT(
+            KEY("name", "name in the guest", STRING),
+            OPT("mac", "MAC address", STRING),
+            KEY("addresses", "IP addresses", ARRAY(STRING))))))),
+    OPT("stored", "after a change of several keys: those keys", ARRAY(STRING)));
+
+const struct api_shape shape_guest_state = TYPE("GuestState",
+    "a guest after a change of its power state",
+    KEY("guest", "name of the guest", STRING),
+    KEY("state", "its state now", STRING),
+    OPT("warning", "something that may keep it from failing over", STRING),
+    INCLUDE(shape_tasked));
+
+static const struct api_shape shape_change = GROUP(
+    KEY("guest", "name of the guest", STRING),
+    KEY("summary", "what was done", STRING),
+    OPT("applied", "live, pending (at the next start) or saved (the guest is stopped)", STRING),
+    OPT("reason", "why it is pending", STRING),
+    OPT("warning", "a warning", STRING),
+    OPT("device", "the device, such as disk.1", STRING));
+
+const struct api_shape shape_device_change = TYPE("DeviceChange", "a change of a guest's hardware",
+    INCLUDE(shape_change),
+    KEY("host", "the host that did the work", STRING),
+    OPT("path", "file of the disk or CD", STRING),
+    OPT("size_bytes", "size of the disk", INTEGER),
+    OPT("deleted", "the disk's file was deleted", BOOLEAN),
+    OPT("mac", "MAC address of the adapter", STRING),
+    OPT("memory_bytes", "the new memory size", INTEGER),
+    OPT("cpus", "the new number of CPUs", INTEGER));
+
+const struct api_shape shape_storage_move = TYPE("StorageMove", "a move to another volume",
+    INCLUDE(shape_change),
+    KEY("to", "the destination volume", STRING),
+    KEY("bytes", "the amount of data", INTEGER),
+    OPT("downtime_ms", "how long the guest was paused", INTEGER),
+    OPT("kept", "the original files were kept", BOOLEAN),
+    INCLUDE(shape_tasked));
+
+const struct api_shape shape_snapshot = TYPE("Snapshot", "a snapshot",
+    KEY("snapshot", "its name", STRING),
+    KEY("created_ns", "when it was taken", INTEGER),
+    KEY("files", "its files", ARRAY(OBJECT(
+        KEY("file", "name of the file", STRING),
+        KEY("size_bytes", "its size", INTEGER),
+        KEY("clones", "clones that share its data", INTEGER)))),
+    INCLUDE(shape_paged));
+
+const struct api_shape shape_disk_place = TYPE("DiskPlace", "where a disk is stored",
+    KEY("device", "disk.N", STRING),
+    OPT("file", "its file", STRING),
+    OPT("lun", "its raw LUN", STRING),
+    OPT("volume", "its volume, if that is not the guest's", STRING));
+
+static const struct api_shape shape_snapshot_of = GROUP(
+    OPT("guest", "name of the guest", STRING),
+    OPT("path", "the file, if the command was given one", STRING),
+    OPT("host", "the host that did the work", STRING),
+    OPT("volume", "label of the volume", STRING),
+    OPT("snapshot", "name of the snapshot", STRING),
+    OPT("dry_run", "nothing was changed", BOOLEAN));
+
+const struct api_shape shape_snapshot_change = TYPE("SnapshotChange",
+    "what was done with a snapshot",
+    INCLUDE(shape_snapshot_of),
+    OPT("files", "the files concerned", ARRAY(STRING)),
+    OPT("held_ns", "how long writes were held", INTEGER),
+    OPT("clone", "name of the clone", STRING),
+    OPT("definition", "the snapshot includes guest.conf", BOOLEAN),
+    OPT("quiesced", "the guest's file systems were frozen", BOOLEAN),
+    OPT("consistency", "how consistent the snapshot is", STRING),
+    OPT("frozen_ms", "how long they were frozen", INTEGER),
+    OPT("quiesce_error", "why they were not frozen", STRING),
+    OPT("changes", "keys of guest.conf that change", ARRAY(OBJECT(
+        KEY("key", "the key", STRING),
+        KEY("from", "its old value", NULLABLE(STRING)),
+        KEY("to", "its new value", NULLABLE(STRING))))),
+    OPT("detached", "disks that are detached", ARRAY(&shape_disk_place)),
+    OPT("unchanged", "disks that the snapshot does not cover", ARRAY(&shape_disk_place)),
+    OPT("began_ns", "when the volume began the work, on its monotonic clock", INTEGER),
+    OPT("now_ns", "when it finished, on that clock", INTEGER));
+
+const struct api_shape shape_snapshot_diff = TYPE("SnapshotDiff",
+    "the ranges that differ from a snapshot",
+    INCLUDE(shape_snapshot_of),
+    OPT("files", "for each file", ARRAY(OBJECT(
+        KEY("file", "name of the file", STRING),
+        KEY("ranges", "pairs of offset and length, in bytes", ARRAY(ARRAY(INTEGER))),
+        OPT("next", "the offset to continue at", NULLABLE(INTEGER))))));
+
+const struct api_shape shape_bin_entry = TYPE("BinEntry", "a deleted guest in the recycle bin",
+    KEY("id", "its id in the bin", STRING),
+    KEY("guest", "its name", NULLABLE(STRING)),
+    KEY("uuid", "its UUID", NULLABLE(STRING)),
+    KEY("volume", "label of the volume", STRING),
+    KEY("deleted_ns", "when it was deleted", NULLABLE(INTEGER)),
+    KEY("expires_ns", "when it will be purged", NULLABLE(INTEGER)),
+    KEY("used_bytes", "the space that it uses", INTEGER),
+    KEY("held", "it is kept until its replacement is complete", BOOLEAN),
+    KEY("whole", "it can be undeleted", BOOLEAN),
+    KEY("problem", "what is wrong with it", NULLABLE(STRING)),
+    INCLUDE(shape_paged));
+
+const struct api_shape shape_bin_retention = TYPE("BinRetention",
+    "how long a volume keeps deleted guests",
+    KEY("volume", "label of the volume", STRING),
+    KEY("retention_s", "the time; null if it cannot be read", NULLABLE(INTEGER)));
+
+static const struct api_shape shape_load = GROUP(
+    KEY("host", "name of the host", STRING),
+    KEY("cpus", "number of CPUs", INTEGER),
+    KEY("cpu_percent", "CPU use", NULLABLE(NUMBER)),
+    KEY("memory_bytes", "size of the memory", INTEGER),
+    KEY("resident_bytes", "host memory in use", NULLABLE(INTEGER)),
+    OPT("disk_read_bytes_per_s", "disk read rate", NULLABLE(INTEGER)),
+    OPT("disk_write_bytes_per_s", "disk write rate", NULLABLE(INTEGER)),
+    OPT("disk_reads_per_s", "read requests per second", NULLABLE(INTEGER)),
+    OPT("disk_writes_per_s", "write requests per second", NULLABLE(INTEGER)),
+    OPT("net_rx_bytes_per_s", "network receive rate", NULLABLE(INTEGER)),
+    OPT("net_tx_bytes_per_s", "network transmit rate", NULLABLE(INTEGER)),
+    OPT("time_ms", "in the history: when it was measured", INTEGER));
+
+const struct api_shape shape_usage = TYPE("Usage", "the load of a guest",
+    KEY("guest", "name of the guest", STRING),
+    KEY("uuid", "its UUID", STRING),
+    KEY("state", "its state", STRING),
+    OPT("volume", "in the history: UUID of its volume", STRING),
+    INCLUDE(shape_load),
+    INCLUDE(shape_paged));
+
+const struct api_shape shape_host_usage = TYPE("HostUsage", "the load of a host",
+    KEY("guests", "guests that run on it", INTEGER),
+    INCLUDE(shape_load));
+
+const struct api_shape shape_picture = GROUP(
+    INCLUDE(shape_of_guest),
+    KEY("width", "in pixels", INTEGER),
+    KEY("height", "in pixels", INTEGER),
+    KEY("size_bytes", "size of the PNG file", INTEGER));
+
+const struct api_shape shape_deployment = TYPE("Deployment", "guests created from a template",
+    KEY("template", "name of the template", STRING),
+    KEY("volume", "label of their volume", STRING),
+    KEY("linked", "they are linked clones", BOOLEAN),
+    KEY("copied_bytes", "data that had to be copied", INTEGER),
+    KEY("guests", "the new guests", ARRAY(OBJECT(
+        KEY("name", "its name", STRING),
+        OPT("uuid", "its UUID", STRING),
+        OPT("address", "its static address", STRING)))),
+    OPT("dry_run", "nothing was changed", BOOLEAN),
+    INCLUDE(shape_tasked));
+
+const struct api_shape shape_image = TYPE("Image", "a CD image in the ISO library",
+    KEY("name", "its name", STRING),
+    KEY("volume", "label of its volume", STRING),
+    KEY("path", "its path", STRING),
+    KEY("size_bytes", "its size", INTEGER),
+    KEY("sha256", "its recorded checksum", NULLABLE(STRING)),
+    OPT("used_by", "guests that have it inserted", ARRAY(STRING)),
+    INCLUDE(shape_paged));
+
+const struct api_shape shape_source_machine = TYPE("SourceMachine",
+    "a guest as another product describes it",
+    KEY("name", "its name", STRING),
+    OPT("uuid", "its UUID", STRING),
+    OPT("description", "its description", STRING),
+    OPT("path", "its file in the datastore", STRING),
+    OPT("os", "its operating system", STRING),
+    OPT("machine", "its chipset", STRING),
+    OPT("rtc", "time base of its clock", STRING),
+    KEY("vcpus", "its virtual CPUs", INTEGER),
+    OPT("sockets", "its CPU sockets", INTEGER),
+    KEY("memory_mib", "its memory", INTEGER),
+    KEY("firmware", "its firmware", STRING),
+    KEY("secure_boot", "it uses Secure Boot", BOOLEAN),
+    KEY("tpm", "it has a TPM", BOOLEAN),
+    OPT("agent", "it has a guest agent channel", BOOLEAN),
+    OPT("bare", "the source is only a disk image", BOOLEAN),
+    OPT("in_use", "it seems to be running", BOOLEAN),
+    KEY("disks", "its disks", ARRAY(OBJECT(
+        OPT("file", "its file", STRING),
+        OPT("bus", "its controller", STRING),
+        OPT("address", "its place on the controller", STRING),
+        OPT("format", "format of the file", STRING),
+        OPT("serial", "its serial number", STRING),
+        OPT("capacity_bytes", "its size", INTEGER),
+        OPT("chunked_bytes", "size of the file, if that is split", INTEGER),
+        OPT("readonly", "it is read-only", BOOLEAN)))),
+    KEY("cdroms", "its CDs", ARRAY(OBJECT(
+        OPT("file", "its file", STRING),
+        OPT("chunked_bytes", "its size, if the file is split", INTEGER)))),
+    KEY("nics", "its network adapters", ARRAY(OBJECT(
+        OPT("network", "its network", STRING),
+        KEY("mac", "its MAC address", NULLABLE(STRING)),
+        OPT("model", "its model", STRING),
+        OPT("connected", "its link is up", BOOLEAN)))),
+    KEY("notes", "what an import changes or leaves out", ARRAY(STRING)),
+    KEY("problems", "what prevents an import", ARRAY(STRING)));
+
+const struct api_shape shape_imported = TYPE("Imported", "the outcome of an import",
+    KEY("format", "format of the source", STRING),
+    KEY("dry_run", "nothing was changed", BOOLEAN),
+    OPT("volume", "with no_wait: the destination volume", STRING),
+    KEY("guests", "the imported guests", ARRAY(OBJECT(
+        KEY("name", "its name", STRING),
+        KEY("uuid", "its UUID", STRING),
+        KEY("disks", "its disks and CDs", ARRAY(OBJECT(
+            KEY("file", "the new file", STRING),
+            KEY("source", "the file that it came from", STRING),
+            KEY("bytes", "its size", INTEGER)))),
+        KEY("notes", "what was changed or left out", ARRAY(STRING)),
+        OPT("conf", "in a dry run: its guest.conf", MAP(STRING))))),
+    KEY("failed", "guests that were not imported", ARRAY(OBJECT(
+        KEY("name", "its name", STRING),
+        KEY("message", "the reason", STRING)))),
+    INCLUDE(shape_tasked));
+
+const struct api_shape shape_guest_check = TYPE("GuestCheck", "whether a guest can start",
+    KEY("good", "it can", BOOLEAN),
+    KEY("errors", "what prevents it", ARRAY(STRING)),
+    OPT("hosts", "for each host, why it cannot run there", MAP(ARRAY(&shape_reason))),
+    KEY("host", "the host that checked it", STRING));
+/* clang-format on */
