@@ -306,8 +306,8 @@ add_item(struct page *page, json_t *item)
 {
     json_array_insert(page->items, page->verb->list->from_end ? 0 : json_array_size(page->items),
                       item);
-    if (page->continues || page->filter)
-        page->bytes += page->asked ? json_dumpb(item, NULL, 0, JSON_COMPACT) : 0;
+    if (page->asked)
+        page->bytes += json_dumpb(item, NULL, 0, JSON_COMPACT);
 }
 
 static void

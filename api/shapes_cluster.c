@@ -206,7 +206,7 @@ const struct api_shape shape_failover = TYPE("Failover",
     KEY("host", "the host that failed", STRING),
     KEY("volume", "the volume on which that was noticed", STRING),
     KEY("wall_ns", "when it began, as wall time", INTEGER),
-    KEY("began_ns", "when it began", INTEGER),
+    OPT("began_ns", "when it began", INTEGER),
     KEY("zero", "the step from which times count", STRING),
     KEY("zero_ns", "the time of that step", INTEGER),
     KEY("by", "the host whose clock is used", STRING),
@@ -290,6 +290,6 @@ const struct api_shape shape_history_host = TYPE("HistoryHost", "the history dat
     OPT("error", "the last error", STRING));
 
 const struct api_shape shape_older = GROUP(
-    OPT("more", "there may be older records", BOOLEAN),
+    KEY("more", "there may be older records", BOOLEAN),
     INCLUDE(shape_merged));
 /* clang-format on */

@@ -64,6 +64,8 @@ const struct api_verb api_access_verbs[] = {
         .result = OBJECT(
             KEY("sessions", "the open sessions", ARRAY(&shape_login)),
             INCLUDE(shape_merged)),
+        .params = { PAGE_OPTIONS },
+        .list = LIST("sessions", { "started_ms", "host", "user" }),
     },
     {
         .noun = "session",
@@ -107,6 +109,8 @@ const struct api_verb api_access_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .result = OBJECT(
             KEY("grants", "the grants", ARRAY(&shape_grant))),
+        .params = { PAGE_OPTIONS },
+        .list = LIST("grants", { "group", "scope", "name", "uuid" }),
     },
     {
         .noun = "grant",
@@ -150,6 +154,8 @@ const struct api_verb api_access_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .result = OBJECT(
             KEY("tokens", "the tokens", ARRAY(&shape_token))),
+        .params = { PAGE_OPTIONS },
+        .list = LIST("tokens", { "name" }),
     },
     {
         .noun = "token",
@@ -220,10 +226,12 @@ const struct api_verb api_access_verbs[] = {
               .max = INT64_MAX },
             { "limit", API_INT, API_OPTION, "N", "the last N records (default: 50)", .min = 1,
               .max = 1000 },
+            CURSOR_AND_FILTER,
         },
         .result = OBJECT(
             KEY("records", "the calls, oldest first", ARRAY(&shape_audit_record)),
             INCLUDE(shape_older)),
+        .list = LOG("records", 50),
     },
     { 0 },
 };

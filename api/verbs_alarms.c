@@ -16,6 +16,8 @@ const struct api_verb api_alarms_verbs[] = {
         .result = OBJECT(
             KEY("alarms", "the active alarms", ARRAY(&shape_alarm)),
             INCLUDE(shape_merged)),
+        .params = { PAGE_OPTIONS },
+        .list = LIST("alarms", { "since_ms", "id" }),
     },
     {
         .noun = "alarm",

@@ -89,11 +89,15 @@ const struct api_verb api_backup_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
-        .params = { ANY_GUEST, FROM, ANY_SESSION, ANY_POINT, CREDENTIALS },
+        .params = {
+            ANY_GUEST, FROM, ANY_SESSION, ANY_POINT, CREDENTIALS,
+            PAGE_OPTIONS,
+        },
         .result = OBJECT(
             KEY("points", "the restore points", ARRAY(&shape_restore_point)),
             INCLUDE(shape_counted),
             OPT("incomplete", "set if entries cannot be read", &shape_failure)),
+        .list = LIST("points", { "guest", "uuid", "session", "point" }),
     },
     {
         .noun = "backup",

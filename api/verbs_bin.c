@@ -38,13 +38,17 @@ const struct api_verb api_bin_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_VOLUME,
         .flags = API_FILTERS,
-        .params = { OPTIONAL_ARG("entry", "ENTRY", ENTRY_HELP), BIN_VOLUME_OPTION },
+        .params = {
+            OPTIONAL_ARG("entry", "ENTRY", ENTRY_HELP), BIN_VOLUME_OPTION,
+            PAGE_OPTIONS,
+        },
         .result = OBJECT(
             KEY("entries", "the deleted guests", ARRAY(&shape_bin_entry)),
             KEY("total", "their number, including any that are not listed", INTEGER),
             KEY("volumes", "the volumes that were searched", ARRAY(&shape_bin_retention)),
             KEY("unseen", "volumes that were not", ARRAY(STRING)),
             OPT("incomplete", "set if a volume could not be searched", &shape_failure)),
+        .list = LIST("entries", { "deleted_ns", "id" }),
     },
     {
         .noun = "bin",

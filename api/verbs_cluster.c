@@ -106,11 +106,15 @@ const struct api_verb api_cluster_verbs[] = {
               "the last N events (default: 50)", .min = 1, .max = 1000 },
             OPTION("host", "HOST", "only events reported by this host"),
             OPTION("guest", "GUEST", "only events about the guest of this name"),
+            { "before_ms", API_INT, .help = "only events older than this", .min = 1,
+              .max = INT64_MAX },
+            CURSOR_AND_FILTER,
         },
         .result = OBJECT(
             KEY("events", "the events, oldest first", ARRAY(&shape_cluster_event)),
             OPT("selected", "the guest that was asked for", &shape_guest_reference),
             INCLUDE(shape_older)),
+        .list = LOG("events", 50),
     },
     {
         .noun = "host",
@@ -122,6 +126,8 @@ const struct api_verb api_cluster_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
         .result = ARRAY(&shape_host),
+        .params = { PAGE_OPTIONS },
+        .list = LIST(NULL, { "name" }),
     },
     {
         .noun = "host",
@@ -204,6 +210,8 @@ const struct api_verb api_cluster_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
         .result = ARRAY(&shape_zone),
+        .params = { PAGE_OPTIONS },
+        .list = LIST(NULL, { "name" }),
     },
     {
         .noun = "zone",

@@ -17,9 +17,10 @@ const struct api_verb api_guest_verbs[] = {
             SWITCH("refresh", "read every guest from its volume first"),
             CLIENT_SWITCH("templates", "only the templates"),
             { "offset", API_INT, .help = "skip so many guests", .max = INT32_MAX },
-            { "limit", API_INT, .help = "at most so many guests", .min = 1, .max = INT32_MAX },
+            PAGE_OPTIONS,
         },
         .result = ARRAY(&shape_guest),
+        .list = LIST(NULL, { "name" }, .handler_limits = true),
     },
     {
         .name = "show",
@@ -323,8 +324,12 @@ const struct api_verb api_guest_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_GUEST,
-        .params = { ARG("guest", "GUEST|FILE", "name or UUID of the guest"), VOLUME_OPTION },
+        .params = {
+            ARG("guest", "GUEST|FILE", "name or UUID of the guest"), VOLUME_OPTION,
+            PAGE_OPTIONS,
+        },
         .result = ARRAY(&shape_snapshot),
+        .list = LIST(NULL, { "created_ns", "snapshot" }),
     },
     {
         .noun = "snapshot",

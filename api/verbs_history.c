@@ -18,6 +18,7 @@
         { "before_ms", API_INT, API_OPTION, "TIME", "only before TIME, in ms since 1970", NULL,    \
           1, INT64_C(1) << 53 },                                                                   \
         { "limit", API_INT, API_OPTION, "N", "only the last N; default: 100", NULL, 1, 1000 },     \
+        CURSOR_AND_FILTER,                                                                         \
         CSV_SWITCH,                                                                                \
     }
 /* clang-format on */
@@ -36,6 +37,7 @@ const struct api_verb api_history_verbs[] = {
         .result = OBJECT(
             KEY("records", "the events, oldest first", ARRAY(&shape_cluster_event)),
             INCLUDE(shape_older)),
+        .list = LOG("records", 100),
     },
     {
         .noun = "history",
@@ -50,6 +52,7 @@ const struct api_verb api_history_verbs[] = {
         .result = OBJECT(
             KEY("records", "the finished tasks, oldest first", ARRAY(&shape_task)),
             INCLUDE(shape_older)),
+        .list = LOG("records", 100),
     },
     {
         .noun = "history",
@@ -62,6 +65,7 @@ const struct api_verb api_history_verbs[] = {
         .result = OBJECT(
             KEY("records", "the calls, oldest first", ARRAY(&shape_audit_record)),
             INCLUDE(shape_older)),
+        .list = LOG("records", 100),
     },
     {
         .noun = "history",

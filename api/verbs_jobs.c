@@ -75,6 +75,8 @@ const struct api_verb api_jobs_verbs[] = {
         .right = API_RIGHT_VIEW,
         .result = OBJECT(
             KEY("jobs", "the jobs", ARRAY(&shape_job))),
+        .params = { PAGE_OPTIONS },
+        .list = LIST("jobs", { "job" }),
     },
     {
         .noun = "job",
@@ -94,10 +96,12 @@ const struct api_verb api_jobs_verbs[] = {
         .params = {
             JOB_ARG,
             { "limit", API_INT, API_OPTION, "N", "only the last N; default: 20", NULL, 1, 200 },
+            CURSOR_AND_FILTER,
         },
         .result = OBJECT(
             KEY("job", "name of the job", STRING),
             KEY("runs", "its runs, oldest first", ARRAY(&shape_job_run))),
+        .list = LIST("runs", { "started_ms" }, .from_end = true, .default_limit = 20),
     },
     {
         .noun = "job",

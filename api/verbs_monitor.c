@@ -56,11 +56,13 @@ const struct api_verb api_monitor_verbs[] = {
               .max = INT32_MAX },
             { "interval", API_INT, API_OPTION | API_CLIENT, "SECONDS",
               "time from one sample to the next (default: 3)", .min = 1, .max = 3600 },
+            CURSOR_AND_FILTER,
         },
         .result = OBJECT(
             KEY("guests", "the running guests, in the order asked for", ARRAY(&shape_usage)),
             KEY("total", "their number, including any that are not listed", INTEGER),
             INCLUDE(shape_merged)),
+        .list = LIST("guests", .handler_limits = true),
     },
     {
         .call = "console.open",

@@ -35,6 +35,8 @@ const struct api_verb api_moving_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
         .result = ARRAY(&shape_active_migration),
+        .params = { PAGE_OPTIONS },
+        .list = LIST(NULL, { "guest", "id" }),
     },
     {
         .name = "evacuate",
@@ -88,6 +90,8 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
         .result = ARRAY(&shape_failover),
+        .params = { PAGE_OPTIONS },
+        .list = LIST(NULL, { "wall_ns", "host" }, .from_end = true),
     },
     {
         .noun = "failover",
@@ -128,10 +132,13 @@ const struct api_verb api_moving_verbs[] = {
             SWITCH("running", "only tasks that are running"),
             { "limit", API_INT, API_OPTION, "N",
               "the last N finished tasks (default: 20)", .min = 1, .max = 200 },
+            CURSOR_AND_FILTER,
         },
         .result = OBJECT(
             KEY("tasks", "the tasks, oldest first", ARRAY(&shape_task)),
             INCLUDE(shape_merged)),
+        .list = LIST("tasks", { "started_ms" }, .from_end = true, .default_limit = 20,
+                     .handler_limits = true, .always = "state=running"),
     },
     {
         .noun = "task",

@@ -49,6 +49,8 @@ const struct api_verb api_storage_verbs[] = {
             KEY("volumes", "the volumes that are mounted here", ARRAY(&shape_mounted_volume)),
             INCLUDE(shape_stored)),
         .prints = ARRAY(&shape_mounted_volume),
+        .params = { PAGE_OPTIONS },
+        .list = LIST("volumes", { "label", "mount_point" }),
     },
     {
         .noun = "volume",

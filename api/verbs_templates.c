@@ -158,8 +158,12 @@ const struct api_verb api_templates_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_VOLUME,
         .flags = API_FILTERS,
-        .params = { IMAGE_VOLUME_OPTION },
+        .params = {
+            IMAGE_VOLUME_OPTION,
+            PAGE_OPTIONS,
+        },
         .result = ARRAY(&shape_image),
+        .list = LIST(NULL, { "name", "volume" }),
     },
     {
         .noun = "iso",

@@ -81,6 +81,8 @@ const struct api_verb api_zones_verbs[] = {
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
         .result = ARRAY(&shape_network),
+        .params = { PAGE_OPTIONS },
+        .list = LIST(NULL, { "zone", "name" }),
     },
     {
         .noun = "network",

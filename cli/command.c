@@ -3,6 +3,7 @@
 #include "cli/command.h"
 
 #include "api/conform.h"
+#include "api/page.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -280,6 +281,17 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
     return 0;
 }
 
+/* A plain --limit in a script asks for no more than that. */
+static void
+hint_at_next_page(const struct command *command, const json_t *result)
+{
+    const char *cursor = page_next_cursor(command->verb, result);
+    bool wanted = command_has(command, "cursor") || command_has(command, "filter") ||
+                  (command_has(command, "limit") && isatty(STDERR_FILENO));
+    if (cursor && wanted && fflush(stdout) == 0)
+        fprintf(stderr, "For the next page: --cursor %s\n", cursor);
+}
+
 int
 command_show(struct command *command, json_t *result, void (*show)(const json_t *result))
 {
@@ -292,6 +304,7 @@ command_show(struct command *command, json_t *result, void (*show)(const json_t 
         printf("\n");
     } else if (show) {
         show(result);
+        hint_at_next_page(command, result);
     }
     json_decref(result);
     if (fflush(stdout) || ferror(stdout))

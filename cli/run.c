@@ -2,6 +2,7 @@
 #include "cli/run.h"
 
 #include "api/args.h"
+#include "api/page.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "cli/fields.h"
@@ -106,6 +107,23 @@ run_request(struct command *command, json_t **ret_result)
     if (!code)
         code = run_args(command, &args);
     return code ? code : run_call(command, args, ret_result);
+}
+
+int
+run_cut_page(struct command *command, json_t **result)
+{
+    json_auto_t *args = NULL;
+    struct page page = { 0 };
+    char why[300];
+    int code = command->verb->list ? run_args(command, &args) : 0;
+    if (!code && page_begin(&page, command->verb, args, false, why, sizeof why))
+        code = command_fail(command, -EINVAL, "%s", why);
+    if (code)
+        json_decref(*result);
+    else
+        (void)page_cut(&page, *result, result, args);
+    page_clear(&page);
+    return code;
 }
 
 static void

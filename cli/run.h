@@ -30,4 +30,8 @@ int run_report(struct command *command, json_t *result);
 /* The same with another formatter; NULL prints nothing. */
 int run_report_with(struct command *command, json_t *result, verb_formatter *show);
 
+/* Cuts the page that the command line asks for out of a list that botellad has not produced.
+ * Returns 0, or an exit code after it has released '*result'. */
+int run_cut_page(struct command *command, json_t **result);
+
 #endif

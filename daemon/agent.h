@@ -139,7 +139,7 @@ void agent_events_close(struct agent_events *events);
 /* Numbers, keeps and sends an event of this host; 'event' is borrowed. */
 void agent_events_add(struct agent_events *events, json_t *event);
 /* Returns the cluster's last 'limit' events, oldest first; only those of 'host' and about the subject 'guest', unless NULL. */
-json_t *agent_events_last(const struct agent_events *events, size_t limit, const char *host, const json_t *guest);
+json_t *agent_events_last(const struct agent_events *events, size_t limit, json_int_t before_ms, const char *host, const json_t *guest);
 
 /* ---- daemon/agent_verbs.c ---- */
 

@@ -236,12 +236,13 @@ agent_events_add(struct agent_events *events, json_t *event)
 }
 
 json_t *
-agent_events_last(const struct agent_events *events, size_t limit, const char *host,
-                  const json_t *guest)
+agent_events_last(const struct agent_events *events, size_t limit, json_int_t before_ms,
+                  const char *host, const json_t *guest)
 {
     json_t *list = json_array();
     for (size_t i = events->count; list && i-- > 0 && json_array_size(list) < limit;) {
-        if ((host && strcmp(events->kept[i]->host, host) != 0) ||
+        if ((before_ms && events->kept[i]->time_ms >= before_ms) ||
+            (host && strcmp(events->kept[i]->host, host) != 0) ||
             (guest && !events->kept[i]->has_guest))
             continue;
         json_t *event = json_loads(events->kept[i]->line, 0, NULL);

@@ -132,9 +132,10 @@ handle_events_list(struct rpc_request *request, json_t *args, void *data)
     json_int_t limit = json_integer_value(json_object_get(args, "limit"));
     const char *name = rpc_args_text(args, "guest");
     json_t *guest = name ? inventory_selection(inventory_table(agent->inventory), NULL, name) : NULL;
-    json_t *events = agent_events_last(agent->events, limit ? (size_t)limit : 50, rpc_args_text(args, "host"), guest);
-    rpc_request_result(request, json_pack("{s:o, s:o, s:o*}", "events", events, "unreachable", gossip_unreachable(agent->gossip),
-                                          "selected", guest));
+    json_t *events = agent_events_last(agent->events, (size_t)limit, json_integer_value(json_object_get(args, "before_ms")),
+                                       rpc_args_text(args, "host"), guest);
+    rpc_request_result(request, json_pack("{s:o, s:o, s:o*, s:b}", "events", events, "unreachable", gossip_unreachable(agent->gossip),
+                                          "selected", guest, "more", json_array_size(events) == (size_t)limit));
 }
 
 int

@@ -74,6 +74,13 @@ cmd_guest_list(struct command *command)
     int code = run_args(command, &args);
     if (code)
         return code;
+    if (command_has(command, "limit") || command_has(command, "cursor")) {
+        const char *filter = command_has(command, "filter") ? command_option(command, "filter") : "";
+        if (command_has(command, "templates"))
+            json_object_set_new(args, "filter", json_sprintf("template=true%s%s", *filter ? "," : "", filter));
+        code = run_call(command, args, &page);
+        return code ? code : command_show(command, page, guest_table_show);
+    }
     json_t *guests = json_array();
     json_object_set_new(args, "limit", json_integer(LIST_PAGE));
     for (bool more = true; more; json_decref(page)) {

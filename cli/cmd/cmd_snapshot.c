@@ -37,6 +37,8 @@ cmd_snapshot(struct command *command)
         code = run_args(command, &args);
     if (!code)
         code = call(command, args, &result);
+    if (!code && file_is_meant(command))
+        code = run_cut_page(command, &result);
     return code ? code : run_report(command, result);
 }
 

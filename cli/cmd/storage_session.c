@@ -100,7 +100,8 @@ call_directly(struct storage_session *session, const char *call, const json_t *a
     int error = storage_run(&op, call, args, ret_result);
     storage_op_clear(&op);
     command_end_progress(session->command);
-    return error ? command_fail(session->command, error, "%s", op.message) : 0;
+    return error ? command_fail(session->command, error, "%s", op.message)
+                 : run_cut_page(session->command, ret_result);
 }
 
 /* Returns 0 or a negative error. */

@@ -5,6 +5,7 @@
 #include "access/audit.h"
 #include "base/file.h"
 #include "base/scope.h"
+#include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
 #include "daemon/inventory/inventory.h"
@@ -123,7 +124,11 @@ on_list(struct rpc_request *request, json_t *args, void *reader)
 static json_t *
 merge(json_t *parts, json_t *unreachable, const json_t *args)
 {
-    return json_pack("{s:o, s:O}", "records", audit_merge(parts, args), "unreachable", unreachable);
+    json_t *records = audit_merge(parts, args);
+    bool more = (long long)json_array_size(records) >= json_number(args, "limit") ||
+                json_dumpb(parts, NULL, 0, JSON_COMPACT) > AUDIT_ANSWER_BYTES_MAX;
+    return json_pack("{s:o, s:b, s:O}", "records", records, "more", more, "unreachable",
+                     unreachable);
 }
 
 int

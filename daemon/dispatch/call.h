@@ -4,6 +4,7 @@
 #define BOTELLA_DAEMON_DISPATCH_CALL_H
 
 #include "access/keys.h"
+#include "api/page.h"
 #include "daemon/dispatch/caller.h"
 #include "daemon/dispatch/identity.h"
 #include "daemon/dispatch/route.h"
@@ -32,9 +33,7 @@ struct call {
     struct rpc_request *query; /* the handler's request while it runs, if nothing is changed */
     struct task *task;
     char task_id[96];
-    struct {
-        size_t offset, limit;
-    } page; /* that the caller wants of a filtered list */
+    struct page page; /* that the caller wants of a list */
     /* The outcome. */
     bool denied;
     int error;
@@ -56,8 +55,13 @@ int authorize_call(struct call *call, const json_t *task, const json_t *definiti
 int authorize_destination(const struct call *call, const char *host,
                           char why[ACCESS_WHY_SIZE]) BOT_CHECK_RESULT;
 
-/* filter.c: makes the handler of a filtered call return all items instead of one page. */
-void filter_prepare(struct call *call);
+/* caller.c: returns the arguments for the next host: the caller travels with them. */
+json_t *caller_relay(const struct call *call);
+/* Notes what such arguments say about the way that the call has come. */
+void caller_note_relay(struct call *call, const struct rpc_peer *peer, const json_t *args);
+
+/* filter.c: whether filter_result() may remove items. */
+bool filter_hides(const struct call *call);
 /* Removes what the caller may not see, and adds the caller's role to each guest. */
 void filter_result(struct call *call);
 
@@ -79,6 +83,11 @@ json_t *audit_call(struct audit *audit, const struct call *call, const char *sel
 
 /* shown.c: adds what the inventory knows to a result that describes a guest (API_SHOWS). */
 void shown_complete(struct agent *agent, struct call *call);
+/* A guest that was not known before the call, a new one say, is known by its description. */
+void shown_learn_guest(struct agent *agent, struct call *call);
+/* Turns the result into the page that the caller may see.  Returns false instead if the call must
+ * run again, for older records. */
+bool shown_to_caller(struct agent *agent, struct call *call);
 /* Makes the cached guest the result of 'call', if there is one.  Returns whether there is. */
 bool shown_from_cache(struct agent *agent, struct call *call);
 

@@ -2,12 +2,15 @@
 #include "daemon/dispatch/caller.h"
 
 #include "base/file.h"
+#include "base/table.h"
 #include "base/text.h"
+#include "daemon/dispatch/call.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <pwd.h>
+#include <uuid/uuid.h>
 
 /* The user who logged in, also under sudo; 'uid' if the kernel does not know. */
 static uid_t
@@ -116,4 +119,28 @@ caller_may(const struct rpc_peer *caller, const struct api_verb *verb, uid_t dae
                     (caller->uid == 0 || caller->uid == daemon_uid);
     enum api_right right = is_admin ? API_RIGHT_ADMIN : API_RIGHT_NONE;
     return verb->right != API_RIGHT_NONE && right >= verb->right;
+}
+
+json_t *
+caller_relay(const struct call *call)
+{
+    json_t *args = json_copy(call->args), *caller = caller_to_json(&call->caller);
+    if (call->caller.uid != 0)
+        json_object_set(caller, "groups", json_object_get(call->viewer.identity, "groups"));
+    json_object_set_new(caller, "id", json_string(call->id));
+    json_object_set_new(args, "caller", caller);
+    json_object_set_new(args, "hops", json_integer(call->hops + 1));
+    return args;
+}
+
+void
+caller_note_relay(struct call *call, const struct rpc_peer *peer, const json_t *args)
+{
+    const char *id = rpc_args_text(json_object_get(args, "caller"), "id");
+    long long hops = json_number(args, "hops");
+    uuid_t parsed;
+    call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
+    text_copy(call->via, peer->host);
+    if (id && uuid_parse(id, parsed) == 0)
+        text_copy(call->id, id);
 }

@@ -79,6 +79,7 @@ free_call(struct call *call)
     if (call->yields)
         (void)qb_loop_timer_del(call->dispatcher->agent->loop, call->timer);
     viewer_clear(&call->viewer);
+    page_clear(&call->page);
     json_decref(call->result);
     json_decref(call->args);
     json_decref(call->subject);
@@ -97,11 +98,18 @@ call_of(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
 
 /* --- the answer ------------------------------------------------------------------------------- */
 
+static void route_or_yield(void *arg);
+
 static void
 answer(void *arg)
 {
     struct call *call = arg, **link = &call->dispatcher->calls;
     struct dispatcher *dispatcher = call->dispatcher;
+    bool is_list = call->verb->list && !call->error;
+    if (is_list && !shown_to_caller(dispatcher->agent, call)) {
+        route_or_yield(call);
+        return;
+    }
     while (*link != call)
         link = &(*link)->next;
     *link = call->next;
@@ -121,10 +129,8 @@ answer(void *arg)
     json_decref(record);
     if (!call->error && api_mutates(call->verb, call->args))
         dispatcher->subscribers.changed = true;
-    if (call->request && !call->error) {
-        filter_result(call);
-        names_update(dispatcher->agent, call);
-    }
+    if (call->request && !call->error && !is_list)
+        (void)shown_to_caller(dispatcher->agent, call);
     if (!call->error && !call->hops)
         conform_log(call->verb, call->result, call->no_wait && call->request ? CONFORM_STARTED : 0);
     if (call->request && call->error)
@@ -172,19 +178,6 @@ on_outcome(void *data, const struct rpc_answer *outcome)
 }
 
 /* --- on other hosts --------------------------------------------------------------------------- */
-
-/* The arguments for the next host: the caller travels with them. */
-static json_t *
-relayed_args(const struct call *call)
-{
-    json_t *args = json_copy(call->args), *caller = caller_to_json(&call->caller);
-    if (call->caller.uid != 0)
-        json_object_set(caller, "groups", json_object_get(call->viewer.identity, "groups"));
-    json_object_set_new(caller, "id", json_string(call->id));
-    json_object_set_new(args, "caller", caller);
-    json_object_set_new(args, "hops", json_integer(call->hops + 1));
-    return args;
-}
 
 static void relay(struct call *call);
 
@@ -242,7 +235,7 @@ relay(struct call *call)
         return;
     }
     int error = agent_call_host(call->dispatcher->agent, call->route.host, call->verb->call,
-                                relayed_args(call), only_shows ? RELAY_SHOW_MS : RELAY_MS,
+                                caller_relay(call), only_shows ? RELAY_SHOW_MS : RELAY_MS,
                                 &callback);
     if (!error)
         return;
@@ -261,7 +254,7 @@ ask_all(void *arg)
     for (unsigned i = 0; i < dispatcher->merge_count; i++) {
         if (strcmp(dispatcher->merges[i].call, call->verb->call) != 0)
             continue;
-        json_t *args = relayed_args(call);
+        json_t *args = caller_relay(call);
         gather(dispatcher->agent, call->verb->call, args, call->result, dispatcher->merges[i].merge,
                &callback);
         json_decref(args);
@@ -271,20 +264,6 @@ ask_all(void *arg)
 }
 
 /* --- on this host ----------------------------------------------------------------------------- */
-
-/* A guest that was not known before the call, a new one say, is known by its description. */
-static void
-learn_guest(struct call *call)
-{
-    struct volumes *volumes = call->dispatcher->agent->volumes;
-    const char *name = rpc_args_text(call->result, "name");
-    const struct volume *volume = volumes ? volumes_find(volumes, json_text(call->result, "volume"))
-                                          : NULL;
-    if (call->route.guest[0] || !(call->verb->flags & API_SHOWS) || !name || !volume)
-        return;
-    snprintf(call->route.guest, sizeof call->route.guest, "%s", name);
-    text_copy(call->route.volume, volume->uuid);
-}
 
 /* A change is answered only when the other hosts know of it, so the next call sees it anywhere. */
 static void
@@ -297,7 +276,7 @@ on_handled(void *data, const struct rpc_answer *outcome)
     call->running = false;
     call->query = NULL;
     keep_outcome(call, outcome);
-    learn_guest(call);
+    shown_learn_guest(agent, call);
     if (call->task) {
         *task_request(call->task) = NULL;
         json_object_set_new(call->result, "task", json_string(call->task_id));
@@ -338,6 +317,7 @@ static void
 on_caller_gone(void *data)
 {
     struct call *call = data;
+    call->page.asked = false; /* ends a search through a log */
     if (call->query)
         (void)rpc_request_cancel(call->query);
 }
@@ -445,7 +425,6 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
     names_identify(call->dispatcher->agent, call);
     if (!authorize(call, NULL))
         return;
-    filter_prepare(call);
     if (error)
         fail(call, error, why);
     else if (call->route.host[0])
@@ -457,18 +436,6 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
                         &(struct rpc_callback){ .done = on_definition, .data = call });
     else
         run(call);
-}
-
-static void
-note_relay(struct call *call, const struct rpc_peer *peer, const json_t *args)
-{
-    const char *id = rpc_args_text(json_object_get(args, "caller"), "id");
-    long long hops = json_number(args, "hops");
-    uuid_t parsed;
-    call->hops = hops < 1 ? 1 : hops > ROUTE_HOPS_MAX ? ROUTE_HOPS_MAX : (unsigned)hops;
-    text_copy(call->via, peer->host);
-    if (id && uuid_parse(id, parsed) == 0)
-        text_copy(call->id, id);
 }
 
 /*
@@ -510,7 +477,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
     }
     call->request = request;
     if (peer->kind == RPC_PEER_HOST && !peer->user[0])
-        note_relay(call, peer, args);
+        caller_note_relay(call, peer, args);
     if (authorize_identify(call, agent, &dispatcher->sessions, args, call_of(dispatcher, peer))) {
         call->denied = api_mutates(call->verb, NULL);
         fail(call, BOT_EAUTH, IDENTITY_INVALID);
@@ -520,6 +487,9 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         fail(call, -ENOMEM, "out of memory");
     } else if (!authorize_is_possible(call)) {
         deny(call, "no role has been granted; ask an administrator, or see botella login");
+    } else if (!call->hops && page_begin(&call->page, call->verb, call->args, filter_hides(call),
+                                         why, sizeof why)) {
+        fail(call, -EINVAL, why);
     } else {
         call->no_wait = api_is_task(call->verb, call->args) &&
                         json_is_true(json_object_get(args, "no_wait"));

@@ -37,12 +37,6 @@ keep_first(json_t *list, size_t count)
         json_array_remove(list, json_array_size(list) - 1);
 }
 
-static size_t
-limit_of(const struct filter *filter, size_t otherwise)
-{
-    return filter->call->page.limit ? filter->call->page.limit : otherwise;
-}
-
 /* --- items ------------------------------------------------------------------------------------ */
 
 static enum api_right
@@ -130,15 +124,6 @@ sees_alarm(const struct filter *filter, json_t *alarm)
 /* --- results ---------------------------------------------------------------------------------- */
 
 static void
-filter_guests(const struct filter *filter, json_t *guests)
-{
-    keep_if(filter, guests, sees_guest);
-    for (size_t i = 0; i < filter->call->page.offset && json_array_size(guests); i++)
-        json_array_remove(guests, 0);
-    keep_first(guests, limit_of(filter, SIZE_MAX));
-}
-
-static void
 keep_keys(json_t *object, const char *const *keys, size_t count)
 {
     const char *key;
@@ -182,7 +167,6 @@ filter_top(const struct filter *filter, json_t *result)
     json_t *rows = json_object_get(result, "guests");
     keep_if(filter, rows, sees_named_guest);
     json_object_set_new(result, "total", json_integer((json_int_t)json_array_size(rows)));
-    keep_first(rows, limit_of(filter, SIZE_MAX));
 }
 
 static void
@@ -193,20 +177,6 @@ filter_events(const struct filter *filter, json_t *result)
     if (selected && !viewer_record_role(filter->viewer, filter->table, selected))
         json_object_del(result, "selected");
     keep_if(filter, events, sees_event);
-    while (json_array_size(events) > limit_of(filter, 50))
-        json_array_remove(events, 0);
-}
-
-static void
-filter_tasks(const struct filter *filter, json_t *result)
-{
-    json_t *tasks = json_object_get(result, "tasks");
-    size_t ended = 0;
-    keep_if(filter, tasks, sees_task);
-    for (size_t i = json_array_size(tasks); i-- > 0;)
-        if (strcmp(json_text(json_array_get(tasks, i), "state"), "running") != 0 &&
-            ended++ >= limit_of(filter, 20))
-            json_array_remove(tasks, i);
 }
 
 static const struct rule {
@@ -215,11 +185,11 @@ static const struct rule {
     filter_test *test; /* else: for each item of the result, or of its member 'key' */
     const char *key;
 } rules[] = {
-    { "guest.list", filter_guests },
+    { "guest.list", .test = sees_guest },
     { "status", filter_status },
     { "guest.top", filter_top },
     { "events.list", filter_events },
-    { "task.list", filter_tasks },
+    { "task.list", .test = sees_task, .key = "tasks" },
     { "host.list", .test = sees_host },
     { "zone.list", .test = sees_zone },
     { "network.list", .test = sees_volume },
@@ -240,22 +210,10 @@ rule_of(const struct api_verb *verb)
 
 /* --- interface -------------------------------------------------------------------------------- */
 
-static bool
-is_filtered(const struct call *call)
+bool
+filter_hides(const struct call *call)
 {
     return !call->hops && !call->viewer.rights.cluster && rule_of(call->verb);
-}
-
-void
-filter_prepare(struct call *call)
-{
-    const struct api_param *limit = api_verb_param(call->verb, "limit");
-    if (!limit || !is_filtered(call))
-        return;
-    call->page.offset = (size_t)json_number(call->args, "offset");
-    call->page.limit = (size_t)json_number(call->args, "limit");
-    json_object_del(call->args, "offset");
-    json_object_set_new(call->args, "limit", json_integer(limit->max));
 }
 
 static void
@@ -284,7 +242,7 @@ filter_result(struct call *call)
     if (call->hops || !call->viewer.identity)
         return;
     struct filter filter = { call, &call->viewer, inventory_table(call->viewer.agent->inventory) };
-    const struct rule *rule = is_filtered(call) ? rule_of(call->verb) : NULL;
+    const struct rule *rule = filter_hides(call) ? rule_of(call->verb) : NULL;
     if (rule) {
         /* A handler's result may share members with the daemon's own state. */
         json_t *result = json_deep_copy(call->result);

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "daemon/dispatch/rules.h"
 #include "daemon/inventory/inventory.h"
 
@@ -83,4 +84,26 @@ shown_from_cache(struct agent *agent, struct call *call)
         json_object_set_new(call->result, "stale_why", rpc_json_text(call->message));
     call->error = 0;
     return true;
+}
+
+bool
+shown_to_caller(struct agent *agent, struct call *call)
+{
+    json_auto_t *whole = json_incref(call->result);
+    filter_result(call);
+    names_update(agent, call);
+    return page_cut(&call->page, whole, &call->result, call->args);
+}
+
+void
+shown_learn_guest(struct agent *agent, struct call *call)
+{
+    struct volumes *volumes = agent->volumes;
+    const char *name = rpc_args_text(call->result, "name");
+    const struct volume *volume = volumes ? volumes_find(volumes, json_text(call->result, "volume"))
+                                          : NULL;
+    if (call->route.guest[0] || !(call->verb->flags & API_SHOWS) || !name || !volume)
+        return;
+    snprintf(call->route.guest, sizeof call->route.guest, "%s", name);
+    text_copy(call->route.volume, volume->uuid);
 }

@@ -66,7 +66,7 @@ static void
 recover_events(struct history *history)
 {
     const struct agent *agent = history->agent;
-    json_t *events = agent_events_last(agent->events, EVENTS_RECOVERED, agent->host.name, NULL);
+    json_t *events = agent_events_last(agent->events, EVENTS_RECOVERED, 0, agent->host.name, NULL);
     for (size_t i = 0; i < json_array_size(events); i++)
         history_record(history, "events", json_array_get(events, i));
     json_decref(events);

@@ -16,7 +16,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LOG_DEFAULT 20
 #define SETTINGS_BYTES_MAX 8192 /* without the guests */
 #define RETRIES_PROTOCOL 3
 
@@ -273,12 +272,9 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 static void
 on_log(struct rpc_request *request, json_t *args, void *data)
 {
-    size_t limit = json_number(args, "limit") ? (size_t)json_number(args, "limit") : LOG_DEFAULT;
     if (!jobs_find(data, request, args))
         return;
     json_t *runs = jobs_history(data, json_text(args, "job"));
-    while (json_array_size(runs) > limit)
-        json_array_remove(runs, 0);
     rpc_request_result(request,
                        json_pack("{s:s, s:o}", "job", json_text(args, "job"), "runs", runs));
 }

@@ -47,7 +47,8 @@ merge_lists(json_t *parts, json_t *unreachable, const json_t *args)
 {
     json_t *all = json_array(), *part, *task;
     const char *host;
-    size_t i, ended = 0;
+    size_t i;
+    (void)args;
     json_object_foreach(parts, host, part) {
         json_array_foreach(part, i, task) {
             size_t at = json_array_size(all);
@@ -57,9 +58,6 @@ merge_lists(json_t *parts, json_t *unreachable, const json_t *args)
             json_array_insert(all, at, task);
         }
     }
-    for (i = json_array_size(all); i-- > 0;)
-        if (!is_in(json_array_get(all, i), "running") && ended++ >= ended_limit(args))
-            json_array_remove(all, i);
     return json_pack("{s:o, s:O}", "tasks", all, "unreachable", unreachable);
 }
 

@@ -6,6 +6,7 @@
 #include "tests/fuzz.h"
 
 #include "api/args.h"
+#include "api/page.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -29,6 +30,20 @@ fits(const struct api_param *param, const json_t *value)
     }
 }
 
+/* Parses the filter and the cursor, and applies them to the input itself as the only item. */
+static void
+check_page(const struct api_verb *verb, json_t *known, const json_t *item)
+{
+    struct page page;
+    char why[300] = "";
+    json_auto_t *result = verb->list->key ? json_pack("{s:[O]}", verb->list->key, item)
+                                          : json_pack("[O]", item);
+    int error = page_begin(&page, verb, known, false, why, sizeof why);
+    bool done = !error && page_cut(&page, result, &result, known);
+    assert(done ? !api_validate(verb, known, why, sizeof why) : strchr(why, '"') != NULL);
+    page_clear(&page);
+}
+
 static void
 check_verb(const struct api_verb *verb, const json_t *args)
 {
@@ -50,6 +65,8 @@ check_verb(const struct api_verb *verb, const json_t *args)
     assert(error == 0);
     assert(api_mutates(verb, known) == api_mutates(verb, args));
     assert(api_is_task(verb, known) == api_is_task(verb, args));
+    if (verb->list)
+        check_page(verb, known, args);
     json_decref(known);
 }
 

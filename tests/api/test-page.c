@@ -207,10 +207,33 @@ bad_arguments_are_refused(void **state)
     }
 }
 
+static void
+every_list_is_declared_whole(void **state)
+{
+    const struct api_verb *verb;
+    struct api_field field;
+    (void)state;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++) {
+        /* The result of lock.list is two lists for each volume. */
+        if (!verb->list && verb->call && strstr(verb->call, ".list"))
+            assert_string_equal(verb->call, "lock.list");
+        assert_int_equal(!verb->list, !api_verb_param(verb, "limit"));
+        assert_int_equal(!verb->list, !api_verb_param(verb, "cursor"));
+        assert_int_equal(!verb->list, !api_verb_param(verb, "filter"));
+        if (!verb->list)
+            continue;
+        assert_false(verb->flags & (API_MUTATES | API_TASK));
+        assert_true(api_field_by_key(page_item_shape(verb), "next_cursor", &field));
+        for (const char *const *key = verb->list->order; *key; key++)
+            assert_true(api_field_by_key(page_item_shape(verb), *key, &field));
+    }
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_list_is_declared_whole),
         cmocka_unit_test(pages_add_up_to_the_list),
         cmocka_unit_test(defaults_and_filters),
         cmocka_unit_test(bad_arguments_are_refused),
