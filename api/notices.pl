@@ -41,7 +41,7 @@ sub read_table {
 sub pod_item {
     my ($kind) = @_;
     my $message = $kind->{en};
-    $message =~ s/\{(\w+)(?::\w+)?\}/I<$1>/g;
+    $message =~ s/\{(\w+)(?::\w+)?\}/I<\U$1>/g;
     1 while $message =~ s/\{\w+(?:=[\w-]+)?\?([^{}]*)\}/[$1]/;
     $message =~ s/\]\[/] [/g;
     my $subjects = join ', ', $kind->{subjects} =~ /guest|volume|zone|job|host|cluster/g;

@@ -67,6 +67,14 @@ date_of(const json_t *notice, char date[32])
 /* --- syslog ----------------------------------------------------------------------------------- */
 
 static int
+level_of(const json_t *notice)
+{
+    if (!is_state(notice, "raised"))
+        return LOG_NOTICE;
+    return strcmp(json_text(notice, "severity"), "critical") == 0 ? LOG_CRIT : LOG_ERR;
+}
+
+static int
 connect_to(const struct syslog_url *url, struct target_error *why)
 {
     const struct addrinfo hints = { .ai_socktype = url->tcp ? SOCK_STREAM : SOCK_DGRAM };
@@ -103,7 +111,7 @@ send_syslog(struct delivery *delivery)
         return -EIO;
     openlog(SYSLOG_NAME, 0, LOG_DAEMON);
     json_array_foreach(delivery->notices, i, notice) {
-        int level = is_state(notice, "raised") ? LOG_ERR : LOG_NOTICE;
+        int level = level_of(notice);
         int size = snprintf(message, sizeof message,
                             "<%d>1 %s %.63s " SYSLOG_NAME " - %.32s - %s\n", LOG_DAEMON | level,
                             date_of(notice, date), delivery->host, json_text(notice, "id"),
@@ -129,6 +137,9 @@ write_body(FILE *out, const struct delivery *delivery)
     size_t i;
     json_array_foreach(delivery->notices, i, notice) {
         fprintf(out, "%s\n  Time:         %s\n", line_of(notice, line), date_of(notice, date));
+        if (rpc_args_text(notice, "runbook"))
+            fprintf(out, "  Kind:         %s (%s)\n  See:          %s\n", json_text(notice, "kind"),
+                    json_text(notice, "severity"), json_text(notice, "runbook"));
         fprintf(out, "  Reported by:  %s\n\n", json_list(notice, "hosts", hosts, sizeof hosts));
     }
     fprintf(out, "Sent by host %s of cluster %s.\nFor all current alarms, run: botella alarm ls\n",
@@ -167,10 +178,12 @@ static int
 run_hook(struct delivery *delivery, json_t *notice)
 {
     json_t *input = json_copy(notice);
-    json_t *environment = json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_CLUSTER", delivery->cluster,
-                                    "BOTELLA_ALARM_ID", json_text(notice, "id"),
-                                    "BOTELLA_ALARM_STATE", json_text(notice, "state"),
-                                    "BOTELLA_ALARM_TEXT", json_text(notice, "text"));
+    json_t *environment =
+        json_pack("{s:s, s:s*, s:s*, s:s, s:s, s:s}", "BOTELLA_CLUSTER", delivery->cluster,
+                  "BOTELLA_ALARM_KIND", rpc_args_text(notice, "kind"), "BOTELLA_ALARM_SEVERITY",
+                  rpc_args_text(notice, "severity"), "BOTELLA_ALARM_ID", json_text(notice, "id"),
+                  "BOTELLA_ALARM_STATE", json_text(notice, "state"), "BOTELLA_ALARM_TEXT",
+                  json_text(notice, "text"));
     struct hook hook = { .program = json_text(delivery->settings, "hook"),
                          .environment = environment,
                          .input = input,

@@ -150,6 +150,17 @@ visible_guests(const struct history *history, const struct rpc_request *request)
 }
 
 /* The name of a guest that no longer exists is still a filter. */
+/* The events that a role on their guest is enough for. */
+static json_t *
+guest_events(void)
+{
+    json_t *names = json_array();
+    for (size_t i = 0; i < EVENT_KINDS; i++)
+        if (event_kinds[i].subjects & NOTICE_GUEST)
+            json_array_append_new(names, json_string(event_kinds[i].name));
+    return names;
+}
+
 static void
 on_records(struct rpc_request *request, json_t *args, void *data)
 {
@@ -178,6 +189,8 @@ on_records(struct rpc_request *request, json_t *args, void *data)
                               "type", rpc_args_text(args, "type"), "guest", uuid ? NULL : guest,
                               "guest_uuid", uuid ? uuid : guest, "visible",
                               sees_all(history, request) ? NULL : visible_guests(history, request));
+    if (json_object_get(input, "visible") && strcmp(json_text(input, "kind"), "events") == 0)
+        json_object_set_new(input, "types", guest_events());
     if (uuid)
         json_object_set_new(input, "selected",
                             inventory_selection(table, entry->volume, entry->name));

@@ -30,6 +30,9 @@ wait_until told 1 raised "no corosync"
 grep -q '^Subject: \[bottle\] ALARM: ' "$dir"/mail/new/* || fail "wrong subject"
 grep -q '^<27>1 .* ALARM: no corosync' "$dir/syslog.log" || fail "wrong level"
 is 'bottle ["a"]' "$(jq -r '"\(.cluster) \(.hosts)"' "$dir/hook.json")"
+is "corosync.down warning" "$(jq -r '"\(.kind) \(.severity)"' "$dir/hook.json")"
+mailed 1 "runbooks.md#corosync-is-down" || fail "the mail names no runbook"
+expect 0 "warning: corosync.down; see runbooks.md#" a alarm ls
 expect 0 "reported by a" a alarm ls
 expect 0 "no corosync" a events
 

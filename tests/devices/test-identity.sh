@@ -36,20 +36,40 @@ named='[(.events // .tasks // .records)[] | select(.event == "guest.state" or
     (.call // "" | test("start|move"))) | .guest // .args.guest] | unique | join(" ")'
 
 case_alarms() {
-    local ours theirs count='[.alarms[] | tostring | select(test("same UUID"))] | length'
+    local ours theirs word count='[.alarms[] | tostring | select(test("same UUID"))] | length'
     ours=$(token twins) theirs=$(token others)
     create twin owner=twins
     copy twin twin2 twins
     wait_until gives 1 "$count" as "$ours" b alarm ls
-    create volume owner=others
+    for word in volume host a; do create "$word" owner=others; done
     is 1 "$(get "$count" as "$ours" b alarm ls)"
     is 1 "$(get "$count" as "$ours" b status)"
     is "$(get .uuid a show twin)" "$(get '.alarms[0].subjects[1].guest_uuid' as "$ours" a alarm ls)"
     create maintenance owner=others
     expect 0 "" a host maintenance a on
     is "[] []" "$(get '"\(.alarms) \(.alarm_details)"' as "$theirs" b status)"
+    is "[]" "$(get .alarms as "$theirs" b alarm ls)"
+    is '["guest.same_uuid"]' "$(get '[.alarm_details[].kind]' as "$ours" b status)"
     expect 0 "" a host maintenance a off
+    wait_until gives 2 '.records | length' b history events --type host.maintenance
+    for word in "$ours" "$theirs"; do
+        is "[]" "$(get .events as "$word" b events)"
+        is "[]" "$(get .records as "$word" b history events)"
+    done
     rm -r "$vms/twin2"
+}
+
+# A deployment names guests that the template's owner need not see.
+case_deployment() {
+    local owner kinds='[(.events // .records)[].event] | join(" ")'
+    owner=$(token moulders)
+    create mould owner=moulders
+    expect 0 "" a template mould
+    expect 0 "" a create cast --from mould
+    wait_until gives "template mould: deployed as cast on volume one" '.records[0].text' \
+        b history events --type template.deployed
+    is guest.template "$(get "$kinds" as "$owner" b events)"
+    is guest.template "$(get "$kinds" as "$owner" b history events)"
 }
 
 # follows GUEST COMMAND...: checks a list that takes --guest.
@@ -241,7 +261,7 @@ case_timeline() {
 }
 
 for one in ${CASES:-alarms events tasks history audit old_files copy logs drain autostart \
-    autostart_file rehearsal timeline}; do
+    autostart_file deployment rehearsal timeline}; do
     echo "# $one"
     "case_$one"
 done
