@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/scope.h"
 #include "lock/take_step.h"
 
 #include <assert.h>
@@ -30,6 +31,37 @@ locks_read(struct lockspace *ls, uint64_t address, struct lock_record *ret_recor
     return r < 0 ? r : lock_record_decode(bytes, address, ret_record);
 }
 
+static struct ls_durable *
+locks_durable(struct lockspace *ls, uint64_t address)
+{
+    return &ls->durable[address / LOCK_PLACE_BYTES % ARRAY_SIZE(ls->durable)];
+}
+
+static void
+locks_note_durable(struct lockspace *ls, const struct lock_record *record)
+{
+    pthread_mutex_lock(&ls->mutex);
+    *locks_durable(ls, record->address) =
+        (struct ls_durable){ record->address, record->sequence, record->token };
+    pthread_mutex_unlock(&ls->mutex);
+}
+
+/* ls_settle(), unless this version is known to be durable: every change gives a new token. */
+static int
+locks_settle(struct lockspace *ls, const struct lock_record *record, uint32_t resets)
+{
+    pthread_mutex_lock(&ls->mutex);
+    struct ls_durable known = *locks_durable(ls, record->address);
+    pthread_mutex_unlock(&ls->mutex);
+    if (known.address == record->address && known.sequence == record->sequence &&
+        known.token == record->token)
+        return 0;
+    int r = ls_settle(ls, guard_queue(ls->guard), resets);
+    if (r == 0)
+        locks_note_durable(ls, record);
+    return r;
+}
+
 /* A release that an array forgets does no harm; what makes us an owner must stay, and what an owner has written down. */
 static bool
 locks_must_stay(const struct take_state *take)
@@ -48,7 +80,7 @@ locks_read_again(struct lockspace *ls, const struct take_state *take, uint64_t a
         return r;
     bool wrote = take->attempted && address == take->address && ret_record->token == take->desired.token;
     bool found = take->op == TAKE_TAKE && lock_record_is_held_by(ret_record, ls->self);
-    return wrote || found ? ls_settle(ls, guard_queue(ls->guard), resets) : 0;
+    return wrote || found ? locks_settle(ls, ret_record, resets) : 0;
 }
 
 static int
@@ -61,6 +93,8 @@ locks_caw(struct lockspace *ls, const struct take_state *take)
     lock_record_encode(&take->record, expected);
     lock_record_encode(&take->desired, desired);
     r = ls_caw(ls, guard_queue(ls->guard), take->address, expected, desired, locks_must_stay(take));
+    if (r == 0 && locks_must_stay(take))
+        locks_note_durable(ls, &take->desired);
     return r == BOT_EREFUSED ? -EIO : r;
 }
 
@@ -146,7 +180,7 @@ lockspace_read(struct lockspace *ls, uint64_t address, struct lock_record *ret_r
         /* Whoever reads that a lock is its own, perhaps by an attempt whose end it did not see, goes by it. */
         bool own = r == 0 && !ls->read_only && record.mode == LOCK_EXCLUSIVE && lock_record_is_held_by(&record, ls->self);
         if (own)
-            r = ls_settle(ls, guard_queue(ls->guard), resets);
+            r = locks_settle(ls, &record, resets);
     }
     if (r == 0)
         *ret_record = record;
@@ -326,7 +360,7 @@ locks_owner(struct lockspace *ls, const struct lock_record *record)
     return (struct lock_host){ .slot = LOCK_SLOT_NONE };
 }
 
-/* Asks whoever has the lock, if that is another one than before, and sleeps a little.  BOT_ELOCKED: time is over. */
+/* Asks whoever has the lock, if that is another one than before, and sleeps a little.  BOT_ELOCKED: time is over, or it is pinned. */
 static int
 locks_wait(struct locks_wait *w, const struct lock_record *record)
 {
@@ -342,8 +376,11 @@ locks_wait(struct locks_wait *w, const struct lock_record *record)
         address = parent.address;
         record = &parent;
     }
+    if (ls->ops.is_pinned && ls->ops.is_pinned(record))
+        return BOT_ELOCKED;
     struct lock_host owner = locks_owner(ls, record);
-    bool other = !lock_host_equal(owner, w->asked);
+    /* An owner that has released it and taken it again has forgotten the request. */
+    bool other = !lock_host_equal(owner, w->asked) || record->sequence != w->sequence;
     if (owner.slot != LOCK_SLOT_NONE && (other || w->request < 0)) {        /* or all places were taken until now */
         locks_unask(ls, w->request);
         w->asked = owner;
@@ -394,6 +431,18 @@ lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, cons
     return r;
 }
 
+bool
+lockspace_is_readable(struct lockspace *ls, const struct lock_record *record)
+{
+    struct lock_view view;
+    pthread_mutex_lock(&ls->mutex);
+    view = ls->view;
+    pthread_mutex_unlock(&ls->mutex);
+    bool over = lock_view_life(&view, record->owner) == LOCK_LIFE_GONE
+        && (record->phase != LOCK_PHASE_GRANTED || lock_view_life(&view, record->other) == LOCK_LIFE_GONE);
+    return record->mode != LOCK_EXCLUSIVE || lock_record_is_held_by(record, ls->self) || over;
+}
+
 /* Whether nobody else alive has it exclusively; a child's own fields mean nothing, its parent is looked at. */
 static int
 locks_look(struct lockspace *ls, const struct lock_record *record, bool *ret_readable)
@@ -405,13 +454,7 @@ locks_look(struct lockspace *ls, const struct lock_record *record, bool *ret_rea
             return r;
         record = &parent;
     }
-    struct lock_view view;
-    pthread_mutex_lock(&ls->mutex);
-    view = ls->view;
-    pthread_mutex_unlock(&ls->mutex);
-    bool over = lock_view_life(&view, record->owner) == LOCK_LIFE_GONE
-        && (record->phase != LOCK_PHASE_GRANTED || lock_view_life(&view, record->other) == LOCK_LIFE_GONE);
-    *ret_readable = record->mode != LOCK_EXCLUSIVE || lock_record_is_held_by(record, ls->self) || over;
+    *ret_readable = lockspace_is_readable(ls, record);
     return 0;
 }
 

@@ -103,6 +103,9 @@ struct lockspace_ops {
     void (*voice)(void *arg, const struct netlease_voice *voice);
     /* We want a lock of 'owner': tell it by the fast way (corosync, through botellad).  May be NULL. */
     void (*hint)(void *arg, uint64_t address, enum lock_mode mode, struct lock_host owner);
+    /* Whether the owner will not release this lock on request: a wait for it, or for a child of
+     * it, ends with BOT_ELOCKED.  May be NULL. */
+    bool (*is_pinned)(const struct lock_record *record);
 };
 
 struct lockspace;
@@ -234,6 +237,9 @@ int lockspace_try(struct lockspace *ls, uint64_t address, enum lock_mode mode, c
 /* Takes the lock, asking its owner for it (BEAT request and ops->hint) and waiting up to 'timeout_ms'. */
 int lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, const struct lock_record *known,
                    uint64_t timeout_ms, struct lock_record *ret_record) BOT_CHECK_RESULT;
+
+/* Whether no other live host holds 'record', which has no parent, exclusively.  No I/O. */
+bool lockspace_is_readable(struct lockspace *ls, const struct lock_record *record);
 
 /* Waits up to 'timeout_ms' until the lock at 'address' is not exclusively held by another live host, asking for it as
  * lockspace_take() does; for readers.  0 with the record, or BOT_ELOCKED with it. */

@@ -199,6 +199,9 @@ struct lockspace {
     uint32_t hanging_resets;            /* 'resets' before it was sent */
 
     pthread_mutex_t mutex;              /* guards all below */
+    struct ls_durable {                 /* versions of lock records that a flush has covered */
+        uint64_t address, sequence, token;
+    } durable[251];
     pthread_cond_t beat_cond;           /* wakes the beat thread */
     pthread_cond_t changed;             /* a scan was taken in, a recovery ended, lost */
     pthread_cond_t recover_cond;        /* wakes the recovery thread */
