@@ -9,6 +9,9 @@
 
 #include <stdint.h>
 
+#define VMFS_ANY_TIME 1 /* whatever is cached will do */
+#define VMFS_SMALL_FILE_BYTES 8192u /* such readers also cache the data of files up to this size */
+
 /* 'ns' is of clock_now_ns().  0, the default: every read validates for itself. */
 void vmfs_set_as_of(uint64_t ns);
 uint64_t vmfs_as_of(void);

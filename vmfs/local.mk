@@ -72,7 +72,8 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/fsck/scrub_private.h \
 	vmfs/guest/guest.c \
 	vmfs/guest/guest_app.c vmfs/guest/guest_app.h \
-	vmfs/guest/guest_find.c \
+	vmfs/guest/guest_config.c \
+	vmfs/guest/guest_find.c vmfs/guest/guest_find.h \
 	vmfs/guest/guest_relay.c \
 	vmfs/guest/guest_snap.c \
 	vmfs/guest/protect.c \
@@ -88,6 +89,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/inode/orphan_adopt.c \
 	vmfs/inode/orphan_leave.c \
 	vmfs/inode/orphan_private.h \
+	vmfs/inode/read_ahead.c vmfs/inode/read_ahead.h \
 	vmfs/inode/reclaim.c \
 	vmfs/inode/rename.c \
 	vmfs/inode/writers.c vmfs/inode/writers.h \
@@ -171,7 +173,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/ctl_bypass.c \
 	vmfs/mount/ctl_disks.c \
 	vmfs/mount/ctl_grow.c \
-	vmfs/mount/ctl_inventory.c \
+	vmfs/mount/ctl_inventory.c vmfs/mount/ctl_prepare.c \
 	vmfs/mount/ctl_json.c \
 	vmfs/mount/ctl_locks.c \
 	vmfs/mount/ctl_restart.c \

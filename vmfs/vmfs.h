@@ -469,6 +469,9 @@ int vmfs_guest_renew(struct vmfs_volume *vol, const char *name, const uint8_t uu
 /* Takes the run record and pins it.  BOT_ELOCKED: another host has it; BOT_ERUNNING: we have it already; -EBUSY: the
  * guest is rolled back here; -ENOENT. */
 int vmfs_guest_take(struct vmfs_volume *vol, const char *name) BOT_CHECK_RESULT;
+/* The same; '*ret_info' is the record that was written. */
+int vmfs_guest_take_and_show(struct vmfs_volume *vol, const char *name,
+                             struct vmfs_guest_info *ret_info) BOT_CHECK_RESULT;
 /* Gives it back; everything of its disks is at home then.  BOT_ENOTRUNNING: not ours. */
 int vmfs_guest_release(struct vmfs_volume *vol, const char *name) BOT_CHECK_RESULT;
 /* Source: writes end (in flight ones land), everything is durable and at home, caches are dropped; held -> granted(to). */

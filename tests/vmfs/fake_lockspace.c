@@ -681,6 +681,15 @@ lockspace_try(struct lockspace *ls, uint64_t address, enum lock_mode mode, const
     return r;
 }
 
+static bool
+is_pinned(struct lockspace *ls, const struct lock_record *record)
+{
+    struct lock_record root = *record;
+
+    return (!record->parent || lockspace_read(ls, record->parent, &root) == 0) &&
+           ls->ops->is_pinned && ls->ops->is_pinned(&root);
+}
+
 /* Tells the owner of 'record' (or of its parent) that we want it. */
 static void
 lockspace_ask(struct lockspace *ls, const struct lock_record *record, enum lock_mode mode)
@@ -712,6 +721,8 @@ lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, cons
 
     assert(!recovers || timeout_ms <= RECOVERY_MS);
     while ((r = lockspace_try(ls, address, mode, known, ret_record)) == BOT_ELOCKED && clock_now_ms() < until_ms) {
+        if (is_pinned(ls, ret_record))
+            break;
         lockspace_ask(ls, ret_record, mode);
         clock_sleep_ms(2);
         known = NULL;
@@ -719,20 +730,26 @@ lockspace_take(struct lockspace *ls, uint64_t address, enum lock_mode mode, cons
     return r;
 }
 
+bool
+lockspace_is_readable(struct lockspace *ls, const struct lock_record *record)
+{
+    struct lock_view view;
+
+    if (record->mode != LOCK_EXCLUSIVE || lock_record_is_held_by(record, ls->self))
+        return true;
+    SCOPED_LOCK(&ls->world->mutex);
+    return view_read(ls, &view) == 0 && lock_view_life(&view, record->owner) == LOCK_LIFE_GONE;
+}
+
 static int
 readable_now(struct lockspace *ls, uint64_t address, struct lock_record *ret_record)
 {
-    struct lock_view view;
-    int r;
+    int r = lockspace_read(ls, address, ret_record);
+    struct lock_record root = *ret_record;
 
-    SCOPED_LOCK(&ls->world->mutex);
-    r = view_read(ls, &view);
-    if (r == 0)
-        r = record_read(ls, address, ret_record);
-    if (r == 0 && ret_record->mode == LOCK_EXCLUSIVE && !lock_record_is_held_by(ret_record, ls->self) &&
-        lock_view_life(&view, ret_record->owner) != LOCK_LIFE_GONE)
-        r = BOT_ELOCKED;
-    return r;
+    if (r == 0 && root.parent)
+        r = lockspace_read(ls, root.parent, &root);
+    return r == 0 && !lockspace_is_readable(ls, &root) ? BOT_ELOCKED : r;
 }
 
 int
@@ -746,6 +763,8 @@ lockspace_wait_readable(struct lockspace *ls, uint64_t address, uint64_t timeout
         if (atomic_compare_exchange_weak(&ls->longest_wait_ms, &longest, timeout_ms))
             break;
     while ((r = readable_now(ls, address, ret_record)) == BOT_ELOCKED && clock_now_ms() < until_ms) {
+        if (is_pinned(ls, ret_record))
+            break;
         lockspace_ask(ls, ret_record, LOCK_SHARED);
         clock_sleep_ms(2);
     }

@@ -4,6 +4,8 @@
 
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
+#include "vmfs/as_of.h"
+#include "vmfs/guest/guest_find.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/mount/ctl.h"
 #include "vmfs/vhost/vhost.h"
@@ -573,6 +575,103 @@ test_folder_of_a_dead_host_holds_nobody_up(void **state)
     down(&w);
 }
 
+/* The first byte of a small file, read as botellad's scan does. */
+static int
+scan(struct mount_host *host, const char *path)
+{
+    uint8_t content[8192];
+    uint64_t before = vmfs_guest_read_ahead(host->vol, "vm1", "", VMFS_AHEAD_FILES);
+    struct vmfs_inode *file = mount_walk(host, path);
+    assert_true(vmfs_read(file, 0, content, sizeof content) > 0);
+    vmfs_inode_put(file);
+    vmfs_set_as_of(before);
+    return content[0];
+}
+
+/* Whichever host has overwritten, replaced or run it last, a scan on either host sees that. */
+static void
+test_read_ahead_is_never_behind(void **state)
+{
+    struct world w;
+    uint64_t seed = 1;
+    (void)state;
+    up(&w);
+    for (uint8_t round = 1; round <= 24; round++) {
+        struct mount_host *writer = ram_random(&seed) % 2 ? &w.a : &w.b;
+        bool replaces = ram_random(&seed) % 3 == 0, runs = ram_random(&seed) % 2;
+        struct vmfs_inode *dir = mount_walk(writer, "vms/vm1");
+        if (replaces) {
+            vmfs_inode_put(mount_make(dir, "new", S_IFREG | 0600));
+            assert_int_equal(vmfs_rename(dir, "new", dir, "disk1.img", 0), 0);
+        }
+        if (runs) {
+            assert_int_equal(vmfs_guest_prepare(writer->vol, "vm1", uuid, disks, 2), 0);
+            assert_int_equal(vmfs_guest_take(writer->vol, "vm1"), 0);
+        }
+        struct vmfs_inode *file = mount_walk(writer, "vms/vm1/disk1.img");
+        assert_int_equal(write_byte(file, 0, round), 4096);
+        vmfs_inode_put(file);
+        vmfs_inode_put(dir);
+        if (runs) {
+            assert_int_equal(vmfs_guest_checkpoint(writer->vol, "vm1"), 0);
+            assert_int_equal(scan(writer == &w.a ? &w.b : &w.a, "vms/vm1/disk1.img"), round);
+            assert_int_equal(vmfs_guest_release(writer->vol, "vm1"), 0);
+        }
+        for (unsigned i = 0; i < 3; i++)
+            assert_int_equal(scan(i % 2 ? &w.a : &w.b, "vms/vm1/disk1.img"), round);
+    }
+    uint64_t reads = ram_lun_thread_reads();
+    assert_int_equal(scan(&w.b, "vms/vm1/disk1.img"), 24);
+    assert_int_equal(ram_lun_thread_reads(), reads); /* the read-ahead's threads did them all */
+    down(&w);
+}
+
+/* The destination remembers another guest under that name. */
+static void
+test_accept_after_a_rename(void **state)
+{
+    struct vmfs_guest_info info;
+    struct world w;
+    (void)state;
+    up(&w);
+    struct vmfs_inode *guests = mount_walk(&w.a, "vms");
+    assert_int_equal(vmfs_rename(guests, "vm1", guests, "old", 0), 0);
+    vmfs_inode_put(guests);
+    assert_int_equal(vmfs_guest_prepare(w.a.vol, "vm1", w.uuid_a, NULL, 0), 0);
+    assert_int_equal(vmfs_guest_take_and_show(w.a.vol, "vm1", &info), 0);
+    assert_true(info.held && info.mine && info.sequence == show(&w.a).sequence);
+    assert_int_equal(vmfs_guest_grant(w.a.vol, "vm1", w.uuid_b), 0);
+    assert_int_equal(vmfs_guest_accept(w.b.vol, "vm1"), 0);
+    assert_true(show(&w.b).held);
+    assert_memory_equal(show(&w.b).uuid, w.uuid_a, 16);
+    down(&w);
+}
+
+static bool
+is_on_path(struct mount_host *host, const char *path, const char *name)
+{
+    struct vmfs_inode *dir = mount_walk(host, path);
+    struct stat st;
+    assert_int_equal(vmfs_stat(dir, &st), 0);
+    vmfs_inode_put(dir);
+    return vmfs_guest_is_on_path(host->vol, st.st_ino, 0, name);
+}
+
+static void
+test_only_paths_of_running_guests_are_trusted(void **state)
+{
+    struct world w;
+    (void)state;
+    up(&w);
+    assert_int_equal(vmfs_guest_prepare(w.a.vol, "vm1", uuid, disks, 1), 0);
+    assert_false(is_on_path(&w.a, "vms", "vm1") || is_on_path(&w.a, "vms/vm1", "disk0.img"));
+    assert_int_equal(vmfs_guest_take(w.a.vol, "vm1"), 0);
+    assert_true(is_on_path(&w.a, "vms", "vm1") && is_on_path(&w.a, "vms/vm1", "disk0.img"));
+    assert_false(is_on_path(&w.a, "vms/vm1", "disk1.img") || is_on_path(&w.a, "vms/vm1", "new"));
+    assert_false(is_on_path(&w.a, "", "iso") || is_on_path(&w.b, "vms/vm1", "disk0.img"));
+    down(&w);
+}
+
 int
 main(void)
 {
@@ -584,6 +683,9 @@ main(void)
         cmocka_unit_test(test_place_of_a_deleted_disk),
         cmocka_unit_test(test_taken_guest_is_refused_elsewhere),
         cmocka_unit_test(test_hand_over),
+        cmocka_unit_test(test_read_ahead_is_never_behind),
+        cmocka_unit_test(test_accept_after_a_rename),
+        cmocka_unit_test(test_only_paths_of_running_guests_are_trusted),
         cmocka_unit_test(test_given_back),
         cmocka_unit_test(test_late_give_back_keeps_the_disks),
         cmocka_unit_test(test_source_dies),

@@ -124,7 +124,10 @@ host_lost(void *arg, int error, const char *why)
     vmfs_locks_lost(&host->vol, error);
 }
 
-static const struct lockspace_ops host_ops = { .replay = host_replay, .wanted = host_wanted, .lost = host_lost };
+static const struct lockspace_ops host_ops = {
+    .replay = host_replay, .wanted = host_wanted, .lost = host_lost,
+    .is_pinned = vmfs_lock_record_is_pinned,
+};
 
 static void
 host_free(struct volume_host *host)

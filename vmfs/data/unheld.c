@@ -3,6 +3,7 @@
 #include "vmfs/data/unheld.h"
 
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 #include "vmfs/data/data.h"
 #include "vmfs/meta/vlock.h"
 
@@ -68,6 +69,7 @@ read_batch(const struct vmfs_tree *tree, void *arg)
     struct batch *batch = arg;
     struct vmfs_unheld *read;
     unsigned started = 0;
+    bool at_end = true;
     sem_t finished;
     int err = S_ISREG(le32toh(tree->inode->inode->mode)) ? 0 : -EISDIR;
 
@@ -75,11 +77,13 @@ read_batch(const struct vmfs_tree *tree, void *arg)
     for (read = batch->reads; read && !err; read = read->next) {
         err = start_read(tree, read->io, &finished);
         started += !err;
+        at_end = at_end && !err && read->io->length == 0;
     }
     for (unsigned i = 0; i < started; i++)
         wait_for(&finished);
     sem_destroy(&finished);
-    vmfs_lock_loaded(tree->vol, tree->lock);
+    if (!at_end)
+        vmfs_lock_loaded(tree->vol, tree->lock);
     for (read = batch->reads; read; read = read->next) {
         if (!err)
             err = read->io->error;
@@ -94,6 +98,61 @@ read_alone(struct vmfs_io *io)
 {
     struct vmfs_unheld read = { .io = io };
     return vmfs_inode_read(io->inode, read_batch, &(struct batch){ .reads = &read });
+}
+
+struct small_read {
+    struct vmfs_io *io;
+    uint64_t sequence; /* under which the whole file was loaded; 0: nothing to keep */
+};
+
+static bool
+copy_kept(struct vmfs_io *io, uint64_t sequence)
+{
+    struct vmfs_inode *inode = io->inode;
+    SCOPED_LOCK(&inode->unheld.mutex);
+    if (inode->unheld.sequence != sequence || inode->unheld.content_bytes > io->size)
+        return false;
+    io->length = inode->unheld.content_bytes;
+    memcpy(io->data, inode->unheld.content, io->length);
+    return true;
+}
+
+/* A vmfs_reader.  While no host holds the lock, the data is as constant as the cached metadata. */
+static int
+read_small(const struct vmfs_tree *tree, void *arg)
+{
+    struct small_read *small = arg;
+    struct vmfs_io *io = small->io;
+    struct vmfs_unheld read = { .io = io };
+    uint64_t size = le64toh(tree->inode->inode->size);
+    uint64_t sequence = __atomic_load_n(&tree->lock->cached_sequence, __ATOMIC_RELAXED);
+    bool whole = io->offset == 0 && size > 0 && size <= io->size && !io->snapshot && !io->iov;
+    small->sequence = 0;
+    if (whole && size <= VMFS_SMALL_FILE_BYTES && sequence &&
+        !vmfs_lock_is_held(tree->vol, tree->lock)) {
+        if (copy_kept(io, sequence))
+            return 0;
+        small->sequence = sequence;
+    }
+    return read_batch(tree, &(struct batch){ .reads = &read });
+}
+
+/* For a thread that accepts an earlier validation, and so must not lead those that do not. */
+static int
+read_and_keep(struct vmfs_io *io)
+{
+    struct vmfs_inode *inode = io->inode;
+    struct small_read small = { .io = io };
+    int err = vmfs_inode_read(inode, read_small, &small);
+    void *content = !err && small.sequence ? malloc(io->length) : NULL;
+    if (!content)
+        return err;
+    SCOPED_LOCK(&inode->unheld.mutex);
+    free(inode->unheld.content);
+    inode->unheld.content = memcpy(content, io->data, io->length);
+    inode->unheld.content_bytes = io->length;
+    inode->unheld.sequence = small.sequence;
+    return 0;
 }
 
 /* Returns whether 'read' leads the next batch at once. */
@@ -170,7 +229,7 @@ void
 vmfs_unheld_read(struct vmfs_io *io)
 {
     bool alone = vmfs_in_hurry() || vmfs_lock_is_held(io->inode->vol, io->inode->lock);
-    int err = alone ? read_alone(io) : read_together(io);
+    int err = alone ? read_alone(io) : vmfs_as_of() ? read_and_keep(io) : read_together(io);
     io->done(io, err ? err : (ssize_t)io->length);
 }
 

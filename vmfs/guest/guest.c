@@ -15,7 +15,9 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/as_of.h"
 #include "vmfs/guest/guest_app.h"
+#include "vmfs/guest/guest_find.h"
 #include "vmfs/inode/name.h"
 #include "vmfs/meta/vlock.h"
 
@@ -26,7 +28,6 @@
 #include <string.h>
 
 #define GUESTS_DIR "vms"
-#define CONFIG_MAX (1u << 20)
 #define DRAIN_MS   10000u           /* how long writes under way may take to land before a hand-over is given up */
 #define LIST_MS    1000u            /* how long a list waits for locks, for all guests together: failover waits for it */
 
@@ -53,6 +54,7 @@ need(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what, stru
     if (err != -ENOENT)
         return err;
     err = vmfs_make(dir, name, what, ret_inode);
+    vmfs_set_as_of(0); /* another host may have made it since the read-ahead */
     return err == -EEXIST ? vmfs_lookup(dir, name, ret_inode) : err;
 }
 
@@ -230,20 +232,11 @@ is_being_restored(struct vmfs_inode *dir, const char *disk)
     return true;
 }
 
-int
-vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
-                   unsigned disk_count)
+static int
+tie_disks(struct vmfs_inode *dir, struct vmfs_inode *run, const char *const *disks, unsigned disk_count)
 {
-    struct vmfs_inode *dir, *run;
-    if (vol->read_only)
-        return -EROFS;
-    int err = need_guest(vol, name, &dir, &run);
-    if (err)
-        return err;
     struct untie_args args = { .dir = dir, .disks = disks, .count = disk_count };
-    err = prepare_run(run, uuid);
-    if (!err)
-        err = vmfs_readdir(dir, 0, untie_entry, &args);
+    int err = vmfs_readdir(dir, 0, untie_entry, &args);
     if (!err)
         err = args.err;
     for (unsigned i = 0; !err && i < disk_count; i++) {
@@ -256,10 +249,38 @@ vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid
         err = tie(disk, run);
         vmfs_inode_put(disk);
     }
+    return err;
+}
+
+static int
+prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
+        unsigned disk_count)
+{
+    struct vmfs_inode *dir, *run;
+    (void)vmfs_guest_read_ahead(vol, name, RUN_NAME, VMFS_AHEAD_PATH);
+    int err = need_guest(vol, name, &dir, &run);
+    if (err)
+        return err;
+    err = prepare_run(run, uuid);
+    if (!err) {
+        /* Anew: the record's last holder may have changed the folder. */
+        (void)vmfs_guest_read_ahead(vol, name, "", VMFS_AHEAD_ALL_FILES);
+        err = tie_disks(dir, run, disks, disk_count);
+    }
     if (!err)
         err = vmfs_sync(vol, 0);
     vmfs_inode_put(run);
     vmfs_inode_put(dir);
+    return err;
+}
+
+int
+vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
+                   unsigned disk_count)
+{
+    uint64_t before = vmfs_as_of();
+    int err = vol->read_only ? -EROFS : prepare(vol, name, uuid, disks, disk_count);
+    vmfs_set_as_of(before);
     return err;
 }
 
@@ -294,9 +315,11 @@ static int
 count_death(struct vmfs_inode *run)
 {
     struct vmfs_guest_app app;
+    uint8_t bytes[VMFS_LOCK_APP_BYTES];
     vmfs_guest_app_decode(run->lock->record.app, &app);
     app.deaths = vmfs_guest_app_deaths_next(&app);
-    return set_app(run, &app);
+    vmfs_guest_app_encode(&app, bytes);
+    return vmfs_lock_set_app(run->vol, run->lock, bytes); /* even if unchanged: a fenced host fails */
 }
 
 /* Its lock is begun. */
@@ -306,10 +329,7 @@ take_run(struct vmfs_inode *run, bool changing)
     int err = vmfs_inode_take_guest(run, changing);     /* another call may have been faster */
     if (err)
         return err;
-    if (run->lock->pinned)
-        err = count_death(run);
-    if (!err)
-        err = vmfs_lock_pin(run->vol, run->lock, true);
+    err = run->lock->pinned ? count_death(run) : vmfs_lock_pin(run->vol, run->lock, true);
     if (err)
         vmfs_inode_set_guest_held(run, false);
     return err;
@@ -433,16 +453,17 @@ vmfs_guest_grant(struct vmfs_volume *vol, const char *name, const uint8_t to_uui
     return err;
 }
 
+typedef int hand_over_step(struct vmfs_volume *vol, struct vmfs_lock *lock);
+
+/* Puts 'run'. */
 static int
-hand_over(struct vmfs_volume *vol, const char *name, int (*step)(struct vmfs_volume *vol, struct vmfs_lock *lock), bool held)
+hand_over_run(struct vmfs_inode *run, hand_over_step *step, bool held)
 {
-    struct vmfs_inode *run;
-    int err = vmfs_guest_find(vol, name, &run);
-    if (err)
-        return err;
-    err = step(vol, run->lock);
-    if (!err && held) {
+    struct vmfs_volume *vol = run->vol;
+    int err = step(vol, run->lock);
+    if (!err && held)
         vmfs_inode_set_guest_held(run, true);
+    if (!err && held && !vmfs_lock_is_pinned(vol, run->lock)) {
         err = vmfs_lock_begin(vol, run->lock, VMFS_LOCK_WRITE, 0);
         if (!err) {
             if (!run->lock->pinned)
@@ -454,10 +475,24 @@ hand_over(struct vmfs_volume *vol, const char *name, int (*step)(struct vmfs_vol
     return err;
 }
 
+static int
+hand_over(struct vmfs_volume *vol, const char *name, hand_over_step *step, bool held)
+{
+    struct vmfs_inode *run;
+    int err = vmfs_guest_find(vol, name, &run);
+    return err ? err : hand_over_run(run, step, held);
+}
+
+/* The destination has opened the guest's files by this name, which a running guest keeps.  So the
+ * pause need not wait for directories, which any host may hold. */
 int
 vmfs_guest_accept(struct vmfs_volume *vol, const char *name)
 {
-    return hand_over(vol, name, vmfs_lock_accept, true);
+    struct vmfs_inode *run;
+    int err = BOT_ESTALE;
+    if (vmfs_guest_find_cached(vol, name, &run) == 0)
+        err = hand_over_run(run, vmfs_lock_accept, true);
+    return err == BOT_ESTALE ? hand_over(vol, name, vmfs_lock_accept, true) : err;
 }
 
 int
@@ -474,16 +509,12 @@ vmfs_guest_take_back(struct vmfs_volume *vol, const char *name)
 
 /* --- telling ---------------------------------------------------------------------------------------------------------------------- */
 
-static int
-show_run(struct vmfs_inode *run, const char *name, struct vmfs_guest_info *ret_info)
+static void
+describe_run(struct vmfs_inode *run, const char *name, struct lock_record record, struct vmfs_guest_info *ret_info)
 {
     struct vmfs_volume *vol = run->vol;
     struct vmfs_guest_info info = { 0 };
-    struct lock_record record;
     struct vmfs_guest_app app;
-    int err = lockspace_read(vol->ls, run->lock->address, &record);
-    if (err)
-        return err;
     vmfs_guest_app_decode(record.app, &app);
     snprintf(info.name, sizeof info.name, "%s", name);
     memcpy(info.uuid, app.uuid, sizeof info.uuid);
@@ -508,6 +539,31 @@ show_run(struct vmfs_inode *run, const char *name, struct vmfs_guest_info *ret_i
     info.deaths = app.deaths;
     info.deaths_next = info.owned && !info.held ? vmfs_guest_app_deaths_next(&app) : app.deaths;
     *ret_info = info;
+}
+
+static int
+show_run(struct vmfs_inode *run, const char *name, struct vmfs_guest_info *ret_info)
+{
+    struct lock_record record;
+    int err = lockspace_read(run->vol->ls, run->lock->address, &record);
+    if (!err)
+        describe_run(run, name, record, ret_info);
+    return err;
+}
+
+int
+vmfs_guest_take_and_show(struct vmfs_volume *vol, const char *name, struct vmfs_guest_info *ret_info)
+{
+    struct lock_record record;
+    struct vmfs_inode *run;
+    int err = vmfs_guest_take(vol, name);
+    if (!err)
+        err = held_run(vol, name, false, &run);
+    if (err)
+        return err;
+    vmfs_lock_get_record(vol, run->lock, &record);
+    describe_run(run, name, record, ret_info);
+    vmfs_inode_put(run);
     return 0;
 }
 
@@ -638,58 +694,4 @@ vmfs_guest_set_wanted(struct vmfs_volume *vol, const char *name, enum vmfs_guest
     }
     vmfs_inode_put(run);
     return err;
-}
-
-/* --- the configuration it runs with ---------------------------------------------------------------------------------------------- */
-
-int
-vmfs_guest_write_config(struct vmfs_volume *vol, const char *name, const char *text, size_t size)
-{
-    struct vmfs_inode *run;
-    if (size > CONFIG_MAX)
-        return -EFBIG;
-    int err = vmfs_guest_find(vol, name, &run);
-    if (err)
-        return err;
-    err = vmfs_truncate(run, 0);
-    if (!err) {
-        ssize_t written = vmfs_write(run, 0, text, size);
-        err = written < 0 ? (int)written : (size_t)written < size ? -ENOSPC : 0;
-    }
-    if (!err)
-        err = vmfs_fsync(run, false);
-    vmfs_inode_put(run);
-    return err;
-}
-
-int
-vmfs_guest_read_config(struct vmfs_volume *vol, const char *name, char **ret_text, size_t *ret_size)
-{
-    struct vmfs_inode *run;
-    struct stat st;
-    char *text = NULL;
-    ssize_t size = 0;
-    int err = vmfs_guest_find(vol, name, &run);
-    if (err)
-        return err;
-    err = vmfs_stat(run, &st);
-    if (!err && st.st_size > CONFIG_MAX)
-        err = BOT_ECORRUPT;
-    if (!err) {
-        text = calloc(1, (size_t)st.st_size + 1);
-        err = text ? 0 : -ENOMEM;
-    }
-    if (!err) {
-        size = vmfs_read(run, 0, text, (size_t)st.st_size);
-        err = size < 0 ? (int)size : 0;
-    }
-    vmfs_inode_put(run);
-    if (err) {
-        free(text);
-        return err;
-    }
-    text[size] = '\0';
-    *ret_text = text;
-    *ret_size = (size_t)size;
-    return 0;
 }

@@ -1,24 +1,46 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* From a guest's name to its run record, in few LUN round trips: a migration's pause waits. */
+#include "vmfs/guest/guest_find.h"
+
 #include "base/clock.h"
 #include "vmfs/as_of.h"
 #include "vmfs/guest/guest_app.h"
-#include "vmfs/inode/inode.h"
+#include "vmfs/inode/name.h"
 
-#define ANY_TIME 1
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+uint64_t
+vmfs_guest_read_ahead(struct vmfs_volume *vol, const char *name, const char *file,
+                      enum vmfs_read_ahead what)
+{
+    char path[PATH_MAX];
+    uint64_t before = vmfs_as_of();
+    vmfs_set_as_of(clock_now_ns());
+    if (snprintf(path, sizeof path, "vms/%s/%s", name, file) < (int)sizeof path)
+        vmfs_read_ahead(vol, path, what);
+    return before;
+}
 
 static int
-find_as_of(struct vmfs_volume *vol, const char *name, uint64_t as_of_ns,
-           struct vmfs_inode **ret_run)
+find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
 {
     struct vmfs_inode *dir;
-    uint64_t before = vmfs_as_of();
-    vmfs_set_as_of(as_of_ns);
     int err = vmfs_guest_dir(vol, name, &dir);
     if (!err) {
         err = vmfs_lookup(dir, RUN_NAME, ret_run);
         vmfs_inode_put(dir);
     }
+    return err;
+}
+
+int
+vmfs_guest_find_cached(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
+{
+    uint64_t before = vmfs_as_of();
+    vmfs_set_as_of(VMFS_ANY_TIME);
+    int err = find(vol, name, ret_run);
     vmfs_set_as_of(before);
     return err;
 }
@@ -27,14 +49,82 @@ find_as_of(struct vmfs_volume *vol, const char *name, uint64_t as_of_ns,
 int
 vmfs_guest_find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
 {
-    uint64_t began_ns = clock_now_ns();
     struct vmfs_inode *run;
-    if (find_as_of(vol, name, ANY_TIME, &run) == 0) {
+    if (vmfs_guest_find_cached(vol, name, &run) == 0) {
         if (vmfs_inode_guest_taken(run) == BOT_ERUNNING) {
             *ret_run = run;
             return 0;
         }
         vmfs_inode_put(run);
     }
-    return find_as_of(vol, name, began_ns, ret_run);
+    uint64_t before = vmfs_guest_read_ahead(vol, name, "", VMFS_AHEAD_PATH);
+    int err = find(vol, name, ret_run);
+    vmfs_set_as_of(before);
+    return err;
+}
+
+static bool
+is_guests_dir(struct vmfs_inode *inode)
+{
+    struct vmfs_inode *guests;
+    if (vmfs_walk(inode->vol, "vms", &guests))
+        return false;
+    bool same = guests == inode;
+    vmfs_inode_put(guests);
+    return same;
+}
+
+/* The address of the run record in 'dir' if its guest runs here, else 0. */
+static uint64_t
+running_in(struct vmfs_inode *dir)
+{
+    struct vmfs_inode *run;
+    if (!vmfs_lock_is_cached(dir->vol, dir->lock) || vmfs_lookup(dir, RUN_NAME, &run))
+        return 0;
+    uint64_t address = vmfs_inode_guest_taken(run) == BOT_ERUNNING ? run->lock->address : 0;
+    vmfs_inode_put(run);
+    return address;
+}
+
+/* After a migration the disk has yet to join its family, which the lookup would do anyway. */
+static bool
+is_tied(struct vmfs_inode *file, uint64_t run_address)
+{
+    struct lock_record record;
+    struct stat st;
+    vmfs_lock_get_record(file->vol, file->lock, &record);
+    return record.parent == run_address && !vmfs_stat(file, &st) &&
+           vmfs_lock_is_held(file->vol, file->lock) && vmfs_lock_is_pinned(file->vol, file->lock);
+}
+
+static bool
+is_on_path(struct vmfs_inode *dir, const char *name)
+{
+    struct vmfs_inode *entry;
+    bool is_root = dir->number == vmfs_root(dir->vol);
+    uint64_t run_address = running_in(dir);
+    if (!is_root && !run_address && !is_guests_dir(dir))
+        return false;
+    if (!name || is_root)
+        return !name || strcmp(name, "vms") == 0;
+    if (vmfs_lookup(dir, name, &entry))
+        return false;
+    bool on_path = run_address ? is_tied(entry, run_address) : running_in(entry) != 0;
+    vmfs_inode_put(entry);
+    return on_path;
+}
+
+bool
+vmfs_guest_is_on_path(struct vmfs_volume *vol, uint64_t number, uint32_t generation,
+                      const char *name)
+{
+    struct vmfs_inode *dir;
+    uint64_t before = vmfs_as_of();
+    if (vmfs_inode_get(vol, number, generation, &dir))
+        return false;
+    vmfs_set_as_of(VMFS_ANY_TIME);
+    bool on_path = vmfs_lock_is_cached(vol, dir->lock) && is_on_path(dir, name);
+    vmfs_set_as_of(before);
+    vmfs_inode_put(dir);
+    return on_path;
 }

@@ -17,6 +17,8 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/as_of.h"
+#include "vmfs/guest/guest_find.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -75,7 +77,9 @@ vmfs_guest_files(struct vmfs_volume *vol, const char *guest, struct vmfs_files *
     struct collect args = { .vol = vol, .files = ret_files };
     struct vmfs_inode *dir;
     ret_files->count = 0;
+    uint64_t before = vmfs_guest_read_ahead(vol, guest, "", VMFS_AHEAD_PATH);
     int err = vmfs_guest_dir(vol, guest, &dir);
+    vmfs_set_as_of(before);
     if (err)
         return err;
     do {

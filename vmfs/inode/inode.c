@@ -135,6 +135,7 @@ inode_free(struct vmfs_inode *inode)
     pthread_rwlock_destroy(&inode->map);
     pthread_mutex_destroy(&inode->append);
     pthread_mutex_destroy(&inode->unheld.mutex);
+    free(inode->unheld.content);
     vmfs_gate_destroy(&inode->gate);
     vmfs_ranges_destroy(&inode->ranges);
     inode->magic = 0;

@@ -45,6 +45,9 @@ struct vmfs_inode {
         pthread_mutex_t mutex;
         struct vmfs_unheld *waiting;
         bool has_leader;
+        void *content;              /* of a small file, as of its lock's 'sequence'; or NULL */
+        size_t content_bytes;
+        uint64_t sequence;
     } unheld;
     _Atomic uint64_t lsn;           /* of the last transaction that changed it; UINT64_MAX: not known */
     _Atomic int64_t written_ns;     /* time of the last write, when it is not in the inode yet and counts instead of mtime there;

@@ -10,6 +10,7 @@
 #include "vmfs/meta/journal_scan.h"
 
 #include "base/scope.h"
+#include "vmfs/iobatch.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -69,6 +70,35 @@ window_chunk(struct lun_queue *queue, const struct journal_place *place, struct 
         }
     }
     return *chunk;
+}
+
+/* Loads in parallel the chunks that the longest commit at 'from' would cover.  One that fails is
+ * left out, and is read again when it is needed. */
+static void
+window_read_ahead(struct lun_queue *queue, const struct journal_place *place,
+                  struct journal_window *window, uint64_t from)
+{
+    struct vmfs_io_item items[JOURNAL_COMMIT_MAX / WINDOW_CHUNK + 2];
+    uint8_t **chunks[ARRAY_SIZE(items)];
+    uint64_t ring = journal_ring_bytes(place);
+    unsigned count = 0;
+
+    for (unsigned i = 0; window->chunks && i < window->count && i < ARRAY_SIZE(items); i++) {
+        uint64_t n = (from % ring / WINDOW_CHUNK + i) % window->count, at = n * WINDOW_CHUNK;
+        void *data = window->chunks[n] ? NULL : aligned_alloc(VMFS_BLOCK_BYTES, WINDOW_CHUNK);
+
+        if (!data)
+            continue;
+        chunks[count] = &window->chunks[n];
+        items[count++] = (struct vmfs_io_item){ .offset = journal_offset_of(place, at), .data = data,
+                                                .size = (uint32_t)window_part(ring, at, WINDOW_CHUNK) };
+    }
+    (void)!vmfs_iobatch_run(queue, LUN_READ, items, count);
+    for (unsigned i = 0; i < count; i++)
+        if (items[i].result == 0)
+            *chunks[i] = items[i].data;
+        else
+            free(items[i].data);
 }
 
 void
@@ -313,8 +343,9 @@ journal_scan_beyond(struct lun_queue *queue, const struct journal_place *place, 
     struct journal_commit commit;
     uint64_t from = end->empty ? 0 : end->next_position;
     bool found;
-    int r = scan_highest(queue, place, window, from, bytes, UINT64_MAX, &commit, &found);
 
+    window_read_ahead(queue, place, window, from);
+    int r = scan_highest(queue, place, window, from, bytes, UINT64_MAX, &commit, &found);
     if (r == 0)
         *ret_more = found && commit.position > from;
     return r;

@@ -120,7 +120,7 @@ vmfs_vlock_drop(struct vmfs_volume *vol, struct vmfs_vlock *vlock)
     if (vlock->unheld)
         vlock->moved = true;
     vmfs_cache_drop(vol, vlock);
-    vlock->validated_ns = 0;
+    vlock->validated_ns = vlock->pinned_ns = 0;
     __atomic_store_n(&vlock->lock.cached_sequence, 0, __ATOMIC_RELAXED);
     vlock->loads_verified = atomic_load(&vlock->loads);
 }
@@ -334,6 +334,12 @@ vmfs_lock_is_held(struct vmfs_volume *vol, struct vmfs_lock *lock)
     return vmfs_vlock_is_held(vmfs_vlock_of(vol, lock));
 }
 
+bool
+vmfs_lock_is_cached(struct vmfs_volume *vol, struct vmfs_lock *lock)
+{
+    return vmfs_vlock_caches(vmfs_vlock_of(vol, lock));
+}
+
 void
 vmfs_lock_loaded(struct vmfs_volume *vol, struct vmfs_lock *lock)
 {
@@ -447,6 +453,10 @@ vlock_begin(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lock_w
 
         if (r < 0)
             return r;
+        /* A read-ahead need not give up because the former root is being read too. */
+        if (want == VMFS_LOCK_READ && timeout_ms == 0 && !vlock->busy && vlock->users == 0 &&
+            !vmfs_vlock_root_of(vlock)->lock.held)
+            vmfs_vlock_link(locks, vlock, NULL);
         if (vlock->busy || vmfs_vlock_root_of(vlock)->busy) {
             r = vmfs_vlock_wait(locks, vlock, until_ms);
         } else if (vmfs_vlock_is_held(vlock)) {

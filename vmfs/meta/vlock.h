@@ -37,6 +37,9 @@ void vmfs_locks_set_release_hook(struct vmfs_volume *vol, vmfs_release_hook *hoo
 /* Whether this host holds 'lock' (or its parent) exclusively; a snapshot of the moment. */
 bool vmfs_lock_is_held(struct vmfs_volume *vol, struct vmfs_lock *lock);
 
+/* Whether blocks under 'lock' may be in the cache, current or not. */
+bool vmfs_lock_is_cached(struct vmfs_volume *vol, struct vmfs_lock *lock);
+
 /* Says that something under 'lock', begun, is read from the LUN other than by vmfs_buf_get() (data): a reader that does not
  * hold it must not be content with what is cached. */
 void vmfs_lock_loaded(struct vmfs_volume *vol, struct vmfs_lock *lock);
@@ -103,6 +106,11 @@ void vmfs_locks_unready(struct vmfs_volume *vol, uint64_t from, uint64_t to);
 
 /* Pins 'lock' (begun for WRITE by the caller): it is not given away on request, and other hosts do not even ask. */
 int vmfs_lock_pin(struct vmfs_volume *vol, struct vmfs_lock *lock, bool pinned) BOT_CHECK_RESULT;
+/* Whether it is of no use to ask the owner: a running guest's, or in the middle of a hand-over. */
+bool vmfs_lock_record_is_pinned(const struct lock_record *record);
+/* The record of 'lock' as this host knows it. */
+void vmfs_lock_get_record(struct vmfs_volume *vol, const struct vmfs_lock *lock,
+                          struct lock_record *ret_record);
 /* Whether the root of 'lock', which is begun, is pinned. */
 bool vmfs_lock_is_pinned(struct vmfs_volume *vol, const struct vmfs_lock *lock);
 /* The caller's bytes in the record of 'lock', as this host knows it. */

@@ -63,6 +63,7 @@ struct vmfs_vlock {
     uint32_t reads;
     uint64_t seen_root_sequence;        /* child: its root's sequence when its record was read */
     uint64_t validated_ns;              /* the cache had all changes that were complete then; 0: unknown */
+    uint64_t pinned_ns;                 /* another host had it pinned then, at 'reader_sequence'; or 0 */
     uint64_t reader_sequence;           /* of the readers under way */
     /* loads of blocks while not held: what was loaded since the record was last looked at may be torn */
     _Atomic uint64_t loads;

@@ -496,6 +496,14 @@ vmfs_lock_is_pinned(struct vmfs_volume *vol, const struct vmfs_lock *lock)
 }
 
 void
+vmfs_lock_get_record(struct vmfs_volume *vol, const struct vmfs_lock *lock,
+                     struct lock_record *ret_record)
+{
+    SCOPED_LOCK(&vol->locks->mutex);
+    *ret_record = lock->record;
+}
+
+void
 vmfs_lock_get_app(struct vmfs_volume *vol, const struct vmfs_lock *lock, uint8_t ret_app[VMFS_LOCK_APP_BYTES])
 {
     SCOPED_LOCK(&vol->locks->mutex);

@@ -7,6 +7,7 @@
  */
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 #include "vmfs/meta/vlock_private.h"
 
 #include <assert.h>
@@ -14,7 +15,6 @@
 #include <string.h>
 
 #define VLOCK_LOOK_MS 10        /* how often who lets another host come first looks whether it has */
-#define VLOCK_PIN_CHECK_MS 1000u /* how often a waiter checks whether the owner has pinned the lock meanwhile */
 
 static uint64_t
 vlock_left_ms(uint64_t until_ms)
@@ -24,49 +24,12 @@ vlock_left_ms(uint64_t until_ms)
     return until_ms > now ? until_ms - now : 0;
 }
 
-/* Whether it is of no use to ask the owner: a running guest's, or in the middle of a hand-over. */
-static bool
-vlock_is_pinned(const struct lock_record *record)
+bool
+vmfs_lock_record_is_pinned(const struct lock_record *record)
 {
     return record->mode == LOCK_EXCLUSIVE &&
            ((record->app[VMFS_LOCK_APP_FLAGS] & VMFS_LOCK_PINNED) || record->phase == LOCK_PHASE_GRANTED ||
             record->phase == LOCK_PHASE_RETURNED);
-}
-
-static uint64_t
-vlock_slice_ms(uint64_t until_ms)
-{
-    uint64_t left_ms = vlock_left_ms(until_ms);
-
-    return MIN_OF(left_ms, VLOCK_PIN_CHECK_MS);
-}
-
-/* Takes the lock from whoever has it; without the mutex. */
-static int
-vlock_do_take(struct vmfs_locks *locks, uint64_t address, const struct lock_record *known, uint64_t until_ms,
-              struct lock_record *ret_record)
-{
-    struct lockspace *ls = locks->vol->ls;
-    struct lock_record record = { .parent = 0 }, parent;
-    int r = lockspace_try(ls, address, LOCK_EXCLUSIVE, known, &record);
-
-    while (r == BOT_ELOCKED && !vlock_is_pinned(&record) && vlock_left_ms(until_ms) > 0) {
-        if (record.parent) {
-            /* The owner of the parent is asked for the parent. */
-            r = lockspace_read(ls, record.parent, &parent);
-            if (r < 0)
-                return r;
-            if (vlock_is_pinned(&parent))
-                return BOT_ELOCKED;
-            r = lockspace_wait_readable(ls, record.parent, vlock_slice_ms(until_ms), &parent);
-            if (r < 0)
-                continue;
-        }
-        r = lockspace_take(ls, address, LOCK_EXCLUSIVE, NULL, vlock_slice_ms(until_ms), &record);
-    }
-    if (r == 0)
-        *ret_record = record;
-    return r;
 }
 
 void
@@ -104,13 +67,14 @@ vlock_join_family(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t p
     return r;
 }
 
-int
-vmfs_vlock_take(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t until_ms)
+static int
+vlock_take(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t until_ms)
 {
     struct vmfs_vlock *root = vmfs_vlock_root_of(vlock);
     struct lock_record record, known = vlock->lock.record;
     /* What is only believed is good for a compare-and-write, which finds out.  All else is decided by what is read. */
-    bool is_known = vlock->known && known.mode == LOCK_FREE && known.parent == 0;
+    bool is_known = vlock->known && known.parent == 0 &&
+                    !lock_record_is_held_by(&known, lockspace_self(locks->vol->ls));
     int r;
 
     if (root != vlock && !root->lock.held && vlock->users == 0) {
@@ -121,7 +85,8 @@ vmfs_vlock_take(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t unt
     if (root != vlock)
         vmfs_vlock_set_busy(root, true);
     pthread_mutex_unlock(&locks->mutex);
-    r = vlock_do_take(locks, vlock->lock.address, is_known ? &known : NULL, until_ms, &record);
+    r = lockspace_take(locks->vol->ls, vlock->lock.address, LOCK_EXCLUSIVE,
+                       is_known ? &known : NULL, vlock_left_ms(until_ms), &record);
     pthread_mutex_lock(&locks->mutex);
     if (r == 0 && record.parent == 0) {
         vmfs_vlock_link(locks, vlock, NULL);
@@ -137,6 +102,30 @@ vmfs_vlock_take(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t unt
     if (r == 0 && record.parent && record.parent != root->lock.address)
         r = vlock_join_family(locks, vlock, record.parent, until_ms);
     return r;
+}
+
+/* If 'vlock' was last seen as the child of a lock that is now ours, joins that family without
+ * reading its record twice.  One attempt, as the root is busy meanwhile.  True: look again. */
+static bool
+vlock_rejoin(struct vmfs_locks *locks, struct vmfs_vlock *vlock)
+{
+    uint64_t parent = vlock->known ? vlock->lock.record.parent : 0;
+    struct vmfs_vlock *root = parent ? vmfs_vlock_find(locks, parent) : NULL;
+
+    if (!root || !root->lock.held || root->busy || vmfs_vlock_root_of(root) != root ||
+        vlock->users > 0 || vmfs_vlock_root_of(vlock) != vlock)
+        return false;
+    vlock->known = false;
+    vmfs_vlock_link(locks, vlock, root);
+    if (vlock_take(locks, vlock, 0) < 0 && !vlock->known)
+        vmfs_vlock_link(locks, vlock, NULL);
+    return true;
+}
+
+int
+vmfs_vlock_take(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t until_ms)
+{
+    return vlock_rejoin(locks, vlock) ? 0 : vlock_take(locks, vlock, until_ms);
 }
 
 int
@@ -189,12 +178,13 @@ vlock_view_one(struct vmfs_locks *locks, uint64_t address, enum vmfs_lock_want w
                struct lock_record *ret_record)
 {
     struct lockspace *ls = locks->vol->ls;
-    int r = lockspace_wait_readable(ls, address, 0, ret_record);
+    int r = lockspace_read(ls, address, ret_record);
 
-    while (r == BOT_ELOCKED && want == VMFS_LOCK_READ && ret_record->parent == 0 && !vlock_is_pinned(ret_record) &&
-           vlock_left_ms(until_ms) > 0)
-        r = lockspace_wait_readable(ls, address, vlock_slice_ms(until_ms), ret_record);
-    return r;
+    if (r < 0 || ret_record->parent || lockspace_is_readable(ls, ret_record))
+        return r;
+    if (want != VMFS_LOCK_READ || vmfs_lock_record_is_pinned(ret_record) || !vlock_left_ms(until_ms))
+        return BOT_ELOCKED;
+    return lockspace_wait_readable(ls, address, vlock_left_ms(until_ms), ret_record);
 }
 
 /* Looks at a lock and its parent; without the mutex. */
@@ -252,6 +242,8 @@ vlock_saw(struct vmfs_locks *locks, struct vmfs_vlock *vlock, const struct vlock
     else
         vmfs_vlock_set_cached(locks->vol, vlock, view->sequence);
     vlock->validated_ns = view->foreign ? 0 : view->began_ns;
+    bool pinned = vmfs_lock_record_is_pinned(view->record.parent ? &view->parent : &view->record);
+    vlock->pinned_ns = view->foreign && pinned && !locks->vol->read_only ? view->began_ns : 0;
     vlock->moved = false;
     vlock->reader_sequence = view->sequence;
     vlock->users++;
@@ -269,8 +261,17 @@ vmfs_vlock_read(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lo
 
     if (vmfs_vlock_root_of(vlock) != vlock && vmfs_vlock_root_of(vlock)->lock.held)
         return vmfs_vlock_take(locks, vlock, until_ms);     /* the family is ours: become a member */
+    if (vlock_rejoin(locks, vlock))
+        return 0;
     if (vmfs_vlock_root_of(vlock) != vlock && vlock->users == 0)
         vmfs_vlock_link(locks, vlock, NULL);
+    if (vmfs_as_of() && vlock->pinned_ns > vmfs_as_of()) {
+        /* Nothing is cached, so the reader's end still compares the sequence. */
+        *ret_begun = want == VMFS_LOCK_WEAK;
+        vlock->users += *ret_begun;
+        vlock->unheld += *ret_begun;
+        return *ret_begun ? 0 : BOT_ELOCKED;
+    }
     vmfs_vlock_set_busy(vlock, true);
     pthread_mutex_unlock(&locks->mutex);
     r = vlock_view(locks, vlock->lock.address, want, until_ms, &view);

@@ -27,7 +27,6 @@
 #include <string.h>
 
 #define STACK_BYTES (512u * 1024u)
-#define DISKS_MAX   64u
 #define CONFIG_ARG_MAX (512u * 1024u)
 
 struct vmfs_ctl {
@@ -87,26 +86,6 @@ run_status(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
     *ret_result = vmfs_json_status(ctl->options.vol, &ctl->options, &lost, &net_lease);
     json_object_set_new(*ret_result, "scrubbed", scrubbed);
     return *ret_result ? 0 : -ENOMEM;
-}
-
-static int
-run_prepare(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
-{
-    const json_t *list = json_object_get(args, "disks");
-    const char *name, *disks[DISKS_MAX];
-    uint8_t uuid[16];
-    size_t count = json_array_size(list);
-    (void)ret_result;
-    int err = arg_name(args, &name);
-    if (!err)
-        err = vmfs_uuid_parse(rpc_args_text(args, "uuid"), uuid);
-    if (count > DISKS_MAX)
-        err = -EINVAL;
-    for (size_t i = 0; !err && i < count; i++) {
-        disks[i] = json_string_value(json_array_get(list, i));
-        err = disks[i] ? 0 : -EINVAL;
-    }
-    return err ? err : vmfs_guest_prepare(ctl->options.vol, name, uuid, disks, (unsigned)count);
 }
 
 /* Calls that need no more than the guest's name. */
@@ -303,6 +282,7 @@ run_hint(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
         return call(what, args, ret_result);                                                                                 \
     }
 #define VOLUME_CALL(function, call) CALL(function, call, ctl->options.vol)
+VOLUME_CALL(run_prepare, vmfs_ctl_prepare)
 VOLUME_CALL(run_bypass, vmfs_ctl_bypass)
 VOLUME_CALL(run_bypass_list, vmfs_ctl_bypass_list)
 VOLUME_CALL(run_lock_list, vmfs_ctl_lock_list)

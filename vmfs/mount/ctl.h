@@ -96,6 +96,7 @@ int vmfs_ctl_grow(struct vmfs_volume *vol, const json_t *args, json_t **ret_resu
 
 /* --- ctl_disks.c: the same, about disks that are served past the kernel ------------------------------------------ */
 
+int vmfs_ctl_prepare(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_disk_serve(struct vmfs_volume *vol, struct vhost_server *disks, const json_t *args, json_t **ret_result)
     BOT_CHECK_RESULT;
 int vmfs_ctl_disk_end(struct vhost_server *disks, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;

@@ -2,7 +2,10 @@
 /* Calls of the control socket about disks that are served past the kernel (vhost.h). */
 #include "vmfs/mount/ctl.h"
 
+#include "base/clock.h"
 #include "base/rpc.h"
+#include "vmfs/as_of.h"
+#include "vmfs/inode/read_ahead.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -29,7 +32,10 @@ vmfs_ctl_disk_serve(struct vmfs_volume *vol, struct vhost_server *disks, const j
     if (!file == !foreign || !export.guest || !export.socket || !json_is_integer(user) ||
         (file && (size_t)snprintf(path, sizeof path, "vms/%s/%s", export.guest, file) >= sizeof path))
         return -EINVAL;
+    vmfs_set_as_of(clock_now_ns());
+    vmfs_read_ahead(vol, file ? path : foreign, VMFS_AHEAD_PATH);
     int err = vmfs_walk(vol, file ? path : foreign, &inode);
+    vmfs_set_as_of(0);
     if (err)
         return err;
     err = vmfs_stat(inode, &st);

@@ -6,6 +6,8 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/as_of.h"
+#include "vmfs/guest/guest_find.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -102,6 +104,7 @@ vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_r
     struct vmfs_inode *dir;
     if (json_is_true(json_object_get(args, "bin")))
         return stamp_bin(vol, ret_result);
+    (void)vmfs_guest_read_ahead(vol, "", "", VMFS_AHEAD_PATH); /* the thread ends with the call */
     int err = vmfs_walk(vol, GUESTS_DIR, &dir);
     if (!err) {
         err = list_names(dir, rpc_args_text(args, "stamp"), ret_result);
@@ -160,6 +163,7 @@ add_conf(struct vmfs_inode *dir, json_t *result)
             err = read_hex(file, &hex);
             vmfs_inode_put(file);
         }
+        vmfs_set_as_of(0);
     }
     if (!err)
         json_object_set_new(result, "conf_hex", hex);
@@ -192,6 +196,7 @@ vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **re
     if (!name || text_check_name(name))
         return -EINVAL;
     snprintf(path, sizeof path, GUESTS_DIR "/%s", name);
+    (void)vmfs_guest_read_ahead(vol, name, CONF_NAME, VMFS_AHEAD_PATH);
     int err = vmfs_walk(vol, path, &dir);
     if (err && !is_absent(err))
         return err;

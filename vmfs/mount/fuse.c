@@ -15,8 +15,10 @@
 #include "vmfs/mount/fuse_data.h"
 
 #include "base/clock.h"
+#include "base/read_batch.h"
 #include "base/scope.h"
 #include "vmfs/as_of.h"
+#include "vmfs/guest/guest_find.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -196,14 +198,27 @@ must_wait(const struct vmfs_fuse *fuse, const struct fuse_request *request)
     return opcode != FUSE_STATFS && opcode != FUSE_INTERRUPT && !(looks && header->nodeid == FUSE_ROOT_ID);
 }
 
+static bool
+is_qemu_reaching_disk(struct vmfs_fuse *fuse, const struct fuse_in_header *header)
+{
+    uint64_t number = header->nodeid == FUSE_ROOT_ID ? vmfs_root(fuse->vol) : header->nodeid;
+    return header->uid == READ_BATCH_QEMU_UID &&
+           vmfs_guest_is_on_path(fuse->vol, number, vmfs_fuse_generation(&fuse->nodes, number),
+                                 header->opcode == FUSE_LOOKUP ? (const char *)(header + 1) : NULL);
+}
+
 /* The requests of a path walk may share the validations of others (as_of.h); else 0. */
 static uint64_t
 as_of(struct vmfs_fuse *fuse, const struct fuse_request *request)
 {
     const struct fuse_in_header *header = fuse_request_header(request);
     uint32_t opcode = header->opcode;
+    if (opcode == FUSE_OPEN || opcode == FUSE_OPENDIR || opcode == FUSE_READ)
+        return fuse_batch_files_as_of(&fuse->nodes.batches, header->pid, clock_now_ns());
     if (opcode != FUSE_LOOKUP && opcode != FUSE_GETATTR && opcode != FUSE_GETXATTR && !fuse_statx_is(request))
         return 0;
+    if (is_qemu_reaching_disk(fuse, header))
+        return VMFS_ANY_TIME;
     return fuse_batch_as_of(&fuse->nodes.batches, header->pid, clock_now_ns());
 }
 

@@ -47,3 +47,21 @@ fuse_batch_as_of(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns)
     const struct fuse_batch *batch = find(batches, thread);
     return batch && now_ns - batch->began_ns < FUSE_BATCH_NS ? batch->began_ns : now_ns;
 }
+
+void
+fuse_batch_cover_files(struct fuse_batches *batches, uint32_t thread)
+{
+    SCOPED_LOCK(&batches->mutex);
+    struct fuse_batch *batch = find(batches, thread);
+    if (batch)
+        batch->covers_files = true;
+}
+
+uint64_t
+fuse_batch_files_as_of(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns)
+{
+    SCOPED_LOCK(&batches->mutex);
+    const struct fuse_batch *batch = find(batches, thread);
+    bool covered = batch && batch->covers_files && now_ns - batch->began_ns < FUSE_BATCH_NS;
+    return covered ? batch->began_ns : 0;
+}

@@ -4,6 +4,7 @@
 #define BOTELLA_VMFS_MOUNT_FUSE_BATCH_H
 
 #include <pthread.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 #define FUSE_BATCHES_MAX 64
@@ -14,6 +15,7 @@ struct fuse_batches {
     struct fuse_batch {
         uint32_t thread; /* 0: unused */
         uint64_t began_ns;
+        bool covers_files;
     } all[FUSE_BATCHES_MAX];
 };
 
@@ -23,5 +25,9 @@ void fuse_batch_begin(struct fuse_batches *batches, uint32_t thread, uint64_t no
 void fuse_batch_end(struct fuse_batches *batches, uint32_t thread);
 /* Returns the instant whose state a request of 'thread' must see. */
 uint64_t fuse_batch_as_of(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns);
+/* Extends the thread's batch to OPEN and READ. */
+void fuse_batch_cover_files(struct fuse_batches *batches, uint32_t thread);
+/* The instant for those requests; 0 outside of such a batch. */
+uint64_t fuse_batch_files_as_of(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns);
 
 #endif

@@ -8,6 +8,7 @@
 #include "base/read_batch.h"
 #include "base/recycle.h"
 #include "base/scope.h"
+#include "vmfs/inode/read_ahead.h"
 #include "vmfs/core.h"
 #include "vmfs/snapshot/unused.h"
 #include "vmfs/volume/recycle.h"
@@ -142,19 +143,32 @@ reply_to_helper(fuse_req_t req, const char *name, size_t size)
     return true;
 }
 
-/* Answers if 'name' begins or ends a read batch. */
+static int
+read_folder(fuse_req_t req, uint32_t thread, const char *path)
+{
+    if (vmfs_in_hurry())
+        return -EAGAIN;
+    fuse_batch_cover_files(&vmfs_fuse_nodes(req)->batches, thread);
+    vmfs_read_ahead(vmfs_fuse_volume(req), path, VMFS_AHEAD_FILES);
+    return 0;
+}
+
+/* Answers if 'name' is one of base/read_batch.h. */
 static bool
 reply_to_batch(fuse_req_t req, const char *name, size_t size)
 {
     struct fuse_batches *batches = &vmfs_fuse_nodes(req)->batches;
     uint32_t thread = (uint32_t)fuse_req_ctx(req)->pid;
+    int err = 0;
     if (strcmp(name, READ_BATCH_BEGIN) == 0)
         fuse_batch_begin(batches, thread, clock_now_ns());
     else if (strcmp(name, READ_BATCH_END) == 0)
         fuse_batch_end(batches, thread);
+    else if (strncmp(name, READ_BATCH_FOLDER, strlen(READ_BATCH_FOLDER)) == 0)
+        err = read_folder(req, thread, name + strlen(READ_BATCH_FOLDER));
     else
         return false;
-    reply_data(req, 0, "", size, 0);
+    reply_data(req, err, "", size, 0);
     return true;
 }
 

@@ -191,7 +191,7 @@ on_hint(void *arg, uint64_t address, enum lock_mode mode, struct lock_host owner
 
 static const struct lockspace_ops lock_ops = {
     .replay = on_replay, .wanted = on_wanted, .lost = on_lost, .event = on_event, .voice = on_voice,
-    .hint = on_hint,
+    .hint = on_hint, .is_pinned = vmfs_lock_record_is_pinned,
 };
 
 /* --- the keeper ------------------------------------------------------------------------------------------------------------ */

@@ -1,0 +1,21 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#ifndef BOTELLA_VMFS_GUEST_GUEST_FIND_H
+#define BOTELLA_VMFS_GUEST_GUEST_FIND_H
+
+#include "vmfs/inode/read_ahead.h"
+
+/* Sets this thread's instant (vmfs/as_of.h) to now, and reads ahead to vms/NAME/FILE; 'file' may
+ * be empty.  Returns the previous instant, which the caller restores. */
+uint64_t vmfs_guest_read_ahead(struct vmfs_volume *vol, const char *name, const char *file,
+                               enum vmfs_read_ahead what);
+
+/* The run record that had this name when this host last looked. */
+int vmfs_guest_find_cached(struct vmfs_volume *vol, const char *name,
+                           struct vmfs_inode **ret_run) BOT_CHECK_RESULT;
+
+/* Whether, by the cache, the directory 'number' and its entry 'name' (NULL: none) lie on the path
+ * to a disk of a guest that runs here.  No other host can change those names. */
+bool vmfs_guest_is_on_path(struct vmfs_volume *vol, uint64_t number, uint32_t generation,
+                           const char *name);
+
+#endif

@@ -1,0 +1,34 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The call guest.prepare. */
+#include "vmfs/mount/ctl.h"
+
+#include "base/rpc.h"
+
+#include <errno.h>
+
+#define DISKS_MAX 64u
+
+/* If the record is not taken, the answer is that of a release that does not know "take": the
+ * caller goes on with guest.take, which says why. */
+int
+vmfs_ctl_prepare(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    const json_t *list = json_object_get(args, "disks");
+    const char *name = rpc_args_text(args, "name"), *disks[DISKS_MAX];
+    struct vmfs_guest_info info;
+    uint8_t uuid[16];
+    size_t count = json_array_size(list);
+    if (!name || count > DISKS_MAX)
+        return -EINVAL;
+    int err = vmfs_uuid_parse(rpc_args_text(args, "uuid"), uuid);
+    for (size_t i = 0; !err && i < count; i++) {
+        disks[i] = json_string_value(json_array_get(list, i));
+        err = disks[i] ? 0 : -EINVAL;
+    }
+    if (!err)
+        err = vmfs_guest_prepare(vol, name, uuid, disks, (unsigned)count);
+    if (!err && json_is_true(json_object_get(args, "take")) &&
+        !vmfs_guest_take_and_show(vol, name, &info))
+        *ret_result = json_pack("{s:o}", "taken", vmfs_json_guest(vol, &info));
+    return err;
+}
