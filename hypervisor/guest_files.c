@@ -3,7 +3,6 @@
 
 #include "base/array_time.h"
 #include "base/clock.h"
-#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/loop.h"
 #include "base/read_batch.h"
@@ -27,6 +26,7 @@
 #define FOREIGN_LOOK_MS 700
 #define BATCH_GUESTS 8      /* a read batch expires */
 
+_Static_assert(READ_BATCH_QEMU_UID == QEMU_USER_ID, "mount.botella recognizes QEMU by it");
 _Static_assert(GUEST_NAME_SIZE == 64, "new_look() cuts names there");
 
 /* Somebody who waits for volumes. */
@@ -55,11 +55,21 @@ struct look_job {
     struct guest_look *seen;
 };
 
+enum work_kind {
+    WORK_ORDERED,                       /* later work, but for WORK_ALONE, must see its result */
+    WORK_LISTING,
+    WORK_GUEST,
+    WORK_ALONE,
+};
+
 struct files_work {
     struct files_work *next;            /* of the host, until done() was called */
     struct guest_host *host;
     char volume[GUEST_PATH_SIZE];
-    bool ordered;                       /* later work must see its result */
+    char name[GUEST_NAME_SIZE];         /* of the guest, for WORK_GUEST */
+    enum work_kind kind;
+    bool ended;
+    struct worker *worker;              /* NULL: it waits for earlier WORK_ORDERED */
     struct worker *alone;               /* its own thread, if it has one */
     void (*work)(void *arg), (*done)(void *arg, int error), (*drop)(void *arg);
     void *arg;
@@ -181,15 +191,16 @@ static void
 job_work(void *arg)
 {
     struct look_job *job = arg;
-    touch(job->host, job->volume);
     if (!job->names)
         look_at_all(job);
     for (size_t i = 0; i < job->name_count; i++) {
         struct guest_look *look = text_check_name(job->names[i]) ? NULL : new_look(&job->seen, job->volume, job->names[i]);
         if (i % BATCH_GUESTS == 0)
             read_batch_begin(job->volume);
-        if (look)
+        if (look) {
+            read_batch_guest(job->volume, look->name);
             look_closely(look);
+        }
     }
     read_batch_end(job->volume);
 }
@@ -248,10 +259,10 @@ looking_end(struct looking *looking)
 }
 
 static void
-job_done(void *arg)
+job_done(void *arg, int error)
 {
     struct look_job *job = arg;
-    struct looking *looking = job->host->lookings;
+    struct looking *looking = error ? NULL : job->host->lookings;
     while (looking && looking->id != job->id)
         looking = looking->next;
     if (looking) {
@@ -264,7 +275,6 @@ job_done(void *arg)
         looking->waits_for[job->place][0] = '\0';
         looking->open--;
     }
-    job_drop(job);
     if (looking && !looking->open)
         looking_end(looking);
 }
@@ -278,21 +288,9 @@ on_late(void *arg)
         looking_end(looking);
 }
 
-/*
- * The thread for work on guest 'name' (NULL: on all guests).  Such work is bound by LUN round trips,
- * so different guests get different threads, and none waits behind a listing.
- */
-static struct worker *
-worker_for(struct guest_host *host, struct guest_volume *volume, const char *name)
-{
-    for (const struct files_work *work = host->works; work; work = work->next)
-        if (work->ordered && !strcmp(work->volume, volume->mountpoint))
-            return volume->worker;
-    size_t lane = name ? 1 + crc32c(name, strlen(name)) % (GUEST_LANES - 1) : 0;
-    if (!volume->lanes[lane] && worker_open(host->loop, &volume->lanes[lane]))
-        return volume->worker;
-    return volume->lanes[lane];
-}
+static int submit_work(struct guest_host *host, const char *volume, enum work_kind kind,
+                       const char *name, void (*work)(void *arg),
+                       void (*done)(void *arg, int error), void (*drop)(void *arg), void *arg);
 
 /* Asks one volume; without memory for that it is as if it did not answer. */
 static void
@@ -314,8 +312,8 @@ ask_volume(struct looking *looking, struct guest_volume *volume, const char *con
     snprintf(job->volume, sizeof job->volume, "%s", volume->mountpoint);
     for (size_t i = 0; i < job->name_count; i++)
         snprintf(job->names[i], sizeof job->names[i], "%s", names[i]);
-    struct worker *worker = worker_for(looking->host, volume, names ? job->names[0] : NULL);
-    if (worker_submit(worker, job_work, job_done, job_drop, job))
+    if (submit_work(looking->host, volume->mountpoint, names ? WORK_GUEST : WORK_LISTING,
+                    names ? job->names[0] : NULL, job_work, job_done, job_drop, job))
         job_drop(job);
     else
         looking->open++;
@@ -389,15 +387,91 @@ work_end(struct files_work *work, int error)
     while (*link != work)
         link = &(*link)->next;
     *link = work->next;
+    work->ended = true;
     work->done(work->arg, error);
+}
+
+/* Work on guests is bound by LUN round trips, so it goes to the least busy thread of the pool.
+ * That on one guest stays in order.  The first thread is for listings. */
+static size_t
+lane_for(const struct guest_volume *volume, const struct files_work *work)
+{
+    size_t best = 0, least = SIZE_MAX;
+    for (size_t lane = 1; work->kind == WORK_GUEST && lane < GUEST_LANES; lane++) {
+        size_t load = 0;
+        for (const struct files_work *other = work->host->works; other; other = other->next) {
+            if (!other->worker || other->worker != volume->lanes[lane])
+                continue;
+            if (!strcmp(other->name, work->name))
+                return lane;
+            load++;
+        }
+        if (load < least) {
+            least = load;
+            best = lane;
+        }
+    }
+    return best;
+}
+
+static struct worker *
+worker_for(struct guest_volume *volume, const struct files_work *work)
+{
+    if (work->kind == WORK_ORDERED || work->kind == WORK_ALONE)
+        return work->alone ? work->alone : volume->worker;
+    struct worker **lane = &volume->lanes[lane_for(volume, work)];
+    return *lane || !worker_open(work->host->loop, lane) ? *lane : volume->worker;
+}
+
+/* The list has the newest first. */
+static bool
+must_wait(const struct files_work *work)
+{
+    if (work->kind == WORK_ORDERED || work->kind == WORK_ALONE)
+        return false;
+    for (const struct files_work *earlier = work->next; earlier; earlier = earlier->next)
+        if ((earlier->kind == WORK_ORDERED || !earlier->worker) &&
+            !strcmp(earlier->volume, work->volume))
+            return true;
+    return false;
+}
+
+static void work_done(void *arg);
+
+static int
+work_start(struct files_work *work)
+{
+    struct guest_volume *volume = *guest_host_find_volume(work->host, work->volume);
+    work->worker = volume ? worker_for(volume, work) : NULL;
+    return volume ? worker_submit(work->worker, work_run, work_done, work_drop, work) : -ENODEV;
+}
+
+static void
+start_waiting(struct guest_host *host)
+{
+    for (struct files_work *work = host->works; work;) {
+        if (work->worker || must_wait(work)) {
+            work = work->next;
+            continue;
+        }
+        if (work_start(work)) {
+            work_end(work, -ECANCELED);
+            work_drop(work);
+        }
+        work = host->works;
+    }
 }
 
 static void
 work_done(void *arg)
 {
     struct files_work *work = arg;
-    work_end(work, 0);
-    worker_close(work->alone);
+    if (!work->ended) {
+        work_end(work, 0);
+        worker_close(work->alone);
+        if (work->kind == WORK_ORDERED)
+            start_waiting(work->host);
+    }
     work_drop(work);
 }
 
@@ -409,28 +483,25 @@ guest_host_work(struct guest_host *host, const char *volume, void (*work)(void *
 }
 
 static int
-submit_work(struct guest_host *host, const char *volume, const char *name, bool alone,
+submit_work(struct guest_host *host, const char *volume, enum work_kind kind, const char *name,
             void (*work)(void *arg), void (*done)(void *arg, int error), void (*drop)(void *arg), void *arg)
 {
-    struct guest_volume *v = host->volumes;
-    while (v && strcmp(v->mountpoint, volume))
-        v = v->next;
+    struct guest_volume *v = *guest_host_find_volume(host, volume);
     struct files_work *new = v ? calloc(1, sizeof *new) : NULL;
     if (!new)
         return v ? -ENOMEM : -ENODEV;
-    *new = (struct files_work){ .host = host, .work = work, .done = done, .drop = drop, .arg = arg };
+    *new = (struct files_work){ .next = host->works, .host = host, .kind = kind,
+                                .work = work, .done = done, .drop = drop, .arg = arg };
     text_copy(new->volume, v->mountpoint);
-    new->ordered = !name && !alone;
-    int error = alone ? worker_open(host->loop, &new->alone) : 0;
-    struct worker *worker = alone ? new->alone : name ? worker_for(host, v, name) : v->worker;
-    if (!error)
-        error = worker_submit(worker, work_run, work_done, work_drop, new);
+    snprintf(new->name, sizeof new->name, "%s", name ? name : "");
+    int error = kind == WORK_ALONE ? worker_open(host->loop, &new->alone) : 0;
+    if (!error && !must_wait(new))
+        error = work_start(new);
     if (error) {
         worker_close(new->alone);
         free(new);
         return error;
     }
-    new->next = host->works;
     host->works = new;
     return 0;
 }
@@ -440,14 +511,14 @@ guest_host_work_for(struct guest_host *host, const char *volume, const char *nam
                     void (*work)(void *arg), void (*done)(void *arg, int error),
                     void (*drop)(void *arg), void *arg)
 {
-    return submit_work(host, volume, name, false, work, done, drop, arg);
+    return submit_work(host, volume, name ? WORK_GUEST : WORK_ORDERED, name, work, done, drop, arg);
 }
 
 int
 guest_host_work_alone(struct guest_host *host, const char *volume, void (*work)(void *arg),
                       void (*done)(void *arg, int error), void (*drop)(void *arg), void *arg)
 {
-    return submit_work(host, volume, NULL, true, work, done, drop, arg);
+    return submit_work(host, volume, WORK_ALONE, NULL, work, done, drop, arg);
 }
 
 /* Tells those who wait for work on 'mountpoint' (NULL: on any) that it is not for them to see the end. */
@@ -458,7 +529,10 @@ works_cancel(struct guest_host *host, const char *mountpoint)
         next = work->next;
         if (!mountpoint || !strcmp(work->volume, mountpoint)) {
             work_end(work, -ECANCELED);
-            worker_close(work->alone);
+            if (work->worker)
+                worker_close(work->alone);
+            else
+                work_drop(work);
         }
     }
 }

@@ -222,6 +222,7 @@ own_work(void *arg)
 {
     struct owning *owning = arg;
     read_batch_begin(owning->volume);
+    read_batch_guest(owning->volume, owning->conf.name);
     owning->error = owning->unconfirmed ? confirm_definition(owning) : 0;
     if (!owning->error)
         own_files(owning);

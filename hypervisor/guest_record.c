@@ -2,7 +2,8 @@
 /*
  * A guest and its run record: the operations that the machine asks for, what they need before, and what they say.
  *
- *   take        prepare (record and disks belong together), then take
+ *   take        prepare (record and disks belong together), take and read; in one request, unless
+ *               mount.botella is an older one or refuses
  *   release, read
  *   wanted      told whenever it has changed and the record is ours; one at a time, the last one wins
  *   config      the resolved configuration, kept while the guest is being started
@@ -140,6 +141,17 @@ on_prepared(void *arg, int error, const struct run_record_state *state, const ch
     guest_feed(guest, GUEST_EV_TAKE_FAILED);
 }
 
+static void
+on_prepared_and_taken(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    if (error == BOT_EUNKNOWN)
+        on_taken(arg, error, state, why);
+    else if (!error && state->ours)
+        on_wish_read(arg, error, state, why);
+    else
+        on_prepared(arg, error, state, why);
+}
+
 void
 guest_take(struct guest *guest)
 {
@@ -154,8 +166,12 @@ guest_take(struct guest *guest)
         if (guest_disk_is_local(&guest->conf.disks[n]))
             disks[count++] = guest->conf.disks[n].file;
     guest->told = false;
-    RECORD(guest)->prepare(CONTEXT(guest), guest->volume, guest->name, guest->conf.uuid, disks, count, on_prepared,
-                           call);
+    if (RECORD(guest)->prepare_and_take)
+        RECORD(guest)->prepare_and_take(CONTEXT(guest), guest->volume, guest->name, guest->conf.uuid,
+                                        disks, count, on_prepared_and_taken, call);
+    else
+        RECORD(guest)->prepare(CONTEXT(guest), guest->volume, guest->name, guest->conf.uuid, disks,
+                               count, on_prepared, call);
 }
 
 /* --- releasing and reading ---------------------------------------------------------------------------------------- */

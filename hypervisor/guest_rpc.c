@@ -316,7 +316,8 @@ guest_rpc_handle(struct rpc_request *request, json_t *args, void *host)
     const char *name = rpc_args_text(args, "guest"), *volume = rpc_args_text(args, "volume");
     struct guest *guest = name ? guest_find(host, name) : NULL;
     bool here = guest && !guest_is_down(guest) && (!volume || !strcmp(volume, guest_volume(guest)));
-    if (call->look == LOOK_NEVER || (call->look == LOOK_DOWN && (here || !name)))
+    bool scanned = name && guest_host_looked(host, volume, name); /* by our caller, just now */
+    if (scanned || call->look == LOOK_NEVER || (call->look == LOOK_DOWN && (here || !name)))
         call->handler(request, args, host);
     else
         look_first(call, request, args, host);

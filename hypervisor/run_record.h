@@ -74,6 +74,11 @@ struct run_record_ops {
      * whoever holds it.  Arrays and texts are the caller's and needed for the call only. */
     void (*prepare)(void *context, const char *volume, const char *guest, const char *uuid, const char *const *disks,
                     size_t disk_count, run_record_done *done, void *arg);
+    /* The same, and take() and read() in that request if possible: then state->ours is set.
+     * May be NULL. */
+    void (*prepare_and_take)(void *context, const char *volume, const char *guest, const char *uuid,
+                             const char *const *disks, size_t disk_count, run_record_done *done,
+                             void *arg);
     /* FREE (or held by a dead life of a host, once recovered) -> HELD by us.  Held by us already: 0. */
     void (*take)(void *context, const char *volume, const char *guest, run_record_done *done, void *arg);
     /* HELD by us -> FREE. */

@@ -121,6 +121,9 @@ on_answer(void *data, const struct rpc_answer *answer)
         error = BOT_ESTALE;
     if (!error) {
         struct run_record_state state = { .phase = call->phase, .ours = call->ours };
+        const json_t *taken = json_object_get(answer->result, "taken");
+        if (taken && run_record_from_json(taken, call->rpc->host_uuid, &state))
+            state.ours = false;
         finish(call, 0, &state, "");
         return;
     }
@@ -184,15 +187,30 @@ named(const char *guest)
 }
 
 static void
-prepare(void *context, const char *volume, const char *guest, const char *uuid, const char *const *disks,
-        size_t disk_count,
-        run_record_done *done, void *arg)
+send_prepare(struct call *call, const char *uuid, const char *const *disks, size_t disk_count, bool take)
 {
     json_t *list = json_array();
+    assert(call);
     for (size_t i = 0; i < disk_count; i++)
         (void)json_array_append_new(list, json_string(disks[i]));
-    send_call(new_call(context, volume, guest, done, arg), "guest.prepare",
-              json_pack("{s:s, s:s, s:o}", "name", guest, "uuid", uuid, "disks", list));
+    json_t *args = json_pack("{s:s, s:s, s:o}", "name", call->guest, "uuid", uuid, "disks", list);
+    if (take)
+        (void)json_object_set_new(args, "take", json_true());
+    send_call(call, "guest.prepare", args);
+}
+
+static void
+prepare(void *context, const char *volume, const char *guest, const char *uuid,
+        const char *const *disks, size_t disk_count, run_record_done *done, void *arg)
+{
+    send_prepare(new_call(context, volume, guest, done, arg), uuid, disks, disk_count, false);
+}
+
+static void
+prepare_and_take(void *context, const char *volume, const char *guest, const char *uuid,
+                 const char *const *disks, size_t disk_count, run_record_done *done, void *arg)
+{
+    send_prepare(new_call(context, volume, guest, done, arg), uuid, disks, disk_count, true);
 }
 
 #define OPERATION(function, verb, phase_after, ours_after, is_take)                                                    \
@@ -329,7 +347,7 @@ bypass(void *context, const char *volume, const char *guest, const char *file, r
 
 const struct run_record_ops run_record_rpc_ops = {
     .prepare = prepare, .take = take, .release = release, .grant = grant, .accept = accept_grant,
-        .give_back = give_back,
+    .prepare_and_take = prepare_and_take, .give_back = give_back,
     .take_back = take_back, .read = read_record, .set_wanted = set_wanted, .write_config = write_config,
     .publish = publish, .serve = serve, .disk_call = disk_call, .bypass = bypass,
 };

@@ -2,6 +2,7 @@
 #include "daemon/guests/guests_watch.h"
 
 #include "base/clock.h"
+#include "base/read_batch.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/worker.h"
@@ -19,7 +20,7 @@
 /* One running guest in one round. */
 struct watched {
     struct watched *next;
-    char name[GUEST_NAME_SIZE], uuid[37], folder[GUEST_PATH_SIZE * 2];
+    char name[GUEST_NAME_SIZE], uuid[37], volume[GUEST_PATH_SIZE], folder[GUEST_PATH_SIZE * 2];
     char images[GUEST_CDROMS_MAX][GUEST_PATH_SIZE], boot[2][GUEST_PATH_SIZE]; /* "": none */
 
     bool due;
@@ -92,11 +93,14 @@ round_work(void *arg)
         if (!guest->due)
             continue;
         guest->fault[0] = '\0';
+        read_batch_begin(guest->volume);
+        read_batch_guest(guest->volume, guest->name);
         check_definition(guest);
         for (size_t n = 0; n < ARRAY_SIZE(guest->images); n++)
             guest->image_missing[n] = guest_folder_lacks(guest->folder, guest->images[n]);
         for (size_t n = 0; n < ARRAY_SIZE(guest->boot); n++)
             guest->boot_missing[n] = guest_folder_lacks(guest->folder, guest->boot[n]);
+        read_batch_end(guest->volume);
     }
 }
 
@@ -144,6 +148,7 @@ add_guest(void *arg, struct guest *guest)
         return;
     const struct guest_conf *conf = &resolved->conf;
     snprintf(new->name, sizeof new->name, "%s", guest_name(guest));
+    snprintf(new->volume, sizeof new->volume, "%s", guest_volume(guest));
     snprintf(new->folder, sizeof new->folder, "%s", guest_directory(guest));
     memcpy(new->uuid, conf->uuid, sizeof new->uuid);
     memcpy(new->boot[0], conf->boot_kernel, GUEST_PATH_SIZE);

@@ -242,7 +242,10 @@ fit_ask(struct fit *fit, enum fit_purpose purpose, json_t *questions, const json
         json_object_set_new(round->answers, json_text(item, "guest"), json_object());
     json_array_foreach(hosts, i, item)
         ask_host(round, purpose, questions, json_string_value(item));
-    close_call(round);
+    if (purpose == FIT_START && round->open == 1)
+        end_round(round);
+    else
+        close_call(round);
     return 0;
 }
 

@@ -42,7 +42,8 @@ json_t *fit_question(const struct volume *volume, const struct guest_conf *conf,
                      const struct qemu_config *running);
 
 /* Asks each of 'hosts' (names) about each of 'questions'; both arrays are borrowed.  'answers' is
- * { GUEST: { HOST: [reason] } }.  Returns 0, or an error: then 'done' is not called. */
+ * { GUEST: { HOST: [reason] } }.  Returns 0, or an error: then 'done' is not called.  For
+ * FIT_START it may be called before this returns, so that a start needs no second scan. */
 typedef void fit_answered(void *arg, json_t *answers);
 int fit_ask(struct fit *fit, enum fit_purpose purpose, json_t *questions, const json_t *hosts,
             fit_answered *done, void *arg) BOT_CHECK_RESULT;

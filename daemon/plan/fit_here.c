@@ -15,6 +15,7 @@
 #include "daemon/zones/zones.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_profile.h"
+#include "hypervisor/guest_files.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_luns.h"
 #include "hypervisor/host/hugepages.h"
@@ -231,6 +232,8 @@ check_files(const struct subject *subject)
     const struct guest_conf *conf = &subject->conf;
     enum fit_purpose purpose = subject->exam->purpose;
     char folder[GUEST_PATH_SIZE * 2], path[GUEST_FOLDER_PATH_SIZE], key[32];
+    const struct guest_look *scan = guest_host_looked(subject->guests->host,
+                                                      subject->volume->mount_point, conf->name);
     snprintf(folder, sizeof folder, "%s/vms/%s", subject->volume->mount_point, conf->name);
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
@@ -238,7 +241,7 @@ check_files(const struct subject *subject)
         /* The disks of a running guest cannot be removed, and are slow to look at from here. */
         if (disk->present && disk->lun[0] && !strstr(disk->lun, "://"))
             need_file(subject, "disk", key, guest_lun_source(disk->lun, path, sizeof path));
-        else if (disk->present && purpose == FIT_START &&
+        else if (disk->present && purpose == FIT_START && !(scan && scan->disks[n].there) &&
                  !guest_disk_path(folder, conf, n, path, sizeof path))
             need_file(subject, "disk", key, path);
     }

@@ -90,7 +90,14 @@ operations_are_calls(void **state)
     const char *disks[] = { "a.img", "b.img" };
     assert_int_equal(DO(prepare, "UUID", disks, 2).error, 0);
     assert_string_equal(asked, "guest.prepare {\"disks\":[\"a.img\",\"b.img\"],\"name\":\"web1\",\"uuid\":\"UUID\"}");
-    struct outcome outcome = DO(take);
+    assert_false(DO(prepare_and_take, "UUID", disks, 2).state.ours); /* an older mount.botella */
+    assert_non_null(strstr(asked, "\"take\":true"));
+    answer = "{\"taken\": {\"phase\": \"held\", \"mine\": true, \"held\": true,"
+             " \"wanted\": \"stopped\", \"owner\": {\"alive\": true}}}";
+    struct outcome outcome = DO(prepare_and_take, "UUID", disks, 2);
+    assert_true(outcome.state.ours && outcome.state.stopped);
+    answer = "{}";
+    outcome = DO(take);
     assert_string_equal(asked, "guest.take {\"name\":\"web1\"}");
     assert_true(outcome.error == 0 && outcome.state.ours && outcome.state.phase == RUN_RECORD_HELD);
     outcome = DO(grant, "OTHER-UUID");
