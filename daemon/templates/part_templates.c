@@ -6,10 +6,10 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "base/worker.h"
 #include "daemon/access/originals.h"
 #include "daemon/settings/settings.h"
 #include "daemon/dispatch/rules.h"
@@ -32,7 +32,7 @@
 #define JOBS_MAX 64
 #define LAG_POLL_MS 200
 #define LAG_POLLS 75
-#define PROGRESS_MS 500
+#define IDLE_MS ((uint64_t)3600 * 1000) /* a task without progress is then cancelled */
 #define SWEEP_MS ((uint64_t)3600 * 1000)
 
 struct operation {
@@ -63,7 +63,7 @@ static const struct operation operations[] = {
 struct templates {
     struct agent *agent;
     struct job *jobs;
-    unsigned job_count;
+    struct runner runner;
     uint64_t sweep_ms; /* when the next one is due */
 };
 
@@ -72,8 +72,7 @@ struct job {
     struct templates *part;
     const struct operation *operation;
     struct rpc_request *request; /* NULL: a sweep */
-    struct worker *worker;
-    bool working; /* the worker has it, and frees it if it is closed */
+    bool working;                /* the runner has it, and frees it if it is stopped */
     qb_loop_timer_handle timer;
     int error;
     unsigned published, polls;   /* of work.referrers */
@@ -109,7 +108,6 @@ answer(void *data)
     while (*link != job)
         link = &(*link)->next;
     *link = job->next;
-    job->part->job_count--;
     if (job->request && job->error)
         rpc_request_error(job->request, job->error, "%s",
                           job->work.why[0] ? job->work.why : bot_strerror(job->error));
@@ -182,15 +180,11 @@ publish_undeleted(struct job *job)
 }
 
 static void
-finish(void *data)
+finish(struct job *job)
 {
-    struct job *job = data;
     struct agent *agent = job->part->agent;
     const struct work *work = &job->work;
     bool changed = !job->error && work->event;
-    job->timer = 0;
-    worker_close(job->worker);
-    job->worker = NULL;
     if (changed)
         agent_event(agent, job->operation->event, event_values(work));
     if (job->operation->run == bin_call_purge)
@@ -204,23 +198,26 @@ finish(void *data)
 }
 
 /* On the job's thread. */
-static void
+static int
 run(void *data)
 {
     struct job *job = data;
-    job->error = job->operation->run(&job->work);
+    return job->operation->run(&job->work);
 }
 
 static void
-on_worked(void *data)
+on_worked(void *data, const struct rpc_answer *outcome)
 {
     struct job *job = data;
     job->working = false;
-    agent_timer(job->part->agent, &job->timer, 0, finish, job);
+    job->error = outcome->error;
+    if (outcome->message[0])
+        text_copy(job->work.why, outcome->message);
+    finish(job);
 }
 
-static void
-on_progress_due(void *data)
+static json_t *
+progress_of(void *data)
 {
     struct job *job = data;
     const struct work *work = &job->work;
@@ -235,9 +232,7 @@ on_progress_due(void *data)
         json_object_set_new(progress, "percent",
                             json_integer((json_int_t)(total ? MIN_OF(done, total) * 100 / total
                                                             : made * 100 / steps)));
-    rpc_request_progress(job->request, progress);
-    job->timer = 0;
-    agent_timer(job->part->agent, &job->timer, PROGRESS_MS, on_progress_due, job);
+    return progress;
 }
 
 static void
@@ -247,26 +242,22 @@ on_cancel(void *data)
     job->work.cancelled = true;
 }
 
-static int
+static void
 start(struct job *job)
 {
-    struct agent *agent = job->part->agent;
-    int error = worker_open(agent->loop, &job->worker);
-    if (!error)
-        error = worker_submit(job->worker, run, on_worked, job_free, job);
-    if (error) {
-        worker_close(job->worker);
-        return work_fail(&job->work, error, "no thread can be started: %s", bot_strerror(error));
-    }
+    bool is_task = job->operation->doing;
+    const struct run_config config = {
+        .arg = job,
+        .done = on_worked,
+        .request = job->request,
+        .cancellable = true,
+        .idle_ms = is_task ? IDLE_MS : 0,
+        .thread = { run, on_cancel, is_task ? progress_of : NULL, job_free },
+    };
     job->working = true;
-    if (job->request)
-        rpc_request_on_gone(job->request, on_cancel, job);
-    if (!job->operation->doing)
-        return 0;
-    rpc_request_progress(job->request, json_pack("{s:{s:s*}}", "begun", "stream",
-                                                 job->stream[0] ? job->stream : NULL));
-    agent_timer(agent, &job->timer, PROGRESS_MS, on_progress_due, job);
-    return 0;
+    if (run_start(&job->part->runner, &config) && is_task)
+        rpc_request_progress(job->request, json_pack("{s:{s:s*}}", "begun", "stream",
+                                                     job->stream[0] ? job->stream : NULL));
 }
 
 /* --- what a job needs to know ----------------------------------------------------------------- */
@@ -399,11 +390,6 @@ prepare(struct job *job, const json_t *args)
 {
     const struct agent *agent = job->part->agent;
     struct work *work = &job->work;
-    if (job->part->job_count > JOBS_MAX)
-        return work_fail(work, -EBUSY,
-                         "the limit of %d template and ISO operations on host %s is reached; try "
-                         "again later",
-                         JOBS_MAX, agent->host.name);
     int error = copy_volumes(agent->volumes, work);
     if (error || !args)
         return error;
@@ -435,18 +421,16 @@ begin(struct templates *part, const struct operation *operation, struct rpc_requ
     job->operation = operation;
     job->request = request;
     part->jobs = job;
-    part->job_count++;
     int error = prepare(job, args);
     if (!error && operation->of_guest)
         error = prepare_rules(job);
     if (!error && operation->run == iso_upload)
         error = prepare_upload(job);
-    if (!error)
-        error = start(job);
-    if (error) {
-        job->error = error;
+    job->error = error;
+    if (error)
         answer(job);
-    }
+    else
+        start(job);
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
@@ -486,16 +470,15 @@ close_part(void *self)
 {
     struct templates *part = self;
     for (struct job *job; (job = part->jobs);) {
-        struct worker *worker = job->worker;
         part->jobs = job->next;
-        job->work.cancelled = true;
+        if (job->working)
+            continue;
         agent_timer_stop(part->agent, &job->timer);
         if (job->request)
             rpc_request_error(job->request, BOT_EUNKNOWN, "botellad is stopping");
-        if (!job->working)
-            job_free(job);
-        worker_close(worker);
+        job_free(job);
     }
+    runner_stop(&part->runner);
     free(part);
 }
 
@@ -512,6 +495,7 @@ open_part(struct agent *agent, void **ret_self)
     }
     seed_init();
     part->agent = agent;
+    part->runner = (struct runner){ agent->loop, JOBS_MAX, "template and ISO operations" };
     part->sweep_ms = clock_now_ms() + SWEEP_MS;
     *ret_self = part;
     return 0;
