@@ -412,9 +412,10 @@ deploy(struct deployment *job)
     if (dry_run)
         json_object_set_new(work->result, "dry_run", json_true());
     else
-        work->event = notice_values(
-            "first", json_text(json_array_get(job->guests, 0), "name"), "last",
-            count > 1 ? json_text(json_array_get(job->guests, count - 1), "name") : NULL);
+        work->event =
+            notice_values("first", json_text(json_array_get(job->guests, 0), "name"), "last",
+                          count > 1 ? json_text(json_array_get(job->guests, count - 1), "name")
+                                    : NULL);
     return 0;
 }
 

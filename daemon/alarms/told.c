@@ -151,9 +151,10 @@ told_step(json_t *state, const struct told_input *input)
 static json_t *
 notice_of(const char *id, const json_t *entry, const char *state, const char *time_key)
 {
-    return alarm_annotate(json_pack("{s:s, s:s, s:s, s:O?, s:I, s:s*}", "id", id, "state", state, "text",
-                     json_text(entry, "text"), "hosts", json_object_get(entry, "hosts"), "time_ms",
-                     json_number(entry, time_key), "kind", rpc_args_text(entry, "kind")));
+    return alarm_annotate(
+        json_pack("{s:s, s:s, s:s, s:O?, s:I, s:s*}", "id", id, "state", state, "text",
+                  json_text(entry, "text"), "hosts", json_object_get(entry, "hosts"), "time_ms",
+                  json_number(entry, time_key), "kind", rpc_args_text(entry, "kind")));
 }
 
 json_t *

@@ -192,12 +192,12 @@ guests_watch_alarms(const struct guests_watch *watch, const struct agent *agent,
             alarm_raise(status, ALARM_CONF_INVALID, guests_subject(agent, guest), "why", g->fault);
         for (size_t n = 0; n < ARRAY_SIZE(g->images); n++)
             if (g->image_missing[n])
-                alarm_raise(status, ALARM_IMAGE_MISSING, guests_subject(agent, guest),
-                            "file", g->images[n]);
+                alarm_raise(status, ALARM_IMAGE_MISSING, guests_subject(agent, guest), "file",
+                            g->images[n]);
         for (size_t n = 0; n < ARRAY_SIZE(g->boot); n++)
             if (g->boot_missing[n])
-                alarm_raise(status, ALARM_BOOT_FILE_MISSING, guests_subject(agent, guest),
-                            "file", g->boot[n]);
+                alarm_raise(status, ALARM_BOOT_FILE_MISSING, guests_subject(agent, guest), "file",
+                            g->boot[n]);
     }
 }
 

@@ -100,7 +100,8 @@ add_status(void *self, json_t *status)
     size_t i;
     json_array_foreach(stuck, i, move)
         alarm_raise(status, ALARM_MOVE_UNFINISHED,
-                    subject_guest(rpc_args_text(move, "guest_uuid"), rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
+                    subject_guest(rpc_args_text(move, "guest_uuid"),
+                                  rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
                     "why", json_text(move, "why"));
     json_decref(stuck);
 }

@@ -285,11 +285,11 @@ inventory_add_alarms(const struct inventory *inventory, json_t *status)
         struct volumes *volumes = inventory->agent->volumes;
         const struct volume *volume = volumes ? volumes_find(volumes, reader->volume) : NULL;
         if (volume && reader->old_daemon)
-            alarm_raise(status, ALARM_VOLUME_OUTDATED, subject_volume(volume->uuid),
-                        "volume", volume->label);
+            alarm_raise(status, ALARM_VOLUME_OUTDATED, subject_volume(volume->uuid), "volume",
+                        volume->label);
         if (volume && reader->too_many)
-            alarm_raise(status, ALARM_TOO_MANY_GUESTS, subject_volume(volume->uuid),
-                        "volume", volume->label);
+            alarm_raise(status, ALARM_TOO_MANY_GUESTS, subject_volume(volume->uuid), "volume",
+                        volume->label);
     }
 }
 

@@ -137,8 +137,8 @@ add_status(void *self, json_t *status)
     const struct fstab *fstab = self;
     for (const struct entry *entry = fstab->first; entry; entry = entry->next)
         if (!entry->done && entry->why[0])
-            alarm_raise(status, ALARM_VOLUME_UNMOUNTED, subject_volume(NULL),
-                        "mount_point", entry->dir, "why", entry->why);
+            alarm_raise(status, ALARM_VOLUME_UNMOUNTED, subject_volume(NULL), "mount_point",
+                        entry->dir, "why", entry->why);
 }
 
 static int

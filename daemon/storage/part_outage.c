@@ -100,8 +100,8 @@ add_status(void *self, json_t *status)
     for (const struct volume *v = volumes_first(agent->volumes); v; v = v->next)
         if (is_suspended(v))
             alarm_raise(status, ALARM_VOLUME_SUSPENDED, subject_volume(v->uuid), "volume", v->label,
-                        "age_ms", (clock_now_ns() - v->suspended_ns) / NS_PER_MS,
-                        "mount_point", v->mount_point);
+                        "age_ms", (clock_now_ns() - v->suspended_ns) / NS_PER_MS, "mount_point",
+                        v->mount_point);
 }
 
 static int

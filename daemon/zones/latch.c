@@ -202,8 +202,8 @@ latch_add_alarms(struct zones *zones, json_t *status)
     if (zones->store_error)
         store(zones);
     if (zones->store_error)
-        alarm_raise(status, ALARM_STANDBY_UNWRITABLE, NULL, "which", self,
-                    "file", zones->latch_path, "why", bot_strerror(zones->store_error));
+        alarm_raise(status, ALARM_STANDBY_UNWRITABLE, NULL, "which", self, "file",
+                    zones->latch_path, "why", bot_strerror(zones->store_error));
     if (census.foreign)
         alarm_raise(status, ALARM_STANDBY_MIXED, NULL, "which", self, "serving", zones->serving,
                     "count", census.foreign);
