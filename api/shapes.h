@@ -59,8 +59,8 @@ extern const struct api_shape shape_guest, shape_disk, shape_nic, shape_console_
 extern const struct api_shape shape_host, shape_zone, shape_zone_report, shape_network,
     shape_finding, shape_alarm_details, shape_alarm, shape_reason, shape_forecast, shape_migration,
     shape_active_migration, shape_placement, shape_planned_guest, shape_failover_status,
-    shape_failover, shape_status, shape_invitation, shape_membership, shape_drained_guest,
-    shape_metrics, shape_history_host, shape_older;
+    shape_prestart, shape_failover, shape_status, shape_invitation, shape_membership,
+    shape_drained_guest, shape_metrics, shape_history_host, shape_older;
 /* shapes_storage.c */
 extern const struct api_shape shape_volume, shape_stored, shape_slot, shape_registrations,
     shape_scrub, shape_mounted_volume, shape_space, shape_lock_holder, shape_volume_locks,

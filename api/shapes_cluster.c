@@ -169,8 +169,16 @@ const struct api_shape shape_planned_guest = TYPE("PlannedGuest",
     OPT("apart", "guests to keep on other hosts", STRING),
     OPT("to", "its destination", NULLABLE(STRING)),
     OPT("why", "why it has none", NULLABLE(STRING)),
+    OPT("prestarted", "its destination has a QEMU waiting for it", BOOLEAN),
+    OPT("cold", "why the standby has none", STRING),
     OPT("split", "a together rule cannot be kept", BOOLEAN),
     OPT("unfit", "for each host, why it cannot run there", MAP(ARRAY(&shape_reason))));
+
+const struct api_shape shape_prestart = TYPE("Prestart", "the prestarted QEMUs of a standby",
+    KEY("budget_bytes", "memory for them", INTEGER),
+    KEY("used_bytes", "what they count against that", INTEGER),
+    KEY("planned", "guests that the failover plans send here", INTEGER),
+    KEY("ready", "those that have a QEMU waiting", INTEGER));
 
 const struct api_shape shape_failover_status = TYPE("FailoverStatus",
     "the state of failover on one host",
@@ -188,6 +196,7 @@ const struct api_shape shape_failover_status = TYPE("FailoverStatus",
         KEY("maintenance", "it is in maintenance", BOOLEAN),
         KEY("deaths_in_hour", "its failures in the last hour", INTEGER),
         KEY("arbiter", "the host that would recover it", NULLABLE(STRING))))),
+    OPT("prestart", "only on a standby", &shape_prestart),
     OPT("orphans", "guests that should run but have no host", ARRAY(OBJECT(
         KEY("guest", "its name", STRING),
         KEY("volume", "its volume", STRING),

@@ -442,7 +442,7 @@ void
 guest_free(struct guest *guest)
 {
     process_forget(&guest->tpm);
-    struct guest **link = &guest->host->guests;
+    struct guest **link = guest->prestart ? &guest->host->placeholders : &guest->host->guests;
     while (*link != guest)
         link = &(*link)->next;
     *link = guest->next;

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_prestart.h"
 #include "hypervisor/host/console.h"
 #include "lock/timeouts.h"
 
@@ -48,6 +49,10 @@ prepare(struct guest_host *host, char *why, size_t why_size)
     int error = make_directory(host->run_directory, 0755);
     if (!error)
         error = make_directory(path, 0711);
+    if (!error) {
+        snprintf(path, sizeof path, "%s/" PRESTART_FOLDER, host->run_directory);
+        error = make_directory(path, 0700);
+    }
     if (!error)
         error = make_directory(host->log_directory, 0751);
     if (error) {
@@ -127,6 +132,7 @@ guest_host_close(struct guest_host *host)
     guest_host_stop_looking(host);
     (void)qb_loop_timer_del(host->loop, host->timer);
     worker_close(host->media_worker);
+    prestart_close(host);
     while (host->guests)
         guest_free(host->guests);
     while (host->volumes) {
@@ -409,6 +415,7 @@ guest_host_adopt(struct guest_host *host)
 {
     char path[GUEST_PATH_SIZE + 16];
     snprintf(path, sizeof path, "%s/guests", host->run_directory);
+    prestart_sweep(host);
     DIR *directory = opendir(path);
     if (!directory)
         return -errno;

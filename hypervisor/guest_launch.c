@@ -15,6 +15,7 @@
 #include "hypervisor/conf/guest_profile.h"
 #include "hypervisor/guest_export.h"
 #include "hypervisor/guest_nic.h"
+#include "hypervisor/guest_prestart.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/host/landlock.h"
 #include "hypervisor/host/logs.h"
@@ -35,7 +36,8 @@
 const char *
 guest_run_path(const struct guest *guest, const char *file, char *to, size_t size)
 {
-    snprintf(to, size, "%s/guests/%s%s%s", guest->host->run_directory, guest->name, *file ? "/" : "", file);
+    snprintf(to, size, "%s/%s/%s%s%s", guest->host->run_directory, guest->prestart ? PRESTART_FOLDER : "guests", guest->name,
+             *file ? "/" : "", file);
     return to;
 }
 
@@ -65,13 +67,9 @@ ask_zone(const struct guest *guest, struct qemu_zone *zone, struct qemu_resolver
     return 0;
 }
 
-/* Decides anew from guest.conf, for a cold start. */
 int
-launch_resolve(struct guest *guest)
+guest_resolve(struct guest *guest)
 {
-    if (!guest->starting_fresh && guest->resolved)
-        return 0;
-    guest->starting_fresh = false;
     struct guest_host *host = guest->host;
     char why[GUEST_WHY_SIZE] = "";
     struct qemu_zone zone;
@@ -89,11 +87,20 @@ launch_resolve(struct guest *guest)
         return -ENOMEM;
     guest->resolved = config;
     error = qemu_resolve(&guest->conf, &resolver, config, why, sizeof why);
-    if (error) {
+    if (error)
         guest_say(guest, error, "%s", why);
-        return error;
-    }
-    return guest_keep_config(guest);
+    return error;
+}
+
+/* Decides anew from guest.conf, for a cold start. */
+int
+launch_resolve(struct guest *guest)
+{
+    if (!guest->starting_fresh && guest->resolved)
+        return 0;
+    guest->starting_fresh = false;
+    int error = guest_resolve(guest);
+    return error ? error : guest_keep_config(guest);
 }
 
 /* The copy on this host, from which a restarted botellad knows what runs. */
@@ -146,6 +153,8 @@ int
 guest_check_alone(const struct guest *guest, char *why, size_t why_size)
 {
     struct cgroup group;
+    if (prestart_has_group(guest->host, guest->name))
+        return 0;
     return cgroup_find(CGROUP_MOUNTS, guest->host->cgroup, guest->name, &group) ? 0 : check_empty(&group, why, why_size);
 }
 
@@ -276,13 +285,29 @@ open_taps(struct guest *guest, struct start *start)
         guest->taps[n][0] = '\0';
         if (!conf->nics[n].present)
             continue;
-        int error = guest_nic_open(guest, &conf->nics[n], &start->taps[n], why, sizeof why);
+        int error = guest->prestart ? tap_open_port(NULL, &start->taps[n], why, sizeof why)
+                                    : guest_nic_open(guest, &conf->nics[n], &start->taps[n], why, sizeof why);
         if (error) {
             guest_say(guest, error, "nic.%u (network %s): %s", n, conf->nics[n].network, why);
             return error;
         }
         start->place.nic_fds[n] = start->taps[n].fd;
         text_copy(guest->taps[n], start->taps[n].name);
+    }
+    return 0;
+}
+
+int
+launch_attach_taps(struct guest *guest)
+{
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
+        const struct guest_nic *nic = &guest->resolved->conf.nics[n];
+        char why[GUEST_WHY_SIZE] = "";
+        int error = nic->present ? guest_nic_attach(guest, nic, guest->taps[n], why, sizeof why) : 0;
+        if (error) {
+            guest_say(guest, error, "nic.%u (network %s): %s", n, nic->network, why);
+            return error;
+        }
     }
     return 0;
 }
@@ -323,7 +348,7 @@ run(struct guest *guest, struct start *start)
         guest_say(guest, error, "%s cannot be started: %s", host->qemu, bot_strerror(error));
         return error;
     }
-    return guest_watch_process(guest);
+    return guest->prestart ? 0 : guest_watch_process(guest);
 }
 
 static int
@@ -351,22 +376,50 @@ prepare_and_run(struct guest *guest, struct start *start)
     return error ? error : run(guest, start);
 }
 
+static void
+init_start(const struct guest *guest, struct start *start)
+{
+    /* A prestarted QEMU uses it only after the takeover. */
+    snprintf(start->io_directory, sizeof start->io_directory, "%s/guests/%s/io", guest->host->run_directory, guest->name);
+    start->place = (struct qemu_place){
+        .program = guest->host->qemu, .guest_directory = guest->directory, .io_directory = start->io_directory,
+        .qmp_fd = -1, .serial_fd = -1, .console_log_fd = -1, .aio = guest->aio, .incoming = guest->launch.incoming,
+        .waits = guest->prestart != NULL,
+    };
+    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
+        start->taps[n].fd = start->place.nic_fds[n] = -1;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        guest_export_link(guest, n, start->place.disk_sockets[n], sizeof start->place.disk_sockets[n]);
+    memcpy(start->place.bypasses, guest->bypasses, sizeof start->place.bypasses);
+}
+
+json_t *
+guest_command_line(const struct guest *guest)
+{
+    struct start start = { .log = -1 };
+    char why[GUEST_WHY_SIZE];
+    init_start(guest, &start);
+    /* Any descriptor will do: the arguments have the numbers that they get inside QEMU. */
+    start.place.qmp_fd = start.place.serial_fd = start.place.console_log_fd = 0;
+    memset(start.place.nic_fds, 0, sizeof start.place.nic_fds);
+    start.place.waits = true;
+    if (qemu_command_build(guest->resolved, &start.place, &start.command, why, sizeof why))
+        return NULL;
+    json_auto_t *words = json_array();
+    for (size_t i = 0; i < start.command.argc; i++)
+        json_array_append_new(words, json_string_nocheck(start.command.argv[i]));
+    bool whole = json_array_size(words) == start.command.argc;
+    qemu_command_free(&start.command);
+    return whole ? json_incref(words) : NULL;
+}
+
 int
 launch_run_qemu(struct guest *guest)
 {
     struct start start = { .log = -1 };
     bool incoming = guest->launch.incoming;
     assert(guest->process.pidfd < 0);
-    guest_run_path(guest, "io", start.io_directory, sizeof start.io_directory);
-    start.place = (struct qemu_place){
-        .program = guest->host->qemu, .guest_directory = guest->directory, .io_directory = start.io_directory,
-        .qmp_fd = -1, .serial_fd = -1, .console_log_fd = -1, .aio = guest->aio, .incoming = incoming,
-    };
-    for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
-        start.taps[n].fd = start.place.nic_fds[n] = -1;
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
-        guest_export_link(guest, n, start.place.disk_sockets[n], sizeof start.place.disk_sockets[n]);
-    memcpy(start.place.bypasses, guest->bypasses, sizeof start.place.bypasses);
+    init_start(guest, &start);
     int error = prepare_and_run(guest, &start);
     guest_hardware_close(&start.place);
     qemu_command_free(&start.command);
@@ -383,7 +436,7 @@ launch_run_qemu(struct guest *guest)
     if (error)
         return error;
     log_note("guest %s: QEMU %d started%s, %s, %s", guest->name, (int)guest->process.pid,
-             incoming ? " for a migration" : "",
+             incoming ? " for a migration" : guest->prestart ? " ahead of a failover" : "",
              guest->resolved->machine, accel_name(guest->resolved->accel));
     return 0;
 }
@@ -453,6 +506,12 @@ on_process(int32_t fd, int32_t revents, void *arg)
         guest->aio = guest->host->aio = QEMU_AIO_THREADS;
         guest_clean(guest);
         launch_begin(guest, guest->machine.state == GUEST_INCOMING);
+        return 0;
+    }
+    if (guest->launch.warm && guest->machine.state == GUEST_LAUNCHING) {
+        log_note("guest %s: the prestarted %s; starting another one", guest->name, guest->why);
+        guest_clean(guest);
+        launch_begin(guest, false);
         return 0;
     }
     guest_feed(guest, GUEST_EV_QEMU_ENDED);

@@ -56,3 +56,14 @@ guest_nic_move(const struct guest *guest, const char *tap, const char *from, con
         log_warn("guest %s: %s is disconnected: %s", guest->name, tap, reason);
     return error;
 }
+
+int
+guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const char *tap, char *why,
+                 size_t why_size)
+{
+    struct tap_port port;
+    int error = find_port(guest, nic->network, &port, why, why_size);
+    if (!error)
+        error = tap_move(tap, &port, why, why_size);
+    return error ? error : shape_apply(tap, nic, why, why_size);
+}

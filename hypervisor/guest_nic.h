@@ -12,5 +12,8 @@ int guest_nic_open(const struct guest *guest, const struct guest_nic *nic, struc
 /* Moves 'tap' from one network to another; if that fails, it is put back. */
 int guest_nic_move(const struct guest *guest, const char *tap, const char *from, const char *to,
                    char *why, size_t why_size) BOT_CHECK_RESULT;
+/* As guest_nic_open(), for a tap that exists and is on no bridge. */
+int guest_nic_attach(const struct guest *guest, const struct guest_nic *nic, const char *tap,
+                     char *why, size_t why_size) BOT_CHECK_RESULT;
 
 #endif

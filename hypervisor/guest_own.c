@@ -229,6 +229,20 @@ own_work(void *arg)
     read_batch_end(owning->volume);
 }
 
+/* For a prestarted QEMU: the guest's files are still another host's, and are not looked at. */
+static void
+confine_work(void *arg)
+{
+    struct owning *owning = arg;
+    const struct guest_confinement *confinement = &owning->confinement;
+    int ruleset = confinement->paths ? guest_confine_ruleset(confinement->paths, &owning->conf) : 0;
+    owning->ruleset = MAX_OF(ruleset, 0);
+    owning->error = MIN_OF(ruleset, 0);
+    if (!owning->error && owning->unprivileged)
+        owning->error = guest_confine_user(confinement, owning->user.uid, GUEST_OWNER_NONE, &owning->user.uid, owning->why,
+                                           sizeof owning->why);
+}
+
 /* --- on the loop -------------------------------------------------------------------------------------------------- */
 
 static void
@@ -348,7 +362,7 @@ launch_own_files(struct guest *guest)
     list_files(owning, &owning->conf);
     error = guest_confine_ask(guest, conf, &owning->confinement);
     if (!error)
-        error = guest_host_work_for(host, guest->volume, guest->name, own_work, owned, drop, owning);
+        error = guest_host_work_for(host, guest->volume, guest->name, guest->prestart ? confine_work : own_work, owned, drop, owning);
     if (error) {
         drop(owning);
         launch_done(guest, error);

@@ -77,6 +77,7 @@ struct guest {
     struct cgroup group;
     bool grouped;
     struct launch launch;
+    struct prestart *prestart;          /* it is only a placeholder (guest_prestart.h) */
     struct bypass bypasses[GUEST_DISKS_MAX];    /* for the next QEMU */
     uint64_t unserved;                  /* for the next QEMU: a bit for each disk for which auto falls back to the file */
     uint64_t restoring;                 /* for the next QEMU: a bit for each disk of guest_restore.h */
@@ -115,7 +116,7 @@ struct guest_host {
     struct qemu_user user;              /* with config.unprivileged */
     char no_user[512];                  /* why there is none: no guest starts */
     enum qemu_aio aio;
-    struct guest *guests;
+    struct guest *guests, *placeholders;
     struct guest_volume *volumes;
     struct looking *lookings;           /* guest_files.c: who waits for volumes */
     uint64_t look_id;
@@ -173,7 +174,10 @@ void guest_bypass_close(struct guest *guest);
 /* Whether QEMU may have one. */
 bool guest_has_bypass(const struct guest *guest);
 
-/* guest_launch.c */
+/* guest_launch.c: decides guest->resolved from guest->conf. */
+int guest_resolve(struct guest *guest) BOT_CHECK_RESULT;
+/* Returns the arguments that a prestarted QEMU would get, but for those of vhost-net; or NULL. */
+json_t *guest_command_line(const struct guest *guest);
 /* Whether nothing of 'guest', which is down as far as we know, runs on this host: 0, or BOT_ERUNNING with a sentence in 'why'. */
 int guest_check_alone(const struct guest *guest, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Sets the limits of its control group from guest->resolved.  Returns 0 or a negative error. */

@@ -4,29 +4,45 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "hypervisor/guest_prestart.h"
 #include "hypervisor/guest_priv.h"
 
 #include <assert.h>
 
+/* A start is COLD until it has taken over the QEMU of an earlier PRESTART. */
+enum kind { COLD = 1, WARM = 2, INCOMING = 4, PRESTART = 8 };
+
 static const struct step {
     const char *name;
     int (*run)(struct guest *guest);
-    bool incoming; /* also for an incoming migration */
+    unsigned kinds;
 } steps[] = {
-    { "checking its CD images", launch_check_media, false },
-    { "preparing its files", launch_own_files, true },
-    { "exporting its vhost-user disks", launch_serve_disks, true },
-    { "mapping its kernel disks", launch_bypass_disks, false },
-    { "resolving its hardware", launch_resolve, false },
-    { "creating its control group", launch_make_group, true },
-    { "creating its run directory", launch_make_folder, true },
-    { "starting QEMU", launch_run_qemu, true },
+    { "checking its CD images", launch_check_media, COLD },
+    { "preparing its files", launch_own_files, COLD | INCOMING | PRESTART },
+    { "exporting its vhost-user disks", launch_serve_disks, COLD | INCOMING },
+    { "mapping its kernel disks", launch_bypass_disks, COLD },
+    { "resolving its hardware", launch_resolve, COLD },
+    { "looking for a prestarted QEMU", launch_take_prestarted, COLD | INCOMING },
+    { "setting its limits", guest_apply_limits, WARM },
+    { "creating its control group", launch_make_group, COLD | INCOMING | PRESTART },
+    { "creating its run directory", launch_make_folder, COLD | WARM | INCOMING | PRESTART },
+    { "starting QEMU", launch_run_qemu, COLD | INCOMING | PRESTART },
+    { "connecting its networks", launch_attach_taps, WARM },
 };
+
+static enum kind
+kind_of(const struct guest *guest)
+{
+    if (guest->prestart)
+        return PRESTART;
+    return guest->launch.incoming ? INCOMING : guest->launch.warm ? WARM : COLD;
+}
 
 static bool
 is_wanted(const struct guest *guest)
 {
-    return guest->machine.state == (guest->launch.incoming ? GUEST_INCOMING : GUEST_LAUNCHING);
+    return guest->prestart ||
+           guest->machine.state == (guest->launch.incoming ? GUEST_INCOMING : GUEST_LAUNCHING);
 }
 
 static void
@@ -38,6 +54,10 @@ end(struct guest *guest)
     if (launch->error && !guest->why[0])
         guest_say(guest, launch->error, "%s: %s", steps[launch->next - 1].name,
                   bot_strerror(launch->error));
+    if (guest->prestart) {
+        prestart_launched(guest, launch->error);
+        return;
+    }
     if (launch->error)
         log_err("guest %s cannot be started: %s", guest->name, guest->why);
     if (launch->error || !is_wanted(guest)) {
@@ -69,7 +89,7 @@ advance(struct guest *guest)
             return;
         }
         const struct step *step = &steps[launch->next++];
-        if (launch->incoming && !step->incoming)
+        if (!(step->kinds & kind_of(guest)))
             continue;
         log_debug("guest %s: %s", guest->name, step->name);
         launch->waits++;
@@ -98,10 +118,12 @@ launch_wait(struct guest *guest)
 struct guest *
 launch_guest(const struct launch_ticket *ticket)
 {
-    struct guest *guest = ticket->host->closing ? NULL : ticket->host->guests;
-    while (guest && guest->launch.id != ticket->id)
-        guest = guest->next;
-    return guest;
+    struct guest *lists[] = { ticket->host->guests, ticket->host->placeholders };
+    for (size_t i = 0; i < ARRAY_SIZE(lists) && !ticket->host->closing; i++)
+        for (struct guest *guest = lists[i]; guest; guest = guest->next)
+            if (guest->launch.id == ticket->id)
+                return guest;
+    return NULL;
 }
 
 void

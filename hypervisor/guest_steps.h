@@ -22,6 +22,7 @@
 struct launch {
     uint64_t id; /* 0: none is in progress */
     bool incoming;
+    bool warm;      /* it has taken over a prestarted QEMU */
     unsigned next;  /* step */
     unsigned waits; /* tickets that are not done */
     int error;      /* the first one */
@@ -52,5 +53,7 @@ int launch_resolve(struct guest *guest);      /* guest_launch.c */
 int launch_make_group(struct guest *guest);
 int launch_make_folder(struct guest *guest);
 int launch_run_qemu(struct guest *guest);
+int launch_attach_taps(struct guest *guest);
+int launch_take_prestarted(struct guest *guest); /* guest_prestart.c */
 
 #endif

@@ -255,6 +255,9 @@ show_failover_status(const json_t *status)
                   json_is_true(json_object_get(host, "net_silent")) ? "silent" : "heard",
                   json_is_true(json_object_get(host, "quarantined")) ? "yes" : "-");
     table_print(table);
+    const json_t *prestart = json_object_get(status, "prestart");
+    if (prestart)
+        printf("%lld of %lld planned guests have a prestarted QEMU here\n", json_number(prestart, "ready"), json_number(prestart, "planned"));
     json_array_foreach(json_object_get(status, "orphans"), i, host)
         printf("guest %s is down (desired state: running) for %lld s: %s\n", json_text(host, "guest"),
                (long long)json_integer_value(json_object_get(host, "since_ms")) / 1000,

@@ -13,7 +13,17 @@ note_of(const json_t *guest)
 {
     if (!rpc_args_text(guest, "to"))
         return json_text(guest, "why");
-    return json_is_true(json_object_get(guest, "split")) ? "not together with its companions" : "";
+    if (json_is_true(json_object_get(guest, "split")))
+        return "not together with its companions";
+    return rpc_args_text(guest, "cold") ? json_text(guest, "cold") : "";
+}
+
+static const char *
+start_of(const json_t *guest)
+{
+    if (!rpc_args_text(guest, "to"))
+        return "-";
+    return json_is_true(json_object_get(guest, "prestarted")) ? "prestarted" : "cold";
 }
 
 static void
@@ -33,15 +43,17 @@ static void
 show_plan(const json_t *result)
 {
     const json_t *hosts = json_object_get(result, "hosts"), *host, *guest;
-    struct table *table = table_new("FAILED HOST|GUEST|>MEMORY|>ORDER|>PRIORITY|RESTARTS ON|NOTE");
+    struct table *table =
+        table_new("FAILED HOST|GUEST|>MEMORY|>ORDER|>PRIORITY|RESTARTS ON|START|NOTE");
     size_t i, n, down = 0;
     char size[32], names[1024];
     json_array_foreach(hosts, i, host) {
         json_array_foreach(json_object_get(host, "guests"), n, guest) {
             text_format_size((uint64_t)json_number(guest, "memory_bytes"), size, sizeof size);
-            table_row(table, "%s|%s|%s|%lld|%lld|%s|%s", json_text(host, "host"),
+            table_row(table, "%s|%s|%s|%lld|%lld|%s|%s|%s", json_text(host, "host"),
                       json_text(guest, "guest"), size, json_number(guest, "order"),
-                      json_number(guest, "priority"), json_text(guest, "to"), note_of(guest));
+                      json_number(guest, "priority"), json_text(guest, "to"), start_of(guest),
+                      note_of(guest));
             down += json_is_true(json_object_get(guest, "restart")) && !rpc_args_text(guest, "to");
         }
     }
@@ -98,6 +110,11 @@ show_capacity(const json_t *result)
            text_format_size((uint64_t)json_number(result, "used_bytes"), used, sizeof used));
     if (json_is_false(json_object_get(result, "enforced")))
         puts("This limit is not enforced until you set a size or auto.");
+    const json_t *prestart = json_object_get(result, "prestart");
+    if (prestart)
+        printf("%s for prestarted QEMUs: %lld of %lld planned guests have one\n",
+               text_format_size((uint64_t)json_number(prestart, "budget_bytes"), all, sizeof all),
+               json_number(prestart, "ready"), json_number(prestart, "planned"));
 }
 
 const struct verb_code plan_codes[] = {

@@ -6,6 +6,7 @@
 
 #include "base/scope.h"
 #include "daemon/dispatch/dispatch.h"
+#include "daemon/plan/standby.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
 #include "migrate/history.h"
@@ -71,9 +72,9 @@ on_failover_status(struct rpc_request *request, json_t *args, void *data)
 {
     struct guests *guests = data;
     (void)args;
-    rpc_request_result(request, json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",
+    rpc_request_result(request, json_pack("{s:b, s:o, s:o, s:o, s:o*}", "armed", failover_is_armed(guests->failover), "hosts",
                                           failover_status(guests->failover), "orphans", failover_orphans(guests->failover), "unseen",
-                                          failover_unseen(guests->failover)));
+                                          failover_unseen(guests->failover), "prestart", standby_status(guests)));
 }
 
 static void

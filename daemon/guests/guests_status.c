@@ -11,6 +11,7 @@
 #include "base/table.h"
 
 #include "base/clock.h"
+#include "daemon/plan/standby.h"
 #include "migrate/failover.h"
 #include "migrate/migration.h"
 
@@ -133,6 +134,7 @@ guests_add_status(void *self, json_t *status)
     json_t *orphans = failover_orphans(guests->failover), *unseen = failover_unseen(guests->failover);
     json_object_set_new(status, "failover", json_pack("{s:b, s:o, s:o, s:o}", "armed", failover_is_armed(guests->failover), "hosts",
                                                       failover_status(guests->failover), "orphans", orphans, "unseen", unseen));
+    json_object_set_new(json_object_get(status, "failover"), "prestart", standby_status(guests));
     const struct inventory_table *table = inventory_known(guests->agent->inventory);
     alarm_orphans(table, status, orphans);
     alarm_unseen(table, status, unseen);

@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "daemon/guests/guests_private.h"
+#include "daemon/plan/fit_private.h"
 #include "migrate/failover.h"
 
 #include <errno.h>
@@ -15,6 +16,7 @@
 #include <unistd.h>
 
 #define MEMORY_NAME "guest-memory"
+#define PRESTART_NAME "prestart-memory"
 #define MEMORY_MIN (16ull << 20)
 #define MEMORY_MAX (1ull << 50)
 #define UNSET "unset" /* in that file, instead of a size */
@@ -52,6 +54,59 @@ load_memory(struct guests *guests)
     return bytes;
 }
 
+static bool
+parse_budget(const char *text, uint64_t *ret_bytes)
+{
+    *ret_bytes = strcmp(text, "auto") == 0 ? STANDBY_BUDGET_BYTES : 0;
+    return *ret_bytes || strcmp(text, "off") == 0 ||
+           (strlen(text) < 32 && parse_memory(text, ret_bytes));
+}
+
+static void
+load_budget(struct guests *guests)
+{
+    char path[HOST_PATH_SIZE + 16];
+    CLEANUP_FREE char *text = NULL;
+    uint64_t bytes;
+    size_t size;
+    guests->fit->standby.budget_bytes = STANDBY_BUDGET_BYTES;
+    host_path(guests->agent->host.state_dir, PRESTART_NAME, path, sizeof path);
+    if (file_read(path, 64, &text, &size))
+        return;
+    text[strcspn(text, "\n")] = '\0';
+    if (parse_budget(text, &bytes))
+        guests->fit->standby.budget_bytes = bytes;
+    else
+        log_warn("%s is ignored: it does not hold a size", path);
+}
+
+/* Returns false after answering 'request' with an error. */
+static bool
+set_budget(struct guests *guests, struct rpc_request *request, const char *text)
+{
+    const struct host *host = &guests->agent->host;
+    char path[HOST_PATH_SIZE + 16];
+    uint64_t bytes;
+    if (!parse_budget(text, &bytes)) {
+        rpc_request_error(request, -EINVAL,
+                          "--prestart: \"%.64s\" is not auto, off or a size from 16M to 1024T",
+                          text);
+        return false;
+    }
+    if (!host->self || !host->self->standby) {
+        rpc_request_error(request, BOT_EREFUSED, "--prestart: host %s is not a standby",
+                          host->name);
+        return false;
+    }
+    host_path(host->state_dir, PRESTART_NAME, path, sizeof path);
+    int error = file_replace(path, text, strlen(text), 0644);
+    if (error)
+        rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
+    else
+        guests->fit->standby.budget_bytes = bytes;
+    return !error;
+}
+
 static void
 on_capacity(struct rpc_request *request, json_t *args, void *data)
 {
@@ -66,6 +121,9 @@ on_capacity(struct rpc_request *request, json_t *args, void *data)
                           size);
         return;
     }
+    if (rpc_args_text(args, "prestart") &&
+        !set_budget(guests, request, json_text(args, "prestart")))
+        return;
     snprintf(text, sizeof text, "%llu\n", (unsigned long long)bytes);
     memory_path(&guests->agent->host, path);
     if (size)
@@ -78,6 +136,7 @@ on_capacity(struct rpc_request *request, json_t *args, void *data)
     json_t *result = failover_capacity(guests->failover);
     json_object_set_new(result, "host", json_string(guests->agent->host.name));
     json_object_set_new(result, "automatic", json_boolean(automatic));
+    json_object_set_new(result, "prestart", standby_status(guests));
     json_object_set_new(result, "enforced", json_boolean(!guests->may_overcommit));
     rpc_request_result(request, result);
 }
@@ -86,6 +145,7 @@ int
 capacity_open(struct guests *guests)
 {
     (void)load_memory(guests);
+    load_budget(guests);
     return rpc_verbs_add(guests->agent->verbs, "host.capacity", on_capacity, guests);
 }
 

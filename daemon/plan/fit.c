@@ -128,6 +128,15 @@ close_call(struct fit_round *round)
 }
 
 static void
+note_prestart(const struct call *call, const char *guest, json_t *told)
+{
+    json_t *all = call->round->fit->prestarts;
+    if (told && !json_object_get(all, guest))
+        json_object_set_new(all, guest, json_object());
+    json_object_set(json_object_get(all, guest), call->host, told);
+}
+
+static void
 on_answer(void *data, const struct rpc_answer *answer)
 {
     CLEANUP_FREE struct call *call = data;
@@ -135,6 +144,8 @@ on_answer(void *data, const struct rpc_answer *answer)
     size_t i;
     json_array_foreach(call->questions, i, question) {
         json_t *reasons = reasons_of(call->round, question, call->host);
+        note_prestart(call, json_text(question, "guest"),
+                      json_array_get(json_object_get(answer->result, "prestarts"), i));
         if (!answer->error)
             json_array_extend(reasons, json_array_get(all, i));
         else if (answer->error != -ENOSYS)
@@ -297,6 +308,8 @@ fit_open(struct guests *guests, struct fit **ret_fit)
     if (!fit)
         return -ENOMEM;
     *fit = (struct fit){ .guests = guests, .cpus = json_object() };
+    fit->standby.known = json_object();
+    fit->prestarts = json_object();
     *ret_fit = fit;
     return rpc_verbs_add(guests->agent->peer_verbs, "guest.fit", fit_on_call, fit);
 }
@@ -326,8 +339,11 @@ fit_stop(struct fit *fit)
 void
 fit_close(struct fit *fit)
 {
-    if (fit)
-        json_decref(fit->cpus);
+    if (!fit)
+        return;
+    json_decref(fit->cpus);
+    json_decref(fit->standby.known);
+    json_decref(fit->prestarts);
     free(fit);
 }
 

@@ -39,6 +39,7 @@ struct fit_exam {
     enum fit_purpose purpose;
     json_t *reasons; /* an array for each guest */
     json_t *probes;  /* { index, check, what, shared } and what fit_probe() needs */
+    json_t *prestarts;
     struct worker *worker;
     qb_loop_timer_handle timer;
 };
@@ -308,6 +309,9 @@ examine(struct subject *subject, const json_t *question)
     subject->reasons = json_array();
     if (json_array_append_new(subject->exam->reasons, subject->reasons))
         return;
+    if (subject->volume && subject->exam->purpose == FIT_FAILOVER)
+        json_array_append_new(subject->exam->prestarts,
+                              standby_asked(subject->guests, subject->volume->uuid, question));
     if (!subject->volume || subject->volume->read_only)
         fit_add_reason(subject->reasons, "volume", BOT_EREFUSED, "its volume is %s on host %s",
                        subject->volume ? "read-only" : "not mounted",
@@ -350,7 +354,8 @@ finish(struct fit_exam *exam, json_t *probes)
     *link = exam->next;
     agent_timer_stop(fit->guests->agent, &exam->timer);
     worker_close(exam->worker);
-    rpc_request_result(exam->request, json_pack("{s:o, s:o}", "reasons", exam->reasons, "capacity",
+    rpc_request_result(exam->request, json_pack("{s:o, s:o, s:o}", "reasons", exam->reasons,
+                                                "prestarts", exam->prestarts, "capacity",
                                                 failover_capacity(fit->guests->failover)));
     json_decref(exam->probes);
     free(exam);
@@ -446,6 +451,7 @@ fit_on_call(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     *exam = (struct fit_exam){ fit->exams, fit, request, purpose, json_array(), json_array() };
+    exam->prestarts = json_array();
     fit->exams = exam;
     subject->exam = exam;
     subject->guests = fit->guests;

@@ -5,6 +5,7 @@
 
 #include "daemon/guests/guests_private.h"
 #include "daemon/plan/fit.h"
+#include "daemon/plan/standby.h"
 
 #define FIT_BATCH 32      /* guests in one call */
 #define FIT_PROBE_MS 2000 /* for the files and the CPU models of one call */
@@ -14,6 +15,8 @@ struct fit {
     struct fit_round *rounds;
     struct fit_exam *exams;
     json_t *cpus; /* { MODEL: true } for those that QEMU has run */
+    struct standby standby;
+    json_t *prestarts; /* { GUEST: { HOST: its standby_asked() } } for the guests of this host */
     bool stopped;
 };
 
@@ -23,7 +26,7 @@ json_t *fit_add_reason(json_t *reasons, const char *check, int error, const char
 const char *fit_purpose_name(enum fit_purpose purpose);
 
 /* fit_here.c: the handler of guest.fit { purpose, guests: [question] }.  The result is
- * { reasons: [[reason]], capacity }. */
+ * { reasons: [[reason]], prestarts: [standby_asked()], capacity }. */
 void fit_on_call(struct rpc_request *request, json_t *args, void *fit);
 /* Answers the calls that are waiting for probes. */
 void fit_end_exams(struct fit *fit);

@@ -6,8 +6,10 @@ daemon_botellad_SOURCES += \
 	daemon/plan/fit_here.c daemon/plan/fit_probe.c \
 	daemon/plan/island.c daemon/plan/island.h \
 	daemon/plan/plan.c daemon/plan/plan.h \
-	daemon/plan/rehearse.c daemon/plan/rehearse.h
+	daemon/plan/rehearse.c daemon/plan/rehearse.h \
+	daemon/plan/standby.c daemon/plan/standby.h
 hypervisor_libhypervisor_a_SOURCES += hypervisor/guest_autostart.h \
+	hypervisor/guest_prestart.c hypervisor/guest_prestart.h \
 	hypervisor/start_pace.c hypervisor/start_pace.h
 dist_doc_DATA += docs/guide/failover.md
 EXTRA_DIST += bench/failover_many.sh

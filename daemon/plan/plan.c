@@ -223,6 +223,13 @@ shown(const struct plan *plan)
     json_t *specs = json_deep_copy(plan->placed), *spec;
     size_t i;
     json_array_foreach(specs, i, spec) {
+        const json_t *hosts = json_object_get(plan->guests->fit->prestarts,
+                                              json_text(spec, "guest"));
+        const json_t *told = json_object_get(hosts, placing_text(spec, "to"));
+        json_object_set_new(spec, "prestarted",
+                            json_boolean(json_is_true(json_object_get(told, "prestarted"))));
+        if (rpc_args_text(told, "cold"))
+            json_object_set(spec, "cold", json_object_get(told, "cold"));
         json_object_del(spec, "as_of");
         rules_show(plan->guests->agent, spec, placing_text(spec, "volume"));
     }
@@ -382,6 +389,8 @@ plan_tick(struct plan *plan, const struct inventory_table *table)
     keep_only(plan->edited, survey.guests);
     keep_only(plan->read, survey.guests);
     keep_only(plan->unfit, survey.guests);
+    keep_only(plan->guests->fit->prestarts, survey.guests);
+    standby_tick(plan->guests, table);
     bool any = json_object_size(survey.guests);
     json_t *seen = json_pack("{s:o, s:o}", "guests", survey.guests, "hosts", survey_hosts(&survey));
     bool changing = !json_equal(seen, plan->seen);
@@ -492,8 +501,8 @@ plan_add_alarms(const struct plan *plan, json_t *status)
             json_array_append_new(subjects, inventory_subject(table, json_text(spec, "volume"),
                                                               json_text(spec, "guest")));
     }
-    alarm_raise(status, ALARM_FAILOVER_GAP, subjects, "which", self->name, "count", count,
-                "guests", names, "why", json_text(first, "why"));
+    alarm_raise(status, ALARM_FAILOVER_GAP, subjects, "which", self->name, "count", count, "guests",
+                names, "why", json_text(first, "why"));
 }
 
 /* --- what the other hosts have told ----------------------------------------------------------- */

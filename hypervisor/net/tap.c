@@ -104,7 +104,7 @@ tap_open_port(const struct tap_port *port, struct tap *ret_tap, char *why, size_
     text_copy(request.ifr_name, "guest%d");
     if (ioctl(fd, TUNSETIFF, &request))
         return complain("cannot create", "a tap", why, why_size);
-    int error = join(control, port, request.ifr_name, why, why_size);
+    int error = port ? join(control, port, request.ifr_name, why, why_size) : 0;
     if (error)
         return error;
     ret_tap->fd = fd;

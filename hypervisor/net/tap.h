@@ -27,7 +27,7 @@ struct tap_port {
  * 0, or an error with a sentence in 'why': -ENODEV (no such bridge), -EPERM, -ENOENT (no /dev/net/tun), ... */
 int tap_open(const char *bridge, struct tap *ret_tap, char *why, size_t why_size) BOT_CHECK_RESULT;
 
-/* The same for a port, which may have a VLAN. */
+/* The same for a port, which may have a VLAN.  With NULL the tap stays down and on no bridge. */
 int tap_open_port(const struct tap_port *port, struct tap *ret_tap, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Attaches the tap 'name' to another port.  After an error it passes no frames. */
 int tap_move(const char *name, const struct tap_port *port, char *why, size_t why_size) BOT_CHECK_RESULT;

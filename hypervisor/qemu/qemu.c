@@ -255,7 +255,7 @@ add_sockets(struct builder *builder)
     const struct qemu_place *place = builder->place;
     const struct guest_conf *conf = &builder->config->conf;
     add(builder, "-chardev");
-    add(builder, "socket,id=qmp,fd=%d,server=on,wait=off", add_fd(builder, place->qmp_fd));
+    add(builder, "socket,id=qmp,fd=%d,server=on,wait=%s", add_fd(builder, place->qmp_fd), place->waits ? "on" : "off");
     add(builder, "-mon");
     add(builder, "chardev=qmp,mode=control");
     if (conf->serial) {

@@ -43,6 +43,7 @@ struct qemu_place {
     int tpm_fd;                         /* connected to swtpm, if the guest has a TPM */
     bool reconnect_ms;                  /* qemu_has_reconnect_ms() */
     enum qemu_aio aio;
+    bool waits;                         /* for a QMP client, before it opens any disk or other backend */
     bool incoming;                      /* -incoming defer */
 };
 

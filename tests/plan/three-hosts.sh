@@ -18,10 +18,11 @@ has_alarm() { grep -qF -- "$2" < <("$1" status); }
 has_no_alarm() { ! has_alarm "$@"; }
 knows_all() { holds '[.failover.hosts[] | select(.state == "alive")] | length == 2' "$1" status; }
 
+# three_hosts NAME [ZONES OF THE STANDBY]
 three_hosts() {
     local host
     two_hosts "$1"
-    c join "$(a join --token --zone here --standby 2>/dev/null)" --name gamma \
+    c join "$(a join --token --zone "${2:-here}" --standby 2>/dev/null)" --name gamma \
         --address 127.0.85.3 --listen 127.0.85.3 >/dev/null
     mkdir -p "$dir/c/run/botella"
     cp "$dir/a/run/botella/accel" "$dir/c/run/botella" 2>/dev/null || :
