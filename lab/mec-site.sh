@@ -63,6 +63,15 @@ site_hosts() {
     lab_up --array uml --hosts 10 --luns 3 --size 8G --profile "$1" "${options[@]}"
     cgroups=$(lab_cgroup_root)
     array_favor
+    for host in "$LAB_DIR"/h*/etc-botella; do site_policy >"$host/guest-policy.conf"; done
+}
+
+site_policy() {
+    echo "restrict = yes"
+    echo "allow.bridge = br0"
+    echo "allow.path = $LAB_DIR/guest"
+    echo "allow.write-path = /var/lib/botella/witness"
+    echo "allow.qemu-args = $(witness_arguments '{guest}')"
 }
 
 site_volumes() {

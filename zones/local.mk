@@ -3,6 +3,7 @@ noinst_LIBRARIES += zones/libzones.a
 zones_libzones_a_SOURCES = zones/zone.c zones/zone.h \
 	zones/network.c zones/network.h \
 	zones/path.c zones/path.h \
+	zones/policy.c zones/policy.h zones/policy_file.c \
 	zones/reach.c zones/reach.h \
 	zones/wiring.c zones/wiring.h
 ZONES_LIBS = zones/libzones.a $(API_LIBS) $(BASE_LIBS)

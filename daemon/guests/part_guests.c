@@ -178,6 +178,14 @@ guests_may_start(struct guests *guests, const char *volume, const struct guest_c
     return may_start(guests, volume, conf, why, why_size);
 }
 
+static int
+confine(void *context, const char *mount_point, const struct guest_conf *conf, struct guest_confinement *ret_confinement)
+{
+    struct agent *agent = ((struct guests *)context)->agent;
+    const struct volume *volume = agent->volumes ? volumes_find(agent->volumes, mount_point) : NULL;
+    return volume ? zones_confine(agent, volume, conf, ret_confinement) : -ENODEV;
+}
+
 static bool
 closed(void *context, char *why, size_t why_size)
 {
@@ -287,7 +295,7 @@ static const struct guest_host_ops guest_ops = {
     .volume_uuid = volume_uuid, .mount_point = mount_point_of, .volume_may_come = volume_may_come, .closed = closed,
     .may_start = may_start, .changed = changed, .crashed = crashed, .vm_event = vm_event_seen,
     .elsewhere = guests_not_running, .is_unique = guests_identity_check, .has_room = fit_has_room, .zone = guests_zone,
-    .network = find_network, .survey = survey, .deleted = deleted,
+    .network = find_network, .confine = confine, .survey = survey, .deleted = deleted,
 };
 
 static struct rpc_conn *
@@ -326,6 +334,7 @@ static void
 volume_added(void *context, struct volume *volume)
 {
     struct guests *guests = context;
+    zones_seal_volumes(guests->agent);
     guests_disks_came(volume);
     int error = guest_host_add_volume(guests->host, volume->mount_point);
     if (error)

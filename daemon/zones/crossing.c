@@ -69,28 +69,6 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     return BOT_EZONE;
 }
 
-static int
-check_files(struct agent *agent, const char *zone, const struct guest_conf *conf, char *why,
-            size_t why_size)
-{
-    int error = check_path(agent, zone, conf->boot_kernel, why, why_size);
-    if (!error)
-        error = check_path(agent, zone, conf->boot_initrd, why, why_size);
-    for (unsigned n = 0; !error && n < GUEST_CDROMS_MAX; n++)
-        if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
-            error = check_path(agent, zone, conf->cdroms[n].file, why, why_size);
-    for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++)
-        error = check_path(agent, zone, conf->disks[n].lun, why, why_size);
-    for (const char *at = conf->qemu_args; !error && (at = strchr(at, '/'));) {
-        char path[GUEST_TEXT_SIZE];
-        size_t length = strcspn(at, ", \"'");
-        snprintf(path, sizeof path, "%.*s", (int)length, at);
-        error = check_path(agent, zone, path, why, why_size);
-        at += length;
-    }
-    return error;
-}
-
 int
 zones_may_run(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
               char *why, size_t why_size)
@@ -100,11 +78,6 @@ zones_may_run(struct agent *agent, const struct volume *volume, const struct gue
     /* A volume without a zone is for every host. */
     int error = volume->zone[0] || conf->zone[0] ? check_host(agent, volume, conf, why, why_size)
                                                  : 0;
-    if (error)
-        return error;
-    error = check_files(agent, volume->zone, conf, reason, sizeof reason);
-    if (error)
-        snprintf(why, why_size, "guest %s: %s", conf->name, reason);
     for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++) {
         if (!conf->nics[n].present || zones_find_network(agent, volume->zone, conf->nics[n].network,
                                                          &port, reason, sizeof reason) != BOT_EZONE)
@@ -112,6 +85,11 @@ zones_may_run(struct agent *agent, const struct volume *volume, const struct gue
         snprintf(why, why_size, "guest %s: nic.%u: %s", conf->name, n, reason);
         error = BOT_EZONE;
     }
+    if (error)
+        return error;
+    error = confine_check(agent, volume, conf, false, reason, sizeof reason);
+    if (error)
+        snprintf(why, why_size, "guest %s: %s", conf->name, reason);
     return error;
 }
 

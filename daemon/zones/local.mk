@@ -1,11 +1,14 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 daemon_botellad_SOURCES += \
 	daemon/zones/check.c \
+	daemon/zones/confine.c \
 	daemon/zones/crossing.c \
 	daemon/zones/latch.c \
 	daemon/zones/networks.c \
 	daemon/zones/peers.c \
 	daemon/zones/private.h \
 	daemon/zones/report.c \
+	daemon/zones/review.c \
 	daemon/zones/zones.h
 dist_doc_DATA += docs/guide/zones.md
+MAN_PODS += docs/man/guest-policy.conf.5.pod

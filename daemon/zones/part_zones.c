@@ -15,6 +15,8 @@ close_part(void *self)
 {
     struct zones *zones = self;
     check_close(zones);
+    review_close(zones);
+    confine_close(zones);
     peers_close(zones);
     worker_close(zones->watcher);
     json_decref(zones->links);
@@ -31,7 +33,9 @@ open_part(struct agent *agent, void **ret_self)
     zones->agent = agent;
     agent->zones = zones;
     latch_open(zones);
-    int error = peers_open(zones);
+    int error = confine_open(zones);
+    if (!error)
+        error = peers_open(zones);
     if (!error)
         error = networks_open(zones);
     if (!error)
@@ -62,6 +66,8 @@ add_status(void *self, json_t *status)
     json_t *findings = networks_findings(zones, zones->links), *finding;
     size_t i;
     latch_add_alarms(zones, status);
+    confine_add_alarms(zones, status);
+    review_add_alarms(zones, status);
     json_array_foreach(findings, i, finding)
         if (strcmp(json_text(finding, "what"), "link") == 0)
             alarm_raise(status, ALARM_BOND_DEGRADED, NULL, "port", json_text(finding, "port"),
@@ -79,15 +85,17 @@ add_report(void *self, json_t *report)
     if (serving)
         json_object_set_new(report, "serving", json_string(serving));
     networks_add_report(zones, report);
+    confine_add_report(zones, report);
 }
 
 static void
 on_tick(void *self, const struct inventory_table *table)
 {
     struct zones *zones = self;
-    (void)table;
     zones_guests_changed(zones->agent); /* guests of an earlier botellad */
     networks_tick(zones);
+    review_tick(zones, table);
+    confine_tick(zones);
 }
 
 const struct agent_part part_zones = {

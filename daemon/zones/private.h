@@ -23,6 +23,11 @@ struct zones {
     bool watching;
     unsigned ticks;
     json_t *links; /* as links_list(); NULL: not known yet */
+    struct confine *confine;
+    /* review.c */
+    json_t *reviews; /* { inventory key: record } */
+    json_t *reading; /* { VOLUME UUID: true } */
+    json_t *basis;   /* confine_basis() of the reviews */
     /* check.c */
     struct worker *scanner;
     struct scan *scan;
@@ -44,6 +49,25 @@ void networks_tick(struct zones *zones);
 void networks_add_report(struct zones *zones, json_t *report);
 /* Returns what is wrong with this host's networks, as wiring_check(). */
 json_t *networks_findings(struct zones *zones, const json_t *links);
+
+int confine_open(struct zones *zones) BOT_CHECK_RESULT;
+void confine_close(struct zones *zones);
+void confine_tick(struct zones *zones);
+void confine_add_report(struct zones *zones, json_t *report);
+void confine_add_alarms(struct zones *zones, json_t *status);
+bool confine_restricts(struct agent *agent);
+/* As policy_check() for this host; it also refuses if the host cannot confine the guest. */
+int confine_check(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+                  bool restoring, char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Returns a value that changes whenever confine_check() may begin to refuse a definition. */
+json_t *confine_basis(struct agent *agent);
+/* Returns guest_confinement.mounts. */
+json_t *confine_mounts(struct agent *agent);
+
+struct inventory_table;
+void review_tick(struct zones *zones, const struct inventory_table *table);
+void review_add_alarms(struct zones *zones, json_t *status);
+void review_close(struct zones *zones);
 
 int check_open(struct zones *zones) BOT_CHECK_RESULT;
 void check_close(struct zones *zones);

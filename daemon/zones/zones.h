@@ -11,6 +11,7 @@
 
 struct api_verb;
 struct guest_conf;
+struct guest_confinement;
 struct guest_host;
 
 /* --- latch.c: a standby of several zones serves that of its first guest, until it is released - */
@@ -31,12 +32,23 @@ int zones_release(struct agent *agent, char *why, size_t why_size) BOT_CHECK_RES
 
 /* --- crossing.c: each returns 0, or BOT_EZONE or another error with 'why' --------------------- */
 
-/* Whether a guest on 'volume' may run here: its zone, the latch, its networks and its files. */
+/* Whether a guest on 'volume' may run here: its zone, the latch, its networks, the policy. */
 int zones_may_run(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                   char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Whether a call that is about to run here names volumes or files of one zone only. */
 int zones_check_call(struct agent *agent, const struct api_verb *verb, const json_t *args,
                      char *why, size_t why_size) BOT_CHECK_RESULT;
+
+/* --- confine.c, review.c: guest-policy.conf(5) ------------------------------------------------ */
+
+/* As guest_host_ops.confine. */
+int zones_confine(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+                  struct guest_confinement *ret) BOT_CHECK_RESULT;
+/* On a restricted host, sets nosymfollow, nodev and nosuid on the volumes. */
+void zones_seal_volumes(struct agent *agent);
+/* Returns why this host would refuse the guest's files as it last read them, or NULL. */
+const char *zones_refused_files(struct agent *agent, const struct volume *volume,
+                                const char *guest);
 
 /* --- networks.c ------------------------------------------------------------------------------- */
 

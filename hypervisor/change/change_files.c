@@ -37,6 +37,24 @@ change_make_folders(struct change *change, const char *path, mode_t mode)
     return error ? error : make_folder(change, folder, mode);
 }
 
+static void
+on_published(void *change, int error, const struct run_record_state *state, const char *why)
+{
+    (void)state, (void)why;
+    change_reply(change, error);
+}
+
+/* The destination of a migration goes by the owner of the disks, as it is on the LUN. */
+static int
+publish_step(struct change *change, void *arg)
+{
+    const struct guest_host_config *config = &change->changes->host->config;
+    (void)arg;
+    config->record->publish(config->record_context, change->volume, change->name, on_published,
+                            change);
+    return CHANGE_LATER;
+}
+
 int
 change_let_qemu(struct change *change, const char *path, bool writes)
 {
@@ -50,6 +68,8 @@ change_let_qemu(struct change *change, const char *path, bool writes)
     if (result >= 0)
         result = writes ? file_rights_give(fd, &change->user)
                         : file_rights_lend(fd, &change->user, 4);
+    if (result > 0 && change->live)
+        (void)change_call(change, publish_step, NULL);
     return result >= 0 ? 0
                        : change_fail(change, result, "%s cannot be opened to the user of QEMU: %s",
                                      path, bot_strerror(result));

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/qemu/qemu.h"
+#include "hypervisor/qemu/qemu_user.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -220,8 +221,16 @@ run_qemu(const char *cpu, const char *accel, int output)
     char greeting[1024];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return -1;
+    const struct qemu_user user = qemu_user_for_probe(); /* another host has chosen 'cpu' */
     const struct process_options options = {
-        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = output
+        .argv = (char *const *)argv,
+        .fds = &ends[1],
+        .fd_count = 1,
+        .output = output,
+        .uid = user.uid,
+        .gid = user.gid,
+        .groups = user.groups,
+        .group_count = (size_t)user.group_count,
     };
     int error = process_start(&options, &process);
     close(ends[1]);

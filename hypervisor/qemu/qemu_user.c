@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 /* The user of our name, with its groups. */
 static int
@@ -70,4 +71,13 @@ uid_t
 qemu_user_of_zone(const char *zone)
 {
     return QEMU_ZONE_USER_FIRST + crc32c(zone, strlen(zone)) % QEMU_ZONE_USERS;
+}
+
+struct qemu_user
+qemu_user_for_probe(void)
+{
+    struct qemu_user user = { 0 };
+    user.uid = user.gid = geteuid() ? 0 : qemu_user_of_zone("(probe)");
+    join_kvm(&user);
+    return user;
 }

@@ -34,4 +34,7 @@ int qemu_user_find(struct qemu_user *ret_user, char *why, size_t why_size) BOT_C
 /* The user of the guests of 'zone' ("": of none), the same on all hosts.  It has the groups of the shared user. */
 uid_t qemu_user_of_zone(const char *zone);
 
+/* For a QEMU without a guest: a user that owns nothing, or uid 0 if we are not root.  For any thread. */
+struct qemu_user qemu_user_for_probe(void);
+
 #endif

@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Fuzz target for address lists and the filter built from them, paths, and networks from JSON. */
+/* Fuzz target for address lists and the filter built from them, paths, networks and policies. */
 #include "tests/fuzz.h"
 
 #include "hypervisor/net/spoof.h"
 #include "zones/network.h"
 #include "zones/path.h"
+#include "zones/policy.h"
 #include "zones/wiring.h"
 
 #include <assert.h>
@@ -24,6 +25,28 @@ try_filter(const struct guest_nic *nic)
     }
 }
 
+/* No policy opens another zone's volume. */
+static void
+try_policy(const char *text, size_t size)
+{
+    static const struct guest_conf guest = { .name = "g", .qemu_args = "-name g" };
+    struct policy policy = { 0 };
+    struct conf *conf = NULL;
+    struct conf_error why;
+    const char *path;
+    json_t *access;
+    if (!conf_parse("policy", text, size, &conf, &why) && !policy_parse(conf, &policy, &why)) {
+        json_auto_t *volumes = json_pack("{s{ss}}", "/v/in", "zone", "in");
+        const struct policy_host host = { "a", &policy, true, volumes };
+        json_auto_t *paths = policy_paths(&host, "z");
+        json_object_foreach(paths, path, access)
+            assert(!path_is_below("/v/in", path) && !path_is_below(path, "/v/in"));
+        (void)!policy_check(&host, "z", &guest, true, why.text, sizeof why.text);
+    }
+    policy_clear(&policy);
+    conf_free(conf);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -35,6 +58,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     snprintf(nic.addresses, sizeof nic.addresses, "%.*s", (int)size,
              size ? (const char *)data : "");
     try_filter(&nic);
+    try_policy(size ? (const char *)data : "", size);
     assert(path_is_below(nic.addresses, nic.addresses) == (nic.addresses[0] == '/'));
     json_t *networks = json_loadb((const char *)data, size, 0, NULL);
     (void)!network_check(networks, &roster, json_object_get(networks, "new"), why, sizeof why);

@@ -8,10 +8,11 @@ need jq ip qemu-system-x86_64
 joined=0
 on() { "$builddir/cli/botella" "${@:2}" --root "$dir/$1"; }
 
+# start_daemon HOST [PROGRAM]
 start_daemon() {
     chmod 755 "$dir" "$dir/$1" # QEMU is not root
-    BOTELLA_CGROUP=botella/zones-$$-$1 "$builddir/daemon/botellad" --root "$dir/$1" --stderr \
-        >>"$dir/$1.log" 2>&1 &
+    BOTELLA_CGROUP=botella/zones-$$-$1 "${2:-$builddir/daemon/botellad}" --root "$dir/$1" \
+        --stderr >>"$dir/$1.log" 2>&1 &
     running[$1]=$!
     wait_until on "$1" list
 }
@@ -38,6 +39,11 @@ holds() { { on "$1" "${@:3}" --json || true; } | jq -e "$2"; }
 assert() {
     holds "$@" >/dev/null || fail "$1: botella ${*:3}: not $2: $(on "$1" "${@:3}" --json | jq -c .)"
 }
+
+# has_alarm HOST TEXT
+has_alarm() { holds "$1" "any(.alarms[]; contains(\"$2\"))" status; }
+# qemu_user HOST GUEST
+qemu_user() { stat -c %u "/proc/$(jq .pid "$dir/$1/run/botella/guests/$2/state.json")"; }
 
 # add_volume LABEL ZONE HOST...: mounted on $dir/HOST-LABEL.
 add_volume() {

@@ -1,0 +1,414 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * This host's guest policy: its file, and the facts that zones/policy.h decides on.
+ *
+ * STATE-DIR/confinement.json keeps what other hosts must not be able to take back:
+ *
+ *      { "volumes": { MOUNT POINT: zone }, "zone_users": true }
+ */
+#include "daemon/zones/private.h"
+
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/writer.h"
+#include "daemon/dispatch/protocol.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/settings/settings.h"
+#include "hypervisor/guest.h"
+#include "hypervisor/guest_confine.h"
+#include "hypervisor/host/landlock.h"
+#include "hypervisor/qemu/qemu_user.h"
+#include "zones/policy.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+
+#define STATE_NAME "confinement.json"
+#define REPORT_KEY "shared_user_guests"
+#define ZONE_USERS_PROTOCOL 3
+#define DISPUTED "(changed)" /* no zone has this name */
+
+struct confine {
+    struct policy policy;
+    struct stat file;        /* when it was read; zeros: there was none */
+    struct conf_error wrong; /* "": nothing */
+    bool loaded;
+    int changes;
+    json_t *state;
+    int mount_table; /* polls as changed after each mount or remount */
+    json_t *sealed;  /* { MOUNT POINT: 0 or error } */
+};
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+/* A mistake in the file leaves the last good policy in force; without one, nothing is allowed. */
+static const struct policy *
+current_policy(struct agent *agent)
+{
+    struct confine *confine = agent->zones->confine;
+    char path[HOST_PATH_SIZE * 2];
+    struct stat st = { 0 };
+    struct policy policy = { 0 };
+    struct conf *conf = NULL;
+    (void)stat(host_path(agent->host.conf_dir, POLICY_NAME, path, sizeof path), &st);
+    if (confine->loaded && !confine->wrong.text[0] && st.st_ino == confine->file.st_ino &&
+        st.st_size == confine->file.st_size && st.st_ctim.tv_sec == confine->file.st_ctim.tv_sec &&
+        st.st_ctim.tv_nsec == confine->file.st_ctim.tv_nsec)
+        return &confine->policy;
+    int error = conf_read(path, &conf, &confine->wrong);
+    if (!error)
+        error = policy_parse(conf, &policy, &confine->wrong);
+    conf_free(conf);
+    if (!error || error == -ENOENT) {
+        policy_clear(&confine->policy);
+        confine->policy = policy;
+        confine->changes++;
+        confine->wrong.text[0] = '\0';
+    } else if (!confine->loaded) {
+        confine->policy.restricted = POLICY_YES;
+    }
+    confine->file = st;
+    confine->loaded = true;
+    return &confine->policy;
+}
+
+static bool
+has_several_zones(const struct agent *agent)
+{
+    return agent->host.self && agent->host.self->zones.count > 1;
+}
+
+/* Without volumes and networks. */
+static struct policy_host
+this_host(struct agent *agent)
+{
+    return (struct policy_host){ agent->host.name, current_policy(agent),
+                                 has_several_zones(agent) };
+}
+
+bool
+confine_restricts(struct agent *agent)
+{
+    const struct policy_host host = this_host(agent);
+    return policy_restricts(&host);
+}
+
+static void
+store_state(struct agent *agent)
+{
+    char path[HOST_PATH_SIZE * 2];
+    CLEANUP_FREE char *text = json_dumps(agent->zones->confine->state, JSON_INDENT(2));
+    host_path(agent->host.state_dir, STATE_NAME, path, sizeof path);
+    (void)writer_replace(path, text, 0644, WRITER_SYNCED);
+}
+
+/* --- volumes ---------------------------------------------------------------------------------- */
+
+static const struct volume *
+next_volume(struct agent *agent, const struct volume *volume)
+{
+    volume = volume ? volume->next : agent->volumes ? volumes_first(agent->volumes) : NULL;
+    while (volume && !volume->known)
+        volume = volume->next;
+    return volume;
+}
+
+/* Any host of a volume can rewrite the zone in its superblock.  Returns the zone that its mount
+ * point had before, if that is another one. */
+static const char *
+former_zone(struct agent *agent, const struct volume *volume)
+{
+    struct confine *confine = agent->zones->confine;
+    json_t *zones = json_object_get(confine->state, "volumes");
+    const char *former = json_string_value(json_object_get(zones, volume->mount_point));
+    if (!has_several_zones(agent) || (former && strcmp(former, volume->zone) == 0))
+        return NULL;
+    if (former && !policy_lists(&confine->policy, volume->zone, POLICY_VOLUME, volume->mount_point))
+        return former;
+    json_object_set_new(zones, volume->mount_point, json_string(volume->zone));
+    store_state(agent);
+    return NULL;
+}
+
+static bool
+mounts_changed(const struct confine *confine)
+{
+    struct pollfd table = { .fd = confine->mount_table, .events = POLLPRI };
+    return table.fd < 0 || poll(&table, 1, 0) != 0;
+}
+
+/* The options protect every program of this host that opens a volume's files, those of root too.
+ * Setting them involves only the kernel, so a volume that hangs does not block it. */
+void
+zones_seal_volumes(struct agent *agent)
+{
+    struct mount_attr options = { .attr_set = MOUNT_ATTR_NOSYMFOLLOW | MOUNT_ATTR_NODEV |
+                                              MOUNT_ATTR_NOSUID };
+    if (!agent->zones || !confine_restricts(agent))
+        return;
+    struct confine *confine = agent->zones->confine;
+    if (mounts_changed(confine))
+        json_object_clear(confine->sealed);
+    for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));) {
+        (void)former_zone(agent, volume);
+        if (json_object_get(confine->sealed, volume->mount_point))
+            continue;
+        int failed = mount_setattr(AT_FDCWD, volume->mount_point, 0, &options, sizeof options);
+        json_object_set_new(confine->sealed, volume->mount_point,
+                            json_integer(failed ? -errno : 0));
+        (void)mounts_changed(confine); /* by that call */
+    }
+}
+
+static json_t *
+list_volumes(struct agent *agent)
+{
+    json_t *volumes = json_object();
+    for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));)
+        json_object_set_new(volumes, volume->mount_point,
+                            json_pack("{s:s, s:s}", "label", volume->label, "zone",
+                                      former_zone(agent, volume) ? DISPUTED : volume->zone));
+    return volumes;
+}
+
+json_t *
+confine_mounts(struct agent *agent)
+{
+    json_t *mounts = json_object();
+    for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));)
+        json_object_set_new(mounts, volume->mount_point,
+                            json_sprintf("%s/%d/%u", volume->uuid, volume->self_slot,
+                                         volume->self_generation));
+    return mounts;
+}
+
+/* --- decisions -------------------------------------------------------------------------------- */
+
+json_t *
+confine_basis(struct agent *agent)
+{
+    return json_pack("[i, o, o]", agent->zones->confine->changes, list_volumes(agent),
+                     settings_list(agent->settings, ZONES_NETWORKS));
+}
+
+/* Whether a restricted host can confine the guests of 'volume' at all. */
+static int
+check_means(struct agent *agent, const struct volume *volume, char *why, size_t why_size)
+{
+    zones_seal_volumes(agent);
+    const struct confine *confine = agent->zones->confine;
+    const char *former = former_zone(agent, volume), *self = agent->host.name;
+    int error = (int)json_number(confine->sealed, volume->mount_point);
+    if (former)
+        snprintf(why, why_size,
+                 "the volume on %.200s has changed its zone; if that is intended, add "
+                 "`allow.%s%svolume = %.200s` to " POLICY_NAME " of host %s",
+                 volume->mount_point, volume->zone, volume->zone[0] ? "." : "", volume->mount_point,
+                 self);
+    else if (error)
+        snprintf(why, why_size, "host %s cannot set nosymfollow on %.200s: %s", self,
+                 volume->mount_point, bot_strerror(error));
+    else if (confine->policy.landlock != POLICY_NO && !landlock_is_available())
+        snprintf(why, why_size, "the kernel of host %s lacks Landlock; see " POLICY_NAME "(5)",
+                 self);
+    else
+        return 0;
+    return BOT_EZONE;
+}
+
+int
+confine_check(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+              bool restoring, char *why, size_t why_size)
+{
+    if (!agent->zones) {
+        snprintf(why, why_size, "botellad is starting or stopping");
+        return -EAGAIN;
+    }
+    struct policy_host host = this_host(agent);
+    int error = policy_restricts(&host) ? check_means(agent, volume, why, why_size) : 0;
+    if (error)
+        return error;
+    json_auto_t *volumes = list_volumes(agent);
+    json_auto_t *networks = settings_list(agent->settings, ZONES_NETWORKS);
+    host.volumes = volumes;
+    host.networks = networks;
+    return policy_check(&host, volume->zone, conf, restoring, why, why_size);
+}
+
+/* A zone needs its own user once it shares a host.  An older host would run QEMU as root for disks
+ * of that user. */
+static bool
+needs_zone_user(struct agent *agent, const char *zone)
+{
+    const struct roster *roster = agent->host.roster;
+    bool shares = false;
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        if (*zone && !roster_zones_have(&host->zones, zone))
+            continue;
+        unsigned version = protocol_of(agent, host->name);
+        if (version && version < ZONE_USERS_PROTOCOL)
+            return false;
+        shares = shares || host->zones.count > 1;
+    }
+    return shares;
+}
+
+static bool
+refuses_shared_user(struct agent *agent)
+{
+    const struct confine *confine = agent->zones->confine;
+    if (confine->policy.shared_user != POLICY_AUTO)
+        return confine->policy.shared_user == POLICY_NO;
+    return has_several_zones(agent) && json_is_true(json_object_get(confine->state, "zone_users"));
+}
+
+int
+zones_confine(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+              struct guest_confinement *ret)
+{
+    if (!agent->zones)
+        return -EAGAIN;
+    struct policy_host host = this_host(agent);
+    ret->restricted = policy_restricts(&host);
+    ret->allows_root = policy_allows_root(&host);
+    ret->zone_uid = qemu_user_of_zone(volume->zone);
+    ret->refuses_shared_user = refuses_shared_user(agent);
+    /* Files in qemu.args may have been given to the shared user. */
+    ret->prefers_zone_user = (ret->restricted || !conf->qemu_args[0]) &&
+                             needs_zone_user(agent, volume->zone);
+    ret->mounts = confine_mounts(agent);
+    if (!ret->restricted)
+        return 0;
+    if (!confine_check(agent, volume, conf, true, ret->no_restore, sizeof ret->no_restore))
+        ret->no_restore[0] = '\0';
+    if (host.policy->landlock == POLICY_NO)
+        return 0;
+    json_auto_t *volumes = list_volumes(agent);
+    host.volumes = volumes;
+    ret->paths = policy_paths(&host, volume->zone);
+    return ret->paths && volumes && ret->mounts ? 0 : -ENOMEM;
+}
+
+/* --- the end of the shared user --------------------------------------------------------------- */
+
+static void
+count_shared(void *count, struct guest *guest)
+{
+    const struct qemu_config *running = guest_resolved(guest);
+    *(int *)count += guest_has_shared_user(guest) && running && !running->conf.qemu_args[0];
+}
+
+void
+confine_add_report(struct zones *zones, json_t *report)
+{
+    int count = 0;
+    if (!zones->guests)
+        return;
+    guest_host_each(zones->guests, count_shared, &count);
+    json_object_set_new(report, REPORT_KEY, json_integer(count));
+}
+
+/* Returns a host of our zones that needs the shared user, or with 'possibly' has not told yet. */
+static const char *
+find_shared_user(struct agent *agent, bool possibly)
+{
+    const struct roster *roster = agent->host.roster;
+    for (unsigned i = 0; i < roster->host_count; i++) {
+        const struct roster_host *host = &roster->hosts[i];
+        bool related = false;
+        for (unsigned z = 0; z < host->zones.count; z++)
+            related = related || roster_zones_have(&agent->host.self->zones, host->zones.names[z]);
+        unsigned version = protocol_of(agent, host->name);
+        const struct inventory_host *known = inventory_table_host(inventory_known(agent->inventory),
+                                                                  host->name);
+        const json_t *count = known ? json_object_get(known->report, REPORT_KEY) : NULL;
+        if (related && (json_integer_value(count) || (possibly && !count) ||
+                        (version && version < ZONE_USERS_PROTOCOL)))
+            return host->name;
+    }
+    return NULL;
+}
+
+void
+confine_tick(struct zones *zones)
+{
+    struct agent *agent = zones->agent;
+    json_t *state = zones->confine->state;
+    zones_seal_volumes(agent);
+    if (!has_several_zones(agent) || json_object_get(state, "zone_users") ||
+        find_shared_user(agent, true))
+        return;
+    json_object_set_new(state, "zone_users", json_true());
+    store_state(agent);
+}
+
+/* --- life ------------------------------------------------------------------------------------- */
+
+/* Returns what the file asks for in vain, or NULL. */
+static const char *
+find_void_setting(struct agent *agent)
+{
+    const struct policy_host host = this_host(agent);
+    if (agent->zones->confine->wrong.text[0])
+        return agent->zones->confine->wrong.text;
+    if (host.several_zones && host.policy->restricted == POLICY_NO)
+        return "restrict = no has no effect on a host of several zones";
+    if (host.policy->root == POLICY_YES && !policy_allows_root(&host))
+        return "root = yes has no effect on a restricted host";
+    return NULL;
+}
+
+void
+confine_add_alarms(struct zones *zones, json_t *status)
+{
+    struct agent *agent = zones->agent;
+    const char *wrong = find_void_setting(agent);
+    if (wrong)
+        alarm_raise(status, ALARM_POLICY_INVALID, NULL, "which", agent->host.name, "why", wrong);
+    bool waits = has_several_zones(agent) && !refuses_shared_user(agent) &&
+                 zones->confine->policy.shared_user == POLICY_AUTO;
+    const char *other = waits ? find_shared_user(agent, false) : NULL;
+    if (other)
+        alarm_raise(status, ALARM_POLICY_SHARED_USER, NULL, "which", agent->host.name, "other", other);
+}
+
+int
+confine_open(struct zones *zones)
+{
+    char path[HOST_PATH_SIZE * 2];
+    struct confine *confine = zones->confine = calloc(1, sizeof *confine);
+    if (!confine)
+        return -ENOMEM;
+    confine->mount_table = open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC);
+    confine->sealed = json_object();
+    host_path(zones->agent->host.state_dir, STATE_NAME, path, sizeof path);
+    confine->state = json_load_file(path, 0, NULL);
+    if (!json_is_object(json_object_get(confine->state, "volumes"))) {
+        if (access(path, F_OK) == 0)
+            log_warn("%s is damaged: the present zones of the volumes are accepted", path);
+        json_decref(confine->state);
+        confine->state = json_pack("{s:{}}", "volumes");
+    }
+    return confine->state && confine->sealed ? 0 : -ENOMEM;
+}
+
+void
+confine_close(struct zones *zones)
+{
+    struct confine *confine = zones->confine;
+    if (!confine)
+        return;
+    if (confine->mount_table >= 0)
+        close(confine->mount_table);
+    policy_clear(&confine->policy);
+    json_decref(confine->state);
+    json_decref(confine->sealed);
+    free(confine);
+}

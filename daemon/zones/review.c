@@ -1,0 +1,234 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A restricted host reviews the guests on its volumes, and raises an alarm for each that it would
+ * refuse.  It reads them itself, as stopped guests and those of older hosts are in no plan.
+ *
+ * A guest is read when its facts have changed and then stood still, one guest at a time, so that a
+ * failover is not slowed down.  Only guests with a finding are read again and again.
+ */
+#include "daemon/zones/private.h"
+
+#include "base/clock.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/inventory/inventory.h"
+#include "hypervisor/guest_confine.h"
+#include "hypervisor/guest_files.h"
+#include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_restore.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define SETTLE_MS 2000
+#define AGAIN_MS 10000
+
+struct reading {
+    struct zones *zones;
+    char key[INVENTORY_KEY_SIZE], volume[37];
+    char folder[VOLUME_PATH_SIZE + GUEST_NAME_SIZE + 8];
+    json_t *mounts;
+    bool running;
+
+    int error;
+    struct guest_conf conf, *started; /* a failover uses the latter */
+    bool restoring;
+    char files[ZONES_WHY_SIZE]; /* what is wrong with them */
+};
+
+static void read_next(struct zones *zones);
+
+static void
+read_guest(void *arg)
+{
+    struct reading *reading = arg;
+    char path[GUEST_FOLDER_PATH_SIZE], wrong[256];
+    struct guest_conf_text text = { wrong, sizeof wrong, 0 };
+    const struct guest_conf_report report = { guest_conf_collect, &text };
+    guest_folder_path(reading->folder, GUEST_CONF_NAME, path);
+    reading->error = guest_conf_read(path, &report, &reading->conf);
+    if (reading->error == -ELOOP)
+        snprintf(reading->files, sizeof reading->files, "%.300s is a symbolic link", path);
+    if (reading->running)
+        reading->started = guest_folder_last_started(reading->folder);
+    const struct guest_conf *confs[] = { reading->started, reading->error ? NULL : &reading->conf };
+    for (size_t i = 0; i < ARRAY_SIZE(confs); i++) {
+        if (!confs[i] || guest_confine_check_files(reading->folder, confs[i], reading->mounts,
+                                                   reading->files, sizeof reading->files))
+            continue;
+        reading->restoring = reading->restoring || guest_restore_disks(reading->folder, confs[i]);
+    }
+}
+
+static void
+drop_reading(void *arg)
+{
+    struct reading *reading = arg;
+    json_decref(reading->mounts);
+    free(reading->started);
+    free(reading);
+}
+
+static void
+judge(const struct reading *reading, const struct volume *volume, json_t *record)
+{
+    struct agent *agent = reading->zones->agent;
+    const struct guest_conf *confs[] = { reading->started, reading->error ? NULL : &reading->conf };
+    char why[GUEST_WHY_SIZE] = "";
+    int error = 0;
+    json_object_del(record, "why");
+    json_object_del(record, "files");
+    if (!reading->error &&
+        (reading->conf.is_template || reading->conf.failover == GUEST_FAILOVER_OFF))
+        return;
+    for (size_t i = 0; !error && i < ARRAY_SIZE(confs); i++)
+        if (confs[i])
+            error = confine_check(agent, volume, confs[i], reading->restoring, why, sizeof why);
+    if (!error && !reading->files[0])
+        return;
+    json_object_set_new(record, "why", rpc_json_text(error ? why : reading->files));
+    json_object_set_new(record, "files", json_boolean(!error || reading->restoring));
+}
+
+static void
+set_due(json_t *record, unsigned in_ms)
+{
+    json_object_set_new(record, "due", json_integer((json_int_t)clock_now_ms() + in_ms));
+}
+
+static void
+on_read(void *arg, int error)
+{
+    const struct reading *reading = arg;
+    struct zones *zones = reading->zones;
+    json_t *record = json_object_get(zones->reviews, reading->key);
+    struct volumes *volumes = error ? NULL : zones->agent->volumes;
+    const struct volume *volume = volumes ? volumes_find(volumes, reading->volume) : NULL;
+    json_object_del(zones->reading, reading->volume);
+    if (volume && record)
+        judge(reading, volume, record);
+    bool failed = !volume ||
+                  (reading->error && reading->error != BOT_ECONFIG && reading->error != -ENOENT);
+    if (!json_object_get(record, "due") && (failed || json_object_get(record, "why")))
+        set_due(record, AGAIN_MS);
+    if (volume)
+        read_next(zones);
+}
+
+static void
+begin_reading(struct zones *zones, const char *key, json_t *record, const struct volume *volume)
+{
+    struct reading *reading = calloc(1, sizeof *reading);
+    if (!reading)
+        return;
+    reading->zones = zones;
+    text_copy(reading->key, key);
+    text_copy(reading->volume, volume->uuid);
+    snprintf(reading->folder, sizeof reading->folder, "%s/vms/%.63s", volume->mount_point,
+             json_text(record, "guest"));
+    reading->mounts = confine_mounts(zones->agent);
+    reading->running = json_is_true(json_object_get(record, "running"));
+    if (guest_host_work_alone(zones->guests, volume->mount_point, read_guest, on_read, drop_reading,
+                              reading)) {
+        drop_reading(reading);
+        return;
+    }
+    json_object_del(record, "due");
+    json_object_set_new(zones->reading, volume->uuid, json_true());
+}
+
+static void
+note_start(void *starting, struct guest *guest)
+{
+    enum guest_state state = guest_machine(guest)->state;
+    *(bool *)starting |= state == GUEST_TAKING || state == GUEST_LAUNCHING;
+}
+
+static void
+read_next(struct zones *zones)
+{
+    const char *key;
+    json_t *record;
+    bool starting = false;
+    guest_host_each(zones->guests, note_start, &starting);
+    json_object_foreach(starting ? NULL : zones->reviews, key, record) {
+        uint64_t due_ms = (uint64_t)json_number(record, "due");
+        const char *uuid = json_text(record, "volume");
+        if (!due_ms || due_ms > clock_now_ms() || json_object_get(zones->reading, uuid))
+            continue;
+        const struct volume *volume = volumes_find(zones->agent->volumes, uuid);
+        if (volume)
+            begin_reading(zones, key, record, volume);
+    }
+}
+
+/* Returns the guest's record: { guest, volume, version, running, due, why, files }. */
+static json_t *
+update_record(json_t *record, const struct inventory_entry *entry, bool outdated)
+{
+    const char *wanted = json_text(json_object_get(entry->facts, "record"), "wanted");
+    record = record ? json_incref(record)
+                    : json_pack("{s:s, s:s}", "guest", entry->name, "volume", entry->volume);
+    if (outdated || (uint64_t)json_number(record, "version") != entry->version)
+        set_due(record, outdated ? 0 : SETTLE_MS);
+    json_object_set_new(record, "version", json_integer((json_int_t)entry->version));
+    json_object_set_new(record, "running", json_boolean(strcmp(wanted, "running") == 0));
+    return record;
+}
+
+void
+review_tick(struct zones *zones, const struct inventory_table *table)
+{
+    struct agent *agent = zones->agent;
+    if (!zones->guests || !agent->volumes || !confine_restricts(agent)) {
+        json_object_clear(zones->reviews);
+        return;
+    }
+    json_t *reviews = json_object(), *basis = confine_basis(agent);
+    bool outdated = !json_equal(basis, zones->basis);
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        char key[INVENTORY_KEY_SIZE];
+        if (!entry->facts || !volumes_find(agent->volumes, entry->volume))
+            continue;
+        json_t *record = json_object_get(zones->reviews, inventory_key(entry, key));
+        json_object_set_new(reviews, key, update_record(record, entry, outdated));
+    }
+    json_decref(zones->reviews);
+    json_decref(zones->basis);
+    zones->reviews = reviews;
+    zones->basis = basis;
+    if (!zones->reading)
+        zones->reading = json_object();
+    read_next(zones);
+}
+
+const char *
+zones_refused_files(struct agent *agent, const struct volume *volume, const char *guest)
+{
+    char key[INVENTORY_KEY_SIZE];
+    snprintf(key, sizeof key, "%s/%.63s", volume->uuid, guest);
+    const json_t *record = agent->zones ? json_object_get(agent->zones->reviews, key) : NULL;
+    return json_is_true(json_object_get(record, "files")) ? json_text(record, "why") : NULL;
+}
+
+void
+review_add_alarms(struct zones *zones, json_t *status)
+{
+    const struct inventory_table *table = inventory_known(zones->agent->inventory);
+    const char *key;
+    json_t *record;
+    json_object_foreach(zones->reviews, key, record)
+        if (json_object_get(record, "why"))
+            alarm_raise(status, ALARM_POLICY_REFUSES, inventory_subject(table, json_text(record, "volume"), json_text(record, "guest")), "which", zones->agent->host.name, "why", json_text(record, "why"));
+}
+
+void
+review_close(struct zones *zones)
+{
+    json_decref(zones->reviews);
+    json_decref(zones->reading);
+    json_decref(zones->basis);
+}
