@@ -7,6 +7,7 @@ arguments=("$@")
 names=()
 BENCH_DATA=${BENCH_DIR:-/var/tmp}
 rounds='' seconds=2 size_mib=1024 quick=0 json='' picture='' profile=fast kills=5
+baseline='' cross_check=0
 
 usage() {
     cat <<'HELP'
@@ -35,6 +36,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   console   the browser console with 640 guests: its first page, and a change on screen (only when named)
   migration downtime of 30 live migrations, beside bare QEMU (only when named)
   failover_many  the same as failover, with 64 guests running and 640 defined (only when named)
+  trips     LUN commands and sequential round trips of start, stop, snapshot, migration and failover (only when named)
   web       memory of botella-web and failover time with 50 clients (only when named)
   failover  hosts that die in a lab, until their guest runs elsewhere (only when named)
 
@@ -43,6 +45,8 @@ Options:
   --quick      one short round with small files: shows that it runs, not how fast
   --profile P  failover: fast or safe (fast)
   --kills N    failover: so many hosts die (5)
+  --baseline DIR  trips: also measure the build in DIR
+  --cross-check   trips: also derive the round trips from the time that 10 ms more per command cost
   --json FILE  all figures as JSON ("-": there instead of tables)
   --picture FILE  data: its ratios as an SVG
 
@@ -54,6 +58,8 @@ while (($#)); do
     case $1 in
     --rounds) rounds=${2:-}; shift; [[ $rounds =~ ^[1-9][0-9]*$ ]] || { echo "bench: --rounds takes a number" >&2; exit 2; } ;;
     --quick) quick=1 seconds=1 size_mib=256 ;;
+    --baseline) baseline=${2:-}; shift ;;
+    --cross-check) cross_check=1 ;;
     --json) json=${2:-}; shift ;;
     --picture) picture=${2:-}; shift ;;
     -h | --help) usage; exit 0 ;;

@@ -37,6 +37,7 @@ include tests/hosts/local.mk
 include tests/web/local.mk
 include tests/console/local.mk
 include tests/sim/local.mk
+include tests/trips/local.mk
 include tests/lab/local.mk
 include tests/model-based/local.mk
 include tests/models/local.mk
