@@ -284,6 +284,9 @@ check_guest(const struct subject *subject)
     }
     if (error == BOT_EZONE)
         return; /* its paths may lead into another zone */
+    const char *refused = zones_refused_files(guests->agent, subject->volume, conf->name);
+    if (refused && purpose == FIT_FAILOVER)
+        fit_add_reason(subject->reasons, "zone", BOT_EZONE, "%s", refused);
     error = guests_zone(guests, mount_point, conf, &zone, why, sizeof why);
     if (error)
         fit_add_reason(subject->reasons, "disk", error, "%s", why);
