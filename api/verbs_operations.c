@@ -30,7 +30,10 @@ const struct api_verb api_operations_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_OFFLINE,
         .flags = API_MUTATES,
-        .params = { CLIENT_SWITCH("unmount", "then unmount its volumes") },
+        .params = {
+            CLIENT_SWITCH("unmount", "then unmount its volumes"),
+            CLIENT_OPTION("timeout", "TIME", "finish within TIME, such as 24min (default: none)"),
+        },
         .result = OBJECT(
             KEY("host", "name of this host", STRING),
             KEY("migrated", "number of guests migrated", INTEGER),

@@ -145,6 +145,8 @@ guest_to_json(const struct guest *guest, bool full)
         return NULL;
     if (guest->why[0])
         (void)json_object_set_new(json, "why", rpc_json_text(guest->why));
+    if (machine->qemu)
+        (void)json_object_set_new(json, "shutdown_timeout_ms", json_integer(machine->shutdown_ms));
     if (!full)
         return json;
     CLEANUP_FREE struct guest_conf *effective = effective_conf(guest, conf);

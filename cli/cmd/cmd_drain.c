@@ -7,6 +7,10 @@
  *      {"was_in_maintenance": false, "guests": [{"guest": NAME, "volume": UUID, "uuid": UUID}]}
  *
  * An older version's record has no "uuid", and is matched by name.
+ *
+ * With --timeout, its phases are planned backwards from the deadline:
+ *
+ *      migrate | shut down: the longest shutdown.timeout, at most half | stop, unmount
  */
 #include "cli/cmd/cmd_operations.h"
 
@@ -15,19 +19,25 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "cli/cmd/volumes_here.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/timerfd.h>
 
 #define POLL_MS 500
 #define CALL_MS 60000
 #define PAGE 500
 #define EVACUATIONS 3
 #define RETRY_PAUSE_MS 5000
-#define RETRY_WITHIN_MS (3 * 60000ULL) /* SHUTDOWN_MS must still fit into the unit's timeout */
-#define SHUTDOWN_MS (20 * 60000ULL)
+#define CANCEL_MS 15000             /* for a cancelled migration to end */
+#define FINISH_MS UINT64_C(120000)  /* to stop guests and unmount; at most a third of the time */
+#define SHUTDOWN_MS (20 * 60000ULL) /* for a guest whose shutdown.timeout is not reported */
+#define TIMEOUT_MIN_MS 10000
+#define TIMEOUT_MAX_MS (7 * 86400000ULL)
+#define NEVER UINT64_MAX
 #define VOLUMES_MS (60 * 60000ULL) /* after a power failure, the array may come up last */
 #define MISSING_POLLS 60           /* until a guest that is not on its volume counts as deleted */
 
@@ -35,9 +45,18 @@ struct drain {
     struct command *command;
     struct host host;
     char path[HOST_PATH_SIZE + 32], socket[HOST_PATH_SIZE + 32];
-    json_t *record; /* NULL: the host is not drained */
-    json_t *status; /* for its volumes; older than the list of guests */
+    json_t *record;                         /* NULL: the host is not drained */
+    json_t *status;                         /* for its volumes; older than the list of guests */
+    uint64_t shut_down_ms, stop_ms, end_ms; /* when each phase begins at the latest, or NEVER */
 };
+
+/* The timeout of a call that must end by 'until_ms'; never 0, which means none. */
+static uint64_t
+time_until(uint64_t until_ms, uint64_t most_ms)
+{
+    uint64_t now_ms = clock_now_ms();
+    return until_ms > now_ms ? MIN_OF(until_ms - now_ms, most_ms) : 1;
+}
 
 static int
 save(const struct drain *drain)
@@ -48,15 +67,70 @@ save(const struct drain *drain)
                  : 0;
 }
 
+struct bounded_call {
+    struct rpc_client *client;
+    struct rpc_client_hooks shown;
+};
+
+static void
+on_progress(void *data, json_t *progress)
+{
+    const struct bounded_call *call = data;
+    call->shown.progress(call->shown.data, progress);
+}
+
+static void
+on_deadline(void *data)
+{
+    rpc_client_abort(((struct bounded_call *)data)->client);
+}
+
+/* A call whose failure is only a warning.  Unlike that of other calls, its timeout does not grow
+ * while the array is slow: systemd's does not either.  'ret_result' may be NULL. */
+static int
+try_call(const struct drain *drain, const char *verb, json_t *args, uint64_t timeout_ms,
+         json_t **ret_result)
+{
+    struct bounded_call call = { .shown = command_hooks(drain->command) };
+    const struct itimerspec when = {
+        .it_value = { (time_t)(timeout_ms / 1000), (long)(timeout_ms % 1000 * NS_PER_MS) },
+    };
+    CLEANUP_CLOSE int timer = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC);
+    const struct rpc_client_hooks hooks = {
+        .progress = on_progress,
+        .ready = on_deadline,
+        .fd = timer,
+        .data = &call,
+    };
+    json_t *result = NULL;
+    int error = timer < 0 || timerfd_settime(timer, 0, &when, NULL)
+                    ? -errno
+                    : rpc_client_open(drain->socket, &call.client);
+    if (error) {
+        json_decref(args);
+        return error;
+    }
+    error = rpc_client_call(call.client, verb, args, timeout_ms, &hooks, &result);
+    command_end_progress(drain->command);
+    if (error && error != BOT_EUNKNOWN)
+        fprintf(stderr, "%s\n", rpc_client_message(call.client));
+    rpc_client_close(call.client);
+    if (ret_result)
+        *ret_result = result;
+    else
+        json_decref(result);
+    return error;
+}
+
 /* Returns NULL if botellad does not answer. */
 static json_t *
 list_guests(const struct drain *drain)
 {
-    json_t *guests = json_array(), *page;
+    json_t *guests = json_array(), *page = NULL;
     for (size_t count = PAGE; count == PAGE; json_decref(page)) {
         json_t *args = json_pack("{s:i, s:i}", "offset", (int)json_array_size(guests), "limit",
                                  PAGE);
-        if (command_ask_socket(drain->command, drain->socket, "guest.list", args, CALL_MS, &page)) {
+        if (try_call(drain, "guest.list", args, time_until(drain->end_ms, CALL_MS), &page)) {
             json_decref(guests);
             return NULL;
         }
@@ -87,23 +161,15 @@ reference_to(const json_t *guest)
 }
 
 static bool
-is_off(const json_t *guest)
+is_in_state(const json_t *guest, const char *state)
 {
-    const char *state = json_text(guest, "state");
-    return strcmp(state, "stopped") == 0 || strcmp(state, "crashed") == 0;
+    return strcmp(json_text(guest, "state"), state) == 0;
 }
 
-/* Returns references to the guests that run here. */
-static json_t *
-guests_here(const struct drain *drain)
+static bool
+is_off(const json_t *guest)
 {
-    json_t *guests = list_guests(drain), *here = json_array(), *guest;
-    size_t i;
-    json_array_foreach(guests, i, guest)
-        if (json_is_true(json_object_get(guest, "held")) && !is_off(guest))
-            json_array_append_new(here, reference_to(guest));
-    json_decref(guests);
-    return here;
+    return is_in_state(guest, "stopped") || is_in_state(guest, "crashed");
 }
 
 static int
@@ -117,6 +183,33 @@ call(const struct drain *drain, const char *verb, json_t *args)
 
 /* --- drain ------------------------------------------------------------------------------------ */
 
+static bool
+runs_here(const json_t *guest)
+{
+    return json_is_true(json_object_get(guest, "held")) && !is_off(guest);
+}
+
+static bool
+is_among(const json_t *references, const json_t *guest)
+{
+    json_t *wanted = reference_to(guest);
+    bool found = false;
+    for (size_t i = 0; !found && i < json_array_size(references); i++)
+        found = json_equal(json_array_get(references, i), wanted);
+    json_decref(wanted);
+    return found;
+}
+
+/* Starts a task without waiting for it. */
+static int
+order(const struct drain *drain, const char *verb, json_t *args, const char *option)
+{
+    json_object_set_new(args, "no_wait", json_true());
+    if (option)
+        json_object_set_new(args, option, json_true());
+    return try_call(drain, verb, args, time_until(drain->end_ms, CANCEL_MS), NULL);
+}
+
 /* Whether a guest that is still here has a destination. */
 static bool
 can_migrate_more(const struct drain *drain)
@@ -124,64 +217,120 @@ can_migrate_more(const struct drain *drain)
     json_t *plan = NULL, *move;
     size_t i;
     bool can = false;
-    (void)command_call(drain->command, "host.evacuate",
-                       json_pack("{s:s, s:b}", "host", drain->host.name, "dry_run", true), &plan);
+    (void)try_call(drain, "host.evacuate",
+                   json_pack("{s:s, s:b}", "host", drain->host.name, "dry_run", true),
+                   time_until(drain->shut_down_ms, CALL_MS), &plan);
     json_array_foreach(plan, i, move)
         can = can || json_is_string(json_object_get(move, "to"));
     json_decref(plan);
     return can;
 }
 
-/* Adds to '*migrated'.  Returns false if no evacuation has returned a result. */
-static bool
-evacuate(const struct drain *drain, size_t *migrated)
+/* Also one that somebody else has started. */
+static void
+cancel_evacuation(const struct drain *drain)
 {
-    uint64_t until_ms = clock_now_ms() + RETRY_WITHIN_MS;
-    for (unsigned round = 1;; round++) {
-        json_t *result = NULL;
+    json_t *list = NULL, *task;
+    size_t i;
+    (void)try_call(drain, "task.list", json_pack("{s:b}", "running", true),
+                   time_until(drain->stop_ms, CANCEL_MS), &list);
+    json_array_foreach(json_object_get(list, "tasks"), i, task)
+        if (strcmp(json_text(task, "call"), "host.evacuate") == 0 &&
+            strcmp(json_text(task, "host"), drain->host.name) == 0)
+            (void)order(drain, "task.cancel", json_pack("{s:s}", "task", json_text(task, "id")),
+                        NULL);
+    json_decref(list);
+}
+
+/* Returns whether the host is known to be in maintenance. */
+static bool
+evacuate(const struct drain *drain)
+{
+    bool begun = false;
+    for (unsigned round = 1; clock_now_ms() < drain->shut_down_ms;) {
+        json_t *result = NULL, *left;
         const char *why;
-        if (command_call(drain->command, "host.evacuate",
-                         json_pack("{s:s}", "host", drain->host.name), &result))
-            return round > 1;
-        *migrated += json_array_size(json_object_get(result, "moved"));
-        bool failed = api_incomplete(result, &why) == BOT_EPEER; /* not: cancelled */
-        json_t *left;
         size_t i;
+        int error = try_call(drain, "host.evacuate", json_pack("{s:s}", "host", drain->host.name),
+                             time_until(drain->shut_down_ms, TIMEOUT_MAX_MS), &result);
+        begun = begun || !error || error == -EBUSY || drain->command->task[0];
+        bool failed = !error && api_incomplete(result, &why) == BOT_EPEER; /* not: cancelled */
         json_array_foreach(json_object_get(result, "left"), i, left)
             fprintf(stderr, "%s: not migrated: %s\n", json_text(left, "guest"),
                     json_text(left, "why"));
         json_decref(result);
-        if (!failed || round == EVACUATIONS || clock_now_ms() > until_ms ||
-            !can_migrate_more(drain))
-            return true;
-        fprintf(stderr, "Retrying the evacuation (attempt %u of %d)\n", round + 1, EVACUATIONS);
-        clock_sleep_ms(RETRY_PAUSE_MS);
+        /* -EBUSY: an evacuation is running, perhaps this one after a restart of botellad. */
+        if (error != -EBUSY && clock_now_ms() + POLL_MS < drain->shut_down_ms) {
+            if (round == EVACUATIONS || !(error || (failed && can_migrate_more(drain))))
+                return begun;
+            fprintf(stderr, "Retrying the evacuation (attempt %u of %d)\n", ++round, EVACUATIONS);
+        }
+        clock_sleep_ms(time_until(drain->shut_down_ms, RETRY_PAUSE_MS));
     }
+    fprintf(stderr, "Cancelling the evacuation: the remaining time is needed for shutdowns\n");
+    cancel_evacuation(drain);
+    return begun;
 }
 
-/* All at once.  Each is stopped after its shutdown.timeout. */
+/* Takes a guest that runs here one step towards being off.  'asked' has those that were told to
+ * shut down.  Returns an exit code. */
 static int
-shut_down(struct drain *drain, const json_t *guests)
+bring_down(struct drain *drain, const json_t *guest, json_t *asked)
 {
-    json_t *guest;
-    size_t i, left;
-    json_array_extend(json_object_get(drain->record, "guests"), (json_t *)guests);
-    int code = save(drain);
-    json_array_foreach(guests, i, guest) {
-        json_t *args = json_pack("{s:b, s:b}", "force", true, "no_wait", true);
-        json_object_update(args, guest);
-        fprintf(stderr, "%s: shutting down\n", json_text(guest, "guest"));
-        if (call(drain, "guest.shutdown", args)) /* a paused one, for example */
-            (void)call(drain, "guest.stop", json_incref(guest));
+    const char *name = json_text(guest, "name");
+    bool first = !is_among(asked, guest);
+    int code = 0;
+    if (is_in_state(guest, "migrating")) {
+        (void)order(drain, "guest.migrate", reference_to(guest), "cancel");
+        return 0;
     }
-    for (uint64_t until_ms = clock_now_ms() + SHUTDOWN_MS;; clock_sleep_ms(POLL_MS)) {
-        json_t *here = guests_here(drain);
-        left = json_array_size(here);
-        json_decref(here);
-        if (!left || clock_now_ms() > until_ms)
-            break;
+    if (first) {
+        json_array_append_new(asked, reference_to(guest));
+        json_array_append_new(json_object_get(drain->record, "guests"), reference_to(guest));
+        code = save(drain);
+        fprintf(stderr, "%s: shutting down\n", name);
     }
-    return left ? command_fail(drain->command, -EBUSY, "%zu guests still run here", left) : code;
+    if (is_in_state(guest, "stopping") || is_in_state(guest, "releasing"))
+        return code;
+    if (clock_now_ms() >= drain->stop_ms) {
+        fprintf(stderr, "%s: stopping it, as the drain's time is running out\n", name);
+        (void)order(drain, "guest.stop", reference_to(guest), NULL);
+    } else if (first || is_in_state(guest, "running") || is_in_state(guest, "paused")) {
+        (void)order(drain, "guest.shutdown", reference_to(guest), "force");
+    }
+    return code;
+}
+
+/* All at once.  Counts in 'result' which guests of 'before' now run elsewhere. */
+static int
+shut_down(struct drain *drain, const json_t *before, json_t *result)
+{
+    json_t *asked = json_object_get(result, "shut_down");
+    size_t left = 0;
+    int code = 0;
+    for (; clock_now_ms() < drain->end_ms; clock_sleep_ms(POLL_MS)) {
+        json_t *guests = list_guests(drain), *guest;
+        json_int_t migrated = 0;
+        size_t i;
+        if (!guests) /* no answer does not mean no guests */
+            continue;
+        left = 0;
+        json_array_foreach(guests, i, guest) {
+            left += runs_here(guest);
+            if (runs_here(guest))
+                code = bring_down(drain, guest, asked) ? EXIT_FAILED : code;
+            else if (!is_off(guest) && is_among(before, guest) && !is_among(asked, guest))
+                migrated++;
+        }
+        json_decref(guests);
+        json_object_set_new(result, "migrated", json_integer(migrated));
+        if (!left)
+            return code;
+    }
+    if (left)
+        return command_fail(drain->command, -EBUSY, "%zu guests still run here", left);
+    return command_fail(drain->command, -ETIMEDOUT,
+                        "botellad does not respond; guests may still run here");
 }
 
 static int
@@ -191,9 +340,14 @@ unmount_all(const struct drain *drain)
     size_t i;
     int code = 0;
     json_array_foreach(volumes, i, volume) {
-        const char *const argv[] = { "umount", json_text(volume, "mount_point"), NULL };
+        /* A volume that hangs must leave time for the others. */
+        uint64_t ms = time_until(drain->end_ms, TIMEOUT_MAX_MS) / (json_array_size(volumes) - i);
+        char seconds[24];
+        snprintf(seconds, sizeof seconds, "%llu", (unsigned long long)ms / 1000 + 1);
+        const char *path = json_text(volume, "mount_point");
+        const char *const argv[] = { "timeout", "-sKILL", seconds, "umount", path, NULL };
         if (!run_program(argv, STDERR_FILENO))
-            code = command_fail(drain->command, -EBUSY, "cannot unmount %s", argv[1]);
+            code = command_fail(drain->command, -EBUSY, "cannot unmount %s", path);
     }
     json_decref(volumes);
     if (!code && drain->command->incomplete)
@@ -210,11 +364,40 @@ show_drained(const json_t *result)
            json_array_size(json_object_get(result, "shut_down")));
 }
 
+/* Adds the guests that run here to 'here'.  Returns the time that their shutdown may need, or 0 if
+ * botellad does not answer. */
+static uint64_t
+survey(const struct drain *drain, json_t *here)
+{
+    uint64_t longest_ms = 0, until_ms = clock_now_ms() + RETRY_PAUSE_MS;
+    json_t *guests = list_guests(drain), *guest;
+    size_t i;
+    while (!guests && clock_now_ms() < until_ms) {
+        clock_sleep_ms(POLL_MS); /* it may be restarting */
+        guests = list_guests(drain);
+    }
+    if (!guests)
+        return 0;
+    json_array_foreach(guests, i, guest) {
+        if (!runs_here(guest))
+            continue;
+        uint64_t ms = (uint64_t)json_number(guest, "shutdown_timeout_ms");
+        ms = ms ? ms : SHUTDOWN_MS;
+        longest_ms = MAX_OF(longest_ms, ms);
+        json_array_append_new(here, reference_to(guest));
+    }
+    json_decref(guests);
+    return longest_ms + CANCEL_MS;
+}
+
 static int
-drain_host(struct drain *drain)
+empty_host(struct drain *drain, json_t *here, json_t *result)
 {
     char mark[HOST_PATH_SIZE + 32];
-    size_t migrated = 0;
+    uint64_t needed_ms = survey(drain, here);
+    if (!needed_ms)
+        return command_fail(drain->command, -ECONNREFUSED,
+                            "botellad does not respond; try: systemctl start botellad");
     host_path(drain->host.state_dir, "maintenance", mark, sizeof mark);
     if (!drain->record)
         drain->record = json_pack("{s:b, s:[]}", "was_in_maintenance", access(mark, F_OK) == 0,
@@ -222,14 +405,37 @@ drain_host(struct drain *drain)
     int code = save(drain);
     if (code)
         return code;
+    drain->shut_down_ms = drain->stop_ms - time_until(drain->stop_ms, 2 * needed_ms) / 2;
     /* Whatever goes wrong here, the guests that stay are shut down. */
-    bool evacuated = evacuate(drain, &migrated);
-    json_t *left = guests_here(drain);
-    json_t *result = json_pack("{s:s, s:i, s:o}", "host", drain->host.name, "migrated",
-                               (int)migrated, "shut_down", left);
-    code = evacuated || json_array_size(left) ? shut_down(drain, left) : EXIT_FAILED;
+    bool in_maintenance = evacuate(drain);
+    if (drain->end_ms == NEVER)
+        drain->end_ms = clock_now_ms() + needed_ms + SHUTDOWN_MS;
+    code = shut_down(drain, here, result);
     if (!code && command_has(drain->command, "unmount"))
         code = unmount_all(drain);
+    if (!code && !in_maintenance)
+        code = command_fail(drain->command, BOT_EPEER, "host %s could not be put into maintenance",
+                            drain->host.name);
+    return code;
+}
+
+static int
+drain_host(struct drain *drain)
+{
+    const char *timeout = command_option(drain->command, "timeout");
+    if (timeout) {
+        uint64_t ms;
+        if (text_time(timeout, &ms) || ms < TIMEOUT_MIN_MS || ms > TIMEOUT_MAX_MS)
+            return command_fail(drain->command, -EINVAL,
+                                "--timeout needs a time from 10s to 168h, such as 24min");
+        drain->end_ms = clock_now_ms() + ms;
+        drain->stop_ms = drain->end_ms - MIN_OF(ms / 3, FINISH_MS);
+    }
+    json_t *here = json_array();
+    json_t *result = json_pack("{s:s, s:i, s:[]}", "host", drain->host.name, "migrated", 0,
+                               "shut_down");
+    int code = empty_host(drain, here, result);
+    json_decref(here);
     if (!code)
         return command_show(drain->command, result, show_drained);
     json_decref(result);
@@ -371,7 +577,7 @@ undrain_host(struct drain *drain)
 static int
 with_record(struct command *command, int (*action)(struct drain *drain))
 {
-    struct drain drain = { .command = command };
+    struct drain drain = { .command = command, .stop_ms = NEVER, .end_ms = NEVER };
     if (geteuid() != 0)
         return command_fail(command, -EACCES, "only root can do this; use botella evacuate");
     int code = command_host(command, &drain.host);

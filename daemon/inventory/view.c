@@ -224,6 +224,7 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     copy(view, "memory_bytes", running, facts, json_integer(0));
     copy(view, "cpus", running, facts, json_integer(0));
     copy(view, "paused_by", running, NULL, json_array());
+    copy(view, "shutdown_timeout_ms", running, NULL, NULL);
     copy(view, "tags", facts, NULL, json_string(""));
     copy(view, "owner", facts, NULL, NULL);
     copy(view, "template", facts, NULL, NULL);

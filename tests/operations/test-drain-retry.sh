@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# A drain retries a failed migration before it shuts the guest down.
+# A drain retries a failed migration before it shuts the guest down, and keeps its deadline.
 set -euo pipefail
 # shellcheck source=tests/migration/hosts.sh
 source "$(dirname "$0")/../migration/hosts.sh"
@@ -25,3 +25,26 @@ block h1 reject
 on h2 host drain --json >"$dir/last.out" 2>"$dir/drain.err" || fail "drain: $(<"$dir/drain.err")"
 result '.migrated == 0 and (.shut_down | map(.guest)) == ["a"]'
 [[ $(grep -c "^a: not migrated" "$dir/drain.err") == 3 ]] || fail "attempts: $(<"$dir/drain.err")"
+
+echo "# a migration that cannot finish is cancelled, and a guest that stays on is stopped"
+unblock
+expect 0 "" on h2 host undrain
+make_guest h2 slow migrate.bandwidth=1K migrate.max-downtime=1ms shutdown.timeout=1h
+expect 2 "needs a time" on h2 host drain --timeout soon
+expect 0 "" on h2 evacuate h2 --no-wait # the drain takes over from it
+wait_until runs_on h1 a
+on h2 host drain --timeout 30s --unmount --json >"$dir/last.out" 2>"$dir/drain.err" ||
+    fail "drain: $(<"$dir/drain.err")"
+result '(.shut_down | map(.guest)) == ["slow"]'
+[[ $(<"$dir/drain.err") == *Cancelling*"slow: shutting down"*"slow: stopping it"* ]] ||
+    fail "steps: $(<"$dir/drain.err")"
+! mountpoint -q "$dir/h2/here" || fail "the volume is still mounted"
+expect 0 "" on h2 tasks --json
+result 'any(.tasks[]; .call == "guest.shutdown" and .target == "slow")'
+expect 0 "" on h1 list --json
+result 'any(.[]; .name == "a" and .shutdown_timeout_ms == 1000)'
+
+echo "# without botellad, the host does not count as drained"
+kill_hard h1
+expect 1 "botellad does not respond" on h1 host drain --timeout 10s --unmount
+mountpoint -q "$dir/h1/here" || fail "the volume of a running guest was unmounted"
