@@ -79,7 +79,7 @@ ask_host(const struct ask *ask, json_t **ret_result, struct conf_error *why)
     struct asking asking = { .ask = ask, .args = ask->args, .why = why };
     struct tls_credentials *credentials = NULL;
     struct tls_stream *stream;
-    int fd = -1, error = tls_credentials_stranger(&credentials);
+    int fd = -1, error = ask->pki_folder ? tls_credentials_open(ask->pki_folder, &credentials) : tls_credentials_stranger(&credentials);
     why->text[0] = '\0';
     asking.loop = qb_loop_create();
     if (!error && !asking.loop)

@@ -12,6 +12,7 @@ struct ask {
     const char *address;            /* numeric */
     uint16_t port;
     const char *pin;                /* fingerprint of the CA */
+    const char *pki_folder;         /* instead of 'pin': call with the certificate that a join has stored there */
     const char *verb;
     json_t *args;                   /* taken over */
     uint64_t timeout_ms;

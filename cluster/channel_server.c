@@ -101,7 +101,7 @@ judge(const struct channel *channel, const struct tls_peer *who)
         if (!channel->config.stranger_verbs || !channel->config.strangers_welcome ||
             !channel->config.strangers_welcome(channel->config.data))
             return "it has no certificate, and no join token is outstanding";
-        return count_callers(channel, true) < CHANNEL_STRANGERS_MAX ? NULL : "too many connections without a certificate";
+        return NULL;
     }
     if (roster_is_removed(channel->config.host->roster, who->identity.uuid))
         return "it was removed from the cluster";
@@ -127,6 +127,12 @@ caller_ready(void *data, struct tls_stream *stream, const struct tls_peer *who)
     if (why) {
         log_note("refused host %s: %s", who->stranger ? "(unknown)" : who->identity.name, why);
         tls_refuse(stream);
+        caller_free(caller);
+        return;
+    }
+    if (who->stranger && count_callers(channel, true) >= CHANNEL_STRANGERS_MAX) {
+        log_note("closed a connection: too many connections without a certificate");
+        tls_close(stream);              /* without an alert, so that `botella join` tries again */
         caller_free(caller);
         return;
     }

@@ -23,6 +23,7 @@ struct ring {
     bool busy, again;               /* a look is under way; another one was asked for meanwhile */
     enum ring_state state;
     unsigned tries;
+    uint64_t loaded;                /* the last generation of the roster that corosync was seen to have */
     int written;                    /* how writing corosync.conf went last */
 };
 
@@ -32,6 +33,7 @@ struct look {
     struct roster *roster;          /* a copy */
     enum ring_state state;
     int error;                      /* of the reload */
+    bool loaded;                    /* corosync has this roster now */
 };
 
 /* ---- on the worker's thread ---- */
@@ -107,9 +109,12 @@ look_work(void *arg)
     if (cmap_initialize(&map) != CS_OK)
         return;                     /* it stays unknown */
     look->state = is_foreign(map, look->roster) ? RING_FOREIGN : compare(map, look->roster);
-    (void)cmap_finalize(map);
-    if (look->state == RING_DIFFERS)
+    look->loaded = look->state == RING_AGREES;
+    if (look->state == RING_DIFFERS) {
         look->error = reload();
+        look->loaded = compare(map, look->roster) == RING_AGREES;
+    }
+    (void)cmap_finalize(map);
 }
 
 static void
@@ -147,6 +152,8 @@ look_done(void *arg)
     struct ring *ring = look->ring;
     ring->busy = false;
     ring->state = look->state;
+    if (look->loaded)
+        ring->loaded = look->roster->generation;
     ring->tries = look->state == RING_DIFFERS ? ring->tries + 1 : 0;
     bool again = ring->again;
     ring->again = false;
@@ -214,6 +221,12 @@ ring_state(const struct ring *ring, unsigned *ret_tries)
     if (ret_tries)
         *ret_tries = ring->tries;
     return ring->state;
+}
+
+bool
+ring_is_current(const struct ring *ring)
+{
+    return ring->loaded == ring->config.host->roster->generation;
 }
 
 int

@@ -21,6 +21,7 @@
 #define RING_AGAIN_MS      1000u    /* the first look after a reload; twice that after the next, ... */
 #define RING_AGAIN_MAX_MS  60000u
 #define RING_TRIES_ALARM   3        /* reloads without effect that an administrator must be told of */
+#define RING_RELOAD_MS     60000u   /* a joining host waits so long for the members to load its address */
 
 struct ring;
 
@@ -50,5 +51,7 @@ void ring_look(struct ring *ring);
 
 /* What the last look has found.  '*ret_tries' (may be NULL): reloads that have had no effect so far. */
 enum ring_state ring_state(const struct ring *ring, unsigned *ret_tries);
+/* Whether the running corosync was seen to have the nodes of the present roster. */
+bool ring_is_current(const struct ring *ring);
 
 #endif

@@ -28,13 +28,10 @@ cluster_start() {
     cluster_start_botellad "$1"
 }
 
-# cluster_ring_has HOST COUNT: whether its corosync has that many members.
+# cluster_ring_has HOST COUNT: whether it sees that many hosts in corosync's ring.
 cluster_ring_has() {
-    [[ $(lab_on "$1" timeout 5 corosync-cmapctl 2>/dev/null | grep -c '^runtime.members.*status.*joined') == "$2" ]]
+    [[ $(lab_on "$1" botella status --json 2>/dev/null | jq '[.hosts[] | select(.in_ring)] | length') == "$2" ]]
 }
-
-# cluster_is_configured HOST COUNT: whether its corosync.conf has that many nodes.
-cluster_is_configured() { [[ $(grep -c nodeid "$LAB_DIR/$1/etc-corosync/corosync.conf") == "$2" ]]; }
 
 cluster_start_botellad() {
     local host=$1 dir=$LAB_DIR/$1
@@ -54,12 +51,17 @@ cluster_zone() { cat "$LAB_DIR/$1/zone" 2>/dev/null || echo intranet; }
 
 cluster_address() { echo "$LAN_PREFIX.$((10 + ${1#h}))"; }
 
+# cluster_join HOST TOKEN
+cluster_join() {
+    lab_on "$1" botella join - --name "$1" --address "$(cluster_address "$1")" <<<"$2" >"$LAB_DIR/$1/log/join.log" 2>&1 ||
+        lab_die "botella join failed on $1: $(cat "$LAB_DIR/$1/log/join.log")"
+    cluster_start "$1"
+}
+
 # The first host makes the cluster, the others join with a token each; the last one of several is the standby
 # if it is in the first one's zone.
 cluster_start_all() {
-    local hosts host token last standby start=cluster_start
-    # Corosyncs with different node lists flood each other with join messages, and many of them on few cores never catch up.
-    ! cluster_is_large || start=cluster_start_botellad
+    local hosts host token last standby
     mapfile -t hosts < <(lab_hosts)
     last=${hosts[-1]}
     lab_say "cluster: ${hosts[*]}"
@@ -67,19 +69,16 @@ cluster_start_all() {
     lab_on "${hosts[0]}" botella init lab --name "${hosts[0]}" --address "$(cluster_address "${hosts[0]}")" \
         --zone "$(cluster_zone "${hosts[0]}")" --profile "$(cat "$LAB_DIR/profile")" >"$LAB_DIR/${hosts[0]}/log/init.log" 2>&1 ||
         lab_die "botella init failed: $(cat "$LAB_DIR/${hosts[0]}/log/init.log")"
-    $start "${hosts[0]}"
+    cluster_start "${hosts[0]}"
+    lab_wait 30 "corosync on ${hosts[0]}" cluster_ring_has "${hosts[0]}" 1
     for host in "${hosts[@]:1}"; do
         [[ $host != "$last" || ,$(cluster_zone "$host"), != *,"$(cluster_zone "${hosts[0]}")",* ]] || standby=(--standby)
         token=$(lab_on "${hosts[0]}" botella join --token --zone "$(cluster_zone "$host")" "${standby[@]}" 2>"$LAB_DIR/$host/log/join.log") ||
             lab_die "botella join --token failed: $(cat "$LAB_DIR/$host/log/join.log")"
-        lab_on "$host" botella join - --name "$host" --address "$(cluster_address "$host")" <<<"$token" \
-            >"$LAB_DIR/$host/log/join.log" 2>&1 || lab_die "botella join failed on $host: $(cat "$LAB_DIR/$host/log/join.log")"
-        $start "$host"
+        cluster_join "$host" "$token"
     done
     lab_wait 30 "the hosts to see each other" cluster_is_whole "${hosts[@]}"
     cluster_is_large || return 0
-    for host in "${hosts[@]}"; do lab_wait 30 "corosync.conf on $host" cluster_is_configured "$host" ${#hosts[@]}; done
-    for host in "${hosts[@]}"; do cluster_start_corosync "$host"; done
     lab_wait 60 "corosync's ring" cluster_ring_has "$last" ${#hosts[@]}
 }
 

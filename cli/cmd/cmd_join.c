@@ -16,11 +16,13 @@
 #include "cluster/ask.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/ping.h"
+#include "cluster/ring.h"
 #include "cluster/token.h"
 #include "hypervisor/qemu/qemu_user.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <gnutls/crypto.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -33,6 +35,8 @@
 
 #define JOIN_TIMEOUT_MS 15000
 #define AGENT_WAIT_MS   10000
+#define QUEUE_POLL_MS   500     /* and up to twice that on top, so that waiting hosts do not ask together */
+#define RELOAD_POLL_MS  200
 
 static void
 new_uuid(char to[ROSTER_UUID_SIZE])
@@ -385,6 +389,72 @@ read_token(struct command *command, struct token *token)
     return 0;
 }
 
+/* As ask_host(), but waits while other hosts join.  Repeating it is safe: a token admits one host. */
+static int
+ask_in_turn(const struct ask *ask, json_t **ret_package, struct conf_error *why)
+{
+    char ahead[ROSTER_NAME_SIZE] = "";
+    for (uint64_t answered_ms = clock_now_ms();;) {
+        json_incref(ask->args);
+        int error = ask_host(ask, ret_package, why);
+        const char *other = error ? NULL : rpc_args_text(*ret_package, "wait_for");
+        bool dropped = error == BOT_EUNKNOWN || error == -ECONNRESET || error == -EPIPE;        /* too many ask at once */
+        if (other) {
+            if (strcmp(ahead, other))
+                fprintf(stderr, "Waiting for host %s to start corosync and botellad: hosts join one at a time.\n", other);
+            text_copy(ahead, other);
+            json_decref(*ret_package);
+            answered_ms = clock_now_ms();
+        } else if (!dropped || clock_now_ms() - answered_ms >= JOIN_TIMEOUT_MS) {
+            json_decref(ask->args);
+            return error;
+        }
+        uint16_t jitter = 0;
+        (void)gnutls_rnd(GNUTLS_RND_NONCE, &jitter, sizeof jitter);
+        clock_sleep_ms(QUEUE_POLL_MS + jitter % (2u * QUEUE_POLL_MS));
+    }
+}
+
+/* Whether the corosync of 'member' has this host in its node list.  Versions before 0.3.0 report only their roster. */
+static bool
+knows_us(const struct host *host, const struct roster_host *member)
+{
+    char pki[HOST_PATH_SIZE + 16];
+    struct conf_error why;
+    json_t *answer;
+    const json_int_t generation = (json_int_t)host->roster->generation;
+    const struct ask ask = {
+        .address = member->address[0], .port = host->roster->port, .pki_folder = host_path(host->conf_dir, "pki", pki, sizeof pki),
+        .verb = "roster.hello", .args = json_pack("{s:I}", "generation", generation), .timeout_ms = AGENT_WAIT_MS,
+    };
+    if (ask_host(&ask, &answer, &why))
+        return false;
+    bool knows = json_integer_value(json_object_get(answer, "generation")) >= generation && !json_is_true(json_object_get(answer, "reloading"));
+    json_decref(answer);
+    return knows;
+}
+
+/* A corosync that only some members know keeps all of them from forming a ring. */
+static void
+await_members(const struct host *host, const json_t *members)
+{
+    uint64_t until_ms = clock_now_ms() + RING_RELOAD_MS;
+    for (size_t i = 0; host->corosync_dir[0] && i < json_array_size(members); i++) {
+        const char *name = json_string_value(json_array_get(members, i));
+        const struct roster_host *member = name ? roster_find(host->roster, name) : NULL;
+        for (unsigned tries = 0; member && !knows_us(host, member); tries++) {
+            if (clock_now_ms() >= until_ms) {
+                fprintf(stderr, "Warning: host %s has not confirmed the new node list. If this host does not enter the ring, check "
+                        "the firewall, and restart corosync on %s.\n", name, name);
+                return;
+            }
+            if (tries == 2)
+                fprintf(stderr, "Waiting for corosync on host %s to load the new node list.\n", name);
+            clock_sleep_ms(RELOAD_POLL_MS);
+        }
+    }
+}
+
 static int
 join_with(struct command *command, struct host *host, const struct token *token)
 {
@@ -401,14 +471,16 @@ join_with(struct command *command, struct host *host, const struct token *token)
     struct ask ask = {
         .address = token->address, .port = token->port, .pin = token->fingerprint, .verb = "join.request",
         .timeout_ms = JOIN_TIMEOUT_MS,
-        .args = json_pack("{s:s,s:s,s:s,s:s,s:s}", "secret", token->secret, "name", self.name, "address",
-                          self.address[0], "address2", self.address[1], "request", request),
+        .args = json_pack("{s:s,s:s,s:s,s:s,s:s,s:b}", "secret", token->secret, "name", self.name, "address",
+                          self.address[0], "address2", self.address[1], "request", request, "can_wait", true),
     };
     free(request);
-    error = ask_host(&ask, &package, &why);
+    error = ask_in_turn(&ask, &package, &why);
     if (error)
         return command_fail(command, error, "host at %s: %s", token->address, why.text);
     code = install(command, host, &self, package);
+    if (!code)
+        await_members(host, json_object_get(package, "members"));
     json_decref(package);
     if (code)
         return code;

@@ -12,6 +12,9 @@
  * A channel goes one way, and the two between a pair of hosts come up one after the other.  When the roster changes after one
  * has been up and before the other is, no news of it can go out on the second; its first hello then tells.  Every half
  * minute all say hello again, so that no lost call, and no roster that could not be written for a while, stays missed.
+ *
+ * Corosyncs that do not all know each other never agree on a ring.  So hosts join one at a time, and a new host starts its
+ * corosync only when the hello of each member says that its corosync has loaded the new roster.
  */
 #include "daemon/parts.h"
 
@@ -32,11 +35,20 @@
 
 #define HELLO_TIMEOUT_MS  5000
 #define HELLO_AGAIN_MS    30000
+#define TURN_MS           (RING_RELOAD_MS + 30000)      /* for a new host to enter the ring, before the next is admitted */
 
 struct roster_part {
     struct agent *agent;
     qb_loop_timer_handle timer;
+    char newcomer[ROSTER_NAME_SIZE];    /* the host that was admitted last, ... */
+    uint64_t turn_ends_ms;              /* ... and until when the next one waits for it */
 };
+
+static bool
+has_ring(const struct agent *agent)
+{
+    return agent->ring && membership_up(agent->membership) && ring_state(agent->ring, NULL) != RING_FOREIGN;
+}
 
 static bool
 is_ca_host(const struct agent *agent)
@@ -129,7 +141,8 @@ handle_hello(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     json_int_t theirs = json_integer_value(json_object_get(args, "generation"));
-    json_t *answer = json_pack("{s:I}", "generation", (json_int_t)agent->host.roster->generation);
+    json_t *answer = json_pack("{s:I,s:b}", "generation", (json_int_t)agent->host.roster->generation, "reloading",
+                               has_ring(agent) && !ring_is_current(agent->ring));
     if (theirs > (json_int_t)agent->host.roster->generation)
         say_hello(agent, rpc_request_peer(request)->host);
     if (answer && theirs < (json_int_t)agent->host.roster->generation) {
@@ -263,6 +276,25 @@ read_join(struct agent *agent, struct rpc_request *request, json_t *args, struct
     return true;
 }
 
+/* The names of the hosts in the ring. */
+static json_t *
+ring_members(const struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    json_t *members = json_array();
+    for (unsigned i = 0; has_ring(agent) && i < roster->host_count; i++)
+        if (membership_has(agent->membership, roster->hosts[i].id))
+            json_array_append_new(members, json_string(roster->hosts[i].name));
+    return members;
+}
+
+static bool
+awaits_newcomer(const struct roster_part *part)
+{
+    const struct roster_host *host = roster_find(part->agent->host.roster, part->newcomer);
+    return host && has_ring(part->agent) && !membership_has(part->agent->membership, host->id) && clock_now_ms() < part->turn_ends_ms;
+}
+
 /* Collects all that the new host needs.  Returns NULL on failure. */
 static json_t *
 welcome_package(struct agent *agent, const struct roster_host *host, const char *certificate)
@@ -277,8 +309,8 @@ welcome_package(struct agent *agent, const struct roster_host *host, const char 
     if (!error && agent->host.corosync_dir[0])
         error = corosync_key_read(agent->host.corosync_dir, &corosync);
     if (!error && roster)
-        package = json_pack("{s:s,s:s,s:s,s:s,s:s,s:s?}", "uuid", host->uuid, "certificate", certificate, "ca", ca,
-                            "roster", roster, "cluster_key", key, "corosync_key", corosync);
+        package = json_pack("{s:s,s:s,s:s,s:s,s:s,s:s?,s:o}", "uuid", host->uuid, "certificate", certificate, "ca", ca,
+                            "roster", roster, "cluster_key", key, "corosync_key", corosync, "members", ring_members(agent));
     free(roster);
     free(ca);
     free(key);
@@ -319,23 +351,30 @@ admit(struct agent *agent, const struct roster_host *host, const char *secret, c
     return error;
 }
 
-/* join.request {secret, name, address, address2, request} -> {uuid, certificate, ca, roster, cluster_key,
- * corosync_key} */
+/* join.request {secret, name, address, address2, request, can_wait} -> {uuid, certificate, ca, roster, cluster_key,
+ * corosync_key, members}, or with can_wait: {wait_for}, and nothing has changed */
 static void
 handle_join(struct rpc_request *request, json_t *args, void *data)
 {
-    struct agent *agent = data;
+    struct roster_part *part = data;
+    struct agent *agent = part->agent;
     struct roster_host host = { 0 };
     const char *pem = rpc_args_text(args, "request"), *what;
     char *certificate;
     if (refuse_elsewhere(agent, request) || !read_join(agent, request, args, &host))
         return;
+    if (json_is_true(json_object_get(args, "can_wait")) && awaits_newcomer(part)) {
+        rpc_request_result(request, json_pack("{s:s}", "wait_for", part->newcomer));
+        return;
+    }
     int error = admit(agent, &host, rpc_args_text(args, "secret"), pem ? pem : "", &certificate, &what);
     if (error) {
         bool clear = error == -EEXIST;
         rpc_request_error(request, error, "%s%s%s", what, clear ? "" : ": ", clear ? "" : bot_strerror(error));
         return;
     }
+    text_copy(part->newcomer, host.name);
+    part->turn_ends_ms = clock_now_ms() + TURN_MS;
     json_t *package = welcome_package(agent, &host, certificate);
     free(certificate);
     agent_event(agent, EVENT_HOST_JOINED, notice_values("which", host.name));
@@ -397,7 +436,7 @@ part_open(struct agent *agent, void **ret_self)
     if (!error)
         error = rpc_verbs_add(agent->peer_verbs, "roster.newer", handle_newer, agent);
     if (!error)
-        error = rpc_verbs_add(agent->stranger_verbs, "join.request", handle_join, agent);
+        error = rpc_verbs_add(agent->stranger_verbs, "join.request", handle_join, part);
     if (!error)
         error = qb_loop_timer_add(agent->loop, QB_LOOP_LOW, HELLO_AGAIN_MS * NS_PER_MS, part, say_hello_again, &part->timer);
     if (error)

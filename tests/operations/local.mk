@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 operations_tests = tests/operations/test-drain.sh tests/operations/test-lifecycle.sh \
-	tests/operations/test-drain-retry.sh tests/operations/test-standalone.sh
+	tests/operations/test-drain-retry.sh tests/operations/test-standalone.sh \
+	tests/operations/test-join-many.sh
 SYSTEM_TESTS += $(operations_tests)
 QUICK_SYSTEM_TESTS += tests/operations/test-standalone.sh
 dist_check_SCRIPTS += $(operations_tests)
