@@ -8,6 +8,7 @@
 #   qemu         disk in a local file, no TLS, QEMU's default downtime limit of 300 ms
 #   qemu-tuned   the same with the limit that Botella starts with
 #
+# A round has ten migrations of each; the 99th percentile needs --rounds 10.
 # BENCH_ARRAY=tgt takes an array that is not emulated, but has no compare-and-write.
 
 export LAB_DIR=/run/botella-bench LAB_DATA=$BENCH_DATA/botella-bench-lab LAB_BUILD=$BENCH_BUILD
@@ -121,7 +122,7 @@ migration_move() {
 }
 
 bench_migration() {
-    local round count=$((quick ? 4 : 10 * rounds))
+    local round count=$((quick ? 3 : 10 * rounds))
     migration_setup
     for ((round = 1; round <= count; round++)); do
         say "migration: $round of $count"
@@ -133,7 +134,8 @@ bench_migration() {
     jq -s 'def at(p): sort | .[(length * p | ceil) - 1];
         map(select(.bench == "migration")) | group_by(.target) | map(. as $runs | {
             target: .[0].target, migrations: length,
-            downtime_ms: (map(.downtime_ms) | {min: min, p50: at(0.5), p90: at(0.9), max: max}),
+            downtime_ms: (map(.downtime_ms) |
+                {min: min, p50: at(0.5), p90: at(0.9), p99: at(0.99), max: max}),
             medians: (add | del(.bench, .what, .target, .round, .downtime_ms)
                 | with_entries(.key as $key | .value = ($runs | map(.[$key] // empty) | at(0.5))))
         })' "$work/results" >"$work/migration.json"
@@ -147,6 +149,9 @@ show_migration() {
         "Downtime in ms over \(.[0].migrations) migrations",
         (.[] | "  \(.target + "          " | .[:11])" +
             (.downtime_ms | to_entries | map("\(.key) \(.value | tenths)") | join("  "))),
+        (map({(.target): .downtime_ms}) | add | .botella as $ours | del(.botella) | to_entries[] |
+            "  botella minus \(.key): p50 \($ours.p50 - .value.p50 | tenths)" +
+            "  p99 \($ours.p99 - .value.p99 | tenths)"),
         "Medians of the parts of the pause, and of the LUN commands in it",
         (.[].medians | to_entries[] | "  \(.key + "          " | .[:16])\(.value | tenths)")' \
         "$work/migration.json"
