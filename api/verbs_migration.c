@@ -22,6 +22,7 @@ const struct api_verb api_migration_verbs[] = {
             OPTION("to", "HOST", "the destination (default: the best one for each guest)"),
             OPTION("volume", "VOLUME", "the guests' volume: label, UUID or mount point"),
             PARALLEL_OPTION,
+            TIME_LIMIT_OPTIONS,
             NO_WAIT_SWITCH,
         },
         .result = OBJECT(

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* How many guests migrate at once. */
+/* How many guests migrate at once, and for how long. */
 #ifndef BOTELLA_API_VERBS_MIGRATION_H
 #define BOTELLA_API_VERBS_MIGRATION_H
 
@@ -10,6 +10,9 @@
 #define PARALLEL_OPTION \
     { "parallel", API_INT, API_OPTION, "N", "migrate N guests at once (default: 2)", \
       .min = 1, .max = API_MIGRATE_PARALLEL_MAX }
+#define TIME_LIMIT_OPTIONS \
+    OPTION("timeout", "TIME", "time limit for copying a guest's memory; 0: none"), \
+    OPTION("on_timeout", "ACTION", "cancel (default), or pause the guest and finish")
 /* clang-format on */
 
 #endif

@@ -21,6 +21,7 @@ const struct api_verb api_moving_verbs[] = {
             OPTIONAL_ARG("to", "HOST", "name or UUID of the destination"),
             VOLUME_OPTION,
             SWITCH("dry_run", "only check, and forecast duration and downtime"),
+            TIME_LIMIT_OPTIONS,
             SWITCH("cancel", "cancel the migration in progress: the guest stays where it is"),
             NO_WAIT_SWITCH,
             { "from", API_TEXT, .help = "only if the guest runs on this host" },
@@ -52,6 +53,7 @@ const struct api_verb api_moving_verbs[] = {
             HOST_ARG,
             SWITCH("dry_run", "only show which guest would go where"),
             PARALLEL_OPTION,
+            TIME_LIMIT_OPTIONS,
             NO_WAIT_SWITCH,
         },
         .result = ONE_OF(

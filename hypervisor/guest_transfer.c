@@ -4,7 +4,9 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "hypervisor/guest_qmp.h"
+#include "hypervisor/qemu/qemu_device.h"
 #include "hypervisor/qemu/qmp_migration.h"
+#include "hypervisor/qemu/qmp_reply.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,6 +25,7 @@ struct caller {
     guest_done *done;
     guest_transfer_queried *queried;
     guest_transfer_sampled *sampled;
+    int (*check)(const json_t *reply); /* gives the error for 'done'; may be NULL */
     void *arg;
 };
 
@@ -39,7 +42,7 @@ on_reply(void *arg, int error, json_t *result, const char *why)
         error = error ? error : qmp_dirty_rate(result, &bytes_per_s);
         caller.sampled(caller.arg, error, bytes_per_s);
     } else {
-        caller.done(caller.arg, error, why);
+        caller.done(caller.arg, !error && caller.check ? caller.check(result) : error, why);
     }
 }
 
@@ -185,6 +188,55 @@ guest_transfer_disconnect(struct guest *guest)
     return qmp_run(monitor_of(guest), qmp_migration_yank(), 0, NULL, NULL);
 }
 
+int
+guest_transfer_pause(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_stop(), done, arg);
+}
+
+int
+guest_transfer_lift_bandwidth(struct guest *guest, guest_done *done, void *arg)
+{
+    return run(guest, qmp_migration_limits(0, 0), done, arg);
+}
+
+static int
+check_settled(const json_t *reply)
+{
+    return qmp_migration_is_finishing(reply) ? -EAGAIN : 0;
+}
+
+int
+guest_transfer_check_settled(struct guest *guest, guest_done *done, void *arg)
+{
+    return submit(guest, qmp_query_status(),
+                  (struct caller){ .done = done, .check = check_settled, .arg = arg });
+}
+
+/* QEMU's pvscsi_pre_save() asserts that no request is pending, in 7.2 and in 10.0. */
+bool
+guest_transfer_needs_idle_disks(const struct guest *guest)
+{
+    const struct qemu_config *config = guest_resolved(guest);
+    for (unsigned n = 0; config && n < GUEST_DISKS_MAX; n++)
+        if (config->conf.disks[n].present && config->conf.disks[n].bus == GUEST_BUS_PVSCSI)
+            return true;
+    return false;
+}
+
+static int
+check_disks(const json_t *reply)
+{
+    return qmp_any_drive_full(reply) || qmp_any_drive_failed(reply) ? -EIO : 0;
+}
+
+int
+guest_transfer_check_disks(struct guest *guest, guest_done *done, void *arg)
+{
+    return submit(guest, qmp_query_block(),
+                  (struct caller){ .done = done, .check = check_disks, .arg = arg });
+}
+
 /* If QEMU refuses because it is sampling already, that result serves as well. */
 int
 guest_transfer_sample(struct guest *guest)
@@ -218,4 +270,20 @@ guest_transfer_resident_bytes(const struct guest *guest)
         return conf->memory_bytes;
     uint64_t bytes = strtoull(resident, NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
     return MIN_OF(bytes, conf->memory_bytes);
+}
+
+uint64_t
+guest_transfer_growth_bytes(const struct guest *guest)
+{
+    static const char key[] = "\nRssShmem:";
+    const struct qemu_config *config = guest_resolved(guest);
+    char path[40], text[4096] = "";
+    if (!config || config->conf.memory_hugepages || !qemu_memory_is_special(&config->conf))
+        return 0;
+    snprintf(path, sizeof path, "/proc/%d/status", (int)guest_pid(guest));
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const char *line = fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strstr(text, key) : NULL;
+    uint64_t used = line ? strtoull(line + strlen(key), NULL, 10) << 10 : 0;
+    uint64_t all = config->conf.memory_bytes;
+    return used < all ? (all - used) >> 20 << 20 : 0; /* whole MiB */
 }

@@ -59,6 +59,18 @@ int guest_transfer_cancel(struct guest *guest, guest_done *done, void *arg) BOT_
 /* Closes the transfer's connection ahead of all queued calls, even if QEMU is blocked on it. */
 int guest_transfer_disconnect(struct guest *guest) BOT_CHECK_RESULT;
 
+/* Stops the CPUs during a transfer.  They run again after it, on whichever host has the guest. */
+int guest_transfer_pause(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+int guest_transfer_lift_bandwidth(struct guest *guest, guest_done *done,
+                                  void *arg) BOT_CHECK_RESULT;
+/* 'done' gets -EAGAIN while QEMU would refuse to resume the guest after a transfer. */
+int guest_transfer_check_settled(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+
+/* Whether QEMU aborts if it sends this guest while a failed disk request waits for its retry. */
+bool guest_transfer_needs_idle_disks(const struct guest *guest);
+/* 'done' gets -EIO if a request has ever failed: `cont` does not reset a -blockdev's io-status. */
+int guest_transfer_check_disks(struct guest *guest, guest_done *done, void *arg) BOT_CHECK_RESULT;
+
 /* Starts to sample how fast the guest writes to its memory, for one second.  -ENODATA: it is too
  * small for that. */
 int guest_transfer_sample(struct guest *guest) BOT_CHECK_RESULT;
@@ -68,5 +80,7 @@ int guest_transfer_dirty_rate(struct guest *guest, guest_transfer_sampled *done,
                               void *arg) BOT_CHECK_RESULT;
 /* An upper bound of the guest's memory that is in use; the rest is zero and costs no bandwidth. */
 uint64_t guest_transfer_resident_bytes(const struct guest *guest);
+/* The unused memory that a transfer allocates on both hosts: reading a hole in a memfd fills it. */
+uint64_t guest_transfer_growth_bytes(const struct guest *guest);
 
 #endif

@@ -32,6 +32,13 @@ move(struct dest *dest, enum dest_state to, uint64_t now_ns)
     assert(moves[dest->state] & 1u << to);
     dest->state = to;
     dest->entered_ns = dest->asked_ns = now_ns;
+    dest->extra_ns = 0;
+}
+
+void
+dest_extend(struct dest *dest, uint64_t ns)
+{
+    dest->extra_ns += ns;
 }
 
 unsigned
@@ -52,7 +59,7 @@ dest_adopt(struct dest *dest, const struct dest_deadlines *deadlines, bool compl
 static bool
 late(const struct dest *dest, uint32_t deadline_ms, uint64_t now_ns)
 {
-    return deadline_ms && now_ns - dest->entered_ns >= deadline_ms * NS_PER_MS;
+    return deadline_ms && now_ns - dest->entered_ns >= deadline_ms * NS_PER_MS + dest->extra_ns;
 }
 
 static bool
@@ -228,6 +235,7 @@ cont_again(struct dest *dest, uint64_t now_ns)
 {
     if (dest->tries++ < dest->deadlines.cont_tries) {
         dest->entered_ns = now_ns;
+        dest->extra_ns = 0;
         return DEST_DO_CONT;
     }
     move(dest, DEST_COLD, now_ns);

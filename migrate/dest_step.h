@@ -82,6 +82,7 @@ struct dest_deadlines {
 struct dest {
     enum dest_state state;
     struct dest_deadlines deadlines;
+    uint64_t extra_ns;          /* added to the present state's deadline */
     uint64_t entered_ns, asked_ns;
     unsigned tries;             /* of cont */
     bool accept_wanted;         /* the source has granted before QEMU here reported its state complete */
@@ -101,6 +102,9 @@ unsigned dest_step(struct dest *dest, enum dest_event event, uint64_t now_ns);
 
 /* True when QEMU here may run: the record says held(D) for certain. */
 bool dest_may_run(const struct dest *dest);
+
+/* Extends the present deadline by time that a slow array has cost (base/array_time.h). */
+void dest_extend(struct dest *dest, uint64_t ns);
 
 const char *dest_state_name(enum dest_state state);
 const char *dest_event_name(enum dest_event event);

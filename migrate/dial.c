@@ -61,6 +61,8 @@ open_socket(const char *address, unsigned port, bool listens)
     const struct addrinfo hints = { .ai_flags = AI_NUMERICHOST | AI_NUMERICSERV,
                                     .ai_socktype = SOCK_STREAM };
     const int on = 1;
+    /* QEMU counts what waits in the socket as sent, so a long queue would drain in the pause. */
+    const int unsent = 256 << 10;
     struct addrinfo *info;
     char service[12];
     snprintf(service, sizeof service, "%u", port);
@@ -73,6 +75,7 @@ open_socket(const char *address, unsigned port, bool listens)
                  bind(fd, info->ai_addr, info->ai_addrlen) || listen(fd, SOMAXCONN);
     else if (!failed) /* Nagle's algorithm would hold the last segment back during the pause */
         failed = setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) ||
+                 setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent) ||
                  (connect(fd, info->ai_addr, info->ai_addrlen) && errno != EINPROGRESS);
     int error = -errno;
     freeaddrinfo(info);

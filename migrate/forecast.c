@@ -8,6 +8,11 @@
 #define PATIENT_PASSES 5
 #define PASSES_MAX 200
 
+/* The default limit allows four passes at half of a gigabit link, and time for the throttle. */
+#define LIMIT_BASE_MS (UINT64_C(15) * 60000)
+#define LIMIT_PASSES 4
+#define LIMIT_BYTES_PER_S (UINT64_C(64) << 20)
+
 /* QEMU's auto-converge: it throttles when twice the guest has written more than half of what was
  * sent, judged at the end of a pass and at most once a second. */
 #define THROTTLE_FIRST 20U
@@ -28,6 +33,13 @@ forecast_next_aim_ms(uint64_t aim_ms, uint64_t max_downtime_ms, uint64_t pass, b
     if (throttled)
         return max_downtime_ms;
     return pass <= PATIENT_PASSES ? aim_ms : MIN_OF(2 * aim_ms, max_downtime_ms);
+}
+
+uint64_t
+forecast_limit_ms(uint64_t memory_bytes, uint64_t bytes_per_s)
+{
+    uint64_t rate = bytes_per_s ? MIN_OF(bytes_per_s, LIMIT_BYTES_PER_S) : LIMIT_BYTES_PER_S;
+    return MIN_OF(LIMIT_BASE_MS + LIMIT_PASSES * memory_bytes / rate * 1000, FORECAST_LIMIT_MAX_MS);
 }
 
 static unsigned

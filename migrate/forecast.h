@@ -35,6 +35,10 @@ uint64_t forecast_first_aim_ms(uint64_t max_downtime_ms);
 uint64_t forecast_next_aim_ms(uint64_t aim_ms, uint64_t max_downtime_ms, uint64_t pass,
                               bool throttled);
 
+#define FORECAST_LIMIT_MAX_MS (UINT64_C(7) * 86400000)
+/* The default time limit of the copy.  'bytes_per_s' is the guest's bandwidth limit, or 0. */
+uint64_t forecast_limit_ms(uint64_t memory_bytes, uint64_t bytes_per_s);
+
 /* Assumes that the guest writes distinct pages at a constant rate, which is the worst case. */
 struct forecast forecast_run(const struct forecast_input *input);
 

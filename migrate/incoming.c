@@ -268,6 +268,7 @@ asked(void *data, const struct rpc_answer *answer)
     const char *state = answer->error ? NULL : rpc_args_text(answer->result, "state");
     in->calls--;
     in->asking = false;
+    in->confirmed = state && strcmp(state, "active") == 0;
     if (state && strcmp(state, "unknown") == 0)
         feed(in, DEST_EV_ABORT);
     else if (state && strcmp(state, "granted") == 0)
@@ -286,7 +287,10 @@ use_record(struct incoming *in, unsigned actions)
         in->calls++;
         config->record->give_back(config->record_context, in->volume, in->guest, record_returned, in);
     }
-    if ((actions & DEST_DO_READ_RECORD) && !in->reading) {
+    /* While the source sends and answers, a read tells nothing, and the accept might have to wait for it. */
+    if ((actions & DEST_DO_READ_RECORD) && in->step.state == DEST_RECEIVING && in->confirmed) {
+        in->confirmed = false;
+    } else if ((actions & DEST_DO_READ_RECORD) && !in->reading) {
         in->calls++;
         in->reading = true;
         config->record->read(config->record_context, in->volume, in->guest, record_read, in);
@@ -468,6 +472,7 @@ prepare(struct migrations *migrations, struct rpc_request *request, const json_t
     in->config = config;
     in->paused = json_is_true(json_object_get(args, "paused"));
     in->prepare = request;
+    in->confirmed = true;
     in->busy = true;
     unsigned actions = dest_init(&in->step, &dest_deadlines_default, clock_now_ns());
     carry_out(in, actions);

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/migration_private.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
+#include "base/text.h"
+#include "migrate/forecast.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -10,11 +13,27 @@
 
 #define TICK_MS 50
 
+/* The steps measure real time, for the downtime and for silent hosts; their deadlines follow the array's clock. */
+static void
+follow_array_time(struct migrations *migrations)
+{
+    int64_t now_ms = (int64_t)clock_now_ms(), behind_ms = now_ms - (int64_t)array_time_ms();
+    if (behind_ms <= migrations->behind_ms)
+        return;
+    uint64_t ns = (uint64_t)(behind_ms - migrations->behind_ms) * NS_PER_MS;
+    migrations->behind_ms = behind_ms;
+    for (struct outgoing *out = migrations->outgoing; out; out = out->next)
+        source_extend(&out->step, ns);
+    for (struct incoming *in = migrations->incoming; in; in = in->next)
+        dest_extend(&in->step, ns);
+}
+
 static void
 on_timer(void *data)
 {
     struct migrations *migrations = data;
     migrations->idle = false;           /* there is no timer to replace */
+    follow_array_time(migrations);
     outgoing_tick(migrations);
     incoming_tick(migrations);
     survey_tick(migrations);
@@ -172,4 +191,32 @@ migration_needs_upgrade(const struct guest *guest, const char *host, char *why, 
         return false;
     snprintf(why, why_size, "host %s runs an older botellad, which cannot provide the guest's PCI bridges; upgrade that host", host);
     return true;
+}
+
+bool
+migration_limit_parse(struct rpc_request *request, const json_t *args, struct migration_limit *ret_limit)
+{
+    const char *time = rpc_args_text(args, "timeout"), *action = rpc_args_text(args, "on_timeout");
+    *ret_limit = (struct migration_limit){ .given = time != NULL, .pause = action && strcmp(action, "pause") == 0 };
+    if (time && (text_time(time, &ret_limit->ms) || ret_limit->ms > FORECAST_LIMIT_MAX_MS))
+        rpc_request_error(request, -EINVAL, "--timeout needs a time up to 168h, such as 30min, or 0 for no limit");
+    else if (action && !ret_limit->pause && strcmp(action, "cancel") != 0)
+        rpc_request_error(request, -EINVAL, "--on-timeout is cancel or pause");
+    else
+        return true;
+    return false;
+}
+
+json_t *
+migration_limit_pass(const json_t *args, json_t *to)
+{
+    json_object_update_new(to, json_pack("{s:s*, s:s*}", "timeout", rpc_args_text(args, "timeout"), "on_timeout",
+                                         rpc_args_text(args, "on_timeout")));
+    return to;
+}
+
+uint64_t
+migration_limit_ms(struct migration_limit limit, const struct guest *guest)
+{
+    return limit.given ? limit.ms : forecast_limit_ms(guest_conf(guest)->memory_bytes, guest_conf(guest)->migrate_bandwidth);
 }

@@ -66,6 +66,20 @@ void migrations_adopt(struct migrations *migrations);
 /* Adds the calls from other hosts to 'verbs'. */
 int migrations_add_peer_verbs(struct migrations *migrations, struct rpc_verbs *verbs) BOT_CHECK_RESULT;
 
+/* How long memory may be copied, and what happens then.  All zeros is the default. */
+struct migration_limit {
+    bool given;
+    uint64_t ms;                            /* if given; 0: no limit */
+    bool pause;                             /* pause the guest and finish, rather than cancel */
+};
+
+/* Reads "timeout" and "on_timeout" of a call.  Returns false after it has answered 'request' with what is wrong. */
+bool migration_limit_parse(struct rpc_request *request, const json_t *args, struct migration_limit *ret_limit) BOT_CHECK_RESULT;
+/* Copies those two arguments to 'to', and returns it. */
+json_t *migration_limit_pass(const json_t *args, json_t *to);
+/* Returns 0 if there is none. */
+uint64_t migration_limit_ms(struct migration_limit limit, const struct guest *guest);
+
 /* Whether 'guest' can be moved to host 'to', as far as can be told here.  Returns 0, or a negative error with 'why'. */
 int migrations_check(struct migrations *migrations, struct guest *guest, const char *to, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Tests the connection to 'to' and forecasts the migration, which takes about a second.  After 0, 'done' is called once, later;
@@ -77,8 +91,8 @@ int migrations_survey(struct migrations *migrations, struct guest *guest, const 
  * Moves 'guest' to host 'to'.  'request' is answered when it is over: {"guest", "from", "to", "total_ms", "downtime_ms",
  * "memory_bytes", ...} or an error; progress on the way.  Returns 0, or a negative error with 'why': then it is not answered.
  */
-int migrations_start(struct migrations *migrations, struct guest *guest, const char *to, struct rpc_request *request,
-                     char *why, size_t why_size) BOT_CHECK_RESULT;
+int migrations_start(struct migrations *migrations, struct guest *guest, const char *to, struct migration_limit limit,
+                     struct rpc_request *request, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Asks an outgoing migration of 'guest' to end.  'request' (NULL: nobody waits) is answered when it has: {"guest", "from", "to",
  * "cancelled"}, or BOT_EREFUSED if it was too late.  Returns 0, -ENOENT: there is none, or -EALREADY; then it is not answered. */
 int migrations_cancel(struct migrations *migrations, const char *guest, struct rpc_request *request) BOT_CHECK_RESULT;

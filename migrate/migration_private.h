@@ -12,6 +12,9 @@
 #define OUTGOING_TO_UNKNOWN "?"         /* where to, at S, until the record has told */
 #define MIGRATION_EVENTS_MAX 32
 #define MIGRATION_CALL_MS 60000
+#define MIGRATION_STUCK_REQUESTS \
+    "it has had an I/O error or a full volume, and QEMU cannot migrate the pending requests of a pvscsi disk; " \
+    "fix the cause, and try again when it runs"
 
 struct outgoing {
     struct outgoing *next;
@@ -20,7 +23,9 @@ struct outgoing {
     char id[MIGRATION_ID_SIZE], guest[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE], to[64];
     char uri[DIAL_URI_SIZE], secret[MIGRATION_SECRET_SIZE];
     struct dial *dial;                  /* while it connects to 'uri' */
-    int socket;                         /* connected, until QEMU has it; else -1 */
+    int socket;                         /* connected, and shared with QEMU until the pause; else -1 */
+    bool corked;
+    bool may_be_stuck;                  /* the guest was paused, or a disk request has failed since the start */
     uint64_t aim_ms;                    /* QEMU's downtime limit (forecast.h) */
     int64_t passes;                     /* over the memory, as last seen */
     bool checkpointing;                 /* in the background */
@@ -60,6 +65,7 @@ struct incoming {
     bool paused;                        /* a person has paused it at S */
     bool adopting;                      /* as there */
     bool reading, asking;
+    bool confirmed;                     /* S's last answer was that it is active */
     enum dest_event queue[MIGRATION_EVENTS_MAX];
     unsigned queued;
     bool busy, over;
@@ -76,6 +82,7 @@ struct migrations {
     struct survey *surveys;
     struct probe *probes;
     json_t *bandwidths;                 /* host -> bytes a second of the last migration to it */
+    int64_t behind_ms;                  /* real time minus array time, at the last tick */
     bool idle;                          /* the timer is slow */
     qb_loop_timer_handle timer;
     bool stopped;                       /* answers that still come change nothing any more */
@@ -102,10 +109,16 @@ void survey_close(struct migrations *migrations);
 /* outgoing_copy.c */
 /* Connects to out->uri; PREPARED or D_REFUSED follows. */
 void outgoing_connect(struct outgoing *out);
-/* Closes what QEMU has not been given. */
+/* Closes botellad's copy of the connection. */
 void outgoing_hang_up(struct outgoing *out);
 /* SOURCE_DO_CHECKPOINT. */
 void outgoing_checkpoint(struct outgoing *out);
+/* Batches QEMU's small writes; from the end of the TLS handshake until outgoing_hang_up(). */
+void outgoing_cork(struct outgoing *out);
+/* SOURCE_DO_PAUSE. */
+void outgoing_pause(struct outgoing *out);
+/* SOURCE_DO_RESUME. */
+void outgoing_resume(struct outgoing *out);
 /* Keeps the coming pause short, by what QEMU says while it copies. */
 void outgoing_steer(struct outgoing *out, const struct transfer_status *status);
 

@@ -47,7 +47,8 @@ call_dest(struct outgoing *out, const char *verb, json_t *args, void (*done)(voi
 {
     const struct rpc_callback callback = { .done = done, .data = out };
     const struct migrations_config *config = &out->migrations->config;
-    int error = config->net->call(config->net_context, out->to, verb, args, MIGRATION_CALL_MS, &callback);
+    uint64_t timeout_ms = out->step.state == SOURCE_PREPARING ? source_deadlines_default.prepare_ms : MIGRATION_CALL_MS;
+    int error = config->net->call(config->net_context, out->to, verb, args, timeout_ms, &callback);
     out->calls += !error;
     return error;
 }
@@ -233,7 +234,6 @@ start_migration(struct outgoing *out)
     struct guest *guest = guest_of(out);
     out->aim_ms = guest ? forecast_first_aim_ms(guest_conf(guest)->migrate_downtime_ms) : 0;
     int error = guest_transfer_attach(guest, out->socket, command_done, out);
-    outgoing_hang_up(out);
     sent(out, error);
     if (error)
         return;
@@ -317,34 +317,12 @@ record_read(void *arg, int error, const struct run_record_state *state, const ch
 /* --- carrying out ----------------------------------------------------------------------------------------------------- */
 
 static void
-resumed(void *arg, int error, const char *why)
-{
-    struct outgoing *out = arg;
-    out->calls--;
-    if (error)
-        outgoing_say(out, why);
-    outgoing_feed(out, error ? SOURCE_EV_RESUME_FAILED : SOURCE_EV_RESUMED);
-}
-
-static void
 quit(void *arg, int error, const char *why)
 {
     struct outgoing *out = arg;
     out->calls--;
     if (error)
         log_warn("guest %s: QEMU here does not exit after its migration: %s", out->guest, why);
-}
-
-static void
-resume(struct outgoing *out)
-{
-    struct guest *guest = guest_of(out);
-    out->died = guest && !guest_machine(guest)->qemu;
-    int error = guest ? guest_migration(guest, GUEST_EV_MIGRATE_KEPT, resumed, out) : -ENOENT;
-    if (error)
-        outgoing_feed(out, SOURCE_EV_RESUME_FAILED);
-    else
-        out->calls++;
 }
 
 void
@@ -365,6 +343,8 @@ carry_out(struct outgoing *out, unsigned actions)
         outgoing_checkpoint(out);
     if (actions & SOURCE_DO_MIGRATE)
         start_migration(out);
+    if (actions & SOURCE_DO_PAUSE)
+        outgoing_pause(out);
     if (actions & SOURCE_DO_CONTINUE)
         sent(out, guest_transfer_continue(guest_of(out), command_done, out));
     if (actions & SOURCE_DO_CANCEL_QEMU)
@@ -384,7 +364,7 @@ carry_out(struct outgoing *out, unsigned actions)
     if ((actions & SOURCE_DO_ABORT_D) && call_dest(out, "migrate.abort", named(out), forgotten))
         log_info("guest %s: %s cannot be told that the migration is over; it will ask", out->guest, out->to);
     if (actions & SOURCE_DO_RESUME)
-        resume(out);
+        outgoing_resume(out);
     if (actions & SOURCE_DO_QUIT) {
         struct guest *guest = guest_of(out);
         if (guest && !guest_migration(guest, GUEST_EV_MIGRATE_MOVED, quit, out))
@@ -410,6 +390,8 @@ outgoing_feed(struct outgoing *out, enum source_event event)
         enum source_state before = out->step.state;
         unsigned actions = source_step(&out->step, next, clock_now_ns());
         if (out->step.state != before) {
+            if (before == SOURCE_COPYING)
+                outgoing_hang_up(out);
             outgoing_note_step(out, next, before);
             log_debug("guest %s to %s: %s: %s -> %s", out->guest, out->to, source_event_name(next), source_state_name(before),
                       source_state_name(out->step.state));
@@ -507,6 +489,11 @@ outgoing_vm_event(struct migrations *migrations, struct guest *guest, const stru
         return;
     if (event->kind == VM_EVENT_CPUS_STOPPED)
         out->stop_ns = event->seen_ns;
+    if (event->kind == VM_EVENT_IO_ERROR || event->kind == VM_EVENT_NO_SPACE ||
+        (event->kind == VM_EVENT_CPUS_STOPPED && out->step.state < SOURCE_COPYING))
+        out->may_be_stuck = true;
+    if (event->phase_name && strcmp(event->phase_name, "active") == 0)
+        outgoing_cork(out);
     if (guest_machine(guest)->powered_off && !out->off) {       /* there is nothing left to move: it ends here, as it would have */
         out->off = true;
         outgoing_feed(out, SOURCE_EV_CANCEL);
@@ -565,6 +552,8 @@ int
 migrations_check(struct migrations *migrations, struct guest *guest, const char *to, char *why, size_t why_size)
 {
     const char *stays = guest_stays(guest);
+    if (!stays && guest_transfer_needs_idle_disks(guest) && guest_machine(guest)->paused_by & (GUEST_PAUSED_ERROR | GUEST_PAUSED_SPACE))
+        stays = MIGRATION_STUCK_REQUESTS;
     if (strcmp(to, migrations->self) == 0) {
         snprintf(why, why_size, "guest %s is on %s already", guest_name(guest), to);
         return BOT_EREFUSED;
@@ -585,8 +574,8 @@ migrations_check(struct migrations *migrations, struct guest *guest, const char 
 }
 
 int
-migrations_start(struct migrations *migrations, struct guest *guest, const char *to, struct rpc_request *request, char *why,
-                 size_t why_size)
+migrations_start(struct migrations *migrations, struct guest *guest, const char *to, struct migration_limit limit,
+                 struct rpc_request *request, char *why, size_t why_size)
 {
     int error = migrations_check(migrations, guest, to, why, why_size);
     if (error)
@@ -602,6 +591,10 @@ migrations_start(struct migrations *migrations, struct guest *guest, const char 
         return guest_migration(guest, GUEST_EV_MIGRATE_KEPT, NULL, NULL) ? BOT_EQEMU : -ENOMEM;
     }
     out->request = request;
+    out->may_be_stuck = guest_machine(guest)->paused_by != 0;
+    out->step.deadlines.prepare_ms = 0;         /* the call has it, which waits longer while D's array is slow */
+    out->step.deadlines.copy_ms = (uint32_t)migration_limit_ms(limit, guest);
+    out->step.pause_at_limit = limit.pause;
     outgoing_feed(out, SOURCE_EV_START);
     return 0;
 }

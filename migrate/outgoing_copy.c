@@ -1,11 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The source's work before the pause: the connection, and what keeps the pause short. */
+/* The source's work around the copy: the connection, a short pause, and resuming the guest. */
 #include "migrate/migration_private.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "migrate/forecast.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+
+#define SETTLE_NS (3 * NS_PER_S) /* with one QMP timeout, less than the deadline of RESUMING */
+
+static struct guest *
+guest_of(const struct outgoing *out)
+{
+    return guest_find(out->migrations->config.guests, out->guest);
+}
 
 static void
 on_connected(void *arg, int fd)
@@ -30,9 +42,20 @@ outgoing_connect(struct outgoing *out)
         on_connected(out, error);
 }
 
+/* With TLS, QEMU writes each page and each page's header by itself, which would be two packets. */
+void
+outgoing_cork(struct outgoing *out)
+{
+    if (out->socket >= 0 && !out->corked)
+        out->corked = !setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 1 }, sizeof(int));
+}
+
 void
 outgoing_hang_up(struct outgoing *out)
 {
+    if (out->corked)
+        (void)setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 0 }, sizeof(int));
+    out->corked = false;
     dial_cancel(out->dial);
     out->dial = NULL;
     scope_close(&out->socket);
@@ -83,12 +106,35 @@ checkpoint_ahead(struct outgoing *out, const struct transfer_status *status)
     out->checkpointing = start_checkpoint(out, on_checkpointed_ahead);
 }
 
+static void
+on_disks_checked(void *arg, int error, const char *why)
+{
+    struct outgoing *out = arg;
+    out->calls--;
+    if (error)
+        outgoing_say(out, error == -EIO ? MIGRATION_STUCK_REQUESTS : why);
+    outgoing_feed(out, error ? SOURCE_EV_CHECKPOINT_FAILED : SOURCE_EV_CHECKPOINTED);
+}
+
+/* QEMU has drained the disks by now, so no request can fail after this. */
+static void
+check_disks(struct outgoing *out)
+{
+    struct guest *guest = guest_of(out);
+    if (!guest || !out->may_be_stuck || !guest_transfer_needs_idle_disks(guest))
+        outgoing_feed(out, SOURCE_EV_CHECKPOINTED);
+    else if (guest_transfer_check_disks(guest, on_disks_checked, out))
+        outgoing_feed(out, SOURCE_EV_CHECKPOINT_FAILED);
+    else
+        out->calls++;
+}
+
 /* In the pause it is left to the grant: the destination reads no disk before `cont`. */
 void
 outgoing_checkpoint(struct outgoing *out)
 {
     if (out->step.state == SOURCE_SWITCHOVER) {
-        outgoing_feed(out, SOURCE_EV_CHECKPOINTED);
+        check_disks(out);
     } else if (!start_checkpoint(out, on_checkpointed)) {
         outgoing_say(out, "its volume does not respond");
         outgoing_feed(out, SOURCE_EV_CHECKPOINT_FAILED);
@@ -101,7 +147,7 @@ on_relaxed(void *arg, int error, const char *why)
     struct outgoing *out = arg;
     out->calls--;
     if (error)
-        log_warn("guest %s: migration: cannot raise the downtime limit: %s", out->guest, why);
+        log_warn("guest %s: migration: cannot raise its limits: %s", out->guest, why);
 }
 
 void
@@ -110,9 +156,9 @@ outgoing_steer(struct outgoing *out, const struct transfer_status *status)
     if (out->migrations->stopped || out->step.state != SOURCE_COPYING ||
         status->phase != TRANSFER_ACTIVE)
         return;
-    struct guest *guest = guest_find(out->migrations->config.guests, out->guest);
+    struct guest *guest = guest_of(out);
     checkpoint_ahead(out, status);
-    if (!guest || status->passes <= out->passes)
+    if (!guest || out->step.timed_out || status->passes <= out->passes)
         return;
     out->passes = status->passes;
     uint64_t aim_ms = forecast_next_aim_ms(out->aim_ms, guest_conf(guest)->migrate_downtime_ms,
@@ -121,4 +167,74 @@ outgoing_steer(struct outgoing *out, const struct transfer_status *status)
         out->aim_ms = aim_ms;
         out->calls++;
     }
+}
+
+static void
+on_paused(void *arg, int error, const char *why)
+{
+    struct outgoing *out = arg;
+    out->calls--;
+    /* Without an answer, QEMU is still flushing the disks. */
+    if (!error || error == BOT_EUNKNOWN || out->step.state != SOURCE_COPYING)
+        return;
+    outgoing_say(out, why);
+    outgoing_feed(out, SOURCE_EV_CANCEL);
+}
+
+/* A huge downtime limit would pause it too, but then QEMU reports no progress. */
+void
+outgoing_pause(struct outgoing *out)
+{
+    log_warn("guest %s: its migration to %s has reached the time limit; pausing it to finish",
+             out->guest, out->to);
+    out->calls += !guest_transfer_lift_bandwidth(guest_of(out), on_relaxed, out);
+    out->calls++;
+    int error = guest_transfer_pause(guest_of(out), on_paused, out);
+    if (error)
+        on_paused(out, error, "it could not be paused at the time limit");
+}
+
+static void
+on_resumed(void *arg, int error, const char *why)
+{
+    struct outgoing *out = arg;
+    out->calls--;
+    if (error)
+        outgoing_say(out, why);
+    outgoing_feed(out, error ? SOURCE_EV_RESUME_FAILED : SOURCE_EV_RESUMED);
+}
+
+static void
+resume(struct outgoing *out)
+{
+    struct guest *guest = guest_of(out);
+    out->died = guest && !guest_machine(guest)->qemu;
+    if (!guest || guest_migration(guest, GUEST_EV_MIGRATE_KEPT, on_resumed, out))
+        outgoing_feed(out, SOURCE_EV_RESUME_FAILED);
+    else
+        out->calls++;
+}
+
+static void
+on_settled(void *arg, int error, const char *why)
+{
+    struct outgoing *out = arg;
+    (void)why;
+    out->calls--;
+    if (out->migrations->stopped)
+        return;
+    if (error == -EAGAIN && clock_now_ns() - out->step.entered_ns < SETTLE_NS)
+        outgoing_resume(out);
+    else
+        resume(out);
+}
+
+/* QEMU reports the end of a transfer a moment before it accepts `cont`. */
+void
+outgoing_resume(struct outgoing *out)
+{
+    if (out->stop_ns && !guest_transfer_check_settled(guest_of(out), on_settled, out))
+        out->calls++;
+    else
+        resume(out);
 }

@@ -4,6 +4,8 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/table.h"
+#include "base/text.h"
 #include "migrate/forecast.h"
 
 #include <errno.h>
@@ -35,9 +37,13 @@ outgoing_progress(struct outgoing *out, const struct transfer_status *status)
     out->memory_bytes = (uint64_t)status->transferred_bytes;
     if (out->memory_bytes != before || !out->sent_ns)
         out->sent_ns = clock_now_ns();
+    if (out->memory_bytes != before)
+        outgoing_feed(out, SOURCE_EV_SENT);
     if (!out->request || !status->has_memory)
         return;
-    if (slowed_percent)             /* it writes faster than its memory can be sent: auto-converge */
+    if (out->step.timed_out && out->step.pause_at_limit)
+        text_copy(slowed, ", paused at the time limit");
+    else if (slowed_percent)        /* it writes faster than its memory can be sent: auto-converge */
         snprintf(slowed, sizeof slowed, ", throttled by %d %%", slowed_percent);
     snprintf(text, sizeof text, "%s: transferring memory to %s%s", out->guest, out->to, slowed);
     rpc_request_progress(out->request, json_pack("{s:s, s:s, s:I, s:I, s:I, s:i, s:I, s:I, s:o}", "text", text, "state", state ? state : "",
@@ -50,15 +56,22 @@ void
 outgoing_note_step(struct outgoing *out, enum source_event event, enum source_state before)
 {
     static const char *const waits[SOURCE_FAILED + 1] = {
-        [SOURCE_PREPARING] = "timed out waiting for the other host to start QEMU",
         [SOURCE_CHECKPOINT] = "timed out writing the guest's metadata to its volume",
+        [SOURCE_COPYING] = "the memory transfer stalled after the guest was paused at the time limit",
         [SOURCE_FINISHING] = "timed out sending the guest's last state",
         [SOURCE_WAITING] = "timed out waiting for the other host to load the guest's state",
     };
     if (!out->entered_ns[out->step.state])
         out->entered_ns[out->step.state] = out->step.entered_ns;
-    if (event == SOURCE_EV_TICK && waits[before])
+    if (before == SOURCE_COPYING && out->step.timed_out && !out->step.pause_at_limit) {
+        char why[200], limit[32];
+        snprintf(why, sizeof why, "its memory was not copied within %s; raise --timeout, or use --on-timeout pause",
+                 text_duration(out->step.deadlines.copy_ms, limit, sizeof limit));
+        outgoing_say(out, why);
+        out->refusal = -ETIMEDOUT;
+    } else if (event == SOURCE_EV_TICK && waits[before]) {
         outgoing_say(out, waits[before]);
+    }
 }
 
 /* The parts of the downtime; NULL if the hand-over did not go straight through. */
@@ -66,7 +79,7 @@ static json_t *
 pause_of(const struct outgoing *out)
 {
     uint64_t flushed_ns = out->entered_ns[SOURCE_SWITCHOVER], sent_ns = out->entered_ns[SOURCE_GRANTING];
-    if (out->accept_ns <= 0 || flushed_ns < out->stop_ns || out->entered_ns[SOURCE_DOUBT])
+    if (out->accept_ns <= 0 || flushed_ns < out->stop_ns || out->entered_ns[SOURCE_DOUBT] || out->step.timed_out)
         return NULL;
     return json_pack("{s:f, s:f, s:f, s:f, s:f}", "flush_ms", (double)(flushed_ns - out->stop_ns) / 1e6, "transfer_ms",
                      (double)(sent_ns - flushed_ns) / 1e6, "grant_ms", (double)(out->told_ns - sent_ns) / 1e6, "accept_ms",
@@ -103,6 +116,8 @@ report_success(struct outgoing *out)
         if (pause)
             json_object_set_new(body, "pause", pause);
     }
+    if (out->step.timed_out)
+        json_object_set_new(body, "timed_out", json_true());
     keep_bandwidth(out);
     log_note("guest %s: migrated to %s in %.0f ms; %s", out->guest, out->to, total_ms, stood);
     migration_tell(out->migrations, "migrate.done", json_incref(body));

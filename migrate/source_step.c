@@ -44,6 +44,14 @@ move(struct source *source, enum source_state to, uint64_t now_ns)
     source->state = to;
     source->entered_ns = now_ns;
     source->asked_ns = now_ns;
+    source->extra_ns = 0;
+}
+
+void
+source_extend(struct source *source, uint64_t ns)
+{
+    if (source->state != SOURCE_COPYING || source->timed_out)
+        source->extra_ns += ns;
 }
 
 void
@@ -69,7 +77,7 @@ source_adopt(struct source *source, const struct source_deadlines *deadlines, bo
 static bool
 late(const struct source *source, uint32_t deadline_ms, uint64_t now_ns)
 {
-    return deadline_ms && now_ns - source->entered_ns >= deadline_ms * NS_PER_MS;
+    return deadline_ms && now_ns - source->entered_ns >= deadline_ms * NS_PER_MS + source->extra_ns;
 }
 
 /* True once per ASK_INTERVAL_NS. */
@@ -157,6 +165,19 @@ step_checkpoint(struct source *source, enum source_event event, uint64_t now_ns)
 
 /* --- while QEMU can still go back by itself ------------------------------------------------------------------------------ */
 
+/* A guest that was paused at the limit stays so only while its memory gets through. */
+static unsigned
+tick_copying(struct source *source, uint64_t now_ns)
+{
+    if (source->timed_out)
+        return now_ns - source->asked_ns >= source->deadlines.finish_ms * NS_PER_MS + source->extra_ns ? cancel(source, now_ns) : 0;
+    if (!late(source, source->deadlines.copy_ms, now_ns))
+        return 0;
+    source->timed_out = true;
+    source->asked_ns = now_ns;
+    return source->pause_at_limit ? SOURCE_DO_PAUSE : cancel(source, now_ns);
+}
+
 static unsigned
 step_copying(struct source *source, enum source_event event, uint64_t now_ns)
 {
@@ -170,8 +191,12 @@ step_copying(struct source *source, enum source_event event, uint64_t now_ns)
     case SOURCE_EV_D_LOST:
     case SOURCE_EV_CANCEL:
         return cancel(source, now_ns);
+    case SOURCE_EV_SENT:
+        source->asked_ns = now_ns;
+        source->extra_ns = 0;
+        return 0;
     case SOURCE_EV_TICK:
-        return late(source, source->deadlines.copy_ms, now_ns) ? cancel(source, now_ns) : 0;
+        return tick_copying(source, now_ns);
     default:
         return 0;
     }

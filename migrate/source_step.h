@@ -58,6 +58,7 @@ enum source_state {
     X(RESUME_FAILED)                                                                                                    \
     X(CANCEL)           /* somebody asked to stop it */                                                                 \
     X(CHECKPOINT_FAILED)                                                                                                \
+    X(SENT)             /* QEMU here has sent more memory */                                                            \
     X(TICK)             /* nothing but time */
 
 enum source_event {
@@ -80,7 +81,8 @@ enum source_event {
     X(ABORT_D, 10)      /* D shall throw its QEMU away, and give a grant back */                                        \
     X(RESUME, 11)       /* QMP cont here, if it does not run */                                                         \
     X(QUIT, 12)         /* QEMU here ends: the guest is D's */                                                          \
-    X(REPORT, 13)       /* over: tell who asked */
+    X(REPORT, 13)       /* over: tell who asked */                                                                      \
+    X(PAUSE, 14)        /* stop the CPUs, so that the copy ends; RESUME undoes it */
 
 enum source_action {
 #define X(name, bit) SOURCE_DO_##name = 1 << (bit),
@@ -107,7 +109,10 @@ struct source {
     enum source_outcome outcome;
     struct source_deadlines deadlines;
     uint64_t entered_ns;        /* the present state */
-    uint64_t asked_ns;          /* last time D was asked, told, or the record read */
+    uint64_t asked_ns;          /* last time D was asked, told, or the record read; in COPYING: memory was sent */
+    uint64_t extra_ns;          /* added to the present state's deadline */
+    bool pause_at_limit;        /* after copy_ms, pause the guest rather than cancel */
+    bool timed_out;             /* copy_ms has passed */
     bool cancelled;
     bool d_ready;               /* D has said so before our QEMU completed */
     bool qemu_ran_out;          /* QEMU here died: nothing to resume */
@@ -124,6 +129,9 @@ unsigned source_adopt(struct source *source, const struct source_deadlines *dead
 /* Takes 'event' at 'now_ns' (clock_now_ns()) and returns the actions to carry out (enum source_action, or'ed).  Call with
  * SOURCE_EV_TICK at least every 100 ms. */
 unsigned source_step(struct source *source, enum source_event event, uint64_t now_ns);
+
+/* Extends the present deadline by time that a slow array has cost (base/array_time.h).  The limit of the copy stays. */
+void source_extend(struct source *source, uint64_t ns);
 
 /* True when the step is in a state in which QEMU here may run or be resumed by itself (S1 depends on it). */
 bool source_may_run(const struct source *source);

@@ -99,7 +99,7 @@ conclude(struct survey *survey, const struct guest *guest, int64_t dirty)
     };
     const struct forecast forecast = forecast_run(&input);
     finish(survey, 0, "",
-           json_pack("{s:I, s:o, s:I, s:s, s:f, s:f, s:I, s:i, s:b, s:i, s:b}", "memory_bytes",
+           json_pack("{s:I, s:o, s:I, s:s, s:f, s:f, s:I, s:i, s:b, s:i, s:b, s:I}", "memory_bytes",
                      (json_int_t)input.memory_bytes, "dirty_bytes_per_s",
                      dirty < 0 ? json_null() : json_integer(dirty), "bandwidth_bytes_per_s",
                      (json_int_t)input.bandwidth_bytes_per_s, "bandwidth_source", source,
@@ -107,7 +107,8 @@ conclude(struct survey *survey, const struct guest *guest, int64_t dirty)
                      "transferred_bytes", (json_int_t)forecast.transferred_bytes, "rounds",
                      (int)forecast.passes, "converges",
                      forecast.finishes && !forecast.throttle_percent, "throttle_percent",
-                     (int)forecast.throttle_percent, "finishes", forecast.finishes));
+                     (int)forecast.throttle_percent, "finishes", forecast.finishes,
+                     "allocates_bytes", (json_int_t)guest_transfer_growth_bytes(guest)));
 }
 
 static void

@@ -32,6 +32,21 @@ show_forecast(const json_t *forecast)
         printf("  throttling     its CPUs would be slowed by up to %lld %%\n", json_number(forecast, "throttle_percent"));
 }
 
+static void
+show_limits(const json_t *forecast)
+{
+    char text[32];
+    uint64_t limit_ms = (uint64_t)json_number(forecast, "timeout_ms"), bytes = (uint64_t)json_number(forecast, "allocates_bytes");
+    if (limit_ms)
+        printf("  time limit     %s, then %s\n", text_duration(limit_ms, text, sizeof text),
+               strcmp(json_text(forecast, "on_timeout"), "pause") ? "the migration is cancelled" : "the guest is paused to finish");
+    if (limit_ms && json_number_value(json_object_get(forecast, "total_ms")) > (double)limit_ms)
+        printf("  warning        the forecast exceeds the time limit; see --timeout and --on-timeout\n");
+    text_format_size(bytes, text, sizeof text);
+    if (bytes)
+        printf("  warning        %s of unused guest memory would be allocated on both hosts (vhost-user disks)\n", text);
+}
+
 void
 show_migrated(const json_t *result)
 {
@@ -39,11 +54,14 @@ show_migrated(const json_t *result)
         printf("%s would be migrated from %s to %s\n", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"));
         if (json_object_get(result, "forecast"))
             show_forecast(json_object_get(result, "forecast"));
+        show_limits(json_object_get(result, "forecast"));
         return;
     }
     const json_t *downtime = json_object_get(result, "downtime_ms");
     printf("%s: migrated from %s to %s in %.0f ms", json_text(result, "guest"), json_text(result, "from"), json_text(result, "to"),
            json_number_value(json_object_get(result, "total_ms")));
+    if (json_is_true(json_object_get(result, "timed_out")))
+        printf(" (paused at the time limit)");
     if (json_is_true(json_object_get(result, "paused")))
         printf(", where it stays paused\n");
     else if (json_is_number(downtime))

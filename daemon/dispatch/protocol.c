@@ -27,6 +27,9 @@ static const char *const second_calls[] = {
     "guest.template", "template.deploy", "guest.import",
 };
 
+/* An older host would ignore their time limit. */
+static const char *const migration_calls[] = { "guest.migrate", "migrate.many", "host.evacuate" };
+
 /* Returns { HOST UUID: version }, or NULL. */
 static const json_t *
 stored_versions(struct agent *agent)
@@ -124,6 +127,10 @@ need_of(const struct api_verb *verb, json_t *args)
     for (size_t i = 0; i < ARRAY_SIZE(second_calls); i++)
         if (strcmp(verb->call, second_calls[i]) == 0)
             need = (struct need){ 2, "this command" };
+    for (size_t i = 0; i < ARRAY_SIZE(migration_calls); i++)
+        if (strcmp(verb->call, migration_calls[i]) == 0 &&
+            (rpc_args_text(args, "timeout") || rpc_args_text(args, "on_timeout")))
+            need = (struct need){ 3, "a time limit for migrations" };
     if (strcmp(verb->call, "guest.create") == 0 || strcmp(verb->call, "guest.set") == 0)
         json_object_foreach(json_object_get(args, "conf"), key, value)
             need_key(&need, key, json_string_value(value));

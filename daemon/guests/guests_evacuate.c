@@ -7,7 +7,7 @@
 
 #include "api/args.h"
 #include "api/verbs_migration.h"
-#include "base/clock.h"
+#include "base/array_time.h"
 #include "base/table.h"
 #include "daemon/plan/plan.h"
 #include "migrate/migration.h"
@@ -32,6 +32,7 @@ struct slot {
 struct evacuation {
     struct guests *guests;
     struct rpc_request *request;
+    json_t *args;
     json_t *moved; /* results of guest.migrate */
     json_t *tried; /* guest -> why it is not tried again */
     json_t *avoid; /* guest -> host -> why its migration there has failed */
@@ -50,6 +51,7 @@ release(struct evacuation *evacuation)
 {
     evacuation->guests->evacuation = NULL;
     agent_timer_stop(evacuation->guests->agent, &evacuation->timer);
+    json_decref(evacuation->args);
     json_decref(evacuation->moved);
     json_decref(evacuation->tried);
     json_decref(evacuation->avoid);
@@ -103,7 +105,8 @@ note_failure(struct evacuation *evacuation, const struct slot *slot,
 {
     int error = answer->error;
     json_t *why = rpc_json_text(answer->message);
-    if (error == -ECANCELED || error == BOT_ENOTRUNNING || error == BOT_EUNKNOWN) {
+    if (error == -ECANCELED || error == BOT_ENOTRUNNING || error == BOT_EUNKNOWN ||
+        error == -ETIMEDOUT) {
         json_object_set_new(evacuation->tried, slot->guest, why);
         return;
     }
@@ -169,9 +172,10 @@ migrate(struct evacuation *evacuation, struct slot *slot, const json_t *planned)
     slot->evacuation = evacuation;
     snprintf(slot->guest, sizeof slot->guest, "%s", json_text(planned, "guest"));
     snprintf(slot->to, sizeof slot->to, "%s", json_text(planned, "to"));
+    json_t *args = json_pack("{s:s, s:s, s:s}", "guest", slot->guest, "to", slot->to, "from",
+                             agent->host.name);
     rpc_verbs_call(agent->client_verbs, "guest.migrate",
-                   json_pack("{s:s, s:s, s:s}", "guest", slot->guest, "to", slot->to, "from",
-                             agent->host.name),
+                   migration_limit_pass(evacuation->args, args),
                    rpc_request_peer(evacuation->request), &callback, NULL);
 }
 
@@ -189,7 +193,7 @@ start_migrations(struct evacuation *evacuation, const json_t *plan)
         if (slot && !tried && rpc_args_text(planned, "to") && !slot_of(evacuation, guest))
             migrate(evacuation, slot, planned);
         busy = busy || json_is_true(json_object_get(planned, "soon")) ||
-               (!tried && clock_now_ms() < evacuation->patient_until_ms);
+               (!tried && array_time_ms() < evacuation->patient_until_ms);
     }
     return busy;
 }
@@ -212,7 +216,7 @@ on_planned(void *data, json_t *plan)
     } else if (is_migrating(evacuation)) {
         return; /* the end of each brings the next step */
     } else if (busy && evacuation->waited_ms < BUSY_MS) {
-        evacuation->waited_ms += POLL_MS;
+        evacuation->waited_ms += POLL_MS / array_time_scale(1);
         agent_timer(agent, &evacuation->timer, POLL_MS, step, evacuation);
     } else {
         json_t *left = json_deep_copy(plan);
@@ -262,6 +266,8 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
     const char *self = guests->agent->host.name;
     bool resumed = json_is_true(json_object_get(args, "resumed"));
     long long parallel = json_number(args, "parallel");
+    if (!migration_limit_parse(request, args, &(struct migration_limit){ 0 }))
+        return;
     if (json_is_true(json_object_get(args, "dry_run"))) {
         int error = plan_moves(guests->plan, NULL, NULL, on_dry_run, request);
         if (error)
@@ -283,11 +289,12 @@ guests_on_evacuate(struct rpc_request *request, json_t *args, void *data)
     *evacuation = (struct evacuation){
         .guests = guests,
         .request = request,
+        .args = json_incref(args),
         .moved = json_array(),
         .tried = json_object(),
         .avoid = json_object(),
         .parallel = parallel ? (unsigned)parallel : API_MIGRATE_PARALLEL,
-        .patient_until_ms = resumed ? clock_now_ms() + RESUMED_MS : 0,
+        .patient_until_ms = resumed ? array_time_ms() + RESUMED_MS : 0,
         .resumed = resumed,
     };
     guests->evacuation = evacuation;

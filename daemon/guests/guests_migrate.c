@@ -5,6 +5,7 @@
  */
 #include "daemon/guests/guests_private.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -32,6 +33,7 @@ struct move {
     struct rpc_request *request;
     char guest[GUEST_NAME_SIZE], volume[37];
     char to[ROSTER_NAME_SIZE]; /* "": any host; not chosen yet */
+    struct migration_limit limit;
     bool dry_run, started, cancelled;
     uint64_t until_ms;
     qb_loop_timer_handle timer;
@@ -101,7 +103,7 @@ await_exit(void *data)
     struct agent *agent = move->guests->agent;
     const struct rpc_callback callback = { .done = on_flushed, .data = move };
     move->timer = 0;
-    if (is_in_state(move, GUEST_STOPPING) && clock_now_ms() < move->until_ms)
+    if (is_in_state(move, GUEST_STOPPING) && array_time_ms() < move->until_ms)
         agent_timer(agent, &move->timer, EXIT_POLL_MS, await_exit, move);
     else if (agent_call_host(agent, json_text(move->result, "to"), "gossip.flush", NULL,
                              2 * GOSSIP_BARRIER_MS, &callback))
@@ -117,7 +119,7 @@ on_migrated(void *data, const struct rpc_answer *answer)
         return;
     }
     move->result = json_copy(answer->result);
-    move->until_ms = clock_now_ms() + EXIT_MS;
+    move->until_ms = array_time_ms() + EXIT_MS;
     agent_timer(move->guests->agent, &move->timer, 0, await_exit, move);
 }
 
@@ -135,7 +137,7 @@ on_record(void *data, const struct rpc_answer *answer)
     const char *host = json_is_true(json_object_get(owner, "alive")) ? rpc_args_text(owner, "host")
                                                                      : NULL;
     char why[300];
-    if (answer->error && clock_now_ms() < move->until_ms) {
+    if (answer->error && array_time_ms() < move->until_ms) {
         agent_timer(move->guests->agent, &move->timer, RESUME_POLL_MS, await_outcome, move);
     } else if (answer->error) {
         snprintf(why, sizeof why,
@@ -223,7 +225,8 @@ start(struct move *move, struct guest *guest)
     if (!inner)
         return;
     move->started = true;
-    int error = migrations_start(guests->migrations, guest, move->to, inner, why, sizeof why);
+    int error = migrations_start(guests->migrations, guest, move->to, move->limit, inner, why,
+                                 sizeof why);
     if (error) {
         rpc_request_error(inner, error, "%s", why);
         return;
@@ -272,6 +275,9 @@ on_surveyed(void *data, int error, const char *why, json_t *forecast)
         refuse(move, error, "guest %s cannot be migrated to %s: %s", move->guest, move->to, why);
         return;
     }
+    json_object_set_new(forecast, "timeout_ms", json_integer((json_int_t)move->limit.ms));
+    json_object_set_new(forecast, "on_timeout",
+                        json_string(move->limit.pause ? "pause" : "cancel"));
     move->result = json_pack("{s:s, s:s, s:s, s:b, s:O*}", "guest", move->guest, "from",
                              move->guests->agent->host.name, "to", move->to, "possible", true,
                              "forecast", forecast);
@@ -347,9 +353,13 @@ on_planned(void *data, json_t *plan)
 static void
 migrate(struct guests *guests, struct rpc_request *request, const json_t *args, struct guest *guest)
 {
+    struct migration_limit limit;
+    if (!migration_limit_parse(request, args, &limit))
+        return;
     struct move *move = new_move(guests, request, args);
     if (!move)
         return;
+    move->limit = (struct migration_limit){ true, migration_limit_ms(limit, guest), limit.pause };
     move->dry_run = json_is_true(json_object_get(args, "dry_run"));
     rpc_request_on_gone(request, on_cancel, move);
     if (move->to[0]) {
@@ -415,7 +425,7 @@ guests_on_migrate(struct rpc_request *request, json_t *args, void *data)
     struct move *move;
     if (json_is_true(json_object_get(args, "resumed"))) {
         if ((move = new_move(guests, request, args))) {
-            move->until_ms = clock_now_ms() + RESUME_MS;
+            move->until_ms = array_time_ms() + RESUME_MS;
             move->started = true;
             rpc_request_on_gone(request, on_cancel, move);
             await_outcome(move);

@@ -5,6 +5,7 @@
 #include "api/args.h"
 #include "api/verbs_migration.h"
 #include "base/table.h"
+#include "migrate/migration.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -117,11 +118,12 @@ migrate(struct many *many, struct slot *slot, const char *guest)
     const struct rpc_callback callback = { on_migrated, on_progress, slot };
     *slot = (struct slot){ .many = many, .guest = guest };
     many->busy++;
-    rpc_verbs_call(many->part->agent->client_verbs, "guest.migrate",
-                   json_pack("{s:s, s:s*, s:s*}", "guest", guest, "to",
+    json_t *args = json_pack("{s:s, s:s*, s:s*}", "guest", guest, "to",
                              rpc_args_text(many->args, "to"), "volume",
-                             rpc_args_text(many->args, "volume")),
-                   rpc_request_peer(many->request), &callback, NULL);
+                             rpc_args_text(many->args, "volume"));
+    rpc_verbs_call(many->part->agent->client_verbs, "guest.migrate",
+                   migration_limit_pass(many->args, args), rpc_request_peer(many->request),
+                   &callback, NULL);
 }
 
 static void
@@ -207,7 +209,8 @@ many_on_call(struct rpc_request *request, json_t *args, void *data)
 {
     struct migration_part *part = data;
     long long parallel = json_number(args, "parallel");
-    if (!is_good_list(request, json_object_get(args, "guests")))
+    if (!is_good_list(request, json_object_get(args, "guests")) ||
+        !migration_limit_parse(request, args, &(struct migration_limit){ 0 }))
         return;
     struct many *many = malloc(sizeof *many);
     if (!many) {

@@ -5,7 +5,29 @@
 #include <string.h>
 
 #define DEFAULT_BYTES_PER_S (16ULL << 30)
-#define TLS_PRIORITY "NORMAL:-VERS-TLS1.3" /* see guest_transfer_use_key() */
+
+/*
+ * TLS 1.2 (see guest_transfer_use_key()).  GnuTLS has no AES-GCM with ECDHE-PSK, which QEMU appends
+ * and which would win, so plain PSK goes first.  The key is random, and erased after its only use.
+ */
+#define TLS_PRIORITY "NORMAL:%SERVER_PRECEDENCE:-VERS-TLS1.3:-KX-ALL:+PSK:-CIPHER-ALL"
+
+static bool
+cpu_has_aes(void)
+{
+#if defined(__x86_64__)
+    return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
+#else
+    return false;
+#endif
+}
+
+const char *
+qmp_migration_priority(bool aes)
+{
+    return aes ? TLS_PRIORITY ":+AES-256-GCM:+CHACHA20-POLY1305"
+               : TLS_PRIORITY ":+CHACHA20-POLY1305";
+}
 
 static void
 enable(json_t *list, const char *name)
@@ -13,6 +35,7 @@ enable(json_t *list, const char *name)
     json_array_append_new(list, json_pack("{s:s, s:b}", "capability", name, "state", true));
 }
 
+/* Not multifd: with TLS it can hang the source.  tests/migration/soak-streams.py tests a QEMU. */
 struct qmp_command
 qmp_migration_capabilities(bool source)
 {
@@ -42,7 +65,8 @@ qmp_migration_credentials(const char *object, const char *directory, bool listen
 {
     json_t *credentials = json_pack("{s:s, s:s, s:s, s:s, s:s}", "qom-type", "tls-creds-psk", "id",
                                     object, "dir", directory, "endpoint",
-                                    listens ? "server" : "client", "priority", TLS_PRIORITY);
+                                    listens ? "server" : "client", "priority",
+                                    qmp_migration_priority(cpu_has_aes()));
     if (!listens) /* QEMU refuses a user name for a server, which reads it from the key file */
         json_object_set_new(credentials, "username", json_string(QMP_PSK_USER));
     return qmp_command("object-add", credentials);
@@ -167,4 +191,11 @@ qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s)
         return -EAGAIN;
     *ret_bytes_per_s = mebibytes * (1 << 20);
     return mebibytes < 0 ? -ENODATA : 0;
+}
+
+bool
+qmp_migration_is_finishing(const json_t *reply)
+{
+    const char *status = json_string_value(json_object_get(reply, "status"));
+    return status && strcmp(status, "finish-migrate") == 0;
 }

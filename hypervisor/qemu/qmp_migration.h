@@ -12,6 +12,8 @@
 struct qmp_command qmp_migration_capabilities(bool source);
 /* 0 selects the default. */
 struct qmp_command qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms);
+/* The GnuTLS priority string of a host whose CPU has AES instructions, or has none. */
+const char *qmp_migration_priority(bool aes);
 /* Adds the TLS credentials 'object', whose key file is in 'directory'. */
 struct qmp_command qmp_migration_credentials(const char *object, const char *directory,
                                              bool listens);
@@ -29,6 +31,8 @@ struct qmp_command qmp_migration_yank(void);
 
 /* Decodes the reply to query-migrate, and borrows its strings.  NULL gives TRANSFER_NONE. */
 struct transfer_status qmp_migration_status(const json_t *reply);
+/* By the reply to qmp_query_status(): whether a transfer still keeps the CPUs stopped. */
+bool qmp_migration_is_finishing(const json_t *reply);
 /* Returns 0, -EAGAIN while QEMU is sampling, or -ENODATA. */
 int qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s);
 

@@ -617,11 +617,55 @@ silence_is_no_loss_as_long_as_there_are_other_signs(void **state)
     assert_false(source_misses_dest(&(struct source){ .state = SOURCE_DOUBT }, 0, at_ns));
 }
 
+static void
+a_slow_array_costs_no_guest_its_memory(void **state)
+{
+    (void)state;
+    struct dest dest;
+    uint64_t hour_ns = 3600 * NS_PER_S, step_ns = dest_deadlines_default.cont_ms * NS_PER_MS;
+    (void)dest_adopt(&dest, &dest_deadlines_default, true, 0);
+    assert_int_equal(dest_step(&dest, DEST_EV_RECORD_MINE, 0), DEST_DO_CONT);
+    dest_extend(&dest, hour_ns);
+    assert_int_equal(dest_step(&dest, DEST_EV_TICK, hour_ns + step_ns - 1), 0);
+    assert_int_equal(dest_step(&dest, DEST_EV_TICK, hour_ns + step_ns), DEST_DO_CONT);
+    assert_int_equal(dest_step(&dest, DEST_EV_TICK, hour_ns + 2 * step_ns), DEST_DO_CONT);
+}
+
+static void
+the_copy_ends_at_its_limit(void **state)
+{
+    (void)state;
+    for (int pause = 0; pause < 2; pause++) {
+        struct source source;
+        source_init(&source, &source_deadlines_default);
+        source.deadlines.copy_ms = 10000;
+        source.pause_at_limit = pause;
+        (void)source_step(&source, SOURCE_EV_START, 0);
+        (void)source_step(&source, SOURCE_EV_PREPARED, 0);
+        source_extend(&source, 100 * NS_PER_S);         /* a slow array extends the checkpoint, ... */
+        assert_int_equal(source_step(&source, SOURCE_EV_TICK, 100 * NS_PER_S), 0);
+        assert_int_equal(source_step(&source, SOURCE_EV_CHECKPOINTED, 100 * NS_PER_S), SOURCE_DO_MIGRATE);
+        source_extend(&source, 100 * NS_PER_S);         /* ... but not the limit */
+        assert_int_equal(source_step(&source, SOURCE_EV_TICK, 109 * NS_PER_S), 0);
+        unsigned actions = source_step(&source, SOURCE_EV_TICK, 110 * NS_PER_S);
+        if (pause) {
+            assert_int_equal(actions, SOURCE_DO_PAUSE);
+            assert_int_equal(source_step(&source, SOURCE_EV_SENT, 160 * NS_PER_S), 0);
+            assert_int_equal(source_step(&source, SOURCE_EV_TICK, 219 * NS_PER_S), 0);
+            actions = source_step(&source, SOURCE_EV_TICK, 220 * NS_PER_S);
+        }
+        assert_int_equal(actions, SOURCE_DO_CANCEL_QEMU | SOURCE_DO_ABORT_D);
+        assert_true(source_step(&source, SOURCE_EV_QEMU_FAILED, 220 * NS_PER_S) & SOURCE_DO_RESUME);
+    }
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cont_is_not_waited_for_for_ever),
+        cmocka_unit_test(a_slow_array_costs_no_guest_its_memory),
+        cmocka_unit_test(the_copy_ends_at_its_limit),
         cmocka_unit_test(a_downtime_that_nobody_has_seen_is_not_told),
         cmocka_unit_test(silence_is_no_loss_as_long_as_there_are_other_signs),
         cmocka_unit_test(every_order_of_events_keeps_one_writer),

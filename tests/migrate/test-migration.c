@@ -175,13 +175,16 @@ on_progress(void *data, json_t *progress)
     snprintf(answer->progress, sizeof answer->progress, "%s", json_string_value(json_object_get(progress, "text")));
 }
 
+static struct migration_limit next_limit;
+
 static void
 on_migrate(struct rpc_request *request, json_t *args, void *data)
 {
     struct side *side = data;
     char why[GUEST_WHY_SIZE] = "";
     (void)args;
-    int error = migrations_start(side->migrations, guest_find(side->host, "web"), "h2", request, why, sizeof why);
+    int error = migrations_start(side->migrations, guest_find(side->host, "web"), "h2", next_limit, request, why, sizeof why);
+    next_limit = (struct migration_limit){ 0 };
     if (error)
         rpc_request_error(request, error, "%s", why);
 }
@@ -433,6 +436,19 @@ a_host_that_dies_while_the_guest_stands_still_ends_it(void **state)
     }
 }
 
+static void
+one_that_was_paused_at_the_limit_runs_again(void **state)
+{
+    struct answer moved;
+    (void)state;
+    start("migrate.bandwidth = 1K\n");
+    next_limit = (struct migration_limit){ .given = true, .ms = 1, .pause = true };
+    freeze_at = "source.SWITCHOVER";
+    ask("migrate", &moved);
+    assert_true(wait_until(loop, is_at, finishing, WAIT_MS));
+    fall_silent(&moved);
+}
+
 /* Nor does the other host tell, as it cannot be reached. */
 static void
 a_qemu_that_dies_on_the_way_is_started_again(void **state)
@@ -541,7 +557,8 @@ what_a_person_has_paused_stays_paused(void **state)
     assert_int_equal(guest_machine(web(H2))->state, GUEST_PAUSED);
     assert_int_equal(guest_machine(web(H2))->paused_by, GUEST_PAUSED_ADMIN);
     /* QEMU would end with an assertion of its own. */
-    assert_int_equal(migrations_start(H2->migrations, web(H2), "h1", NULL, answer.message, sizeof answer.message), BOT_EREFUSED);
+    assert_int_equal(migrations_start(H2->migrations, web(H2), "h1", (struct migration_limit){ 0 }, NULL, answer.message,
+                                      sizeof answer.message), BOT_EREFUSED);
     assert_non_null(strstr(answer.message, "resume it"));
     must(H2, GUEST_EV_RESUME);
     assert_int_equal(guest_machine(web(H2))->state, GUEST_RUNNING);
@@ -697,6 +714,7 @@ main(void)
         cmocka_unit_test(a_guest_moves), cmocka_unit_test(who_cancels_it_hears_where_the_guest_is),
         cmocka_unit_test(a_host_that_dies_while_memory_is_copied_ends_it),
         cmocka_unit_test(a_host_that_dies_while_the_guest_stands_still_ends_it),
+        cmocka_unit_test(one_that_was_paused_at_the_limit_runs_again),
         cmocka_unit_test(what_a_person_has_paused_stays_paused), cmocka_unit_test(a_guest_that_powers_off_on_the_way_stays_off),
         cmocka_unit_test(memory_that_gets_through_is_a_sign_of_life), cmocka_unit_test(a_qemu_that_dies_on_the_way_is_started_again),
         cmocka_unit_test(a_guest_that_writes_too_much_is_slowed_down),

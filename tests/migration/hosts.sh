@@ -73,7 +73,7 @@ make_hosts() {
     local n
     begin "$1"
     chmod 755 "$dir" # QEMU is not root
-    truncate -s 2G "$dir/lun"
+    truncate -s "${lun_size:-2G}" "$dir/lun"
     "${build_of[h1]:-$builddir}/mkfs.botella" -q -L here --zone here "$dir/lun"
     on h1 init bottle --name h1 --address "$(address h1)" --listen "$(address h1)" \
         --zone here >/dev/null

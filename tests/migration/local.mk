@@ -1,18 +1,19 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 migration_programs = tests/migration/test-forecast tests/migration/test-dial \
-	tests/migration/test-rolling-step
+	tests/migration/test-rolling-step tests/migration/test-cipher
 check_PROGRAMS += $(migration_programs)
 TESTS += $(migration_programs)
 tests_migration_test_forecast_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+tests_migration_test_cipher_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_migration_test_dial_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_migration_test_rolling_step_SOURCES = tests/migration/test-rolling-step.c \
 	daemon/migration/rolling_step.c
 tests_migration_test_rolling_step_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
 migration_scripts = tests/migration/test-evacuate.sh tests/migration/test-released.sh \
-	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh \
+	tests/migration/test-rolling.sh tests/migration/test-upgrade.sh tests/migration/test-limits.sh \
 	tests/migration/test-compatibility.sh tests/migration/test-unknown-version.sh
-EXTRA_DIST += tests/migration/hosts.sh tests/migration/released.sh
+EXTRA_DIST += tests/migration/hosts.sh tests/migration/released.sh tests/migration/soak-streams.py
 dist_check_SCRIPTS += $(migration_scripts)
 SYSTEM_TESTS += $(migration_scripts)
 

@@ -77,6 +77,16 @@ any_forecast_keeps_its_bounds(void **state)
     }
 }
 
+static void
+the_default_limit_grows_with_memory_and_a_bandwidth_limit(void **state)
+{
+    (void)state;
+    assert_int_equal(forecast_limit_ms(UINT64_C(1) << 30, 0), (900 + 64) * 1000);
+    assert_int_equal(forecast_limit_ms(UINT64_C(1) << 30, 1000 * MB), (900 + 64) * 1000);
+    assert_int_equal(forecast_limit_ms(1000 * MB, MB), (900 + 4000) * 1000);
+    assert_int_equal(forecast_limit_ms(UINT64_C(4) << 40, 1), FORECAST_LIMIT_MAX_MS);
+}
+
 int
 main(void)
 {
@@ -86,6 +96,7 @@ main(void)
         cmocka_unit_test(a_fast_writer_is_throttled_or_never_finishes),
         cmocka_unit_test(the_aim_starts_low_and_ends_at_the_limit),
         cmocka_unit_test(any_forecast_keeps_its_bounds),
+        cmocka_unit_test(the_default_limit_grows_with_memory_and_a_bandwidth_limit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
