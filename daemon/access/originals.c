@@ -28,7 +28,7 @@ is_at(const json_t *record, const struct inventory_entry *entry)
            strcmp(json_text(record, "name"), entry->name) == 0;
 }
 
-/* An original that is on an unmounted volume, or whose guest.conf is unreadable, has not left. */
+/* Only a read of its folder shows that: the volume may be unmounted, or not listed yet. */
 static bool
 has_left(const struct agent *agent, const struct inventory_table *table, const json_t *record)
 {
@@ -37,8 +37,8 @@ has_left(const struct agent *agent, const struct inventory_table *table, const j
                                                                json_text(record, "name"));
     if (json_object_get(settings_get(agent->settings, CATALOG_SECTION, volume), "forgotten"))
         return true;
-    return inventory_pick_host(table, volume) &&
-           (!entry || !inventory_shows(table, entry) || inventory_uuid(table, entry));
+    return inventory_pick_host(table, volume) && entry && entry->version &&
+           (!inventory_shows(table, entry) || inventory_uuid(table, entry));
 }
 
 bool
