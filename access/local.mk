@@ -5,6 +5,7 @@ access_libaccess_a_SOURCES = \
 	access/audit.c access/audit.h \
 	access/decide.c access/decide.h \
 	access/keys.c access/keys.h \
+	access/local_account.c access/local_account.h \
 	access/rights.c access/rights.h \
 	access/secret.c access/secret.h \
 	access/throttle.c access/throttle.h
@@ -18,13 +19,16 @@ AM_CFLAGS += $(LDAP_CFLAGS) $(PAM_CFLAGS)
 
 daemon_botellad_SOURCES += \
 	daemon/access/access.h \
+	daemon/access/accounts.c \
 	daemon/access/audit_list.c \
 	daemon/access/checker.c daemon/access/checker.h \
 	daemon/access/directory.c \
 	daemon/access/grants.c \
 	daemon/access/login.c \
 	daemon/access/originals.c daemon/access/originals.h \
+	daemon/access/review.c \
 	daemon/access/sessions.c \
+	daemon/access/sids.c \
 	daemon/access/tokens.c \
 	daemon/dispatch/authorize.c \
 	daemon/dispatch/definition.c daemon/dispatch/definition.h \
@@ -32,7 +36,7 @@ daemon_botellad_SOURCES += \
 	daemon/dispatch/identity.c daemon/dispatch/identity.h \
 	daemon/dispatch/subscribers.c daemon/dispatch/subscribers.h \
 	daemon/dispatch/viewer.c daemon/dispatch/viewer.h
-daemon_botellad_LDADD += $(ACCESS_LIBS)
+daemon_botellad_LDADD += backup/target/libtargeturl.a $(ACCESS_LIBS)
 EXTRA_daemon_botellad_DEPENDENCIES = access/botella-login
 cli_botella_SOURCES += cli/credentials.c cli/credentials.h
 

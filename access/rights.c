@@ -48,6 +48,28 @@ access_group_normalize(const char *group, char to[ACCESS_GROUP_SIZE])
     return true;
 }
 
+json_t *
+access_groups_of_sids(json_t *sids, json_t *recorded)
+{
+    json_auto_t *listed = json_object();
+    json_t *groups = json_array(), *value;
+    char name[ACCESS_GROUP_SIZE];
+    const char *key;
+    json_object_foreach(sids, key, value) {
+        if (!access_group_normalize(json_string_value(value), name))
+            continue;
+        const char *sid = rpc_args_text(json_object_get(recorded, name), "sid");
+        if (sid && strcmp(sid, key) != 0)
+            continue;
+        json_array_append(groups, value);
+        json_object_set(listed, name, value);
+    }
+    json_object_foreach(recorded, key, value)
+        if (json_object_get(sids, rpc_args_text(value, "sid")) && !json_object_get(listed, key))
+            json_array_append_new(groups, json_string(key));
+    return groups;
+}
+
 static enum api_right
 right_in(const json_t *rights, const char *key)
 {

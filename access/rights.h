@@ -39,6 +39,10 @@ enum api_right access_role_parse(const char *name);
  * Returns false if it is not a valid group. */
 bool access_group_normalize(const char *group, char to[ACCESS_GROUP_SIZE]);
 
+/* Returns the groups of a directory user who has 'sids', { SID: present name }.  A name in
+ * 'recorded', { GROUP: {sid} }, belongs to that SID alone, whatever that is called now. */
+json_t *access_groups_of_sids(json_t *sids, json_t *recorded);
+
 /* Collects the rights of a member of 'groups' (an array) from 'grants' (an object of grants).
  * Both may be NULL.  Malformed grants give no right, and neither does a lack of memory. */
 void access_rights_init(struct access_rights *rights, json_t *grants, const json_t *groups);

@@ -129,6 +129,8 @@ const struct api_shape shape_grant = TYPE("Grant", "a role that a group has",
     KEY("role", "its role", &shape_role),
     KEY("scope", "what the role applies to", ENUM("cluster", "zone", "tag", "guest")),
     KEY("name", "name of the zone, tag or guest", STRING),
+    OPT("sid", "the SID that the group's name stands for", STRING),
+    OPT("group_now", "that SID's name, if it has changed; empty if none is known", STRING),
     OPT("uuid", "UUID of the guest", STRING),
     INCLUDE(shape_paged));
 
@@ -157,6 +159,7 @@ const struct api_shape shape_token = TYPE("Token", "an API token",
     KEY("groups", "the groups whose grants it has", ARRAY(STRING)),
     KEY("created_ms", "when it was created", INTEGER),
     KEY("created_by", "who created it", STRING),
+    OPT("account", "the user with whose account it ends", STRING),
     OPT("expires_ms", "when it expires", INTEGER),
     INCLUDE(shape_paged));
 

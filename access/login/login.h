@@ -6,10 +6,18 @@
  * It answers one call (base/rpc.h) on descriptor 3:
  *
  *      pam   {user, password, folder?}
- *      ldap  {user, password, server, domain, ca?}
+ *      ldap  {user, password, server, domain, ca?, queries?}
  *
  * The result is {user, groups, root?}.  BOT_EAUTH: the name or password is wrong, or the account is
  * disabled.  -EHOSTUNREACH: the server cannot be used.
+ *
+ * "ldap" adds the user's "sid", and "sids": { SID: name } of the user and all groups.  It then
+ * looks up "queries", { SID or name: whether its groups are wanted }, as far as time and size
+ * allow:
+ *
+ *      answers: { SID or name: { sid?, name?, sids?, closed?, problem? } }
+ *
+ * "closed" is "removed", "disabled" or "expired".  Names are groups as in access/rights.h.
  */
 #ifndef BOTELLA_ACCESS_LOGIN_LOGIN_H
 #define BOTELLA_ACCESS_LOGIN_LOGIN_H

@@ -72,6 +72,13 @@ show_grants(const json_t *result)
         table_row(table, "%s|%s|%s", cell(grant, "group", group), json_text(grant, "role"),
                   scope_of(grant, scope));
     table_print(table);
+    json_array_foreach(grants, i, grant) {
+        const char *now = rpc_args_text(grant, "group_now");
+        if (now)
+            printf("The grant of %s on %s belongs to %s, which %s%s.\n", json_text(grant, "group"),
+                   scope_of(grant, scope), json_text(grant, "sid"),
+                   *now ? "is now " : "no longer has that name", now);
+    }
 }
 
 static void

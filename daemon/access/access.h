@@ -12,6 +12,7 @@
 
 struct logins;
 struct audit_reader;
+struct review;
 
 /* login.c: session.login. */
 int logins_open(struct agent *agent, struct logins **ret_logins) BOT_CHECK_RESULT;
@@ -35,7 +36,44 @@ int grants_set_on_cluster(struct agent *agent, const char *group,
 enum api_right grants_role_on_cluster(const struct agent *agent, const char *group);
 int grants_remove_group(struct agent *agent, const char *group) BOT_CHECK_RESULT;
 
+/* sids.c: a 'name' is a normalized group.  Texts are borrowed from the settings. */
+int sids_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
+/* Returns { NAME: true } for the directory's names in grants and definitions. */
+json_t *sids_names_in_use(struct agent *agent);
+/* Returns the SID that 'name' stands for, or NULL. */
+const char *sids_find(const struct agent *agent, const char *name);
+/* If that SID has lost the name, returns its new one, or "" if none is known; else NULL. */
+const char *sids_other_name(const struct agent *agent, const char *name);
+/* 'now' is the SID's present name, or NULL. */
+void sids_record(struct agent *agent, const char *name, const char *sid, const char *now);
+/* Records what a login has shown; 'sids' may be NULL. */
+void sids_learn(struct agent *agent, json_t *sids);
+/* Forgets the SID of 'name' unless that is still in use. */
+int sids_release(struct agent *agent, const char *name) BOT_CHECK_RESULT;
+
+/* accounts.c: queries and answers are those of access/login/login.h. */
+struct accounts_outcome {
+    unsigned sessions, tokens; /* that have ended */
+};
+/* Returns the "account" of a user in /etc/passwd, or NULL. */
+json_t *accounts_local(const struct agent *agent, const char *user);
+json_t *accounts_queries(struct agent *agent);
+/* Ends what closed accounts, also local ones, had at 'asked_ms', and updates groups and SIDs.
+ * Returns 0, or the error of settings_set() for a token. */
+int accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_ms,
+                   struct accounts_outcome *outcome) BOT_CHECK_RESULT;
+
+/* review.c: directory.check. */
+int review_open(struct agent *agent, struct review **ret_review) BOT_CHECK_RESULT;
+void review_close(struct review *review);
+/* Begins a round if one is due. */
+void review_tick(struct review *review);
+/* Makes one due. */
+void review_soon(struct review *review);
+void review_add_alarms(const struct review *review, json_t *status);
+
 /* tokens.c, directory.c */
+int tokens_revoke(struct agent *agent, const char *name) BOT_CHECK_RESULT;
 int tokens_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
 int directory_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
 

@@ -119,6 +119,13 @@ check_exists(struct agent *agent, const json_t *args, struct grant *grant, char 
         snprintf(why, why_size, "there is no token %s; see botella token ls", token);
         return -ENOENT;
     }
+    if (sids_other_name(agent, grant->group)) {
+        snprintf(why, why_size,
+                 "%s stands for %.70s, which no longer has that name; remove its grants, or give "
+                 "them to the name's new holder with botella directory rebind",
+                 grant->group, sids_find(agent, grant->group));
+        return BOT_EREFUSED;
+    }
     if (strcmp(grant->scope, "zone") == 0 && !is_zone(agent, grant->name)) {
         snprintf(why, why_size, "there is no zone %s; see botella zone ls", grant->name);
         return -ENOENT;
@@ -171,6 +178,13 @@ current_grants(struct agent *agent)
     return grants;
 }
 
+static int
+remove_grant(struct agent *agent, const char *key, const char *group)
+{
+    int error = settings_set(agent->settings, SETTINGS_GRANTS, key, NULL);
+    return error ? error : sids_release(agent, group);
+}
+
 /* The guest may have been deleted, so it is looked for among the grants. */
 static void
 on_remove(struct rpc_request *request, json_t *args, void *data)
@@ -193,7 +207,7 @@ on_remove(struct rpc_request *request, json_t *args, void *data)
         count++;
     }
     if (count == 1)
-        access_answer(request, settings_set(agent->settings, SETTINGS_GRANTS, found, NULL),
+        access_answer(request, remove_grant(agent, found, wanted.group),
                       json_incref(json_object_get(grants, found)));
     else if (count)
         rpc_request_error(request, BOT_EREFUSED,
@@ -213,8 +227,12 @@ on_list(struct rpc_request *request, json_t *args, void *agent)
     json_t *grants = current_grants(agent), *list = json_array(), *grant;
     const char *key;
     (void)args;
-    json_object_foreach(grants, key, grant)
+    json_object_foreach(grants, key, grant) {
+        const char *group = json_text(grant, "group");
+        json_object_set_new(grant, "sid", json_string(sids_find(agent, group)));
+        json_object_set_new(grant, "group_now", json_string(sids_other_name(agent, group)));
         json_array_append(list, grant);
+    }
     json_decref(grants);
     rpc_request_result(request, json_pack("{s:o}", "grants", list));
 }

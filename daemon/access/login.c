@@ -83,7 +83,11 @@ identity_of(const struct login *login, const json_t *result)
         if (json_is_string(group) && !strchr(json_string_value(group), ':'))
             json_array_append(groups, group);
     json_int_t now_ms = identity_now_ms(), seconds = json_number(login->args, "seconds");
-    return json_pack("{s:s, s:s, s:o, s:b, s:s, s:I, s:I}", "user", user, "kind",
+    json_t *account = login->directory ? json_pack("{s:s, s:s}", "user", user, "sid",
+                                                   rpc_args_text(result, "sid"))
+                                       : accounts_local(login->logins->agent, user);
+    return json_pack("{s:s, s:o*, s:O*, s:s, s:o, s:b, s:s, s:I, s:I}", "user", user, "account",
+                     account, "sids", json_object_get(result, "sids"), "kind",
                      login->directory ? "directory" : "local", "groups", groups, "root",
                      json_is_true(json_object_get(result, "root")), "source", login->source_key,
                      "started_ms", now_ms, "expires_ms",
@@ -108,7 +112,9 @@ succeed(struct login *login, const json_t *result)
     }
     throttle_reset(login->logins->users, login->user_key);
     throttle_refund(login->logins->sources, login->source_key);
-    viewer_init(&viewer, agent, identity, false);
+    sids_learn(agent, json_object_get(identity, "sids"));
+    viewer_init(&viewer, agent, identity_with_groups(agent, identity), false);
+    json_decref(identity);
     json_t *session = session_describe(&viewer);
     viewer_clear(&viewer);
     json_object_set_new(session, "token", json_string(token));

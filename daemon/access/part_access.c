@@ -7,18 +7,22 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct access_part {
     struct agent *agent;
     struct logins *logins;
     struct audit_reader *audit;
+    struct review *review;
 };
 
 static void
 on_change(void *data, const char *section, const char *key, json_t *value)
 {
     const struct access_part *part = data;
-    (void)section, (void)key, (void)value;
+    (void)key;
+    if (strcmp(section, SETTINGS_SIDS) != 0 || !value)
+        review_soon(part->review);
     if (part->agent->server)
         rpc_server_hint(part->agent->server, "access.changed");
 }
@@ -28,6 +32,7 @@ close_part(void *self)
 {
     struct access_part *part = self;
     settings_unwatch(part->agent->settings, part);
+    review_close(part->review);
     logins_close(part->logins);
     audit_reader_close(part->audit);
     free(part);
@@ -54,6 +59,14 @@ open_part(struct agent *agent, void **ret_self)
     if (!error)
         error = directory_add_verbs(agent);
     if (!error)
+        error = sids_add_verbs(agent);
+    if (!error)
+        error = review_open(agent, &part->review);
+    if (!error)
+        error = settings_watch(agent->settings, SETTINGS_DIRECTORY, on_change, part);
+    if (!error)
+        error = settings_watch(agent->settings, SETTINGS_SIDS, on_change, part);
+    if (!error)
         error = settings_watch(agent->settings, SETTINGS_GRANTS, on_change, part);
     if (error) {
         close_part(part);
@@ -66,7 +79,9 @@ open_part(struct agent *agent, void **ret_self)
 static void
 on_status(void *self, json_t *status)
 {
-    logins_add_alarms(((const struct access_part *)self)->logins, status);
+    const struct access_part *part = self;
+    logins_add_alarms(part->logins, status);
+    review_add_alarms(part->review, status);
 }
 
 static void
@@ -74,6 +89,7 @@ on_inventory(void *self, const struct inventory_table *table)
 {
     const struct access_part *part = self;
     originals_follow(part->agent, table);
+    review_tick(part->review);
 }
 
 const struct agent_part part_access = {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* API tokens.  Each is stored under its name as {sha256, groups, created_ms, created_by,
- * expires_ms}. */
+ * expires_ms, account}.  It is revoked with that account (accounts.c). */
 #include "daemon/access/access.h"
 
 #include "base/scope.h"
@@ -41,6 +41,7 @@ describe(const struct agent *agent, const char *name, json_t *record)
     enum api_right role = grants_role_on_cluster(agent, group_of(name, group));
     json_t *token = json_pack("{s:s, s:s}", "name", name, "role", access_role_name(role));
     json_object_update(token, record);
+    json_object_set(token, "account", json_object_get(json_object_get(record, "account"), "user"));
     json_object_del(token, "sha256");
     return token;
 }
@@ -95,6 +96,19 @@ read_record(const struct agent *agent, struct rpc_request *request, const json_t
     return NULL;
 }
 
+/* Root's tokens belong to no account.  One that a token creates belongs to that token's. */
+static json_t *
+account_of(const struct agent *agent, const struct rpc_request *request)
+{
+    const json_t *identity =
+        dispatch_viewer(agent->dispatcher, rpc_request_peer(request))->identity;
+    if (json_is_true(json_object_get(identity, "root")))
+        return NULL;
+    if (strcmp(json_text(identity, "kind"), "unix") == 0)
+        return accounts_local(agent, json_text(identity, "user"));
+    return json_deep_copy(json_object_get(identity, "account"));
+}
+
 static void
 on_create(struct rpc_request *request, json_t *args, void *data)
 {
@@ -107,6 +121,7 @@ on_create(struct rpc_request *request, json_t *args, void *data)
         return;
     int error = secret_new(name, secret) || secret_digest(secret, digest) ? -EIO : 0;
     json_object_set_new(record, "sha256", json_string(digest));
+    json_object_set_new(record, "account", account_of(agent, request));
     /* It must not inherit what a failed revocation or creation has left. */
     if (!error)
         error = grants_remove_group(agent, group_of(name, group));
@@ -123,20 +138,24 @@ on_create(struct rpc_request *request, json_t *args, void *data)
         confirm_setting(agent, request, SETTINGS_TOKENS, name, "token", result);
 }
 
+int
+tokens_revoke(struct agent *agent, const char *name)
+{
+    char group[ACCESS_GROUP_SIZE];
+    int error = settings_set(agent->settings, SETTINGS_TOKENS, name, NULL);
+    return error ? error : grants_remove_group(agent, group_of(name, group));
+}
+
 static void
 on_revoke(struct rpc_request *request, json_t *args, void *data)
 {
     struct agent *agent = data;
     const char *name = rpc_args_text(args, "name");
-    char group[ACCESS_GROUP_SIZE];
     if (!settings_get(agent->settings, SETTINGS_TOKENS, name)) {
         rpc_request_error(request, -ENOENT, "there is no token %.64s; see botella token ls", name);
         return;
     }
-    int error = settings_set(agent->settings, SETTINGS_TOKENS, name, NULL);
-    if (!error)
-        error = grants_remove_group(agent, group_of(name, group));
-    access_answer(request, error, json_pack("{s:s}", "name", name));
+    access_answer(request, tokens_revoke(agent, name), json_pack("{s:s}", "name", name));
 }
 
 static void

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/identity.h"
 
+#include "access/rights.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
@@ -33,8 +34,8 @@ has_expired(const json_t *record)
 /* --- sessions --------------------------------------------------------------------------------- */
 
 /* If that fails, no file is better than one with sessions that have ended. */
-static void
-store(const struct sessions *sessions)
+void
+sessions_store(const struct sessions *sessions)
 {
     CLEANUP_FREE char *text = json_dumps(sessions->all, JSON_COMPACT);
     int error = text ? file_replace(sessions->path, text, strlen(text), 0600) : -ENOMEM;
@@ -83,7 +84,7 @@ sessions_end(struct sessions *sessions, const char *key, const char *value)
         json_object_del(sessions->all, digest);
     }
     if (json_object_size(sessions->all) != before)
-        store(sessions);
+        sessions_store(sessions);
     return count;
 }
 
@@ -107,11 +108,24 @@ sessions_add(struct sessions *sessions, json_t *identity, char token[SECRET_SIZE
     if (json_object_set_new(identity, "session", json_string(digest)) ||
         json_object_set(sessions->all, digest, identity))
         return -ENOMEM;
-    store(sessions);
+    sessions_store(sessions);
     return 0;
 }
 
 /* --- identities ------------------------------------------------------------------------------- */
+
+json_t *
+identity_with_groups(const struct agent *agent, json_t *identity)
+{
+    json_t *sids = json_object_get(identity, "sids");
+    if (!sids || !agent->settings)
+        return json_incref(identity);
+    json_auto_t *recorded = settings_list(agent->settings, SETTINGS_SIDS);
+    json_auto_t *copy = json_copy(identity);
+    if (!recorded || json_object_set_new(copy, "groups", access_groups_of_sids(sids, recorded)))
+        return NULL;
+    return json_incref(copy);
+}
 
 json_t *
 identity_of_token(const struct agent *agent, const struct sessions *sessions, const char *token)
@@ -121,7 +135,7 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
         return NULL;
     if (!secret_token_name(token, name)) {
         json_t *identity = json_object_get(sessions->all, digest);
-        return has_expired(identity) ? NULL : json_incref(identity);
+        return has_expired(identity) ? NULL : identity_with_groups(agent, identity);
     }
     const json_t *record = agent->settings ? settings_get(agent->settings, SETTINGS_TOKENS, name)
                                            : NULL;
@@ -129,8 +143,9 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
         return NULL;
     json_t *user = json_sprintf("token:%s", name), *groups = json_pack("[O]", user);
     json_array_extend(groups, json_object_get(record, "groups"));
-    return json_pack("{s:o, s:s, s:o, s:O*}", "user", user, "kind", "token", "groups", groups,
-                     "expires_ms", json_object_get(record, "expires_ms"));
+    return json_pack("{s:o, s:s, s:o, s:O*, s:O*}", "user", user, "kind", "token", "groups", groups,
+                     "expires_ms", json_object_get(record, "expires_ms"), "account",
+                     json_object_get(record, "account"));
 }
 
 /* Only /etc/group is read: a directory service that hangs must not stop the event loop. */

@@ -2,10 +2,11 @@
 /*
  * Authentication: from a token, or the credentials of a local connection, to an identity.
  *
- *      { user, kind, groups: [GROUP], expires_ms, root, session }
+ *      { user, kind, groups: [GROUP], expires_ms, root, session, account, sids }
  *
  * 'kind' is "unix", "local" (PAM), "directory" or "token".  'groups' includes the group of the user
- * alone (access/rights.h).  'session' is the digest of a session's token.
+ * alone (access/rights.h).  'session' is the digest of a session's token.  For 'account' see
+ * daemon/access/accounts.c.  The groups of a directory user follow from 'sids' at each call.
  *
  * Sessions belong to the host that has checked the password.  They are stored in the run directory,
  * so they outlive a restart of botellad but not a reboot.  API tokens are in the cluster settings.
@@ -24,6 +25,7 @@
 #define SETTINGS_GRANTS "grants"
 #define SETTINGS_TOKENS "tokens"
 #define SETTINGS_DIRECTORY "directory"
+#define SETTINGS_SIDS "directory-sids"
 
 struct sessions {
     json_t *all; /* { DIGEST: identity }, oldest first */
@@ -32,6 +34,8 @@ struct sessions {
 
 void sessions_open(struct sessions *sessions, const struct host *host);
 void sessions_close(struct sessions *sessions);
+/* To be called after a change of an identity. */
+void sessions_store(const struct sessions *sessions);
 /* Starts a session for 'identity', which is kept, and writes its token.  Beyond
  * SESSIONS_PER_USER the user's oldest session ends.  Returns 0, -EBUSY or another error. */
 int sessions_add(struct sessions *sessions, json_t *identity,
@@ -43,6 +47,8 @@ unsigned sessions_end(struct sessions *sessions, const char *key, const char *va
 /* Returns a new reference to the identity, or NULL if 'token' is unknown or has expired. */
 json_t *identity_of_token(const struct agent *agent, const struct sessions *sessions,
                           const char *token);
+/* Returns a new reference to a session's identity with the groups that it has now, or NULL. */
+json_t *identity_with_groups(const struct agent *agent, json_t *identity);
 /* Returns the identity of the local process at the other end of 'conn'. */
 json_t *identity_of_process(const struct rpc_conn *conn);
 

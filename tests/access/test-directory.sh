@@ -68,8 +68,80 @@ done
 expect 3 "wrong user name or password" login alice ""
 expect 3 "wrong user name or password" login alice wrong
 
+role_of() { as "$1" a whoami --json | jq -r .role; }
+check() { expect 0 "" a directory check; }
+service_account() {
+    install -m 600 <(printf 'user = o(d)d\npassword = %s\n' "$1") \
+        "$dir/a/etc/botella/directory.credentials"
+}
+
+echo "# a grant stays with the SID that it has first matched"
+directory_tool group rename Operations --samaccountname=Platform
+directory_group Operations "o(d)d"
+odd=$(login "o(d)d" "$password" 2>/dev/null)
+is "$(role_of "$odd")" none "a new group with the old name"
+is "$(role_of "$(login alice "$password" 2>/dev/null)")" operator "the renamed group"
+expect 3 "no longer has that name" a grant add operations@ad.test owner --tag web
+
+echo "# without a service account that works there is an alarm, and nobody loses anything"
+expect 1 "needs a service account" a directory check
+service_account wrong
+expect 1 "Invalid credentials" a directory check
+expect 0 "cannot check whether accounts" a status
+is "$(role_of "$alice")" operator "after a failed check"
+service_account "$password"
+check
+expect 0 "is now platform@ad.test" a grant ls
+expect 0 "" a grant ls --json
+is "$(field '.grants[] | select(.sid) | .group')" "operations@ad.test strangers@ad.test" SIDs
+expect 0 "" a directory rebind Operations@ad.test
+check
+is "$(role_of "$odd") $(role_of "$alice")" "operator none" "after rebind"
+
+echo "# open sessions follow the groups"
+directory_tool group addmembers strangers "Web Team"
+check
+is "$(role_of "$alice")" administrator "a new nested group"
+kept=$(as "$alice" new_token kept --role viewer)
+
+echo "# a closed account loses its sessions and tokens"
+expect 0 "" a grant add user:gone@ad.test administrator --cluster
+open_account() {
+    session=$(login gone "$password" 2>/dev/null)
+    token=$(as "$session" new_token first --role administrator)
+    child=$(as "$token" new_token child --role viewer)
+    check
+    is "$(role_of "$child")" viewer "the token of an open account"
+}
+is_closed() {
+    for secret in "$session" "$token" "$child"; do
+        expect 3 "not logged in" as "$secret" a whoami
+    done
+    expect 0 "token child was revoked: the account of its creator gone@ad.test is $1" a events
+}
+directory_tool user enable gone
+open_account
+subscribe gone "$session"
+directory_tool user disable gone
+wait_until grep -q session.ended "$dir/gone.events" # without a command
+is_closed disabled
+directory_tool user enable gone
+open_account
+directory_tool user setexpiry gone --days=0
+check
+is_closed expired
+directory_tool user setexpiry gone --noexpiry
+open_account
+directory_tool user delete gone
+directory_user gone "$password"
+check
+is_closed removed
+is "$(role_of "$(login gone "$password" 2>/dev/null)")" none "a new user with the old name"
+
 echo "# without the directory, sessions and local accounts go on"
 directory_stop
+expect 1 "no connection" a directory check
+expect 0 "" as "$kept" a host ls
 expect 1 "local accounts still work" login alice "$password"
 expect 0 "" as "$alice" a host ls
 expect 0 "" login rescue local-secret --realm local

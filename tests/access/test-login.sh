@@ -102,6 +102,22 @@ expect 0 "Cluster lab" bob status
 expect 0 "" bob logout
 denied bob status
 
+echo "# a locked or removed account loses its sessions and tokens"
+expect 0 "" a grant add t-ops administrator --cluster
+ann=$(login t-ann "$password" 2>/dev/null)
+anns=$(as "$ann" new_token anns --role viewer)
+groups=(--groups 61005)
+bobs=$(bob token create bobs --role viewer --json | jq -r .token)
+rewrite() { sed "$2" "$dir/$1" >"$dir/rewritten" && cat "$dir/rewritten" >"$dir/$1"; }
+rewrite shadow 's/^t-ann:/&!/'
+expect 0 "" a directory check
+expect 3 "not logged in" as "$ann" a list
+expect 3 "not logged in" as "$anns" a list
+expect 0 "" as "$bobs" a list
+rewrite passwd /^t-bob:/d
+expect 0 "" a directory check
+expect 3 "not logged in" as "$bobs" a list
+
 echo "# the audit log has all that, and no secret"
 expect 0 "" a audit --user t-ann --call failover --json
 is "$(field '.records[] | .actor, .outcome')" "t-ann@a denied" "a denied call"

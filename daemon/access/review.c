@@ -1,0 +1,245 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Asks the directory about the accounts in use (accounts.c): every minute, and for directory.check.
+ * A server may lag behind the others, so what one does not find is asked of the next.
+ */
+#include "daemon/access/access.h"
+
+#include "backup/target/credentials.h"
+#include "base/clock.h"
+#include "base/runner.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define PERIOD_MS 60000
+#define SERVER_MS 45000
+#define WAITERS_MAX 8
+#define CREDENTIALS_NAME "directory.credentials"
+#define SID_OF_USERS "S-1-5-32-545" /* a built-in group */
+
+struct review {
+    struct agent *agent;
+    struct runner runner;
+    uint64_t due_ms;
+    struct rpc_request *waiters[WAITERS_MAX];
+    unsigned waiter_count;
+    char problem[600]; /* of the last round; "": none */
+    /* The round in progress, if there are 'queries'. */
+    json_t *queries, *answers, *directory;
+    json_t *pending; /* the queries that the present server has yet to answer */
+    size_t next_server;
+    unsigned served; /* waiters that came before it began */
+    json_int_t asked_ms;
+    char why[600];
+};
+
+static void
+clear_round(struct review *review)
+{
+    json_decref(review->queries);
+    json_decref(review->answers);
+    json_decref(review->directory);
+    json_decref(review->pending);
+    review->queries = review->answers = review->directory = review->pending = NULL;
+}
+
+/* Returns the reason if some query has no usable answer, else NULL. */
+static const char *
+find_problem(const struct review *review)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(review->queries, key, value) {
+        const json_t *answer = json_object_get(review->answers, key);
+        if (!answer || rpc_args_text(answer, "problem"))
+            return answer ? json_text(answer, "problem") : review->why;
+    }
+    return NULL;
+}
+
+static void
+finish(struct review *review)
+{
+    struct agent *agent = review->agent;
+    struct accounts_outcome outcome = { 0 };
+    int error = accounts_apply(agent, review->answers, review->asked_ms, &outcome);
+    const char *problem = error ? settings_strerror(error) : find_problem(review);
+    snprintf(review->problem, sizeof review->problem, "%.590s", problem ? problem : "");
+    json_auto_t *result = json_pack("{s:s, s:i, s:i, s:i}", "host", agent->host.name, "looked_up",
+                                    (int)json_object_size(review->answers), "sessions_ended",
+                                    (int)outcome.sessions, "tokens_revoked", (int)outcome.tokens);
+    for (; review->served; review->served--) {
+        struct rpc_request *request = review->waiters[0];
+        review->waiter_count--;
+        for (unsigned i = 0; i < review->waiter_count; i++)
+            review->waiters[i] = review->waiters[i + 1];
+        if (problem)
+            rpc_request_error(request, -EIO, "cannot check the accounts: %s", review->problem);
+        else
+            rpc_request_result(request, json_copy(result));
+    }
+    clear_round(review);
+}
+
+static json_t *
+server_at(const struct review *review, size_t index)
+{
+    return json_array_get(json_object_get(review->directory, "servers"), index);
+}
+
+/* Returns the arguments for botella-login, or NULL with review->why. */
+static json_t *
+lookup_args(struct review *review)
+{
+    const char *domain = json_text(review->directory, "domain");
+    char path[HOST_PATH_SIZE + 32];
+    struct credentials login;
+    struct target_error why;
+    host_path(review->agent->host.conf_dir, CREDENTIALS_NAME, path, sizeof path);
+    if (credentials_read(path, &login, &why)) {
+        snprintf(review->why, sizeof review->why, "it needs a service account: %.500s", why.text);
+        return NULL;
+    }
+    json_t *user = strpbrk(login.user, "@\\=") ? json_string(login.user)
+                                               : json_sprintf("%s@%s", login.user, domain);
+    json_t *args = json_pack("{s:o, s:s, s:O, s:s, s:O*, s:O}", "user", user, "password",
+                             login.password, "server", server_at(review, review->next_server - 1),
+                             "domain", domain, "ca", json_object_get(review->directory, "ca"),
+                             "queries", review->pending);
+    explicit_bzero(&login, sizeof login);
+    if (!args)
+        snprintf(review->why, sizeof review->why, "%.500s is not UTF-8", path);
+    return args;
+}
+
+static void on_answer(void *arg, const struct rpc_answer *answer);
+
+static void
+ask(struct review *review)
+{
+    json_auto_t *args = lookup_args(review);
+    const struct run_config config = {
+        .arg = review,
+        .done = on_answer,
+        .idle_ms = SERVER_MS,
+        .process = { HELPER_LOGIN, "ldap", args, .quiet = true },
+    };
+    if (args)
+        (void)run_start(&review->runner, &config);
+    else
+        finish(review);
+}
+
+static void
+ask_next_server(struct review *review)
+{
+    const char *key;
+    json_t *value;
+    json_object_clear(review->pending);
+    json_object_foreach(review->queries, key, value)
+        if (!json_object_get(json_object_get(review->answers, key), "sid"))
+            json_object_set(review->pending, key, value);
+    if (json_object_size(review->pending) && server_at(review, review->next_server++))
+        ask(review);
+    else
+        finish(review);
+}
+
+static void
+on_answer(void *arg, const struct rpc_answer *answer)
+{
+    struct review *review = arg;
+    size_t before = json_object_size(review->pending);
+    const char *key;
+    json_t *value;
+    if (review->runner.stopped)
+        return;
+    json_object_foreach(json_object_get(answer->result, "answers"), key, value)
+        if (json_object_del(review->pending, key) == 0)
+            json_object_set(review->answers, key, value);
+    if (answer->error)
+        snprintf(review->why, sizeof review->why, "%s", answer->message);
+    if (answer->error == BOT_EAUTH) /* more attempts would only lock the service account */
+        finish(review);
+    else if (json_object_size(review->pending) && json_object_size(review->pending) < before)
+        ask(review);
+    else
+        ask_next_server(review);
+}
+
+void
+review_tick(struct review *review)
+{
+    struct agent *agent = review->agent;
+    if (review->queries || (clock_now_ms() < review->due_ms && !review->waiter_count))
+        return;
+    review->due_ms = clock_now_ms() + PERIOD_MS;
+    review->asked_ms = identity_now_ms();
+    review->served = review->waiter_count;
+    review->directory =
+        json_incref(settings_get(agent->settings, SETTINGS_DIRECTORY, DIRECTORY_KEY));
+    review->queries = accounts_queries(agent);
+    if (review->served && review->directory) /* so that the command always tries the login */
+        json_object_set(review->queries, SID_OF_USERS, json_false());
+    review->answers = json_object();
+    review->pending = json_object();
+    review->next_server = 0;
+    text_copy(review->why, "no server has answered");
+    ask_next_server(review);
+}
+
+void
+review_soon(struct review *review)
+{
+    review->due_ms = 0;
+}
+
+static void
+on_check(struct rpc_request *request, json_t *args, void *data)
+{
+    struct review *review = data;
+    (void)args;
+    if (review->waiter_count == WAITERS_MAX) {
+        rpc_request_error(request, -EBUSY, "%d checks are waiting; try again", WAITERS_MAX);
+        return;
+    }
+    review->waiters[review->waiter_count++] = request;
+    review_tick(review);
+}
+
+void
+review_add_alarms(const struct review *review, json_t *status)
+{
+    if (review->problem[0])
+        alarm_raise(status, ALARM_ACCOUNTS_UNCHECKED, NULL, "why", review->problem);
+}
+
+int
+review_open(struct agent *agent, struct review **ret_review)
+{
+    struct review *review = malloc(sizeof *review);
+    int error = review ? rpc_verbs_add(agent->verbs, "directory.check", on_check, review) : -ENOMEM;
+    if (error) {
+        free(review);
+        return error;
+    }
+    *review = (struct review){ agent, .runner = { agent->loop } };
+    *ret_review = review;
+    return 0;
+}
+
+void
+review_close(struct review *review)
+{
+    if (!review)
+        return;
+    runner_stop(&review->runner);
+    for (unsigned i = 0; i < review->waiter_count; i++)
+        rpc_request_error(review->waiters[i], -ECANCELED, "botellad is stopping");
+    clear_round(review);
+    free(review);
+}

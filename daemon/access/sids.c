@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Which directory account or group a name in a grant, or in the key "owner", stands for.  Names can
+ * change and be reused, so managers record the SID when they first learn it:
+ *
+ *      NAME@DOMAIN or user:NAME@DOMAIN: { sid, now: its present name; "": it has lost this one }
+ *
+ * This is a section of its own, because rewriting a grant could undo its concurrent removal.
+ */
+#include "daemon/access/access.h"
+
+#include "base/log.h"
+#include "base/table.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/zones/zones.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static void
+add_name(json_t *names, const char *group)
+{
+    char name[ACCESS_GROUP_SIZE];
+    if (access_group_normalize(group, name) && strchr(name, '@'))
+        json_object_set_new(names, name, json_true());
+}
+
+json_t *
+sids_names_in_use(struct agent *agent)
+{
+    const struct inventory_table *table = inventory_known(agent->inventory);
+    json_auto_t *grants = settings_list(agent->settings, SETTINGS_GRANTS);
+    json_t *names = json_object(), *grant;
+    const char *key;
+    json_object_foreach(grants, key, grant)
+        add_name(names, rpc_args_text(grant, "group"));
+    for (size_t i = 0; i < table->count; i++)
+        add_name(names, rpc_args_text(table->entries[i]->facts, "owner"));
+    return names;
+}
+
+const char *
+sids_find(const struct agent *agent, const char *name)
+{
+    return rpc_args_text(settings_get(agent->settings, SETTINGS_SIDS, name), "sid");
+}
+
+void
+sids_record(struct agent *agent, const char *name, const char *sid, const char *now)
+{
+    char normal[ACCESS_GROUP_SIZE];
+    json_auto_t *record = json_pack("{s:s, s:s}", "sid", sid, "now",
+                                    access_group_normalize(now, normal) ? normal : "");
+    if (!record || json_equal(record, settings_get(agent->settings, SETTINGS_SIDS, name)))
+        return;
+    int error = settings_set(agent->settings, SETTINGS_SIDS, name, json_incref(record));
+    if (error)
+        log_warn("cannot record the SID of %s: %s", name, settings_strerror(error));
+}
+
+const char *
+sids_other_name(const struct agent *agent, const char *name)
+{
+    const char *now = rpc_args_text(settings_get(agent->settings, SETTINGS_SIDS, name), "now");
+    return now && strcmp(now, name) != 0 ? now : NULL;
+}
+
+void
+sids_learn(struct agent *agent, json_t *sids)
+{
+    if (!sids || !zones_reaches_all(agent, agent->host.name))
+        return;
+    json_auto_t *names = sids_names_in_use(agent);
+    char name[ACCESS_GROUP_SIZE];
+    const char *sid;
+    json_t *value;
+    json_object_foreach(sids, sid, value) {
+        if (!access_group_normalize(json_string_value(value), name) ||
+            !json_object_get(names, name))
+            continue;
+        const char *known = sids_find(agent, name);
+        if (!known || strcmp(known, sid) == 0)
+            sids_record(agent, name, sid, name);
+        else if (!sids_other_name(agent, name))
+            sids_record(agent, name, known, NULL);
+    }
+}
+
+int
+sids_release(struct agent *agent, const char *name)
+{
+    json_auto_t *names = sids_find(agent, name) ? sids_names_in_use(agent) : NULL;
+    if (!names || json_object_get(names, name))
+        return 0;
+    return settings_set(agent->settings, SETTINGS_SIDS, name, NULL);
+}
+
+static void
+on_rebind(struct rpc_request *request, json_t *args, void *data)
+{
+    struct agent *agent = data;
+    char name[ACCESS_GROUP_SIZE];
+    if (!access_group_normalize(rpc_args_text(args, "group"), name) || !sids_find(agent, name)) {
+        rpc_request_error(request, -ENOENT, "no SID is recorded for %.200s; see botella grant ls",
+                          json_text(args, "group"));
+        return;
+    }
+    json_t *result = json_pack("{s:s, s:s}", "group", name, "old_sid", sids_find(agent, name));
+    access_answer(request, settings_set(agent->settings, SETTINGS_SIDS, name, NULL), result);
+}
+
+int
+sids_add_verbs(struct agent *agent)
+{
+    return rpc_verbs_add(agent->verbs, "directory.rebind", on_rebind, agent);
+}
