@@ -8,14 +8,15 @@ dist_doc_DATA += docs/guide/console.md
 AM_DISTCHECK_CONFIGURE_FLAGS = --disable-console
 
 console_work = web/console/work
+console_types = api/describe/describe$(EXEEXT)
 console_installed = $(DESTDIR)$(pkgdatadir)/console
 
-$(console_work)/dist/index.html: api/notices.def api/notices.pl $(console_files)
-	$(AM_V_GEN)$(srcdir)/web/console/build.sh build $(srcdir) $(console_work)
+$(console_work)/dist/index.html: api/notices.def api/notices.pl $(console_types) $(console_files)
+	$(AM_V_GEN)$(srcdir)/web/console/build.sh build $(srcdir) $(console_work) $(console_types)
 console: $(console_work)/dist/index.html
 # In a folder of its own, as CI lints while the tests use the other.
-lint-console:
-	@$(srcdir)/web/console/build.sh lint $(srcdir) $(console_work)-lint
+lint-console: $(console_types)
+	@$(srcdir)/web/console/build.sh lint $(srcdir) $(console_work)-lint $(console_types)
 
 # build.sh has already said why if there is nothing to install.
 install-console: console

@@ -3,9 +3,9 @@
 import { notifications } from '@mantine/notifications';
 import { t } from '../i18n';
 import { callLabel } from '../i18n/labels';
-import { call, messageOf, type Args } from './client';
+import { call, messageOf } from './client';
 import { refresh } from './queries';
-import type { Task } from './types';
+import type { Arguments, Call, Task, TaskCall } from './types';
 
 /** Browsers open six connections to a server; the lists need some of them. */
 const PARALLEL = 3;
@@ -19,17 +19,20 @@ export const notifyDone = (message: string) =>
 export const notifyFailed = (title: string, message: string) =>
   notifications.show({ title, message, color: 'red', autoClose: 20_000 });
 
-export async function change<T = unknown>(name: string, args: Args) {
+export async function change<Name extends Call>(name: Name, args: Arguments[Name]) {
   try {
-    return await call<T>(name, args);
+    return await call(name, args);
   } finally {
     refresh('all');
   }
 }
 
 /** Returns the id of the task as soon as it has begun. */
-export async function startTask(name: string, args: Args) {
-  const { task } = await change<{ task: string }>(name, { ...args, no_wait: true });
+export async function startTask<Name extends TaskCall>(name: Name, args: Arguments[Name]) {
+  const started = await change<TaskCall>(name, { ...args, no_wait: true });
+  const task = 'task' in started ? started.task : undefined;
+  if (!task)
+    throw new Error(t('Unexpected answer from the server (HTTP {status}).', { status: 200 }));
   awaited.add(task);
   return task;
 }

@@ -2,9 +2,7 @@
 // HTTP requests to botella-web.
 import { t } from '../i18n';
 import { createStore } from '../lib/store';
-import type { Session } from './types';
-
-export type Args = Record<string, unknown>;
+import type { Arguments, Call, Results, Session } from './types';
 
 export class ApiError extends Error {
   /** `status` is the HTTP status, or 0 if there was no answer. */
@@ -37,7 +35,7 @@ function parse(status: number, text: string): unknown {
 
 const unreachable = () => new ApiError(0, t('The server cannot be reached.'));
 
-export async function request<T>(method: string, path: string, args?: Args): Promise<T> {
+async function request<T>(method: string, path: string, args?: object): Promise<T> {
   const init = args && {
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(args),
@@ -51,8 +49,16 @@ export async function request<T>(method: string, path: string, args?: Args): Pro
 }
 
 /** Makes a call of the verb table, such as `guest.start`. */
-export const call = <T = unknown>(name: string, args: Args = {}) =>
-  request<T>('POST', name.replaceAll('.', '/'), args);
+export const call = <Name extends Call>(name: Name, args: Arguments[Name]) =>
+  request<Results[Name]>('POST', name.replaceAll('.', '/'), args);
+
+/** The session calls, with the token in a cookie. */
+export const cookie = {
+  create: (args: Arguments['session.login']) =>
+    request<Results['session.login']>('POST', 'session', args),
+  show: () => request<Results['session.show']>('GET', 'session'),
+  delete: () => request<Results['session.logout']>('DELETE', 'session'),
+};
 
 /** Uses XMLHttpRequest, as fetch() does not report the progress of an upload. */
 export function upload(

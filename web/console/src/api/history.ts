@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { ApiError, call } from './client';
 
 const probe = () =>
-  call('history.latest').then(
+  call('history.latest', {}).then(
     () => true,
     (error: unknown) => {
       if (error instanceof ApiError && [0, 503].includes(error.status)) throw error;

@@ -6,7 +6,7 @@ import type { Alarm } from '../i18n/notices';
 import { compare } from '../lib/format';
 import { call } from './client';
 import { useCall } from './queries';
-import type { Guest, Host, Volume } from './types';
+import type { Arguments, Call, Guest, Host, Volume } from './types';
 
 /** An answer is limited to 1 MiB. */
 const PAGE = 1000;
@@ -14,11 +14,13 @@ const EVERY_MS = 5000;
 
 async function listGuests() {
   const guests: Guest[] = [];
-  for (;;) {
-    const page = await call<Guest[]>('guest.list', { offset: guests.length, limit: PAGE });
+  let cursor: string | undefined;
+  do {
+    const page = await call('guest.list', { cursor, limit: PAGE });
     guests.push(...page);
-    if (page.length < PAGE) return guests.sort((a, b) => compare(a.name, b.name));
-  }
+    cursor = page.at(-1)?.next_cursor;
+  } while (cursor);
+  return guests.sort((a, b) => compare(a.name, b.name));
 }
 
 export interface Inventory {
@@ -66,6 +68,10 @@ export function useInventory() {
 export const guestKey = (guest: Guest) => `${guest.volume_uuid}/${guest.name}`;
 /** The arguments that name a guest in a call. */
 export const guestArgs = (guest: Guest) => ({ guest: guest.name, volume: guest.volume_uuid });
+/** Adds them to the other arguments of the call `Name`. */
+export const withGuest = <Name extends Call>(guest: Guest, args?: OtherArgs<Name>) =>
+  ({ ...guestArgs(guest), ...args }) as Arguments[Name];
+export type OtherArgs<Name extends Call> = Omit<Arguments[Name], 'guest' | 'volume'>;
 export const tagsOf = (guest: Guest) => guest.tags?.split(/\s*,\s*/).filter(Boolean) ?? [];
 export const isOff = (guest: Guest) => guest.state === 'stopped' || guest.state === 'crashed';
 export const isOn = (guest: Guest) =>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Cached answers, which events and timers keep up to date.
 import { QueryClient, useQuery, type Query } from '@tanstack/react-query';
-import { call, type Args } from './client';
-import type { Answers } from './types';
+import { call } from './client';
+import type { Arguments, Call } from './types';
 
 const PAUSE_MS = 100;
 
@@ -19,15 +19,15 @@ export interface Options {
   costly?: boolean;
 }
 
-export function useCall<Name extends keyof Answers>(
+export function useCall<Name extends Call>(
   name: Name,
-  args: Args = {},
+  args: Arguments[Name],
   options: Options = {},
 ) {
   const { enabled = true, costly = false, every = costly ? 60_000 : 10_000 } = options;
   return useQuery({
     queryKey: [name, args],
-    queryFn: () => call<Answers[Name]>(name, args),
+    queryFn: () => call(name, args),
     enabled,
     refetchInterval: every,
     refetchOnWindowFocus: !costly,
@@ -36,10 +36,10 @@ export function useCall<Name extends keyof Answers>(
 }
 
 /** For dry runs and for what a form edits: asked once, and never taken from the cache. */
-export function useOnce<Name extends keyof Answers>(name: Name, args: Args, enabled = true) {
+export function useOnce<Name extends Call>(name: Name, args: Arguments[Name], enabled = true) {
   return useQuery({
     queryKey: ['once', name, args],
-    queryFn: () => call<Answers[Name]>(name, args),
+    queryFn: () => call(name, args),
     enabled,
     gcTime: 0,
     staleTime: 'static',

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The event stream.  An event only says that something has changed; the lists are then reloaded.
 import { createStore } from '../lib/store';
-import { expireSession, openSocket, request, sessionStore } from './client';
+import { cookie, expireSession, openSocket, sessionStore } from './client';
 import { refresh } from './queries';
-import type { Session } from './types';
 
 const CLOSE_LOGIN = 4401;
 const RETRY_MS = 2000;
@@ -14,7 +13,7 @@ const SILENCE_MS = 40_000;
 export const lostSince = createStore<number | null>(null);
 
 async function reloadSession() {
-  const session = await request<Session>('GET', 'session').catch(() => null);
+  const session = await cookie.show().catch(() => null);
   if (session && sessionStore.get().session) sessionStore.set({ session });
 }
 

@@ -37,7 +37,7 @@ export function GuestPage({ guest, inventory }: { guest: Guest; inventory: Inven
           {guest.stale_why}
         </Notice>
       )}
-      {guest.error && <Notice title={t('Its definition has an error')}>{guest.error}</Notice>}
+      {guest.errors && <Notice title={t('Its definition has an error')}>{guest.errors}</Notice>}
       <PageTabs
         tabs={[
           {

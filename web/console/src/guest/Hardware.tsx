@@ -36,7 +36,7 @@ import {
 import { editDefinition } from './settings';
 
 interface Props {
-  guest: GuestDetails;
+  guest: Guest & GuestDetails;
   inventory: Inventory;
   owner: boolean;
 }
@@ -138,7 +138,7 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
     { ...guestArgs(guest), dry_run: true },
     { enabled: owner, costly: true, every: false },
   ).data;
-  const conf = definition && parseConf(definition.text);
+  const conf = definition && parseConf(definition.text ?? '');
   const actions = owner && (
     <>
       <Tool icon={Pencil} label={t('CPU and memory')} onClick={() => resize(guest)} />
@@ -174,8 +174,13 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
             </Card>
             {conf && <Drive guest={guest} conf={conf} />}
           </div>
-          <Disks guest={details} inventory={inventory} owner={owner} />
-          <Adapters guest={details} inventory={inventory} owner={owner} conf={conf} />
+          <Disks guest={{ ...guest, ...details }} inventory={inventory} owner={owner} />
+          <Adapters
+            guest={{ ...guest, ...details }}
+            inventory={inventory}
+            owner={owner}
+            conf={conf}
+          />
         </>
       )}
     </Loaded>

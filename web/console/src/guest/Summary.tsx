@@ -6,7 +6,7 @@ import { call } from '../api/client';
 import { guestArgs, guestKey, isOff, isOn, volumeOf, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { mayOnGuest, mayOnZone } from '../api/rights';
-import type { Answers, Guest, GuestDetails } from '../api/types';
+import type { Guest, GuestDetails } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { bytes, list, NONE, percent, rate, sum, yesNo } from '../lib/format';
@@ -18,10 +18,7 @@ import { editSettings } from './settings';
 async function screenshot(guest: Guest) {
   let [png, more] = ['', {}];
   for (;;) {
-    const piece = await call<Answers['guest.screenshot']>('guest.screenshot', {
-      ...guestArgs(guest),
-      ...more,
-    });
+    const piece = await call('guest.screenshot', { ...guestArgs(guest), ...more });
     png += piece.png_base64;
     if (!piece.next) return `data:image/png;base64,${png}`;
     more = { image: piece.image, offset: piece.next };
@@ -50,7 +47,7 @@ function Preview({ guest }: { guest: Guest }) {
   );
 }
 
-function Resources({ guest }: { guest: GuestDetails }) {
+function Resources({ guest }: { guest: Guest & GuestDetails }) {
   const latest = useCall(
     'history.latest',
     {},
@@ -120,7 +117,7 @@ function Resources({ guest }: { guest: GuestDetails }) {
   );
 }
 
-function General({ guest, inventory }: { guest: GuestDetails; inventory: Inventory }) {
+function General({ guest, inventory }: { guest: Guest & GuestDetails; inventory: Inventory }) {
   const zone = volumeOf(inventory, guest)?.zone ?? '';
   const linked = mayOnZone(zone, 'viewer');
   const host = isOff(guest) ? null : guest.host;
@@ -161,7 +158,7 @@ export function Summary({ guest, inventory }: { guest: Guest; inventory: Invento
     <Loaded from={useCall('guest.show', guestArgs(guest))}>
       {(details) => (
         <>
-          {details.why && isOff(details) && (
+          {details.why && isOff({ ...guest, ...details }) && (
             <Notice color="yellow" title={t('Why it is not running')}>
               {details.why}
             </Notice>
@@ -169,7 +166,7 @@ export function Summary({ guest, inventory }: { guest: Guest; inventory: Invento
           <div className="columns">
             <General guest={{ ...details, ...guest }} inventory={inventory} />
             {!guest.template && mayOnGuest(guest, 'operator') && <Preview guest={guest} />}
-            <Resources guest={details} />
+            <Resources guest={{ ...guest, ...details }} />
             <Card title={t('Availability')}>
               <Facts
                 rows={[

@@ -19,11 +19,18 @@ import {
 } from 'lucide-react';
 import { navigate } from 'wouter/use-browser-location';
 import { attempt, change, forEach, notifyDone, startTask } from '../api/actions';
-import type { Args } from '../api/client';
-import { guestArgs, hostState, isOff, isOn, volumeOf, type Inventory } from '../api/inventory';
+import {
+  hostState,
+  isOff,
+  isOn,
+  volumeOf,
+  withGuest,
+  type Inventory,
+  type OtherArgs,
+} from '../api/inventory';
 import { refreshGuests } from '../api/queries';
 import { isAdministrator, mayCreate, mayOnGuest } from '../api/rights';
-import type { Guest, Role } from '../api/types';
+import type { Call, Guest, Role, TaskCall } from '../api/types';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
 import { confirm, openForm } from '../ui/dialogs';
@@ -51,10 +58,10 @@ const isRunning = (guest: Guest) => guest.state === 'running';
 const canStart = (guest: Guest) => isOff(guest) && !guest.template;
 const isTemplate = (guest: Guest) => guest.template === true;
 
-const each = (guests: Guest[], name: string, args?: Args) =>
-  forEach(guests, (guest) => change(name, { ...guestArgs(guest), ...args }));
-const eachTask = (guests: Guest[], name: string, args?: Args) =>
-  forEach(guests, (guest) => startTask(name, { ...guestArgs(guest), ...args }));
+const each = <Name extends Call>(guests: Guest[], name: Name, args?: OtherArgs<Name>) =>
+  forEach(guests, (guest) => change(name, withGuest<Name>(guest, args)));
+const eachTask = <Name extends TaskCall>(guests: Guest[], name: Name, args?: OtherArgs<Name>) =>
+  forEach(guests, (guest) => startTask(name, withGuest<Name>(guest, args)));
 
 function namesOf(guests: Guest[]) {
   const shown = guests
@@ -90,7 +97,7 @@ function powerActions(): Action[] {
   ): Action => ({ id, icon, label, applies, run, group: 'power', allowed: needs('operator') });
   /** Makes the call `guest.ID`; with a warning, after asking. */
   const verb = (
-    id: string,
+    id: 'start' | 'shutdown' | 'stop' | 'reboot' | 'pause' | 'resume' | 'reset',
     icon: LucideIcon,
     label: string,
     applies: Action['applies'],
@@ -98,7 +105,9 @@ function powerActions(): Action[] {
   ) =>
     power(id, icon, label, applies, (guests) => {
       const send = () =>
-        (['pause', 'resume', 'reset'].includes(id) ? each : eachTask)(guests, `guest.${id}`);
+        id === 'pause' || id === 'resume' || id === 'reset'
+          ? each(guests, `guest.${id}`)
+          : eachTask(guests, `guest.${id}`);
       if (warning) confirm(label, `${namesOf(guests)}\n\n${warning}`, send);
       else attempt(label, send());
     });
@@ -190,11 +199,10 @@ export function moveStorage(guest: Guest, inventory: Inventory, disk?: number) {
         ? t('A running guest pauses briefly at the end.')
         : t('Its zone has no other volume.'),
     fields: [{ key: 'to', label: t('Volume'), choices, required: true }],
-    submit: ({ to }) =>
-      eachTask([guest], disk === undefined ? 'guest.move' : 'disk.move', {
-        to,
-        disk: disk?.toString(),
-      }),
+    submit: ({ to = '' }) =>
+      disk === undefined
+        ? eachTask([guest], 'guest.move', { to })
+        : eachTask([guest], 'disk.move', { to, disk: String(disk) }),
   });
 }
 

@@ -1,17 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Dialogs that add, change and remove a guest's devices.
 import { change } from '../api/actions';
-import type { Args } from '../api/client';
-import { guestArgs } from '../api/inventory';
+import { withGuest, type OtherArgs } from '../api/inventory';
 import { useCall } from '../api/queries';
-import type { Disk, Guest, Nic } from '../api/types';
+import type { Call, Disk, Guest, Nic } from '../api/types';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
 import { confirm, Form, openDialog, openForm } from '../ui/dialogs';
 import { checkCount, checkSize, type Choice, type Field } from '../ui/Fields';
 
-export const send = (guest: Guest, name: string, args: Args) =>
-  change(name, { ...guestArgs(guest), ...args });
+export const send = <Name extends Call>(guest: Guest, name: Name, args: OtherArgs<Name>) =>
+  change(name, withGuest<Name>(guest, args));
 
 export const withDefault = (choices: string[]): Choice[] => [
   { value: '', label: t('Default') },
@@ -96,7 +95,7 @@ export function growDisk(guest: Guest, disk: Disk) {
         check: checkSize,
       },
     ],
-    submit: ({ size }) => send(guest, 'disk.grow', { disk: String(disk.number), size }),
+    submit: ({ size = '' }) => send(guest, 'disk.grow', { disk: String(disk.number), size }),
   });
 }
 
@@ -129,7 +128,7 @@ function NicForm({ guest, zone, nic }: { guest: Guest; zone?: string; nic?: Nic 
       <Form
         action={t('Add')}
         fields={[network, model]}
-        submit={(values) => send(guest, 'nic.add', values)}
+        submit={(values) => send(guest, 'nic.add', { ...values, network: values.network ?? '' })}
       />
     );
   }
@@ -164,7 +163,7 @@ function ImageForm({ guest }: { guest: Guest }) {
     <Form
       action={t('Insert')}
       fields={[{ key: 'file', label: t('ISO image'), suggestions, required: true }]}
-      submit={(values) => send(guest, 'cdrom.insert', values)}
+      submit={({ file = '' }) => send(guest, 'cdrom.insert', { file })}
     />
   );
 }

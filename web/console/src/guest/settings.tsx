@@ -16,7 +16,7 @@ const SWITCHES: Record<string, [string, string]> = {
   start: ['auto', 'manual'],
 };
 
-export function editSettings(guest: GuestDetails) {
+export function editSettings(guest: Guest & GuestDetails) {
   const fields: Field[] = [
     { key: 'description', label: t('Description'), initial: guest.description },
     { key: 'tags', label: t('Tags'), help: t('Separated by commas'), initial: guest.tags },

@@ -61,7 +61,7 @@ function addGrant({ guests, zones }: Inventory) {
         half: true,
       },
     ],
-    submit: ({ group, role, scope = '', name }) =>
+    submit: ({ group = '', role = '', scope = '', name }) =>
       change('grant.add', { group, role, ...scopeArgs(scope, name) }),
   });
 }
@@ -76,7 +76,7 @@ export function Rights({ inventory }: { inventory: Inventory }) {
     );
   return (
     <Card>
-      <Loaded from={useCall('grant.list')}>
+      <Loaded from={useCall('grant.list', {})}>
         {({ grants }) => (
           <DataTable
             rows={grants}
@@ -135,8 +135,8 @@ function createToken() {
       },
       { key: 'groups', label: t('Groups'), help: t('Separated by commas'), half: true },
     ],
-    submit: (values) =>
-      change<{ token: string }>('token.create', values).then(({ token }) => showSecret(token)),
+    submit: ({ name = '', ...values }) =>
+      change('token.create', { ...values, name }).then(({ token }) => showSecret(token)),
   });
 }
 
@@ -150,7 +150,7 @@ export function Tokens() {
       title={t('API tokens')}
       actions={<Tool icon={Plus} label={t('New token')} onClick={createToken} />}
     >
-      <Loaded from={useCall('token.list')}>
+      <Loaded from={useCall('token.list', {})}>
         {({ tokens }) => (
           <DataTable
             rows={tokens}
@@ -189,7 +189,7 @@ export function Sessions() {
     );
   return (
     <Card title={t('Sessions')}>
-      <Loaded from={useCall('session.list')}>
+      <Loaded from={useCall('session.list', {})}>
         {({ sessions }) => (
           <DataTable
             rows={sessions}
@@ -213,7 +213,7 @@ export function Sessions() {
 }
 
 export function Directory() {
-  const query = useCall('directory.show');
+  const query = useCall('directory.show', {});
   const { configured, domain, servers: urls = [], has_ca: hasCa } = query.data ?? {};
   const servers = [urls].flat().join(',');
   const edit = () =>
@@ -243,8 +243,8 @@ export function Directory() {
           required: hasCa,
         },
       ],
-      submit: ({ ca, ...values }) =>
-        change('directory.set', { ...values, ca_pem: ca && toPieces(ca) }),
+      submit: ({ ca, domain = '', servers = '' }) =>
+        change('directory.set', { domain, servers, ca_pem: ca ? toPieces(ca) : undefined }),
     });
   const remove = () =>
     confirm(t('Remove'), t('Domain users can no longer log in.'), () =>

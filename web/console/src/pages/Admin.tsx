@@ -35,7 +35,8 @@ function SettingsCard({ title, noun, fields, settings }: Props) {
       },
     });
   const test = async () => {
-    const { channels = [] } = await change<{ channels?: { error?: string }[] }>(`${noun}.test`, {});
+    const result = await change(`${noun}.test`, {});
+    const channels = 'channels' in result ? result.channels : [];
     const errors = channels.flatMap(({ error }) => error ?? []);
     if (errors.length > 0) throw new Error(errors.join('\n'));
     notifyDone(t('The test has succeeded'));
@@ -64,7 +65,7 @@ function Notifications() {
     { key: 'hook', label: t('Hook program'), help: t('A path on the host') },
   ];
   return (
-    <Loaded from={useCall('alarm.show')}>
+    <Loaded from={useCall('alarm.show', {})}>
       {({ settings }) => (
         <SettingsCard
           title={t('Alarm notifications')}
@@ -94,7 +95,7 @@ function Database() {
             title={t('History database')}
             noun="history"
             fields={fields}
-            settings={settings}
+            settings={settings ?? {}}
           />
           <Unreachable hosts={unreachable} />
           <Card title={t('Hosts')}>

@@ -110,7 +110,7 @@ function Jobs({ inventory }: { inventory: Inventory }) {
         admin && <Tool icon={Plus} label={t('New job')} onClick={() => openJob(inventory)} />
       }
     >
-      <Loaded from={useCall('job.list')}>
+      <Loaded from={useCall('job.list', {})}>
         {({ jobs }) => (
           <DataTable
             rows={jobs}

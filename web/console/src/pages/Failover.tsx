@@ -78,7 +78,7 @@ export function Plan({ host }: { host?: string }) {
 
 function History() {
   return (
-    <Loaded from={useCall('failover.history')}>
+    <Loaded from={useCall('failover.history', {})}>
       {(failovers) =>
         failovers.length === 0 ? (
           <Card>

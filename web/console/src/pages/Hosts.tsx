@@ -235,7 +235,7 @@ function Summary({ host, inventory }: Props) {
 }
 
 export function HostPage({ host: listed, inventory }: Props) {
-  const details = useCall('host.list').data?.find((one) => one.name === listed.name);
+  const details = useCall('host.list', {}).data?.find((one) => one.name === listed.name);
   const hasHistory = useHasHistory().data;
   const host = { ...details, ...listed };
   return (

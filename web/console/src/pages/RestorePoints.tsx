@@ -35,19 +35,19 @@ function Points({ target, inventory, guest }: Props & { target: Target }) {
     <Loaded from={query}>
       {({ points }) => (
         <DataTable
-          rows={[...points].sort((a, b) => b.time_ms - a.time_ms)}
+          rows={[...points].sort((a, b) => (b.time_ms ?? 0) - (a.time_ms ?? 0))}
           file="restore-points"
           rowKey={(one) => `${one.uuid}/${one.session}/${one.point}`}
           empty={<Empty icon={DatabaseBackup} title={t('No restore points')} />}
           columns={(column) => [
             column.text(t('Guest'), (one) => one.guest),
             column.time(t('Time'), (one) => one.time_ms),
-            column.text(t('Type'), (one) => wordLabel(one.kind)),
+            column.text(t('Type'), (one) => one.kind && wordLabel(one.kind)),
             column.text(t('Consistency'), (one) => one.consistency),
             column.text(
               t('State'),
-              (one) => stateLabel(one.state),
-              (one) => <State state={one.state} />,
+              (one) => stateLabel(one.state ?? 'damaged'),
+              (one) => <State state={one.state ?? 'damaged'} />,
             ),
             column.number(t('Size'), (one) => one.size_bytes),
             column.number(t('Written'), (one) => one.written_bytes),
@@ -70,7 +70,7 @@ function Points({ target, inventory, guest }: Props & { target: Target }) {
 
 /** The restore points of all guests, or of one, at a job's target or at one that is typed in. */
 export function RestorePoints(props: Props) {
-  const jobs = useCall('job.list');
+  const jobs = useCall('job.list', {});
   const [chosen, setChosen] = useState<Target>();
   const known = targetsOf(jobs.data?.jobs ?? []);
   const target = chosen ?? known[0];

@@ -5,7 +5,7 @@ import { attempt, change, notifyDone, startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { isAdministrator, mayOnZone } from '../api/rights';
-import type { Image, Space, Volume, VolumeDetails } from '../api/types';
+import type { Image, Results, Space, Volume } from '../api/types';
 import { t } from '../i18n';
 import { bytes, duration, list, NONE, number, percent } from '../lib/format';
 import { volumePath } from '../lib/paths';
@@ -138,7 +138,7 @@ function SpaceFigures({ space }: { space: Space }) {
   );
 }
 
-function Paths({ details: { slots, registrations } }: { details: VolumeDetails }) {
+function Paths({ details: { slots = [], registrations } }: { details: Results['volume.show'] }) {
   return (
     <DataTable
       rows={slots.filter((slot) => slot.state !== 'free')}

@@ -105,8 +105,8 @@ function addNetwork(zone: string) {
       { key: 'vlan', label: 'VLAN', check: checkCount, half: true },
       { key: 'subnet', label: t('Subnet'), placeholder: '192.0.2.0/24' },
     ],
-    submit: ({ vlan, ...values }) =>
-      change('network.add', { ...values, zone, vlan: vlan && Number(vlan) }),
+    submit: ({ name = '', vlan, ...values }) =>
+      change('network.add', { ...values, name, zone, vlan: vlan ? Number(vlan) : undefined }),
   });
 }
 
@@ -124,7 +124,7 @@ function Networks({ zone }: { zone: string }) {
         )
       }
     >
-      <Loaded from={useCall('network.list')}>
+      <Loaded from={useCall('network.list', {})}>
         {(networks) => (
           <DataTable
             rows={networks.filter((one) => one.zone === zone)}

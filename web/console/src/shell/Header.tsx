@@ -14,7 +14,7 @@ import {
 } from 'lucide-react';
 import { Link, useLocation } from 'wouter';
 import { attempt } from '../api/actions';
-import { request, sessionStore } from '../api/client';
+import { cookie, sessionStore } from '../api/client';
 import type { Inventory } from '../api/inventory';
 import { isAdministrator, mayCreate, mayOnCluster } from '../api/rights';
 import type { Session } from '../api/types';
@@ -99,7 +99,7 @@ function UserMenu({ session, version }: { session: Session; version?: string }) 
   const logOut = () =>
     attempt(
       t('Log out'),
-      request('DELETE', 'session').then(() => sessionStore.set({ session: null })),
+      cookie.delete().then(() => sessionStore.set({ session: null })),
     );
   return (
     <Menu position="bottom-end" shadow="md">

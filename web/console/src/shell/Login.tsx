@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 import { Button, PasswordInput, TextInput, Title } from '@mantine/core';
 import { useEffect, useState, type FormEvent } from 'react';
-import { ApiError, request, sessionStore } from '../api/client';
+import { ApiError, cookie, sessionStore } from '../api/client';
 import { queryClient } from '../api/queries';
-import type { Session } from '../api/types';
 import { t } from '../i18n';
 import { closeDialog, useSubmit } from '../ui/dialogs';
 import { Notice } from '../ui/states';
@@ -11,7 +10,7 @@ import { Preferences } from './Preferences';
 
 async function logIn(user: string, password: string) {
   try {
-    sessionStore.set({ session: await request<Session>('POST', 'session', { user, password }) });
+    sessionStore.set({ session: await cookie.create({ user, password }) });
   } catch (error) {
     const status = error instanceof ApiError ? error.status : 0;
     if (status === 401) throw new Error(t('Wrong user name or password.'));
@@ -31,7 +30,7 @@ export function Login() {
     closeDialog();
     document.title = 'Botella';
     if (session !== undefined) return;
-    request<Session>('GET', 'session').then(
+    cookie.show().then(
       (found) => sessionStore.set({ session: found }),
       () => sessionStore.set({ session: null }),
     );

@@ -3,10 +3,9 @@
 import { SegmentedControl } from '@mantine/core';
 import { ChartLine } from 'lucide-react';
 import { lazy, Suspense, useEffect, useState } from 'react';
-import type { Args } from '../api/client';
 import { useHasHistory } from '../api/history';
 import { useCall } from '../api/queries';
-import type { Metrics } from '../api/types';
+import type { Arguments, Metrics } from '../api/types';
 import { t } from '../i18n';
 import { bytes, number, percent, rate } from '../lib/format';
 import { Card } from './parts';
@@ -14,7 +13,9 @@ import { Empty, Loaded, Loading, Unreachable } from './states';
 
 const Chart = lazy(() => import('./Chart'));
 
-function Plots({ metrics: { series, times_ms: times }, cpus }: { metrics: Metrics; cpus: number }) {
+type Series = Pick<Metrics, 'series' | 'times_ms'>;
+
+function Plots({ metrics: { series, times_ms: times }, cpus }: { metrics: Series; cpus: number }) {
   if (Object.values(series).every((values) => values.every((value) => value === null))) {
     return (
       <Card>
@@ -94,7 +95,9 @@ function Live({ guest, cpus }: { guest: string; cpus: number }) {
   );
 }
 
-function Past({ of, range, cpus }: { of: Args; range: string; cpus: number }) {
+type Of = Pick<Arguments['history.metrics'], 'guest' | 'volume' | 'host'>;
+
+function Past({ of, range, cpus }: { of: Of; range: string; cpus: number }) {
   const query = useCall('history.metrics', { ...of, range }, { costly: true, every: 20_000 });
   return (
     <Loaded from={query}>
@@ -109,7 +112,7 @@ function Past({ of, range, cpus }: { of: Args; range: string; cpus: number }) {
 }
 
 /** A guest's CPU figure counts 100 for each of its `cpus`. */
-export function Charts({ of, cpus = 1 }: { of: Record<string, string>; cpus?: number }) {
+export function Charts({ of, cpus = 1 }: { of: Of; cpus?: number }) {
   const [range, setRange] = useState(of.guest ? 'live' : 'hour');
   const past = [
     { value: 'hour', label: t('Hour') },

@@ -2,10 +2,9 @@
 // Stored events, tasks and audit records, from the history database.
 import { ChevronsLeft, ChevronsRight } from 'lucide-react';
 import { useState, type ReactNode } from 'react';
-import type { Args } from '../api/client';
 import { useHasHistory } from '../api/history';
 import { useCall } from '../api/queries';
-import type { Answers, ClusterEvent } from '../api/types';
+import type { Arguments, ClusterEvent, Results } from '../api/types';
 import { t } from '../i18n';
 import { eventText } from '../i18n/notices';
 import { DataTable } from './DataTable';
@@ -14,11 +13,12 @@ import { Empty, Loaded, Unreachable } from './states';
 
 const LIMIT = 500;
 type Name = 'history.events' | 'history.tasks' | 'history.audit';
-type RecordsOf<N extends Name> = Answers[N]['records'];
+type RecordsOf<N extends Name> = Results[N]['records'];
+type Of = Pick<Arguments[Name], 'guest' | 'host' | 'type'>;
 
 interface Props<N extends Name> {
   name: N;
-  of?: Args;
+  of?: Of;
   children: (records: RecordsOf<N>) => ReactNode;
 }
 
@@ -29,7 +29,7 @@ const RECENT = {
 } as const;
 
 function Recent<N extends Name>({ name, of: { type, ...of } = {}, children }: Props<N>) {
-  const pick = (answer: Answers[(typeof RECENT)[Name]]) => {
+  const pick = (answer: Results[(typeof RECENT)[Name]]) => {
     if ('tasks' in answer) return answer.tasks;
     if ('records' in answer) return answer.records;
     return answer.events.filter(({ event }) => typeof type !== 'string' || event.startsWith(type));
@@ -54,12 +54,8 @@ export function Stored<N extends Name>(props: Props<N>) {
 }
 
 function Paged<N extends Name>({ name, of, children }: Props<N>) {
-  const [before, setBefore] = useState<number>();
-  const query = useCall(
-    name,
-    { ...of, limit: LIMIT, before_ms: before },
-    { costly: true, every: 3000 },
-  );
+  const [cursor, setCursor] = useState<string>();
+  const query = useCall<Name>(name, { ...of, limit: LIMIT, cursor }, { costly: true, every: 3000 });
   return (
     <Card>
       <Loaded from={query}>
@@ -67,19 +63,19 @@ function Paged<N extends Name>({ name, of, children }: Props<N>) {
           <>
             <Unreachable hosts={unreachable} />
             {children([...records].reverse() as RecordsOf<N>)}
-            {(more ?? false) || before ? (
+            {more || cursor ? (
               <div className="row end">
                 <Tool
                   icon={ChevronsLeft}
                   label={t('Newest')}
-                  disabled={!before}
-                  onClick={() => setBefore(undefined)}
+                  disabled={!cursor}
+                  onClick={() => setCursor(undefined)}
                 />
                 <Tool
                   icon={ChevronsRight}
                   label={t('Older')}
                   disabled={!more}
-                  onClick={() => setBefore(records[0]?.time_ms)}
+                  onClick={() => setCursor(records.at(-1)?.next_cursor)}
                 />
               </div>
             ) : null}
@@ -107,7 +103,7 @@ export function EventTable({ events, file }: { events: ClusterEvent[]; file?: st
   );
 }
 
-export const Events = ({ of }: { of?: Args }) => (
+export const Events = ({ of }: { of?: Of }) => (
   <Stored name="history.events" of={of}>
     {(events) => <EventTable events={events} file="events" />}
   </Stored>

@@ -61,10 +61,10 @@ export function targetFields(known: Target[], typed: Values): Field[] {
 
 function BackUp({ guests }: { guests: Guest[] }) {
   const [task, setTask] = useState<string>();
-  const jobs = useCall('job.list');
+  const jobs = useCall('job.list', {});
   if (task)
     return <FollowTask id={task} success={t('Backed up')} onBack={() => setTask(undefined)} />;
-  const submit = ({ url, full, ...files }: Values) =>
+  const submit = ({ url = '', full, ...files }: Values) =>
     startTask('backup.run', {
       ...files,
       guests: guests.map((guest) => guest.uuid ?? guest.name),
@@ -234,7 +234,7 @@ export function openJob(inventory: Inventory, job?: Job) {
       [...keys, 'all'].filter((key) => job?.settings[key]).map((key) => [key, '']),
     );
     await change(job ? 'job.set' : 'job.create', {
-      job: name,
+      job: name ?? '',
       settings: { ...cleared, ...values, ...(by === 'all' && { all: 'yes' }) },
     });
     return undefined;

@@ -4,7 +4,7 @@ import { navigate } from 'wouter/use-browser-location';
 import { attempt, change, startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { refreshGuests } from '../api/queries';
-import type { Guest, Volume } from '../api/types';
+import type { Volume } from '../api/types';
 import { useImages, useNetworks, withDefault } from '../guest/devices';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
@@ -56,8 +56,8 @@ export const nameField = (inventory: Inventory): Field => ({
       : checkName(name),
 });
 
-async function create({ name, volume, disk, image, power, ...conf }: Values) {
-  const guest = await change<Guest>('guest.create', {
+async function create({ name = '', volume, disk, image, power, ...conf }: Values) {
+  const guest = await change('guest.create', {
     guest: name,
     volume,
     conf: { usb: 'yes', ...conf },
@@ -70,7 +70,7 @@ async function create({ name, volume, disk, image, power, ...conf }: Values) {
   // The guest exists now, so a failure from here on must not lead back to the wizard.
   attempt(guest.name, finish());
   await refreshGuests();
-  navigate(guestPath(guest, power ? 'screen' : 'summary'));
+  navigate(guestPath({ volume_label: volume ?? '', ...guest }, power ? 'screen' : 'summary'));
   return undefined;
 }
 

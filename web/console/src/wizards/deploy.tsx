@@ -87,7 +87,7 @@ function steps(inventory: Inventory, templates: Guest[], template: Guest, typed:
 }
 
 function deploy(template: Guest, values: Values) {
-  const { name, disk, address, gateway, dns, user, ssh_keys: keys } = values;
+  const { name = '', disk, address, gateway, dns, user, ssh_keys: keys } = values;
   return startTask('template.deploy', {
     ...guestArgs(template),
     name,
@@ -100,7 +100,7 @@ function deploy(template: Guest, values: Values) {
     count: values.count === '1' ? undefined : Number(values.count),
     full: Boolean(values.full),
     cloud_init: Boolean(values.cloud_init),
-    ssh_keys: keys && toPieces(keys),
+    ssh_keys: keys ? toPieces(keys) : undefined,
     conf: { 'cpu.count': values.cpus, memory: values.memory, tags: values.tags },
   });
 }

@@ -3,7 +3,7 @@ import { Text } from '@mantine/core';
 import { startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { useOnce } from '../api/queries';
-import type { Answers } from '../api/types';
+import type { Results } from '../api/types';
 import { t } from '../i18n';
 import { openDialog } from '../ui/dialogs';
 import { checkName, checkSize, type Values } from '../ui/Fields';
@@ -13,14 +13,15 @@ import { Wizard, type Step } from '../ui/Wizard';
 import { volumeField } from './create';
 import { NewGuests } from './deploy';
 
-const toArgs = ({ all, new_identity: renew, memory, ...rest }: Values) => ({
+const toArgs = ({ source = '', all, new_identity: renew, memory, ...rest }: Values) => ({
   ...rest,
+  source,
   all: Boolean(all),
   new_identity: Boolean(renew),
   conf: { memory },
 });
 
-function Findings({ result }: { result: Answers['guest.import'] }) {
+function Findings({ result }: { result: Results['guest.import'] }) {
   return (
     <>
       {result.guests.map(({ name, conf = {}, notes = [] }) => (
