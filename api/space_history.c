@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/scope.h"
+#include "base/writer.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -54,7 +55,7 @@ space_history_read(const char *path, struct space_history *ret_history)
 int
 space_history_write(const char *path, const struct space_history *history)
 {
-    char text[SPACE_SAMPLES_MAX * LINE_MAX_BYTES], folder[PATH_MAX];
+    char text[SPACE_SAMPLES_MAX * LINE_MAX_BYTES] = "", folder[PATH_MAX];
     size_t size = 0;
     for (unsigned n = 0; n < history->count; n++) {
         const struct space_sample *sample = &history->sample[n];
@@ -67,7 +68,7 @@ space_history_write(const char *path, const struct space_history *history)
     if (slash)
         *slash = '\0';
     int err = slash ? file_make_folder(folder, 0755) : 0;
-    return err ? err : file_replace(path, text, size, 0644);
+    return err ? err : writer_replace(path, text, 0644, WRITER_SYNCED);
 }
 
 /* --- samples -------------------------------------------------------------------------------------------------------------- */

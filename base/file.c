@@ -173,6 +173,9 @@ file_make_folder(const char *path, mode_t mode)
     size_t size = strlen(path);
     if (size == 0 || size >= sizeof part)
         return size ? -ENAMETOOLONG : -ENOENT;
+    struct stat st;
+    if (!stat(path, &st) && S_ISDIR(st.st_mode))
+        return 0;               /* even a mkdir() that fails may wait for the disk */
     memcpy(part, path, size + 1);
     for (size_t i = 1; i <= size; i++) {
         if (part[i] != '/' && part[i] != '\0')
@@ -183,7 +186,6 @@ file_make_folder(const char *path, mode_t mode)
             return -errno;
         part[i] = keep;
     }
-    struct stat st;
     if (stat(path, &st))
         return -errno;
     return S_ISDIR(st.st_mode) ? 0 : -ENOTDIR;

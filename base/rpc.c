@@ -692,12 +692,6 @@ rpc_conn_peer(const struct rpc_conn *conn)
     return &conn->config.peer;
 }
 
-void *
-rpc_conn_data(const struct rpc_conn *conn)
-{
-    return conn->config.data;
-}
-
 bool
 rpc_conn_wants_events(const struct rpc_conn *conn)
 {

@@ -154,7 +154,6 @@ int rpc_connect_unix(const char *path, struct rpc_conn_config *config, struct rp
 void rpc_conn_close(struct rpc_conn *conn);
 
 const struct rpc_peer *rpc_conn_peer(const struct rpc_conn *conn);
-void *rpc_conn_data(const struct rpc_conn *conn);
 /* Returns the number of supplementary groups of a local peer, or a negative error.  The caller frees '*ret_groups'. */
 int rpc_conn_groups(const struct rpc_conn *conn, gid_t **ret_groups) BOT_CHECK_RESULT;
 /* Starts or ends the peer's subscription to events.  'context' (taken over, may be NULL) is for the server's filter. */

@@ -115,15 +115,6 @@ peer_closed(void *data, int error)
         channel->config.down(channel->config.data, peer->name, peer->why);
 }
 
-static void
-peer_event(void *data, const char *name, json_t *body)
-{
-    struct peer *peer = data;
-    struct channel *channel = peer->channel;
-    if (channel->config.event)
-        channel->config.event(channel->config.data, peer->name, name, body);
-}
-
 /* The handshake is done: is it the host that we dialled? */
 static void
 peer_ready(void *data, struct tls_stream *stream, const struct tls_peer *who)
@@ -143,7 +134,7 @@ peer_ready(void *data, struct tls_stream *stream, const struct tls_peer *who)
     }
     struct rpc_conn_config config = {
         .loop = channel->config.loop, .fd = tls_fd(stream), .ops = &tls_transport_ops, .transport = stream,
-        .verbs = channel->config.verbs, .peer = channel_peer_of(who), .event = peer_event, .closed = peer_closed,
+        .verbs = channel->config.verbs, .peer = channel_peer_of(who), .closed = peer_closed,
         .data = peer,
     };
     int error = rpc_conn_open(&config, &peer->conn);
@@ -304,15 +295,6 @@ channel_call(struct channel *channel, const char *host, const char *verb, json_t
         return rpc_conn_call(peer->conn, verb, args, timeout_ms, callback);
     json_decref(args);
     return peer ? -ENOTCONN : -ENOENT;
-}
-
-void
-channel_event(struct channel *channel, const char *name, json_t *body)
-{
-    for (struct peer *peer = channel->peers; peer; peer = peer->next)
-        if (peer->conn)
-            rpc_conn_event(peer->conn, name, json_incref(body));
-    json_decref(body);
 }
 
 bool

@@ -35,8 +35,6 @@ struct channel_config {
     /* Our connection to 'host' is there (calls go) or gone; 'why' is for people.  May be NULL. */
     void (*up)(void *data, const char *host);
     void (*down)(void *data, const char *host, const char *why);
-    /* 'host' sent an event.  May be NULL. */
-    void (*event)(void *data, const char *host, const char *name, json_t *body);
     void *data;
 };
 
@@ -50,8 +48,6 @@ void channel_close(struct channel *channel);
  * what rpc_conn_call() returns. */
 int channel_call(struct channel *channel, const char *host, const char *verb, json_t *args, uint64_t timeout_ms,
                  const struct rpc_callback *callback) BOT_CHECK_RESULT;
-/* Sends an event to all hosts that we are connected to; 'body' is taken over. */
-void channel_event(struct channel *channel, const char *name, json_t *body);
 
 /* The roster in config's host has changed: dials who is new, cuts off who is gone. */
 void channel_roster_changed(struct channel *channel);

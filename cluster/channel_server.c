@@ -75,15 +75,6 @@ caller_failed(void *data, int error, const char *why)
     caller_free(caller);
 }
 
-static void
-caller_event(void *data, const char *name, json_t *body)
-{
-    struct caller *caller = data;
-    struct channel *channel = caller->channel;
-    if (!caller->who.stranger && channel->config.event)
-        channel->config.event(channel->config.data, caller->who.identity.name, name, body);
-}
-
 static unsigned
 count_callers(const struct channel *channel, bool strangers)
 {
@@ -140,7 +131,7 @@ caller_ready(void *data, struct tls_stream *stream, const struct tls_peer *who)
     struct rpc_conn_config config = {
         .loop = channel->config.loop, .fd = tls_fd(stream), .ops = &tls_transport_ops, .transport = stream,
         .verbs = who->stranger ? channel->config.stranger_verbs : channel->config.verbs,
-        .peer = channel_peer_of(who), .event = caller_event, .closed = caller_closed, .data = caller,
+        .peer = channel_peer_of(who), .closed = caller_closed, .data = caller,
     };
     int error = rpc_conn_open(&config, &caller->conn);
     if (error) {

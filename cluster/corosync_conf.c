@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <gnutls/crypto.h>
@@ -66,7 +67,7 @@ corosync_conf_write(const struct roster *roster, const char *folder, bool *ret_c
         return -ENOMEM;
     if (snprintf(path, sizeof path, "%s/corosync.conf", folder) >= (int)sizeof path - 4)
         return -ENAMETOOLONG;
-    int error = file_read(path, 1u << 20, &old, &size);
+    int error = writer_read(path, 1u << 20, &old, &size);
     if (error && error != -ENOENT)
         return error;
     bool changed = !old || strcmp(old, text);
@@ -79,7 +80,7 @@ corosync_conf_write(const struct roster *roster, const char *folder, bool *ret_c
     }
     error = changed ? file_make_folder(folder, 0755) : 0;
     if (!error && changed)
-        error = file_replace(path, text, strlen(text), 0644);
+        error = writer_replace(path, text, 0644, WRITER_SYNCED);
     if (!error)
         *ret_changed = changed;
     return error;
@@ -125,7 +126,7 @@ corosync_conf_find_foreign(const char *folder)
     size_t size;
     if (snprintf(path, sizeof path, "%s/corosync.conf", folder) >= (int)sizeof path)
         return -ENAMETOOLONG;
-    int error = file_read(path, 1u << 20, &text, &size);
+    int error = writer_read(path, 1u << 20, &text, &size);
     if (error)
         return error == -ENOENT ? 0 : error;
     return corosync_conf_is_foreign(text);
@@ -182,7 +183,7 @@ keep_old_key(const char *path, const unsigned char *key, size_t size)
 {
     char kept[PATH_MAX + sizeof ".old"], *old;
     size_t old_size;
-    int error = file_read(path, 1u << 20, &old, &old_size);
+    int error = writer_read(path, 1u << 20, &old, &old_size);
     if (error)
         return error == -ENOENT ? 0 : error;
     snprintf(kept, sizeof kept, "%s.old", path);

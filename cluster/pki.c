@@ -10,6 +10,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <gnutls/abstract.h>
@@ -359,9 +360,9 @@ pki_install(const char *folder, const char *ca_pem, const char *host_pem)
     if (!error && !belongs(work.crt, work.ca, work.key))
         error = BOT_EAUTH;
     if (!error)
-        error = file_replace(path_of(folder, "ca.crt", path), ca_pem, strlen(ca_pem), 0644);
+        error = writer_replace(path_of(folder, "ca.crt", path), ca_pem, 0644, WRITER_PROMISED);
     if (!error)
-        error = file_replace(path_of(folder, "host.crt", path), host_pem, strlen(host_pem), 0644);
+        error = writer_replace(path_of(folder, "host.crt", path), host_pem, 0644, WRITER_PROMISED);
     return error;
 }
 

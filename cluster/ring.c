@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/worker.h"
+#include "base/writer.h"
 #include "cluster/corosync_conf.h"
 
 #include <corosync/cfg.h>
@@ -13,6 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define WRITTEN_POLL_MS 10
 #define NODE_KEY "nodelist.node."
 
 struct ring {
@@ -190,6 +192,11 @@ look_now(void *data)
     /* A removed host is told nothing: its corosync would not take a list without itself, and the others have dropped it. */
     if (!write_conf(ring) || !host->self) {
         look_in(ring, RING_LOOK_MS);
+        return;
+    }
+    char path[HOST_PATH_SIZE + 16];
+    if (writer_is_pending(host_path(host->corosync_dir, "corosync.conf", path, sizeof path))) {
+        look_in(ring, writer_error(path) ? RING_LOOK_MS : WRITTEN_POLL_MS);
         return;
     }
     struct look *look = calloc(1, sizeof *look);

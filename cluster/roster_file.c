@@ -6,6 +6,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -267,5 +268,5 @@ int
 roster_write(const struct roster *roster, const char *path)
 {
     CLEANUP_FREE char *text = roster_text(roster);
-    return text ? file_replace(path, text, strlen(text), 0644) : -ENOMEM;
+    return writer_replace(path, text, 0644, WRITER_PROMISED);
 }

@@ -4,6 +4,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/writer.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -37,10 +38,10 @@ token_create(const char *folder, const struct token_grant *grant, struct token *
         error = path_for(folder, made.secret, path);
     if (error)
         return error;
-    int size = snprintf(text, sizeof text, "zones = %s\nstandby = %s\nexpires = %lld\n",
-                        roster_zones_text(&grant->zones, zones, sizeof zones), grant->standby ? "yes" : "no",
-                        (long long)grant->expires_s);
-    error = file_replace(path, text, (size_t)size, 0600);
+    snprintf(text, sizeof text, "zones = %s\nstandby = %s\nexpires = %lld\n",
+             roster_zones_text(&grant->zones, zones, sizeof zones), grant->standby ? "yes" : "no",
+             (long long)grant->expires_s);
+    error = writer_replace(path, text, 0600, WRITER_PROMISED);
     if (!error)
         *token = made;
     return error;
@@ -94,8 +95,12 @@ token_use(const char *folder, const char *secret)
 {
     char path[512];
     int error = path_for(folder, secret, path);
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
     if (!error)
-        error = file_remove(path);
+        error = writer_read(path, 4096, &text, &size);
+    if (!error)
+        error = writer_remove(path, WRITER_PROMISED);
     return error == -ENOENT ? BOT_EAUTH : error;
 }
 
@@ -115,7 +120,7 @@ token_count(const char *folder, int64_t now_s)
         if (grant.expires_s > now_s)
             count++;
         else
-            unlink(path);
+            writer_remove(path, WRITER_SYNCED);
     }
     closedir(dir);
     return count;

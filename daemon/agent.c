@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/writer.h"
 #include "cluster/hint.h"
 #include "cluster/token.h"
 #include "daemon/dispatch/dispatch.h"
@@ -242,12 +243,6 @@ int
 agent_set_roster(struct agent *agent, struct roster *roster)
 {
     char path[HOST_PATH_SIZE + 16];
-    int error = roster_write(roster, host_path(agent->host.conf_dir, "cluster.conf", path, sizeof path));
-    if (error) {
-        log_err("cannot write %s: %s; the old roster stays", path, bot_strerror(error));
-        roster_free(roster);
-        return error;
-    }
     host_set_roster(&agent->host, roster);
     agent_event(agent, EVENT_ROSTER_CHANGED,
                 notice_values("generation", roster->generation, "count", roster->host_count));
@@ -255,12 +250,14 @@ agent_set_roster(struct agent *agent, struct roster *roster)
         agent_event(agent, EVENT_ROSTER_REMOVED, NULL);
     if (agent->ring)
         ring_look(agent->ring);
+    /* After corosync.conf, so that whoever waits for this file waits for both. */
+    int error = roster_write(roster, host_path(agent->host.conf_dir, "cluster.conf", path, sizeof path));
     if (agent->channel)
         channel_roster_changed(agent->channel);
     if (agent->ping)
         ping_roster_changed(agent->ping);
     AGENT_FOR_PARTS(agent, roster);
-    return 0;
+    return error;
 }
 
 void
@@ -353,8 +350,6 @@ start_core(struct agent *agent)
     int error = file_make_folder(agent->host.run_dir, 0755);
     if (!error)
         error = file_make_folder(agent->host.state_dir, 0700);
-    if (!error)
-        error = loop_inbox_open(agent->loop, &agent->inbox);
     agent->verbs = rpc_verbs_new();
     agent->client_verbs = rpc_verbs_new();
     agent->peer_verbs = rpc_verbs_new();
@@ -410,6 +405,9 @@ agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct c
     agent->start_alarms = json_pack("{s:s}", "host", agent->host.name);
     start_ring(agent);
     start_parts(agent);                 /* before the network: their verbs must be there */
+    error = writer_open(loop);
+    if (error)
+        log_err("cannot start the writer threads: %s; a slow system disk will delay pings", bot_strerror(error));
     start_channel(agent);
     start_ping(agent);
     const json_t *failures = json_object_get(agent->start_alarms, "alarms");
@@ -431,6 +429,7 @@ agent_close(struct agent *agent)
     dispatch_stop(agent->dispatcher);
     inventory_stop(agent->inventory);
     gossip_stop(agent->gossip);
+    writer_close();
     ping_close(agent->ping);
     agent->ping = NULL;
     channel_close(agent->channel);
@@ -444,7 +443,6 @@ agent_close(struct agent *agent)
     }
     ring_close(agent->ring);
     membership_close(agent->membership);
-    loop_inbox_close(agent->inbox);
     dispatch_close(agent->dispatcher);
     inventory_close(agent->inventory);
     gossip_close(agent->gossip);

@@ -13,7 +13,7 @@
  * Folders below daemon/ know nothing of the agent: a part is the glue.
  *
  * Everything runs on one loop in one thread and must not block it: pings go out from it, too.  What blocks is done in
- * a thread and comes back through agent->inbox (base/loop.h).
+ * base/runner.h (long calls), base/worker.h (short jobs) or base/writer.h (state files).
  *
  * Parts open in the order of the list and close in the reverse one.  A part that cannot open is told in the log and in
  * `botella status` as an alarm; the others go on.
@@ -72,7 +72,6 @@ extern const struct agent_part *const agent_parts[];
 
 struct agent {
     qb_loop_t *loop;
-    struct loop_inbox *inbox;
     struct host host;
     struct rpc_verbs *verbs;            /* handlers; only the dispatcher calls them */
     struct rpc_verbs *client_verbs;     /* for the socket; all lead to the dispatcher */
@@ -127,8 +126,7 @@ void agent_timer_stop(struct agent *agent, qb_loop_timer_handle *timer);
 /* Sends a hint (an object, taken over) to the agents of the other hosts through corosync.  Lost when there is none. */
 void agent_hint(struct agent *agent, json_t *hint);
 
-/* Makes 'roster' (taken over) ours: written, in force, corosync told, parts told.  Returns 0 or a negative error;
- * then the old one stays. */
+/* Makes 'roster' (taken over) ours: in force, corosync told, parts told, and promised to the disk.  Returns as writer_replace(). */
 int agent_set_roster(struct agent *agent, struct roster *roster);
 
 /* ---- daemon/agent_events.c ---- */

@@ -11,9 +11,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
-#include "daemon/logfile.h"
 #include "daemon/sequence.h"
 
 #include <errno.h>
@@ -37,7 +37,7 @@ struct event {
 
 struct agent_events {
     struct agent *agent;
-    struct logfile file;
+    char path[HOST_PATH_SIZE + 32];
     struct sequence sequence;
     struct event *kept[KEEP + 1];
     size_t count;
@@ -193,7 +193,7 @@ agent_events_open(struct agent *agent)
     events->agent = agent;
     uint64_t before = load(events, host_path(folder, "events.jsonl.1", path, sizeof path), false);
     uint64_t used = load(events, host_path(folder, "events.jsonl", path, sizeof path), true);
-    logfile_open(&events->file, path, FILE_MAX);
+    text_copy(events->path, path);
     sequence_open(&events->sequence, host_path(folder, "events.seq", path, sizeof path),
                   MAX_OF(before, used));
     gossip_add(agent->gossip, &source, events);
@@ -205,7 +205,6 @@ agent_events_close(struct agent_events *events)
 {
     if (!events)
         return;
-    logfile_close(&events->file);
     sequence_close(&events->sequence);
     for (size_t i = 0; i < events->count; i++)
         free(events->kept[i]);
@@ -217,8 +216,7 @@ agent_events_add(struct agent_events *events, json_t *event)
 {
     json_object_set_new(event, "seq", json_integer((json_int_t)sequence_next(&events->sequence)));
     CLEANUP_FREE char *line = json_dumps(event, JSON_COMPACT);
-    if (line)
-        logfile_append(&events->file, line);
+    writer_append(events->path, line, FILE_MAX);
     /* One that is too long is kept without its details, which the file has. */
     json_t *kept = line && strlen(line) > EVENT_BYTES_MAX ? json_copy(event) : json_incref(event),
            *value;

@@ -16,7 +16,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests/guests_report.c \
 	daemon/guests/guests_status.c \
 	daemon/guests/guests_watch.c daemon/guests/guests_watch.h \
-	daemon/logfile.c daemon/logfile.h \
+	daemon/dispatch/durable.c \
 	daemon/guests/lun_server.c daemon/guests/lun_server.h \
 	daemon/hosts/maintenance.c daemon/hosts/maintenance.h \
 	daemon/storage/mounts.c daemon/storage/mounts.h \

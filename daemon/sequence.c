@@ -2,23 +2,20 @@
 #include "daemon/sequence.h"
 
 #include "base/file.h"
-#include "base/log.h"
 #include "base/scope.h"
+#include "base/writer.h"
 
 #include <stdio.h>
 
-#define RESERVE 1000 /* numbers per synchronous write */
+#define RESERVE 1000 /* is renewed when half of it is used, so that nobody waits for the disk */
 #define SEQUENCE_MAX (1ULL << 52)
 
 static void
 save(struct sequence *sequence, uint64_t reserved)
 {
     char text[32];
-    int length = snprintf(text, sizeof text, "%llu\n", (unsigned long long)reserved);
-    int error = file_replace(sequence->path, text, (size_t)length, 0600);
-    if (error)
-        log_warn("cannot write %s: %s; numbers may repeat after a restart", sequence->path,
-                 bot_strerror(error));
+    snprintf(text, sizeof text, "%llu\n", (unsigned long long)reserved);
+    writer_replace(sequence->path, text, 0600, WRITER_SYNCED);
     sequence->reserved = reserved;
 }
 
@@ -33,13 +30,13 @@ sequence_open(struct sequence *sequence, const char *path, uint64_t used)
     sequence->last = saved < SEQUENCE_MAX ? saved : 0;
     if (used < SEQUENCE_MAX && used > sequence->last)
         sequence->last = used;
-    sequence->reserved = sequence->last;
+    save(sequence, sequence->last + RESERVE);
 }
 
 uint64_t
 sequence_next(struct sequence *sequence)
 {
-    if (sequence->last == sequence->reserved)
+    if (sequence->reserved - sequence->last <= RESERVE / 2)
         save(sequence, sequence->last + RESERVE);
     return ++sequence->last;
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "migrate/quarantine.h"
 
-#include "base/file.h"
 #include "base/scope.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <jansson.h>
@@ -115,5 +115,5 @@ quarantine_note(struct quarantine *quarantine, const char *host, const struct ju
         json_object_del(quarantine->hosts, host);
     }
     CLEANUP_FREE char *text = json_dumps(quarantine->hosts, JSON_INDENT(1));
-    return text ? file_replace(quarantine->path, text, strlen(text), 0644) : -ENOMEM;
+    return writer_replace(quarantine->path, text, 0644, WRITER_SYNCED);
 }

@@ -2,8 +2,8 @@
 #include "migrate/timeline.h"
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/scope.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -80,7 +80,7 @@ timeline_save(struct timeline *timeline)
     CLEANUP_FREE char *text = json_dumps(timeline->entries, JSON_INDENT(1));
     if (!text)
         return -ENOMEM;
-    return file_replace(timeline->path, text, strlen(text), 0644);
+    return writer_replace(timeline->path, text, 0644, WRITER_SYNCED);
 }
 
 json_t *

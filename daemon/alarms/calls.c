@@ -81,13 +81,12 @@ release(struct trial *trial)
 }
 
 static void
-on_tried(void *data, json_t *result)
+on_tried(void *data, const struct rpc_answer *answer)
 {
     struct attempt *attempt = data;
-    json_t *error = json_object_get(result, "error");
-    json_object_set_new(attempt->outcome, "ok", json_boolean(!error));
-    if (error) {
-        json_object_set(attempt->outcome, "error", error);
+    json_object_set_new(attempt->outcome, "ok", json_boolean(!answer->error));
+    if (answer->error) {
+        json_object_set_new(attempt->outcome, "error", rpc_json_text(answer->message));
         api_set_incomplete(attempt->trial->result, -EIO, "not every test message was sent");
     }
     release(attempt->trial);

@@ -21,7 +21,7 @@ daemon_alarms_libalarms_a_SOURCES = \
 ALARMS_LIBS = daemon/alarms/libalarms.a $(API_LIBS) $(BASE_LIBS)
 
 base_libbase_a_SOURCES += base/helper_main.c base/helper_main.h
-daemon_botellad_SOURCES += daemon/run/helper.c daemon/run/helper.h \
+daemon_botellad_SOURCES += \
 	daemon/alarms/calls.c daemon/alarms/private.h daemon/alarms/sender.c
 daemon_botellad_LDADD += $(ALARMS_LIBS)
 

@@ -24,8 +24,8 @@ add_watchdog_alarms(struct volumes *volumes, json_t *status)
     for (const struct volume *volume = volumes ? volumes_first(volumes) : NULL; volume;
          volume = volume->next)
         if (!volume->lost && strcmp(volume->watchdog, "missing") == 0)
-            alarm_raise(status, ALARM_NO_WATCHDOG, subject_volume(volume->uuid),
-                        "volume", volume->label);
+            alarm_raise(status, ALARM_NO_WATCHDOG, subject_volume(volume->uuid), "volume",
+                        volume->label);
 }
 
 static void
@@ -55,7 +55,7 @@ static void
 close_part(void *self)
 {
     struct alarms *alarms = self;
-    helpers_stop(&alarms->helpers);
+    runner_stop(&alarms->runner);
     settings_unwatch(alarms->agent->settings, alarms);
     json_decref(alarms->seen);
     json_decref(alarms->told);
@@ -70,7 +70,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!alarms)
         return -ENOMEM;
     *alarms = (struct alarms){ .agent = agent,
-                               .helpers = { agent, "daemon/alarms/botella-notify" },
+                               .runner = { agent->loop, .limit = 16, .what = "notifications" },
                                .seen = json_object(),
                                .told = json_object(),
                                .taken = json_object() };

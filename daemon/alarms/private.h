@@ -8,7 +8,8 @@
 #ifndef BOTELLA_DAEMON_ALARMS_PRIVATE_H
 #define BOTELLA_DAEMON_ALARMS_PRIVATE_H
 
-#include "daemon/run/helper.h"
+#include "base/runner.h"
+#include "daemon/agent.h"
 #include "daemon/settings/form.h"
 
 /* Stored as bits: append only.  Events are on if any other channel is. */
@@ -24,7 +25,7 @@ struct alarm_route {
 
 struct alarms {
     struct agent *agent;
-    struct helpers helpers;
+    struct runner runner;
     json_t *seen;
     json_t *told;
     json_t *taken; /* { HOST: its stored state, as it was adopted } */
@@ -41,8 +42,8 @@ extern const struct form alarms_form;
 const char *alarms_channel_name(enum alarm_channel channel);
 bool alarms_is_configured(const struct alarms *alarms, enum alarm_channel channel);
 /* Runs botella-notify; 'notices' is taken over. */
-void alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices,
-                 helper_done *done, void *data);
+void alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, run_done *done,
+                 void *data);
 void alarms_tick(struct alarms *alarms, const struct inventory_table *table);
 
 /* calls.c */

@@ -96,17 +96,22 @@ alarms_is_configured(const struct alarms *alarms, enum alarm_channel channel)
 /* --- delivery --------------------------------------------------------------------------------- */
 
 void
-alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, helper_done *done,
+alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, run_done *done,
             void *data)
 {
     const struct agent *agent = alarms->agent;
     uint64_t hooks_ms = json_array_size(notices) * duration_ms(alarms, "hook-timeout");
-    json_t *input = json_pack("{s:s, s:o, s:s, s:s, s:o}", "channel", channels[channel].name,
-                              "settings", form_values(&alarms_form, agent), "cluster",
-                              agent->host.roster->cluster, "host", agent->host.name, "notices",
-                              notices);
-    helper_run(&alarms->helpers, input, SEND_MS + (channel == CHANNEL_HOOK ? hooks_ms : 0), done,
-               data);
+    json_auto_t *input = json_pack("{s:s, s:o, s:s, s:s, s:o}", "channel", channels[channel].name,
+                                   "settings", form_values(&alarms_form, agent), "cluster",
+                                   agent->host.roster->cluster, "host", agent->host.name, "notices",
+                                   notices);
+    const struct run_config config = {
+        .arg = data,
+        .done = done,
+        .idle_ms = SEND_MS + (channel == CHANNEL_HOOK ? hooks_ms : 0),
+        .process = { HELPER_NOTIFY, .args = input },
+    };
+    run_start(&alarms->runner, &config);
 }
 
 /* After a failure the state in memory counts, and the next tick tries again. */
@@ -119,27 +124,27 @@ save(struct alarms *alarms)
     json_t *stored = json_object_get(states, self);
     int error = 0;
     if (states && (stored ? !json_equal(stored, alarms->told) : json_object_size(alarms->told)))
-        error = settings_set(settings, STATE_SECTION, self, json_incref(alarms->told));
+        error = settings_note(settings, STATE_SECTION, self, json_incref(alarms->told));
     json_object_foreach(states, host, state)
         if (!error && strcmp(host, self) != 0 &&
             json_equal(state, json_object_get(alarms->taken, host)))
-            error = settings_set(settings, STATE_SECTION, host, NULL);
+            error = settings_note(settings, STATE_SECTION, host, NULL);
     json_decref(states);
 }
 
 static void
-on_sent(void *data, json_t *result)
+on_sent(void *data, const struct rpc_answer *outcome)
 {
     struct alarm_route *route = data;
-    const char *error = rpc_args_text(result, "error");
+    const char *error = outcome->error ? outcome->message : NULL;
     const json_t *notice;
     size_t i;
     /* One wrong address must not delay the mail of the others. */
-    if (error && json_is_true(json_object_get(result, "final"))) {
+    if (error && json_is_true(json_object_get(outcome->result, "final"))) {
         log_warn("alarm notification: %s", error);
         error = NULL;
     }
-    json_array_foreach(json_object_get(result, "sent"), i, notice)
+    json_array_foreach(json_object_get(outcome->result, "sent"), i, notice)
         told_confirm(route->alarms->told, 1u << route->channel, notice);
     snprintf(route->error, sizeof route->error, "%s", error ? error : "");
     route->backoff_ms = error ? MAX_OF(route->backoff_ms * 2, (uint64_t)RETRY_MIN_MS) : 0;

@@ -6,12 +6,14 @@
 #include "base/clock.h"
 #include "base/rpc_message.h"
 #include "base/scope.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Anybody can cause refusals, and must not be able to push other records out of the log. */
+#define AUDIT_BYTES_MAX (16 << 20)
 #define REFUSAL_MS 1000
 #define REFUSAL_BURST 2000
 #define ARGS_BYTES_MAX 8192
@@ -99,8 +101,7 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
         json_object_set_new(record, "error",
                             rpc_error_body(error, quotes_secret ? bot_strerror(error) : message));
     char *line = json_dumps(record, JSON_COMPACT);
-    if (line)
-        logfile_append(&audit->file, line);
+    writer_append(audit->path, line, AUDIT_BYTES_MAX);
     free(line);
     return record;
 }

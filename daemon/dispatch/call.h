@@ -9,7 +9,6 @@
 #include "daemon/dispatch/identity.h"
 #include "daemon/dispatch/route.h"
 #include "daemon/dispatch/viewer.h"
-#include "daemon/logfile.h"
 
 struct call {
     struct call *next;
@@ -34,6 +33,8 @@ struct call {
     struct task *task;
     char task_id[96];
     struct page page; /* that the caller wants of a list */
+    uint64_t mark;    /* writer_mark() before its handler ran */
+    void (*stored)(struct call *call);
     /* The outcome. */
     bool denied;
     int error;
@@ -70,12 +71,21 @@ void names_identify(struct agent *agent, struct call *call);
 /* Puts the guests' present names into a result that consists of events, tasks or other history. */
 void names_update(struct agent *agent, struct call *call);
 
+/* durable.c: calls 'next' when what the handler has changed is on this host's disk.  If that fails,
+ * so does the call. */
+void durable_wait(struct call *call, void (*next)(struct call *call));
+/* Answers the caller; a change only after its events, task and audit record are written. */
+void durable_answer(struct call *call, bool is_recorded, const struct rpc_answer *outcome);
+
 /* audit.c */
 struct audit {
-    struct logfile file;
+    char path[HOST_PATH_SIZE + 32];
     uint64_t paid_until_ms; /* for the rate limit on refusals */
     unsigned omitted;       /* refusals since the last record */
 };
+
+/* durable.c */
+void durable_add_alarms(const struct agent *agent, const struct audit *audit, json_t *status);
 
 /* Appends the record of 'call', which has ended on the host 'self', and returns it; NULL if the
  * call is not audited. */

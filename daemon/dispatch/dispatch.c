@@ -8,6 +8,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
@@ -23,7 +24,6 @@
 #include <string.h>
 #include <uuid/uuid.h>
 
-#define AUDIT_BYTES_MAX (16 << 20)
 #define MERGES_MAX 48
 #define RELAY_MS (24ULL * 3600 * 1000)
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
@@ -123,20 +123,16 @@ answer(void *arg)
         task_set_guest(call->task, call->verb, call->subject);
     if (call->task)
         task_end(call->task, &(struct rpc_answer){ call->error, call->message, call->result });
-    json_t *record = audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
+    json_auto_t *record = audit_call(&dispatcher->audit, call, dispatcher->agent->host.name);
     if (record)
         dispatch_notify(dispatcher, "audit", record);
-    json_decref(record);
     if (!call->error && api_mutates(call->verb, call->args))
         dispatcher->subscribers.changed = true;
     if (call->request && !call->error && !is_list)
         (void)shown_to_caller(dispatcher->agent, call);
     if (!call->error && !call->hops)
         conform_log(call->verb, call->result, call->no_wait && call->request ? CONFORM_STARTED : 0);
-    if (call->request && call->error)
-        rpc_request_error(call->request, call->error, "%s", call->message);
-    else if (call->request)
-        rpc_request_result(call->request, json_incref(call->result));
+    durable_answer(call, record, &(struct rpc_answer){ call->error, call->message, call->result });
     free_call(call);
 }
 
@@ -267,12 +263,26 @@ ask_all(void *arg)
 
 /* A change is answered only when the other hosts know of it, so the next call sees it anywhere. */
 static void
+publish(struct call *call)
+{
+    struct agent *agent = call->dispatcher->agent;
+    bool for_all = call->verb->route == API_ROUTE_ALL && !call->hops && !call->error;
+    void (*next)(void *arg) = for_all ? ask_all : answer;
+    const char *const names[] = { call->route.guest, rpc_args_text(call->result, "clone"), NULL };
+    if (api_mutates(call->verb, call->args) && call->error != -EINVAL) {
+        inventory_publish(agent->inventory, call->route.volume, names, next, call);
+        return;
+    }
+    if (call->route.guest[0])
+        inventory_refresh(agent->inventory, call->route.volume, call->route.guest);
+    next(call);
+}
+
+static void
 on_handled(void *data, const struct rpc_answer *outcome)
 {
     struct call *call = data;
     struct agent *agent = call->dispatcher->agent;
-    bool for_all = call->verb->route == API_ROUTE_ALL && !call->hops && !outcome->error;
-    void (*next)(void *arg) = for_all ? ask_all : answer;
     call->running = false;
     call->query = NULL;
     keep_outcome(call, outcome);
@@ -283,14 +293,7 @@ on_handled(void *data, const struct rpc_answer *outcome)
     }
     if (call->verb->object == API_OBJECT_GUEST && !(call->verb->flags & API_SHOWS))
         json_object_set_new(call->result, "host", json_string(agent->host.name));
-    const char *const names[] = { call->route.guest, rpc_args_text(call->result, "clone"), NULL };
-    if (api_mutates(call->verb, call->args) && call->error != -EINVAL) {
-        inventory_publish(agent->inventory, call->route.volume, names, next, call);
-        return;
-    }
-    if (call->route.guest[0])
-        inventory_refresh(agent->inventory, call->route.volume, call->route.guest);
-    next(call);
+    durable_wait(call, publish);
 }
 
 static void
@@ -304,12 +307,11 @@ on_progress(void *data, json_t *progress)
         rpc_request_progress(call->request, json_incref(progress));
     if (!begun || !call->no_wait || !call->request)
         return;
-    json_t *result = json_copy(begun);
+    json_auto_t *result = json_copy(begun);
     json_object_set_new(result, "task", json_string(call->task_id));
     json_object_set_new(result, "host", json_string(call->dispatcher->agent->host.name));
     conform_log(call->verb, result, CONFORM_STARTED);
-    rpc_request_result(call->request, result);
-    call->request = NULL;
+    durable_answer(call, true, &(struct rpc_answer){ .result = result });
 }
 
 /* Nobody needs the answer to a query any more.  A change is carried through. */
@@ -336,6 +338,7 @@ run_handler(struct call *call, bool resumed)
     if (is_query)
         rpc_request_on_gone(call->request, on_caller_gone, call);
     call->running = true;
+    call->mark = writer_mark();
     dispatcher->current = call;
     rpc_verbs_call(dispatcher->agent->verbs, call->verb->call, args, &call->caller, &callback,
                    call->task ? task_request(call->task)
@@ -597,15 +600,6 @@ dispatch_sees_guest(const struct dispatcher *dispatcher, const struct rpc_peer *
                        inventory_table(dispatcher->agent->inventory), volume, guest);
 }
 
-bool
-dispatch_sees_event(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
-                    const json_t *event)
-{
-    return dispatch_sees_all(dispatcher, caller) ||
-           viewer_sees_event(dispatch_viewer(dispatcher, caller),
-                             inventory_table(dispatcher->agent->inventory), event);
-}
-
 void
 dispatch_yield(struct dispatcher *dispatcher)
 {
@@ -637,8 +631,7 @@ dispatch_notify(struct dispatcher *dispatcher, const char *kind, json_t *record)
 void
 dispatch_add_alarms(const struct dispatcher *dispatcher, json_t *status)
 {
-    if (dispatcher->audit.file.failed)
-        alarm_raise(status, ALARM_AUDIT_UNWRITABLE, NULL, "file", dispatcher->audit.file.path);
+    durable_add_alarms(dispatcher->agent, &dispatcher->audit, status);
     if (dispatcher->users_socket_error)
         alarm_raise(status, ALARM_USERS_SOCKET, NULL, "folder", dispatcher->agent->host.run_dir,
                     "why", bot_strerror(dispatcher->users_socket_error));
@@ -653,9 +646,8 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
     if (!dispatcher)
         return -ENOMEM;
     dispatcher->agent = agent;
-    logfile_open(&dispatcher->audit.file,
-                 host_path(agent->host.state_dir, "audit.jsonl", path, sizeof path),
-                 AUDIT_BYTES_MAX);
+    host_path(agent->host.state_dir, "audit.jsonl", dispatcher->audit.path,
+              sizeof dispatcher->audit.path);
     sessions_open(&dispatcher->sessions, &agent->host);
     int error = tasks_open(agent, dispatcher, &dispatcher->tasks);
     if (!error)
@@ -700,7 +692,6 @@ dispatch_close(struct dispatcher *dispatcher)
         free_call(call);
     }
     tasks_close(dispatcher->tasks);
-    logfile_close(&dispatcher->audit.file);
     sessions_close(&dispatcher->sessions);
     free(dispatcher);
 }

@@ -52,8 +52,6 @@ json_t *dispatch_subject(const struct dispatcher *dispatcher, const char *guest)
 bool dispatch_sees_all(const struct dispatcher *dispatcher, const struct rpc_peer *caller);
 bool dispatch_sees_guest(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
                          const char *volume, const char *guest);
-bool dispatch_sees_event(const struct dispatcher *dispatcher, const struct rpc_peer *caller,
-                         const json_t *event);
 /* Returns the rights behind these answers; never NULL. */
 const struct viewer *dispatch_viewer(const struct dispatcher *dispatcher,
                                      const struct rpc_peer *caller);

@@ -2,10 +2,9 @@
 #include "daemon/dispatch/protocol.h"
 
 #include "base/conf.h"
-#include "base/file.h"
-#include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/writer.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_protocol.h"
@@ -72,9 +71,8 @@ protocol_remember(struct agent *agent)
     json_decref(agent->protocols);
     agent->protocols = versions;
     host_path(agent->host.state_dir, VERSIONS_NAME, path, sizeof path);
-    int error = text ? file_replace(path, text, strlen(text), 0644) : 0;
-    if (error)
-        log_warn("%s cannot be written: %s", path, bot_strerror(error));
+    if (text)
+        writer_replace(path, text, 0644, WRITER_SYNCED);
 }
 
 unsigned

@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/guests/zone_hardware.h"
 
-#include "base/file.h"
-#include "base/log.h"
 #include "base/scope.h"
+#include "base/writer.h"
 #include "daemon/inventory/inventory.h"
 
 #include <string.h>
@@ -43,9 +42,8 @@ zone_hardware_keep(struct agent *agent, const struct inventory_table *table)
     json_decref(agent->offers);
     agent->offers = offers;
     host_path(agent->host.state_dir, OFFERS_NAME, path, sizeof path);
-    int error = text ? file_replace(path, text, strlen(text), 0644) : 0;
-    if (error)
-        log_warn("%s cannot be written: %s", path, bot_strerror(error));
+    if (text)
+        writer_replace(path, text, 0644, WRITER_SYNCED);
 }
 
 void

@@ -382,12 +382,12 @@ on_set(struct rpc_request *request, json_t *args, void *data)
 }
 
 static void
-on_tested(void *data, json_t *result)
+on_tested(void *data, const struct rpc_answer *outcome)
 {
-    if (rpc_args_text(result, "error"))
-        rpc_request_error(data, -EIO, "cannot use the database: %s", json_text(result, "error"));
+    if (outcome->error)
+        rpc_request_error(data, -EIO, "cannot use the database: %s", outcome->message);
     else
-        rpc_request_result(data, json_incref(result));
+        rpc_request_result(data, json_incref(outcome->result));
 }
 
 static void

@@ -76,14 +76,20 @@ history_target(const struct history *history)
 }
 
 void
-history_send(struct history *history, json_t *rows, helper_done *done, void *data)
+history_send(struct history *history, json_t *rows, run_done *done, void *data)
 {
     const struct agent *agent = history->agent;
-    json_t *input = form_values(&history_form, agent);
+    json_auto_t *input = form_values(&history_form, agent);
     json_object_update_new(input, json_pack("{s:s, s:s, s:s, s:o}", "cluster",
                                             agent->host.roster->cluster, "host", agent->host.name,
                                             "host_uuid", agent->host.uuid, "rows", rows));
-    helper_run(&history->helpers, input, EXPORT_MS, done, data);
+    const struct run_config config = {
+        .arg = data,
+        .done = done,
+        .idle_ms = EXPORT_MS,
+        .process = { HELPER_EXPORT, .args = input },
+    };
+    run_start(&history->runner, &config);
 }
 
 static void
@@ -99,10 +105,10 @@ pause_export(struct history *history, bool failed)
 static void on_rows(void *data, json_t *result);
 
 static void
-on_sent(void *data, json_t *result)
+on_sent(void *data, const struct rpc_answer *outcome)
 {
     struct history *history = data;
-    const char *error = rpc_args_text(result, "error");
+    const char *error = outcome->error ? outcome->message : NULL;
     snprintf(history->export_error, sizeof history->export_error, "%s", error ? error : "");
     if (error) {
         pause_export(history, true);

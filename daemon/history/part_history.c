@@ -53,12 +53,12 @@ add_status(void *self, json_t *status)
 {
     const struct history *history = self;
     if (history->store_error[0])
-        alarm_raise(status, ALARM_HISTORY_UNWRITABLE, NULL, "file", history->path,
-                    "why", history->store_error, "lost", history->lost);
+        alarm_raise(status, ALARM_HISTORY_UNWRITABLE, NULL, "file", history->path, "why",
+                    history->store_error, "lost", history->lost);
     if (history->export_error[0])
         alarm_raise(status, ALARM_HISTORY_EXPORT_FAILED, NULL, "why", history->export_error,
-                    "waiting", json_number(history->usage, "outbox_rows"),
-                    "dropped", json_number(history->usage, "dropped_rows"));
+                    "waiting", json_number(history->usage, "outbox_rows"), "dropped",
+                    json_number(history->usage, "dropped_rows"));
 }
 
 /* Those from before this part opened, or that a crash kept from being stored. */
@@ -79,7 +79,7 @@ close_part(void *self)
     dispatch_observe(history->agent->dispatcher, NULL, NULL);
     settings_unwatch(history->agent->settings, history);
     sampler_close(history->sampler);
-    helpers_stop(&history->helpers);
+    runner_stop(&history->runner);
     history_queue_close(history->queue, history_last_write(history));
     json_decref(history->pending);
     json_decref(history->writing);
@@ -93,11 +93,12 @@ open_part(struct agent *agent, void **ret_self)
     struct history *history = malloc(sizeof *history);
     if (!history)
         return -ENOMEM;
-    *history = (struct history){ .agent = agent,
-                                 .pending = json_object(),
-                                 .writing = json_object(),
-                                 .sampler = sampler_open(history),
-                                 .helpers = { agent, "daemon/history/botella-export" } };
+    *history =
+        (struct history){ .agent = agent,
+                          .pending = json_object(),
+                          .writing = json_object(),
+                          .sampler = sampler_open(history),
+                          .runner = { agent->loop, .limit = 16, .what = "history exports" } };
     host_path(agent->host.state_dir, "history.db", history->path, sizeof history->path);
     int error = history->sampler ? history_queue_open(agent->loop, history->path, &history->queue)
                                  : -ENOMEM;

@@ -9,7 +9,8 @@
 #ifndef BOTELLA_DAEMON_HISTORY_PRIVATE_H
 #define BOTELLA_DAEMON_HISTORY_PRIVATE_H
 
-#include "daemon/run/helper.h"
+#include "base/runner.h"
+#include "daemon/agent.h"
 #include "daemon/history/queue.h"
 #include "daemon/settings/form.h"
 
@@ -28,7 +29,7 @@ struct history {
 
     struct sampler *sampler;
 
-    struct helpers helpers;
+    struct runner runner;
     bool exporting;
     json_int_t sending, exported_ms;
     uint64_t retry_ms, backoff_ms;
@@ -54,7 +55,7 @@ const json_t *sampler_latest(const struct sampler *sampler);
 extern const struct form history_form;
 /* Returns the connection string if this host is to use it, else NULL. */
 const char *history_target(const struct history *history);
-void history_send(struct history *history, json_t *rows, helper_done *done, void *data);
+void history_send(struct history *history, json_t *rows, run_done *done, void *data);
 void history_export_tick(struct history *history);
 
 /* calls.c */

@@ -2,7 +2,7 @@
 #include "daemon/hosts/maintenance.h"
 
 #include "base/clock.h"
-#include "base/file.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <sys/stat.h>
@@ -33,10 +33,10 @@ int
 maintenance_set(struct maintenance *maintenance, bool on)
 {
     static const char text[] = "This host gets no guests until: botella host maintenance HOST off\n";
-    if (on == maintenance_is_on(maintenance))
+    if (on == maintenance_is_on(maintenance) && !writer_is_pending(maintenance->path))
         return 0;
-    int error = on ? file_replace(maintenance->path, text, sizeof text - 1, 0644) : file_remove(maintenance->path);
-    if (error && (on || error != -ENOENT))
+    int error = on ? writer_replace(maintenance->path, text, 0644, WRITER_PROMISED) : writer_remove(maintenance->path, WRITER_PROMISED);
+    if (error)
         return error;
     maintenance->since_ns = on ? clock_wall_ns() : 0;
     return 0;

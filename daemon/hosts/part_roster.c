@@ -23,6 +23,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "cluster/ca_signature.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/token.h"
@@ -156,7 +157,13 @@ handle_hello(struct rpc_request *request, json_t *args, void *data)
         free(signature);
         free(text);
     }
-    rpc_request_result(request, answer);
+    /* A roster leaves this host only once it is stored, or a crash could give its generation to another one. */
+    char path[HOST_PATH_SIZE + 16];
+    if (json_object_get(answer, "roster") && writer_is_pending(host_path(agent->host.conf_dir, "cluster.conf", path, sizeof path)))
+        writer_answer(0, request, &(struct rpc_answer){ .result = answer });
+    else
+        rpc_request_result(request, json_incref(answer));
+    json_decref(answer);
 }
 
 /* Another host says that its roster is newer than what we had. */
@@ -367,6 +374,7 @@ handle_join(struct rpc_request *request, json_t *args, void *data)
         rpc_request_result(request, json_pack("{s:s}", "wait_for", part->newcomer));
         return;
     }
+    uint64_t mark = writer_mark();
     int error = admit(agent, &host, rpc_args_text(args, "secret"), pem ? pem : "", &certificate, &what);
     if (error) {
         bool clear = error == -EEXIST;
@@ -375,11 +383,11 @@ handle_join(struct rpc_request *request, json_t *args, void *data)
     }
     text_copy(part->newcomer, host.name);
     part->turn_ends_ms = clock_now_ms() + TURN_MS;
-    json_t *package = welcome_package(agent, &host, certificate);
+    json_auto_t *package = welcome_package(agent, &host, certificate);
     free(certificate);
     agent_event(agent, EVENT_HOST_JOINED, notice_values("which", host.name));
     if (package)
-        rpc_request_result(request, package);
+        writer_answer(mark, request, &(struct rpc_answer){ .result = package });
     else
         rpc_request_error(request, -EIO, "the keys of the cluster cannot be read on host %s; remove host %s, then try "
                           "again", agent->host.name, host.name);

@@ -2,12 +2,11 @@
 /* Keeps and stores the catalog. */
 #include "daemon/inventory/catalog.h"
 
-#include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "base/worker.h"
+#include "base/writer.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/private.h"
 #include "daemon/settings/settings.h"
@@ -24,78 +23,23 @@ struct catalog {
     json_t *volumes;
     json_t *news;     /* the keys are the guests of which the watcher has not been told */
     uint64_t changes; /* of the table, as far as they are noted */
-    bool dirty, saving, failed;
-    struct worker *writer;
+    bool dirty;
     char path[HOST_PATH_SIZE + 16];
     void (*changed)(void *arg, const json_t *names);
     void *arg;
 };
 
-struct saving {
-    struct catalog *catalog;
-    char *text;
-    char path[HOST_PATH_SIZE + 16];
-    int error;
-};
-
 /* --- the file --------------------------------------------------------------------------------- */
-
-static char *
-text_of(const struct catalog *catalog)
-{
-    json_auto_t *file = json_pack("{s:i, s:O}", "version", FILE_VERSION, "volumes",
-                                  catalog->volumes);
-    return json_dumps(file, JSON_COMPACT);
-}
-
-static int
-write_text(const char *path, const char *text)
-{
-    return text ? file_replace(path, text, strlen(text), 0600) : -ENOMEM;
-}
-
-static void
-write_file(void *arg)
-{
-    struct saving *saving = arg;
-    saving->error = write_text(saving->path, saving->text);
-}
-
-static void
-drop_saving(void *arg)
-{
-    struct saving *saving = arg;
-    free(saving->text);
-    free(saving);
-}
-
-static void
-on_saved(void *arg)
-{
-    struct saving *saving = arg;
-    struct catalog *catalog = saving->catalog;
-    if (saving->error && !catalog->failed)
-        log_warn("cannot write %s: %s", catalog->path, bot_strerror(saving->error));
-    catalog->saving = false;
-    catalog->failed = saving->error != 0;
-    catalog->dirty |= catalog->failed;
-    drop_saving(saving);
-}
 
 static void
 save(struct catalog *catalog)
 {
-    struct saving *saving = catalog->dirty && !catalog->saving ? malloc(sizeof *saving) : NULL;
-    if (!saving)
+    if (!catalog->dirty)
         return;
-    *saving = (struct saving){ catalog, text_of(catalog) };
-    text_copy(saving->path, catalog->path);
-    if (worker_submit(catalog->writer, write_file, on_saved, drop_saving, saving)) {
-        drop_saving(saving);
-        return;
-    }
-    catalog->saving = true;
-    catalog->dirty = false;
+    json_auto_t *file = json_pack("{s:i, s:O}", "version", FILE_VERSION, "volumes",
+                                  catalog->volumes);
+    CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
+    catalog->dirty = writer_replace(catalog->path, text, 0600, WRITER_SYNCED) != 0;
 }
 
 static void
@@ -206,7 +150,7 @@ enter(struct agent *agent, const char *uuid, const json_t *volume)
             return;
         json_object_del(entry, "label");
     }
-    (void)!settings_set(agent->settings, CATALOG_SECTION, uuid, json_incref(entry));
+    (void)!settings_note(agent->settings, CATALOG_SECTION, uuid, json_incref(entry));
 }
 
 /* Drops the guests that were deleted while this botellad was not running. */
@@ -342,8 +286,7 @@ catalog_open(struct inventory *inventory)
     *catalog = (struct catalog){ .volumes = json_object(), .news = json_object() };
     host_path(agent->host.state_dir, "catalog.json", catalog->path, sizeof catalog->path);
     load(catalog);
-    int error = worker_open(agent->loop, &catalog->writer);
-    return error ? error : rpc_verbs_add(agent->verbs, "volume.forget", on_forget, inventory);
+    return rpc_verbs_add(agent->verbs, "volume.forget", on_forget, inventory);
 }
 
 void
@@ -351,11 +294,7 @@ catalog_close(struct catalog *catalog)
 {
     if (!catalog)
         return;
-    worker_close(catalog->writer);
-    if (catalog->dirty && !catalog->saving) {
-        CLEANUP_FREE char *text = text_of(catalog);
-        (void)write_text(catalog->path, text);
-    }
+    save(catalog);
     json_decref(catalog->volumes);
     json_decref(catalog->news);
     free(catalog);

@@ -8,8 +8,9 @@
 #include "daemon/inventory/private.h"
 
 #include "base/clock.h"
-#include "base/log.h"
+#include "base/scope.h"
 #include "base/table.h"
+#include "base/writer.h"
 #include "daemon/agent.h"
 
 #include <stdio.h>
@@ -57,17 +58,14 @@ first_names_learn(struct inventory *inventory)
     }
 }
 
-/* Not synced, as the event loop must not wait for the disk. */
 void
 first_names_save(struct inventory *inventory)
 {
-    char path[HOST_PATH_SIZE + 32], temporary[HOST_PATH_SIZE + 32];
+    char path[HOST_PATH_SIZE + 32];
     if (!inventory->names_dirty)
         return;
     inventory->names_dirty = false;
     host_path(inventory->agent->host.state_dir, FILE_NAME, path, sizeof path);
-    host_path(inventory->agent->host.state_dir, FILE_NAME ".new", temporary, sizeof temporary);
-    if (json_dump_file(inventory->table.first_names, temporary, JSON_COMPACT) ||
-        rename(temporary, path))
-        log_warn("%s cannot be written: %m", path);
+    CLEANUP_FREE char *text = json_dumps(inventory->table.first_names, JSON_COMPACT);
+    writer_replace(path, text, 0600, WRITER_SYNCED);
 }

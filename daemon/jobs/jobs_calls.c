@@ -93,7 +93,7 @@ may_change(struct jobs *jobs, struct rpc_request *request)
 static bool
 commit(struct jobs *jobs, struct rpc_request *request, const char *name, enum event_kind kind)
 {
-    int error = jobs_changed(jobs);
+    int error = jobs_commit(jobs);
     agent_event(jobs->agent, kind,
                 notice_values("job", name, "zone", jobs_zone(ledger_job(&jobs->ledger, name))));
     if (error)

@@ -12,7 +12,6 @@ struct jobs {
     struct agent *agent;
     struct ledger ledger;
     char path[HOST_PATH_SIZE + 16];
-    int store_error;     /* of the last attempt to write 'path' */
     bool set_aside;      /* 'path' could not be read at the start */
     json_t *seen;        /* HOST: clock_now_ms() when it was last live */
     json_t *alarms;      /* for alarm_add_all() */
@@ -25,8 +24,10 @@ struct jobs {
 /* ---- part_jobs.c ---- */
 
 int64_t jobs_now_ms(void);
-/* Stores the ledger and tells the other hosts.  A failure to store also raises an alarm. */
-int jobs_changed(struct jobs *jobs);
+/* Stores the ledger, and sends it to the other hosts. */
+void jobs_changed(struct jobs *jobs);
+/* The same for a command, whose answer waits for the disk.  Returns as writer_replace(). */
+int jobs_commit(struct jobs *jobs) BOT_CHECK_RESULT;
 /* Returns 'absent' for plan.h. */
 json_t *jobs_absent(const struct jobs *jobs);
 

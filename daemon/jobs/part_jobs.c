@@ -4,10 +4,10 @@
 #include "daemon/parts.h"
 
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/writer.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/jobs/jobs_private.h"
@@ -29,16 +29,27 @@ jobs_now_ms(void)
     return clock_wall_ns() / (int64_t)NS_PER_MS;
 }
 
-int
-jobs_changed(struct jobs *jobs)
+static int
+store(struct jobs *jobs, enum writer_class kind)
 {
     json_t *file = json_pack("{s:i, s:o}", "version", FILE_VERSION, "entries",
                              replica_entries(&jobs->ledger.map));
     CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
     json_decref(file);
-    jobs->store_error = text ? file_replace(jobs->path, text, strlen(text), 0600) : -ENOMEM;
     gossip_changed(jobs->agent->gossip);
-    return jobs->store_error;
+    return writer_replace(jobs->path, text, 0600, kind);
+}
+
+void
+jobs_changed(struct jobs *jobs)
+{
+    (void)store(jobs, WRITER_SYNCED);
+}
+
+int
+jobs_commit(struct jobs *jobs)
+{
+    return store(jobs, WRITER_PROMISED);
 }
 
 static void
@@ -213,8 +224,6 @@ on_tick(void *self, const struct inventory_table *table)
     if (!jobs->agent->host.self || !jobs->settled_ms || clock_now_ms() < jobs->settled_ms)
         return;
     json_t *names = ledger_names(&jobs->ledger), *absent = jobs_absent(jobs);
-    if (jobs->store_error)
-        jobs_changed(jobs);
     json_array_foreach(names, i, name)
         start_if_due(jobs, json_string_value(name), absent);
     update_alarms(jobs, names, speaks);
@@ -227,9 +236,9 @@ add_status(void *self, json_t *status)
 {
     const struct jobs *jobs = self;
     alarm_add_all(status, jobs->alarms);
-    if (jobs->store_error)
-        alarm_raise(status, ALARM_JOBS_UNWRITABLE, NULL, "file", jobs->path,
-                    "why", bot_strerror(jobs->store_error));
+    if (writer_error(jobs->path))
+        alarm_raise(status, ALARM_JOBS_UNWRITABLE, NULL, "file", jobs->path, "why",
+                    bot_strerror(writer_error(jobs->path)));
     if (jobs->set_aside && !json_object_size(jobs->ledger.map.entries))
         alarm_raise(status, ALARM_JOBS_UNREADABLE, NULL, "file", jobs->path);
 }

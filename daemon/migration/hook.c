@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/writer.h"
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>
@@ -45,7 +46,7 @@ read_small(const char *path)
 {
     char *text;
     size_t size;
-    return file_read(path, 8192, &text, &size) ? NULL : text;
+    return writer_read(path, 8192, &text, &size) ? NULL : text;
 }
 
 static bool
@@ -54,6 +55,8 @@ is_running(struct migration_part *part, const struct paths *paths)
     CLEANUP_FREE char *text = read_small(paths->pid);
     struct process process = PROCESS_NONE;
     char *rest;
+    if (part->starting)
+        return true;
     if (part->hook.pidfd >= 0 && process_ended(&part->hook, NULL))
         process_forget(&part->hook);
     pid_t pid = text ? (pid_t)strtol(text, &rest, 10) : 0;
@@ -100,7 +103,7 @@ hook_on_status(struct rpc_request *request, json_t *args, void *data)
 }
 
 static int
-start(struct migration_part *part, struct paths *paths, const char *id)
+start(struct migration_part *part, struct paths *paths)
 {
     static char shell[] = "/bin/sh", option[] = "-c",
                 script[] = "\"$1\" \"$3\"; echo $? >\"$2\"; sync \"$2\"";
@@ -109,11 +112,7 @@ start(struct migration_part *part, struct paths *paths, const char *id)
     };
     char text[64];
     CLEANUP_CLOSE int log = open(paths->log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    int error = log < 0 ? -errno : file_replace(paths->status, "", 0, 0600);
-    if (!error)
-        error = file_replace(paths->pid, "", 0, 0600);
-    if (!error)
-        error = file_replace(paths->id, id, strlen(id), 0600);
+    int error = log < 0 ? -errno : 0;
     if (!error)
         error = process_start(&(struct process_options){ .argv = argv, .output = log },
                               &part->hook);
@@ -121,6 +120,39 @@ start(struct migration_part *part, struct paths *paths, const char *id)
         return error;
     snprintf(text, sizeof text, "%d %" PRIu64 "\n", (int)part->hook.pid, part->hook.start_ticks);
     return file_replace(paths->pid, text, strlen(text), 0600);
+}
+
+static void
+on_recorded(void *arg, int error, const char *why)
+{
+    struct migration_part *part = arg;
+    struct rpc_request *request = part->starting;
+    struct paths paths;
+    (void)why;
+    part->starting = NULL;
+    find_paths(&part->agent->host, &paths);
+    if (!error)
+        error = start(part, &paths);
+    if (error)
+        rpc_request_error(request, error, "cannot start %s: %s", paths.program,
+                          bot_strerror(error));
+    else
+        answer(request, "running");
+}
+
+static void
+record_and_start(struct migration_part *part, const struct paths *paths, const char *id)
+{
+    uint64_t mark = writer_mark();
+    int error = file_replace(paths->pid, "", 0, 0600);
+    if (!error)
+        error = writer_replace(paths->status, "", 0600, WRITER_PROMISED);
+    if (!error)
+        error = writer_replace(paths->id, id, 0600, WRITER_PROMISED);
+    if (error)
+        on_recorded(part, error, NULL);
+    else
+        writer_wait(mark, writer_mark(), on_recorded, part);
 }
 
 static bool
@@ -158,11 +190,7 @@ hook_on_run(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, BOT_EREFUSED, "%s must be owned and writable only by root",
                           paths.program);
     } else {
-        int error = start(part, &paths, id);
-        if (error)
-            rpc_request_error(request, error, "cannot start %s: %s", paths.program,
-                              bot_strerror(error));
-        else
-            answer(request, "running");
+        part->starting = request;
+        record_and_start(part, &paths, id);
     }
 }

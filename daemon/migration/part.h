@@ -12,8 +12,9 @@
 struct migration_part {
     struct agent *agent;
     struct many *batches;
-    struct rolling *rolling; /* NULL: this host runs none */
-    struct process hook;     /* if this botellad has started it */
+    struct rolling *rolling;      /* NULL: this host runs none */
+    struct process hook;          /* if this botellad has started it */
+    struct rpc_request *starting; /* the hook, once its state is on the disk */
 };
 
 /* many.c: migrate.many */

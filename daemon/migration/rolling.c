@@ -8,6 +8,7 @@
 #include "api/args.h"
 #include "base/log.h"
 #include "base/table.h"
+#include "base/writer.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/migration/rolling_step.h"
 #include "daemon/settings/confirm.h"
@@ -278,11 +279,21 @@ show(struct rolling *rolling, const struct rolling_view *view)
     memcpy(rolling->shown, text, sizeof text);
     agent_event(rolling->part->agent, EVENT_HOST_ROLLING,
                 notice_values("which", host, "phase", phase, "activity", activity(rolling, view),
-                              "number", json_number(rolling->record, "next") + 1,
-                              "count", json_array_size(json_object_get(rolling->record, "hosts"))));
+                              "number", json_number(rolling->record, "next") + 1, "count",
+                              json_array_size(json_object_get(rolling->record, "hosts"))));
     rpc_request_progress(rolling->request,
                          json_pack("{s:s, s:{s:s, s:s, s:s}}", "text", text, "step", "host", host,
                                    "phase", phase, "text", text));
+}
+
+/* After a failure the other hosts still have the record. */
+static void
+on_stored(void *arg, int error, const char *why)
+{
+    struct rolling *rolling = arg;
+    (void)error, (void)why;
+    rolling->calling = false;
+    wake(rolling, 0);
 }
 
 static void
@@ -290,6 +301,7 @@ carry_out(struct rolling *rolling, enum rolling_action action)
 {
     json_t *record = rolling->record;
     json_t *parallel = json_number(record, "parallel") ? json_object_get(record, "parallel") : NULL;
+    uint64_t mark = writer_mark();
     switch (action) {
     case ROLLING_DO_WAIT:
         wake(rolling, POLL_MS);
@@ -311,7 +323,8 @@ carry_out(struct rolling *rolling, enum rolling_action action)
         __attribute__((fallthrough));
     case ROLLING_DO_STORE:
         (void)store(rolling, "running");
-        wake(rolling, 0);
+        rolling->calling = true;
+        writer_wait(mark, writer_mark(), on_stored, rolling);
         break;
     case ROLLING_DO_STOP:
         rolling_record_renew_id(record);

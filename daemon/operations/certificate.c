@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/writer.h"
 #include "cluster/pki.h"
 
 #include <errno.h>
@@ -59,21 +60,6 @@ on_sign(struct rpc_request *request, json_t *args, void *data)
         rpc_request_result(request, json_pack("{s:s}", "certificate", signed_pem));
 }
 
-static int
-install(struct certificate *certificate, const char *pem)
-{
-    char path[sizeof certificate->folder + 16];
-    CLEANUP_FREE char *ca = NULL;
-    size_t size;
-    int error = file_read(host_path(certificate->folder, "ca.crt", path, sizeof path), PKI_TEXT_MAX,
-                          &ca, &size);
-    if (!error)
-        error = pem ? pki_install(certificate->folder, ca, pem) : BOT_EPROTO;
-    if (!error && certificate->agent->channel)
-        error = channel_reload_certificate(certificate->agent->channel, certificate->folder);
-    return error ? error : read_expiry(certificate);
-}
-
 /* 'why' may be NULL. */
 static void
 finish(struct certificate *certificate, int error, const char *why)
@@ -99,12 +85,39 @@ finish(struct certificate *certificate, int error, const char *why)
 }
 
 static void
+on_installed(void *data, int error, const char *why)
+{
+    struct certificate *certificate = data;
+    (void)why;
+    if (!error && certificate->agent->channel)
+        error = channel_reload_certificate(certificate->agent->channel, certificate->folder);
+    finish(certificate, error ? error : read_expiry(certificate), NULL);
+}
+
+static void
+install(struct certificate *certificate, const char *pem)
+{
+    char path[sizeof certificate->folder + 16];
+    CLEANUP_FREE char *ca = NULL;
+    uint64_t mark = writer_mark();
+    size_t size;
+    int error = file_read(host_path(certificate->folder, "ca.crt", path, sizeof path), PKI_TEXT_MAX,
+                          &ca, &size);
+    if (!error)
+        error = pem ? pki_install(certificate->folder, ca, pem) : BOT_EPROTO;
+    if (error)
+        finish(certificate, error, NULL);
+    else
+        writer_wait(mark, writer_mark(), on_installed, certificate);
+}
+
+static void
 on_signed(void *data, const struct rpc_answer *answer)
 {
     if (answer->error)
         finish(data, answer->error, answer->message);
     else
-        finish(data, install(data, rpc_args_text(answer->result, "certificate")), NULL);
+        install(data, rpc_args_text(answer->result, "certificate"));
 }
 
 static void
@@ -120,7 +133,10 @@ renew(struct certificate *certificate, struct rpc_request *for_request)
                                  : BOT_EAUTH;
     if (!error && strcmp(ca_host, agent->host.name) == 0) {
         error = sign(certificate, agent->host.self, request, &pem);
-        finish(certificate, error ? error : install(certificate, pem), NULL);
+        if (error)
+            finish(certificate, error, NULL);
+        else
+            install(certificate, pem);
         return;
     }
     if (!error)

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "daemon/guests/guests_private.h"
 #include "daemon/plan/fit_private.h"
 #include "migrate/failover.h"
@@ -42,7 +43,7 @@ load_memory(struct guests *guests)
     uint64_t bytes = 0;
     size_t size;
     guests->may_overcommit = false;
-    if (file_read(memory_path(&guests->agent->host, path), 64, &text, &size) == 0) {
+    if (writer_read(memory_path(&guests->agent->host, path), 64, &text, &size) == 0) {
         text[strcspn(text, "\n")] = '\0';
         guests->may_overcommit = strcmp(text, UNSET) == 0;
         if (!guests->may_overcommit && !parse_memory(text, &bytes)) {
@@ -99,7 +100,7 @@ set_budget(struct guests *guests, struct rpc_request *request, const char *text)
         return false;
     }
     host_path(host->state_dir, PRESTART_NAME, path, sizeof path);
-    int error = file_replace(path, text, strlen(text), 0644);
+    int error = writer_replace(path, text, 0644, WRITER_PROMISED);
     if (error)
         rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
     else
@@ -127,8 +128,9 @@ on_capacity(struct rpc_request *request, json_t *args, void *data)
     snprintf(text, sizeof text, "%llu\n", (unsigned long long)bytes);
     memory_path(&guests->agent->host, path);
     if (size)
-        error = bytes ? file_replace(path, text, strlen(text), 0644) : file_remove(path);
-    if (error && (bytes || error != -ENOENT)) {
+        error = bytes ? writer_replace(path, text, 0644, WRITER_PROMISED)
+                      : writer_remove(path, WRITER_PROMISED);
+    if (error) {
         rpc_request_error(request, error, "%s cannot be changed: %s", path, bot_strerror(error));
         return;
     }

@@ -3,11 +3,11 @@
 
 #include "api/args.h"
 #include "base/clock.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/island.h"
@@ -127,7 +127,7 @@ write_journal(const struct rehearsal *rehearsal)
                                 rehearsal->was_spare);
     CLEANUP_FREE char *text = json_dumps(journal, 0);
     json_decref(journal);
-    return text ? file_replace(rehearsal->journal, text, strlen(text), 0600) : -ENOMEM;
+    return writer_replace(rehearsal->journal, text, 0600, WRITER_PROMISED);
 }
 
 /* --- one trial -------------------------------------------------------------------------------- */
@@ -159,8 +159,7 @@ note_clone(struct rehearsal *rehearsal, json_t *trial)
                                       json_text(trial, "volume"), json_text(trial, "clone"));
     json_object_set(trial, "clone_uuid", json_object_get(clone, "guest_uuid"));
     json_decref(clone);
-    if (write_journal(rehearsal))
-        log_warn("rehearsal: %s cannot be written", rehearsal->journal);
+    write_journal(rehearsal);
 }
 
 static void
@@ -201,20 +200,33 @@ follow_guest(const struct rehearsal *rehearsal, json_t *trial)
 }
 
 static void
+on_journaled(void *arg, int error, const char *why)
+{
+    json_t *trial = present(arg);
+    (void)why;
+    if (!error) {
+        call(arg, "snapshot.clone", "guest", json_pack("{s:s}", "to", json_text(trial, "clone")),
+             on_cloned);
+        return;
+    }
+    json_object_del(trial, "exists");
+    conclude(arg, "failed", bot_strerror(error));
+    advance(arg);
+}
+
+static void
 begin_clone(struct rehearsal *rehearsal, json_t *trial)
 {
-    int error = 0;
+    uint64_t mark = writer_mark();
     if (!follow_guest(rehearsal, trial)) {
         conclude(rehearsal, "failed", "it no longer exists");
     } else if (!volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
         conclude(rehearsal, "failed", "its volume is not mounted on this host");
-    } else if (json_object_set_new(trial, "exists", json_true()) ||
-               (error = write_journal(rehearsal))) {
-        json_object_del(trial, "exists");
-        conclude(rehearsal, "failed", bot_strerror(error ? error : -ENOMEM));
+    } else if (json_object_set_new(trial, "exists", json_true()) || write_journal(rehearsal)) {
+        on_journaled(rehearsal, -ENOMEM, NULL);
+        return;
     } else {
-        call(rehearsal, "snapshot.clone", "guest",
-             json_pack("{s:s}", "to", json_text(trial, "clone")), on_cloned);
+        writer_wait(mark, writer_mark(), on_journaled, rehearsal);
         return;
     }
     advance(rehearsal);
@@ -436,7 +448,7 @@ end_round(struct rehearsal *rehearsal)
     rehearsal->phase = json_array_size(left) ? VERIFY : IDLE;
     if (rehearsal->phase == IDLE) {
         island_close();
-        (void)!file_remove(rehearsal->journal);
+        writer_remove(rehearsal->journal, WRITER_SYNCED);
     } else {
         later(rehearsal, LEFTOVERS_AGAIN_MS);
     }
@@ -621,7 +633,7 @@ begin(struct rehearsal *rehearsal, struct rpc_request *request, const json_t *ar
     rehearsal->expect = rpc_args_text(args, "expect");
     rehearsal->stop_why[0] = '\0';
     begin_round(rehearsal);
-    (void)!write_journal(rehearsal); /* for the bridge; it is written again before each clone */
+    write_journal(rehearsal); /* for the bridge; it is written again before each clone */
     rpc_request_on_gone(request, on_cancel, rehearsal);
     rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "host", agent->host.name));
     later(rehearsal, 0);

@@ -51,13 +51,6 @@ add_status(void *self, json_t *status)
     settings_add_alarms(((struct agent *)self)->settings, status);
 }
 
-static void
-on_tick(void *self, const struct inventory_table *table)
-{
-    (void)table;
-    settings_retry(((struct agent *)self)->settings);
-}
-
 static int
 open_part(struct agent *agent, void **ret_self)
 {
@@ -90,5 +83,4 @@ const struct agent_part part_settings = {
     .open = open_part,
     .close = close_part,
     .status = add_status,
-    .inventory = on_tick,
 };

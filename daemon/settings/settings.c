@@ -2,12 +2,12 @@
 #include "daemon/settings/settings.h"
 
 #include "api/alarm.h"
-#include "base/file.h"
 #include "base/log.h"
 #include "base/replica.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -31,7 +31,6 @@ struct settings {
     struct replica map;
     struct watch *watches;
     char path[PATH_MAX - 16];
-    int store_error; /* the map is newer than the file */
     bool set_aside;
 };
 
@@ -118,7 +117,7 @@ settings_list(const struct settings *settings, const char *section)
 /* --- the file --------------------------------------------------------------------------------- */
 
 static int
-save(struct settings *settings)
+save(struct settings *settings, enum writer_class kind)
 {
     if (!settings->path[0])
         return 0;
@@ -126,7 +125,7 @@ save(struct settings *settings)
                              replica_entries(&settings->map));
     CLEANUP_FREE char *text = json_dumps(file, JSON_COMPACT);
     json_decref(file);
-    return text ? file_replace(settings->path, text, strlen(text), 0600) : -ENOMEM;
+    return writer_replace(settings->path, text, 0600, kind);
 }
 
 static void
@@ -153,26 +152,19 @@ load(struct settings *settings)
     json_decref(file);
 }
 
-void
-settings_retry(struct settings *settings)
-{
-    if (settings->store_error)
-        settings->store_error = save(settings);
-}
-
 bool
 settings_fault(const struct settings *settings)
 {
-    return settings->store_error ||
+    return writer_error(settings->path) ||
            (settings->set_aside && !json_object_size(settings->map.entries));
 }
 
 void
 settings_add_alarms(const struct settings *settings, json_t *status)
 {
-    if (settings->store_error)
+    if (writer_error(settings->path))
         alarm_raise(status, ALARM_SETTINGS_UNWRITABLE, NULL, "file", settings->path, "why",
-                    bot_strerror(settings->store_error));
+                    bot_strerror(writer_error(settings->path)));
     else if (settings_fault(settings))
         alarm_raise(status, ALARM_SETTINGS_UNREADABLE, NULL, "file", settings->path);
 }
@@ -238,7 +230,7 @@ check_room(const struct settings *settings, const char *section, const char *ful
 
 static int
 write_and_save(struct settings *settings, const char *section, const char *key, json_t *value,
-               bool whole)
+               bool whole, enum writer_class kind)
 {
     char full[FULL_KEY_SIZE];
     if (!join_key(section, key, full))
@@ -258,14 +250,13 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
                     ? check_room(settings, section, full, old)
                     : -EINVAL;
     if (!error)
-        error = save(settings);
+        error = save(settings, kind);
     if (error) {
         json_decref(settings->map.entries);
         settings->map.entries = before;
         return error;
     }
     json_decref(before);
-    settings->store_error = 0;
     announce(settings);
     notify(settings, full);
     return 0;
@@ -274,7 +265,15 @@ write_and_save(struct settings *settings, const char *section, const char *key, 
 int
 settings_set(struct settings *settings, const char *section, const char *key, json_t *value)
 {
-    int error = write_and_save(settings, section, key, value, true);
+    int error = write_and_save(settings, section, key, value, true, WRITER_PROMISED);
+    json_decref(value);
+    return error;
+}
+
+int
+settings_note(struct settings *settings, const char *section, const char *key, json_t *value)
+{
+    int error = write_and_save(settings, section, key, value, true, WRITER_SYNCED);
     json_decref(value);
     return error;
 }
@@ -282,7 +281,7 @@ settings_set(struct settings *settings, const char *section, const char *key, js
 int
 settings_change(struct settings *settings, const char *section, const char *key, json_t *fields)
 {
-    return write_and_save(settings, section, key, fields, false);
+    return write_and_save(settings, section, key, fields, false, WRITER_PROMISED);
 }
 
 const char *
@@ -373,7 +372,7 @@ settings_merge(struct settings *settings, const char *from, const json_t *entrie
             json_array_append(changed, entry);
     }
     if (json_array_size(changed)) {
-        settings->store_error = save(settings);
+        (void)save(settings, WRITER_SYNCED);
         announce(settings);
     }
     json_array_foreach(changed, i, entry)

@@ -2,7 +2,7 @@
 /*
  * Cluster settings: sections of keyed JSON values, of which every host stores a copy.
  *
- * A change is on this host's disk when settings_set() returns, and gossip sends it to the others;
+ * A change is on this host's disk before its call is answered, and gossip sends it to the others;
  * a host that was down gets it when it reconnects.  Of two concurrent writes of one key the later
  * wins as a whole, so give independent things their own keys, or use settings_change().  A deletion
  * is kept for ever (about 100 bytes): do not store what changes every minute.
@@ -36,10 +36,13 @@ json_t *settings_list(const struct settings *settings, const char *section);
 
 /* Stores 'value' (taken over, also on failure); NULL or JSON null deletes the key.  Returns 0,
  * -EINVAL (section or key), -E2BIG (value), -EDQUOT (too many keys or bytes), -EACCES (the policy)
- * or an error of the disk.  After an error nothing has changed. */
+ * or an error of writer_replace().  After an error nothing has changed. */
 int settings_set(struct settings *settings, const char *section, const char *key,
                  json_t *value) BOT_CHECK_RESULT;
-/* The same for some fields of an object, as replica_change(); 'fields' is borrowed. */
+/* The same for botellad's own bookkeeping: no answer waits for the disk. */
+int settings_note(struct settings *settings, const char *section, const char *key,
+                  json_t *value) BOT_CHECK_RESULT;
+/* As settings_set(), for some fields of an object, as replica_change(); 'fields' is borrowed. */
 int settings_change(struct settings *settings, const char *section, const char *key,
                     json_t *fields) BOT_CHECK_RESULT;
 /* Returns a message for an error of settings_set(). */
@@ -81,8 +84,7 @@ struct settings_config {
 int settings_open(const struct settings_config *config,
                   struct settings **ret_settings) BOT_CHECK_RESULT;
 void settings_close(struct settings *settings);
-/* Writes the file again if that has failed. */
-void settings_retry(struct settings *settings);
+
 /* Whether the file cannot be written, or was unreadable and nothing has replaced it. */
 bool settings_fault(const struct settings *settings);
 void settings_add_alarms(const struct settings *settings, json_t *status);

@@ -1,9 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Tasks in files.  They are not synced, as the event loop must not wait for the disk: a restart of
- * botellad loses none, a power failure may lose the latest. */
+/* Tasks in files.  They are not synced: a restart of
+ * botellad loses none that was answered, a power failure may lose the latest. */
 #include "daemon/tasks/private.h"
 
+#include "base/scope.h"
 #include "base/table.h"
+#include "base/writer.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,31 +14,27 @@
 #include <string.h>
 #include <unistd.h>
 
+#define FILE_BYTES_MAX (16 << 20)
 #define PATH_SIZE (HOST_PATH_SIZE + 64)
 
 static const char *
-path_of(const struct tasks *tasks, uint64_t number, const char *suffix, char to[PATH_SIZE])
+path_of(const struct tasks *tasks, uint64_t number, char to[PATH_SIZE])
 {
-    snprintf(to, PATH_SIZE, "%s/%llu.%s", tasks->folder, (unsigned long long)number, suffix);
+    snprintf(to, PATH_SIZE, "%s/%llu.json", tasks->folder, (unsigned long long)number);
     return to;
 }
 
 int
 task_store(const struct task *task, json_t *result)
 {
-    char path[PATH_SIZE], temporary[PATH_SIZE];
+    char path[PATH_SIZE];
     json_t *stored = json_copy(task->summary);
     json_object_set(stored, "result", result);
     json_object_set(stored, "restart", task->restart);
-    path_of(task->tasks, task->number, "json", path);
-    path_of(task->tasks, task->number, "new", temporary);
-    errno = 0;
-    bool failed = json_dump_file(stored, temporary, JSON_COMPACT) || rename(temporary, path);
-    int error = !failed ? 0 : errno ? -errno : -ENOMEM;
-    if (failed)
-        (void)unlink(temporary);
+    path_of(task->tasks, task->number, path);
+    CLEANUP_FREE char *text = json_dumps(stored, JSON_COMPACT);
     json_decref(stored);
-    return error;
+    return writer_replace(path, text, 0600, WRITER_UNSYNCED);
 }
 
 json_t *
@@ -44,7 +42,10 @@ task_load_full(const struct task *task)
 {
     char path[PATH_SIZE];
     json_t *full = json_copy(task->summary);
-    json_t *stored = json_load_file(path_of(task->tasks, task->number, "json", path), 0, NULL);
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    int error = writer_read(path_of(task->tasks, task->number, path), FILE_BYTES_MAX, &text, &size);
+    json_t *stored = error ? NULL : json_loadb(text, size, 0, NULL);
     json_object_set(full, "result", json_object_get(stored, "result"));
     json_decref(stored);
     return full;
@@ -54,14 +55,14 @@ void
 task_unstore(const struct task *task)
 {
     char path[PATH_SIZE];
-    (void)unlink(path_of(task->tasks, task->number, "json", path));
+    writer_remove(path_of(task->tasks, task->number, path), WRITER_UNSYNCED);
 }
 
 static void
 load_one(struct tasks *tasks, uint64_t number)
 {
     char path[PATH_SIZE];
-    json_t *stored = json_load_file(path_of(tasks, number, "json", path), 0, NULL);
+    json_t *stored = json_load_file(path_of(tasks, number, path), 0, NULL);
     bool valid = rpc_args_text(stored, "id") && rpc_args_text(stored, "state");
     struct task *task = valid ? calloc(1, sizeof *task) : NULL, **link = &tasks->newest;
     if (!task) {

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/writer.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/guest.h"
 
@@ -68,7 +69,7 @@ store(struct zones *zones)
 {
     char text[ROSTER_NAME_SIZE + 1];
     snprintf(text, sizeof text, "%s\n", zones->serving);
-    zones->store_error = file_replace(zones->latch_path, text, strlen(text), 0644);
+    writer_replace(zones->latch_path, text, 0644, WRITER_SYNCED);
 }
 
 void
@@ -156,15 +157,14 @@ zones_release(struct agent *agent, char *why, size_t why_size)
                  guests == 1 ? "it" : "them");
         return BOT_EREFUSED;
     }
-    int error = file_remove(zones->latch_path);
-    if (error && error != -ENOENT) {
+    int error = writer_remove(zones->latch_path, WRITER_PROMISED);
+    if (error) {
         snprintf(why, why_size, "cannot remove %s: %s", zones->latch_path, bot_strerror(error));
         return error;
     }
     text_copy(before, zones->serving);
     zones->serving[0] = '\0';
     zones->committed = false;
-    zones->store_error = 0;
     agent_event(agent, EVENT_ZONE_RELEASED, notice_values("zone", before));
     zones_guests_changed(agent);
     inventory_changed(agent->inventory);
@@ -199,11 +199,9 @@ latch_add_alarms(struct zones *zones, json_t *status)
     if (!zones_serving(zones->agent, self) || !zones->committed)
         return;
     struct census census = take_census(zones);
-    if (zones->store_error)
-        store(zones);
-    if (zones->store_error)
+    if (writer_error(zones->latch_path))
         alarm_raise(status, ALARM_STANDBY_UNWRITABLE, NULL, "which", self, "file",
-                    zones->latch_path, "why", bot_strerror(zones->store_error));
+                    zones->latch_path, "why", bot_strerror(writer_error(zones->latch_path)));
     if (census.foreign)
         alarm_raise(status, ALARM_STANDBY_MIXED, NULL, "which", self, "serving", zones->serving,
                     "count", census.foreign);

@@ -17,7 +17,6 @@ struct zones {
     char latch_path[HOST_PATH_SIZE + 16];
     char serving[ROSTER_NAME_SIZE]; /* "": not latched */
     bool committed;                 /* a QEMU has run; until then the latch ends with its guest */
-    int store_error;
     /* networks.c */
     struct worker *watcher;
     bool watching;

@@ -20,7 +20,7 @@ struct node {
     struct host host;
     struct rpc_verbs *verbs, *stranger_verbs;
     struct channel *channel;
-    unsigned ups, downs, events;
+    unsigned ups, downs, bigs;
     bool welcome;
 };
 
@@ -98,13 +98,13 @@ on_down(void *data, const char *host, const char *why)
 }
 
 static void
-on_event(void *data, const char *host, const char *name, json_t *body)
+on_big(struct rpc_request *request, json_t *args, void *data)
 {
     struct node *node = data;
-    assert_string_equal(host, "alpha");
-    assert_string_equal(name, "hint");
-    assert_int_equal(json_string_length(json_object_get(body, "big")), 200000);
-    node->events++;
+    assert_string_equal(rpc_request_peer(request)->host, "alpha");
+    assert_int_equal(json_string_length(json_object_get(args, "big")), 200000);
+    node->bigs++;
+    rpc_request_result(request, NULL);
 }
 
 static bool
@@ -181,7 +181,7 @@ start(int index)
     struct channel_config config = {
         .loop = f.loop, .pki_folder = node->pki, .host = &node->host, .verbs = node->verbs,
         .stranger_verbs = node->stranger_verbs, .strangers_welcome = is_welcome, .up = on_up, .down = on_down,
-        .event = on_event, .data = node,
+        .data = node,
     };
     host_set_roster(&node->host, make_roster());
     assert_non_null(node->host.self);
@@ -336,24 +336,25 @@ all_talk_to_all(void **state)
     assert_int_equal(f.nodes[A].downs, 0);
 }
 
-static bool events_came(void) { return f.nodes[B].events == 3 && f.nodes[C].events == 3; }
+static bool bigs_came(void) { return f.nodes[B].bigs == 3; }
 
 static void
-events_and_big_messages(void **state)
+big_messages(void **state)
 {
     (void)state;
     for (int i = 0; i < NODES; i++)
         start(i);
     assert_true(run(all_connected, 5000));
+    assert_int_equal(rpc_verbs_add(f.nodes[B].verbs, "big", on_big, &f.nodes[B]), 0);
     char *text = malloc(200001);
     memset(text, 'x', 200000);
     text[200000] = '\0';
     for (int i = 0; i < 3; i++) {               /* more than one TLS record, more than a socket takes at once */
-        channel_event(f.nodes[A].channel, "hint", json_pack("{s:s}", "big", text));
+        assert_int_equal(channel_call(f.nodes[A].channel, f.nodes[B].name, "big", json_pack("{s:s}", "big", text), 5000, &callback), 0);
         run(NULL, 50);
     }
     free(text);
-    assert_true(run(events_came, 5000));
+    assert_true(run(bigs_came, 5000));
 }
 
 static void
@@ -619,7 +620,7 @@ main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(all_talk_to_all), TEST(events_and_big_messages), TEST(comes_back_after_a_restart),
+        TEST(all_talk_to_all), TEST(big_messages), TEST(comes_back_after_a_restart),
         TEST(a_foreign_ca_is_refused), TEST(an_expired_certificate_is_refused), TEST(the_wrong_host_is_refused),
         TEST(a_host_cannot_make_hosts), TEST(a_removed_host_is_cut_off_and_refused), TEST(strangers),
         TEST(a_port_that_is_taken), TEST(garbage),

@@ -4,3 +4,10 @@ tests_daemon_fake_control_LDADD = $(BASE_LIBS)
 dist_check_SCRIPTS += tests/daemon/test-storage.sh tests/daemon/test-storage-faults.sh
 TESTS += tests/daemon/test-storage.sh tests/daemon/test-storage-faults.sh
 THREAD_TESTS += tests/daemon/test-storage-faults.sh
+
+dist_check_SCRIPTS += tests/daemon/test-system-disk.sh
+SYSTEM_TESTS += tests/daemon/test-system-disk.sh
+check_PROGRAMS += tests/daemon/bad-disk.so
+tests_daemon_bad_disk_so_SOURCES = tests/daemon/bad-disk.c
+tests_daemon_bad_disk_so_CFLAGS = $(AM_CFLAGS) -fPIC -fno-sanitize=all
+tests_daemon_bad_disk_so_LDFLAGS = $(AM_LDFLAGS) -shared -fno-sanitize=all

@@ -1,0 +1,68 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Holds answers back until the writer has stored what they promise. */
+#include "daemon/dispatch/call.h"
+
+#include "api/alarm.h"
+#include "api/args.h"
+#include "base/text.h"
+#include "base/writer.h"
+
+#define STALLED_MS 15000
+
+/* Writes are not attributed to calls, so a call waits for all that were promised during it.  Work
+ * on guests and volumes promises none, and must not depend on the system disk. */
+static bool
+may_promise(const struct call *call)
+{
+    const struct api_verb *verb = call->verb;
+    if (call->task)
+        return verb->object == API_OBJECT_HOST;
+    return api_mutates(verb, call->args) && verb->route != API_ROUTE_OWNER &&
+           verb->route != API_ROUTE_GUEST;
+}
+
+static void
+on_stored(void *arg, int error, const char *why)
+{
+    struct call *call = arg;
+    if (error) {
+        call->error = error;
+        text_copy(call->message, why);
+    }
+    call->stored(call);
+}
+
+void
+durable_wait(struct call *call, void (*next)(struct call *call))
+{
+    call->stored = next;
+    if (!call->error && may_promise(call))
+        writer_wait(call->mark, writer_mark(), on_stored, call);
+    else
+        next(call);
+}
+
+void
+durable_answer(struct call *call, bool is_recorded, const struct rpc_answer *outcome)
+{
+    struct rpc_request *request = call->request;
+    bool has_only_begun = call->running && may_promise(call);
+    call->request = NULL;
+    if (!request)
+        return;
+    if (is_recorded || call->task)
+        writer_answer(has_only_begun ? call->mark : writer_mark(), request, outcome);
+    else if (outcome->error)
+        rpc_request_error(request, outcome->error, "%s", outcome->message);
+    else
+        rpc_request_result(request, json_incref(outcome->result));
+}
+
+void
+durable_add_alarms(const struct agent *agent, const struct audit *audit, json_t *status)
+{
+    if (writer_error(audit->path))
+        alarm_raise(status, ALARM_AUDIT_UNWRITABLE, NULL, "file", audit->path);
+    if (writer_delay_ms() >= STALLED_MS)
+        alarm_raise(status, ALARM_DISK_STALLED, NULL, "folder", agent->host.state_dir);
+}

@@ -1,0 +1,83 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A library to preload.  It controls changes below $BAD_DISK/etc and $BAD_DISK/var through files:
+ *
+ *      $BAD_DISK/stall     while it exists, they block
+ *      $BAD_DISK/fail      while it exists, they fail with EIO
+ *      $BAD_DISK/on-loop   if it exists, it gets the paths that the main thread changes
+ */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+static const char *
+below(const char *name, char to[PATH_MAX])
+{
+    const char *root = getenv("BAD_DISK");
+    snprintf(to, PATH_MAX, "%s/%s", root ? root : "/nonexistent", name);
+    return to;
+}
+
+static bool
+fails(const char *path)
+{
+    char text[PATH_MAX];
+    if (!strstr(path, below("etc/", text)) && !strstr(path, below("var/", text)))
+        return false;
+    int log = getpid() == gettid() ? open(below("on-loop", text), O_WRONLY | O_APPEND) : -1;
+    if (log >= 0) {
+        dprintf(log, "%s\n", path);
+        close(log);
+    }
+    while (access(below("stall", text), F_OK) == 0)
+        usleep(20000);
+    if (access(below("fail", text), F_OK))
+        return false;
+    errno = EIO;
+    return true;
+}
+
+static bool
+fd_fails(int fd)
+{
+    char link[40], path[PATH_MAX] = "";
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    return readlink(link, path, sizeof path - 1) > 0 && fails(path);
+}
+
+int
+fsync(int fd)
+{
+    return fd_fails(fd) ? -1 : (int)syscall(SYS_fsync, fd);
+}
+
+int
+fdatasync(int fildes)
+{
+    return fsync(fildes);
+}
+
+ssize_t
+writev(int fd, const struct iovec *iovec, int count)
+{
+    return fd_fails(fd) ? -1 : syscall(SYS_writev, fd, iovec, count);
+}
+
+int
+rename(const char *old, const char *new)
+{
+    return fails(new) ? -1 : renameat(AT_FDCWD, old, AT_FDCWD, new);
+}
+
+int
+unlink(const char *name)
+{
+    return fails(name) ? -1 : unlinkat(AT_FDCWD, name, 0);
+}

@@ -1,0 +1,81 @@
+#!/usr/bin/env bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# botellad on a system disk that stalls or fails: its loop goes on, and no answer claims too much.
+# shellcheck disable=SC2154 # common.sh sets dir, port and builddir
+set -euo pipefail
+# shellcheck source=tests/templates/hosts.sh
+source "$(dirname "$0")/../templates/hosts.sh"
+begin system-disk
+state=$dir/a/var/lib/botella
+
+at_end() { rm -f "$dir/a/stall" && a stop stoic >/dev/null 2>&1; }
+has_alarm() { grep -q "$1" <(b alarm ls); }
+has_no_alarm() { ! has_alarm "$1"; }
+has_grant() { grep -q "$1" <(b grant ls); }
+answers_pings() {
+    b host ls --json | jq -e '.. | objects | select(.name == "a") | .network == "heard"'
+}
+
+chmod 755 "$dir" # QEMU is not root
+mkdir -m 755 "$dir/a"
+a init lab --name a --address 127.0.85.1 --listen 127.0.85.1 --port "$port" >/dev/null
+BAD_DISK=$(realpath "$dir/a") LD_PRELOAD=$builddir/tests/daemon/bad-disk.so \
+    ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
+    "$builddir/daemon/botellad" --root "$dir/a" --stderr >>"$dir/a.log" 2>&1 &
+running[a]=$!
+wait_until a list
+
+echo "# the loop changes no file on the system disk"
+: >"$dir/a/on-loop"
+b join "$(a join --token 2>/dev/null)" --name b --address 127.0.85.2 --listen 127.0.85.2 >/dev/null
+mkdir -p "$dir/b/run/botella"
+[[ ! -e $dir/a/run/botella/accel ]] || cp "$dir"/{a,b}/run/botella/accel # saves a probe of KVM
+start_daemon b
+expect 0 "" a zone manager b on
+new_volume fast 1G
+mount_volume a fast
+expect 0 "" a create stoic memory=32M --disk 1M
+expect 0 "" a snapshot create stoic first
+expect 0 "" a token create robot
+expect 0 "" a job create nightly "schedule=daily 02:00" guests=stoic "to=$dir/backups"
+expect 0 "" a host capacity a 1G
+expect 0 "" a host maintenance a on
+expect 0 "" a host maintenance a off
+expect 0 "" a host renew
+is "$(sort -u "$dir/a/on-loop")" "" "written by the loop"
+
+echo "# while the disk stalls, pings are answered and guests start; a new grant waits"
+: >"$dir/a/stall"
+a grant add patient viewer --cluster >"$dir/grant.log" 2>&1 &
+running[grant]=$!
+wait_until has_grant patient
+expect 0 "" a start stoic
+expect 0 "" a stop stoic
+expect 0 "" a rollback stoic first --yes
+wait_until has_alarm "system disk"
+wait_until answers_pings
+kill -0 "${running[grant]}" || fail "the grant was answered before it was stored"
+! grep -q patient "$state/settings.json" || fail "the disk does not stall"
+rm "$dir/a/stall"
+wait "${running[grant]}" || fail "the grant has failed"
+unset "running[grant]"
+grep -q patient "$state/settings.json" || fail "the grant is not stored"
+wait_until grep -q guest.stop "$state/audit.jsonl"
+wait_until has_no_alarm "system disk"
+
+echo "# a write that fails is reported, and repeated"
+: >"$dir/a/fail"
+expect 1 "cannot be stored in $state/settings.json" a grant add unlucky viewer --cluster
+for _ in 1 2; do expect 1 "cannot be stored" a host maintenance a on; done
+expect 0 "" a snapshot delete stoic first
+wait_until has_alarm "settings cannot be written"
+rm "$dir/a/fail"
+wait_until grep -q unlucky "$state/settings.json"
+wait_until test -e "$state/maintenance"
+wait_until has_no_alarm "settings cannot be written"
+is "$(sort -u "$dir/a/on-loop")" "" "written by the loop"
+
+kill "${running[a]}"
+wait "${running[a]}" || fail "botellad exited with $?"
+unset "running[a]"
+echo ok
