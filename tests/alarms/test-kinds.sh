@@ -1,0 +1,4 @@
+#!/bin/sh
+# SPDX-License-Identifier: GPL-2.0-or-later
+# Every kind of alarm and event is raised with its values, and has a runbook and a translation.
+cd "$(dirname "$0")/../.." && exec perl tests/alarms/kinds.pl
