@@ -20,6 +20,7 @@ base_libbase_a_SOURCES = \
 	base/rpc_local.c \
 	base/rpc_message.c base/rpc_message.h \
 	base/rpc_server.c \
+	base/rpc_socket.c \
 	base/rpc_verbs.c \
 	base/runner.c base/runner.h \
 	base/scope.h \

@@ -27,7 +27,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #define CHUNK        (16u << 10)
 #define READS_A_TURN 4          /* chunks of one peer before others have their turn */
@@ -70,30 +69,6 @@ struct rpc_conn {
 
 static void conn_kick(struct rpc_conn *conn);
 static int32_t on_poll(int32_t fd, int32_t events, void *data);
-
-/* ---- plain sockets ---- */
-
-static ssize_t
-plain_read(void *transport, void *to, size_t size)
-{
-    ssize_t n = recv(*(int *)transport, to, size, 0);
-    return n < 0 ? -errno : n;
-}
-
-static ssize_t
-plain_write(void *transport, const void *from, size_t size)
-{
-    ssize_t n = send(*(int *)transport, from, size, MSG_NOSIGNAL);
-    return n < 0 ? -errno : n;
-}
-
-static void
-plain_close(void *transport)
-{
-    close(*(int *)transport);
-}
-
-static const struct rpc_transport_ops plain_ops = { .read = plain_read, .write = plain_write, .close = plain_close };
 
 /* ---- life ---- */
 
@@ -672,7 +647,7 @@ rpc_conn_open(const struct rpc_conn_config *config, struct rpc_conn **ret_conn)
         .magic = CONN_MAGIC, .references = 1, .config = *config, .fd = config->fd, .next_id = 1,
     };
     if (!conn->config.ops) {
-        conn->config.ops = &plain_ops;
+        conn->config.ops = &rpc_socket_ops;
         conn->config.transport = &conn->fd;
     }
     conn->polled = POLLIN;
@@ -715,17 +690,5 @@ rpc_conn_event_context(const struct rpc_conn *conn)
 int
 rpc_conn_groups(const struct rpc_conn *conn, gid_t **ret_groups)
 {
-    socklen_t size = 0;
-    if (getsockopt(conn->fd, SOL_SOCKET, SO_PEERGROUPS, NULL, &size) && errno != ERANGE)
-        return -errno;
-    gid_t *groups = malloc(size + sizeof *groups);
-    if (!groups)
-        return -ENOMEM;
-    if (getsockopt(conn->fd, SOL_SOCKET, SO_PEERGROUPS, groups, &size)) {
-        int error = -errno;
-        free(groups);
-        return error;
-    }
-    *ret_groups = groups;
-    return (int)(size / sizeof *groups);
+    return rpc_socket_groups(conn->fd, ret_groups);
 }

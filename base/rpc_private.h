@@ -34,6 +34,11 @@ bool rpc_conn_wants_events(const struct rpc_conn *conn);
 /* Returns the context of its subscription, or NULL. */
 const json_t *rpc_conn_event_context(const struct rpc_conn *conn);
 
+/* Its 'transport' points to the descriptor. */
+extern const struct rpc_transport_ops rpc_socket_ops;
+/* See rpc_conn_groups(). */
+int rpc_socket_groups(int fd, gid_t **ret_groups);
+
 /* Fills 'address' with 'path'.  Returns 0 or -ENAMETOOLONG. */
 int rpc_unix_address(const char *path, struct sockaddr_un *ret_address);
 /* Returns a connected, non-blocking socket or a negative error. */

@@ -25,7 +25,7 @@ migration_setup() {
     say "migration: bringing up a lab (profile $profile)"
     # shellcheck disable=SC2034 # for work_end
     bench_at_end=lab_down
-    lab_up --hosts 2 --array "${BENCH_ARRAY:-lio}" --profile "$profile"
+    lab_up --hosts 2 --array "${BENCH_ARRAY:-uml}" --profile "$profile"
     lab_on h1 mkfs.botella -q --label fast --zone intranet --profile "$profile" "$(array_source)"
     for host in h1 h2; do
         lab_on $host mkdir -p /vmfs/fast
