@@ -11,3 +11,5 @@ tests_api_fuzz_args_LDADD = $(API_LIBS) $(BASE_LIBS)
 EXTRA_DIST += tests/api/corpus
 dist_check_SCRIPTS += tests/api/test-completion.sh tests/api/test-output.sh
 TESTS += tests/api/test-completion.sh tests/api/test-output.sh
+dist_check_SCRIPTS += tests/api/test-lists.sh
+SYSTEM_TESTS += tests/api/test-lists.sh

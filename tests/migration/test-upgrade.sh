@@ -111,6 +111,12 @@ fi
 expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
 expect 0 "" on h2 start plain
 expect 0 "" on h2 stop plain
+if ((release_protocol >= 2)); then
+    echo "# lists are paged although the other hosts know no cursors"
+    page=(on h1 audit --json --filter 'host=h2,call=guest.st*' --limit 1)
+    expect 0 guest.stop "${page[@]}"
+    expect 0 guest.start "${page[@]}" --cursor "$(jq -r '.records[-1].next_cursor' "$dir/last.out")"
+fi
 
 echo "# h1 fails, and a host of the release takes over"
 crash h1
