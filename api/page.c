@@ -108,8 +108,9 @@ static bool
 value_matches(const json_t *condition, const json_t *value)
 {
     char number[40] = "";
-    const char *text = json_is_string(value) ? json_string_value(value)
-                                             : json_string_value(json_object_get(condition, "absent"));
+    const char *text = json_is_string(value)
+                           ? json_string_value(value)
+                           : json_string_value(json_object_get(condition, "absent"));
     for (size_t i = 0; i < json_array_size(value); i++)
         if (value_matches(condition, json_array_get(value, i)))
             return true;
@@ -197,12 +198,11 @@ parse_cursor(const struct api_verb *verb, const char *hex)
     json_auto_t *position = json_loadb(text, size, 0, NULL);
     json_auto_t *model = position_of(verb, NULL, 0);
     json_int_t time_ms = json_integer_value(json_array_get(position, POSITION_KEYS));
-    bool valid = json_array_size(position) == json_array_size(model) &&
-                 json_equal(json_array_get(position, POSITION_CALL),
-                            json_array_get(model, POSITION_CALL)) &&
-                 ties_of(position) >= 1 && ties_of(position) <= INT32_MAX &&
-                 (!is_log(verb) ||
-                  (time_ms > 0 && time_ms < api_verb_param(verb, "before_ms")->max));
+    bool valid =
+        json_array_size(position) == json_array_size(model) &&
+        json_equal(json_array_get(position, POSITION_CALL), json_array_get(model, POSITION_CALL)) &&
+        ties_of(position) >= 1 && ties_of(position) <= INT32_MAX &&
+        (!is_log(verb) || (time_ms > 0 && time_ms < api_verb_param(verb, "before_ms")->max));
     return valid ? json_incref(position) : NULL;
 }
 
@@ -261,6 +261,7 @@ page_begin(struct page *page, const struct api_verb *verb, json_t *args, bool hi
         return 0;
     page->verb = verb;
     page->items = json_array();
+    page->unreachable = json_array();
     rewrite_args(page, args);
     return 0;
 }
@@ -272,6 +273,7 @@ page_clear(struct page *page)
     json_decref(page->always);
     json_decref(page->position);
     json_decref(page->items);
+    json_decref(page->unreachable);
     *page = (struct page){ 0 };
 }
 
@@ -306,7 +308,8 @@ add_item(struct page *page, json_t *item)
 {
     json_array_insert(page->items, page->verb->list->from_end ? 0 : json_array_size(page->items),
                       item);
-    if (page->asked)
+    /* A caller that does not know cursors would take a short page for the last one. */
+    if (page->asked && (page->continues || page->filter))
         page->bytes += json_dumpb(item, NULL, 0, JSON_COMPACT);
 }
 
@@ -355,6 +358,19 @@ ask_for_older(const struct page *page, const json_t *whole, json_t *args)
            (ask_before(args, oldest_ms + 1) || ask_before(args, oldest_ms));
 }
 
+/* A host that has missed any round has left a gap in the page. */
+static void
+note_unreachable(struct page *page, const json_t *hosts)
+{
+    for (size_t i = 0; i < json_array_size(hosts); i++) {
+        bool known = false;
+        for (size_t k = 0; k < json_array_size(page->unreachable); k++)
+            known |= json_equal(json_array_get(page->unreachable, k), json_array_get(hosts, i));
+        if (!known)
+            json_array_append(page->unreachable, json_array_get(hosts, i));
+    }
+}
+
 /* Copies the item, which may be part of the daemon's own state. */
 static void
 mark_last(struct page *page)
@@ -374,6 +390,7 @@ page_cut(struct page *page, const json_t *whole, json_t **result, json_t *args)
     bool full = fill(page, items_of(verb, *result));
     bool older = is_log(verb) && json_is_true(json_object_get(whole, "more"));
     bool enough = full || page->count >= (page->filter ? page->limit : 1);
+    note_unreachable(page, json_object_get(*result, "unreachable"));
     if (older && page->asked && !enough && ask_for_older(page, whole, args))
         return false;
     if ((full || older) && page->asked && page->count)
@@ -382,7 +399,8 @@ page_cut(struct page *page, const json_t *whole, json_t **result, json_t *args)
     if (verb->list->key)
         json_object_set(cut, verb->list->key, page->items);
     if (is_log(verb))
-        json_object_set_new(cut, "more", json_boolean(full || older));
+        json_object_update_new(cut, json_pack("{s:b, s:O}", "more", full || older, "unreachable",
+                                              page->unreachable));
     json_decref(*result);
     *result = cut;
     return true;

@@ -40,7 +40,7 @@ struct page {
     bool asked;       /* the caller wants a cursor */
     bool continues;   /* the caller has given one */
     bool sifts;       /* the handler returns more than the page needs */
-    json_t *items;
+    json_t *items, *unreachable;
     size_t count, bytes;
 };
 

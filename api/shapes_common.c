@@ -29,7 +29,7 @@ const struct api_shape shape_tasked = GROUP(
     OPT("incomplete", "set if only part of the work was done", &shape_failure));
 
 const struct api_shape shape_merged = GROUP(
-    KEY("unreachable", "hosts that did not answer; their part is missing", ARRAY(STRING)));
+    KEY("unreachable", "hosts that did not respond; their part is missing", ARRAY(STRING)));
 
 const struct api_shape shape_paged = GROUP(
     OPT("next_cursor", "on the last item of a page: the cursor of the next page", STRING));
@@ -134,7 +134,7 @@ const struct api_shape shape_grant = TYPE("Grant", "a role that a group has",
     OPT("uuid", "UUID of the guest", STRING),
     INCLUDE(shape_paged));
 
-const struct api_shape shape_session = TYPE("Session", "a user and their rights",
+const struct api_shape shape_session = TYPE("Session", "a user and their roles",
     KEY("user", "name of the user", STRING),
     KEY("kind", "how they were authenticated", STRING),
     KEY("groups", "their groups", ARRAY(STRING)),

@@ -66,7 +66,7 @@ const struct api_shape shape_console_paths = TYPE("ConsolePaths",
     OPT("vnc", "path of the screen's socket", STRING));
 
 const struct api_shape shape_guest_details = TYPE("GuestDetails",
-    "a guest; one whose host does not answer has only the keys of a list",
+    "a guest; one whose host does not respond has only the keys of a list",
     INCLUDE(shape_guest_base),
     INCLUDE_OPTIONAL(shape_guest_place),
     OPT("description", "its description", STRING),

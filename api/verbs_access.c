@@ -61,10 +61,10 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
+        .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("sessions", "the open sessions", ARRAY(&shape_login)),
             INCLUDE(shape_merged)),
-        .params = { PAGE_OPTIONS },
         .list = LIST("sessions", { "started_ms", "host", "user" }),
     },
     {
@@ -107,9 +107,9 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("grants", "the grants", ARRAY(&shape_grant))),
-        .params = { PAGE_OPTIONS },
         .list = LIST("grants", { "group", "scope", "name", "uuid" }),
     },
     {
@@ -152,9 +152,9 @@ const struct api_verb api_access_verbs[] = {
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
+        .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("tokens", "the tokens", ARRAY(&shape_token))),
-        .params = { PAGE_OPTIONS },
         .list = LIST("tokens", { "name" }),
     },
     {

@@ -5,6 +5,7 @@
 /* A server URL that is refused may contain a password. */
 #define SETTINGS_FLAGS (API_ARG | API_REQUIRED | API_PRIVATE)
 
+/* clang-format off */
 const struct api_verb api_alarms_verbs[] = {
     {
         .noun = "alarm",
@@ -13,10 +14,10 @@ const struct api_verb api_alarms_verbs[] = {
         .summary = "list the cluster's alarms, and the hosts that report them",
         .right = API_RIGHT_VIEW,
         .flags = API_FILTERS,
+        .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("alarms", "the active alarms", ARRAY(&shape_alarm)),
             INCLUDE(shape_merged)),
-        .params = { PAGE_OPTIONS },
         .list = LIST("alarms", { "since_ms", "id" }),
     },
     {
@@ -67,3 +68,4 @@ const struct api_verb api_alarms_verbs[] = {
     },
     { 0 },
 };
+/* clang-format on */

@@ -74,7 +74,7 @@ const struct api_verb api_cluster_verbs[] = {
         .prints = OBJECT(
             INCLUDE(shape_status),
             KEY("volumes", "the volumes that are mounted here", ARRAY(&shape_mounted_volume)),
-            KEY("volumes_silent", "a mount daemon did not answer", BOOLEAN)),
+            KEY("volumes_silent", "a mount daemon did not respond", BOOLEAN)),
     },
     {
         .name = "check",
@@ -125,8 +125,8 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
-        .result = ARRAY(&shape_host),
         .params = { PAGE_OPTIONS },
+        .result = ARRAY(&shape_host),
         .list = LIST(NULL, { "name" }),
     },
     {
@@ -209,8 +209,8 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_ZONE,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
-        .result = ARRAY(&shape_zone),
         .params = { PAGE_OPTIONS },
+        .result = ARRAY(&shape_zone),
         .list = LIST(NULL, { "name" }),
     },
     {

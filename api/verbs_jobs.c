@@ -30,7 +30,7 @@ const struct api_verb api_jobs_verbs[] = {
             OPTION("run", "COMMAND", "run a shell command with $uri and $unixsocket set"),
         },
         .result = OBJECT(
-            KEY("done", "the export has ended", BOOLEAN)),
+            KEY("done", "the export is finished", BOOLEAN)),
     },
     {
         .noun = "job",
@@ -73,9 +73,9 @@ const struct api_verb api_jobs_verbs[] = {
         .call = "job.list",
         .summary = "list the backup jobs, with their last and next run",
         .right = API_RIGHT_VIEW,
+        .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("jobs", "the jobs", ARRAY(&shape_job))),
-        .params = { PAGE_OPTIONS },
         .list = LIST("jobs", { "job" }),
     },
     {

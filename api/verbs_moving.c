@@ -35,8 +35,8 @@ const struct api_verb api_moving_verbs[] = {
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
-        .result = ARRAY(&shape_active_migration),
         .params = { PAGE_OPTIONS },
+        .result = ARRAY(&shape_active_migration),
         .list = LIST(NULL, { "guest", "id" }),
     },
     {
@@ -91,8 +91,8 @@ const struct api_verb api_moving_verbs[] = {
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_ALL,
-        .result = ARRAY(&shape_failover),
         .params = { PAGE_OPTIONS },
+        .result = ARRAY(&shape_failover),
         .list = LIST(NULL, { "wall_ns", "host" }, .from_end = true),
     },
     {

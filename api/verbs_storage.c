@@ -45,11 +45,11 @@ const struct api_verb api_storage_verbs[] = {
         .object = API_OBJECT_VOLUME,
         .route = API_ROUTE_LOCAL,
         .flags = API_NO_DAEMON | API_FILTERS,
+        .params = { PAGE_OPTIONS },
         .result = OBJECT(
             KEY("volumes", "the volumes that are mounted here", ARRAY(&shape_mounted_volume)),
             INCLUDE(shape_stored)),
         .prints = ARRAY(&shape_mounted_volume),
-        .params = { PAGE_OPTIONS },
         .list = LIST("volumes", { "label", "mount_point" }),
     },
     {
@@ -109,7 +109,7 @@ const struct api_verb api_storage_verbs[] = {
             CASE("for each volume", ARRAY(&shape_scrub)),
             CASE("with --no-wait", OBJECT(
                 OPT("running", "it has started", BOOLEAN),
-                OPT("volumes", "the outcome, if it has ended already", ARRAY(&shape_scrub)),
+                OPT("volumes", "the outcome, if it is finished already", ARRAY(&shape_scrub)),
                 INCLUDE(shape_tasked)))),
     },
     {

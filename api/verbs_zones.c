@@ -80,8 +80,8 @@ const struct api_verb api_zones_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
-        .result = ARRAY(&shape_network),
         .params = { PAGE_OPTIONS },
+        .result = ARRAY(&shape_network),
         .list = LIST(NULL, { "zone", "name" }),
     },
     {

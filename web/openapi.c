@@ -169,11 +169,12 @@ static json_t *
 components(void)
 {
     json_t *error = schema_of(OBJECT(KEY("error", "what went wrong", &shape_failure)));
-    json_t *response = json_pack("{s:s, s:{s:{s:o}}}", "description", "An error",
-                                 "content", "application/json", "schema", error);
-    return json_pack("{s:o, s:{s:o}, s:{s:{s:s, s:s}, s:{s:s, s:s, s:s}}}", "schemas", schema_components(), "responses", "Error",
-                     response, "securitySchemes", "token", "type", "http", "scheme", "bearer",
-                     "cookie", "type", "apiKey", "in", "cookie", "name", REQUEST_COOKIE);
+    json_t *response = json_pack("{s:s, s:{s:{s:o}}}", "description", "An error", "content",
+                                 "application/json", "schema", error);
+    return json_pack("{s:o, s:{s:o}, s:{s:{s:s, s:s}, s:{s:s, s:s, s:s}}}", "schemas",
+                     schema_components(), "responses", "Error", response, "securitySchemes",
+                     "token", "type", "http", "scheme", "bearer", "cookie", "type", "apiKey", "in",
+                     "cookie", "name", REQUEST_COOKIE);
 }
 
 json_t *
@@ -191,6 +192,6 @@ openapi_document(void)
     add_streams(paths);
     return json_pack("{s:s, s:{s:s, s:s, s:s}, s:[{s:[]}, {s:[]}], s:o, s:o}", "openapi", "3.0.3",
                      "info", "title", "Botella", "version", PACKAGE_VERSION, "description",
-                     "botella-json(7) describes results and paging.", "security", "token",
-                     "cookie", "paths", paths, "components", components());
+                     "botella-json(7) describes results and paging.", "security", "token", "cookie",
+                     "paths", paths, "components", components());
 }

@@ -13,10 +13,10 @@ static const struct api_shape *
 print_type(const struct api_shape *shape, bool by_name)
 {
     static const char *const words[] = {
-        [SHAPE_STRING] = "string",    [SHAPE_INTEGER] = "integer",   [SHAPE_NUMBER] = "number",
-        [SHAPE_BOOLEAN] = "boolean",  [SHAPE_NULLABLE] = "null or ", [SHAPE_ARRAY] = "array of ",
-        [SHAPE_OBJECT] = "object",    [SHAPE_CHOICE] = "one of",     [SHAPE_ARGUMENTS] = "object",
-        [SHAPE_RESULT] = "object",    [SHAPE_ANY] = "JSON value",
+        [SHAPE_STRING] = "string",   [SHAPE_INTEGER] = "integer",   [SHAPE_NUMBER] = "number",
+        [SHAPE_BOOLEAN] = "boolean", [SHAPE_NULLABLE] = "null or ", [SHAPE_ARRAY] = "array of ",
+        [SHAPE_OBJECT] = "object",   [SHAPE_CHOICE] = "one of",     [SHAPE_ARGUMENTS] = "object",
+        [SHAPE_RESULT] = "object",   [SHAPE_ANY] = "JSON value",
     };
     if (shape->name && by_name) {
         printf("I<%s>", shape->name);
@@ -36,8 +36,7 @@ print_fields(const struct api_shape *shape, bool all_optional)
     for (const struct api_field *field = shape->fields; field->shape; field++) {
         bool optional = all_optional || field->optional;
         if (!field->help && field->shape->name) {
-            printf("The keys of I<%s>%s\n\n", field->shape->name,
-                   optional ? ", all optional" : "");
+            printf("The keys of I<%s>%s\n\n", field->shape->name, optional ? ", all optional" : "");
         } else if (!field->help) {
             print_fields(field->shape, optional);
         } else {

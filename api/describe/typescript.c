@@ -35,9 +35,9 @@ static void
 print_definition(const struct api_shape *shape, int indent)
 {
     static const char *const simple[] = {
-        [SHAPE_STRING] = "string",   [SHAPE_INTEGER] = "number",
-        [SHAPE_NUMBER] = "number",   [SHAPE_BOOLEAN] = "boolean",
-        [SHAPE_RESULT] = "unknown",  [SHAPE_ARGUMENTS] = "Record<string, unknown>",
+        [SHAPE_STRING] = "string",  [SHAPE_INTEGER] = "number",
+        [SHAPE_NUMBER] = "number",  [SHAPE_BOOLEAN] = "boolean",
+        [SHAPE_RESULT] = "unknown", [SHAPE_ARGUMENTS] = "Record<string, unknown>",
         [SHAPE_ANY] = "unknown",
     };
     if (shape->values) {

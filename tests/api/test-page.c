@@ -46,7 +46,8 @@ read_journal(const json_t *all, const json_t *args)
     for (; i && json_array_size(items) < limit; i--)
         if (!before_ms || json_number(json_array_get(all, i - 1), "time_ms") < before_ms)
             json_array_insert(items, 0, json_array_get(all, i - 1));
-    return json_pack("{s:o, s:b}", "items", items, "more", i > 0);
+    return json_pack("{s:o, s:b, s:[s, s*]}", "items", items, "more", i > 0, "unreachable", "down",
+                     before_ms ? NULL : "slow");
 }
 
 static json_t *
@@ -73,6 +74,9 @@ ask(const struct api_verb *verb, json_t *all, json_t *given, bool hides)
                 json_array_remove(items_in(result), i);
         done = page_cut(&page, whole, &result, args);
     }
+    if (verb == &journal) /* "slow" misses only the first round */
+        assert_int_equal(json_array_size(json_object_get(result, "unreachable")),
+                         2 - page.continues);
     page_clear(&page);
     return json_incref(items_in(result));
 }
