@@ -58,6 +58,9 @@ expect 1 '1 passed, 1 failed, 0 skipped' "$run" crash
 expect 1 '0 passed, 1 failed, 0 skipped' "$run" absent.sh
 expect 0 '2 passed, 0 failed, 0 skipped' "$run" left.sh right.sh
 expect 2 "unknown test 'other'.*" "$run" other
+make_test pass.sh "echo 'status: .host: missing' >>\$BOTELLA_RESULT_LOG"
+expect 1 'FAIL .*not as declared in api/: status: .host: missing.* 1 failed, 0 skipped' \
+    "$run" pass.sh
 make_test pass.sh 'exit 1'
 touch -d yesterday pass.sh
 expect 1 '0 passed, 1 failed, 0 skipped' "$run" pass.sh

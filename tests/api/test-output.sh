@@ -7,6 +7,7 @@ set -euo pipefail
 source "$(dirname "$0")/../cli/common.sh"
 begin output
 export TZ=UTC ANSWERS=$dir/answers
+unset BOTELLA_RESULT_LOG # the answers are incomplete on purpose
 
 botella() { "$builddir/cli/botella" "$@" --root "$dir/a"; }
 answer() { cat >"$ANSWERS/$1.json"; }
@@ -31,6 +32,11 @@ done
 "$builddir/tests/cli/fake-agent" "$dir/a/run/botella/botellad.sock" >"$dir/agent.log" &
 running["agent"]=$!
 wait_until test -S "$dir/a/run/botella/botellad.sock"
+
+echo "# a result that is not as declared is reported to the test driver"
+touch "$dir/mismatches"
+BOTELLA_RESULT_LOG=$dir/mismatches expect 0 "" botella stop web
+grep -qx 'botella stop: .state: missing' "$dir/mismatches" || fail "the result was not checked"
 
 echo "# list"
 answer guest.list <<'JSON'

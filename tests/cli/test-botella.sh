@@ -447,7 +447,7 @@ agent() {
 }
 # begin COMMAND ...: in the background, where a script's programs ignore Ctrl-C.
 begin() {
-    env --default-signal=INT,HUP "$bin/botella" "$@" --root "$dir/a" >"$dir/last.out" 2>"$dir/last.err" </dev/null &
+    env -u BOTELLA_RESULT_LOG --default-signal=INT,HUP "$bin/botella" "$@" --root "$dir/a" >"$dir/last.out" 2>"$dir/last.err" </dev/null &
     running[command]=$!
 }
 asked() { grep -qx "$*" "$dir/agent.out"; }
