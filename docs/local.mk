@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Manual pages are POD files docs/man/NAME.SECTION.pod; a warning of podchecker is an error.  Add yours to MAN_PODS.
 MAN_PODS = \
+	docs/man/botella-json.7.pod \
 	docs/man/botella.8.pod \
 	docs/man/botella.conf.5.pod \
 	docs/man/botellad.8.pod \
@@ -46,4 +47,13 @@ docs/man/botella.8.full: docs/man/botella.8.pod $(verb_pods) docs/man/synopses.p
 	@$(MKDIR_P) docs/man
 	$(AM_V_GEN)perl $(srcdir)/docs/man/synopses.pl cli/botella$(EXEEXT) $< >$@.tmp && mv $@.tmp $@
 docs/man/botella.8: docs/man/botella.8.full
+	$(AM_V_GEN)$(pod_to_man)
+
+# So do the results in botella-json(7).
+CLEANFILES += docs/man/botella-json.7.full docs/man/results.pod
+docs/man/botella-json.7.full: docs/man/botella-json.7.pod api/describe/describe$(EXEEXT)
+	@$(MKDIR_P) docs/man
+	$(AM_V_GEN)api/describe/describe manual >docs/man/results.pod && \
+		sed -e '/^=for include/{r docs/man/results.pod' -e 'd;}' $< >$@.tmp && mv $@.tmp $@
+docs/man/botella-json.7: docs/man/botella-json.7.full
 	$(AM_V_GEN)$(pod_to_man)
