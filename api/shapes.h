@@ -24,6 +24,7 @@
 #define ARRAY(shape) SHAPE(SHAPE_ARRAY, .item = (shape))
 #define MAP(shape) SHAPE(SHAPE_OBJECT, .item = (shape))
 #define OBJECT(...) SHAPE(SHAPE_OBJECT, .fields = FIELDS(__VA_ARGS__))
+#define OPEN_OBJECT(rest, ...) SHAPE(SHAPE_OBJECT, .item = (rest), .fields = FIELDS(__VA_ARGS__))
 #define ONE_OF(...) SHAPE(SHAPE_CHOICE, .fields = FIELDS(__VA_ARGS__))
 #define CALL_ARGUMENTS SHAPE(SHAPE_ARGUMENTS)
 #define CALL_RESULT SHAPE(SHAPE_RESULT)
