@@ -12,7 +12,7 @@
 
 struct logins;
 struct audit_reader;
-struct review;
+struct account_review;
 
 /* login.c: session.login. */
 int logins_open(struct agent *agent, struct logins **ret_logins) BOT_CHECK_RESULT;
@@ -64,13 +64,13 @@ int accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_
                    struct accounts_outcome *outcome) BOT_CHECK_RESULT;
 
 /* review.c: directory.check. */
-int review_open(struct agent *agent, struct review **ret_review) BOT_CHECK_RESULT;
-void review_close(struct review *review);
+int account_review_open(struct agent *agent, struct account_review **ret_review) BOT_CHECK_RESULT;
+void account_review_close(struct account_review *review);
 /* Begins a round if one is due. */
-void review_tick(struct review *review);
+void account_review_tick(struct account_review *review);
 /* Makes one due. */
-void review_soon(struct review *review);
-void review_add_alarms(const struct review *review, json_t *status);
+void account_review_soon(struct account_review *review);
+void account_review_add_alarms(const struct account_review *review, json_t *status);
 
 /* tokens.c, directory.c */
 int tokens_revoke(struct agent *agent, const char *name) BOT_CHECK_RESULT;

@@ -13,7 +13,7 @@ struct access_part {
     struct agent *agent;
     struct logins *logins;
     struct audit_reader *audit;
-    struct review *review;
+    struct account_review *review;
 };
 
 static void
@@ -22,7 +22,7 @@ on_change(void *data, const char *section, const char *key, json_t *value)
     const struct access_part *part = data;
     (void)key;
     if (strcmp(section, SETTINGS_SIDS) != 0 || !value)
-        review_soon(part->review);
+        account_review_soon(part->review);
     if (part->agent->server)
         rpc_server_hint(part->agent->server, "access.changed");
 }
@@ -32,7 +32,7 @@ close_part(void *self)
 {
     struct access_part *part = self;
     settings_unwatch(part->agent->settings, part);
-    review_close(part->review);
+    account_review_close(part->review);
     logins_close(part->logins);
     audit_reader_close(part->audit);
     free(part);
@@ -61,7 +61,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!error)
         error = sids_add_verbs(agent);
     if (!error)
-        error = review_open(agent, &part->review);
+        error = account_review_open(agent, &part->review);
     if (!error)
         error = settings_watch(agent->settings, SETTINGS_DIRECTORY, on_change, part);
     if (!error)
@@ -81,7 +81,7 @@ on_status(void *self, json_t *status)
 {
     const struct access_part *part = self;
     logins_add_alarms(part->logins, status);
-    review_add_alarms(part->review, status);
+    account_review_add_alarms(part->review, status);
 }
 
 static void
@@ -89,7 +89,7 @@ on_inventory(void *self, const struct inventory_table *table)
 {
     const struct access_part *part = self;
     originals_follow(part->agent, table);
-    review_tick(part->review);
+    account_review_tick(part->review);
 }
 
 const struct agent_part part_access = {

@@ -21,7 +21,7 @@
 #define CREDENTIALS_NAME "directory.credentials"
 #define SID_OF_USERS "S-1-5-32-545" /* a built-in group */
 
-struct review {
+struct account_review {
     struct agent *agent;
     struct runner runner;
     uint64_t due_ms;
@@ -38,7 +38,7 @@ struct review {
 };
 
 static void
-clear_round(struct review *review)
+clear_round(struct account_review *review)
 {
     json_decref(review->queries);
     json_decref(review->answers);
@@ -49,7 +49,7 @@ clear_round(struct review *review)
 
 /* Returns the reason if some query has no usable answer, else NULL. */
 static const char *
-find_problem(const struct review *review)
+find_problem(const struct account_review *review)
 {
     const char *key;
     json_t *value;
@@ -62,7 +62,7 @@ find_problem(const struct review *review)
 }
 
 static void
-finish(struct review *review)
+finish(struct account_review *review)
 {
     struct agent *agent = review->agent;
     struct accounts_outcome outcome = { 0 };
@@ -86,14 +86,14 @@ finish(struct review *review)
 }
 
 static json_t *
-server_at(const struct review *review, size_t index)
+server_at(const struct account_review *review, size_t index)
 {
     return json_array_get(json_object_get(review->directory, "servers"), index);
 }
 
 /* Returns the arguments for botella-login, or NULL with review->why. */
 static json_t *
-lookup_args(struct review *review)
+lookup_args(struct account_review *review)
 {
     const char *domain = json_text(review->directory, "domain");
     char path[HOST_PATH_SIZE + 32];
@@ -119,7 +119,7 @@ lookup_args(struct review *review)
 static void on_answer(void *arg, const struct rpc_answer *answer);
 
 static void
-ask(struct review *review)
+ask(struct account_review *review)
 {
     json_auto_t *args = lookup_args(review);
     const struct run_config config = {
@@ -135,7 +135,7 @@ ask(struct review *review)
 }
 
 static void
-ask_next_server(struct review *review)
+ask_next_server(struct account_review *review)
 {
     const char *key;
     json_t *value;
@@ -152,7 +152,7 @@ ask_next_server(struct review *review)
 static void
 on_answer(void *arg, const struct rpc_answer *answer)
 {
-    struct review *review = arg;
+    struct account_review *review = arg;
     size_t before = json_object_size(review->pending);
     const char *key;
     json_t *value;
@@ -172,7 +172,7 @@ on_answer(void *arg, const struct rpc_answer *answer)
 }
 
 void
-review_tick(struct review *review)
+account_review_tick(struct account_review *review)
 {
     struct agent *agent = review->agent;
     if (review->queries || (clock_now_ms() < review->due_ms && !review->waiter_count))
@@ -193,7 +193,7 @@ review_tick(struct review *review)
 }
 
 void
-review_soon(struct review *review)
+account_review_soon(struct account_review *review)
 {
     review->due_ms = 0;
 }
@@ -201,39 +201,39 @@ review_soon(struct review *review)
 static void
 on_check(struct rpc_request *request, json_t *args, void *data)
 {
-    struct review *review = data;
+    struct account_review *review = data;
     (void)args;
     if (review->waiter_count == WAITERS_MAX) {
         rpc_request_error(request, -EBUSY, "%d checks are waiting; try again", WAITERS_MAX);
         return;
     }
     review->waiters[review->waiter_count++] = request;
-    review_tick(review);
+    account_review_tick(review);
 }
 
 void
-review_add_alarms(const struct review *review, json_t *status)
+account_review_add_alarms(const struct account_review *review, json_t *status)
 {
     if (review->problem[0])
         alarm_raise(status, ALARM_ACCOUNTS_UNCHECKED, NULL, "why", review->problem);
 }
 
 int
-review_open(struct agent *agent, struct review **ret_review)
+account_review_open(struct agent *agent, struct account_review **ret_review)
 {
-    struct review *review = malloc(sizeof *review);
+    struct account_review *review = malloc(sizeof *review);
     int error = review ? rpc_verbs_add(agent->verbs, "directory.check", on_check, review) : -ENOMEM;
     if (error) {
         free(review);
         return error;
     }
-    *review = (struct review){ agent, .runner = { agent->loop } };
+    *review = (struct account_review){ agent, .runner = { agent->loop } };
     *ret_review = review;
     return 0;
 }
 
 void
-review_close(struct review *review)
+account_review_close(struct account_review *review)
 {
     if (!review)
         return;
