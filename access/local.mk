@@ -21,7 +21,6 @@ daemon_botellad_SOURCES += \
 	daemon/access/access.h \
 	daemon/access/accounts.c \
 	daemon/access/audit_list.c \
-	daemon/access/checker.c daemon/access/checker.h \
 	daemon/access/directory.c \
 	daemon/access/grants.c \
 	daemon/access/login.c \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/runner.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/loop.h"
 #include "base/scope.h"
@@ -377,7 +378,7 @@ cancel_process(struct run *run)
         (void)process_signal(&run->process, SIGTERM);
     else if (run->conn)
         rpc_conn_event(run->conn, "cancel", json_object());
-    set_timer(run, &run->timer, run->config.process.grace_ms, kill_process);
+    set_timer(run, &run->timer, array_time_scale(run->config.process.grace_ms), kill_process);
 }
 
 static void
@@ -389,7 +390,7 @@ await_exit(void *data)
     if (run->exited)
         finish_process(run);
     else
-        set_timer(run, &run->timer, run->config.process.grace_ms, kill_process);
+        set_timer(run, &run->timer, array_time_scale(run->config.process.grace_ms), kill_process);
 }
 
 static void

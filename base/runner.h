@@ -54,7 +54,7 @@ struct run_config {
         bool quiet;       /* its standard error is discarded */
         /* It is cancelled by a message instead of SIGTERM, and exits when its socket closes. */
         bool watches_socket;
-        uint64_t grace_ms; /* from its cancellation or answer to SIGKILL */
+        uint64_t grace_ms; /* from its cancellation or answer to SIGKILL, in array time */
     } process;
 };
 

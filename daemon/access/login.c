@@ -6,10 +6,10 @@
 #include "access/throttle.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/access/checker.h"
 #include "daemon/dispatch/caller.h"
 
 #include <errno.h>
@@ -26,7 +26,7 @@
 
 struct logins {
     struct agent *agent;
-    struct login *running;
+    struct runner runner;
     unsigned count;
     size_t first_server;              /* the one that has answered last */
     char directory_error[500];        /* of the last login, if no server could be used */
@@ -34,7 +34,6 @@ struct logins {
 };
 
 struct login {
-    struct login *next;
     struct logins *logins;
     struct rpc_request *request;
     const json_t *args;
@@ -42,18 +41,13 @@ struct login {
     json_t *directory; /* NULL: by PAM */
     size_t first_server, tried;
     char user_key[THROTTLE_KEY_SIZE], source_key[THROTTLE_KEY_SIZE];
-    struct checker checker;
+    bool started; /* its botella-login */
 };
 
 static void
 login_free(struct login *login)
 {
-    struct login **link = &login->logins->running;
-    while (*link != login)
-        link = &(*link)->next;
-    *link = login->next;
     login->logins->count--;
-    checker_abort(&login->checker);
     json_decref(login->directory);
     free(login);
 }
@@ -163,18 +157,22 @@ pam_args(const struct login *login)
                      has_own ? host_path(conf_dir, "pam.d", path, sizeof path) : NULL);
 }
 
+static run_done on_checked;
+
 static void
 check(struct login *login)
 {
-    json_t *args = login->directory ? ldap_args(login) : pam_args(login);
-    char why[200];
+    json_auto_t *args = login->directory ? ldap_args(login) : pam_args(login);
     json_object_set(args, "password", json_object_get(login->args, "password"));
-    int error = checker_start(&login->checker, login->directory ? "ldap" : "pam", args,
-                              login->directory ? SERVER_MS : PAM_MS);
-    if (!error)
-        return;
-    snprintf(why, sizeof why, "cannot run botella-login: %s", bot_strerror(error));
-    give_up(login, -EIO, why);
+    const struct run_config config = {
+        .arg = login,
+        .done = on_checked,
+        .idle_ms = login->directory ? SERVER_MS : PAM_MS,
+        .process = { HELPER_LOGIN, login->directory ? "ldap" : "pam", args, .quiet = true },
+    };
+    login->started = false;
+    if (run_start(&login->logins->runner, &config))
+        login->started = true;
 }
 
 static void
@@ -202,6 +200,14 @@ static void
 on_checked(void *arg, const struct rpc_answer *answer)
 {
     struct login *login = arg;
+    if (login->logins->runner.stopped) {
+        give_up(login, -ECANCELED, "botellad is stopping");
+        return;
+    }
+    if (!login->started) {
+        give_up(login, -EIO, answer->message);
+        return;
+    }
     if (login->directory && answer->error && answer->error != BOT_EAUTH) {
         on_server_failed(login, answer);
         return;
@@ -308,14 +314,11 @@ on_login(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     *login = (struct login){
-        .next = logins->running,
         .logins = logins,
         .request = request,
         .args = args,
         .first_server = logins->first_server,
-        .checker = { logins->agent, on_checked, login },
     };
-    logins->running = login;
     logins->count++;
     begin(login);
 }
@@ -338,6 +341,7 @@ logins_open(struct agent *agent, struct logins **ret_logins)
         return error;
     }
     logins->agent = agent;
+    logins->runner.loop = agent->loop;
     *ret_logins = logins;
     return 0;
 }
@@ -347,10 +351,7 @@ logins_close(struct logins *logins)
 {
     if (!logins)
         return;
-    for (struct login *login = logins->running, *next; login; login = next) {
-        next = login->next;
-        give_up(login, -ECANCELED, "botellad is stopping");
-    }
+    runner_stop(&logins->runner);
     free(logins->users);
     free(logins->sources);
     free(logins);
