@@ -58,7 +58,8 @@ on_done(void *data, const struct rpc_answer *outcome)
     struct agent *agent = transfer->part->agent;
     size_t i;
     const json_t *guest;
-    transfer->error = WHY(&transfer->why, outcome->error, "%s", outcome->message);
+    transfer->error = outcome->error;
+    why_set(&transfer->why, "%s", outcome->message);
     transfer->result = json_deep_copy(outcome->result);
     if (transfer->part->runner.stopped) {
         answer(transfer);
