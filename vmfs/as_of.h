@@ -10,7 +10,9 @@
 #include <stdint.h>
 
 #define VMFS_ANY_TIME 1 /* whatever is cached will do */
-#define VMFS_SMALL_FILE_BYTES 8192u /* such readers also cache the data of files up to this size */
+
+/* Such readers also cache the data of files up to this size. */
+#define VMFS_SMALL_FILE_BYTES 8192u
 
 /* 'ns' is of clock_now_ns().  0, the default: every read validates for itself. */
 void vmfs_set_as_of(uint64_t ns);

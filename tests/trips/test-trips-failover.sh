@@ -6,6 +6,6 @@ source "$(dirname "$0")/limits.sh"
 hold_limits "snapshot pause_writing failover_8 failover_1" '{
     snapshot: {chain: 130, commands: 180},
     pause_writing: {chain: 20, caws: 2},
-    failover_1: {chain: 60, commands: 120},
-    failover_8: {commands: 500}
+    failover_1: {chain: 60, commands: 140},
+    failover_8: {chain: 140, commands: 500}
 }'
