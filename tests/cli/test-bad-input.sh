@@ -3,6 +3,7 @@
 # Bad input of botella and botellad: configuration, roster, keys, tokens, guest.conf, arguments.  Each gives a message that names
 # what is wrong, where, and the way out; the exit code of the manual; and every file as it was.  Needs no root.
 set -euo pipefail
+unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/common.sh"

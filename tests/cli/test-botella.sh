@@ -3,6 +3,7 @@
 # The command line: help, usage errors, exit codes, JSON.  And a cluster of two hosts on the loopback interface, each below
 # a root folder of its own, without corosync: beginning, joining, refusals, kill -9, garbage, removing.  Needs no root.
 set -euo pipefail
+unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/common.sh"
@@ -447,7 +448,7 @@ agent() {
 }
 # begin COMMAND ...: in the background, where a script's programs ignore Ctrl-C.
 begin() {
-    env -u BOTELLA_RESULT_LOG --default-signal=INT,HUP "$bin/botella" "$@" --root "$dir/a" >"$dir/last.out" 2>"$dir/last.err" </dev/null &
+    env --default-signal=INT,HUP "$bin/botella" "$@" --root "$dir/a" >"$dir/last.out" 2>"$dir/last.err" </dev/null &
     running[command]=$!
 }
 asked() { grep -qx "$*" "$dir/agent.out"; }

@@ -3,6 +3,7 @@
 # The storage verbs against a scripted control socket: races with the confirmation, partial
 # effects, a volume that hangs, and a botellad that is old, hung or stopped.
 set -euo pipefail
+unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/../cli/common.sh"
 need jq socat
