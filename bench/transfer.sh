@@ -10,8 +10,9 @@ bench_transfer() {
         for release in b048a8a ""; do
             say "transfer: $backend disks, ${release:-this build}"
             srcdir=$top builddir=$BENCH_BUILD ROUNDS=$rounds BACKEND=$backend \
-                BOTELLA_RELEASE=$release "$top/bench/transfer-hosts.sh" >"$work/transfer.out" ||
-                die "transfer: $(tail -n 20 "$work/transfer.out")"
+                BOTELLA_RELEASE=$release "$top/bench/transfer-hosts.sh" \
+                >"$work/transfer.out" 2>"$work/transfer.log" ||
+                die "transfer: $(tail -n 20 "$work"/transfer.{log,out})"
             jq -c --arg what $backend --arg target "${release:-botella}" \
                 '{bench: "transfer", $what, $target} + .' "$work/transfer.out" >>"$work/results"
         done

@@ -45,6 +45,7 @@ echo "a guest that this build has started"
 expect 0 "" on h1 start early
 moves h1 h2 early
 moves h2 h1 early
+expect 3 "needs protocol version 3" on h1 migrate early h2 --timeout 1min
 
 if ((release_protocol == 1)); then
     echo "the release listens on a random port, which the documented firewall blocks"
