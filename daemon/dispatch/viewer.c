@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/viewer.h"
 
+#include "access/decide.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/access/originals.h"
@@ -179,7 +180,9 @@ viewer_task_role(const struct viewer *viewer, const struct inventory_table *tabl
     if (viewer_is(viewer, rpc_args_text(task, "owner")))
         return API_RIGHT_ADMIN;
     /* A deployment names guests that the viewers of its template need not see. */
-    if (strcmp(json_text(task, "call"), "template.deploy") == 0 || !rpc_args_text(task, "guest"))
+    const struct api_verb *verb = api_verb_by_call(json_text(task, "call"));
+    if ((verb && access_find_check(verb, NULL, API_CHECK_TEMPLATE)) ||
+        !rpc_args_text(task, "guest"))
         return viewer_role(viewer, table, rpc_args_text(task, "volume"), NULL);
     return viewer_record_role(viewer, table, task);
 }

@@ -48,6 +48,15 @@ sees_guest(const struct history *history, const struct rpc_request *request, con
     return dispatch_sees_guest(history->agent->dispatcher, rpc_request_peer(request), volume, name);
 }
 
+/* A stored task is seen by those who saw it in the live list. */
+static bool
+sees_record(const struct viewer *viewer, const struct inventory_table *table, const json_t *record)
+{
+    bool is_task = rpc_args_text(record, "call") && rpc_args_text(record, "guest");
+    return viewer_record_role(viewer, table, record) &&
+           (!is_task || viewer_task_role(viewer, table, record));
+}
+
 /* The database selects by UUID, which a copy shares with its original. */
 static void
 drop_copies(const struct query *query, json_t *records)
@@ -59,7 +68,7 @@ drop_copies(const struct query *query, json_t *records)
     for (size_t i = json_array_size(records); i-- > 0;) {
         const json_t *record = json_array_get(records, i);
         if ((query->selected && !subject_selects(query->selected, record)) ||
-            (!viewer->rights.cluster && !viewer_record_role(viewer, table, record)))
+            (!viewer->rights.cluster && !sees_record(viewer, table, record)))
             json_array_remove(records, i);
     }
 }

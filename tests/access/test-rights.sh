@@ -91,6 +91,14 @@ expect 0 "" as "$web" a create web4 memory=32M
 expect 0 "" as "$web" b clone web3 web5
 expect 0 "" a list --json
 is "$(field '.[] | select(.name > "web2") | .tags, .owner')" "web null web null web null" new
+guest=$(new_token guest)
+expect 0 "" a grant add token:guest viewer --guest base
+expect 0 template.deploy as "$web" a history tasks --json
+for kind in tasks events; do
+    expect 0 template.deploy a history "$kind" --json
+    expect 0 "" as "$guest" a history "$kind" --json
+    ! grep -F template.deploy "$dir/last.out" || fail "a template's viewer sees foreign $kind"
+done
 
 echo "# tasks and events"
 new_volume two 1G

@@ -71,8 +71,9 @@ expect 3 "another guest has the name web2" as team create 'web#' --from base --c
 echo "# a grant follows its guest, and does not cover a copy"
 expect 0 "" as single rename db data
 expect 0 "" as single move data other
-wait_until grep -q '"name": *"data"' "$dir/spare/var/lib/botella/settings.json"
-expect 0 "" on spare grant add token:operator viewer --guest data
+expect 0 "" as single show data --json
+wait_until jq -e "any(.. | objects; .name == \"data\" and
+    .volume == $(jq .volume_uuid "$dir/last.out"))" "$dir/spare/var/lib/botella/settings.json"
 cp -a "$dir/spare-other/vms/data" "$dir/spare-outer/vms/db"
 sed -i 's/^name.*/name = db/' "$dir/spare-outer/vms/db/guest.conf"
 assert spare 'any(.name == "db")' list --refresh
