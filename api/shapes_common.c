@@ -117,7 +117,7 @@ const struct api_shape shape_audit_record = TYPE("AuditRecord", "a call in the a
     OPT("args", "its arguments; for guest.set, \"keys\" replaces the values", CALL_ARGUMENTS),
     KEY("host", "the host that ran it", STRING),
     OPT("task", "id of its task", STRING),
-    KEY("outcome", "ok, failed or denied", STRING),
+    KEY("outcome", "done, started, failed, cancelled, denied or unknown", STRING),
     KEY("duration_ms", "how long it took", INTEGER),
     INCLUDE(shape_guest_reference),
     OPT("refusals_omitted", "refusals before it that the rate limit left out", INTEGER),

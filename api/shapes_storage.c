@@ -49,7 +49,7 @@ const struct api_shape shape_registrations = TYPE("Registrations",
 static const struct api_shape shape_scrubbed = GROUP(
     KEY("blocks", "metadata blocks checked", INTEGER),
     KEY("damaged", "blocks that are damaged", INTEGER),
-    KEY("undecided", "blocks that could not be judged", INTEGER),
+    KEY("undecided", "blocks that may still be in a journal", INTEGER),
     KEY("ended_ns", "when it ended", INTEGER));
 
 const struct api_shape shape_scrub = TYPE("Scrub", "the outcome of scrubbing a volume",

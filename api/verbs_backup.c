@@ -201,7 +201,7 @@ const struct api_verb api_backup_verbs[] = {
         .result = OBJECT(
             INCLUDE(shape_restored),
             OPT("resumed", "an interrupted live restore was continued", BOOLEAN),
-            OPT("started_ms", "in a live restore: time until the guest was started", INTEGER),
+            OPT("started_ms", "in a live restore: when it began", INTEGER),
             OPT("running_ms", "in a live restore: when the guest ran", INTEGER),
             OPT("lost", "ranges that could not be salvaged", ARRAY(OBJECT(
                 KEY("file", "the file", STRING),

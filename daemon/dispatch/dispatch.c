@@ -490,13 +490,14 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         fail(call, -ENOMEM, "out of memory");
     } else if (!authorize_is_possible(call)) {
         deny(call, "no role has been granted; ask an administrator, or see botella login");
-    } else if (!call->hops && page_begin(&call->page, call->verb, call->args, filter_hides(call),
-                                         why, sizeof why)) {
-        fail(call, -EINVAL, why);
     } else {
         call->no_wait = api_is_task(call->verb, call->args) &&
                         json_is_true(json_object_get(args, "no_wait"));
-        route_or_yield(call);
+        if (!call->hops &&
+            page_begin(&call->page, call->verb, call->args, filter_hides(call), why, sizeof why))
+            fail(call, -EINVAL, why);
+        else
+            route_or_yield(call);
     }
 }
 

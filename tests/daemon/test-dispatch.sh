@@ -102,6 +102,7 @@ echo "# a migration that a reboot has cut short is never taken for done"
 kill_hard a
 rm -r "$dir/a/run/botella"
 echo '{"id":"alpha:5000","call":"guest.migrate","state":"running",
+    "host":"alpha","target":"web","owner":"root@alpha","started_ms":1000,
     "restart":{"args":{"guest":"web"},"caller":{"uid":0}}}' >"$state/tasks/5000.json"
 start
 expect 4 "the host was restarted" a task wait alpha:5000
