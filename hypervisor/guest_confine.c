@@ -17,12 +17,12 @@
 static const struct {
     const char *path, *access;
 } system_paths[] = {
-    { "/usr/bin", "rx" },      { "/usr/lib", "rx" },        { "/usr/libexec", "rx" },
-    { "/usr/share", "r" },     { "/lib", "rx" },            { "/etc/ld.so.cache", "r" },
-    { "/etc/localtime", "r" }, { "/etc/gnutls", "r" },      { "/etc/ssl/openssl.cnf", "r" },
-    { "/proc/sys", "r" },      { "/proc/cpuinfo", "r" },    { "/sys/devices", "r" },
-    { "/sys/kernel/mm", "r" }, { "/sys/module", "r" },      { "/dev/null", "rw" },
-    { "/dev/urandom", "r" },   { "/dev/random", "r" },      { "/dev/kvm", "rw" },
+    { "/usr/bin", "rx" },      { "/usr/lib", "rx" },     { "/usr/libexec", "rx" },
+    { "/usr/share", "r" },     { "/lib", "rx" },         { "/etc/ld.so.cache", "r" },
+    { "/etc/localtime", "r" }, { "/etc/gnutls", "r" },   { "/etc/ssl/openssl.cnf", "r" },
+    { "/proc/sys", "r" },      { "/proc/cpuinfo", "r" }, { "/sys/devices", "r" },
+    { "/sys/kernel/mm", "r" }, { "/sys/module", "r" },   { "/dev/null", "rw" },
+    { "/dev/urandom", "r" },   { "/dev/random", "r" },   { "/dev/kvm", "rw" },
 };
 
 void

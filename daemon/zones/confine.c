@@ -8,6 +8,7 @@
  */
 #include "daemon/zones/private.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -32,6 +33,7 @@
 #define STATE_NAME "confinement.json"
 #define REPORT_KEY "shared_user_guests"
 #define ZONE_USERS_PROTOCOL 3
+#define SAVE_MS 2000
 #define DISPUTED "(changed)" /* no zone has this name */
 
 struct confine {
@@ -39,6 +41,7 @@ struct confine {
     struct stat file;        /* when it was read; zeros: there was none */
     struct conf_error wrong; /* "": nothing */
     bool loaded;
+    uint64_t empty_ms; /* since when it has been empty or missing; 0: it is not */
     int changes;
     json_t *state;
     int mount_table; /* polls as changed after each mount or remount */
@@ -46,6 +49,17 @@ struct confine {
 };
 
 /* --- the file --------------------------------------------------------------------------------- */
+
+/* While an editor saves the file, it is empty or missing, which must not lift a restriction. */
+static bool
+may_be_saving(struct confine *confine, bool empty)
+{
+    if (!empty)
+        confine->empty_ms = 0;
+    else if (!confine->empty_ms)
+        confine->empty_ms = clock_now_ms();
+    return empty && confine->loaded && clock_now_ms() - confine->empty_ms < SAVE_MS;
+}
 
 /* A mistake in the file leaves the last good policy in force; without one, nothing is allowed. */
 static const struct policy *
@@ -64,12 +78,18 @@ current_policy(struct agent *agent)
     int error = conf_read(path, &conf, &confine->wrong);
     if (!error)
         error = policy_parse(conf, &policy, &confine->wrong);
+    bool empty = error ? error == -ENOENT : conf->count == 0;
     conf_free(conf);
+    if (!error || empty)
+        confine->wrong.text[0] = '\0';
+    if (may_be_saving(confine, empty)) {
+        policy_clear(&policy);
+        return &confine->policy;
+    }
     if (!error || error == -ENOENT) {
         policy_clear(&confine->policy);
         confine->policy = policy;
         confine->changes++;
-        confine->wrong.text[0] = '\0';
     } else if (!confine->loaded) {
         confine->policy.restricted = POLICY_YES;
     }
@@ -376,7 +396,8 @@ confine_add_alarms(struct zones *zones, json_t *status)
                  zones->confine->policy.shared_user == POLICY_AUTO;
     const char *other = waits ? find_shared_user(agent, false) : NULL;
     if (other)
-        alarm_raise(status, ALARM_POLICY_SHARED_USER, NULL, "which", agent->host.name, "other", other);
+        alarm_raise(status, ALARM_POLICY_SHARED_USER, NULL, "which", agent->host.name, "other",
+                    other);
 }
 
 int

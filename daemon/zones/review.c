@@ -222,7 +222,10 @@ review_add_alarms(struct zones *zones, json_t *status)
     json_t *record;
     json_object_foreach(zones->reviews, key, record)
         if (json_object_get(record, "why"))
-            alarm_raise(status, ALARM_POLICY_REFUSES, inventory_subject(table, json_text(record, "volume"), json_text(record, "guest")), "which", zones->agent->host.name, "why", json_text(record, "why"));
+            alarm_raise(status, ALARM_POLICY_REFUSES,
+                        inventory_subject(table, json_text(record, "volume"),
+                                          json_text(record, "guest")),
+                        "which", zones->agent->host.name, "why", json_text(record, "why"));
 }
 
 void

@@ -16,7 +16,7 @@
 #define NET_CONNECT_TCP (1ULL << 1) /* ABI 4 */
 #define SCOPE_SOCKETS_AND_SIGNALS 3 /* ABI 6 */
 
-#define FS_CREATE                                                                                  \
+#define FS_CREATE \
     (LANDLOCK_ACCESS_FS_MAKE_REG | LANDLOCK_ACCESS_FS_MAKE_SOCK | LANDLOCK_ACCESS_FS_REMOVE_FILE)
 
 static long

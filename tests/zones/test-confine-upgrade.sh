@@ -18,7 +18,7 @@ old=$release_build/daemon/botellad
 [[ -x $old ]] || old=$release_build/cli/botellad
 restart() { kill_hard "$1" && start_daemon "$@"; }
 kill_hard spare
-rm "$dir/spare/var/lib/botella/confinement.json" # no release has written it
+rm -f "$dir"/spare/var/lib/botella/{confinement,hardware,protocols}.json # it has seen a new edge
 restart edge "$old"
 
 on_old() { "$release_build/cli/botella" "$@" --root "$dir/edge"; }
@@ -40,7 +40,7 @@ expect 0 "" on spare migrate plain edge
 [[ $(qemu_user edge plain) == 74210 ]] || fail "the old host got a user that it does not know"
 
 echo "# the step of docs/guide/zones.md"
-{ on spare status || true; } | grep -o 'allow\.[^`]*' | sort -u >"$dir/proposal"
+{ on spare status || true; } | grep -oP 'allow\.[^`]*(?=`)' | sort -u >"$dir/proposal"
 cp "$dir/proposal" "$dir/spare/etc/botella/guest-policy.conf"
 lacks_alarm() { on spare list && ! has_alarm spare "$1"; }
 wait_until lacks_alarm "guest-policy.conf of host"

@@ -44,7 +44,7 @@ for owner in 0 "$intranet" 74210; do
     give_disk edge "$owner"
     expect 3 "its disks belong to user $owner" on edge migrate www spare
 done
-policy spare
+policy spare "root = no"
 give_disk edge "$dmz"
 expect 0 "" on edge disk add www 8M
 expect 0 "" on edge migrate www spare
@@ -97,7 +97,7 @@ other=$dir/spare-inner/disks/$(sed -n 's/^uuid = //p' "$folder/../odd/guest.conf
 install -D "$dir/other.iso" "$other/d.img"
 printf 'disk.0.file = d.img\ndisk.0.volume = inner\n' >>"$folder/../odd/guest.conf"
 expect 3 "another zone" on spare start odd --on spare
-expect 3 "zone" on spare disk resize odd 0 2M
+expect 3 "zone" on spare disk grow odd 0 2M
 ! on spare export odd "$dir/odd.ova" >"$dir/said" 2>&1 || fail "it was exported"
 ! on spare backup run odd --to "$dir/iso" >>"$dir/said" 2>&1 || fail "it was backed up"
 [[ $(<"$dir/said") == *"of another zone"*"to another zone"* ]] || fail "$(<"$dir/said")"
@@ -112,16 +112,19 @@ wait_until is_sealed
 
 echo "# Landlock holds where the decision sees nothing wrong"
 ln -s "$dir/spare-inner/inner.iso" "$dir/iso/link.iso"
-policy spare "allow.dmz.path = $dir/iso" "allow.dmz.lun = $dir/raw.lun"
+policy spare "allow.dmz.path = $dir/iso" "allow.dmz.lun = $dir/raw.lun" \
+    "allow.write-path = $dir/out" "allow.qemu-args = -chardev file,id=out,path=$dir/out/{guest}"
 expect 0 "" on edge set odd "cdrom.0.file=$dir/iso/link.iso"
 expect 1 "Permission denied" on edge start odd --on spare
 
 echo "# what is allowed works"
-hardware=()
+mkdir -m 777 "$dir/out"
+hardware=("qemu.args=-chardev file,id=out,path=$dir/out/full")
 [[ ! -e /usr/share/OVMF/OVMF_CODE_4M.fd ]] || hardware+=(firmware=uefi)
 [[ ! -x /usr/bin/swtpm ]] || ! printf '6.6\n%s\n' "$(uname -r)" | sort -VC || hardware+=(tpm=yes)
 expect 0 "" on edge create full memory=128M "disk.0.lun=$dir/raw.lun" "${hardware[@]}"
 expect 0 "" on edge start full --on spare
+[[ -e $dir/out/full ]] || fail "qemu.args had no effect"
 expect 0 "" on edge stop full
 
 echo "# hot-plug"
@@ -164,7 +167,7 @@ echo "# a volume cannot change its zone"
 umount "$dir/spare-late"
 wait "${running["mount-spare-late"]}"
 rm -r "$dir/late.lun" "$dir/spare-late"
-wait_until on spare volume forget late
+wait_until on spare volume forget late --yes
 add_volume late intranet spare
 expect 0 "" on spare create turned --volume late memory=32M
 expect 3 "has changed its zone" on spare start turned --on spare

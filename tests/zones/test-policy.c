@@ -52,12 +52,9 @@ static void
 refusal_names_its_remedy(void **state)
 {
     static const char *const keys[] = {
-        "boot.kernel = /srv/k\n",
-        "cdrom.1.file = \"/srv/a #1.iso\"\n",
-        "disk.3.lun = naa.6001\n",
-        "disk.4.lun = /srv/lun\ndisk.4.readonly = yes\n",
-        "nic.2.network = br9\n",
-        "passthrough = 0000:03:00.0,0000:0A:00.1\n",
+        "boot.kernel = /srv/k\n",      "cdrom.1.file = \"/srv/a #1.iso\"\n",
+        "disk.3.lun = naa.6001\n",     "disk.4.lun = /srv/lun\ndisk.4.readonly = yes\n",
+        "nic.2.network = br9\n",       "passthrough = 0000:03:00.0,0000:0A:00.1\n",
         "qemu.args = -name \"a b\"\n",
     };
     (void)state;
@@ -132,9 +129,15 @@ static void
 mistakes_are_errors(void **state)
 {
     static const char *const texts[] = {
-        "root = maybe",        "root = no\nroot = yes",       "allow = /a",
-        "allow.dmz = /a",      "allow.path = srv",            "allow.lun =",
-        "allow.bridge = a, b", "allow.passthrough = 03:00.0", "allow.live-restore = /a",
+        "root = maybe",
+        "root = no\nroot = yes",
+        "allow = /a",
+        "allow.dmz = /a",
+        "allow.path = srv",
+        "allow.lun =",
+        "allow.bridge = a, b",
+        "allow.passthrough = 03:00.0",
+        "allow.live-restore = /a",
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(texts); i++) {
@@ -147,8 +150,9 @@ static void
 the_owner_of_a_disk_cannot_choose_the_user(void **state)
 {
     const uid_t own = qemu_user_of_zone("dmz"), other = qemu_user_of_zone("lan");
-    const uid_t owners[] = { 0, 1000, other, GUEST_OWNER_MIXED, QEMU_USER_ID, own,
-                             GUEST_OWNER_NONE };
+    const uid_t owners[] = {
+        0, 1000, other, GUEST_OWNER_MIXED, QEMU_USER_ID, own, GUEST_OWNER_NONE
+    };
     (void)state;
     assert_int_equal(qemu_user_of_zone("123456789"), 2100430723); /* stored on volumes */
     assert_int_equal(load("root = yes"), 0);
