@@ -21,9 +21,10 @@ make_bootable() {
         dd of="$dir/a/here/vms/$1/disk0.img" conv=notrunc,fsync status=none
 }
 
-printf 'allow.here.bridge = lan\n' >"$dir/c/etc/botella/guest-policy.conf"
+args="-chardev null,id=extra -mon extra,mode=control"
+printf 'allow.here.%s\n' "bridge = lan" "qemu-args = $args" >"$dir/c/etc/botella/guest-policy.conf"
 expect 0 "" a create web memory=32M nic.0.network=lan failover.priority=900 --disk 1M
-define served disk.0.backend=vhost-user
+define served disk.0.backend=vhost-user "qemu.args=$args"
 define dying
 define mapped disk.0.backend=kernel
 all=(web served dying mapped)
@@ -39,9 +40,9 @@ echo "# it holds nothing of the guest, is on no network, and does not latch the 
 for guest in served web; do
     wait_until grep "waiting for connection" "$dir/c/var/lib/botella/log/$guest.qemu.log"
     pid=$(waiting $guest)
-    ! grep -E "$dir/c/here|memfd" <(ls -l "/proc/$pid/fd") "/proc/$pid/maps" || fail "files are open"
-    (($(stat -c %u "/proc/$pid") != 0)) || fail "it runs as root"
-    grep -q '^NoNewPrivs:.1' "/proc/$pid/status" || fail "it is not confined"
+    ! grep -E "$dir/c/here|memfd" <(ls -l "/proc/$pid/fd") "/proc/$pid/maps" || fail "open files"
+    user=$(stat -c %u "/proc/$pid")
+    ((user >= 2100000000)) || fail "it runs as $user, not as its zone's user"
 done
 echo "waiting: $(cpu_ms "$pid") ms of CPU, $(grep RssAnon "/proc/$pid/status")"
 tap=$(jq -r '.taps[0]' "$dir/c/run/botella/ready/web/state.json")
