@@ -25,8 +25,8 @@ struct start {
     struct pace_item pace; /* has the guest's name and the target */
     const char *volume;
     char from[RESCUE_NAME_MAX]; /* the failed host; empty: not known */
-    bool unread;   /* its run record has not shown yet that it needs a host */
-    bool scanning; /* its folder is being read meanwhile */
+    bool unread;                /* its run record has not shown yet that it needs a host */
+    bool scanning;              /* its folder is being read meanwhile */
 };
 
 /* --- a start on this host --------------------------------------------------------------------- */

@@ -62,6 +62,7 @@ expect 0 "prestart memory is used up" a failover plan
 
 echo "# none outlives botellad's stop, or its restart after a crash"
 pid=$(waiting web)
+# shellcheck disable=SC2154 # tests/cli/common.sh sets it
 kill "${running[c]}"
 wait "${running[c]}"
 is_gone "$pid" || fail "a QEMU is left after a stop"
