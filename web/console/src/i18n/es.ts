@@ -543,6 +543,8 @@ export const es = {
   '{name} was created': 'Se ha creado {name}',
   '{name} was uploaded': 'Se ha subido {name}',
   '{part} of {total}': '{part} de {total}',
+  '{size} of memory that it has never used will be allocated on both hosts.':
+    'Se asignarán en ambos hosts {size} de memoria que nunca ha usado.',
   '{size}; the host uses {used} for it': '{size}; el host le dedica {used}',
   '{time} left': 'Quedan {time}',
 };

@@ -43,6 +43,13 @@ function ForecastCard({ forecast }: { forecast: Forecast }) {
           ],
         ]}
       />
+      {!!forecast.allocates_bytes && (
+        <Notice color="yellow">
+          {t('{size} of memory that it has never used will be allocated on both hosts.', {
+            size: bytes(forecast.allocates_bytes),
+          })}
+        </Notice>
+      )}
       {!forecast.converges && (
         <Notice color="yellow">
           {t(
