@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
+#include <sys/wait.h>
 
 #define POLL_MS 500
 #define EXIT_MS 1000 /* for a killed process to exit */
@@ -339,7 +340,8 @@ explain_loss(struct run *run)
         run->error = -ECANCELED;
         snprintf(run->message, sizeof run->message, "%s", run->cancelled ? "cancelled" : STOPPING);
     } else if (run->status || !run->message[0]) {
-        snprintf(run->message, sizeof run->message, "%s exited unexpectedly: %s", name,
+        snprintf(run->message, sizeof run->message, "%s exited unexpectedly: %s%s", name,
+                 WIFSIGNALED(run->status) ? "killed by " : "",
                  process_status_text(run->status, text, sizeof text));
     }
 }

@@ -95,6 +95,7 @@ is_due(const struct waiter *waiter, const struct entry **ret_failed)
     *ret_failed = NULL;
     for (const struct entry *entry = TAILQ_FIRST(&writer.entries); entry;
          entry = TAILQ_NEXT(entry, link)) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): it does not follow TAILQ_REMOVE */
         if (entry->change.kind == WRITER_UNSYNCED && !unsynced_seen) {
             unsynced_seen = true;
             if (entry->first <= waiter->mark &&
@@ -302,26 +303,26 @@ on_tick(void *data)
 
 /* Returns false if it is too late for that. */
 static bool
-supersede(struct entry *entry, struct change change)
+supersede(struct entry *entry, const struct change *change)
 {
     SCOPED_LOCK(&writer.mutex);
     if (entry->started)
         return false;
     free(entry->change.text);
-    entry->change = change;
+    entry->change = *change;
     entry->failure = 0;
     return true;
 }
 
 static struct entry *
-add_entry(const char *path, struct change change)
+add_entry(const char *path, const struct change *change)
 {
     size_t size = strlen(path) + 1;
-    bool is_full = change.kind == WRITER_UNSYNCED && writer.count >= QUEUE_MAX;
+    bool is_full = change->kind == WRITER_UNSYNCED && writer.count >= QUEUE_MAX;
     struct entry *entry = is_full ? NULL : calloc(1, sizeof *entry + size);
     if (!entry)
         return NULL;
-    entry->change = change;
+    entry->change = *change;
     entry->first = writer.mark + 1;
     memcpy(entry->path, path, size);
     TAILQ_INSERT_TAIL(&writer.entries, entry, link);
@@ -329,13 +330,16 @@ add_entry(const char *path, struct change change)
     return entry;
 }
 
-/* Takes over the text. */
+/* Adds a copy of 'text' to 'change'. */
 static int
-enqueue(const char *path, struct change change)
+enqueue(const char *path, struct change change, const char *text)
 {
+    change.text = text ? strdup(text) : NULL;
+    if (text && !change.text)
+        return note_outcome(path, &change, -ENOMEM);
     struct entry *entry = change.limit ? NULL : newest_of(path);
-    if (is_open && (!entry || !supersede(entry, change)))
-        entry = add_entry(path, change);
+    if (is_open && (!entry || !supersede(entry, &change)))
+        entry = add_entry(path, &change);
     if (!entry) {
         int error = note_outcome(path, &change, is_open ? -ENOBUFS : apply(path, &change));
         free(change.text);
@@ -344,7 +348,7 @@ enqueue(const char *path, struct change change)
     writer.mark++;
     if (change.kind == WRITER_PROMISED)
         entry->last = writer.mark;
-    if (!entry->submitted)
+    if (!entry->submitted) /* NOLINT(clang-analyzer-unix.Malloc): the entry owns the text */
         submit(entry);
     start_ticking();
     return 0;
@@ -353,21 +357,21 @@ enqueue(const char *path, struct change change)
 int
 writer_replace(const char *path, const char *text, mode_t mode, enum writer_class kind)
 {
-    const struct change change = { kind, text ? strdup(text) : NULL, mode };
-    return change.text ? enqueue(path, change) : note_outcome(path, &change, -ENOMEM);
+    const struct change change = { kind, .mode = mode };
+    return text ? enqueue(path, change, text) : note_outcome(path, &change, -ENOMEM);
 }
 
 int
 writer_remove(const char *path, enum writer_class kind)
 {
-    return enqueue(path, (struct change){ .kind = kind });
+    return enqueue(path, (struct change){ .kind = kind }, NULL);
 }
 
 int
 writer_append(const char *path, const char *line, off_t limit)
 {
-    const struct change change = { WRITER_UNSYNCED, line ? strdup(line) : NULL, .limit = limit };
-    return change.text ? enqueue(path, change) : note_outcome(path, &change, -ENOMEM);
+    const struct change change = { WRITER_UNSYNCED, .limit = limit };
+    return line ? enqueue(path, change, line) : note_outcome(path, &change, -ENOMEM);
 }
 
 int

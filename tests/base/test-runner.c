@@ -219,7 +219,7 @@ process_ends_in_any_way(void **state)
     } cases[] = {
         { "x", SCRIPT "say '\"result\":{\"value\":7}'", 0, "" },
         { "x", SCRIPT "say '\"result\":{\"value\":7}'; exec sleep 100", 0, "" },
-        { "x", SCRIPT "kill -9 $$", BOT_EUNKNOWN, "botella-convert exited unexpectedly: signal 9" },
+        { "x", SCRIPT "kill -9 $$", BOT_EUNKNOWN, "exited unexpectedly: killed by signal 9" },
         { "x", SCRIPT "read -r <&3 & exit 3", BOT_EUNKNOWN, "status 3" },
         { "x", "#!/missing\n", -ENOENT, "cannot start botella-convert" },
         { NULL, "#!/bin/sh\ncat <&3 >&4", 0, "" },
