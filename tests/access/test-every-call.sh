@@ -41,7 +41,7 @@ check() {
         ($call == "session.login" or
             ($needed <= $rank and any($reaches / " " | .[]; . == $reach))) as $allowed |
         select($allowed ==
-            ($message | startswith(if $rank < 0 then "not logged in" else "permission denied: " end))
+            ($message | startswith(if $rank < 0 then "not logged in" else "permission denied:" end))
             or ($reaches == "any" and any(.result | .. | objects | .guest, .name; . == "near"))) |
         "\($call): allowed should be \($allowed): \($message)")' last.out)" "" "$1"
 }
