@@ -92,11 +92,11 @@ open_foreign_folder(const struct owning *owning, unsigned n)
     int error = guest_disk_path(owning->directory, &owning->conf, n, path, sizeof path);
     if (error)
         return error;
-    char *end = path + strlen(path) - strlen(owning->conf.disks[n].file) - 1;
-    char *inside = end - strlen(owning->conf.uuid) - strlen(GUEST_DISKS_FOLDER "/");
-    *end = inside[-1] = '\0';
+    path[strlen(path) - strlen(owning->conf.disks[n].file) - 1] = '\0';
+    char *slash = memrchr(path, '/', (size_t)(strrchr(path, '/') - path));
+    *slash = '\0';
     CLEANUP_CLOSE int volume = file_rights_open_folder(path);
-    return volume < 0 ? volume : file_rights_open(volume, inside);
+    return volume < 0 ? volume : file_rights_open(volume, slash + 1);
 }
 
 /* The target of a link is not given away, and may belong to the shared user. */

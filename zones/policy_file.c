@@ -6,7 +6,6 @@
 #include "base/text.h"
 
 #include <errno.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -15,16 +14,6 @@
 static const char *const kinds[POLICY_KINDS] = {
     "path",        "write-path", "lun",          "readonly-lun", "bridge",
     "passthrough", "qemu-args",  "live-restore", "volume",
-};
-
-static const struct {
-    const char *key;
-    size_t offset;
-} choices[] = {
-    { "restrict", offsetof(struct policy, restricted) },
-    { "root", offsetof(struct policy, root) },
-    { "shared-user", offsetof(struct policy, shared_user) },
-    { "landlock", offsetof(struct policy, landlock) },
 };
 
 const char *
@@ -36,6 +25,15 @@ policy_kind_name(enum policy_kind kind)
 static const char *
 read_choice(const struct conf *conf, const struct conf_entry *entry, struct policy *policy)
 {
+    const struct {
+        const char *key;
+        enum policy_choice *value;
+    } choices[] = {
+        { "restrict", &policy->restricted },
+        { "root", &policy->root },
+        { "shared-user", &policy->shared_user },
+        { "landlock", &policy->landlock },
+    };
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
         bool yes;
         if (strcmp(entry->key, choices[i].key) != 0)
@@ -44,8 +42,7 @@ read_choice(const struct conf *conf, const struct conf_entry *entry, struct poli
             return "it is given twice";
         if (text_bool(entry->value, &yes))
             return "it must be yes or no";
-        const enum policy_choice choice = yes ? POLICY_YES : POLICY_NO;
-        memcpy((char *)policy + choices[i].offset, &choice, sizeof choice);
+        *choices[i].value = yes ? POLICY_YES : POLICY_NO;
         return NULL;
     }
     return "unknown key; see guest-policy.conf(5)";

@@ -105,7 +105,7 @@ expect 3 "zone" on spare disk grow odd 0 2M
 sed -i '/^disk/d' "$folder/../odd/guest.conf"
 
 echo "# a remount does not open the volume"
-is_sealed() { findmnt -no OPTIONS "$dir/spare-outer" | grep -q 'nosuid,nodev.*nosymfollow'; }
+is_sealed() { [[ $(findmnt -no OPTIONS "$dir/spare-outer") == *nosuid,nodev*nosymfollow* ]]; }
 is_sealed || fail "the volume follows links"
 "$builddir/mount.botella" "$dir/outer.lun" "$dir/spare-outer" -o remount,nosymfollow,dev
 wait_until is_sealed
