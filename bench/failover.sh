@@ -7,7 +7,8 @@
 #   fence    from there until nothing of it lands any more     run      from there to the new QEMU's CPUs running
 #
 # QEMU finds the guest's kernel on its own host: a guest that boots from its disk reads nothing of the LUN before its CPUs run either.
-# After each kill the dead host is switched on again, mounts, and is released from quarantine.
+# After each kill the dead host is switched on again, mounts, and is released from quarantine.  The guest is started there again,
+# so that each failover goes to the standby's prestarted QEMU.
 
 export LAB_DIR=/run/botella-bench LAB_DATA=$BENCH_DATA/botella-bench-lab LAB_BUILD=$BENCH_BUILD LAB_QUIET=yes
 failover_guest=web failover_volume=/vmfs/fast
@@ -89,9 +90,15 @@ failover_running() {
     [[ -n $running_ns ]]
 }
 
+# failover_is_prestarted HOST: whether the standby has a QEMU for each of its guests.
+failover_is_prestarted() {
+    [[ $(lab_on "$1" botella failover plan "$1" --json | jq -c '[.hosts[].guests[].prestarted] | unique') == '[true]' ]]
+}
+
 failover_kill() {
     local round=$1 host
     victim=$failover_on
+    lab_wait 60 "a prestarted QEMU" failover_is_prestarted "$victim" || failover_failed "no QEMU is prestarted"
     cut_ns=$(failover_now)
     node_cut "$victim" all down
     node_kill "$victim"
@@ -108,6 +115,10 @@ failover_kill() {
     failover_mount "$victim"
     lab_wait 30 "the hosts to see each other" cluster_is_whole "${failover_hosts[@]}"
     lab_on "$failover_on" botella host release "$victim" >"$work/release.log"
+    lab_on "$failover_on" botella stop $failover_guest >>"$work/start.log"
+    lab_on "$victim" botella start $failover_guest --on "$victim" >>"$work/start.log"
+    failover_on=$victim
+    failover_records 60
 }
 
 bench_failover() {
@@ -127,6 +138,8 @@ bench_failover() {
 
 show_failover() {
     jq -r '"Profile \(.profile), \(.kills) kills: milliseconds, median and worst",
-        (.phases | to_entries[] | "  \(.key | sub("_ms"; "") | . + "          " | .[:8]) \(.value.median | round)  \(.value.worst | round)")' \
+        (.phases | to_entries[] | "  \(.key | sub("_ms"; "") | . + "          " | .[:8]) \(.value.median | round)  \(.value.worst | round)"),
+        "Kill to running CPUs, one guest, \(.profile): \(.phases.total_ms.median | round) ms" +
+            " (target \({fast: 1500, safe: 3500}[.profile] // "none"))"' \
         "$work/failover.json"
 }

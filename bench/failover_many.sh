@@ -5,6 +5,7 @@
 #
 #   one       the cluster has a single guest
 #   running   64 guests run on 8 hosts and write records
+#   cold      the same once without prestarted QEMUs, if a host with guests is left for it
 #   defined   the same, and 640 guests are defined
 #   bare      as many QEMUs as a host has guests are started at once by a shell, under that load
 #
@@ -96,7 +97,9 @@ many_kill() {
     lab_wait 60 "a complete failover plan" many_is_ready || failover_failed "no failover plan"
     mapfile -t guests < <(many_running "$victim" | cut -d ' ' -f 1)
     ((${#guests[@]})) || failover_failed "$victim has no guests: use more hosts or fewer kills"
-    for guest in "${guests[@]}"; do rm -f "$(many_console "$guest" "$many_standby")"; done
+    for guest in "${guests[@]}"; do : >"$(many_console "$guest" "$many_standby")"; done
+    [[ $1 == cold ]] || lab_wait 120 "prestarted QEMUs" failover_is_prestarted "$victim" ||
+        failover_failed "not all guests of $victim have a prestarted QEMU"
     say "failover: $1, kill $2: $victim with ${#guests[@]} guests"
     cut_ns=$(failover_now)
     node_cut "$victim" all down
@@ -109,7 +112,8 @@ many_kill() {
             map(select(.host == $victim and (.times.recovered // 0) > $cut)) | last // {}
             | {recovered_ms: (((.times.recovered // $cut) - $cut) / 1e6),
                ordered_ms: ((([.guests[]?.start // empty] | min // $cut) - $cut) / 1e6)}' |
-        jq -cs add - "$work/times.json" >"$work/figures.json"
+        jq -cs 'add | .restart_ms = .last_ms - .recovered_ms' - "$work/times.json" \
+            >"$work/figures.json"
     say "failover: $(<"$work/figures.json")"
     result failover_many "$1" botella "$2" "$(<"$work/figures.json")"
     node_cut "$victim" all up
@@ -171,11 +175,22 @@ many_loaded() {
     done
 }
 
+many_cold() {
+    ((many_hosts - 1 > 2 * many_kills)) || return 0
+    many_botella host capacity "$many_standby" --prestart off >>"$work/start.log"
+    many_settle
+    sleep 15 # the standby ends its QEMUs only when the last failover is over
+    many_next_victim
+    many_kill cold 1
+    many_botella host capacity "$many_standby" --prestart auto >>"$work/start.log"
+}
+
 bench_failover_many() {
     many_setup
     many_one
     many_boot
     many_loaded running
+    many_cold
     say "failover: defining $many_defined guests"
     many_deploy idle $((many_defined - many_guests - 1))
     many_loaded defined
@@ -186,8 +201,10 @@ bench_failover_many() {
         | def figure($case; $key): [$all[] | select(.what == $case)[$key]] | median;
           figure("one"; "first_ms") as $one | figure("bare"; "last_ms") as $bare
         | {profile: $profile, hosts: $hosts, guests: $guests, defined: $defined, one_ms: $one,
-           bare_ms: $bare, first_limit_ms: ($one * 1.15), last_limit_ms: ($one * 1.15 + $bare),
-           cases: (["running", "defined"] | map({case: ., first_ms: figure(.; "first_ms"),
+           bare_ms: $bare, first_limit_ms: ($one * 1.15), last_limit_ms: ($one * 1.15),
+           cases: (["running", "defined", "cold"] | map(select(IN($all[].what)) | {case: .,
+               first_ms: figure(.; "first_ms"), restart_ms: figure(.; "restart_ms"),
+               guests: figure(.; "guests"), last_ratio: (figure(.; "last_ms") / $one),
                last_ms: figure(.; "last_ms"), ratio: (figure(.; "first_ms") / $one)})),
            all: $all}' "$work/results" >"$work/failover_many.json"
     lab_down
@@ -197,10 +214,13 @@ bench_failover_many() {
 
 show_failover_many() {
     jq -r '"Profile \(.profile), \(.hosts) hosts, \(.guests) guests running, then \(.defined)" +
-            " defined: median ms from the kill",
-        "  one guest \(.one_ms | round); bare QEMUs for one host \(.bare_ms | round)",
-        (.cases[] | "  \(.case)   first \(.first_ms | round) (\(.ratio * 100 | round / 100) times" +
-            " one guest)   last \(.last_ms | round)"),
-        "  target    first \(.first_limit_ms | round)   last \(.last_limit_ms | round)"' \
+            " defined: medians",
+        "Kill to running CPUs, one guest: \(.one_ms | round) ms",
+        "End of recovery to the CPUs of the last guest (target 500 ms):",
+        (.cases[] | "  \(.case): \(.restart_ms | round) ms for \(.guests) guests"),
+        "  bare QEMUs: \(.bare_ms | round) ms",
+        "Kill to the last guest (target 1.15 times one guest: \(.last_limit_ms | round) ms):",
+        (.cases[] | "  \(.case): \(.last_ms | round) ms, \(.last_ratio * 100 | round / 100) times" +
+            " one guest; the first after \(.first_ms | round) ms")' \
         "$work/failover_many.json"
 }
