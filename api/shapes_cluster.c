@@ -246,7 +246,7 @@ const struct api_shape shape_status = TYPE("Status",
     OPT("manager", "this host manages all zones", BOOLEAN),
     KEY("hosts", "the hosts", ARRAY(&shape_host)),
     KEY("alarms", "texts of the alarms", ARRAY(STRING)),
-    KEY("alarm_details", "the alarms, in the same order", ARRAY(OBJECT(
+    OPT("alarm_details", "the alarms, in the same order", ARRAY(OBJECT(
         OPT("id", "its id", STRING),
         INCLUDE(shape_alarm_details)))),
     KEY("guests", "the first 500 guests", ARRAY(&shape_guest)),

@@ -125,9 +125,9 @@ const struct api_verb api_guest_verbs[] = {
         .result = OBJECT(
             KEY("removed", "the files that were removed", ARRAY(STRING)),
             KEY("left", "the files that were kept", ARRAY(STRING)),
-            KEY("notes", "remarks", ARRAY(STRING)),
-            KEY("purged", "it was deleted permanently", BOOLEAN),
-            KEY("bin", "its id in the recycle bin", NULLABLE(STRING)),
+            OPT("notes", "remarks", ARRAY(STRING)),
+            OPT("purged", "it was deleted permanently", BOOLEAN),
+            OPT("bin", "its id in the recycle bin", NULLABLE(STRING)),
             KEY("host", "the host that did the work", STRING)),
     },
     {
