@@ -364,11 +364,14 @@ fits(const struct guest *holder, const struct guest *guest)
 static int
 take(struct guest *guest, struct guest *holder)
 {
+    char path[GUEST_PATH_SIZE * 2];
+    struct stat log;
     guest_unwatch_process(holder);
     guest->process = holder->process;
     guest->group = holder->group;
     guest->grouped = holder->grouped;
-    guest->log_offset = holder->log_offset;
+    /* Its message that it waits must not be quoted as the cause of a later crash. */
+    guest->log_offset = stat(log_path(guest, 1, path), &log) ? holder->log_offset : log.st_size;
     memcpy(guest->taps, holder->taps, sizeof guest->taps);
     guest->prepared = guest->launch.warm = true;
     holder->process = (struct process)PROCESS_NONE;

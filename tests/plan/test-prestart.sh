@@ -73,6 +73,9 @@ kill_hard c
 start_host c
 is_gone "$pid" || fail "a QEMU is left after a crash"
 same 16777216 .prestart.budget_bytes c host capacity gamma
+wait_until has_ready web
+expect 0 "" c host capacity gamma --prestart off
+wait_until test ! -e "$dir/c/run/botella/ready/web"
 expect 0 "" c host capacity gamma --prestart auto
 
 echo "# one that dies or is out of date is replaced"
