@@ -123,10 +123,9 @@ call(struct rehearsal *rehearsal, const char *verb, const char *key, json_t *arg
 static int
 write_journal(const struct rehearsal *rehearsal)
 {
-    json_t *journal = json_pack("{s:O, s:b}", "trials", rehearsal->trials, "was_spare",
-                                rehearsal->was_spare);
+    json_auto_t *journal = json_pack("{s:O, s:b}", "trials", rehearsal->trials, "was_spare",
+                                     rehearsal->was_spare);
     CLEANUP_FREE char *text = json_dumps(journal, 0);
-    json_decref(journal);
     return writer_replace(rehearsal->journal, text, 0600, WRITER_PROMISED);
 }
 
@@ -153,25 +152,19 @@ on_confined(void *arg, int error)
 }
 
 static void
-note_clone(struct rehearsal *rehearsal, json_t *trial)
-{
-    json_t *clone = inventory_subject(inventory_table(rehearsal->guests->agent->inventory),
-                                      json_text(trial, "volume"), json_text(trial, "clone"));
-    json_object_set(trial, "clone_uuid", json_object_get(clone, "guest_uuid"));
-    json_decref(clone);
-    write_journal(rehearsal);
-}
-
-static void
 on_cloned(void *data, const struct rpc_answer *answer)
 {
     struct rehearsal *rehearsal = data;
     json_t *trial = end_call(rehearsal);
     if (!trial)
         return;
-    if (!answer->error)
-        note_clone(rehearsal, trial);
     struct guests *guests = rehearsal->guests;
+    if (!answer->error) {
+        json_auto_t *own = inventory_subject(inventory_table(guests->agent->inventory),
+                                             json_text(trial, "volume"), json_text(trial, "clone"));
+        json_object_set(trial, "clone_uuid", json_object_get(own, "guest_uuid"));
+        write_journal(rehearsal);
+    }
     const struct volume *volume = volumes_find(guests->agent->volumes, json_text(trial, "volume"));
     struct confining *confining = volume && !answer->error ? calloc(1, sizeof *confining) : NULL;
     if (confining) {
@@ -202,14 +195,13 @@ follow_guest(const struct rehearsal *rehearsal, json_t *trial)
 static void
 on_journaled(void *arg, int error, const char *why)
 {
-    json_t *trial = present(arg);
+    json_t *clone = json_object_get(present(arg), "clone");
     (void)why;
     if (!error) {
-        call(arg, "snapshot.clone", "guest", json_pack("{s:s}", "to", json_text(trial, "clone")),
-             on_cloned);
+        call(arg, "snapshot.clone", "guest", json_pack("{s:O}", "to", clone), on_cloned);
         return;
     }
-    json_object_del(trial, "exists");
+    json_object_del(present(arg), "exists");
     conclude(arg, "failed", bot_strerror(error));
     advance(arg);
 }
@@ -218,18 +210,16 @@ static void
 begin_clone(struct rehearsal *rehearsal, json_t *trial)
 {
     uint64_t mark = writer_mark();
-    if (!follow_guest(rehearsal, trial)) {
-        conclude(rehearsal, "failed", "it no longer exists");
-    } else if (!volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
-        conclude(rehearsal, "failed", "its volume is not mounted on this host");
+    bool gone = !follow_guest(rehearsal, trial);
+    if (gone || !volumes_find(rehearsal->guests->agent->volumes, json_text(trial, "volume"))) {
+        conclude(rehearsal, "failed",
+                 gone ? "it no longer exists" : "its volume is not mounted on this host");
+        advance(rehearsal);
     } else if (json_object_set_new(trial, "exists", json_true()) || write_journal(rehearsal)) {
         on_journaled(rehearsal, -ENOMEM, NULL);
-        return;
     } else {
         writer_wait(mark, writer_mark(), on_journaled, rehearsal);
-        return;
     }
-    advance(rehearsal);
 }
 
 static void
