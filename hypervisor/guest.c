@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "hypervisor/guest_confine.h"
 #include "hypervisor/guest_restore.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/host/logs.h"
 
 #include <assert.h>
@@ -543,8 +544,10 @@ const char *
 guest_console_log_path(const struct guest *guest, char *to, size_t size)
 {
     const struct guest_look *look = guest_is_down(guest) ? guest_host_looked(guest->host, guest->volume, guest->name) : NULL;
-    if (look && !look->error && !look->conf_error)
-        return logs_console_path(guest->host->log_directory, guest->name, look->conf.uuid, to, size);
+    const char *uuid = look && !look->error && !look->conf_error ? look->conf.uuid : "";
+    char zone[GUEST_NAME_SIZE];
+    if (look)
+        return logs_console_path(guest->host->log_directory, guest->name, uuid, guest_paths_zone(guest->volume, zone), to, size);
     snprintf(to, size, "%s/%s.console.log", guest->host->log_directory, guest->name);
     return to;
 }

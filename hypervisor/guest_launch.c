@@ -16,6 +16,7 @@
 #include "hypervisor/guest_export.h"
 #include "hypervisor/guest_nic.h"
 #include "hypervisor/guest_prestart.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/host/landlock.h"
 #include "hypervisor/host/logs.h"
@@ -249,7 +250,8 @@ static int
 open_logs(struct guest *guest, struct start *start)
 {
     char path[GUEST_PATH_SIZE * 2];
-    int error = logs_claim(guest->host->log_directory, guest->name, guest->resolved->conf.uuid);
+    char zone[GUEST_NAME_SIZE];
+    int error = logs_claim(guest->host->log_directory, guest->name, guest->resolved->conf.uuid, guest_paths_zone(guest->volume, zone));
     if (error)
         log_warn("guest %s: its logs may include those of an earlier guest of that name: %s", guest->name, bot_strerror(error));
     start->place.console_log_fd = open_log(guest_console_log_path(guest, path, sizeof path));

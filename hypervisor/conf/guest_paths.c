@@ -43,6 +43,18 @@ guest_paths_set_volume(const char *mountpoint, const char *label, const char *zo
     return 0;
 }
 
+const char *
+guest_paths_zone(const char *mountpoint, char to[GUEST_NAME_SIZE])
+{
+    *to = '\0';
+    pthread_mutex_lock(&mutex);
+    for (const struct mounted *mount = mounts; mount; mount = mount->next)
+        if (strcmp(mount->mountpoint, mountpoint) == 0)
+            memcpy(to, mount->zone, GUEST_NAME_SIZE);
+    pthread_mutex_unlock(&mutex);
+    return to;
+}
+
 static bool
 is_of_other_zone(const struct mounted *target, const char *folder)
 {

@@ -14,6 +14,8 @@
 /* Notes that the volume 'label' is mounted at 'mountpoint'; a 'label' of NULL: nothing is mounted
  * there any more.  Returns 0 or -ENOMEM. */
 int guest_paths_set_volume(const char *mountpoint, const char *label, const char *zone);
+/* Writes the zone of that volume, which is empty if it has none.  Returns 'to'. */
+const char *guest_paths_zone(const char *mountpoint, char to[GUEST_NAME_SIZE]);
 
 /* Writes the path of disk 'n' of the guest in 'folder' into 'to'.  Returns 0, -ENODEV (its volume
  * is not mounted), BOT_EZONE (it is of another zone), -ENOTBLK (it is a LUN) or -ENAMETOOLONG;

@@ -13,9 +13,9 @@
 #define UUIDS ".uuids"
 #define NAMES ".names"
 #define FORMER "former"
-#define WORD_SIZE 64
-#define STEM_SIZE 80 /* a path without its suffix */
-#define PATH_SIZE 128
+#define WORD_SIZE 112
+#define STEM_SIZE 128 /* a path without its suffix */
+#define PATH_SIZE 160
 
 static const char *const suffixes[] = {
     "console.log", "qemu.log", "qemu.log.1.gz", "qemu.log.2.gz", "qemu.log.3.gz", "qemu.log.4.gz",
@@ -78,16 +78,26 @@ locate(int folder, const char *uuid, char stem[STEM_SIZE])
     return known;
 }
 
-int
-logs_claim(const char *folder, const char *name, const char *uuid)
+/* Any host of a zone can give its guest the UUID of another zone's. */
+static void
+make_id(const char *uuid, const char *zone, char id[WORD_SIZE])
 {
-    char id[37], owner[WORD_SIZE], stem[STEM_SIZE];
+    snprintf(id, WORD_SIZE, "%.36s", uuid);
+    text_lower(id);
+    size_t length = strlen(id);
+    if (*zone)
+        snprintf(id + length, WORD_SIZE - length, "@%.63s", text_check_name(zone) ? "@" : zone);
+}
+
+int
+logs_claim(const char *folder, const char *name, const char *uuid, const char *zone)
+{
+    char id[WORD_SIZE], owner[WORD_SIZE], stem[STEM_SIZE];
     CLEANUP_CLOSE int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return -errno;
-    text_copy(id, uuid);
-    text_lower(id);
-    if (!*id || strcmp(get(fd, UUIDS, name, owner), id) == 0)
+    make_id(uuid, zone, id);
+    if (!*uuid || strcmp(get(fd, UUIDS, name, owner), id) == 0)
         return 0;
     bool known = locate(fd, id, stem);
     int error = *owner || known ? set_aside(fd, name, *owner ? owner : name) : 0;
@@ -101,13 +111,14 @@ logs_claim(const char *folder, const char *name, const char *uuid)
 }
 
 const char *
-logs_console_path(const char *folder, const char *name, const char *uuid, char *to, size_t size)
+logs_console_path(const char *folder, const char *name, const char *uuid, const char *zone,
+                  char *to, size_t size)
 {
-    char id[37], owner[WORD_SIZE], stem[STEM_SIZE];
+    char id[WORD_SIZE], owner[WORD_SIZE], stem[STEM_SIZE];
     CLEANUP_CLOSE int fd = open(folder, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    text_copy(id, uuid);
-    text_lower(id);
-    bool by_uuid = fd >= 0 && *id && (locate(fd, id, stem) || *get(fd, UUIDS, name, owner));
+    make_id(uuid, zone, id);
+    bool known = locate(fd, id, stem), owned = *get(fd, UUIDS, name, owner);
+    bool by_uuid = *uuid ? known || owned : owned && strcmp(strchrnul(owner, '@'), id) != 0;
     snprintf(to, size, "%s/%s.console.log", folder, by_uuid ? stem : name);
     return to;
 }

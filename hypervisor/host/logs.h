@@ -6,6 +6,7 @@
  *      former/UUID.console.log, ...        of a guest whose name another one has taken
  *      .uuids/NAME, .names/UUID            links that hold the owner of a name, and the reverse
  *
+ * In a zone, UUID stands for UUID@ZONE.
  * Logs without an owner are from an older version, and go to the next guest of their name.
  */
 #ifndef BOTELLA_HYPERVISOR_HOST_LOGS_H
@@ -16,10 +17,12 @@
 #include <stddef.h>
 
 /* Makes NAME.*.log in 'folder' the logs of 'uuid'.  Returns 0 or a negative errno. */
-int logs_claim(const char *folder, const char *name, const char *uuid) BOT_CHECK_RESULT;
-/* Writes where the console log of a stopped guest is, and changes nothing.  Returns 'to'. */
-const char *logs_console_path(const char *folder, const char *name, const char *uuid, char *to,
-                              size_t size);
+int logs_claim(const char *folder, const char *name, const char *uuid,
+               const char *zone) BOT_CHECK_RESULT;
+/* Writes where the console log of a stopped guest is, and changes nothing.  With an empty 'uuid',
+ * its name counts within its zone.  Returns 'to'. */
+const char *logs_console_path(const char *folder, const char *name, const char *uuid,
+                              const char *zone, char *to, size_t size);
 /* Deletes the logs called 'name'. */
 void logs_remove(const char *folder, const char *name);
 
