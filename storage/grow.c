@@ -2,6 +2,7 @@
 /* volume.grow: a mounted volume grows to the size of its LUN. */
 #include "storage/calls.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/table.h"
 #include "storage/describe.h"
@@ -36,14 +37,14 @@ step(struct storage_op *op, const json_t *volume, bool dry_run, json_int_t size_
 static json_t *
 finish(struct storage_op *op, const json_t *volume, json_t *growth)
 {
-    uint64_t deadline_ms = clock_now_ms() + GROW_MS;
+    uint64_t deadline_ms = array_time_ms() + GROW_MS;
     char hosts[HOSTS_SIZE] = "", told[HOSTS_SIZE] = "";
     while (growth && !storage_flag(growth, "finished")) {
         json_t *next = NULL;
         if (strcmp(storage_describe_awaited(growth, hosts, sizeof hosts), told))
             storage_warn(op, "waiting until these hosts know the new size: %s", hosts);
         memcpy(told, hosts, sizeof told);
-        if (clock_now_ms() >= deadline_ms || storage_sleep(op, POLL_MS))
+        if (array_time_ms() >= deadline_ms || storage_sleep(op, POLL_MS))
             storage_fail(op, -ETIMEDOUT,
                          "the new space of volume %s cannot be used until these hosts detect the "
                          "new size or unmount the volume: %s. See their logs",

@@ -675,7 +675,8 @@ usage(void)
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --help, --version\nOptions: ro, rejoin, range-locks, local-locks, fg, debug, data-threads=N,\n"
          "         zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE,\n"
-         "         suspend=TIME, timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, noexec, sync, dirsync, remount");
+         "         suspend=TIME, timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC,\n"
+         "         nosuid, nodev, nosymfollow, noexec, sync, dirsync, remount");
 }
 
 int
