@@ -13,9 +13,8 @@
 #include <sys/queue.h>
 
 #define TICK_MS 1000
-#define QUEUE_MAX                                                                   \
-    16384 /* then unsynced writes are refused; of the others a path has at most two \
-           */
+/* Beyond this, unsynced writes are refused.  Of the others, a path has at most two. */
+#define QUEUE_MAX 16384
 
 struct change {
     enum writer_class kind;

@@ -674,9 +674,8 @@ usage(void)
          "  -n, -t TYPE, -N NAMESPACE  accepted from mount(8), without effect\n"
          "  --resume=NUMBERS  internal: passed by the supervisor (botella-keeper) to a restarted daemon\n"
          "  --help, --version\nOptions: ro, rejoin, range-locks, local-locks, fg, debug, data-threads=N,\n"
-         "         zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE,\n"
-         "         suspend=TIME, timeout=MS, initiator=IQN, secret-file=PATH, debug-filter=SPEC,\n"
-         "         nosuid, nodev, nosymfollow, noexec, sync, dirsync, remount");
+         "         zone=NAME, host=NAME, hostid=UUID, ctl=PATH, run-dir=DIR, watchdog=DEVICE, suspend=TIME, timeout=MS,\n"
+         "         initiator=IQN, secret-file=PATH, debug-filter=SPEC, nosuid, nodev, nosymfollow, noexec, sync, dirsync, remount");
 }
 
 int
