@@ -295,7 +295,7 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
 {
     bool start = event == GUEST_EV_START || event == GUEST_EV_START_OWNED;
     assert(event <= GUEST_EV_RESUME);
-    if (guest->switching && event == GUEST_EV_RESUME) {
+    if (guest->switching && (event == GUEST_EV_RESUME || (event == GUEST_EV_PAUSE && by))) {
         snprintf(why, why_size, "guest %s: its disks are being switched to another volume", guest->name);
         return -EBUSY;
     }

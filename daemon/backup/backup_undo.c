@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Undo records: {"volume": UUID, "calls": [[CALL, ARGS]...]}.  The last call counts. */
+/* Undo records: {"volume": UUID, "calls": [[CALL, ARGS]...]}.  The last call counts, and any
+ * that is refused as busy. */
 #include "daemon/backup/backup_worker.h"
 
 #include "base/clock.h"
@@ -65,7 +66,8 @@ on_called(void *data, const struct rpc_answer *answer)
     if (!undo->agent) {
         json_decref(undo->record);
         free(undo);
-    } else if (++undo->step < json_array_size(json_object_get(undo->record, "calls"))) {
+    } else if (answer->error != -EBUSY &&
+               ++undo->step < json_array_size(json_object_get(undo->record, "calls"))) {
         call_next(undo);
     } else {
         conclude(undo, answer);

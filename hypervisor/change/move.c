@@ -133,11 +133,14 @@ copy_all(struct change *change, struct move *move, struct move_meter *meter)
     return error;
 }
 
+/* From here on, nobody else pauses or resumes the guest, so what is noted stays true. */
 static int
 note_pause_step(struct change *change, void *arg)
 {
     struct move *move = arg;
-    const struct guest *guest = change_guest(change);
+    struct guest *guest = change_guest(change);
+    if (guest)
+        guest->switching = true;
     move->restart = guest != NULL;
     move->resume = guest && !guest_is_held_paused(guest);
     return 0;

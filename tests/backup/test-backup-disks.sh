@@ -52,3 +52,23 @@ expect 0 "" a move two slow
 [[ ! -e a/fast/vms/two ]] || fail "the move has left files"
 expect 0 "full" a backup run two --to nas
 expect 0 "" a delete two --all --yes
+
+echo "# a move during the backup's pause does not leave the guest paused"
+expect 0 "" a create two memory=64M --disk 1M --volume fast
+expect 0 "" a disk add two 1M
+expect 0 "" a start two
+for round in {0..15}; do
+    expect 0 "" a disk move two 1 slow
+    move=(disk move two 1 fast)
+    ((round % 2)) || move=(move two slow)
+    a backup run two --to nas >backup.log 2>&1 &
+    running[backup]=$!
+    sleep "$(printf 0.%03d $((round * 8)))"
+    a "${move[@]}" >move.log 2>&1 || : # either may be refused
+    wait "${running[backup]}" || :
+    unset "running[backup]"
+    expect 0 "" a show two --json
+    is .state '"running"'
+    [[ -e a/fast/vms/two/guest.conf ]] || expect 0 "" a move two fast
+    [[ -e a/fast/vms/two/disk1.img ]] || expect 0 "" a disk move two 1 fast
+done

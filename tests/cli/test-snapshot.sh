@@ -112,7 +112,7 @@ expect 0 "are what they were in snapshot monday" b rollback web monday --yes
 expect 0 "" a delete web --yes
 expect 0 "" a delete copy --yes
 [[ $(byte "$dir/b/volume/vms/old/disk0.img") == 1 ]] || fail "a clone without its origin"
-umount "$dir/b/volume"
-umount "$dir/a/volume"
+wait_until umount "$dir/b/volume"   # after a delete, botellad reads the recycle bin
+wait_until umount "$dir/a/volume"
 wait "${running[mount-a]}" "${running[mount-b]}"
 "$builddir/fsck.botella" "$dir/lun"
