@@ -83,8 +83,9 @@ add_disk(struct exporter *exporter, unsigned n)
         return 0;
     }
     if (error)
-        return WHY(why, error, "disk.%u: its volume %s is not mounted on this host, or of another zone",
-                   n, exporter->conf.disks[n].volume);
+        return WHY(why, error,
+                   "disk.%u: its volume %s is not mounted on this host, or of another zone", n,
+                   exporter->conf.disks[n].volume);
     /* QEMU's user can write to the folder: a link in it must not be followed. */
     if (lstat(path, &st) || !realpath(path, exporter->sources[exporter->count]))
         return WHY_ERRNO(why, path);

@@ -148,8 +148,10 @@ int
 cmd_events(struct command *command)
 {
     json_t *result;
-    if (command_has(command, "follow") && (command_has(command, "filter") || command_has(command, "cursor")))
-        return command_fail(command, -EINVAL, "--follow cannot be combined with --filter or --cursor");
+    if (command_has(command, "follow") &&
+        (command_has(command, "filter") || command_has(command, "cursor")))
+        return command_fail(command, -EINVAL,
+                            "--follow cannot be combined with --filter or --cursor");
     if (command_has(command, "follow"))
         return list_and_follow(command);
     int code = run_request(command, &result);
