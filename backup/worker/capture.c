@@ -25,8 +25,6 @@
 
 #define OPEN_TRIES 100
 #define OPEN_PAUSE_MS 200
-#define RESUME_BUSY_MS 3600000
-#define RESUME_MS 30000  /* for a guest that has changed its volume to be found again */
 #define SETTLE_MS 120000 /* for a migration, start or failover to end */
 
 struct capture {
@@ -214,20 +212,6 @@ snapshot_volumes(struct capture *capture, enum activity expected)
     return error;
 }
 
-/* A move or a migration that has found the guest paused leaves it so, and refuses a resume until it
- * ends.  A cancellation does not end the wait: botellad's undo takes over if we are killed. */
-static int
-resume_guest(struct capture *capture)
-{
-    for (uint64_t began_ms = clock_now_ms();; clock_sleep_ms(OPEN_PAUSE_MS)) {
-        int error = backup_job_insist(capture->job, "guest.resume",
-                                      by_uuid(capture, snapshot_args(capture, NULL)), NULL);
-        uint64_t patience_ms = error == -EBUSY ? RESUME_BUSY_MS : RESUME_MS;
-        if (!error || error == BOT_ENOTRUNNING || clock_now_ms() - began_ms >= patience_ms)
-            return error;
-    }
-}
-
 /* Snapshots of several volumes are of one instant only if the guest is paused meanwhile. */
 static int
 take_snapshots_paused(struct capture *capture)
@@ -252,7 +236,7 @@ take_snapshots_paused(struct capture *capture)
     if (!error)
         error = snapshot_volumes(capture, PAUSED);
     struct target_error cause = job->why;
-    int resumed = resume_guest(capture);
+    int resumed = backup_job_resume(job, by_uuid(capture, snapshot_args(capture, NULL)));
     /* Not an error that is retried: the next attempt would take the pause for the user's. */
     if (resumed && resumed != BOT_ENOTRUNNING)
         return backup_fail(&job->why, BOT_EREFUSED, "it may still be paused: %s", job->why.text);

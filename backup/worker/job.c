@@ -23,6 +23,8 @@
 #include <sys/stat.h>
 
 #define REPORT_MS 500
+#define RESUME_BUSY_MS 3600000
+#define RESUME_MS 30000 /* for a guest that has changed its volume to be found again */
 #define INSIST_MS 120000
 #define INSIST_PAUSE_MS 500
 #define GUARD_WAIT_MS 2000
@@ -467,6 +469,20 @@ backup_job_insist(struct backup_job *job, const char *call, json_t *args, json_t
     }
     json_decref(args);
     return error;
+}
+
+/* A move or a migration that has found the guest paused leaves it so, and refuses a resume until it
+ * ends.  A cancellation does not end the wait: botellad's undo takes over if we are killed. */
+int
+backup_job_resume(struct backup_job *job, json_t *args)
+{
+    json_auto_t *guest = args;
+    for (uint64_t began_ms = clock_now_ms();; clock_sleep_ms(INSIST_PAUSE_MS)) {
+        int error = backup_job_insist(job, "guest.resume", json_incref(guest), NULL);
+        uint64_t patience_ms = error == -EBUSY ? RESUME_BUSY_MS : RESUME_MS;
+        if (!error || error == BOT_ENOTRUNNING || clock_now_ms() - began_ms >= patience_ms)
+            return error;
+    }
 }
 
 int

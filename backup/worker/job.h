@@ -102,6 +102,8 @@ int backup_job_call(struct backup_job *job, const char *call, json_t *args,
 /* The same, repeated for a while if the guest is migrating or failing over. */
 int backup_job_insist(struct backup_job *job, const char *call, json_t *args,
                       json_t **ret_result) BOT_CHECK_RESULT;
+/* Likewise calls guest.resume, also through a move or a migration of the guest. */
+int backup_job_resume(struct backup_job *job, json_t *args);
 /* Returns all guests of the cluster, as guest.list does. */
 int backup_job_guests(struct backup_job *job, json_t **ret_guests) BOT_CHECK_RESULT;
 
