@@ -26,7 +26,8 @@ def as_backed_up(guest: Guest) -> Guest:
     return Guest(guest.name, guest.uuid, guest.volume, machine, dict(guest.admin), guest.apart)
 
 
-def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int) -> None:
+def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int,
+               unmounted: str = "") -> None:
     """The report of a run must name exactly these guests as backed up."""
     reply.expect(["guests", {"ok": True}, "uuid"], [guest.uuid for guest in guests])
     for guest in guests:
@@ -36,12 +37,14 @@ def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int) -> No
         reply.require(point > newest, f"{point} sorts before the earlier {newest}",
                       f'({to_jq(entry)} | .point) > "{newest}"')
         model.points[point] = Point(point, as_backed_up(guest), objects_of(guest.uuid, point))
-        remove_points(model, reply, [*entry, "pruned", EACH], guest.uuid, keep)
+        remove_points(model, reply, [*entry, "pruned", EACH], guest.uuid, keep, unmounted)
 
 
-def remove_points(model: Model, reply: Reply, path: JsonPath, uuid: str, keep: int) -> None:
-    """Without damage, exactly the newest 'keep' points stay.  Damage may only keep more."""
-    points = model.points_of(uuid)
+def remove_points(model: Model, reply: Reply, path: JsonPath, uuid: str, keep: int,
+                  unmounted: str = "") -> None:
+    """Without damage, exactly the newest 'keep' points stay.  Damage may only keep more.
+    Points that were taken on an unmounted volume stay, and do not count."""
+    points = [point for point in model.points_of(uuid) if point.guest.volume != unmounted]
     surplus = [point.id for point in points[:-keep]]
     if not any(map(model.is_damaged, points)):
         reply.expect(path, surplus)

@@ -127,7 +127,7 @@ def job_without_volume(model: Model, dice: Dice, lab: Lab) -> None:
     reply = lab.botella(dice.host(), "job", "run", name)
     reply.refused(f"{missing.name} needs {volume}, which is not mounted")
     reply.mentions(missing.name, volume)
-    add_points(model, reply, [g for g in selected if volume not in g.volumes()], job.keep)
+    add_points(model, reply, [g for g in selected if volume not in g.volumes()], job.keep, volume)
     lab.helper("mount_volume", volume, *HOSTS)
 
 
