@@ -38,22 +38,22 @@
 struct operation {
     const char *call;
     work_operation *run;
-    enum event_kind event; /* used if the work sets its values */
     const char *doing;     /* text of its progress; NULL: it is no task */
+    enum event_kind event; /* used if the work sets its values */
     bool of_guest;         /* else it is about volumes */
     bool adds_names;       /* to the folder vms/ */
 };
 
 static const struct operation operations[] = {
-    { "guest.edit", definition_edit, EVENT_GUEST_EDITED, NULL, true, false },
-    { "guest.rename", definition_rename, EVENT_GUEST_RENAMED, NULL, true, true },
-    { "guest.template", definition_template, EVENT_GUEST_TEMPLATE, NULL, true, false },
-    { "template.deploy", deploy_run, EVENT_TEMPLATE_DEPLOYED, "deploying", true, true },
-    { "iso.add", iso_add, EVENT_ISO_ADDED, "copying", false, false },
-    { "iso.upload", iso_upload, EVENT_ISO_ADDED, "uploading", false, false },
-    { "iso.list", iso_list, EVENT_KINDS, NULL, false, false },
-    { "iso.verify", iso_verify, EVENT_KINDS, "verifying", false, false },
-    { "iso.remove", iso_remove, EVENT_ISO_REMOVED, NULL, false, false },
+    { "guest.edit", definition_edit, NULL, EVENT_GUEST_EDITED, true, false },
+    { "guest.rename", definition_rename, NULL, EVENT_GUEST_RENAMED, true, true },
+    { "guest.template", definition_template, NULL, EVENT_GUEST_TEMPLATE, true, false },
+    { "template.deploy", deploy_run, "deploying", EVENT_TEMPLATE_DEPLOYED, true, true },
+    { "iso.add", iso_add, "copying", EVENT_ISO_ADDED, false, false },
+    { "iso.upload", iso_upload, "uploading", EVENT_ISO_ADDED, false, false },
+    { "iso.list", iso_list, NULL, EVENT_KINDS, false, false },
+    { "iso.verify", iso_verify, "verifying", EVENT_KINDS, false, false },
+    { "iso.remove", iso_remove, NULL, EVENT_ISO_REMOVED, false, false },
     { "guest.undelete", bin_call_undelete },
     { "bin.list", bin_call_list },
     { "bin.purge", bin_call_purge },
