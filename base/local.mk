@@ -28,6 +28,7 @@ base_libbase_a_SOURCES = \
 	base/subject.c base/subject.h \
 	base/table.c base/table.h \
 	base/text.c base/text.h \
+	base/thread.h \
 	base/wire.c base/wire.h \
 	base/worker.c base/worker.h \
 	base/writer.c base/writer.h

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/thread.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -309,6 +310,38 @@ process_forget(struct process *process)
     if (process->pidfd >= 0)
         close(process->pidfd);
     *process = (struct process)PROCESS_NONE;
+}
+
+/* A process that hangs in the kernel, on a dead file server say, exits long after SIGKILL. */
+static void *
+reap(void *data)
+{
+    struct process *process = data;
+    while (!process_wait(process, 60000, NULL))
+        continue;
+    process_forget(process);
+    free(process);
+    return NULL;
+}
+
+void
+process_abandon(struct process *process)
+{
+    struct process *copy = process_ended(process, NULL) ? NULL : malloc(sizeof *copy);
+    if (copy)
+        *copy = *process;
+    if (copy && !thread_detach(reap, copy))
+        process->pidfd = -1;
+    else
+        free(copy);
+    process_forget(process);
+}
+
+void
+process_discard(struct process *process)
+{
+    (void)process_signal(process, SIGKILL);
+    process_abandon(process);
 }
 
 const char *

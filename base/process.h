@@ -65,6 +65,10 @@ bool process_wait(struct process *process, unsigned ms, int *ret_status);
 
 /* Closes the pidfd; the process goes on. */
 void process_forget(struct process *process);
+/* Likewise, but it is waited for in the background, so that it leaves no zombie. */
+void process_abandon(struct process *process);
+/* Kills and abandons it.  Accepts PROCESS_NONE. */
+void process_discard(struct process *process);
 
 /* Runs 'argv' for at most 'limit_ms' and returns its standard output and error, at most 1 MiB, malloc()ed, in
  * '*ret_text'. Blocks.  Returns 0, BOT_EQEMU if it ended with another status than 0, -ETIMEDOUT, another negative

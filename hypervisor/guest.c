@@ -448,7 +448,7 @@ guest_free(struct guest *guest)
         link = &(*link)->next;
     *link = guest->next;
     guest_disconnect(guest);
-    guest_unwatch_process(guest);
+    guest_reap_cancel(guest);
     process_forget(&guest->process);
     guest_drop_call(guest);
     while (guest->waiters) {

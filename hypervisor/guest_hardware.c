@@ -17,13 +17,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 
 #define SWTPM_PROGRAM "/usr/bin/swtpm"
-#define SWTPM_END_MS 100
 
 static int
 ready_memory(const struct guest *guest, char *why, size_t why_size)
@@ -184,14 +182,7 @@ void
 guest_hardware_clean(struct guest *guest)
 {
     char path[GUEST_PATH_SIZE];
-    if (guest->tpm.pidfd >= 0) {
-        /* It may be writing its state, and ends by itself now that QEMU is gone. */
-        if (!process_wait(&guest->tpm, SWTPM_END_MS, NULL)) {
-            (void)process_signal(&guest->tpm, SIGKILL);
-            (void)process_wait(&guest->tpm, SWTPM_END_MS, NULL);
-        }
-        process_forget(&guest->tpm);
-    }
+    process_discard(&guest->tpm);
     (void)unlink(guest_run_path(guest, GUEST_AGENT_SOCKET, path, sizeof path));
     (void)unlink(guest_run_path(guest, "io/" QEMU_PVSCSI_ROM, path, sizeof path));
 }

@@ -7,7 +7,6 @@
  */
 #include "hypervisor/guest_priv.h"
 
-#include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -26,7 +25,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
@@ -487,16 +485,12 @@ refused_io_uring(struct guest *guest)
     return young && guest->aio == QEMU_AIO_IO_URING && strstr(guest->why, "io_uring");
 }
 
-static int32_t
-on_process(int32_t fd, int32_t revents, void *arg)
+static void
+on_reaped(struct guest *guest)
 {
-    (void)fd, (void)revents;
-    struct guest *guest = arg;
     int status = -1;
     char text[64], what[128];
-    if (!process_ended(&guest->process, &status))
-        return 0;
-    guest_unwatch_process(guest);
+    (void)process_ended(&guest->process, &status);
     process_forget(&guest->process);
     snprintf(what, sizeof what, "QEMU exited with %s", process_status_text(status, text, sizeof text));
     log_info("guest %s: %s", guest->name, what);
@@ -508,32 +502,21 @@ on_process(int32_t fd, int32_t revents, void *arg)
         guest->aio = guest->host->aio = QEMU_AIO_THREADS;
         guest_clean(guest);
         launch_begin(guest, guest->machine.state == GUEST_INCOMING);
-        return 0;
+        return;
     }
     if (guest->launch.warm && guest->machine.state == GUEST_LAUNCHING) {
         log_note("guest %s: the prestarted %s; starting another one", guest->name, guest->why);
         guest_clean(guest);
         launch_begin(guest, false);
-        return 0;
+        return;
     }
     guest_feed(guest, GUEST_EV_QEMU_ENDED);
-    return 0;
 }
 
 int
 guest_watch_process(struct guest *guest)
 {
-    int error = qb_loop_poll_add(guest->host->loop, QB_LOOP_MED, guest->process.pidfd, POLLIN, guest, on_process);
-    guest->watched = !error;
-    return error;
-}
-
-void
-guest_unwatch_process(struct guest *guest)
-{
-    if (guest->watched)
-        (void)qb_loop_poll_del(guest->host->loop, guest->process.pidfd);
-    guest->watched = false;
+    return guest_reap_on_exit(guest, on_reaped);
 }
 
 void
@@ -570,21 +553,14 @@ guest_clean(struct guest *guest)
     char path[GUEST_PATH_SIZE];
     guest_disconnect(guest);
     guest_ungate(guest);
-    if (guest->process.pidfd >= 0) {
-        guest_kill(guest);
-        (void)process_wait(&guest->process, 100, NULL);
-        guest_unwatch_process(guest);
-        process_forget(&guest->process);
-    }
+    guest_reap_cancel(guest);
+    process_discard(&guest->process);
     if (!guest->prepared)
         return; /* what may be there under this name is not ours */
     guest_hardware_clean(guest);
     if (guest->grouped) {
         (void)!cgroup_kill(&guest->group);
-        /* The kernel takes a moment to empty a group after its processes have ended. */
-        int error = -EBUSY;
-        for (int turn = 0; turn < 50 && (error = cgroup_remove(&guest->group)) == -EBUSY; turn++)
-            clock_sleep_ms(1);
+        int error = cgroup_remove(&guest->group);
         if (error)
             log_warn("guest %s: %s cannot be removed: %s", guest->name, guest->group.directories[0].path,
                      bot_strerror(error));

@@ -11,7 +11,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -19,7 +18,6 @@
 #define STARTS_MAX 2 /* per call: a fork holds up the loop */
 #define REVIEW_MS 5000
 #define BACKOFF_MAX 6 /* doublings of REVIEW_MS after failures */
-#define END_MS 2000
 
 struct prestart {
     char *definition;
@@ -191,29 +189,24 @@ fail(struct guest *holder)
     prestart->failures += prestart->failures < BACKOFF_MAX;
 }
 
-static int32_t
-on_exit_of_qemu(int32_t fd, int32_t revents, void *arg)
+static void
+on_exit_of_qemu(struct guest *holder)
 {
-    struct guest *holder = arg;
     const struct launch_ticket waiter = holder->prestart->waiter;
     char text[64];
     int status = -1;
-    (void)fd, (void)revents;
-    if (!process_ended(&holder->process, &status))
-        return 0;
-    guest_unwatch_process(holder);
+    (void)process_ended(&holder->process, &status);
     process_forget(&holder->process);
     if (!holder->prestart->ending) {
         guest_say(holder, BOT_EQEMU, "its QEMU exited with %s",
                   process_status_text(status, text, sizeof text));
         fail(holder);
-        return 0;
+        return;
     }
     destroy(holder);
     struct guest *guest = waiter.id ? launch_guest(&waiter) : NULL;
     if (guest)
         launch_done(guest, 0);
-    return 0;
 }
 
 void
@@ -227,9 +220,7 @@ prestart_launched(struct guest *holder, int error)
     if (!error)
         error = guest_save(holder);
     if (!error)
-        error = qb_loop_poll_add(holder->host->loop, QB_LOOP_MED, holder->process.pidfd, POLLIN,
-                                 holder, on_exit_of_qemu);
-    holder->watched = !error;
+        error = guest_reap_on_exit(holder, on_exit_of_qemu);
     json_object_set_new(holder->prestart->basis, "files", files_of(holder));
     if (error && !holder->why[0])
         guest_say(holder, error, "%s", bot_strerror(error));
@@ -366,7 +357,7 @@ take(struct guest *guest, struct guest *holder)
 {
     char path[GUEST_PATH_SIZE * 2];
     struct stat log;
-    guest_unwatch_process(holder);
+    guest_reap_cancel(holder);
     guest->process = holder->process;
     guest->group = holder->group;
     guest->grouped = holder->grouped;
@@ -407,7 +398,7 @@ prestart_close(struct guest_host *host)
     for (struct guest *holder = host->placeholders; holder; holder = holder->next)
         guest_kill(holder);
     while (host->placeholders) {
-        (void)process_wait(&host->placeholders->process, END_MS, NULL);
+        guest_reap_now(host->placeholders);
         destroy(host->placeholders);
     }
 }

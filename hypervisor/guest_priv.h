@@ -9,6 +9,7 @@
 #include "hypervisor/guest.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_qmp.h"
+#include "hypervisor/guest_reap.h"
 #include "hypervisor/guest_steps.h"
 #include "hypervisor/qemu/qemu.h"
 #include "hypervisor/qemu/qemu_user.h"
@@ -57,7 +58,7 @@ struct guest {
 
     struct process process;
     struct process tpm;                 /* its swtpm, if this botellad has started it */
-    bool watched;                       /* its pidfd is in the loop */
+    struct reaping reaping;
     struct qmp *qmp;
     struct guest_agent *agent;          /* guest_agent.c; NULL without QMP or with agent = no */
     struct guest_record_call *call;     /* the operation on the run record that is under way */
@@ -188,7 +189,6 @@ int guest_spawn(const struct guest *guest, struct process_options *options, stru
 void guest_clean(struct guest *guest);
 void guest_kill(struct guest *guest);
 int guest_watch_process(struct guest *guest) BOT_CHECK_RESULT;
-void guest_unwatch_process(struct guest *guest);
 const char *guest_run_path(const struct guest *guest, const char *file, char *to, size_t size);
 /* Takes the last thing QEMU said since its start as what went wrong. */
 void guest_say_log(struct guest *guest, const char *what);

@@ -187,6 +187,8 @@ guest_adopt(struct guest_host *host, const char *name)
         log_note("guest %s: reattached, %s, QEMU %d%s", name, guest_state_name(saved.machine.state), (int)saved.pid,
                  error ? " has exited" : "");
         struct guest_step step = guest_machine_adopt(&guest->machine, &saved.machine, !error, clock_now_ms());
+        if (step.actions & GUEST_DO_CLEAN)
+            guest_reap_now(guest);
         guest_perform(guest, step.actions);
     }
     json_decref(json);

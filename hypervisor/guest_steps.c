@@ -46,24 +46,32 @@ is_wanted(const struct guest *guest)
 }
 
 static void
+fail(struct guest *guest)
+{
+    guest->launch.id = 0;
+    guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
+}
+
+static void
 end(struct guest *guest)
 {
     struct launch *launch = &guest->launch;
-    launch->id = 0;
     guest_bypass_close(guest);
     if (launch->error && !guest->why[0])
         guest_say(guest, launch->error, "%s: %s", steps[launch->next - 1].name,
                   bot_strerror(launch->error));
     if (guest->prestart) {
+        launch->id = 0;
         prestart_launched(guest, launch->error);
         return;
     }
     if (launch->error)
         log_err("guest %s cannot be started: %s", guest->name, guest->why);
     if (launch->error || !is_wanted(guest)) {
-        guest_feed(guest, GUEST_EV_LAUNCH_FAILED);
+        guest_reap(guest, fail);
         return;
     }
+    launch->id = 0;
     /* The time limit is for QEMU, however long the storage has taken. */
     guest->machine.entered_ms = clock_now_ms();
     guest_gate(guest);

@@ -21,6 +21,8 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_own.c \
 	hypervisor/guest_priv.h \
 	hypervisor/guest_qmp.h \
+	hypervisor/guest_reap.c \
+	hypervisor/guest_reap.h \
 	hypervisor/guest_record.c \
 	hypervisor/guest_rpc.c hypervisor/guest_rpc.h \
 	hypervisor/guest_rpc_define.c \
