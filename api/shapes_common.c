@@ -58,6 +58,7 @@ const struct api_shape shape_progress = TYPE("Progress", "how far a task has com
     OPT("done_bytes", "bytes done", INTEGER),
     OPT("total_bytes", "bytes in all", INTEGER),
     OPT("eta_ms", "estimated time left", NULLABLE(INTEGER)),
+    OPT("wait_ms", "the time limit of a step that reports no progress", INTEGER),
     OPT("state", "phase of a migration", STRING),
     OPT("transferred", "bytes of memory sent", INTEGER),
     OPT("remaining", "bytes of memory still to send", INTEGER),

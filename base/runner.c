@@ -5,6 +5,9 @@
 #include "base/clock.h"
 #include "base/loop.h"
 #include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "base/thread.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +22,7 @@
 #define POLL_MS 500
 #define EXIT_MS 1000 /* for a killed process to exit */
 #define STOP_MS 100
+#define WAIT_MAX_MS ((uint64_t)UINT32_MAX)
 #define STOPPING "botellad is stopping"
 
 struct run {
@@ -101,10 +105,14 @@ static void
 deliver(struct run *run)
 {
     detach(run);
-    if (run->timed_out && run->error == -ECANCELED) {
+    /* A helper that is cancelled may still answer, with a report of what it has left undone. */
+    if (run->timed_out && (run->error == -ECANCELED || (!run->error && run->config.process.call))) {
+        char time[32], detail[sizeof run->message];
+        text_copy(detail, run->message);
         run->error = -ETIMEDOUT;
-        snprintf(run->message, sizeof run->message, "cancelled after %llu s without progress",
-                 (unsigned long long)run->config.idle_ms / 1000);
+        snprintf(run->message, sizeof run->message, "cancelled after %s without progress%s%.900s",
+                 text_duration(run->config.idle_ms, time, sizeof time), *detail ? ": " : "",
+                 detail);
     }
     run->config.done(run->config.arg,
                      &(struct rpc_answer){ run->error, run->message, run->result });
@@ -141,7 +149,8 @@ on_progress(void *data, json_t *progress)
     if (run->config.idle_ms && !run->ending && !json_equal(progress, run->progress)) {
         json_decref(run->progress);
         run->progress = json_deep_copy(progress);
-        set_timer(run, &run->timer, run->config.idle_ms, on_idle);
+        uint64_t wait_ms = (uint64_t)json_integer_value(json_object_get(progress, "wait_ms"));
+        set_timer(run, &run->timer, run->config.idle_ms + MIN_OF(wait_ms, WAIT_MAX_MS), on_idle);
     }
     if (run->config.observe)
         run->config.observe(run->config.arg, progress);
@@ -245,25 +254,11 @@ thread_main(void *data)
 }
 
 static int
-spawn_thread(void *(*fn)(void *data), void *data)
-{
-    sigset_t all, before;
-    pthread_t thread;
-    sigfillset(&all); /* signals are for the loop */
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = -pthread_create(&thread, NULL, fn, data);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
-    if (!error)
-        pthread_detach(thread);
-    return error;
-}
-
-static int
 start_thread(struct run *run)
 {
     int error = loop_inbox_open(run->runner->loop, &run->inbox);
     if (!error)
-        error = spawn_thread(thread_main, run);
+        error = thread_detach(thread_main, run);
     if (error)
         loop_inbox_close(run->inbox);
     return error;
@@ -292,31 +287,6 @@ hang_up(struct run *run)
     struct rpc_conn *conn = run->conn;
     run->conn = NULL;
     rpc_conn_close(conn);
-}
-
-/* A process that hangs in the kernel, on a dead file server say, exits long after SIGKILL. */
-static void *
-reap(void *data)
-{
-    struct process *process = data;
-    while (!process_wait(process, 60000, NULL))
-        continue;
-    process_forget(process);
-    free(process);
-    return NULL;
-}
-
-static void
-reap_later(struct run *run)
-{
-    struct process *process = malloc(sizeof *process);
-    if (!process)
-        return;
-    *process = run->process;
-    if (spawn_thread(reap, process))
-        free(process);
-    else
-        run->process = (struct process)PROCESS_NONE;
 }
 
 static void
@@ -355,7 +325,7 @@ finish_process(void *data)
     if (!run->exited) {
         (void)qb_loop_poll_del(run->runner->loop, run->process.pidfd);
         if (!process_ended(&run->process, &run->status))
-            reap_later(run);
+            process_abandon(&run->process);
     }
     if (run->output >= 0)
         read_output(run);
@@ -481,8 +451,7 @@ start_process(struct run *run)
     if (error && run->process.pid) {
         hang_up(run);
         stop_timer(run, &run->timer);
-        (void)process_signal(&run->process, SIGKILL);
-        reap_later(run);
+        process_discard(&run->process);
     }
     return error;
 }

@@ -12,6 +12,8 @@
 #include "base/rpc.h"
 
 #define RUN_LATER 1 /* a step's result: it calls run_reply() later */
+/* The 'idle_ms' of tasks.  qemu-img reports only whole percents, however large the disk is. */
+#define RUN_TASK_IDLE_MS ((uint64_t)6 * 3600 * 1000)
 
 struct run;
 
@@ -34,7 +36,8 @@ struct run_config {
     run_done *done;
     struct rpc_request *request; /* receives the progress; may be NULL */
     bool cancellable;            /* through 'request' */
-    /* The run is cancelled when its progress has not changed for this long.  0: never. */
+    /* The run is cancelled when its progress has not changed for this long, plus the "wait_ms"
+     * of that progress.  0: never, for work whose every wait has a limit of its own. */
     uint64_t idle_ms;
     /* Optional: sees progress before 'request' does. */
     void (*observe)(void *arg, json_t *progress);

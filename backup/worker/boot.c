@@ -67,6 +67,7 @@ boot(struct backup_job *job, json_t *guest, uint64_t timeout_ms, json_t *report)
     const char *sign = NULL;
     int error = backup_job_call(job, "guest.start", json_incref(guest), NULL);
     backup_job_activity(job, "waiting for %s to boot", json_text(report, "guest"));
+    backup_job_wait(job, timeout_ms);
     if (!error)
         error = wait_for_sign(job, guest, timeout_ms, &sign);
     if (!error)

@@ -175,6 +175,13 @@ backup_job_activity(struct backup_job *job, const char *format, ...)
 }
 
 void
+backup_job_wait(struct backup_job *job, uint64_t limit_ms)
+{
+    backup_job_progress(job, json_pack("{s:o, s:I}", "text", rpc_json_text(job->activity),
+                                       "wait_ms", (json_int_t)limit_ms));
+}
+
+void
 backup_job_outcome(const struct backup_job *job, json_t *report, int error)
 {
     json_object_set_new(report, "ok", json_boolean(!error));
@@ -373,6 +380,7 @@ backup_job_hook(struct backup_job *job, const char *name, const char *program, i
     if (!program)
         return 0;
     backup_job_activity(job, "running the %s", name);
+    backup_job_wait(job, (uint64_t)timeout_ms);
     json_t *environment = json_pack("{s:s, s:s, s:s, s:s}", "BOTELLA_JOB",
                                     json_text(outcome, "job"), "BOTELLA_TARGET",
                                     json_text(outcome, "target"), "BOTELLA_SESSION",

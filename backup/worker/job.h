@@ -71,6 +71,8 @@ void backup_job_progress(struct backup_job *job, json_t *progress);
 /* Names what is being done; the stores report their progress under this text. */
 void backup_job_activity(struct backup_job *job, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Announces that the activity may report no progress for this long. */
+void backup_job_wait(struct backup_job *job, uint64_t limit_ms);
 /* Sets "ok" of 'report', and "error" and "error_number" from 'error' and job->why. */
 void backup_job_outcome(const struct backup_job *job, json_t *report, int error);
 /* Puts 'reports' (taken over) into the result as 'key', with the counts "ok" and "failed".  If any

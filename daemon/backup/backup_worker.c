@@ -163,6 +163,7 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
         .done = on_answer,
         .request = request,
         .cancellable = true,
+        .idle_ms = RUN_TASK_IDLE_MS,
         .observe = on_progress,
         .process = { HELPER_BACKUP, rpc_request_verb(request), child->args,
                      .grace_ms = CANCEL_GRACE_MS },

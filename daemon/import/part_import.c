@@ -177,6 +177,7 @@ on_call(struct rpc_request *request, json_t *given, void *data)
         .done = on_done,
         .request = request,
         .cancellable = true,
+        .idle_ms = RUN_TASK_IDLE_MS,
         .process = { HELPER_CONVERT, transfer->is_import ? "import" : "export", args, .quiet = true,
                      .watches_socket = true, .grace_ms = CLEAN_UP_MS },
     };

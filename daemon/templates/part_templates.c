@@ -32,7 +32,6 @@
 #define JOBS_MAX 64
 #define LAG_POLL_MS 200
 #define LAG_POLLS 75
-#define IDLE_MS ((uint64_t)3600 * 1000) /* a task without progress is then cancelled */
 #define SWEEP_MS ((uint64_t)3600 * 1000)
 
 struct operation {
@@ -251,7 +250,7 @@ start(struct job *job)
         .done = on_worked,
         .request = job->request,
         .cancellable = true,
-        .idle_ms = is_task ? IDLE_MS : 0,
+        .idle_ms = is_task ? RUN_TASK_IDLE_MS : 0,
         .thread = { run, on_cancel, is_task ? progress_of : NULL, job_free },
     };
     job->working = true;

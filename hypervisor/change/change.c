@@ -182,7 +182,9 @@ answer(void *arg, const struct rpc_answer *outcome)
     struct change *change = arg;
     struct changes *changes = change->changes;
     struct change **link = &changes->first;
-    const char *why = change->why[0] ? change->why : bot_strerror(outcome->error);
+    const char *why = outcome->message[0] ? outcome->message
+                      : change->why[0]    ? change->why
+                                          : bot_strerror(outcome->error);
     while (*link != change)
         link = &(*link)->next;
     *link = change->next;
@@ -240,6 +242,7 @@ change_begin(struct changes *changes, const struct change_kind *kind, struct rpc
         .done = answer,
         .request = request,
         .cancellable = kind->is_move,
+        .idle_ms = kind->is_move ? RUN_TASK_IDLE_MS : 0,
         .thread = { work, cancel, .drop = change_free },
     };
     run_start(&changes->runner, &config);

@@ -239,6 +239,35 @@ process_ends_in_any_way(void **state)
 }
 
 static void
+deadline_of_a_process(void **state)
+{
+    struct run_config config = {
+        .idle_ms = 1, .process = { .call = "x", .watches_socket = true, .grace_ms = 100000 }
+    };
+    (void)state;
+    begin_script(SCRIPT "read -r <&3; say '\"result\":{}'", config);
+    expect_answer(-ETIMEDOUT, "without progress");
+}
+
+static json_t *
+announce_wait(void *arg)
+{
+    if (++seen.polls == 4)
+        sem_post(&gate);
+    (void)arg;
+    return json_pack("{s:i}", "wait_ms", 600000);
+}
+
+static void
+announced_wait_extends_the_deadline(void **state)
+{
+    (void)state;
+    begin((struct run_config){ .idle_ms = 600, .thread = { work, open_gate, announce_wait } });
+    expect_answer(-ECANCELED, ""); /* what 'work' returns, instead of -ETIMEDOUT */
+    assert_true(seen.polls >= 4);
+}
+
+static void
 process_is_cancelled_or_stopped(void **state)
 {
     const char *deaf = SCRIPT "trap '' TERM; say '\"progress\":{}'; exec sleep 100";
@@ -272,6 +301,8 @@ main(int argc, char **argv)
         cmocka_unit_test_setup(stop_may_meet_a_thread_anywhere, reset),
         cmocka_unit_test_setup(process_ends_in_any_way, reset),
         cmocka_unit_test_setup(process_is_cancelled_or_stopped, reset),
+        cmocka_unit_test_setup(deadline_of_a_process, reset),
+        cmocka_unit_test_setup(announced_wait_extends_the_deadline, reset),
     };
     /* Helpers are found beside the program, so a copy of it runs in a temporary folder. */
     if (argc < 2)
