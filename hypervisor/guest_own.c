@@ -15,6 +15,7 @@
 #include "base/read_batch.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_confine.h"
 #include "hypervisor/guest_folder.h"
@@ -197,7 +198,7 @@ is_same_disk(const struct guest_disk *a, const struct guest_disk *b)
     return a->present == b->present && !strcmp(a->file, b->file) && !strcmp(a->volume, b->volume) && !strcmp(a->lun, b->lun);
 }
 
-/* Before the run record was taken, another host may have replaced the guest, made it a template or changed its disks. */
+/* Before the run record was taken, another host may have replaced or renamed the guest, made it a template or changed its disks. */
 static int
 confirm_definition(struct owning *owning)
 {
@@ -205,10 +206,11 @@ confirm_definition(struct owning *owning)
     char path[GUEST_FOLDER_PATH_SIZE];
     struct guest_conf_text wrong = { owning->why, sizeof owning->why, 0 };
     const struct guest_conf_report report = { guest_conf_collect, &wrong };
+    bool barred = guest_lock_bars_start(owning->volume, owning->conf.name);
     int error = now ? guest_conf_read(guest_folder_path(owning->directory, GUEST_CONF_NAME, path), &report, now) : -ENOMEM;
     if (error)
         return error;
-    bool same = !now->is_template && !strcmp(now->uuid, owning->conf.uuid);
+    bool same = !barred && !now->is_template && !strcmp(now->name, owning->conf.name) && !strcmp(now->uuid, owning->conf.uuid);
     for (unsigned n = 0; same && n < GUEST_DISKS_MAX; n++)
         same = is_same_disk(&now->disks[n], &owning->conf.disks[n]);
     if (same)

@@ -332,7 +332,7 @@ on_edit(void *arg, int error, const struct run_record_state *state, const char *
 {
     struct edit_call call = *(struct edit_call *)arg;
     free(arg);
-    if (error == -ENOENT)               /* it was never started: there is no record, and its files are changed all the same */
+    if (error == -ENOENT)               /* no record can be created, on a full volume say: nor can a start create one */
         error = 0;
     call.guest->editing = call.takes && !error;
     call.done(call.arg, error, state, why);
@@ -349,11 +349,33 @@ begin_edit(struct guest *guest, bool takes, run_record_done *done, void *arg)
     return call;
 }
 
+static void
+on_edit_prepared(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    struct guest *guest = ((struct edit_call *)arg)->guest;
+    if (!error && state->ours)
+        on_edit(arg, error, state, why);
+    else
+        RECORD(guest)->take(CONTEXT(guest), guest->volume, guest->name, on_edit, arg);
+}
+
+/* A guest that has never run gets a record now, or its first start could overtake the change.  That start fills in the UUID. */
+static void
+on_edit_taken(void *arg, int error, const struct run_record_state *state, const char *why)
+{
+    struct guest *guest = ((struct edit_call *)arg)->guest;
+    if (error == -ENOENT && RECORD(guest)->prepare_and_take)
+        RECORD(guest)->prepare_and_take(CONTEXT(guest), guest->volume, guest->name, "00000000-0000-0000-0000-000000000000", NULL, 0,
+                                        on_edit_prepared, arg);
+    else
+        on_edit(arg, error, state, why);
+}
+
 void
 guest_take_record(struct guest *guest, run_record_done *done, void *arg)
 {
     assert(!guest->editing);
-    RECORD(guest)->take(CONTEXT(guest), guest->volume, guest->name, on_edit, begin_edit(guest, true, done, arg));
+    RECORD(guest)->take(CONTEXT(guest), guest->volume, guest->name, on_edit_taken, begin_edit(guest, true, done, arg));
 }
 
 void

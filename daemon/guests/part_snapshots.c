@@ -218,6 +218,8 @@ define(void *data)
             snprintf(ask->why, sizeof ask->why, "guest %s: its disks were rolled back, but not its guest.conf: %s; repeat the rollback",
                      ask->guest, why);
     }
+    if (ask->lock)
+        guest_lock_allow_starts(ask->lock);
 }
 
 static void
@@ -351,6 +353,10 @@ prepare(void *data)
     if (ask->snapshot[0])
         ask->error = guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->effects,
                                          ask->why, sizeof ask->why);
+    /* mount.botella holds the run record for the disks only, and guest.conf follows. */
+    if (!ask->error && ask->lock && is(ask, "snapshot.rollback") && !json_is_true(json_object_get(ask->args, "dry_run")) &&
+        guest_lock_bar_starts(ask->lock))
+        log_warn("guest %s: its folder cannot be marked; do not start it during the rollback", ask->guest);
     if (ask->error || !is(ask, "snapshot.clone"))
         return;
     CLEANUP_FREE char *saved = ask->text;

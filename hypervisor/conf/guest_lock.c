@@ -14,12 +14,15 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 
+#define BAR_MARK "user.botella.changing"
 #define PATH_SIZE (GUEST_PATH_SIZE + GUEST_NAME_SIZE + 16)
 #define PAUSE_MAX_MS 128U
 
 struct guest_lock {
     int fd;
+    bool bars;
     char locks[PATH_SIZE], path[PATH_SIZE], folder[PATH_SIZE];
 };
 
@@ -73,7 +76,7 @@ lock_within(const char *volume, const char *name, uint64_t wait_ms, struct guest
                  name);
         return -EINVAL;
     }
-    struct guest_lock *lock = malloc(sizeof *lock);
+    struct guest_lock *lock = calloc(1, sizeof *lock);
     int error = !lock ? -ENOMEM : strlen(volume) >= GUEST_PATH_SIZE ? -ENAMETOOLONG : 0;
     if (!error) {
         snprintf(lock->locks, PATH_SIZE, "%s/" GUEST_LOCK_FOLDER, volume);
@@ -109,11 +112,41 @@ guest_try_lock(const char *volume, const char *name, struct guest_lock **ret_loc
     return lock_within(volume, name, 0, ret_lock, why, why_size);
 }
 
+int
+guest_lock_bar_starts(struct guest_lock *lock)
+{
+    lock->bars = lsetxattr(lock->folder, BAR_MARK, "1", 1, 0) == 0;
+    return lock->bars ? 0 : -errno;
+}
+
+void
+guest_lock_allow_starts(struct guest_lock *lock)
+{
+    if (lock->bars)
+        (void)lremovexattr(lock->folder, BAR_MARK);
+    lock->bars = false;
+}
+
+bool
+guest_lock_bars_start(const char *volume, const char *name)
+{
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    char folder[PATH_SIZE], why[1];
+    snprintf(folder, sizeof folder, "%s/vms/%s", volume, name);
+    if (lgetxattr(folder, BAR_MARK, NULL, 0) < 0)
+        return false;
+    int error = guest_try_lock(volume, name, &lock, why, sizeof why);
+    if (!error)
+        lock->bars = true;
+    return error == -EBUSY;
+}
+
 void
 guest_unlock(struct guest_lock *lock)
 {
     if (!lock)
         return;
+    guest_lock_allow_starts(lock);
     if (access(lock->folder, F_OK) && errno == ENOENT)
         (void)unlink(lock->path);
     /* close() alone would leave it to a child that has not reached exec() yet. */

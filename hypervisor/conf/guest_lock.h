@@ -4,13 +4,14 @@
  *
  * It locks the name, so it stays valid while the folder is created, renamed, replaced or removed,
  * and the guest need not exist.  It ends with its process, or when a dead host has been recovered.
- * It is not recursive.  Take it before the run record; only the run record prevents a start.
+ * It is not recursive.  Take it before the run record; by itself it prevents no start.
  */
 #ifndef BOTELLA_HYPERVISOR_CONF_GUEST_LOCK_H
 #define BOTELLA_HYPERVISOR_CONF_GUEST_LOCK_H
 
 #include "base/err.h"
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #define GUEST_LOCK_FOLDER ".locks"
@@ -33,6 +34,13 @@ int guest_try_lock(const char *volume, const char *name, struct guest_lock **ret
 void guest_unlock(struct guest_lock *lock);
 /* The same in the background, for the thread of a loop. */
 void guest_unlock_soon(struct guest_lock *lock);
+
+/* For a change that cannot hold the run record throughout: marks the folder, so that a start fails
+ * until the mark is removed or the lock ends.  Look at the run record only afterwards. */
+int guest_lock_bar_starts(struct guest_lock *lock) BOT_CHECK_RESULT;
+void guest_lock_allow_starts(struct guest_lock *lock);
+/* For a start that has taken the run record.  Removes the mark of a command that has died. */
+bool guest_lock_bars_start(const char *volume, const char *name);
 
 /* VOLUME/vms/NAME */
 const char *guest_lock_folder(const struct guest_lock *lock);

@@ -84,6 +84,29 @@ need_guest(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_di
     return err;
 }
 
+/* The same for a guest that must exist: another host may just have renamed, moved or deleted it. */
+static int
+need_record(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_dir, struct vmfs_inode **ret_run)
+{
+    const struct vmfs_new run_new = { .mode = S_IFREG | 0640, .flags = VMFS_INODE_GUEST_RUN };
+    struct vmfs_inode *root = NULL, *guests = NULL, *dir = NULL, *conf = NULL;
+    int err = text_check_name(name) ? -EINVAL : vmfs_inode_get(vol, vmfs_root(vol), 0, &root);
+    if (!err)
+        err = vmfs_lookup(root, GUESTS_DIR, &guests);
+    if (!err)
+        err = vmfs_lookup(guests, name, &dir);
+    if (!err && (err = vmfs_lookup(dir, RUN_NAME, ret_run)) == -ENOENT && !(err = vmfs_lookup(dir, "guest.conf", &conf)))
+        err = need(dir, RUN_NAME, &run_new, ret_run);
+    vmfs_inode_put(conf);
+    vmfs_inode_put(guests);
+    vmfs_inode_put(root);
+    if (err)
+        vmfs_inode_put(dir);
+    else
+        *ret_dir = dir;
+    return err;
+}
+
 /* --- preparing ---------------------------------------------------------------------------------------------------------------- */
 
 struct flag_change {
@@ -254,11 +277,11 @@ tie_disks(struct vmfs_inode *dir, struct vmfs_inode *run, const char *const *dis
 
 static int
 prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
-        unsigned disk_count)
+        unsigned disk_count, bool must_exist)
 {
     struct vmfs_inode *dir, *run;
     (void)vmfs_guest_read_ahead(vol, name, RUN_NAME, VMFS_AHEAD_PATH);
-    int err = need_guest(vol, name, &dir, &run);
+    int err = (must_exist ? need_record : need_guest)(vol, name, &dir, &run);
     if (err)
         return err;
     err = prepare_run(run, uuid);
@@ -279,7 +302,17 @@ vmfs_guest_prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid
                    unsigned disk_count)
 {
     uint64_t before = vmfs_as_of();
-    int err = vol->read_only ? -EROFS : prepare(vol, name, uuid, disks, disk_count);
+    int err = vol->read_only ? -EROFS : prepare(vol, name, uuid, disks, disk_count, false);
+    vmfs_set_as_of(before);
+    return err;
+}
+
+int
+vmfs_guest_prepare_existing(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const char *const *disks,
+                            unsigned disk_count)
+{
+    uint64_t before = vmfs_as_of();
+    int err = vol->read_only ? -EROFS : prepare(vol, name, uuid, disks, disk_count, true);
     vmfs_set_as_of(before);
     return err;
 }

@@ -18,4 +18,8 @@ int vmfs_guest_find_cached(struct vmfs_volume *vol, const char *name,
 bool vmfs_guest_is_on_path(struct vmfs_volume *vol, uint64_t number, uint32_t generation,
                            const char *name);
 
+/* As vmfs_guest_prepare(), but -ENOENT unless vms/NAME has a run record or a guest.conf. */
+int vmfs_guest_prepare_existing(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16],
+                                const char *const *disks, unsigned disk_count) BOT_CHECK_RESULT;
+
 #endif

@@ -3,6 +3,7 @@
 #include "vmfs/mount/ctl.h"
 
 #include "base/rpc.h"
+#include "vmfs/guest/guest_find.h"
 
 #include <errno.h>
 
@@ -25,10 +26,12 @@ vmfs_ctl_prepare(struct vmfs_volume *vol, const json_t *args, json_t **ret_resul
         disks[i] = json_string_value(json_array_get(list, i));
         err = disks[i] ? 0 : -EINVAL;
     }
-    if (!err)
+    bool take = json_is_true(json_object_get(args, "take"));
+    if (!err && take)
+        err = vmfs_guest_prepare_existing(vol, name, uuid, disks, (unsigned)count);
+    else if (!err)
         err = vmfs_guest_prepare(vol, name, uuid, disks, (unsigned)count);
-    if (!err && json_is_true(json_object_get(args, "take")) &&
-        !vmfs_guest_take_and_show(vol, name, &info))
+    if (!err && take && !vmfs_guest_take_and_show(vol, name, &info))
         *ret_result = json_pack("{s:o}", "taken", vmfs_json_guest(vol, &info));
     return err;
 }
