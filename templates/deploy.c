@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/guest_stage.h"
@@ -27,6 +28,7 @@ struct deployment {
     struct work *work;
     const char *template;
     char folder[GUEST_STAGE_PATH_SIZE]; /* the template's */
+    struct guest_lock *lock;            /* likewise, until its files are cloned */
     char *text;
     struct guest_conf source;
     struct plan plan;
@@ -81,7 +83,11 @@ read_template(struct deployment *job)
     size_t size;
     snprintf(job->folder, sizeof job->folder, "%s/vms/%s", work->volume->mount_point,
              job->template);
-    int error = work_read_conf(work, job->template, path, &job->text, &size);
+    int error = work_has(work, "dry_run") ? 0
+                                          : guest_lock(work->volume->mount_point, job->template,
+                                                       &job->lock, work->why, sizeof work->why);
+    if (!error)
+        error = work_read_conf(work, job->template, path, &job->text, &size);
     if (!error)
         error = guest_text_parse(job->text, size, path, &job->source, work->why, sizeof work->why);
     if (!error && !job->source.is_template)
@@ -267,6 +273,8 @@ make_base(struct deployment *job)
     /* Had it been started meanwhile, its files would be from different moments. */
     if (!error)
         error = work_check_stopped(work, job->template);
+    guest_unlock(job->lock);
+    job->lock = NULL;
     for (size_t i = 0; !error && job->linked && job->moves && i < count; i++)
         error = copy_thin(work, base_path(job->from, i, from), base_path(job->to, i, to));
     for (size_t i = 0; !error && shares_base(job) && i < count; i++)
@@ -433,6 +441,7 @@ deploy_run(struct work *work)
     job->guests = json_array();
     job->clones = json_array();
     int error = deploy(job);
+    guest_unlock(job->lock);
     if (job->to != job->from)
         guest_stage_close(job->to);
     guest_stage_close(job->from);
