@@ -257,6 +257,7 @@ replace_commit(const struct replacement *it, struct guest_stage *stage, char **t
         return error;
     const char *entry = json_text(deleted, "bin");
     error = publish(it, stage, entry, text);
+    uuid_unlock(it->identity); /* undelete needs it */
     if (error)
         return take_back(it, entry, error);
     backup_job_forget_undo(job);

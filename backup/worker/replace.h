@@ -11,6 +11,7 @@
 #define BOTELLA_BACKUP_WORKER_REPLACE_H
 
 #include "backup/worker/job.h"
+#include "hypervisor/bin/uuid_lock.h"
 #include "hypervisor/guest_stage.h"
 
 struct replacement {
@@ -21,6 +22,7 @@ struct replacement {
     json_t *report;
     bool takes_uuid; /* of the point, instead of the old guest's */
     char uuid[37];   /* of the old guest */
+    struct uuid_lock *identity;
 };
 
 /* Refuses if the old guest is in use, or has a disk that the point lacks. */

@@ -378,12 +378,29 @@ create_files(struct restore *restore)
     return error;
 }
 
+/* Another command may have brought a guest with that UUID back while the data was restored. */
+static int
+claim_identity(struct restore *restore, struct uuid_lock *lock)
+{
+    const json_t *survey = json_object_get(restore->job->context, "survey");
+    const json_t *home = survey_volume(survey, json_text(restore->volume, "mount_point"));
+    bool takes_uuid = restore->how->keep_identity;
+    const char *uuid = takes_uuid ? restore->conf.uuid : restore->replacement.uuid;
+    char why[BIN_WHY_SIZE];
+    restore->replacement.identity = lock;
+    int error = uuid_lock(survey, home, uuid, lock, why);
+    if (!error && takes_uuid)
+        error = survey_find_uuid(survey, home, restore->name, uuid, why);
+    return error ? backup_fail(&restore->job->why, error, "%s", why) : 0;
+}
+
 static int
 build(struct restore *restore)
 {
     struct backup_job *job = restore->job;
     char *why = job->why.text, final[GUEST_STAGE_PATH_SIZE], interim[BACKUP_NAME_SIZE];
     const size_t size = sizeof job->why.text;
+    CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
     snprintf(interim, sizeof interim, "restore-%s", restore->conf.uuid);
     int error = guest_stage_open(json_text(restore->volume, "mount_point"), &restore->stage, why,
                                  size);
@@ -394,6 +411,8 @@ build(struct restore *restore)
         error = create_files(restore);
     if (!error)
         error = backup_job_pause(job, 0);
+    if (!error && (restore->keep_identity || restore->replaces))
+        error = claim_identity(restore, &identity);
     if (!error && restore->replaces) {
         snprintf(final, sizeof final, "%s/%s", guest_stage_path(restore->stage), restore->name);
         if (rename(restore->directory, final))

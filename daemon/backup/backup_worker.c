@@ -5,6 +5,7 @@
 #include "base/runner.h"
 #include "base/scope.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/storage/part_bin.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -158,6 +159,9 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
     workers->children = child;
     snprintf(child->record, sizeof child->record, "%016llx", (unsigned long long)clock_wall_ns());
     json_object_set_new(child->args, "context", context_of(child));
+    json_auto_t *survey = bin_survey(workers->agent);
+    json_object_set_new(json_object_get(child->args, "context"), "survey",
+                        json_pack("{s:O}", "volumes", json_object_get(survey, "volumes")));
     const struct run_config config = {
         .arg = child,
         .done = on_answer,

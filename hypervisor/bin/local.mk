@@ -9,6 +9,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/bin/sweep.c hypervisor/bin/sweep.h \
 	hypervisor/bin/tree.c hypervisor/bin/tree.h \
 	hypervisor/bin/undelete.c hypervisor/bin/undelete.h \
+	hypervisor/bin/uuid_lock.c hypervisor/bin/uuid_lock.h \
 	hypervisor/guest_rpc_delete.c
 api_libapi_a_SOURCES += api/verbs_bin.c
 templates_libtemplates_a_SOURCES += templates/bin.c templates/bin.h

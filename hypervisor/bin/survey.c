@@ -120,6 +120,7 @@ struct scan {
     const char *self, *uuid;
     int (*check)(struct scan *scan, const char *text, size_t size);
     char *why;
+    bool lenient;
 
     const json_t *volume; /* from here on: the guest that is being read */
     const char *name;
@@ -145,7 +146,7 @@ scan_guest(void *arg, int guests, const struct dirent *entry)
     tree_path(scan->folder, "%s/vms/%s", mount, scan->name);
     int error = file_read(tree_path(path, "%s/" GUEST_CONF_NAME, scan->folder),
                           GUEST_CONF_BYTES_MAX, &text, &size);
-    if (error == -ENOENT || error == -ENOTDIR)
+    if (error == -ENOENT || error == -ENOTDIR || (error && scan->lenient))
         return 0;
     if (error)
         return bin_fail(scan->why, BOT_EREFUSED,
@@ -182,7 +183,7 @@ check_uuid(struct scan *scan, const char *text, size_t size)
     if (!strcasecmp(uuid, scan->uuid))
         return bin_fail(scan->why, -EEXIST, "guest %s on volume %s has the same UUID", scan->name,
                         label);
-    if (uuid_parse(uuid, parsed))
+    if (!scan->lenient && uuid_parse(uuid, parsed))
         return bin_fail(scan->why, -EEXIST,
                         "guest %s on volume %s may have the same UUID, as its " GUEST_CONF_NAME
                         " has no valid one",
@@ -204,6 +205,15 @@ survey_check_uuid(const json_t *survey, const json_t *home, const char *name, co
                             json_text(guest, "name"), json_text(guest, "volume"));
     }
     return scan_volumes(&(struct scan){ survey, home, NULL, name, uuid, check_uuid, why });
+}
+
+int
+survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
+                 char why[BIN_WHY_SIZE])
+{
+    int error =
+        scan_volumes(&(struct scan){ survey, home, NULL, name, uuid, check_uuid, why, true });
+    return error == -EEXIST ? error : 0;
 }
 
 static int

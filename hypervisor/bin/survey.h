@@ -36,6 +36,9 @@ bool survey_reaches(const json_t *volume, const json_t *other);
 /* -EEXIST: another guest has 'uuid', or may have it. */
 int survey_check_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                       char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+/* The same, but passes over definitions that are unreadable or have no valid UUID. */
+int survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
+                     char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* -EBUSY: the definition of another guest, or a symbolic link in its folder, leads to or below one
  * of 'paths'.  An ejected CD does not count. */
 int survey_check_paths(const json_t *survey, const json_t *home, const char *name,

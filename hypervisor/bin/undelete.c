@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/bin/uuid_lock.h"
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
@@ -282,7 +283,8 @@ check_uuid(const struct bin_entry *entry, char why[BIN_WHY_SIZE])
 int
 bin_undelete(struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE])
 {
-    CLEANUP_GUEST_UNLOCK struct guest_lock *name_lock = NULL, *uuid_lock = NULL;
+    CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
+    CLEANUP_GUEST_UNLOCK struct guest_lock *name_lock = NULL;
     const char *mount = json_text(entry->parts[0].volume, "mount_point");
     const char *uuid = json_text(entry->record, "uuid"), *begun = json_text(entry->record, "as");
     enum bin_state state = entry->parts[0].state;
@@ -291,9 +293,8 @@ bin_undelete(struct bin_entry *entry, const char *name, char why[BIN_WHY_SIZE])
         return bin_check_whole(entry, &used_bytes, why);
     if (state == BIN_OPEN && strcmp(name, begun))
         return bin_fail(why, -EBUSY, "an interrupted command has to bring it back as %s", begun);
-    /* Two entries may have the same UUID. */
-    int error = guest_lock(mount, uuid, &uuid_lock, why, BIN_WHY_SIZE);
-    if (!error && strcmp(name, uuid))
+    int error = uuid_lock(entry->survey, entry->parts[0].volume, uuid, &identity, why);
+    if (!error)
         error = guest_lock(mount, name, &name_lock, why, BIN_WHY_SIZE);
     if (error)
         return error;

@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/bin/uuid_lock.h"
+
+#include "base/table.h"
+#include "base/text.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* All hosts lock in the order of the labels. */
+static const json_t *
+next_volume(const json_t *volumes, const json_t *home, const json_t *previous)
+{
+    const json_t *volume, *next = NULL;
+    size_t i;
+    json_array_foreach(volumes, i, volume) {
+        const char *label = json_text(volume, "label");
+        if (survey_reaches(home, volume) &&
+            (!previous || strcmp(label, json_text(previous, "label")) > 0) &&
+            (!next || strcmp(label, json_text(next, "label")) < 0))
+            next = volume;
+    }
+    return next;
+}
+
+int
+uuid_lock(const json_t *survey, const json_t *home, const char *uuid, struct uuid_lock *lock,
+          char why[BIN_WHY_SIZE])
+{
+    const json_t *volumes = json_object_get(survey, "volumes"), *volume = NULL;
+    char name[48];
+    snprintf(name, sizeof name, "uuid-%s", uuid);
+    text_lower(name);
+    lock->locks = calloc(json_array_size(volumes) + 1, sizeof(struct guest_lock *));
+    if (!lock->locks)
+        return bin_fail(why, -ENOMEM, "out of memory");
+    while ((volume = next_volume(volumes, home, volume))) {
+        int error = guest_lock(json_text(volume, "mount_point"), name, &lock->locks[lock->count++],
+                               why, BIN_WHY_SIZE);
+        /* A full or damaged volume must not prevent a restore to another one. */
+        if (error == -EBUSY || (error && volume == home))
+            return error;
+    }
+    return 0;
+}
+
+void
+uuid_unlock(struct uuid_lock *lock)
+{
+    while (lock->count)
+        guest_unlock(lock->locks[--lock->count]);
+    free(lock->locks);
+    lock->locks = NULL;
+}
