@@ -130,6 +130,7 @@ guest_host_close(struct guest_host *host)
     if (!host)
         return;
     guest_host_stop_looking(host);
+    guest_rpc_resume_stops(host);
     (void)qb_loop_timer_del(host->loop, host->timer);
     worker_close(host->media_worker);
     prestart_close(host);
@@ -196,6 +197,7 @@ tick(void *arg)
     struct guest_host *host = arg;
     bool trim = ++host->ticks % TRIM_TICKS == 0;
     end_forsaken(host);
+    guest_rpc_resume_stops(host);
     for (struct guest *guest = host->guests, *next; guest; guest = next) {
         next = guest->next;
         tick_guest(guest, trim);

@@ -86,6 +86,7 @@ struct guest {
     int ruleset;                        /* for the next QEMU; 0: none */
     json_t *mounts;                     /* those that existed for its ruleset; NULL: it has none */
     char change[48];                    /* the change in progress (hypervisor/change/), which bars migration; "": none */
+    bool changing;                      /* that is a change of devices, which `stop` waits for */
     bool switching;                     /* its disks are being switched to their copies: it stays paused */
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
     bool prepared;                      /* RUNDIR/guests/NAME and the group are ours to clean */
@@ -120,6 +121,7 @@ struct guest_host {
     struct guest *guests, *placeholders;
     struct guest_volume *volumes;
     struct looking *lookings;           /* guest_files.c: who waits for volumes */
+    struct waiting_stop *stops;         /* guest_rpc.c */
     uint64_t look_id;
     struct worker *media_worker;        /* guest_media.c; NULL: not needed yet */
     struct files_work *works;           /* guest_files.c: what volumes' threads do */
@@ -220,6 +222,9 @@ void guest_stop_cpus(struct guest *guest);
 void guest_look(struct guest *guest);
 /* Sends a command without arguments whose answer matters to nobody but the log. */
 void guest_command(struct guest *guest, struct qmp_command command);
+
+/* guest_rpc.c: carries out each `stop` that need no longer wait for a change. */
+void guest_rpc_resume_stops(struct guest_host *host);
 
 /* guest_save.c */
 int guest_save(const struct guest *guest) BOT_CHECK_RESULT;

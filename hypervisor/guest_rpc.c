@@ -5,6 +5,7 @@
  */
 #include "hypervisor/guest_rpc.h"
 
+#include "base/array_time.h"
 #include "base/scope.h"
 #include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_files.h"
@@ -15,6 +16,8 @@
 #include <pwd.h>
 #include <stdio.h>
 #include <string.h>
+
+#define STOP_WAIT_MS 5000
 
 /* Who asks, for people: a user of this host, or another host. */
 static void
@@ -144,10 +147,59 @@ handle_shutdown(struct rpc_request *request, json_t *args, void *host)
     wish(request, args, host, force ? GUEST_EV_SHUTDOWN_FORCE : GUEST_EV_SHUTDOWN, true);
 }
 
-static void
-handle_stop(struct rpc_request *request, json_t *args, void *host)
+struct waiting_stop {
+    struct waiting_stop *next;
+    struct rpc_request *request;
+    json_t *args;
+    uint64_t until_ms;
+};
+
+/* If QEMU ended now, the outcome of another command would be unknown. */
+static bool
+is_changing(struct guest_host *host, const json_t *args)
 {
-    wish(request, args, host, GUEST_EV_STOP, true);
+    const char *name = rpc_args_text(args, "guest");
+    const struct guest *guest = name ? guest_find(host, name) : NULL;
+    return guest && !guest_is_down(guest) && (guest->changing || guest->switching);
+}
+
+static void
+handle_stop(struct rpc_request *request, json_t *args, void *data)
+{
+    struct guest_host *host = data;
+    struct waiting_stop *stop = is_changing(host, args) ? malloc(sizeof *stop) : NULL;
+    const struct guest *guest = stop ? guest_rpc_guest(request, args, host) : NULL;
+    if (!stop) {
+        wish(request, args, host, GUEST_EV_STOP, true);
+    } else if (!guest) {
+        free(stop);
+    } else {
+        *stop = (struct waiting_stop){ host->stops, request, json_copy(args), array_time_ms() + STOP_WAIT_MS };
+        host->stops = stop;
+    }
+}
+
+void
+guest_rpc_resume_stops(struct guest_host *host)
+{
+    for (struct waiting_stop **link = &host->stops, *stop; (stop = *link);) {
+        if (!host->closing && is_changing(host, stop->args) && array_time_ms() < stop->until_ms) {
+            link = &stop->next;
+            continue;
+        }
+        *link = stop->next;
+        const struct guest *guest = guest_find(host, rpc_args_text(stop->args, "guest"));
+        if (host->closing) {
+            rpc_request_error(stop->request, -ECANCELED, "botellad is stopping");
+        } else if (!guest || guest_is_down(guest)) {
+            guest_rpc_handle(stop->request, stop->args, host);
+        } else {
+            json_object_set_new(stop->args, "volume", json_string(guest->volume)); /* it may have moved */
+            wish(stop->request, stop->args, host, GUEST_EV_STOP, true);
+        }
+        json_decref(stop->args);
+        free(stop);
+    }
 }
 
 static void

@@ -60,6 +60,7 @@ acquire_running(struct change *change, struct guest *guest)
     guest->devices_changed = false;
     if (change->kind->is_check || guest->change[0])
         return 0;
+    guest->changing = change->request && !change->kind->is_move;
     text_copy(guest->change, change->kind->call ? change->kind->call : "recovery");
     return guest_save(guest) ? change_fail(change, -EIO, "its state cannot be saved") : 0;
 }
@@ -194,6 +195,8 @@ release_step(struct change *change, void *arg)
 {
     struct guest *guest = guest_find(change->changes->host, change->name);
     (void)arg;
+    if (guest && change->pid)
+        guest->changing = false;
     if (guest && change->taken) {
         guest_give_record(guest, on_given, change);
         return CHANGE_LATER;

@@ -57,6 +57,8 @@ change_qmp(struct change *change, struct qmp_command command, json_t **ret_resul
     int error = run(&call, ret_result);
     if (error == BOT_ENOTRUNNING)
         return change_fail(change, error, "it has stopped meanwhile");
+    if (error == BOT_EUNKNOWN && qmp_is_query(&command))
+        error = BOT_EQEMU; /* whether or not it was carried out, it has changed nothing */
     if (error)
         change_fail(change, error, "QEMU: %s: %s", command.name,
                     call.why[0] ? call.why : bot_strerror(error));

@@ -37,6 +37,13 @@ prepare(struct change *change, struct record_call *call)
                             on_record, call);
 }
 
+static bool
+was_stopped(const struct change *change)
+{
+    const struct guest *guest = guest_find(change->changes->host, change->name);
+    return change->live && (!guest || guest->machine.wanted == GUEST_WANT_STOPPED);
+}
+
 static int
 record_step(struct change *change, void *arg)
 {
@@ -54,8 +61,9 @@ record_step(struct change *change, void *arg)
     else if (call->op == CHANGE_RECORD_CLEAR)
         record->write_config(context, call->volume, change->name, "", on_record, call);
     else
-        record->set_wanted(context, call->volume, change->name, call->op == CHANGE_RECORD_WANT,
-                           "botellad", on_record, call);
+        record->set_wanted(context, call->volume, change->name,
+                           call->op == CHANGE_RECORD_WANT && !was_stopped(change), "botellad",
+                           on_record, call);
     return CHANGE_LATER;
 }
 

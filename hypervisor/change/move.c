@@ -181,10 +181,24 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
     return error ? error : move_commit(change, move);
 }
 
+/* The guest appears there before its originals are deleted, and nothing may change it in between.
+ */
+static int
+lock_destination(struct change *change, const struct move *move, struct guest_lock **ret_lock)
+{
+    char why[GUEST_WHY_SIZE];
+    const char *to = move_mount(change, move->to);
+    if (!to)
+        return -ENODEV;
+    int error = guest_lock(to, change->name, ret_lock, why, sizeof why);
+    return error ? change_fail(change, error, "%s", why) : 0;
+}
+
 static int
 carry_out(struct change *change, struct move *move, struct move_meter *meter)
 {
     char why[sizeof change->why];
+    CLEANUP_GUEST_UNLOCK struct guest_lock *destination = NULL;
     uint64_t paused_ms = 0, resumed_ms = 0;
     int error = need_record(change);
     if (!error)
@@ -195,6 +209,8 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
     mark_disks(change);
     change_unlock(change);
     error = copy_all(change, move, meter);
+    if (!error && move->whole)
+        error = lock_destination(change, move, &destination);
     if (!error)
         error = switch_over(change, move, meter, &paused_ms);
     text_copy(why, change->why);

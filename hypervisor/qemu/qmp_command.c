@@ -266,3 +266,10 @@ qmp_job_dismiss(const char *id)
 {
     return qmp_command("job-dismiss", by_id(id));
 }
+
+bool
+qmp_is_query(const struct qmp_command *command)
+{
+    return strncmp(command->name, "query-", strlen("query-")) == 0 ||
+           strcmp(command->name, "qom-list") == 0 || strcmp(command->name, "qom-get") == 0;
+}

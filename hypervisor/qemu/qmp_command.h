@@ -18,6 +18,8 @@ struct qmp_command {
 int qmp_run(struct qmp *qmp, struct qmp_command command, uint32_t timeout_ms, qmp_done done,
             void *arg) BOT_CHECK_RESULT;
 
+bool qmp_is_query(const struct qmp_command *command);
+
 /* Only for this folder.  Takes over 'arguments'. */
 struct qmp_command qmp_command(const char *name, json_t *arguments);
 /* Entry 'i' of a list from qemu_device.h, which must outlive the result. */
