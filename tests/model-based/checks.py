@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Compares the cluster with the model.  Each check looks from the given host."""
 import hashlib
+import json
 import os
 import re
 import time
@@ -8,13 +9,14 @@ from dataclasses import replace
 from typing import Callable, Iterable
 
 from lab import HOSTS, TARGET, VOLUMES, Lab
-from model import Guest, Model, Point
+from model import Guest, Machine, Model, Point
 from ops_guest import ADMIN_KEYS, MACHINE_KEYS
 from reply import EACH
 from script import Mismatch
 
 MODELED_KEYS = "^(%s|name|uuid|template|disk.[0-9]+.(file|volume)) = " % "|".join(
     MACHINE_KEYS | ADMIN_KEYS)
+SNAPSHOT_KEYS = "^(%s|template|disk.[0-9]+.(file|volume)) = " % "|".join(MACHINE_KEYS)
 DF_LAG_S = 30  # botella(8): figures of other hosts may be some seconds old
 
 
@@ -44,19 +46,35 @@ def check_image(lab: Lab, host: str, path: str, wanted: bytes) -> None:
                                         f"sha256sum <{path}"))
 
 
-def check_definition(lab: Lab, host: str, guest: Guest) -> None:
+def check_definition(lab: Lab, host: str, guest: Guest, path: str = "",
+                     pattern: str = MODELED_KEYS) -> None:
     keys = guest.machine.keys | guest.admin | {"name": guest.name, "uuid": guest.uuid}
     for n, image in guest.machine.disks.items():
         keys |= {f"disk.{n}.file": image.file, f"disk.{n}.volume": image.volume}
-    path = f"{guest.directory}/guest.conf"
-    compare(lab, host, f"grep -E '{MODELED_KEYS}' {path}",
-            filter(re.compile(MODELED_KEYS).match, read(lab, host, path).decode().splitlines()),
-            (f"{key} = {value}" for key, value in keys.items() if value))
+    path, matches = path or f"{guest.directory}/guest.conf", re.compile(pattern).match
+    text, show = read(lab, host, path).decode(), "cat"
+    if path.endswith(".json"):
+        text, show = json.loads(text)["conf"], "jq -r .conf"
+    compare(lab, host, f"{show} {path} | grep -E '{pattern}'", filter(matches, text.splitlines()),
+            filter(matches, (f"{key} = {value}" for key, value in keys.items() if value)))
+
+
+def check_folder(lab: Lab, host: str, directory: str, machine: Machine) -> None:
+    images = machine.local().images
+    compare(lab, host, f"ls {directory} | grep img$",
+            (name for name in os.listdir(lab.path(host, directory)) if name.endswith(".img")),
+            (image.file for image in images))
+    for image, data in images.items():
+        check_image(lab, host, f"{directory}/{image.file}", data)
 
 
 def guests(model: Model, lab: Lab, host: str) -> None:
     reply = lab.query(host, "list").exited(0)
     reply.expect([EACH, "name"], model.guests)
+    root = lab.path(host, "/")
+    compare(lab, host, "ls -d /vmfs/*/vms/*",
+            (f"/{path.relative_to(root)}" for path in root.glob("vmfs/*/vms/[!.]*")),
+            (guest.directory for guest in model.guests.values()))
     for guest in model.guests.values():
         check_definition(lab, host, guest)
         for key, value in (("uuid", guest.uuid), ("volume_label", guest.volume),
@@ -89,15 +107,21 @@ def disks(model: Model, lab: Lab, host: str) -> None:
             paths)
 
 
+def check_snapshots(lab: Lab, host: str, guest: Guest, folder: str) -> None:
+    directory = f"{folder}/.snapshots"
+    compare(lab, host, f"ls {directory} | grep -v ^backup-",
+            (n for n in os.listdir(lab.path(host, directory)) if not n.startswith("backup-")),
+            guest.snapshots)
+    for name, snapshot in guest.snapshots.items():
+        check_folder(lab, host, f"{directory}/{name}", snapshot)
+        then = replace(guest, machine=snapshot,
+                       admin={"template": "yes" * (name in guest.template_snapshots)})
+        check_definition(lab, host, then, f"{folder}/.snapshot-{name}.json", SNAPSHOT_KEYS)
+
+
 def snapshots(model: Model, lab: Lab, host: str) -> None:
     for guest in model.guests.values():
-        reader, directory = guest.host or host, f"{guest.directory}/.snapshots"
-        compare(lab, reader, f"ls {directory} | grep -v ^backup-",
-                (n for n in os.listdir(lab.path(reader, directory)) if not n.startswith("backup-")),
-                guest.snapshots)
-        for name, snapshot in guest.snapshots.items():
-            for image, data in snapshot.images.items():
-                check_image(lab, reader, f"{directory}/{name}/{image.file}", data)
+        check_snapshots(lab, guest.host or host, guest, guest.directory)
 
 
 def try_restore(model: Model, lab: Lab, host: str, point: Point) -> None:
@@ -110,8 +134,7 @@ def try_restore(model: Model, lab: Lab, host: str, point: Point) -> None:
     remove = ["delete", "trial", "--all", "--yes"] + ["--purge"] * model.has_bin
     try:
         check_definition(lab, host, trial)
-        for image, data in trial.machine.images.items():
-            check_image(lab, host, trial.path(image), data)
+        check_folder(lab, host, trial.directory, trial.machine)
     except Mismatch as mismatch:
         # Another order of concurrent commands may still match, and needs the name.
         lab.query(host, *remove)
@@ -170,6 +193,12 @@ def recycle_bin(model: Model, lab: Lab, host: str) -> None:
         reply.expect(["entries", EACH, "id"], model.bin)
         for entry, guest in model.bin.items():
             reply.expect(["entries", {"id": entry, "whole": True}, "uuid"], [guest.uuid])
+            if entry not in model.inspected:
+                directory = f"/vmfs/{guest.volume}/.recycle/{entry}/guest"
+                check_definition(lab, host, guest, f"{directory}/guest.conf")
+                check_folder(lab, host, directory, guest.machine)
+                check_snapshots(lab, host, guest, directory)
+                model.inspected.add(entry)
 
 
 def check_space(lab: Lab, host: str) -> None:

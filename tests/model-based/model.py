@@ -45,6 +45,7 @@ class Guest:
     apart: frozenset[str] = frozenset()  # UUIDs
     snapshots: dict[str, Machine] = field(default_factory=dict)
     host: str | None = None
+    template_snapshots: set[str] = field(default_factory=set)  # taken while it was a template
 
     @property
     def directory(self) -> str:
@@ -93,6 +94,7 @@ class Model:
     points: dict[str, Point] = field(default_factory=dict)  # by ID, oldest first
     jobs: dict[str, Job] = field(default_factory=dict)
     bin: dict[str, Guest] = field(default_factory=dict)  # by ID, oldest first
+    inspected: set[str] = field(default_factory=set)  # entries whose files were compared
     damaged: set[str] = field(default_factory=set)  # files at the target
 
     def by_uuid(self, uuid: str) -> Guest | None:

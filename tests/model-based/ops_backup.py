@@ -98,17 +98,33 @@ class Replace(RestoreCommand):
     def __init__(self, model: Model, dice: Dice) -> None:
         guest = dice.guest(model, lambda guest: model.points_of(guest.uuid))
         self.name, self.point = guest.name, dice.one(model.points_of(guest.uuid)).id
+        self.volume = guest.volume
         self.words = ["restore", self.name, "--from", TARGET, "--at", self.point, "--replace",
                       "--volume", guest.volume]
 
+    def refusal(self, model: Model) -> str | None:
+        """Once the name is free, it is a plain restore."""
+        if self.name in model.guests:
+            return super().refusal(model)
+        return next(super().obstacles(model), None)
+
     def obstacles(self, model: Model) -> Iterator[str]:
         yield from super().obstacles(model)
+        if self.guest(model).volume != self.volume:
+            yield "it is on another volume"
         saved = model.points[self.point].guest.machine
         if any(Image("", image.file) not in saved.images
                for image in self.guest(model).machine.disks.values()):
             yield "it has a disk that the restore point lacks"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        reply.expect(["replaced"], [self.name in model.guests])
+        if self.name not in model.guests:
+            guest = deepcopy(model.points[self.point].guest)
+            guest.name, guest.volume = self.name, self.volume
+            guest.uuid = reply.learn("uuid", ["uuid"])
+            self.add_guest(model, reply, guest)
+            return
         guest = self.guest(model)
         if model.has_bin:
             model.bin[reply.learn("entry", ["bin"])] = deepcopy(guest)

@@ -24,6 +24,9 @@ class Snapshot(Command):
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         guest = self.guest(model)
         guest.snapshots[self.snapshot] = guest.machine.local()
+        guest.template_snapshots.discard(self.snapshot)
+        if guest.is_template:
+            guest.template_snapshots.add(self.snapshot)
 
 
 class SnapshotCommand(Command):
@@ -87,6 +90,9 @@ class Clone(SnapshotCommand):
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         origin, reply = self.guest(model), lab.query("h1", "show", self.new_name).exited(0)
+        admin = dict(origin.admin)
+        if self.snapshot and self.snapshot not in origin.template_snapshots:
+            admin["template"] = ""
         self.add_guest(model, reply, Guest(
             self.new_name, reply.learn("uuid", ["uuid"]), origin.volume,
-            self.source(model).local(), dict(origin.admin), origin.apart))
+            self.source(model).local(), admin, origin.apart))

@@ -89,7 +89,7 @@ start_after() {
     expect 0 "" b "${@:2}"
     kill -CONT "${running[a]}"
     ! wait $starter || fail "$1 has started with an outdated definition"
-    grep -q "changed its definition" "$dir/start.log" || fail "$(<"$dir/start.log")"
+    grep -q "${refusal:-changed its definition}" "$dir/start.log" || fail "$(<"$dir/start.log")"
     for host in "${hosts[@]}"; do wait_until knows_all "$host"; done
 }
 case_start() {
@@ -100,15 +100,86 @@ case_start() {
     expect 0 "" a stop late
 }
 
+case_start_of_a_renamed_guest() {
+    refusal="No such file" start_after old rename old newer
+    [[ ! -e $dir/a/here/vms/old ]] || fail "the start has recreated the folder"
+    new old
+}
+
+case_first_start() {
+    new fresh
+    expect 0 "" a disk add fresh 1M
+    [[ -e $dir/b/here/vms/fresh/run.json ]] || fail "the change has not held a run record"
+    expect 0 "" b start fresh
+    expect 0 "" b stop fresh
+}
+
+# hold GUEST: host c has its lock until "kill_hard holder".
+hold() {
+    rm -f "$dir/locked"
+    (exec 9<"$dir/c/here/.locks/$1" && flock 9 && touch "$dir/locked" && exec sleep 600) &
+    # shellcheck disable=SC2034 # the clean-up reads it
+    running["holder"]=$!
+    wait_until test -e "$dir/locked"
+}
+
+# The state between the two steps of a rollback, and after its host has died there.
+case_start_during_rollback() {
+    new back
+    hold back
+    setfattr -n user.botella.changing -v 1 "$dir/c/here/vms/back"
+    ! a start back &>"$dir/start.log" || fail "it has started"
+    grep -q "changed its definition" "$dir/start.log" || fail "$(<"$dir/start.log")"
+    kill_hard holder
+    expect 0 "" a start back
+    is "$(getfattr -d "$dir/a/here/vms/back")" "" attributes
+    expect 0 "" a stop back
+}
+
+case_deploy() {
+    local deployer
+    new base
+    expect 0 "" a template base
+    hold base
+    a create child --from base &
+    deployer=$!
+    wait_until holds 'any(.. | objects; .state == "running" and .call != null)' a tasks
+    sed -i 's/^memory = .*/memory = 48M/' "$(conf base)"
+    kill_hard holder
+    wait $deployer || fail "the deployment has failed"
+    is "$(value child memory)" 48M memory
+}
+
+bring_back() {
+    local volumes=(here cold)
+    "$1" restore twin --from "$dir/nas" --as "twin$2" --keep-identity --volume "${volumes[$2 % 2]}"
+}
+case_identity() {
+    new twin
+    mkdir "$dir/nas"
+    expect 0 "" a backup run twin --to "$dir/nas"
+    expect 0 "" a delete twin --all --yes
+    at_once 3 bring_back
+    is $passed 1 "guests with one UUID ($(<"$dir/parallel.log"))"
+}
+
+grow_or_stop() {
+    if (($2)); then "$1" stop busy; else "$1" disk grow busy 0 +4096 || (($? != 4)); fi
+}
+case_stop() {
+    new busy
+    for _ in {1..8}; do
+        expect 0 "" a start busy
+        all_pass 2 grow_or_stop
+    done
+}
+
 # Last, as it ends a host.
 case_z_dead_holder() {
     local setter
     new held
     new other
-    (exec 9<"$dir/c/here/.locks/held" && flock 9 && touch "$dir/locked" && exec sleep 600) &
-    # shellcheck disable=SC2034 # the clean-up reads it
-    running["holder"]=$!
-    wait_until test -e "$dir/locked"
+    hold held
     a set held memory=64M &
     setter=$!
     expect 0 "" a set other memory=64M
