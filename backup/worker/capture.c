@@ -388,7 +388,8 @@ open_source(struct capture *capture, const char *path, int *ret_fd, struct stat 
         int error = -errno;
         scope_close(ret_fd);
         *ret_fd = -1;
-        if (tries == OPEN_TRIES || backup_job_pause(capture->job, OPEN_PAUSE_MS))
+        if (tries == OPEN_TRIES || (access(capture->directory, F_OK) && errno == ENOENT) ||
+            backup_job_pause(capture->job, OPEN_PAUSE_MS))
             return backup_fail(&capture->job->why, error, "%s: %s", path, bot_strerror(error));
     }
 }
@@ -443,6 +444,10 @@ check_disk(struct capture *capture, unsigned n)
     struct stat status;
     if (taken < 0 && guest_restore_has(capture->directory, disk))
         return backup_fail(&capture->job->why, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
+    snprintf(path, sizeof path, "%s/%s", capture->directory, disk->file);
+    if (!capture->taken && disk->backup && !elsewhere && backup_is_file_name(disk->file) &&
+        !lstat(path, &status) && S_ISREG(status.st_mode))
+        return backup_fail(&capture->job->why, -EAGAIN, "it was replaced meanwhile; try again");
     if (disk->backup && !disk->lun[0] && !elsewhere && taken < 0)
         return backup_fail(&capture->job->why, BOT_EREFUSED,
                            "disk.%u (%s) is not a file in the guest's folder; to leave it out, set "

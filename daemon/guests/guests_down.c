@@ -51,7 +51,8 @@ stop_if_starting(struct down *down)
     char why[GUEST_WHY_SIZE] = "";
     struct guest *guest = guest_find(down->guests->host, down->guest);
     const struct volume *volume = guest ? guests_volume_of(down->guests, guest) : NULL;
-    if (!volume || strcmp(volume->uuid, down->volume) != 0 || guest_is_down(guest))
+    if (!volume || strcmp(volume->uuid, down->volume) != 0 || guest_is_down(guest) ||
+        guest_machine_is_leftover(guest_machine(guest)))
         return false;
     int error = guest_wish_by(guest, GUEST_EV_STOP, "botella stop", on_stopped, down, why,
                               sizeof why);

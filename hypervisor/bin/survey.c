@@ -146,6 +146,9 @@ scan_guest(void *arg, int guests, const struct dirent *entry)
     tree_path(scan->folder, "%s/vms/%s", mount, scan->name);
     int error = file_read(tree_path(path, "%s/" GUEST_CONF_NAME, scan->folder),
                           GUEST_CONF_BYTES_MAX, &text, &size);
+    if (error == -ENOENT && scan->lenient)
+        error = file_read(tree_path(path, "%s/" MOVE_CONF_OLD, scan->folder), GUEST_CONF_BYTES_MAX,
+                          &text, &size);
     if (error == -ENOENT || error == -ENOTDIR || (error && scan->lenient))
         return 0;
     if (error)
@@ -211,9 +214,12 @@ int
 survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                  char why[BIN_WHY_SIZE])
 {
-    int error =
-        scan_volumes(&(struct scan){ survey, home, NULL, name, uuid, check_uuid, why, true });
-    return error == -EEXIST ? error : 0;
+    struct scan scan = { survey, home, NULL, name, uuid, check_uuid, why, true };
+    /* A folder that changes its place can escape one pass. */
+    for (int pass = 0; pass < 2; pass++)
+        if (scan_volumes(&scan) == -EEXIST)
+            return -EEXIST;
+    return 0;
 }
 
 static int

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 
 #define BIN_WHY_SIZE 1024
+#define MOVE_CONF_OLD ".guest.conf.moved" /* the definition during the switch of a move */
 
 /* Writes the message into 'why' and returns 'error'. */
 int bin_fail(char why[BIN_WHY_SIZE], int error, const char *format, ...)
@@ -36,7 +37,8 @@ bool survey_reaches(const json_t *volume, const json_t *other);
 /* -EEXIST: another guest has 'uuid', or may have it. */
 int survey_check_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                       char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
-/* The same, but passes over definitions that are unreadable or have no valid UUID. */
+/* The same, but passes over definitions that are unreadable or have no valid UUID, and also
+ * finds a guest that is being moved or renamed. */
 int survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                      char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* -EBUSY: the definition of another guest, or a symbolic link in its folder, leads to or below one

@@ -276,6 +276,9 @@ check_uuid(const struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
     int error = survey_check_uuid(entry->survey, entry->parts[0].volume, "",
                                   json_text(entry->record, "uuid"), why);
+    if (!error)
+        error = survey_find_uuid(entry->survey, entry->parts[0].volume, "",
+                                 json_text(entry->record, "uuid"), why);
     return error == -EEXIST ? bin_fail(why, error, "%s; delete or correct that guest first", why)
                             : error;
 }

@@ -23,13 +23,13 @@
 #ifndef BOTELLA_HYPERVISOR_CHANGE_MOVE_H
 #define BOTELLA_HYPERVISOR_CHANGE_MOVE_H
 
+#include "hypervisor/bin/survey.h"
 #include "hypervisor/change/change_priv.h"
 #include "hypervisor/change/move_journal.h"
 
 #include <sys/stat.h>
 
 #define MOVE_CONF_NEW "." GUEST_CONF_NAME ".arriving"
-#define MOVE_CONF_OLD "." GUEST_CONF_NAME ".moved"
 #define MOVE_RUN_NAME "run.json"
 
 /* How far the copy is. */

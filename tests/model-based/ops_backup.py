@@ -6,7 +6,7 @@ from typing import Iterator
 from command import Command
 from dice import TAGS, Dice
 from lab import TARGET, VOLUMES, Lab
-from model import Image, Job, Model
+from model import Image, Job, Model, Point
 from points import add_points, remove_points
 from reply import EACH, Reply
 
@@ -58,32 +58,28 @@ class JobRun(Command):
 
 
 class RestoreCommand(Command):
-    point: str
-
-    def obstacles(self, model: Model) -> Iterator[str]:
-        if self.point not in model.points:
-            yield "the restore point is gone"
+    """It keeps a copy of its point, which a concurrent command may prune once it has been read."""
+    point: Point
 
     def may_fail(self, model: Model) -> bool:
-        return model.is_damaged(model.points[self.point])
+        return model.is_damaged(self.point)
 
 
 class Restore(RestoreCommand):
     def __init__(self, model: Model, dice: Dice) -> None:
-        self.point, self.volume = dice.one(model.points), dice.one(VOLUMES)
-        self.uuid, self.keep_identity = model.points[self.point].guest.uuid, dice.chance(0.3)
+        self.point, self.volume = deepcopy(dice.one(model.points.values())), dice.one(VOLUMES)
+        self.uuid, self.keep_identity = self.point.guest.uuid, dice.chance(0.3)
         self.new_name = dice.new_guest(model, self.volume)
-        self.words = ["restore", self.uuid, "--from", TARGET, "--at", self.point, "--as",
+        self.words = ["restore", self.uuid, "--from", TARGET, "--at", self.point.id, "--as",
                       self.new_name, "--volume", self.volume]
         self.words += ["--keep-identity"] * self.keep_identity
 
     def obstacles(self, model: Model) -> Iterator[str]:
-        yield from super().obstacles(model)
         if self.keep_identity and model.by_uuid(self.uuid):
             yield "a guest has that UUID"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
-        guest = deepcopy(model.points[self.point].guest)
+        guest = deepcopy(self.point.guest)
         guest.name, guest.volume = self.new_name, self.volume
         if self.keep_identity:
             model.guests[guest.name] = guest
@@ -97,22 +93,19 @@ class Replace(RestoreCommand):
 
     def __init__(self, model: Model, dice: Dice) -> None:
         guest = dice.guest(model, lambda guest: model.points_of(guest.uuid))
-        self.name, self.point = guest.name, dice.one(model.points_of(guest.uuid)).id
+        self.name, self.point = guest.name, deepcopy(dice.one(model.points_of(guest.uuid)))
         self.volume = guest.volume
-        self.words = ["restore", self.name, "--from", TARGET, "--at", self.point, "--replace",
+        self.words = ["restore", self.name, "--from", TARGET, "--at", self.point.id, "--replace",
                       "--volume", guest.volume]
 
     def refusal(self, model: Model) -> str | None:
         """Once the name is free, it is a plain restore."""
-        if self.name in model.guests:
-            return super().refusal(model)
-        return next(super().obstacles(model), None)
+        return super().refusal(model) if self.name in model.guests else None
 
     def obstacles(self, model: Model) -> Iterator[str]:
-        yield from super().obstacles(model)
         if self.guest(model).volume != self.volume:
             yield "it is on another volume"
-        saved = model.points[self.point].guest.machine
+        saved = self.point.guest.machine
         if any(Image("", image.file) not in saved.images
                for image in self.guest(model).machine.disks.values()):
             yield "it has a disk that the restore point lacks"
@@ -120,7 +113,7 @@ class Replace(RestoreCommand):
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         reply.expect(["replaced"], [self.name in model.guests])
         if self.name not in model.guests:
-            guest = deepcopy(model.points[self.point].guest)
+            guest = deepcopy(self.point.guest)
             guest.name, guest.volume = self.name, self.volume
             guest.uuid = reply.learn("uuid", ["uuid"])
             self.add_guest(model, reply, guest)
@@ -128,4 +121,4 @@ class Replace(RestoreCommand):
         guest = self.guest(model)
         if model.has_bin:
             model.bin[reply.learn("entry", ["bin"])] = deepcopy(guest)
-        guest.machine, guest.snapshots = model.points[self.point].guest.machine.copy(), {}
+        guest.machine, guest.snapshots = self.point.guest.machine.copy(), {}

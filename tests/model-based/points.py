@@ -33,6 +33,7 @@ def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int,
     for guest in guests:
         entry: JsonPath = ["guests", {"uuid": guest.uuid, "ok": True}]
         point = reply.learn("point", [*entry, "point"])
+        reply.expect([*entry, "volume"], [guest.volume])
         newest = max((earlier.id for earlier in model.points_of(guest.uuid)), default="")
         reply.require(point > newest, f"{point} sorts before the earlier {newest}",
                       f'({to_jq(entry)} | .point) > "{newest}"')

@@ -161,6 +161,11 @@ case_identity() {
     expect 0 "" a delete twin --all --yes
     at_once 3 bring_back
     is $passed 1 "guests with one UUID ($(<"$dir/parallel.log"))"
+    local folders=("$dir"/a/*/vms/twin?)
+    mv "${folders[0]}"/{guest.conf,.guest.conf.moved} # as during the switch of a move
+    ! a undelete twin &>"$dir/undelete.log" || fail "two guests have one UUID"
+    grep -q "same UUID" "$dir/undelete.log" || fail "$(<"$dir/undelete.log")"
+    mv "${folders[0]}"/{.guest.conf.moved,guest.conf}
 }
 
 grow_or_stop() {
