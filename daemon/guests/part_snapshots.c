@@ -11,6 +11,7 @@
  */
 #include "daemon/parts.h"
 
+#include "base/file.h"
 #include "base/log.h"
 #include "base/runner.h"
 #include "base/scope.h"
@@ -18,6 +19,7 @@
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/monitor/monitor.h"
+#include "hypervisor/change/move_journal.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_agent.h"
@@ -501,6 +503,24 @@ looked(void *data, const struct rpc_answer *answer)
     look(ask);
 }
 
+/* A snapshot would hold the unfinished copy, and a rollback would later put that in the place of the disk. */
+static int
+check_no_disk_arrives(struct ask *ask)
+{
+    CLEANUP_FREE struct move *move = malloc(sizeof *move);
+    CLEANUP_FREE char *text = NULL;
+    char path[sizeof ask->mount_point + sizeof ask->guest + 32];
+    size_t size;
+    snprintf(path, sizeof path, "%s/" MOVE_FOLDER "/%s.json", ask->mount_point, ask->guest);
+    int error = move ? file_read(path, MOVE_JOURNAL_BYTES_MAX, &text, &size) : -ENOMEM;
+    if (!error)
+        error = move_journal_parse(text, size, move);
+    if (error == -ENOENT || (!error && (move->whole || move->phase == MOVE_DONE || *move_copy_volume(move))))
+        return 0;
+    snprintf(ask->why, sizeof ask->why, "guest %s has an unfinished move; see botella tasks, and try again afterwards", ask->guest);
+    return -EBUSY;
+}
+
 /* On the worker. */
 static void
 take_lock(void *data)
@@ -509,6 +529,8 @@ take_lock(void *data)
     ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why, sizeof ask->why);
     if (ask->error == -ENOSPC && is(ask, "snapshot.delete"))
         ask->error = 0;
+    if (!ask->error && is(ask, "snapshot.create") && json_is_true(json_object_get(ask->args, "partial")))
+        ask->error = check_no_disk_arrives(ask);
 }
 
 /* Its snapshots are listed again, as they may have changed during the wait. */

@@ -62,6 +62,15 @@ case_clone() {
     has_data "$dir/b-two/vms/linked/disk0.img"
 }
 
+case_snapshot_of_a_copy() {
+    expect 0 "" a disk move "$g" 0 two
+    expect 0 "" a disk move "$g" 0 one --bandwidth 1M --no-wait
+    wait_until test -e "$old/disk0.img"
+    expect 3 "unfinished move" a snapshot create "$g" early --partial
+    wait_until is_settled
+    has_data "$old/disk0.img"
+}
+
 case_backup_base() {
     mkdir "$dir/backups"
     expect 0 "" a backup run "$g" --to "$dir/backups"
