@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "api/alarm.h"
 
+#include "api/conform.h"
 #include "api/message.h"
 #include "base/rpc.h"
 #include "base/scope.h"
@@ -58,6 +59,7 @@ alarm_raise_with(json_t *status, enum alarm_kind which, json_t *subjects, json_t
     const struct notice_kind *kind = &alarm_kinds[which];
     char buffer[ALARM_TEXT_SIZE];
     json_object_set(values, "guest", json_object_get(subjects, "guest"));
+    conform_log_alarm(kind->name, values);
     if (!json_is_array(subjects))
         subjects = json_pack("[o*]", subjects);
     /* With the wrong subjects it is still raised, but only for those who see everything. */

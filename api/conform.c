@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "api/conform.h"
 
+#include "api/shapes.h"
 #include "base/scope.h"
 #include "base/table.h"
 
@@ -125,8 +126,6 @@ has_type(const struct api_shape *shape, const json_t *value)
             if (has_type(one->shape, value))
                 return true;
         return false;
-    case SHAPE_ANY:
-        return true;
     default:
         return json_is_object(value);
     }
@@ -199,33 +198,58 @@ conform_check(const struct api_shape *shape, json_t *value, unsigned flags)
     return top.mismatches;
 }
 
-/* One write per line, as all processes of a test share the file. */
-static void
-append(int fd, const struct api_verb *verb, unsigned flags, const char *mismatch)
+static const char *
+log_path(void)
 {
-    const char *started = flags & CONFORM_STARTED ? " (no_wait)" : "";
-    json_t *line = flags & CONFORM_PRINTED
-                       ? json_sprintf("botella %s%s%s%s: %s\n", verb->noun ? verb->noun : "",
-                                      verb->noun ? " " : "", verb->name, started, mismatch)
-                       : json_sprintf("%s%s: %s\n", verb->call, started, mismatch);
-    if (line && write(fd, json_string_value(line), json_string_length(line)) < 0)
-        perror("cannot write to $BOTELLA_RESULT_LOG");
-    json_decref(line);
+    const char *path = secure_getenv("BOTELLA_RESULT_LOG");
+    return path && *path ? path : NULL;
+}
+
+/* Takes over 'mismatches'.  One write per line, as all processes of a test share the file. */
+static void
+append(const char *path, const char *name, const char *note, json_t *mismatches)
+{
+    int fd = json_object_size(mismatches) ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+    const char *mismatch;
+    json_t *item;
+    if (fd >= 0) {
+        json_object_foreach(mismatches, mismatch, item) {
+            json_auto_t *line = json_sprintf("%s%s: %s\n", name, note, mismatch);
+            if (line && write(fd, json_string_value(line), json_string_length(line)) < 0)
+                perror("cannot write to $BOTELLA_RESULT_LOG");
+        }
+        close(fd);
+    }
+    json_decref(mismatches);
 }
 
 void
 conform_log(const struct api_verb *verb, json_t *result, unsigned flags)
 {
-    const char *path = secure_getenv("BOTELLA_RESULT_LOG"), *mismatch;
-    if (!path || !*path)
+    const char *path = log_path();
+    bool printed = flags & CONFORM_PRINTED;
+    char command[80];
+    if (!path)
         return;
-    bool differs = flags & CONFORM_PRINTED && verb->prints;
-    json_t *mismatches = conform_check(differs ? verb->prints : verb->result, result, flags), *item;
-    int fd = json_object_size(mismatches) ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
-    if (fd >= 0) {
-        json_object_foreach(mismatches, mismatch, item)
-            append(fd, verb, flags, mismatch);
-        close(fd);
-    }
-    json_decref(mismatches);
+    if (printed)
+        snprintf(command, sizeof command, "botella %s%s%s", verb->noun ? verb->noun : "",
+                 verb->noun ? " " : "", verb->name);
+    append(path, printed ? command : verb->call, flags & CONFORM_STARTED ? " (no_wait)" : "",
+           conform_check(printed && verb->prints ? verb->prints : verb->result, result, flags));
+}
+
+void
+conform_log_alarm(const char *kind, json_t *values)
+{
+    const char *path = log_path();
+    if (path)
+        append(path, kind, " (alarm)", conform_check(&shape_alarm_values, values, 0));
+}
+
+void
+conform_log_event(const char *kind, json_t *event)
+{
+    const char *path = log_path();
+    if (path)
+        append(path, kind, " (event)", conform_check(&shape_cluster_event, event, 0));
 }

@@ -4,7 +4,7 @@ api_libapi_a_SOURCES = \
 	api/args.c api/args.h \
 	api/conform.c api/conform.h api/page.c api/page.h api/shape.c api/shape.h api/shapes.h \
 	api/shapes_backup.c api/shapes_cluster.c api/shapes_common.c api/shapes_guests.c \
-	api/shapes_storage.c \
+	api/shapes_format.c api/shapes_notices.c api/shapes_storage.c \
 	api/hosts.c api/hosts.h \
 	api/alarm.c api/alarm.h api/message.c api/message.h \
 	api/notice.c api/notice.h api/notices.def \

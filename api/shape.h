@@ -22,7 +22,6 @@ enum api_shape_kind {
     SHAPE_CHOICE,    /* the shape of one of 'fields', which have no keys */
     SHAPE_ARGUMENTS, /* of the call that the key "call" beside it names */
     SHAPE_RESULT,    /* of that call */
-    SHAPE_ANY,       /* only for keys that cannot be listed; tests/api/test-results.c counts them */
 };
 
 struct api_field {

@@ -24,11 +24,9 @@
 #define ARRAY(shape) SHAPE(SHAPE_ARRAY, .item = (shape))
 #define MAP(shape) SHAPE(SHAPE_OBJECT, .item = (shape))
 #define OBJECT(...) SHAPE(SHAPE_OBJECT, .fields = FIELDS(__VA_ARGS__))
-#define OPEN_OBJECT(rest, ...) SHAPE(SHAPE_OBJECT, .item = (rest), .fields = FIELDS(__VA_ARGS__))
 #define ONE_OF(...) SHAPE(SHAPE_CHOICE, .fields = FIELDS(__VA_ARGS__))
 #define CALL_ARGUMENTS SHAPE(SHAPE_ARGUMENTS)
 #define CALL_RESULT SHAPE(SHAPE_RESULT)
-#define ANY_JSON SHAPE(SHAPE_ANY)
 
 /* The members of an object, and of ONE_OF. */
 #define KEY(key, help, shape) { key, shape, help }
@@ -47,8 +45,7 @@
 extern const struct api_shape shape_string, shape_integer, shape_number, shape_boolean, shape_empty,
     shape_failure, shape_role, shape_settings, shape_tasked, shape_merged, shape_paged,
     shape_of_guest, shape_guest_reference, shape_subject, shape_progress, shape_task,
-    shape_cluster_event, shape_audit_record, shape_grant, shape_session, shape_login, shape_token,
-    shape_directory;
+    shape_audit_record, shape_grant, shape_session, shape_login, shape_token, shape_directory;
 /* shapes_guests.c */
 extern const struct api_shape shape_guest, shape_disk, shape_nic, shape_console_paths,
     shape_guest_details, shape_guest_state, shape_device_change, shape_storage_move, shape_snapshot,
@@ -60,14 +57,18 @@ extern const struct api_shape shape_host, shape_zone, shape_zone_report, shape_n
     shape_finding, shape_alarm_details, shape_alarm, shape_reason, shape_forecast, shape_migration,
     shape_active_migration, shape_placement, shape_planned_guest, shape_failover_status,
     shape_prestart, shape_failover, shape_status, shape_invitation, shape_membership,
-    shape_drained_guest, shape_metrics, shape_history_host, shape_older;
+    shape_drained_guest, shape_metrics, shape_history_host, shape_older, shape_pause;
 /* shapes_storage.c */
 extern const struct api_shape shape_volume, shape_stored, shape_slot, shape_registrations,
     shape_scrub, shape_mounted_volume, shape_space, shape_lock_holder, shape_volume_locks,
-    shape_volume_identity, shape_cleared_reservations;
+    shape_volume_identity, shape_cleared_reservations, shape_scrubbed;
 /* shapes_backup.c */
 extern const struct api_shape shape_counted, shape_guest_backup, shape_selected_guest,
     shape_backup_run, shape_folder, shape_restore_point, shape_restored, shape_slotted,
-    shape_job_run, shape_job;
+    shape_job_run, shape_job, shape_left_out;
+/* shapes_notices.c */
+extern const struct api_shape shape_alarm_values, shape_cluster_event;
+/* shapes_format.c */
+extern const struct api_shape shape_disk_block;
 
 #endif

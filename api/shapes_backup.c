@@ -13,6 +13,12 @@ const struct api_shape shape_counted = GROUP(
     KEY("failed", "number of failures", INTEGER),
     OPT("omitted", "items left out to keep the answer within its limit", INTEGER));
 
+const struct api_shape shape_left_out = GROUP(
+    KEY("disk", "disk.N", STRING),
+    KEY("why", "the reason", STRING),
+    OPT("file", "its file", STRING),
+    OPT("size", "its size in bytes", INTEGER));
+
 const struct api_shape shape_guest_backup = TYPE("GuestBackup", "the backup of one guest",
     KEY("guest", "its name", STRING),
     OPT("uuid", "its UUID", STRING),
@@ -25,11 +31,7 @@ const struct api_shape shape_guest_backup = TYPE("GuestBackup", "the backup of o
     OPT("read_bytes", "data read", INTEGER),
     OPT("written_bytes", "data written to the target", INTEGER),
     OPT("duration_ms", "how long it took", INTEGER),
-    KEY("left_out", "disks that are not in the backup", ARRAY(OBJECT(
-        KEY("disk", "disk.N", STRING),
-        KEY("why", "the reason", STRING),
-        OPT("file", "its file", STRING),
-        OPT("size", "its size in bytes", INTEGER)))),
+    KEY("left_out", "disks that are not in the backup", ARRAY(&shape_left_out)),
     KEY("pruned", "restore points that were removed", ARRAY(STRING)),
     KEY("warnings", "warnings", ARRAY(STRING)),
     KEY("host", "the host that did the work", STRING));

@@ -81,7 +81,7 @@ const struct api_shape shape_alarm_details = TYPE("AlarmDetails",
     OPT("severity", "how serious it is", STRING),
     OPT("host", "the host that it is local to", STRING),
     OPT("subjects", "what it is about", ARRAY(&shape_subject)),
-    OPT("values", "the values in its text, which depend on its kind", MAP(ANY_JSON)));
+    OPT("values", "the values in its text, which depend on its kind", &shape_alarm_values));
 
 const struct api_shape shape_alarm = TYPE("Alarm", "an active alarm",
     KEY("id", "stays the same while it is active", STRING),
@@ -115,6 +115,13 @@ const struct api_shape shape_forecast = TYPE("Forecast", "an estimate for a live
     OPT("allocates_bytes", "host memory that reading the guest's memory will allocate",
         INTEGER));
 
+const struct api_shape shape_pause = GROUP(
+    KEY("flush_ms", "flushing the disks", NUMBER),
+    KEY("transfer_ms", "sending the last state", NUMBER),
+    KEY("grant_ms", "handing the locks over", NUMBER),
+    KEY("accept_ms", "taking them", NUMBER),
+    KEY("resume_ms", "resuming the guest", NUMBER));
+
 const struct api_shape shape_migration = TYPE("Migration",
     "a live migration, its dry run or its cancellation",
     OPT("guest", "name of the guest", STRING),
@@ -124,12 +131,7 @@ const struct api_shape shape_migration = TYPE("Migration",
     OPT("downtime_ms", "how long the guest was paused; null if unknown", NULLABLE(NUMBER)),
     OPT("memory_bytes", "size of the guest's memory", INTEGER),
     OPT("paused", "the guest was paused before, and still is", BOOLEAN),
-    OPT("pause", "the parts of the pause", OBJECT(
-        KEY("flush_ms", "flushing the disks", NUMBER),
-        KEY("transfer_ms", "sending the last state", NUMBER),
-        KEY("grant_ms", "handing the locks over", NUMBER),
-        KEY("accept_ms", "taking them", NUMBER),
-        KEY("resume_ms", "resuming the guest", NUMBER))),
+    OPT("pause", "the parts of the pause", &shape_pause),
     OPT("resumed", "botellad was restarted meanwhile", BOOLEAN),
     OPT("possible", "in a dry run: it can be done", BOOLEAN),
     OPT("forecast", "in a dry run: the estimate", &shape_forecast),

@@ -92,22 +92,6 @@ const struct api_shape shape_task = TYPE("Task", "a long call, which continues w
     OPT("result", "the result of the call; not in lists", CALL_RESULT),
     INCLUDE(shape_paged));
 
-const struct api_shape shape_cluster_event = OPEN_TYPE("ClusterEvent",
-    "something that has happened; further keys depend on its kind", ANY_JSON,
-    KEY("event", "its kind, such as guest.state", STRING),
-    KEY("text", "description", STRING),
-    KEY("host", "the host that reported it", STRING),
-    KEY("time_ms", "when it happened", INTEGER),
-    KEY("seq", "a number that grows on that host", INTEGER),
-    KEY("actor", "a user, failover or botellad", STRING),
-    OPT("severity", "how serious it is", STRING),
-    INCLUDE(shape_guest_reference),
-    OPT("volume", "the volume that it is about", NULLABLE(STRING)),
-    OPT("zone", "its zone", NULLABLE(STRING)),
-    OPT("subjects", "what else it is about", ARRAY(&shape_subject)),
-    OPT("truncated", "large keys were left out", BOOLEAN),
-    INCLUDE(shape_paged));
-
 const struct api_shape shape_audit_record = TYPE("AuditRecord", "a call in the audit log",
     OPT("id", "the same on each host that the call passed", STRING),
     KEY("time_ms", "when it ended", INTEGER),

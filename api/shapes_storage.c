@@ -46,7 +46,7 @@ const struct api_shape shape_registrations = TYPE("Registrations",
     OPT("in_use", "for an unmounted LUN: a host uses it", BOOLEAN),
     OPT("findings", "for an unmounted LUN: the signs of that", ARRAY(STRING)));
 
-static const struct api_shape shape_scrubbed = GROUP(
+const struct api_shape shape_scrubbed = GROUP(
     KEY("blocks", "metadata blocks checked", INTEGER),
     KEY("damaged", "blocks that are damaged", INTEGER),
     KEY("undecided", "blocks that may still be in a journal", INTEGER),

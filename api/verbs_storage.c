@@ -323,10 +323,19 @@ const struct api_verb api_storage_verbs[] = {
             OPTIONAL_ARG("number", "N", "its number"),
             ISCSI_OPTIONS,
         },
-        .result = OPEN_OBJECT(ANY_JSON,
-            OPT("block", "number of the block", INTEGER),
-            OPT("type", "its type; the other keys are its fields, as in format.md", STRING),
-            OPT("damage", "what is wrong with it", STRING)),
+        .result = ONE_OF(
+            CASE("for SUPER and BLOCK", &shape_disk_block),
+            CASE("for SLOT", OBJECT(
+                KEY("state", "its state", &shape_disk_block),
+                KEY("root", "its lists", &shape_disk_block))),
+            CASE("for GROUP", OBJECT(
+                KEY("lock", "its lock", &shape_disk_block),
+                KEY("bitmap", "its bitmap", &shape_disk_block),
+                KEY("summary", "its summary", &shape_disk_block),
+                KEY("chunk_map", "its chunk map", &shape_disk_block))),
+            CASE("for INODE and a path", OBJECT(
+                KEY("lock", "its lock", &shape_disk_block),
+                KEY("inode", "the inode", &shape_disk_block)))),
     },
     {
         .noun = "lock",

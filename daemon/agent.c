@@ -2,6 +2,7 @@
 /* Starts and ends what botellad consists of, and passes news to its parts.  See daemon/agent.h. */
 #include "daemon/agent.h"
 
+#include "api/conform.h"
 #include "api/message.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -45,6 +46,7 @@ agent_event(struct agent *agent, enum event_kind kind, json_t *values)
         inventory_stamp_event(inventory_known(agent->inventory), full, dispatch_subject(agent->dispatcher, rpc_args_text(full, "guest")));
     zones_mark_event(agent, full);
     agent_events_add(agent->events, full);
+    conform_log_event(event, full);
     AGENT_FOR_PARTS(agent, event, full);
     if (agent->server)
         rpc_server_event(agent->server, event, json_incref(full));

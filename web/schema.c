@@ -45,15 +45,14 @@ add_fields(json_t *schema, const struct api_shape *shape, bool partial)
     if (shape->fields)
         json_object_set(schema, "properties", properties);
     if (shape->item)
-        json_object_set_new(schema, "additionalProperties",
-                            shape->item->kind == SHAPE_ANY ? json_true() : schema_of(shape->item));
+        json_object_set_new(schema, "additionalProperties", schema_of(shape->item));
 }
 
 /* "nullable" has no effect on a reference, so such a type is spelled out. */
 static json_t *
 definition_of(const struct api_shape *shape, bool partial)
 {
-    static const char *const types[SHAPE_ANY + 1] = {
+    static const char *const types[SHAPE_RESULT + 1] = {
         [SHAPE_STRING] = "string",    [SHAPE_INTEGER] = "integer", [SHAPE_NUMBER] = "number",
         [SHAPE_BOOLEAN] = "boolean",  [SHAPE_ARRAY] = "array",     [SHAPE_OBJECT] = "object",
         [SHAPE_ARGUMENTS] = "object", [SHAPE_RESULT] = "object",

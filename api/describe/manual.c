@@ -16,7 +16,7 @@ print_type(const struct api_shape *shape, bool by_name)
         [SHAPE_STRING] = "string",   [SHAPE_INTEGER] = "integer",   [SHAPE_NUMBER] = "number",
         [SHAPE_BOOLEAN] = "boolean", [SHAPE_NULLABLE] = "null or ", [SHAPE_ARRAY] = "array of ",
         [SHAPE_OBJECT] = "object",   [SHAPE_CHOICE] = "one of",     [SHAPE_ARGUMENTS] = "object",
-        [SHAPE_RESULT] = "object",   [SHAPE_ANY] = "JSON value",
+        [SHAPE_RESULT] = "object",
     };
     if (shape->name && by_name) {
         printf("I<%s>", shape->name);

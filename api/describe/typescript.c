@@ -38,7 +38,6 @@ print_definition(const struct api_shape *shape, int indent)
         [SHAPE_STRING] = "string",  [SHAPE_INTEGER] = "number",
         [SHAPE_NUMBER] = "number",  [SHAPE_BOOLEAN] = "boolean",
         [SHAPE_RESULT] = "unknown", [SHAPE_ARGUMENTS] = "Record<string, unknown>",
-        [SHAPE_ANY] = "unknown",
     };
     if (shape->values) {
         for (const char *const *value = shape->values; *value; value++)

@@ -2,6 +2,7 @@
 /* Every verb declares its result, and the check of replies finds each kind of mismatch. */
 #include "api/conform.h"
 
+#include "api/alarm.h"
 #include "api/shapes.h"
 #include "base/scope.h"
 #include "tests/test.h"
@@ -17,32 +18,32 @@ check_help(const char *owner, const char *help)
         fail_msg("%s: a description is missing, or has markup", owner);
 }
 
-static size_t check_definition(const char *owner, const struct api_shape *shape);
+static void check_definition(const char *owner, const struct api_shape *shape);
 
-/* Both return the number of untyped places, without those in other named types. */
-static size_t
+/* A named type is checked once, on its own. */
+static void
 check_shape(const char *owner, const struct api_shape *shape)
 {
-    return shape && !shape->name ? check_definition(owner, shape) : 0;
+    if (shape && !shape->name)
+        check_definition(owner, shape);
 }
 
-static size_t
+static void
 check_definition(const char *owner, const struct api_shape *shape)
 {
-    size_t untyped = (shape->kind == SHAPE_ANY) + check_shape(owner, shape->item);
     struct api_field field, other;
+    check_shape(owner, shape->item);
     for (const struct api_field *one = shape->fields; one && one->shape; one++) {
         if (one->key || shape->kind == SHAPE_CHOICE)
             check_help(owner, one->help);
         else
             assert_true(one->shape->kind == SHAPE_OBJECT && !one->shape->item);
-        untyped += check_shape(owner, one->shape);
+        check_shape(owner, one->shape);
     }
     for (size_t i = 0; shape->kind == SHAPE_OBJECT && api_field_at(shape, i, &field); i++)
         for (size_t k = i + 1; api_field_at(shape, k, &other); k++)
             if (strcmp(field.key, other.key) == 0)
                 fail_msg("%s has the key %s twice", owner, field.key);
-    return untyped;
 }
 
 static void
@@ -51,7 +52,6 @@ every_verb_declares_its_result(void **state)
     struct api_types types = { 0 };
     const struct api_verb *verb;
     struct api_field field;
-    size_t untyped = 0;
     (void)state;
     for (size_t i = 0; (verb = api_verb_at(i)); i++) {
         if (!verb->result)
@@ -59,17 +59,41 @@ every_verb_declares_its_result(void **state)
         if (verb->flags & API_TASK && (!api_field_by_key(verb->result, "task", &field) ||
                                        !api_field_by_key(verb->result, "host", &field)))
             fail_msg("%s is a task: include shape_tasked", verb->call);
-        untyped += check_shape(verb->summary, verb->result);
-        untyped += check_shape(verb->summary, verb->prints);
+        check_shape(verb->summary, verb->result);
+        check_shape(verb->summary, verb->prints);
         api_types_add(&types, verb->result);
         api_types_add(&types, verb->prints);
     }
     for (size_t i = 0; i < types.count; i++) {
         assert_true(i == 0 || strcmp(types.at[i - 1]->name, types.at[i]->name) < 0);
         check_help(types.at[i]->name, types.at[i]->help);
-        untyped += check_definition(types.at[i]->name, types.at[i]);
+        check_definition(types.at[i]->name, types.at[i]);
     }
-    assert_int_equal(untyped, 3); /* the values of events and of alarms, and volume debug */
+}
+
+static void
+check_message(const struct notice_kind *kind, const struct api_shape *values)
+{
+    struct api_field field;
+    char key[64];
+    for (const char *at = kind->message; (at = strchr(at, '{'));) {
+        size_t length = strcspn(++at, ":=?}");
+        snprintf(key, sizeof key, "%.*s", (int)length, at);
+        if (!api_field_by_key(values, key, &field))
+            fail_msg("%s: add a VALUE for \"%s\" to api/notices.def", kind->name, key);
+        if (strncmp(at + length, ":size", 5) == 0 || strncmp(at + length, ":duration", 9) == 0)
+            assert_ptr_equal(field.shape, INTEGER);
+    }
+}
+
+static void
+every_field_of_a_message_is_declared(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < ALARM_KINDS; i++)
+        check_message(&alarm_kinds[i], &shape_alarm_values);
+    for (size_t i = 0; i < EVENT_KINDS; i++)
+        check_message(&event_kinds[i], &shape_cluster_event);
 }
 
 /* clang-format off */
@@ -130,20 +154,26 @@ static void
 mismatches_are_logged_only_on_request(void **state)
 {
     const struct api_verb *verb = api_verb_by_call("failover.arm");
-    json_auto_t *result = json_pack("{s:i}", "armed", 1);
-    char path[] = "/tmp/botella-results-XXXXXX", text[200] = "";
+    json_auto_t *result = json_pack("{s:i}", "armed", 1), *status = json_object();
+    json_auto_t *event = notice_values("event", "link.up", "text", "", "host", "a", "time_ms", 1,
+                                       "seq", 1, "actor", "botellad", "link", "1");
+    char path[] = "/tmp/botella-results-XXXXXX", text[400] = "";
     int fd = mkstemp(path);
     (void)state;
     setenv("BOTELLA_RESULT_LOG", path, 1);
     conform_log(verb, result, 0);
     conform_log(verb, result, CONFORM_PRINTED);
+    alarm_raise(status, ALARM_HOST_SILENT, NULL, "which", "b", "herd", 1);
+    conform_log_event("link.up", event);
     unsetenv("BOTELLA_RESULT_LOG");
     conform_log(verb, result, 0);
     unlink(path);
     assert_true(read(fd, text, sizeof text - 1) > 0);
     close(fd);
     assert_string_equal(text, "failover.arm: .armed: undeclared \"integer\"\n"
-                              "botella failover arm: .armed: unexpected \"integer\"\n");
+                              "botella failover arm: .armed: unexpected \"integer\"\n"
+                              "host.silent (alarm): .herd: undeclared \"integer\"\n"
+                              "link.up (event): .link: unexpected \"string\"\n");
 }
 
 int
@@ -151,6 +181,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_verb_declares_its_result),
+        cmocka_unit_test(every_field_of_a_message_is_declared),
         cmocka_unit_test(all_mismatches_are_found),
         cmocka_unit_test(mismatches_are_logged_only_on_request),
     };
