@@ -159,7 +159,8 @@ const struct api_shape shape_volume_locks = TYPE("VolumeLocks", "the locks of a 
         KEY("wanted", "another host waits for it", BOOLEAN),
         KEY("held_ms", "how long it has been held", NULLABLE(INTEGER)),
         KEY("wanted_ms", "how long that host has waited", NULLABLE(INTEGER)),
-        KEY("root", "the lock that covers it", NULLABLE(INTEGER))))));
+        KEY("root", "the lock that covers it", NULLABLE(INTEGER))))),
+    INCLUDE(shape_paged));
 
 const struct api_shape shape_volume_identity = TYPE("VolumeIdentity", "a volume on a LUN",
     KEY("label", "its label", STRING),

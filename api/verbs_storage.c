@@ -349,11 +349,13 @@ const struct api_verb api_storage_verbs[] = {
         .params = {
             OPTION("volume", "VOLUME", "only of this mounted volume"),
             SWITCH("all", "also locks that are known but not held"),
+            PAGE_OPTIONS,
         },
         .result = OBJECT(
             KEY("volumes", "for each volume", ARRAY(&shape_volume_locks)),
             INCLUDE(shape_stored)),
         .prints = ARRAY(&shape_volume_locks),
+        .list = LIST("volumes", { "volume" }),
     },
     {
         .noun = "lock",

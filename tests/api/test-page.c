@@ -218,9 +218,8 @@ every_list_is_declared_whole(void **state)
     struct api_field field;
     (void)state;
     for (size_t i = 0; (verb = api_verb_at(i)); i++) {
-        /* The result of lock.list is two lists for each volume. */
         if (!verb->list && verb->call && strstr(verb->call, ".list"))
-            assert_string_equal(verb->call, "lock.list");
+            fail_msg("%s is not declared as a list", verb->call);
         assert_int_equal(!verb->list, !api_verb_param(verb, "limit"));
         assert_int_equal(!verb->list, !api_verb_param(verb, "cursor"));
         assert_int_equal(!verb->list, !api_verb_param(verb, "filter"));

@@ -277,6 +277,12 @@ echo '[]' >"$dir/good-guests.json"
 echo '{"total_bytes":4096,"free_bytes":4096,"promised_bytes":0,"held_bytes":0,"freeing":0,"guests":[]}' >"$dir/good-usage.json"
 one_json 1 'map(.label) == ["good"]' c volume df
 one_json 1 'map(.volume) == ["good"]' c lock ls
+echo '[]' >"$dir/hung-guests.json"
+one_json 0 'map(.volume) == ["good"]' c lock ls --limit 1
+cursor=$(c lock ls --limit 1 --json | jq -r '.[0].next_cursor')
+one_json 0 '. == [{volume: "hung", guests: [], locks: []}]' c lock ls --cursor "$cursor"
+one_json 0 'map(.volume) == ["hung"]' c lock ls --filter 'volume=h*'
+one_json 0 '. == []' a lock ls --filter 'volume!=fast'
 one_json 1 '.error.message | test("good")' c volume scrub
 kill -STOP "${running[hung]}"
 expect 1 "volume-hung.sock" c volume ls
