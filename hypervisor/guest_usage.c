@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/guest_export.h"
+#include "hypervisor/qemu/qmp_reply.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -18,13 +19,11 @@
 enum { STAT_UTIME = 11, STAT_STIME = 12, STAT_RSS = 21 };
 enum { NET_RECEIVED = 0, NET_SENT = 8 };
 
-static const struct {
-    const char *rate, *statistic;
-} disk_rates[] = {
-    { "disk_read_bytes_per_s", "rd_bytes" },
-    { "disk_write_bytes_per_s", "wr_bytes" },
-    { "disk_reads_per_s", "rd_operations" },
-    { "disk_writes_per_s", "wr_operations" },
+static const char *const disk_rates[QMP_IO_COUNT] = {
+    [QMP_IO_READ_BYTES] = "disk_read_bytes_per_s",
+    [QMP_IO_WRITTEN_BYTES] = "disk_write_bytes_per_s",
+    [QMP_IO_READS] = "disk_reads_per_s",
+    [QMP_IO_WRITES] = "disk_writes_per_s",
 };
 
 struct sampling {
@@ -40,7 +39,7 @@ struct query {
     char guest[GUEST_NAME_SIZE];
     unsigned open; /* answers to come */
     bool failed;
-    uint64_t sums[ARRAY_SIZE(disk_rates)];
+    uint64_t sums[QMP_IO_COUNT];
 };
 
 static uint64_t
@@ -129,12 +128,13 @@ query_end(struct query *query, int error)
     if (--query->open)
         return;
     for (size_t n = 0; !query->failed && n < ARRAY_SIZE(disk_rates); n++)
-        count(query->counters, disk_rates[n].rate, query->sums[n]);
+        count(query->counters, disk_rates[n], query->sums[n]);
     release(query->sampling);
     free(query);
 }
 
-/* The answer of QEMU, or of mount.botella; an older one lists the exports of all guests. */
+/* The answer of QEMU, or of mount.botella in the same form; an older one lists the exports of all
+ * guests. */
 static void
 on_statistics(void *arg, int error, json_t *result, const char *why)
 {
@@ -143,14 +143,12 @@ on_statistics(void *arg, int error, json_t *result, const char *why)
     size_t i;
     (void)why;
     json_array_foreach(result, i, device) {
-        const json_t *stats = json_object_get(device, "stats");
         const char *guest = json_string_value(json_object_get(device, "guest"));
         if (guest && (strcmp(guest, query->guest) != 0 ||
                       !json_is_true(json_object_get(device, "connected"))))
             continue;
-        query->failed = query->failed || !stats;
-        for (size_t n = 0; n < ARRAY_SIZE(disk_rates); n++)
-            query->sums[n] += (uint64_t)json_number(stats, disk_rates[n].statistic);
+        if (!qmp_add_io_at(result, i, query->sums))
+            query->failed = true;
     }
     query_end(query, error);
 }
@@ -191,7 +189,7 @@ count_disks(const struct guest *guest, struct sampling *sampling, json_t *counte
 {
     struct qmp *qmp = guest_qmp(guest);
     for (size_t n = 0; n < ARRAY_SIZE(disk_rates); n++)
-        json_object_set_new(counters, disk_rates[n].rate, json_null());
+        json_object_set_new(counters, disk_rates[n], json_null());
     struct query *query = qmp && qmp_backlog(qmp) < BACKLOG_MAX ? malloc(sizeof *query) : NULL;
     if (!query)
         return;

@@ -141,6 +141,17 @@ qmp_any_drive_failed(const json_t *reply)
     return find(reply, "io-status", "failed");
 }
 
+bool
+qmp_add_io_at(const json_t *reply, size_t i, uint64_t sums[QMP_IO_COUNT])
+{
+    const json_t *stats = json_object_get(json_array_get(reply, i), "stats");
+    sums[QMP_IO_READ_BYTES] += (uint64_t)json_number(stats, "rd_bytes");
+    sums[QMP_IO_WRITTEN_BYTES] += (uint64_t)json_number(stats, "wr_bytes");
+    sums[QMP_IO_READS] += (uint64_t)json_number(stats, "rd_operations");
+    sums[QMP_IO_WRITES] += (uint64_t)json_number(stats, "wr_operations");
+    return stats;
+}
+
 static struct qmp_node
 decode_node(const json_t *node)
 {
