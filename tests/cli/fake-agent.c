@@ -47,10 +47,11 @@ on_cancel(struct rpc_request *request, json_t *args, void *data)
     if (strcmp(call, "guest.migrate") == 0)
         rpc_request_error(moving, -ECANCELED, "guest %s was cancelled", target);
     else
-        rpc_request_result(moving, json_pack("{s:s, s:[{s:s, s:s, s:s}], s:[{s:s, s:s}, {s:s, s:s}], s:{s:i, s:s}}", "host", "alpha",
+        rpc_request_result(moving, json_pack("{s:s, s:[{s:s, s:s, s:s}], s:[{s:s, s:s}, {s:s, s:s}], s:{s:s, s:i, s:s}}", "host", "alpha",
                                              "moved", "guest", "app", "from", "alpha", "to", "h2",
                                              "left", "guest", "db", "why", "guest db was cancelled", "guest", "mail", "why", "not tried any more",
-                                             "incomplete", "number", -ECANCELED, "message", "the evacuation was cancelled"));
+                                             "incomplete", "code", "ECANCELED", "number", -ECANCELED,
+                                             "message", "the evacuation was cancelled"));
     rpc_request_result(request, NULL);
     moving = NULL;
 }

@@ -3,7 +3,6 @@
 # Bad input of botella and botellad: configuration, roster, keys, tokens, guest.conf, arguments.  Each gives a message that names
 # what is wrong, where, and the way out; the exit code of the manual; and every file as it was.  Needs no root.
 set -euo pipefail
-unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/common.sh"
@@ -236,7 +235,8 @@ cat >"$dir/volume.json" <<JSON
 {"label":"fast","uuid":"0a0a0a0a-0000-4000-8000-000000000001","zone":"dmz","source":"iscsi://x/y/0",
  "mount_point":"$dir/vmfs","read_only":false,"pid":$$,"now_ns":1,"size_bytes":4294967296,"lockop":"caw","fence":"pr",
  "beat_interval_ms":250,"lease_ms":3000,"suspect_ms":1000,
- "space":{"total_bytes":4294967296,"free_bytes":2147483648,"available_bytes":1},
+ "space":{"total_bytes":4294967296,"free_bytes":2147483648,"available_bytes":1,"pool_full":false},
+ "supervisor":null,"net_lease":null,"rejoin":null,
  "lost":null,"self":{"slot":0,"generation":1,"incarnation":1},"slots":[]}
 JSON
 mkfifo "$dir/events"

@@ -3,7 +3,6 @@
 # The command line: help, usage errors, exit codes, JSON.  And a cluster of two hosts on the loopback interface, each below
 # a root folder of its own, without corosync: beginning, joining, refusals, kill -9, garbage, removing.  Needs no root.
 set -euo pipefail
-unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/common.sh"
@@ -237,7 +236,8 @@ echo "# volumes"
 cat >"$dir/volume.json" <<'JSON'
 {"label":"fast","uuid":"0a0a0a0a-0000-4000-8000-000000000001","zone":"dmz","source":"iscsi://x/y/0",
  "mount_point":"/vmfs/fast","read_only":false,"pid":1,"now_ns":1,"size_bytes":4294967296,"lockop":"caw","fence":"pr","beat_interval_ms":250,
- "lease_ms":3000,"suspect_ms":1000,"space":{"total_bytes":4294967296,"free_bytes":2147483648,"available_bytes":1},
+ "lease_ms":3000,"suspect_ms":1000,"space":{"total_bytes":4294967296,"free_bytes":2147483648,"available_bytes":1,"pool_full":false},
+ "supervisor":null,"net_lease":null,"rejoin":null,
  "lost":null,"self":{"slot":0,"generation":1,"incarnation":1},
  "slots":[{"slot":0,"state":"active","generation":1,"incarnation":1,"mine":true,"beat_matches":true,"beat_sequence":5,
  "beat_age_ms":null,"host":"alpha","host_uuid":"33c246a2-5569-4839-bf1b-5f0e8bed9f4b"}]}
@@ -274,7 +274,7 @@ expect 0 "hung" c volume ls
 sed -i 's/"mine":true/"mine":false/' "$dir/good.json" "$dir/hung.json"
 one_json 0 '.dry_run and .volumes == ["good", "hung"]' c host fence alpha --dry-run
 echo '[]' >"$dir/good-guests.json"
-echo '{"total_bytes":4096,"free_bytes":4096,"promised_bytes":0,"held_bytes":0,"freeing":0,"guests":[]}' >"$dir/good-usage.json"
+echo '{"total_bytes":4096,"free_bytes":4096,"promised_bytes":0,"held_bytes":0,"freeing":0,"other_bytes":0,"guests":[]}' >"$dir/good-usage.json"
 one_json 1 'map(.label) == ["good"]' c volume df
 one_json 1 'map(.volume) == ["good"]' c lock ls
 echo '[]' >"$dir/hung-guests.json"
@@ -310,7 +310,7 @@ space_is 400000000 "volume fast is 90 % full: 381.5 MiB are free"
 nearly_full || fail "no alarm"
 kept=$dir/a/var/lib/botella/space/0a0a0a0a-0000-4000-8000-000000000001
 grep -q " 3894967296 4294967296$" "$kept" || fail "the history is not kept"
-echo '{"total_bytes":4294967296,"free_bytes":1073741824,"promised_bytes":8589934592,"held_bytes":536870912,"freeing":0,"guests":[]}' \
+echo '{"total_bytes":4294967296,"free_bytes":1073741824,"promised_bytes":8589934592,"held_bytes":536870912,"freeing":0,"other_bytes":0,"guests":[]}' \
     >"$dir/usage.json"
 expect 0 "OVER-COMMITTED by 4.0 GiB" a volume df fast
 expect 0 "Reclaimable: 512.0 MiB" a volume df fast
@@ -318,12 +318,12 @@ grep -q "^Full in: *-$" "$dir/last.out" || fail "a forecast from nothing"
 echo 'host {"slot":0,"state":"active","generation":1,"host":"alpha","event":"pool_low","now_ns":1}' >&"$events"
 runs_low() { grep -q "volume fast: .*storage pool is low on space" <(a events); }
 wait_until runs_low
-sed -i 's/"available_bytes":1/"available_bytes":1,"pool_full":true/' "$dir/volume.json"
+sed -i 's/"pool_full":false/"pool_full":true/' "$dir/volume.json"
 pool_is_full() { grep -q "^  the array has no space left for volume fast" <(a status); }
 pool_was_full() { grep -q "volume fast: the array has no space left for it" <(a events); }
 wait_until pool_was_full
 pool_is_full || fail "no alarm"
-sed -i 's/,"pool_full":true//' "$dir/volume.json"
+sed -i 's/"pool_full":true/"pool_full":false/' "$dir/volume.json"
 pool_is_good() { grep -q "the array has space for it again" <(a events); }
 wait_until pool_is_good
 ! pool_is_full || fail "an alarm that does not end"

@@ -6,7 +6,6 @@
 # runs, hints from volume to volume, botellad and corosync killed, a host cut off and back, a host removed.  Needs root.
 # shellcheck source=tests/cluster/namespaces.sh
 . "${srcdir:-.}/tests/cluster/namespaces.sh"
-unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 
 bin=${builddir:-.}/cli
 port=17421

@@ -3,7 +3,6 @@
 # What a new botellad does with the guests that it finds, and what it waits for.  Volumes only answer here (fake-volume.c), and QEMUs only
 # live.  Needs no root.
 set -euo pipefail
-unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/common.sh"
 need jq

@@ -3,7 +3,6 @@
 # The storage verbs against a scripted control socket: races with the confirmation, partial
 # effects, a volume that hangs, and a botellad that is old, hung or stopped.
 set -euo pipefail
-unset BOTELLA_RESULT_LOG # the mock volumes give incomplete answers
 # shellcheck source=tests/cli/common.sh
 source "$(dirname "$0")/../cli/common.sh"
 need jq socat
@@ -35,12 +34,14 @@ start_daemon() {
 # slot NUMBER HOST HEARTBEAT_AGE_MS
 slot() {
     echo "{slot: $1, host: \"$2\", host_uuid: \"id-$1\", beat_age_ms: $3, generation: 7,
-        state: \"active\"}"
+        state: \"active\", incarnation: 1, mine: false, beat_matches: true, beat_sequence: 1}"
 }
 # status MEMBERS
 status() {
     answer volume.status "{label: \"ops\", uuid: \"$uuid\", zone: \"\", mount_point: \"$dir/mnt\",
         source: \"lun\", fence: \"pr\", suspect_ms: 1000, lease_ms: 3000, pid: 1, supervisor: 2,
+        beat_interval_ms: 250, lockop: \"caw\", now_ns: 1, size_bytes: 1, read_only: false,
+        space: null, lost: null, net_lease: null, rejoin: null,
         slots: [$(slot 1 beta 9000), $(slot 2 gamma 10), $(slot 3 beta 9000)]} + $1"
 }
 
