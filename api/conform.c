@@ -76,6 +76,21 @@ inside(const struct place *place, const json_t *parent, const char *key)
 }
 
 static void
+check_required(const struct place *place, const struct api_shape *shape, const json_t *object)
+{
+    for (const struct api_field *field = shape->fields; field && field->shape; field++) {
+        if (field->optional)
+            continue;
+        if (!field->key) {
+            check_required(place, field->shape, object);
+        } else if (!json_object_get(object, field->key)) {
+            const struct place inner = inside(place, object, field->key);
+            report(&inner, "missing", NULL);
+        }
+    }
+}
+
+static void
 check_object(const struct place *place, const struct api_shape *shape, json_t *object)
 {
     struct api_field field;
@@ -86,12 +101,8 @@ check_object(const struct place *place, const struct api_shape *shape, json_t *o
         const struct place inner = inside(place, object, declared || !shape->item ? key : "*");
         check(&inner, declared ? field.shape : shape->item, value);
     }
-    for (size_t i = 0; !place->partial && api_field_at(shape, i, &field); i++) {
-        if (field.optional || json_object_get(object, field.key))
-            continue;
-        const struct place inner = inside(place, object, field.key);
-        report(&inner, "missing", NULL);
-    }
+    if (!place->partial)
+        check_required(place, shape, object);
 }
 
 static void
