@@ -2,8 +2,12 @@
 /*
  * Starting and finding processes.
  *
- * Between fork and exec only what is async-signal-safe is done: everything is prepared before.  The child tells what
- * failed through a pipe that closes by itself when exec succeeds.
+ * A child must not get copies of our descriptors: closing one of a file on a volume waits for mount.botella, and we wait for
+ * the child.  So it begins by sharing our table, and leaves that with only the lowest descriptors.  One of those is a socket, the
+ * channel, which brings it the descriptors that it needs and takes back its error.
+ *
+ * The C library and the sanitizers do not know of this child, and their locks may be held.  Where they would take one, it makes
+ * the system call itself.
  */
 #include "base/process.h"
 
@@ -14,21 +18,37 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <grp.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 
 #define FD_HIGH 512         /* descriptors are moved up here before they go to their places */
 #define OUTPUT_MAX (1u << 20)
+#define FDS_COPIED 64       /* the kernel copies a table in units of this many descriptors */
+#define FDS_PER_MESSAGE 128
+#define IN_CHILD __attribute__((no_sanitize("address", "thread")))
+
+/* The descriptors that a child receives: its input, its output, options->fds, options->cgroup_fds, and any ruleset. */
+struct handover {
+    int fds[2 + PROCESS_FDS_MAX + PROCESS_CGROUPS_MAX + 1];
+    size_t count;
+    struct msghdr message;
+    struct iovec data;
+    char byte;
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(FDS_PER_MESSAGE * sizeof(int))];
+};
+
+static _Atomic uint64_t free_slots; /* a bit for each reserved descriptor that is not in use as a channel */
 
 /* --- starting ----------------------------------------------------------------------------------------------------- */
 
@@ -53,47 +73,108 @@ read_cpus(const char *text, cpu_set_t *set)
     return true;
 }
 
-/* Moves 'fd' out of the way of the places to be filled. */
-static int
-move_up(int fd)
+void
+process_reserve_fds(void)
 {
-    return fcntl(fd, F_DUPFD_CLOEXEC, FD_HIGH);
+    int fd;
+    while ((fd = open("/dev/null", O_RDWR | O_CLOEXEC)) >= 0 && fd < FDS_COPIED)
+        if (fd > STDERR_FILENO)
+            free_slots |= UINT64_C(1) << fd;
+    scope_close(&fd);
 }
 
-/* In the child: puts descriptors in their places.  Returns the pipe's new number or -1 with errno set. */
+/* Returns a reserved descriptor, or -1. */
 static int
-place_fds(const struct process_options *options, int pipe_fd)
+take_slot(void)
 {
-    int moved[PROCESS_FDS_MAX];
-    pipe_fd = move_up(pipe_fd);
-    int output = move_up(options->output);
-    int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (pipe_fd < 0 || output < 0 || null < 0)
-        return -1;
-    for (size_t i = 0; i < options->fd_count; i++)
-        if ((moved[i] = move_up(options->fds[i])) < 0)
-            return -1;
-    null = move_up(null);
-    if (null < 0 || dup2(null, 0) < 0 || dup2(output, 1) < 0 || dup2(output, 2) < 0)
-        return -1;
-    for (size_t i = 0; i < options->fd_count; i++)
-        if (dup2(moved[i], PROCESS_FD_FIRST + (int)i) < 0)
-            return -1;
-    return pipe_fd;
+    uint64_t slots = free_slots;
+    while (slots && !atomic_compare_exchange_weak(&free_slots, &slots, slots & (slots - 1)))
+        continue;
+    return slots ? __builtin_ctzll(slots) : -1;
 }
 
 static int
-enter_cgroups(const struct process_options *options)
+send_fds(int channel, const struct process_options *options, int null, struct handover *over)
 {
+    over->fds[over->count++] = null;
+    over->fds[over->count++] = options->output < 0 ? null : options->output;
+    for (size_t i = 0; i < options->fd_count; i++)
+        over->fds[over->count++] = options->fds[i];
     for (size_t i = 0; i < options->cgroup_count; i++)
-        if (write(options->cgroup_fds[i], "0", 1) != 1)
+        over->fds[over->count++] = options->cgroup_fds[i];
+    if (options->ruleset > 0)
+        over->fds[over->count++] = options->ruleset;
+    over->data = (struct iovec){ &over->byte, 1 };
+    over->message = (struct msghdr){ .msg_iov = &over->data, .msg_iovlen = 1, .msg_control = over->control };
+    for (size_t at = 0; at < over->count; at += FDS_PER_MESSAGE) {
+        size_t bytes = MIN_OF(over->count - at, (size_t)FDS_PER_MESSAGE) * sizeof(int);
+        struct cmsghdr *header = over->message.msg_control;
+        over->message.msg_controllen = CMSG_SPACE(bytes);
+        *header = (struct cmsghdr){ .cmsg_len = CMSG_LEN(bytes), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS };
+        memcpy(CMSG_DATA(header), over->fds + at, bytes);
+        if (sendmsg(channel, &over->message, MSG_NOSIGNAL) < 0)
+            return -errno;
+    }
+    return 0;
+}
+
+/* Moves '*fd' out of the way of the places to be filled.  Like the child's other steps, it returns 0, or -1 with errno set. */
+static IN_CHILD int
+move_up(int *fd)
+{
+    int moved = fcntl(*fd, F_DUPFD_CLOEXEC, FD_HIGH);
+    if (moved < 0)
+        return -1;
+    (void)syscall(SYS_close, *fd);
+    *fd = moved;
+    return 0;
+}
+
+static IN_CHILD int
+keep_only(int channel)
+{
+    if (syscall(SYS_close_range, channel + 1, ~0u, CLOSE_RANGE_UNSHARE))
+        return -1;
+    return channel && syscall(SYS_close_range, 0, channel - 1, 0) ? -1 : 0;
+}
+
+static IN_CHILD int
+receive_fds(int channel, struct handover *over)
+{
+    const int *received = (void *)(over->control + CMSG_LEN(0));
+    for (size_t i = 0; i < over->count; i++) {
+        over->message.msg_controllen = sizeof over->control;
+        if (i % FDS_PER_MESSAGE == 0 && syscall(SYS_recvmsg, channel, &over->message, 0) < 0)
+            return -1;
+        errno = EMFILE;
+        over->fds[i] = received[i % FDS_PER_MESSAGE];
+        if (over->message.msg_flags & MSG_CTRUNC || move_up(&over->fds[i]))
+            return -1;
+    }
+    return 0;
+}
+
+static IN_CHILD int
+place_fds(const int *fds, size_t given)
+{
+    for (size_t to = 0; to < PROCESS_FD_FIRST + given; to++)
+        if (syscall(SYS_dup3, fds[to < STDERR_FILENO ? to : to - 1], to, 0) < 0)
+            return -1;
+    return 0;
+}
+
+static IN_CHILD int
+enter_cgroups(const int *fds, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (syscall(SYS_write, fds[i], "0", 1L) != 1)
             return -1;
     return 0;
 }
 
 /* The kernel counts locked memory (of io_uring) and processes for each user, that is for all guests together: what one may have
  * its control group says. */
-static int
+static IN_CHILD int
 drop_rights(const struct process_options *options)
 {
     static const struct rlimit all = { RLIM_INFINITY, RLIM_INFINITY };
@@ -101,20 +182,21 @@ drop_rights(const struct process_options *options)
         return 0;
     (void)setrlimit(RLIMIT_MEMLOCK, &all);
     (void)setrlimit(RLIMIT_NPROC, &all);
-    if (setgroups(options->group_count, options->groups) || setresgid(options->gid, options->gid, options->gid) ||
-        setresuid(options->uid, options->uid, options->uid))
+    if (syscall(SYS_setgroups, options->group_count, options->groups) ||
+        syscall(SYS_setresgid, options->gid, options->gid, options->gid) ||
+        syscall(SYS_setresuid, options->uid, options->uid, options->uid))
         return -1;
     return 0;
 }
 
-static int
+static IN_CHILD int
 enter_ruleset(int ruleset)
 {
-    return ruleset > 0 && (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || syscall(SYS_landlock_restrict_self, ruleset, 0)) ? -1 : 0;
+    return syscall(SYS_prctl, PR_SET_NO_NEW_PRIVS, 1L, 0L, 0L, 0L) || syscall(SYS_landlock_restrict_self, ruleset, 0) ? -1 : 0;
 }
 
 /* systemd's soft limit is 1024, and QEMU needs several descriptors for each queue of each disk. */
-static void
+static IN_CHILD void
 allow_all_descriptors(void)
 {
     struct rlimit limit;
@@ -124,63 +206,82 @@ allow_all_descriptors(void)
     (void)setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-static void
+static IN_CHILD void
 reset_oom_score(void)
 {
-    CLEANUP_CLOSE int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
-    if (fd >= 0)
-        (void)!write(fd, "0", 1);
+    long fd = syscall(SYS_openat, AT_FDCWD, "/proc/self/oom_score_adj", O_WRONLY);
+    (void)syscall(SYS_write, fd, "0", 1L);
+    (void)syscall(SYS_close, fd);
 }
 
-static void
+static IN_CHILD void
 default_signals(void)
 {
+    static const uint64_t zeros[4]; /* to the kernel, both the default action and the empty set */
     for (int signal = 1; signal < 32; signal++)
-        if (signal != SIGKILL && signal != SIGSTOP)
-            (void)sigaction(signal, &(struct sigaction){ .sa_handler = SIG_DFL }, NULL);
-    sigset_t none;
-    sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
+        (void)syscall(SYS_rt_sigaction, signal, zeros, NULL, sizeof zeros[0]);
+    (void)syscall(SYS_rt_sigprocmask, SIG_SETMASK, zeros, NULL, sizeof zeros[0]);
 }
 
-static void
-child(const struct process_options *options, const cpu_set_t *cpus, int pipe_fd)
+/* Returns only on failure, with errno set. */
+static IN_CHILD void
+become_program(const struct process_options *options, const cpu_set_t *cpus, struct handover *over, int *channel)
 {
-    default_signals();
-    allow_all_descriptors();
-    if (!options->keeps_oom_score)
-        reset_oom_score();
     (void)setsid();
     (void)umask(077);
-    if (enter_cgroups(options) == 0 && (!cpus || sched_setaffinity(0, sizeof *cpus, cpus) == 0) &&
-        enter_ruleset(options->ruleset) == 0) {
-        int moved = place_fds(options, pipe_fd);
-        if (moved >= 0) {
-            pipe_fd = moved;
-            (void)close_range(PROCESS_FD_FIRST + (unsigned)options->fd_count, (unsigned)moved - 1, 0);
-            (void)close_range((unsigned)moved + 1, ~0u, 0);
-            if (drop_rights(options) == 0)
-                execv(options->argv[0], options->argv);
-        }
-    }
-    int error = errno;
-    (void)!write(pipe_fd, &error, sizeof error);
-    _exit(127);
+    default_signals();
+    allow_all_descriptors();
+    if (keep_only(*channel) || move_up(channel) || receive_fds(*channel, over))
+        return;
+    if (!options->keeps_oom_score)
+        reset_oom_score();
+    if (enter_cgroups(over->fds + 2 + options->fd_count, options->cgroup_count) ||
+        (cpus && sched_setaffinity(0, sizeof *cpus, cpus)) || (options->ruleset > 0 && enter_ruleset(over->fds[over->count - 1])) ||
+        place_fds(over->fds, options->fd_count) || drop_rights(options))
+        return;
+    (void)syscall(SYS_execve, options->argv[0], options->argv, environ);
 }
 
-/* Waits for what the child tells: nothing when it became the program. */
-static int
-hear_child(int pipe_fd, pid_t pid)
+/* Returns the child once it has become the program or has failed, or a negative errno.  Its parent must be the calling thread,
+ * for PR_SET_PDEATHSIG. */
+static IN_CHILD pid_t
+clone_child(const struct process_options *options, const cpu_set_t *cpus, struct handover *over, int channel)
 {
-    int error = 0;
-    ssize_t got;
-    do
-        got = read(pipe_fd, &error, sizeof error);
-    while (got < 0 && errno == EINTR);
-    if (got == 0)
-        return 0;
-    (void)waitpid(pid, NULL, 0);
-    return got == sizeof error && error ? -error : -EIO;
+    pid_t pid = (pid_t)syscall(SYS_clone, (long)(CLONE_FILES | CLONE_VFORK | SIGCHLD), 0L, 0L, 0L, 0L);
+    if (pid == 0) {
+        become_program(options, cpus, over, &channel);
+        (void)syscall(SYS_write, channel, &errno, sizeof errno);
+        (void)syscall(SYS_exit_group, 127);
+    }
+    return pid < 0 ? -errno : pid;
+}
+
+/* Returns the child, or a negative errno. */
+static pid_t
+spawn(const struct process_options *options, const cpu_set_t *cpus)
+{
+    struct handover over = { .count = 0 };
+    sigset_t all, before;
+    int ends[2];
+    CLEANUP_CLOSE int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0 || socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends))
+        return -errno;
+    CLEANUP_CLOSE int ours = ends[0];
+    CLEANUP_CLOSE int theirs = ends[1];
+    int error = send_fds(ours, options, null, &over);
+    if (error)
+        return error;
+    int slot = take_slot();
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    pid_t pid = clone_child(options, cpus, &over, slot >= 0 && dup3(theirs, slot, O_CLOEXEC) >= 0 ? slot : theirs);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    if (slot >= 0 && dup3(null, slot, O_CLOEXEC) >= 0)
+        free_slots |= UINT64_C(1) << slot;
+    if (pid < 0 || read(ours, &error, sizeof error) <= 0)
+        return pid;
+    (void)TEMP_FAILURE_RETRY(waitpid(pid, NULL, 0));
+    return error ? -error : -EIO;
 }
 
 int
@@ -188,29 +289,13 @@ process_start(const struct process_options *options, struct process *ret_process
 {
     cpu_set_t cpus;
     bool pinned = options->cpus && *options->cpus;
-    if (options->fd_count > PROCESS_FDS_MAX || (pinned && !read_cpus(options->cpus, &cpus)))
+    if (options->fd_count > PROCESS_FDS_MAX || options->cgroup_count > PROCESS_CGROUPS_MAX ||
+        (pinned && !read_cpus(options->cpus, &cpus)))
         return -EINVAL;
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC))
-        return -errno;
-    CLEANUP_CLOSE int from_child = ends[0];
-    CLEANUP_CLOSE int to_parent = ends[1];
-    struct process_options with_output = *options;
-    CLEANUP_CLOSE int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (null < 0)
-        return -errno;
-    if (options->output < 0)
-        with_output.output = null;
-    pid_t pid = fork();
+    pid_t pid = spawn(options, pinned ? &cpus : NULL);
     if (pid < 0)
-        return -errno;
-    if (pid == 0)
-        child(&with_output, pinned ? &cpus : NULL, to_parent);
-    close(to_parent);
-    to_parent = -1;
-    int error = hear_child(from_child, pid);
-    if (error)
-        return error;
+        return pid;
+    int error = 0;
     struct process process = { pid, 0, (int)syscall(SYS_pidfd_open, pid, 0) };
     if (process.pidfd < 0)
         error = -errno;

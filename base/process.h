@@ -42,6 +42,10 @@ struct process_options {
     bool keeps_oom_score;       /* else it gets 0: only what serves guests' storage shares botellad's protection */
 };
 
+/* Occupies the lowest descriptors, which the kernel copies to every child, so that process_start() cannot wait for the
+ * filesystem of a file that is opened later.  Call it before threads start. */
+void process_reserve_fds(void);
+
 /* Starts a process in a session of its own, with default signals and no inherited descriptors.  Returns 0, or the error
  * (negative errno) with which it could not be started: also those that happen in the child. */
 int process_start(const struct process_options *options, struct process *ret_process) BOT_CHECK_RESULT;

@@ -170,6 +170,27 @@ oom_score_is_inherited_only_on_request(void **state)
     }
 }
 
+static void
+reserved_descriptors_are_reused(void **state)
+{
+    char *const argv[] = { (char *)"/bin/sh", (char *)"-c", (char *)"cd /proc/$$/fd; test -c 257 -a -f 258 -a ! -e 259", NULL };
+    int fds[PROCESS_FDS_MAX], status;
+    (void)state;
+    process_reserve_fds();
+    CLEANUP_CLOSE int null = open("/dev/null", O_RDONLY);
+    CLEANUP_CLOSE int last = memfd_create("last", 0);
+    assert_true(null >= 64);
+    for (size_t i = 0; i < PROCESS_FDS_MAX; i++)
+        fds[i] = i + 1 < PROCESS_FDS_MAX ? null : last;
+    for (int round = 0; round < 70; round++) {
+        const struct process_options options = { .argv = argv, .fds = fds, .fd_count = PROCESS_FDS_MAX, .output = -1 };
+        struct process process;
+        assert_int_equal(process_start(&options, &process), 0);
+        assert_true(process.pidfd >= 64 && process_wait(&process, 60000, &status) && status == 0);
+        process_forget(&process);
+    }
+}
+
 int
 main(void)
 {
@@ -177,7 +198,7 @@ main(void)
         cmocka_unit_test(children_inherit_nothing_but_what_they_are_given), cmocka_unit_test(descriptors_come_in_order),
         cmocka_unit_test(failures_to_start_are_told), cmocka_unit_test(is_known_by_number_and_time),
         cmocka_unit_test(output_has_a_limit_of_time), cmocka_unit_test(rights_can_be_dropped),
-        cmocka_unit_test(oom_score_is_inherited_only_on_request),
+        cmocka_unit_test(oom_score_is_inherited_only_on_request), cmocka_unit_test(reserved_descriptors_are_reused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
