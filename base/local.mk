@@ -11,7 +11,7 @@ base_libbase_a_SOURCES = \
 	base/file.c base/file.h \
 	base/file_use.c base/file_use.h \
 	base/helper.c base/helper.h \
-	base/log.c base/log.h \
+	base/log.c base/log.h base/log_queue.h \
 	base/loop.c base/loop.h \
 	base/process.c base/process.h \
 	base/read_batch.h \

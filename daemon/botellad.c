@@ -3,6 +3,8 @@
 #include "daemon/agent.h"
 
 #include "base/log.h"
+#include "base/log_queue.h"
+#include "base/process.h"
 #include "base/scope.h"
 #include "daemon/guests/lun_server.h"
 #include "hypervisor/guest_luns.h"
@@ -86,6 +88,7 @@ main(int argc, char **argv)
     if (code >= 0)
         return code;
     signal(SIGPIPE, SIG_IGN);
+    process_reserve_fds();
     log_open("botellad", options.to_stderr, options.debug);
     int error = options.log ? log_to_file(options.log) : 0;
     if (error) {
@@ -99,6 +102,7 @@ main(int argc, char **argv)
         fprintf(stderr, "botellad: no event loop\n");
         return 1;
     }
+    log_queue_start();
     error = agent_open(loop, options.root, &agent, &why);
     if (error) {
         log_err("cannot start: %s", why.text[0] ? why.text : bot_strerror(error));
