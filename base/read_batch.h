@@ -21,6 +21,8 @@
 /* QEMU's user needs no batch on the way to the disks of a guest that runs on this host: botellad
  * has walked those directories before, and their names cannot change while the guest runs. */
 #define READ_BATCH_QEMU_UID 74210
+#define READ_BATCH_ZONE_UID_FIRST 2100000000U /* likewise the users of zones */
+#define READ_BATCH_ZONE_UIDS (1U << 24)
 
 static inline void
 read_batch_begin(const char *mount_point)

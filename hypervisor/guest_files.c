@@ -27,6 +27,7 @@
 #define BATCH_GUESTS 8      /* a read batch expires */
 
 _Static_assert(READ_BATCH_QEMU_UID == QEMU_USER_ID, "mount.botella recognizes QEMU by it");
+_Static_assert(READ_BATCH_ZONE_UID_FIRST == QEMU_ZONE_USER_FIRST && READ_BATCH_ZONE_UIDS == QEMU_ZONE_USERS, "and by these");
 _Static_assert(GUEST_NAME_SIZE == 64, "new_look() cuts names there");
 
 /* Somebody who waits for volumes. */

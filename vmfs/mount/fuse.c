@@ -202,7 +202,7 @@ static bool
 is_qemu_reaching_disk(struct vmfs_fuse *fuse, const struct fuse_in_header *header)
 {
     uint64_t number = header->nodeid == FUSE_ROOT_ID ? vmfs_root(fuse->vol) : header->nodeid;
-    return header->uid == READ_BATCH_QEMU_UID &&
+    return (header->uid == READ_BATCH_QEMU_UID || header->uid - READ_BATCH_ZONE_UID_FIRST < READ_BATCH_ZONE_UIDS) &&
            vmfs_guest_is_on_path(fuse->vol, number, vmfs_fuse_generation(&fuse->nodes, number),
                                  header->opcode == FUSE_LOOKUP ? (const char *)(header + 1) : NULL);
 }
