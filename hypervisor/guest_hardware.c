@@ -107,26 +107,12 @@ start_tpm(struct guest *guest, struct qemu_place *place, int log, char *why, siz
     return error;
 }
 
-/* It came with QEMU 9.2.  Running QEMU to ask would delay a failover. */
-static bool
-has_reconnect_ms(const struct guest_host *host)
-{
-    const char *version = host->machine_q35 + strnlen(host->machine_q35, strlen("pc-q35-"));
-    if (*version < '0' || *version > '9')
-        return qemu_has_reconnect_ms(host->qemu);
-    return strverscmp(version, "9.2") >= 0;
-}
-
 static void
 ready_disks(struct guest *guest, struct qemu_place *place)
 {
     struct guest_host *host = guest->host;
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct bypass *bypass = &place->bypasses[n];
-        if (!host->probed && guest->resolved->conf.disks[n].backend == GUEST_BACKEND_VHOST_USER) {
-            host->reconnect_ms = has_reconnect_ms(host);
-            host->probed = true;
-        }
         /* QEMU 9.1 and later take a descriptor from a set only if its O_DIRECT is as they want. */
         if (bypass->writes >= 0 &&
             (fcntl(bypass->writes, F_SETFL, O_DIRECT) || fcntl(bypass->reads, F_SETFL, O_DIRECT)))

@@ -11,8 +11,8 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/guest_logs.h"
 #include "hypervisor/guest_prestart.h"
-#include "hypervisor/host/console.h"
 #include "lock/timeouts.h"
 
 #include <dirent.h>
@@ -78,6 +78,16 @@ path_fits(const char *run_directory)
             ',');
 }
 
+/* It came with QEMU 9.2.  Some distributions name their machine types without a version. */
+static bool
+has_reconnect_ms(const struct guest_host *host)
+{
+    const char *version = host->machine_q35 + strnlen(host->machine_q35, strlen("pc-q35-"));
+    if (*version < '0' || *version > '9')
+        return qemu_has_reconnect_ms(host->qemu);
+    return strverscmp(version, "9.2") >= 0;
+}
+
 static void tick(void *arg);
 
 int
@@ -93,7 +103,7 @@ guest_host_open(const struct guest_host_config *config, struct guest_host **ret_
         return -ENOMEM;
     host->config = *config;
     host->opened_ms = clock_now_ms();
-    host->loop = config->loop;
+    host->loop = host->media_checks.loop = config->loop;
     text_copy(host->run_directory, config->run_directory);
     text_copy(host->log_directory, config->log_directory);
     text_copy(host->qemu, config->qemu);
@@ -105,9 +115,13 @@ guest_host_open(const struct guest_host_config *config, struct guest_host **ret_
     host->aio = qemu_aio_here();
     read_boot_id(host);
     int error = prepare(host, why, why_size);
+    host->reconnect_ms = !error && has_reconnect_ms(host);
+    if (!error)
+        error = worker_open(host->loop, &host->log_worker);
     if (!error)
         error = qb_loop_timer_add(host->loop, QB_LOOP_LOW, TICK_MS * NS_PER_MS, host, tick, &host->timer);
     if (error) {
+        worker_close(host->log_worker);
         free(host);
         return error;
     }
@@ -132,7 +146,8 @@ guest_host_close(struct guest_host *host)
     guest_host_stop_looking(host);
     guest_rpc_resume_stops(host);
     (void)qb_loop_timer_del(host->loop, host->timer);
-    worker_close(host->media_worker);
+    runner_stop(&host->media_checks);
+    worker_close(host->log_worker);
     prestart_close(host);
     while (host->guests)
         guest_free(host->guests);
@@ -150,17 +165,14 @@ guest_host_close(struct guest_host *host)
 static void
 tick_guest(struct guest *guest, bool trim)
 {
-    char path[GUEST_PATH_SIZE * 2];
+    launch_tick(guest);
     bool down = guest_is_down(guest);
     if (down && guest->gone && !guest->waiters && !guest->busy && !guest->editing) {
         guest_free(guest);
         return;
     }
-    if (trim && guest->machine.qemu) {
-        int error = console_log_trim(guest_console_log_path(guest, path, sizeof path), CONSOLE_LOG_BYTES);
-        if (error && error != -ENOENT)
-            log_warn("%s cannot be shortened: %s", path, bot_strerror(error));
-    }
+    if (trim && guest->machine.qemu)
+        guest_logs_trim(guest);
     if (!down) {
         guest_machine_postpone(&guest->machine, TICK_MS - TICK_MS / array_time_scale(1), clock_now_ms());
         guest->machine.refused_briefly = guest_has_bypass(guest);
@@ -195,7 +207,7 @@ static void
 tick(void *arg)
 {
     struct guest_host *host = arg;
-    bool trim = ++host->ticks % TRIM_TICKS == 0;
+    bool trim = ++host->ticks % TRIM_TICKS == 0 && !host->log_jobs;
     end_forsaken(host);
     guest_rpc_resume_stops(host);
     for (struct guest *guest = host->guests, *next; guest; guest = next) {

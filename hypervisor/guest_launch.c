@@ -15,10 +15,8 @@
 #include "hypervisor/guest_export.h"
 #include "hypervisor/guest_nic.h"
 #include "hypervisor/guest_prestart.h"
-#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/host/console.h"
 #include "hypervisor/host/landlock.h"
-#include "hypervisor/host/logs.h"
 #include "hypervisor/qemu/dh_params.h"
 
 #include <assert.h>
@@ -237,33 +235,6 @@ struct start {
 };
 
 static int
-open_log(const char *path)
-{
-    int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-    return fd < 0 ? -errno : fd;
-}
-
-/* Opens LOGDIR/NAME.qemu.log for QEMU's messages and LOGDIR/NAME.console.log. */
-static int
-open_logs(struct guest *guest, struct start *start)
-{
-    char path[GUEST_PATH_SIZE * 2];
-    char zone[GUEST_NAME_SIZE];
-    int error = logs_claim(guest->host->log_directory, guest->name, guest->resolved->conf.uuid, guest_paths_zone(guest->volume, zone));
-    if (error)
-        log_warn("guest %s: its logs may include those of an earlier guest of that name: %s", guest->name, bot_strerror(error));
-    start->place.console_log_fd = open_log(guest_console_log_path(guest, path, sizeof path));
-    if (start->place.console_log_fd < 0)
-        return start->place.console_log_fd;
-    snprintf(path, sizeof path, "%s/%s.qemu.log", guest->host->log_directory, guest->name);
-    start->log = open_log(path);
-    if (start->log < 0)
-        return start->log;
-    guest->log_offset = lseek(start->log, 0, SEEK_END);
-    return 0;
-}
-
-static int
 open_sockets(struct guest *guest, struct start *start)
 {
     char path[GUEST_PATH_SIZE];
@@ -355,9 +326,7 @@ static int
 prepare_and_run(struct guest *guest, struct start *start)
 {
     char why[GUEST_WHY_SIZE] = "";
-    int error = open_logs(guest, start);
-    if (!error)
-        error = open_sockets(guest, start);
+    int error = open_sockets(guest, start);
     if (!error)
         error = open_taps(guest, start);
     if (!error)
@@ -416,10 +385,11 @@ guest_command_line(const struct guest *guest)
 int
 launch_run_qemu(struct guest *guest)
 {
-    struct start start = { .log = -1 };
+    struct start start = { .log = guest->launch.qemu_log };
     bool incoming = guest->launch.incoming;
     assert(guest->process.pidfd < 0);
     init_start(guest, &start);
+    start.place.console_log_fd = guest->launch.console_log;
     int error = prepare_and_run(guest, &start);
     guest_hardware_close(&start.place);
     qemu_command_free(&start.command);
@@ -429,10 +399,6 @@ launch_run_qemu(struct guest *guest)
         close(start.place.qmp_fd);
     if (start.place.serial_fd >= 0)
         close(start.place.serial_fd);
-    if (start.place.console_log_fd >= 0)
-        close(start.place.console_log_fd);
-    if (start.log >= 0)
-        close(start.log);
     if (error)
         return error;
     log_note("guest %s: QEMU %d started%s, %s, %s", guest->name, (int)guest->process.pid,
@@ -459,7 +425,7 @@ guest_say_log(struct guest *guest, const char *what)
 {
     char path[GUEST_PATH_SIZE * 2], text[2048] = "";
     snprintf(path, sizeof path, "%s/%s.qemu.log", guest->host->log_directory, guest->name);
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOATIME);
     off_t end = fd < 0 ? 0 : lseek(fd, 0, SEEK_END);
     off_t from = end - guest->log_offset > (off_t)sizeof text - 1 ? end - (off_t)sizeof text + 1 : guest->log_offset;
     ssize_t got = fd < 0 ? 0 : pread(fd, text, sizeof text - 1, from);

@@ -1,74 +1,105 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * A guest that is restarted after a failure gets an empty drive for a CD image that is gone.  The
- * images are looked for on a thread of their own: they may be on a network filesystem that hangs,
- * which must not hold up the volume's other guests.
+ * A guest that is restarted after a failure gets an empty drive for a CD image that is gone.  Each
+ * image is looked for on a thread of its own: it may be on a network filesystem that hangs, which
+ * must not hold up other guests.
  */
 #include "hypervisor/guest_priv.h"
 
 #include "base/log.h"
+#include "base/read_batch.h"
 #include "base/text.h"
 #include "hypervisor/guest_folder.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#define SEARCH_MS 20000
+
 struct search {
     struct launch_ticket ticket;
-    char name[GUEST_NAME_SIZE], folder[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
-    struct guest_cdrom cdroms[GUEST_CDROMS_MAX];
+    char volume[GUEST_PATH_SIZE], folder[GUEST_PATH_SIZE + GUEST_NAME_SIZE + 8];
+    struct guest_cdrom cdrom;
+    unsigned drive;
+    bool missing;
 };
 
 static bool
-has_media(const struct guest_cdrom *cdrom)
+is_on_volume(const char *file, const char *volume)
 {
-    return cdrom->present && cdrom->media == GUEST_MEDIA_INSERTED;
+    size_t length = strlen(volume);
+    return *file != '/' || (strncmp(file, volume, length) == 0 && file[length] == '/');
 }
 
 static void
+leave_empty(struct guest *guest, unsigned drive, const char *why)
+{
+    struct guest_cdrom *cdrom = &launch_conf(guest)->cdroms[drive];
+    log_warn("guest %s: %s %s: cdrom.%u is left empty", guest->name, cdrom->file, why, drive);
+    cdrom->media = GUEST_MEDIA_EJECTED;
+}
+
+static int
 search_work(void *arg)
 {
     struct search *search = arg;
-    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
-        struct guest_cdrom *cdrom = &search->cdroms[n];
-        if (!has_media(cdrom) || !guest_folder_lacks(search->folder, cdrom->file))
-            continue;
-        log_warn("guest %s: %s is missing: cdrom.%u is left empty", search->name, cdrom->file, n);
-        cdrom->media = GUEST_MEDIA_EJECTED;
-    }
+    bool batched = is_on_volume(search->cdrom.file, search->volume);
+    if (batched)
+        read_batch_begin(search->volume);
+    search->missing = guest_folder_lacks(search->folder, search->cdrom.file);
+    if (batched)
+        read_batch_end(search->volume);
+    return 0;
 }
 
 static void
-searched(void *arg)
+searched(void *arg, const struct rpc_answer *outcome)
 {
     struct search search = *(struct search *)arg;
+    (void)outcome;
     free(arg);
     struct guest *guest = launch_guest(&search.ticket);
     if (!guest)
         return;
-    memcpy(launch_conf(guest)->cdroms, search.cdroms, sizeof search.cdroms);
+    guest->launch.unchecked_media &= ~(1U << search.drive);
+    if (search.missing)
+        leave_empty(guest, search.drive, "is missing");
     launch_done(guest, 0);
+}
+
+/* An image on the guest's own volume stays: the next steps wait for that volume anyway. */
+static void
+expired(struct guest *guest)
+{
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
+        if (guest->launch.unchecked_media & 1U << n &&
+            !is_on_volume(launch_conf(guest)->cdroms[n].file, guest->volume))
+            leave_empty(guest, n, "does not respond");
 }
 
 /* If the search cannot be made, QEMU reports a missing image. */
 int
 launch_check_media(struct guest *guest)
 {
-    struct guest_host *host = guest->host;
-    const struct guest_conf *conf = launch_conf(guest);
-    bool restart = guest->rescuing || !guest->starting_fresh, any = false;
-    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
-        any = any || has_media(&conf->cdroms[n]);
-    if (!restart || !any || (!host->media_worker && worker_open(host->loop, &host->media_worker)))
+    if (guest->starting_fresh && !guest->rescuing)
         return 0;
-    struct search *search = malloc(sizeof *search);
-    if (!search)
-        return 0;
-    search->ticket = launch_wait(guest);
-    text_copy(search->name, guest->name);
-    text_copy(search->folder, guest->directory);
-    memcpy(search->cdroms, conf->cdroms, sizeof search->cdroms);
-    if (worker_submit(host->media_worker, search_work, searched, free, search))
-        searched(search);
+    launch_may_abandon(guest, SEARCH_MS, expired);
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++) {
+        const struct guest_cdrom *cdrom = &launch_conf(guest)->cdroms[n];
+        bool inserted = cdrom->present && cdrom->media == GUEST_MEDIA_INSERTED;
+        struct search *search = inserted ? malloc(sizeof *search) : NULL;
+        if (!search)
+            continue;
+        *search = (struct search){ .ticket = launch_wait(guest), .cdrom = *cdrom, .drive = n };
+        text_copy(search->volume, guest->volume);
+        text_copy(search->folder, guest->directory);
+        guest->launch.unchecked_media |= 1U << n;
+        const struct run_config config = {
+            .arg = search,
+            .done = searched,
+            .thread = { .work = search_work, .drop = free },
+        };
+        (void)run_start(&guest->host->media_checks, &config);
+    }
     return 0;
 }

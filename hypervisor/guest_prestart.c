@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/guest_confine.h"
+#include "hypervisor/guest_logs.h"
 #include "hypervisor/guest_priv.h"
 
 #include <dirent.h>
@@ -84,11 +85,14 @@ inode_of(const char *path)
     return json_integer(stat(path, &st) ? 0 : (json_int_t)st.st_ino);
 }
 
-/* A running QEMU keeps these files although they are upgraded, rotated or deleted. */
+/* A running QEMU keeps these files although they are upgraded, rotated or deleted.  It also
+ * keeps them in the cache; without it, a look could wait for the system disk. */
 static json_t *
 files_of(const struct guest *guest)
 {
     char path[GUEST_PATH_SIZE * 2];
+    if (guest->prestart && guest->process.pidfd < 0)
+        return json_null();
     json_t *files = json_pack("[o]", inode_of(guest->host->qemu));
     for (size_t i = 0; i < ARRAY_SIZE(logs); i++)
         json_array_append_new(files, inode_of(log_path(guest, i, path)));
@@ -149,11 +153,10 @@ has_qemu(const struct guest *holder)
 static void
 clean(struct guest *holder)
 {
-    char path[GUEST_PATH_SIZE * 2];
     memset(holder->taps, 0, sizeof holder->taps); /* never gated, and the names may be reused */
     guest_clean(holder);
-    for (size_t i = 0; holder->prestart->fresh_logs && i < ARRAY_SIZE(logs); i++)
-        (void)unlink(log_path(holder, i, path));
+    if (holder->prestart->fresh_logs)
+        guest_logs_discard(holder);
     holder->prestart->fresh_logs = false;
 }
 

@@ -4,6 +4,7 @@
 #define BOTELLA_HYPERVISOR_GUEST_PRIV_H
 
 #include "base/process.h"
+#include "base/runner.h"
 #include "base/worker.h"
 #include "hypervisor/host/cgroup.h"
 #include "hypervisor/guest.h"
@@ -114,7 +115,7 @@ struct guest_host {
     char zone_cpu_model[GUEST_NAME_SIZE];
     char machine_q35[GUEST_NAME_SIZE], machine_pc[GUEST_NAME_SIZE];
     char boot_id[40];
-    bool probed, reconnect_ms;          /* qemu_has_reconnect_ms(), once a guest needs it */
+    bool reconnect_ms;                  /* qemu_has_reconnect_ms() */
     struct qemu_user user;              /* with config.unprivileged */
     char no_user[512];                  /* why there is none: no guest starts */
     enum qemu_aio aio;
@@ -123,7 +124,9 @@ struct guest_host {
     struct looking *lookings;           /* guest_files.c: who waits for volumes */
     struct waiting_stop *stops;         /* guest_rpc.c */
     uint64_t look_id;
-    struct worker *media_worker;        /* guest_media.c; NULL: not needed yet */
+    struct runner media_checks;         /* guest_media.c */
+    struct worker *log_worker;          /* guest_logs.c */
+    unsigned log_jobs;                  /* that it has not finished */
     struct files_work *works;           /* guest_files.c: what volumes' threads do */
     const struct guest_look *looks;     /* what was seen, while 'looked' */
     bool looked;

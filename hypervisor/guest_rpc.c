@@ -13,25 +13,23 @@
 #include "hypervisor/guest_rpc_priv.h"
 
 #include <errno.h>
-#include <pwd.h>
 #include <stdio.h>
 #include <string.h>
 
 #define STOP_WAIT_MS 5000
 
-/* Who asks, for people: a user of this host, or another host. */
+/* Who asks, for people: a user of this host, or another host.  botellad's dispatcher has looked up the name. */
 static void
 say_peer(const struct rpc_peer *peer, char to[36])
 {
-    struct passwd *user = peer->kind == RPC_PEER_LOCAL && !peer->user[0] ? getpwuid(peer->uid) : NULL;
     if (peer->user[0] && peer->kind == RPC_PEER_HOST)
         snprintf(to, 36, "%.17s@%.17s", peer->user, peer->host);
     else if (peer->user[0])
         snprintf(to, 36, "%.35s", peer->user);
     else if (peer->kind == RPC_PEER_HOST)
         snprintf(to, 36, "host %.30s", peer->host);
-    else if (user)
-        snprintf(to, 36, "%s", user->pw_name);
+    else if (peer->kind == RPC_PEER_LOCAL && peer->uid == 0)
+        snprintf(to, 36, "root");
     else
         snprintf(to, 36, "uid %u", (unsigned)peer->uid);
 }

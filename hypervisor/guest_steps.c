@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/guest_steps.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -24,6 +25,8 @@ static const struct step {
     { "resolving its hardware", launch_resolve, COLD },
     { "looking for a prestarted QEMU", launch_take_prestarted, COLD | INCOMING },
     { "setting its limits", guest_apply_limits, WARM },
+    { "opening its logs", launch_open_logs, COLD | INCOMING | PRESTART },
+    /* No step may wait from here on: the logs are closed on the return to the loop. */
     { "creating its control group", launch_make_group, COLD | INCOMING | PRESTART },
     { "creating its run directory", launch_make_folder, COLD | WARM | INCOMING | PRESTART },
     { "starting QEMU", launch_run_qemu, COLD | INCOMING | PRESTART },
@@ -92,6 +95,7 @@ advance(struct guest *guest)
 {
     struct launch *launch = &guest->launch;
     while (!launch->waits) {
+        launch->may_abandon = false;
         if (launch->error || !is_wanted(guest) || launch->next == ARRAY_SIZE(steps)) {
             end(guest);
             return;
@@ -138,6 +142,30 @@ void
 launch_done(struct guest *guest, int error)
 {
     count_done(&guest->launch, error);
+    advance(guest);
+}
+
+void
+launch_may_abandon(struct guest *guest, uint64_t ms, void (*expired)(struct guest *guest))
+{
+    guest->launch.may_abandon = true;
+    guest->launch.until_ms = array_time_ms() + ms;
+    guest->launch.expired = expired;
+}
+
+void
+launch_tick(struct guest *guest)
+{
+    struct launch *launch = &guest->launch;
+    if (!launch->id || !launch->may_abandon)
+        return;
+    if (is_wanted(guest)) {
+        if (!launch->expired || array_time_left_ms(launch->until_ms))
+            return;
+        launch->expired(guest);
+    }
+    launch->id = ++guest->host->launch_ids;
+    launch->waits = 0;
     advance(guest);
 }
 

@@ -26,6 +26,13 @@ struct launch {
     unsigned next;  /* step */
     unsigned waits; /* tickets that are not done */
     int error;      /* the first one */
+
+    bool may_abandon; /* these three: launch_may_abandon() of the current step */
+    uint64_t until_ms;
+    void (*expired)(struct guest *guest);
+
+    unsigned unchecked_media;  /* a bit for each drive */
+    int console_log, qemu_log; /* borrowed from launch_open_logs() */
 };
 
 /* May outlive the launch and the guest. */
@@ -40,6 +47,12 @@ struct launch_ticket launch_wait(struct guest *guest);
 struct guest *launch_guest(const struct launch_ticket *ticket);
 /* Ends one launch_wait(); may be called from within the step. */
 void launch_done(struct guest *guest, int error);
+/* The current step's work may hang, and needs no undoing.  Its tickets become void when the guest
+ * is stopped.  With 'expired' they also do after 'ms' of array time: that is called, and the launch
+ * continues. */
+void launch_may_abandon(struct guest *guest, uint64_t ms, void (*expired)(struct guest *guest));
+/* Once a second. */
+void launch_tick(struct guest *guest);
 
 /* The definition that the guest is being launched with. */
 struct guest_conf *launch_conf(struct guest *guest);
@@ -49,6 +62,7 @@ int launch_check_media(struct guest *guest);  /* guest_media.c */
 int launch_own_files(struct guest *guest);    /* guest_own.c */
 int launch_serve_disks(struct guest *guest);  /* guest_disks.c */
 int launch_bypass_disks(struct guest *guest); /* guest_bypass.c */
+int launch_open_logs(struct guest *guest);    /* guest_logs.c */
 int launch_resolve(struct guest *guest);      /* guest_launch.c */
 int launch_make_group(struct guest *guest);
 int launch_make_folder(struct guest *guest);

@@ -15,6 +15,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_host.c \
 	hypervisor/guest_json.c \
 	hypervisor/guest_launch.c \
+	hypervisor/guest_logs.c hypervisor/guest_logs.h \
 	hypervisor/guest_luns.c hypervisor/guest_luns.h \
 	hypervisor/guest_media.c \
 	hypervisor/guest_nvram.c hypervisor/guest_nvram.h \

@@ -14,7 +14,7 @@
 #include "daemon/plan/plan.h"
 #include "daemon/zones/zones.h"
 #include "hypervisor/guest_files.h"
-#include "hypervisor/host/logs.h"
+#include "hypervisor/guest_logs.h"
 #include "migrate/placing.h"
 
 #include <errno.h>
@@ -238,7 +238,7 @@ on_started(void *data, const struct rpc_answer *answer)
 static bool
 console_shows(const char *path, const char *text)
 {
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NOATIME);
     CLEANUP_FREE char *tail = fd < 0 ? NULL : malloc(CONSOLE_BYTES);
     off_t end = tail ? lseek(fd, 0, SEEK_END) : 0;
     ssize_t size =
@@ -310,10 +310,8 @@ on_stopped(void *data, const struct rpc_answer *answer)
 static void
 remove_logs(const struct rehearsal *rehearsal, const json_t *trial)
 {
-    char path[HOST_PATH_SIZE + 16];
     if (strcmp(json_text(trial, "outcome"), "failed") != 0)
-        logs_remove(host_path(rehearsal->guests->agent->host.state_dir, "log", path, sizeof path),
-                    json_text(trial, "clone"));
+        guest_logs_remove(rehearsal->guests->host, json_text(trial, "clone"));
 }
 
 static void

@@ -2,13 +2,16 @@
 /*
  * A library to preload.  It controls changes below $BAD_DISK/etc and $BAD_DISK/var through files:
  *
- *      $BAD_DISK/stall     while it exists, they block
- *      $BAD_DISK/fail      while it exists, they fail with EIO
- *      $BAD_DISK/on-loop   if it exists, it gets the paths that the main thread changes
+ *      $BAD_DISK/stall       while it exists, they block
+ *      $BAD_DISK/stall-logs  while it exists, opening a guest's log for writing blocks
+ *      $BAD_DISK/fail        while it exists, they fail with EIO
+ *      $BAD_DISK/on-loop     if it exists, it gets the paths that the main thread changes
  */
+#undef _FORTIFY_SOURCE /* it defines open() */
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -50,6 +53,20 @@ fd_fails(int fd)
     char link[40], path[PATH_MAX] = "";
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     return readlink(link, path, sizeof path - 1) > 0 && fails(path);
+}
+
+int
+open(const char *file, int oflag, ...)
+{
+    char text[PATH_MAX];
+    va_list args;
+    va_start(args, oflag);
+    mode_t mode = oflag & O_CREAT || (oflag & O_TMPFILE) == O_TMPFILE ? va_arg(args, mode_t) : 0;
+    va_end(args);
+    if (oflag & O_ACCMODE && strstr(file, below("var/lib/botella/log/", text)))
+        while (access(below("stall-logs", text), F_OK) == 0)
+            usleep(20000);
+    return openat(AT_FDCWD, file, oflag, mode);
 }
 
 int

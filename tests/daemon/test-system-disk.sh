@@ -8,10 +8,11 @@ source "$(dirname "$0")/../templates/hosts.sh"
 begin system-disk
 state=$dir/a/var/lib/botella
 
-at_end() { rm -f "$dir/a/stall" && a stop stoic >/dev/null 2>&1; }
+at_end() { rm -f "$dir"/a/stall{,-logs} && a stop stoic >/dev/null 2>&1; }
 has_alarm() { grep -q "$1" <(b alarm ls); }
 has_no_alarm() { ! has_alarm "$1"; }
 has_grant() { grep -q "$1" <(b grant ls); }
+opens_logs() { (($(grep -c "stoic: opening its logs" "$dir/a.log") == $1)); }
 answers_pings() {
     b host ls --json | jq -e '.. | objects | select(.name == "a") | .network == "heard"'
 }
@@ -21,7 +22,7 @@ mkdir -m 755 "$dir/a"
 a init lab --name a --address 127.0.85.1 --listen 127.0.85.1 --port "$port" >/dev/null
 BAD_DISK=$(realpath "$dir/a") LD_PRELOAD=$builddir/tests/daemon/bad-disk.so \
     ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
-    "$builddir/daemon/botellad" --root "$dir/a" --stderr >>"$dir/a.log" 2>&1 &
+    "$builddir/daemon/botellad" --root "$dir/a" --stderr --debug >>"$dir/a.log" 2>&1 &
 running[a]=$!
 wait_until a list
 
@@ -62,6 +63,24 @@ unset "running[grant]"
 grep -q patient "$state/settings.json" || fail "the grant is not stored"
 wait_until grep -q guest.stop "$state/audit.jsonl"
 wait_until has_no_alarm "system disk"
+
+echo "# while the log directory stalls, a guest stops; a start waits, and can be stopped"
+expect 0 "" a start stoic
+: >"$dir/a/stall-logs"
+expect 0 "" a stop stoic
+expect 0 "" a start stoic --no-wait
+wait_until opens_logs 3
+expect 0 "" a stop stoic
+a start stoic >"$dir/start.log" 2>&1 &
+running[start]=$!
+wait_until opens_logs 4
+expect 0 stoic a list
+wait_until answers_pings
+kill -0 "${running[start]}" || fail "the log directory does not stall"
+rm "$dir/a/stall-logs"
+wait "${running[start]}" || fail "the start has failed"
+unset "running[start]"
+expect 0 "" a stop stoic
 
 echo "# a write that fails is reported, and repeated"
 : >"$dir/a/fail"
