@@ -9,6 +9,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/writer.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -51,7 +52,7 @@ conclude(struct backup_undo *undo, const struct rpc_answer *answer)
         if (answer->error && !is_absent)
             log_warn("cannot clean up after an interrupted backup: %s", answer->message);
         snprintf(path, sizeof path, "%s/%s", undo->directory, undo->name);
-        unlink(path);
+        writer_remove(path, WRITER_UNSYNCED);
         json_object_del(undo->attempts, undo->name);
     }
     json_decref(undo->record);
@@ -98,6 +99,8 @@ consider(struct backup_undo *undo, const char *name)
     if (json_number(json_object_get(undo->attempts, name), "due_ms") > (long long)clock_now_ms())
         return;
     snprintf(path, sizeof path, "%s/%s", undo->directory, name);
+    if (writer_is_pending(path)) /* it is done, and being removed */
+        return;
     json_t *record = json_load_file(path, 0, NULL);
     const struct volume *volume = volumes ? volumes_find(volumes, json_text(record, "volume"))
                                           : NULL;

@@ -15,7 +15,6 @@
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -106,16 +105,12 @@ static int
 start(struct migration_part *part, struct paths *paths)
 {
     static char shell[] = "/bin/sh", option[] = "-c",
-                script[] = "\"$1\" \"$3\"; echo $? >\"$2\"; sync \"$2\"";
+                script[] = "\"$1\" \"$3\" >\"$4\" 2>&1; echo $? >\"$2\"; sync \"$2\"";
+    char *name = part->agent->host.name, text[64];
     char *const argv[] = {
-        shell, option, script, shell, paths->program, paths->status, part->agent->host.name, NULL
+        shell, option, script, shell, paths->program, paths->status, name, paths->log, NULL,
     };
-    char text[64];
-    CLEANUP_CLOSE int log = open(paths->log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    int error = log < 0 ? -errno : 0;
-    if (!error)
-        error = process_start(&(struct process_options){ .argv = argv, .output = log },
-                              &part->hook);
+    int error = process_start(&(struct process_options){ .argv = argv, .output = -1 }, &part->hook);
     if (error)
         return error;
     snprintf(text, sizeof text, "%d %" PRIu64 "\n", (int)part->hook.pid, part->hook.start_ticks);
