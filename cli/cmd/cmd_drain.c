@@ -17,12 +17,14 @@
 #include "api/args.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/process.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "cli/cmd/volumes_here.h"
 
 #include <errno.h>
+#include <glob.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/timerfd.h>
@@ -48,6 +50,7 @@ struct drain {
     json_t *record;                         /* NULL: the host is not drained */
     json_t *status;                         /* for its volumes; older than the list of guests */
     uint64_t shut_down_ms, stop_ms, end_ms; /* when each phase begins at the latest, or NEVER */
+    int save_code;                          /* not 0: a save() has failed */
 };
 
 /* The timeout of a call that must end by 'until_ms'; never 0, which means none. */
@@ -273,32 +276,30 @@ evacuate(const struct drain *drain)
 }
 
 /* Takes a guest that runs here one step towards being off.  'asked' has those that were told to
- * shut down.  Returns an exit code. */
-static int
+ * shut down. */
+static void
 bring_down(struct drain *drain, const json_t *guest, json_t *asked)
 {
     const char *name = json_text(guest, "name");
     bool first = !is_among(asked, guest);
-    int code = 0;
     if (is_in_state(guest, "migrating")) {
         (void)order(drain, "guest.migrate", reference_to(guest), "cancel");
-        return 0;
+        return;
     }
     if (first) {
         json_array_append_new(asked, reference_to(guest));
         json_array_append_new(json_object_get(drain->record, "guests"), reference_to(guest));
-        code = save(drain);
+        drain->save_code = save(drain) ? EXIT_FAILED : drain->save_code;
         fprintf(stderr, "%s: shutting down\n", name);
     }
     if (is_in_state(guest, "stopping") || is_in_state(guest, "releasing"))
-        return code;
+        return;
     if (clock_now_ms() >= drain->stop_ms) {
         fprintf(stderr, "%s: stopping it, as the drain's time is running out\n", name);
         (void)order(drain, "guest.stop", reference_to(guest), NULL);
     } else if (first || is_in_state(guest, "running") || is_in_state(guest, "paused")) {
         (void)order(drain, "guest.shutdown", reference_to(guest), "force");
     }
-    return code;
 }
 
 /* All at once.  Counts in 'result' which guests of 'before' now run elsewhere. */
@@ -307,7 +308,6 @@ shut_down(struct drain *drain, const json_t *before, json_t *result)
 {
     json_t *asked = json_object_get(result, "shut_down");
     size_t left = 0;
-    int code = 0;
     for (; clock_now_ms() < drain->end_ms; clock_sleep_ms(POLL_MS)) {
         json_t *guests = list_guests(drain), *guest;
         json_int_t migrated = 0;
@@ -318,14 +318,14 @@ shut_down(struct drain *drain, const json_t *before, json_t *result)
         json_array_foreach(guests, i, guest) {
             left += runs_here(guest);
             if (runs_here(guest))
-                code = bring_down(drain, guest, asked) ? EXIT_FAILED : code;
+                bring_down(drain, guest, asked);
             else if (!is_off(guest) && is_among(before, guest) && !is_among(asked, guest))
                 migrated++;
         }
         json_decref(guests);
         json_object_set_new(result, "migrated", json_integer(migrated));
         if (!left)
-            return code;
+            return 0;
     }
     if (left)
         return command_fail(drain->command, -EBUSY, "%zu guests still run here", left);
@@ -364,6 +364,32 @@ show_drained(const json_t *result)
            json_array_size(json_object_get(result, "shut_down")));
 }
 
+/* Needs no botellad. */
+static bool
+has_qemus(const struct drain *drain)
+{
+    char pattern[HOST_PATH_SIZE + 32];
+    glob_t files = { 0 };
+    bool found = false;
+    host_path(drain->host.run_dir, "guests/*/state.json", pattern, sizeof pattern);
+    (void)glob(pattern, 0, NULL, &files);
+    for (size_t i = 0; !found && i < files.gl_pathc; i++) {
+        json_auto_t *state = json_load_file(files.gl_pathv[i], 0, NULL);
+        uint64_t ticks;
+        found = !process_start_ticks((pid_t)json_number(state, "pid"), &ticks) &&
+                ticks == (uint64_t)json_number(state, "start_ticks");
+    }
+    globfree(&files);
+    return found;
+}
+
+/* A host without guests must not spend its whole timeout on a botellad that was stopped. */
+static bool
+is_worth_waiting(const struct drain *drain)
+{
+    return drain->end_ms != NEVER && clock_now_ms() < drain->end_ms && has_qemus(drain);
+}
+
 /* Adds the guests that run here to 'here'.  Returns the time that their shutdown may need, or 0 if
  * botellad does not answer. */
 static uint64_t
@@ -372,7 +398,7 @@ survey(const struct drain *drain, json_t *here)
     uint64_t longest_ms = 0, until_ms = clock_now_ms() + RETRY_PAUSE_MS;
     json_t *guests = list_guests(drain), *guest;
     size_t i;
-    while (!guests && clock_now_ms() < until_ms) {
+    while (!guests && (clock_now_ms() < until_ms || is_worth_waiting(drain))) {
         clock_sleep_ms(POLL_MS); /* it may be restarting */
         guests = list_guests(drain);
     }
@@ -402,21 +428,21 @@ empty_host(struct drain *drain, json_t *here, json_t *result)
     if (!drain->record)
         drain->record = json_pack("{s:b, s:[]}", "was_in_maintenance", access(mark, F_OK) == 0,
                                   "guests");
-    int code = save(drain);
-    if (code)
-        return code;
+    drain->save_code = save(drain);
+    if (drain->save_code && drain->end_ms == NEVER) /* no shutdown is under way */
+        return drain->save_code;
     drain->shut_down_ms = drain->stop_ms - time_until(drain->stop_ms, 2 * needed_ms) / 2;
     /* Whatever goes wrong here, the guests that stay are shut down. */
     bool in_maintenance = evacuate(drain);
     if (drain->end_ms == NEVER)
         drain->end_ms = clock_now_ms() + needed_ms + SHUTDOWN_MS;
-    code = shut_down(drain, here, result);
+    int code = shut_down(drain, here, result);
     if (!code && command_has(drain->command, "unmount"))
         code = unmount_all(drain);
     if (!code && !in_maintenance)
         code = command_fail(drain->command, BOT_EPEER, "host %s could not be put into maintenance",
                             drain->host.name);
-    return code;
+    return code ? code : drain->save_code;
 }
 
 static int

@@ -48,3 +48,13 @@ echo "# without botellad, the host does not count as drained"
 kill_hard h1
 expect 1 "botellad does not respond" on h1 host drain --timeout 10s --unmount
 mountpoint -q "$dir/h1/here" || fail "the volume of a running guest was unmounted"
+
+echo "# it waits for botellad, and continues although its record cannot be written"
+mkdir "$dir/h1/var/lib/botella/drained.json"
+on h1 host drain --timeout 10min --unmount >"$dir/last.out" 2>"$dir/drain.err" &
+drain=$!
+sleep 7 # longer than a drain without guests waits
+start_daemon h1
+! wait $drain || fail "the drain does not report its lost record"
+[[ $(<"$dir/drain.err") == *drained.json*"a: shutting down"* ]] || fail "$(<"$dir/drain.err")"
+! mountpoint -q "$dir/h1/here" || fail "the volume is still mounted"
