@@ -382,7 +382,7 @@ list(struct rescue *rescue, struct volume *volume, struct looked *looked)
         free(listing);
 }
 
-/* An orphan whose record cannot be read is left to a listing, which reports that. */
+/* An orphan whose record cannot be read is kept, as its start checks the record again.  A listing reports the error. */
 static void
 checked(void *data, const struct rpc_answer *answer)
 {
@@ -394,7 +394,7 @@ checked(void *data, const struct rpc_answer *answer)
     struct looked *looked = get_looked(rescue, check->volume);
     struct orphan *orphan = rescue_find_orphan(rescue, check->volume, check->guest);
     for (struct orphan *other = rescue->orphans; other; other = other->next)
-        other->step.seen = other != orphan;
+        other->step.seen = other != orphan || (answer->error && answer->error != -ENOENT);
     /* The volume's daemon takes a moment to see that a recovered host is not alive. */
     bool recent = orphan && check->began_ns < orphan->step.since_ns + RESCUE_HOLD_MS * NS_PER_MS;
     if (!answer->error)
