@@ -5,6 +5,7 @@
 #include "backup/worker/foreign.h"
 #include "backup/worker/origin.h"
 #include "backup/writer.h"
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
@@ -217,11 +218,11 @@ static int
 take_snapshots_paused(struct capture *capture)
 {
     struct backup_job *job = capture->job;
-    uint64_t until_ms = clock_now_ms() + SETTLE_MS;
+    uint64_t until_ms = array_time_ms() + SETTLE_MS;
     enum activity before;
     int error;
     while (!(error = read_activity(capture, &before)) && before == IN_BETWEEN) {
-        if (clock_now_ms() >= until_ms)
+        if (array_time_ms() >= until_ms)
             return backup_fail(&job->why, -EBUSY, "it is in transition, or its host is down");
         if ((error = backup_job_pause(job, OPEN_PAUSE_MS)))
             return error;

@@ -4,6 +4,7 @@
 #include "api/args.h"
 #include "backup/jobs/hook.h"
 #include "backup/target/url.h"
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/rpc_message.h"
@@ -440,12 +441,23 @@ on_call_progress(void *data, json_t *progress)
     }
 }
 
+static void
+on_slow(void *data, uint64_t latency_ms)
+{
+    (void)data;
+    array_time_report(latency_ms);
+}
+
 int
 backup_job_call(struct backup_job *job, const char *call, json_t *args, json_t **ret_result)
 {
     struct follower follower = { job, backup_job_cancelled() };
     const struct rpc_client_hooks hooks = {
-        .progress = on_call_progress, .ready = pass_on_cancel, .fd = cancel_fd, .data = &follower
+        .progress = on_call_progress,
+        .ready = pass_on_cancel,
+        .fd = cancel_fd,
+        .data = &follower,
+        .slow = on_slow,
     };
     json_t *result;
     int error = job->client ? 0 : connect_daemon(job, &job->client);
@@ -466,12 +478,12 @@ backup_job_call(struct backup_job *job, const char *call, json_t *args, json_t *
 int
 backup_job_insist(struct backup_job *job, const char *call, json_t *args, json_t **ret_result)
 {
-    uint64_t until_ms = clock_now_ms() + INSIST_MS;
+    uint64_t until_ms = array_time_ms() + INSIST_MS;
     int error;
     for (;;) {
         error = backup_job_call(job, call, json_incref(args), ret_result);
         bool may_pass = error == BOT_ELOCKED || error == -ENOTCONN || error == -EAGAIN;
-        if (!may_pass || clock_now_ms() >= until_ms || backup_job_cancelled())
+        if (!may_pass || array_time_ms() >= until_ms || backup_job_cancelled())
             break;
         clock_sleep_ms(INSIST_PAUSE_MS);
     }

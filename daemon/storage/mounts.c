@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/storage/mounts.h"
 
+#include "base/array_time.h"
 #include "base/process.h"
 #include "base/scope.h"
 
@@ -41,7 +42,10 @@ mounts_run(char *const *argv, char *why, size_t why_size)
         snprintf(why, why_size, "%s: %s", argv[0], bot_strerror(error));
         return error;
     }
-    if (!process_wait(&process, PROGRAM_MS, &status)) {
+    uint64_t until_ms = array_time_ms() + PROGRAM_MS, left_ms = PROGRAM_MS;
+    while (left_ms && !process_wait(&process, (unsigned)left_ms, &status))
+        left_ms = array_time_left_ms(until_ms);
+    if (!left_ms) {
         (void)process_signal(&process, SIGKILL);
         (void)process_wait(&process, 5000, NULL);
         error = -ETIMEDOUT;
