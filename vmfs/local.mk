@@ -90,7 +90,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/inode/orphan_leave.c \
 	vmfs/inode/orphan_private.h \
 	vmfs/inode/read_ahead.c vmfs/inode/read_ahead.h \
-	vmfs/inode/reclaim.c \
+	vmfs/inode/reclaim.c vmfs/inode/reclaim.h \
 	vmfs/inode/rename.c \
 	vmfs/inode/writers.c vmfs/inode/writers.h \
 	vmfs/inode/xattr.c vmfs/inode/xattr.h \
@@ -114,7 +114,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/snapshot/clone.c \
 	vmfs/snapshot/rollback.c \
 	vmfs/snapshot/unused.c vmfs/snapshot/unused.h \
-	vmfs/snapshot/snapset.c \
+	vmfs/snapshot/snapset.c vmfs/snapshot/snapset.h \
 	vmfs/snapshot/snapview.c \
 	vmfs/space/alloc.c \
 	vmfs/space/chunk.c vmfs/space/chunk.h \

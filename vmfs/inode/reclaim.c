@@ -16,6 +16,7 @@
  * that has moved) nothing can be given back here: it is tried again.
  */
 #include "vmfs/inode/inode.h"
+#include "vmfs/inode/reclaim.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -137,16 +138,14 @@ reminded(struct vmfs_access *made, uint64_t lsn)
 }
 
 static int
-delete_once(struct vmfs_inode *inode, const char *name, bool with_reminder)
+delete_mapped(struct vmfs_access *access, const char *name, bool with_reminder)
 {
-    struct vmfs_access access, made = { 0 };
+    struct vmfs_inode *inode = access->inode;
+    struct vmfs_access made = { 0 };
     struct vmfs_tx *tx;
-    int err = vmfs_access_begin(&access, inode, VMFS_LOCK_WRITE, true);
-    if (err)
-        return err;
-    err = vmfs_tx_begin(inode->vol, VMFS_OP_BLOCKS, &tx);
+    int err = vmfs_tx_begin(inode->vol, VMFS_OP_BLOCKS, &tx);
     if (!err) {
-        err = delete(tx, &access.tree, name);
+        err = delete(tx, &access->tree, name);
         if (!err && with_reminder)
             err = remind(tx, inode, &made);
         if (err) {
@@ -160,7 +159,30 @@ delete_once(struct vmfs_inode *inode, const char *name, bool with_reminder)
                 reminded(&made, lsn);
         }
     }
+    return err;
+}
+
+static int
+delete_once(struct vmfs_inode *inode, const char *name, bool with_reminder)
+{
+    struct vmfs_access access;
+    int err = vmfs_access_begin(&access, inode, VMFS_LOCK_WRITE, true);
+    if (err)
+        return err;
+    err = delete_mapped(&access, name, with_reminder);
     vmfs_access_close(&access);
+    return err;
+}
+
+int
+vmfs_snapshot_delete_begun(struct vmfs_inode *inode, const char *name)
+{
+    struct vmfs_access access;
+    int err = vmfs_access_map(&access, inode, true);
+    if (err)
+        return err;
+    err = delete_mapped(&access, name, true);
+    vmfs_access_unmap(&access);
     return err;
 }
 

@@ -10,6 +10,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "vmfs/snapshot/snapset.h"
 #include "vmfs/snapshot/unused.h"
 
 #include <errno.h>
@@ -111,8 +112,8 @@ vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **r
     if (err)
         return err;
     err = vmfs_files_with(&files, name);
-    for (unsigned i = 0; !err && i < files.count; i++)
-        err = vmfs_snapshot_delete(files.inodes[i], name);
+    if (!err)
+        err = vmfs_snapshot_delete_all(files.inodes, files.count, name);
     if (!err)
         err = vmfs_sync_all(vol);
     if (!err)

@@ -15,8 +15,10 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
+#include "vmfs/inode/reclaim.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/tx.h"
+#include "vmfs/snapshot/snapset.h"
 
 #include <assert.h>
 #include <endian.h>
@@ -202,5 +204,25 @@ vmfs_snapshot_take(struct vmfs_inode *inode, const char *name, uint32_t *ret_epo
     int err = take(&set, &held_ns);
     if (!err)
         *ret_epoch = set.epoch;
+    return err;
+}
+
+int
+vmfs_snapshot_delete_all(struct vmfs_inode *const *inodes, unsigned count, const char *name)
+{
+    if (count == 0 || count > VMFS_SNAPSHOT_FILES_MAX)
+        return count ? -E2BIG : 0;
+    struct set set = { .vol = inodes[0]->vol };
+    unsigned done = 0;
+    for (unsigned i = 0; i < count; i++)
+        set_add(&set, inodes[i]);
+    int err = set.vol->read_only ? -EROFS : begin_locks(&set);
+    if (err)
+        return err;
+    while (done < set.count && !vmfs_snapshot_delete_begun(set.inodes[done], name))
+        done++;
+    end_locks(&set, set.count);
+    while (!err && done < set.count)
+        err = vmfs_snapshot_delete(set.inodes[done++], name);
     return err;
 }

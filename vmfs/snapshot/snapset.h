@@ -1,0 +1,12 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#ifndef BOTELLA_VMFS_SNAPSHOT_SNAPSET_H
+#define BOTELLA_VMFS_SNAPSHOT_SNAPSET_H
+
+#include "vmfs/vmfs.h"
+
+/* Holds the locks of all files, so that no other host starts their guest halfway.  If the volume is
+ * short of space, it continues file by file. */
+int vmfs_snapshot_delete_all(struct vmfs_inode *const *inodes, unsigned count,
+                             const char *name) BOT_CHECK_RESULT;
+
+#endif
