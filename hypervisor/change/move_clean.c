@@ -3,9 +3,12 @@
 #include "hypervisor/change/move.h"
 
 #include "base/file.h"
+#include "hypervisor/bin/tree.h"
 #include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <string.h>
 
@@ -70,6 +73,16 @@ release_record(struct change *change)
     change->lock = lock;
 }
 
+/* What file_replace() leaves if its host dies. */
+static int
+remove_temporary(void *arg, int folder, const struct dirent *entry)
+{
+    (void)arg;
+    if (fnmatch(MOVE_CONF_NEW ".??????", entry->d_name, 0) == 0)
+        (void)unlinkat(folder, entry->d_name, 0);
+    return 0;
+}
+
 /* Removes the guest's folder on 'label', with the hidden definition 'conf_name'. */
 static int
 remove_folder(struct change *change, const struct move *move, const char *label,
@@ -92,6 +105,9 @@ remove_folder(struct change *change, const struct move *move, const char *label,
         change->why[0] = '\0'; /* there is no record, or the removal of its file tells */
     if (!error)
         guest_snapshot_sweep(move_folder_path(change, label, "", path), "", NULL);
+    if (!error)
+        (void)!tree_each(AT_FDCWD, move_folder_path(change, label, "", path), remove_temporary,
+                         NULL);
     const char *const files[] = { conf_name, MOVE_RUN_NAME };
     for (size_t i = 0; !error && i < sizeof files / sizeof files[0]; i++)
         error = change_remove_file(change, move_folder_path(change, label, files[i], path));

@@ -71,6 +71,14 @@ case_snapshot_of_a_copy() {
     has_data "$old/disk0.img"
 }
 
+case_temporary_file() {
+    move_until paused
+    touch "$new/.guest.conf.arriving.a1B2c3"
+    crash
+    wait_until is_settled
+    is_absent "$new"
+}
+
 case_backup_base() {
     mkdir "$dir/backups"
     expect 0 "" a backup run "$g" --to "$dir/backups"
