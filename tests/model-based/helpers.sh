@@ -100,10 +100,12 @@ await_moves() { lab_wait 120 "interrupted moves to be settled" moves_are_settled
 
 has_failed_over() {
     on "$1" botella list --json | jq -e --arg dead "$2" \
-        'all(.host != $dead and (.wanted == "running") == (.state == "running"))' >/dev/null
+        'all(.host != $dead and (.wanted == "running") == (.state == "running")) and
+        ([.[] | select(.name | IN($ARGS.positional[])).state] == [$ARGS.positional[] | "running"])
+        ' --args "${@:3}" >/dev/null
 }
 
-# await_failover SURVIVOR DEAD
+# await_failover SURVIVOR DEAD GUEST...
 await_failover() { lab_wait 120 "the guests of $2 to fail over" has_failed_over "$@"; }
 
 sees_all_alive() {

@@ -26,6 +26,19 @@ def as_backed_up(guest: Guest) -> Guest:
     return Guest(guest.name, guest.uuid, guest.volume, machine, dict(guest.admin), guest.apart)
 
 
+def add_failed_attempt(model: Model, guest: Guest, after: str, before: str,
+                       pruned: list[str]) -> None:
+    """A backup whose prune finds damage in data that it has reused is repeated.  Its first point
+    stays as a damaged one, unless the repetition has pruned it."""
+    damage = frozenset(path for path in model.damaged if guest.uuid in path)
+    stored = [path.parent.name for path in Path(TARGET).glob(f"default/*.{guest.uuid}/*/catalog")]
+    for point in stored + pruned:
+        objects = objects_of(guest.uuid, point) or damage
+        if after < point < before and objects & damage:
+            model.points[point] = Point(point, as_backed_up(guest), objects, verified_damaged=True)
+            return
+
+
 def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int,
                unmounted: str = "") -> None:
     """The report of a run must name exactly these guests as backed up."""
@@ -37,6 +50,8 @@ def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int,
         newest = max((earlier.id for earlier in model.points_of(guest.uuid)), default="")
         reply.require(point > newest, f"{point} sorts before the earlier {newest}",
                       f'({to_jq(entry)} | .point) > "{newest}"')
+        if keep:
+            add_failed_attempt(model, guest, newest, point, reply.pick([*entry, "pruned", EACH]))
         model.points[point] = Point(point, as_backed_up(guest), objects_of(guest.uuid, point))
         remove_points(model, reply, [*entry, "pruned", EACH], guest.uuid, keep, unmounted)
 

@@ -104,6 +104,9 @@ def job_with_typo(model: Model, dice: Dice, lab: Lab) -> None:
     """A job must fail for a guest with an invalid definition, and back up the others."""
     name, job = dice.one(model.jobs.items())
     guest = dice.one(guest for guest in model.selected_by(job) if not guest.host)
+    if any((point.guest.name, point.guest.volume) == (guest.name, guest.volume)
+           and point.guest.uuid != guest.uuid for point in model.points.values()):
+        raise NotApplicable  # without its UUID, it may be the original of that other guest
     host, conf = dice.host(), f"{guest.directory}/guest.conf"
     lab.run(host, "sed", "-i", "$a memroy = 1G", conf).exited(0)
     lab.botella(host, "list", "--refresh").exited(0)
@@ -141,7 +144,7 @@ def victims_of(model: Model, host: str) -> list[Guest]:
 def recover(model: Model, dice: Dice, lab: Lab, dead: str) -> None:
     """The guests of a killed host must fail over, and obey their rules.  Then it comes back."""
     victims, survivor = victims_of(model, dead), dice.host(other_than=dead)
-    lab.helper("await_failover", survivor, dead)
+    lab.helper("await_failover", survivor, dead, *(guest.name for guest in victims))
     reply = lab.query(survivor, "list")
     for guest in victims:
         reply.expect([{"name": guest.name}, "state"], ["running"])
