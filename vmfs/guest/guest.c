@@ -46,24 +46,25 @@ is_automatic(const char *by)
 
 /* --- finding ------------------------------------------------------------------------------------------------------------------ */
 
-/* Finds 'name' in 'dir', or makes it. */
+/* Finds 'name' in 'dir', or makes it unless 'what' is NULL. */
 static int
 need(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what, struct vmfs_inode **ret_inode)
 {
     int err = vmfs_lookup(dir, name, ret_inode);
-    if (err != -ENOENT)
+    if (err != -ENOENT || !what)
         return err;
     err = vmfs_make(dir, name, what, ret_inode);
     vmfs_set_as_of(0); /* another host may have made it since the read-ahead */
     return err == -EEXIST ? vmfs_lookup(dir, name, ret_inode) : err;
 }
 
+/* 'must_exist': another host may just have renamed, moved or deleted the guest. */
 static int
-need_guest(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_dir, struct vmfs_inode **ret_run)
+need_guest(struct vmfs_volume *vol, const char *name, bool must_exist, struct vmfs_inode **ret_dir, struct vmfs_inode **ret_run)
 {
     const struct vmfs_new dir_new = { .mode = S_IFDIR | 0755 };
     const struct vmfs_new run_new = { .mode = S_IFREG | 0640, .flags = VMFS_INODE_GUEST_RUN };
-    struct vmfs_inode *root, *guests = NULL, *dir = NULL;
+    struct vmfs_inode *root, *guests = NULL, *dir = NULL, *conf = NULL;
     if (text_check_name(name))
         return -EINVAL;
     int err = vmfs_inode_get(vol, vmfs_root(vol), 0, &root);
@@ -72,34 +73,14 @@ need_guest(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_di
     err = need(root, GUESTS_DIR, &dir_new, &guests);
     vmfs_inode_put(root);
     if (!err) {
-        err = need(guests, name, &dir_new, &dir);
+        err = need(guests, name, must_exist ? NULL : &dir_new, &dir);
         vmfs_inode_put(guests);
     }
     if (!err)
-        err = need(dir, RUN_NAME, &run_new, ret_run);
-    if (err)
-        vmfs_inode_put(dir);
-    else
-        *ret_dir = dir;
-    return err;
-}
-
-/* The same for a guest that must exist: another host may just have renamed, moved or deleted it. */
-static int
-need_record(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_dir, struct vmfs_inode **ret_run)
-{
-    const struct vmfs_new run_new = { .mode = S_IFREG | 0640, .flags = VMFS_INODE_GUEST_RUN };
-    struct vmfs_inode *root = NULL, *guests = NULL, *dir = NULL, *conf = NULL;
-    int err = text_check_name(name) ? -EINVAL : vmfs_inode_get(vol, vmfs_root(vol), 0, &root);
-    if (!err)
-        err = vmfs_lookup(root, GUESTS_DIR, &guests);
-    if (!err)
-        err = vmfs_lookup(guests, name, &dir);
-    if (!err && (err = vmfs_lookup(dir, RUN_NAME, ret_run)) == -ENOENT && !(err = vmfs_lookup(dir, "guest.conf", &conf)))
+        err = need(dir, RUN_NAME, must_exist ? NULL : &run_new, ret_run);
+    if (err == -ENOENT && must_exist && dir && !(err = vmfs_lookup(dir, "guest.conf", &conf)))
         err = need(dir, RUN_NAME, &run_new, ret_run);
     vmfs_inode_put(conf);
-    vmfs_inode_put(guests);
-    vmfs_inode_put(root);
     if (err)
         vmfs_inode_put(dir);
     else
@@ -281,7 +262,7 @@ prepare(struct vmfs_volume *vol, const char *name, const uint8_t uuid[16], const
 {
     struct vmfs_inode *dir, *run;
     (void)vmfs_guest_read_ahead(vol, name, RUN_NAME, VMFS_AHEAD_PATH);
-    int err = (must_exist ? need_record : need_guest)(vol, name, &dir, &run);
+    int err = need_guest(vol, name, must_exist, &dir, &run);
     if (err)
         return err;
     err = prepare_run(run, uuid);
@@ -322,7 +303,7 @@ vmfs_guest_renew(struct vmfs_volume *vol, const char *name, const uint8_t uuid[1
 {
     struct vmfs_guest_app app = { .wanted = VMFS_WANTED_STOPPED, .since_ns = clock_wall_ns() };
     struct vmfs_inode *dir, *run;
-    int err = need_guest(vol, name, &dir, &run);
+    int err = need_guest(vol, name, false, &dir, &run);
     if (err)
         return err;
     memcpy(app.uuid, uuid, sizeof app.uuid);
