@@ -434,11 +434,19 @@ volumes_first(struct volumes *volumes)
 struct volume *
 volumes_find(struct volumes *volumes, const char *name)
 {
-    for (struct volume *volume = volumes->first; volume; volume = volume->next)
-        if (volume->known && !volume->lost && (strcmp(volume->mount_point, name) == 0 || strcmp(volume->label, name) == 0 ||
-                                               strcmp(volume->uuid, name) == 0))
-            return volume;
-    return NULL;
+    struct volume *labelled = NULL;
+    bool is_lost = false;
+    for (struct volume *volume = volumes->first; volume; volume = volume->next) {
+        bool usable = volume->known && !volume->lost;
+        if (strcmp(volume->mount_point, name) == 0 || strcmp(volume->uuid, name) == 0) {
+            if (usable)
+                return volume;
+            is_lost = true;
+        } else if (usable && !labelled && strcmp(volume->label, name) == 0) {
+            labelled = volume;
+        }
+    }
+    return is_lost ? NULL : labelled;
 }
 
 int

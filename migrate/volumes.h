@@ -81,7 +81,7 @@ void volumes_on_suspension(struct volumes *volumes, volumes_suspension *changed,
 void volumes_close(struct volumes *volumes);
 
 struct volume *volumes_first(struct volumes *volumes);
-/* By mount point, label or uuid; NULL if there is none that is known. */
+/* By mount point or uuid, else by label; NULL if there is none that is known. */
 struct volume *volumes_find(struct volumes *volumes, const char *name);
 
 /* Calls 'verb' of the volume's daemon; arguments as of rpc_conn_call(). */

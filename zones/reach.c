@@ -384,6 +384,10 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
     bool uses_host = strncmp(call, "backup.", 7) == 0 || strcmp(call, "zone.restore") == 0;
     if (kind == REACH_OTHER || (uses_host && !reach_covers(reach, reach->self)))
         return REACH_REFUSED;
+    /* The router looks up anything else in the inventory, to which the peer contributes. */
+    const char *volume = text_of(args, "volume");
+    if (kind == REACH_ROUTED && (!volume || !reach->lookup->mounted(reach->data, volume)))
+        return REACH_REFUSED;
     int count = count_targets(reach, args);
     return count > 0 || (count == 0 && is_listed(optional, call)) ? REACH_ALLOWED : REACH_REFUSED;
 }

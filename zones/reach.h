@@ -21,6 +21,7 @@ struct reach_lookup {
     const char *(*guest)(void *data, const char *name);  /* name or UUID */
     const char *(*held)(void *data, const char *name);   /* a guest that runs on this host */
     bool (*is_manager)(void *data, const struct roster_host *host); /* by appointment */
+    const char *(*mounted)(void *data, const char *uuid);           /* a volume of this host */
 };
 
 struct reach {
@@ -34,6 +35,7 @@ struct reach {
 enum reach_kind {
     REACH_INTERNAL, /* between botellads; not in the verb table */
     REACH_TARGETED, /* about one guest or volume */
+    REACH_ROUTED,   /* the same, and the router resolves their names */
     REACH_QUERY,    /* asks every host, and changes nothing */
     REACH_OTHER,
 };

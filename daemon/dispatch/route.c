@@ -70,13 +70,32 @@ send_to_volume(struct routing *routing)
                routing->route.guest);
 }
 
+/* Any host of a volume can write its run records, and the next host may trust this one more than
+ * the caller.  So a peer's call goes on only to a host where it cannot mean another guest. */
+static bool
+may_pass_on(const struct routing *routing, const char *host)
+{
+    const struct inventory_table *table = inventory_known(routing->agent->inventory);
+    const struct route *route = &routing->route;
+    if (!routing->hops)
+        return true;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        if (strcmp(entry->name, route->guest) == 0 && strcmp(entry->volume, route->volume) != 0 &&
+            inventory_holds(table, entry, host))
+            return false;
+    }
+    return inventory_host_volume(inventory_table_host(table, host), route->volume);
+}
+
 static void
 send_to_owner(struct routing *routing, const char *owner)
 {
     struct agent *agent = routing->agent;
     bool optional = routing->verb->flags & API_ANY_HOST;
     bool self = strcmp(owner, agent->host.name) == 0;
-    if (self || (agent_is_connected(agent, owner) && !(optional && agent_is_silent(agent, owner))))
+    if (self || (agent_is_connected(agent, owner) && may_pass_on(routing, owner) &&
+                 !(optional && agent_is_silent(agent, owner))))
         send_to(routing, owner);
     else if (optional)
         send_to_volume(routing);

@@ -17,16 +17,15 @@ is_path(const char *name, const char *mount_point)
            name[length + strspn(name + length, "/")] == '\0';
 }
 
-static bool
-is_volume(const char *name, const char *uuid, const json_t *volume)
+bool
+inventory_names_volume(const char *name, const char *uuid, const char *label,
+                       const char *mount_point)
 {
-    const char *label = json_text(volume, "label");
     if (strncasecmp(name, "label=", 6) == 0 || strncmp(name, "label:", 6) == 0)
         return strcmp(name + 6, label) == 0;
     if (strncasecmp(name, "uuid=", 5) == 0 || strncmp(name, "uuid:", 5) == 0)
         return strcasecmp(name + 5, uuid) == 0;
-    return strcmp(name, label) == 0 || strcasecmp(name, uuid) == 0 ||
-           is_path(name, json_text(volume, "mount_point"));
+    return strcmp(name, label) == 0 || strcasecmp(name, uuid) == 0 || is_path(name, mount_point);
 }
 
 /* Adds the volumes of 'host' that are called 'name' to 'found', which holds two. */
@@ -36,7 +35,8 @@ match_volumes(const struct inventory_host *host, const char *name, const char *f
     const char *uuid;
     json_t *volume;
     json_object_foreach(host ? json_object_get(host->report, "volumes") : NULL, uuid, volume) {
-        if (strlen(uuid) != 36 || !is_volume(name, uuid, volume))
+        if (strlen(uuid) != 36 || !inventory_names_volume(name, uuid, json_text(volume, "label"),
+                                                          json_text(volume, "mount_point")))
             continue;
         if (!found[0])
             found[0] = uuid;
@@ -50,7 +50,11 @@ inventory_find_volume(const struct inventory_table *table, const char *name, cha
                       char *why, size_t why_size)
 {
     const char *found[2] = { NULL, NULL };
-    match_volumes(inventory_table_host(table, table->self), name, found);
+    const struct inventory_host *self = inventory_table_host(table, table->self);
+    if (strlen(name) == 36 && inventory_host_volume(self, name))
+        found[0] = name; /* even if it is also another volume's label */
+    else
+        match_volumes(self, name, found);
     bool is_here = found[0] != NULL;
     for (size_t i = 0; !is_here && i < table->host_count; i++)
         match_volumes(&table->hosts[i], name, found);
@@ -63,7 +67,7 @@ inventory_find_volume(const struct inventory_table *table, const char *name, cha
                  found[0], found[1]);
         return BOT_EREFUSED;
     }
-    memcpy(ret_uuid, found[0], 37);
+    memmove(ret_uuid, found[0], 37);
     return 0;
 }
 

@@ -16,6 +16,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <uuid/uuid.h>
 
 /* --- names ------------------------------------------------------------------------------------ */
 
@@ -25,30 +26,46 @@ join_zones(const char *found, const char *zone)
     return !found ? zone : !zone || strcmp(found, zone) == 0 ? found : REACH_SEVERAL;
 }
 
-/* What this host has mounted counts before what others report, and a UUID before a label. */
+static const struct volume *
+first_volume(const struct agent *agent)
+{
+    return agent->volumes ? volumes_first(agent->volumes) : NULL;
+}
+
+static const char *
+zone_of_mounted(void *agent, const char *uuid)
+{
+    const char *zone = NULL;
+    for (const struct volume *volume = first_volume(agent); volume; volume = volume->next)
+        if (volume->known && strcmp(volume->uuid, uuid) == 0)
+            zone = join_zones(zone, volume->zone);
+    return zone;
+}
+
+/* What others report never replaces the zone of a volume that the router finds on this host. */
 static const char *
 zone_of_volume(void *data, const char *name)
 {
     struct agent *agent = data;
     const struct inventory_table *table = inventory_known(agent->inventory);
-    const char *own = NULL, *by_uuid = NULL, *by_name = NULL, *uuid;
+    const char *zone = zone_of_mounted(agent, name), *by_label = NULL, *uuid;
     json_t *told;
-    for (const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
-         volume; volume = volume->next) {
-        if (volume->known && strcmp(volume->uuid, name) == 0)
-            return volume->zone;
-        if (volume->known && (!strcmp(volume->label, name) || !strcmp(volume->mount_point, name)))
-            own = join_zones(own, volume->zone);
-    }
+    uuid_t parsed;
+    if (zone)
+        return zone;
+    for (const struct volume *volume = first_volume(agent); volume; volume = volume->next)
+        if (volume->known &&
+            inventory_names_volume(name, volume->uuid, volume->label, volume->mount_point))
+            zone = join_zones(zone, volume->zone);
     for (size_t i = 0; i < table->host_count; i++) {
         json_object_foreach(json_object_get(table->hosts[i].report, "volumes"), uuid, told) {
-            if (strcmp(uuid, name) == 0)
-                by_uuid = join_zones(by_uuid, rpc_args_text(told, "zone"));
+            if (strcmp(uuid, name) == 0 && uuid_parse(uuid, parsed) == 0)
+                zone = join_zones(zone, rpc_args_text(told, "zone"));
             else if (strcmp(json_text(told, "label"), name) == 0)
-                by_name = join_zones(by_name, rpc_args_text(told, "zone"));
+                by_label = join_zones(by_label, rpc_args_text(told, "zone"));
         }
     }
-    return by_uuid ? by_uuid : own ? own : by_name;
+    return zone ? zone : by_label;
 }
 
 static const char *
@@ -91,7 +108,7 @@ struct reach
 peers_reach(struct agent *agent, const char *peer)
 {
     static const struct reach_lookup lookup = { zone_of_volume, zone_of_guest, zone_of_held,
-                                                is_appointed };
+                                                is_appointed, zone_of_mounted };
     const struct roster *roster = agent->host.roster;
     return (struct reach){ roster, agent->host.self, peer ? roster_find(roster, peer) : NULL,
                            &lookup, agent };
@@ -166,7 +183,7 @@ judge(const struct reach *reach, const struct rpc_request *request, json_t *args
     if (verb->route == API_ROUTE_ALL && !(verb->flags & API_MUTATES))
         kind = REACH_QUERY;
     else if (verb->object == API_OBJECT_GUEST || verb->route == API_ROUTE_VOLUME)
-        kind = REACH_TARGETED;
+        kind = verb->route == API_ROUTE_HOST ? REACH_TARGETED : REACH_ROUTED;
     json_t *known = api_known_args(verb, args, 0);
     enum reach_verdict verdict = known ? reach_call(reach, call, kind, known) : REACH_REFUSED;
     json_decref(known);

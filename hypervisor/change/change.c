@@ -124,9 +124,9 @@ change_number(struct change *change, const char *key, const char *group, unsigne
 const json_t *
 change_volume(const struct change *change, const char *name)
 {
-    const json_t *volume = change_find(change->volumes, "label", name);
+    const json_t *volume = change_find(change->volumes, "uuid", name);
     if (!volume)
-        volume = change_find(change->volumes, "uuid", name);
+        volume = change_find(change->volumes, "label", name);
     return volume ? volume : change_find(change->volumes, "mount_point", name);
 }
 

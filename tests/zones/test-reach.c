@@ -2,6 +2,7 @@
 /* What a host of one zone may call, hear and tell. */
 #include "tests/test.h"
 
+#include "api/verb.h"
 #include "base/scope.h"
 #include "zones/reach.h"
 
@@ -50,6 +51,12 @@ held_zone(void *data, const char *name)
     return strcmp(name, "payroll") ? NULL : "intranet";
 }
 
+static const char *
+mounted_zone(void *data, const char *uuid)
+{
+    return !strcmp(uuid, INNER) || !strcmp(uuid, OUTER) ? volume_zone(data, uuid) : NULL;
+}
+
 static bool
 is_appointed(void *data, const struct roster_host *host)
 {
@@ -60,7 +67,8 @@ is_appointed(void *data, const struct roster_host *host)
 static struct reach
 between(const char *self, const char *peer)
 {
-    static const struct reach_lookup lookup = { volume_zone, guest_zone, held_zone, is_appointed };
+    static const struct reach_lookup lookup = { volume_zone, guest_zone, held_zone, is_appointed,
+                                                mounted_zone };
     return (struct reach){ &roster, roster_find(&roster, self), roster_find(&roster, peer), &lookup,
                            NULL };
 }
@@ -117,6 +125,10 @@ calls(void **state)
           REACH_REFUSED },
         { "spare", "edge", "guest.stop", REACH_TARGETED, "{'guest':'www','volume':'nowhere'}",
           REACH_REFUSED },
+        { "spare", "edge", "guest.set", REACH_ROUTED, "{'guest':'www'}", REACH_REFUSED },
+        { "spare", "edge", "iso.list", REACH_ROUTED, "{'volume':'" OUTER "'}", REACH_ALLOWED },
+        { "spare", "edge", "iso.list", REACH_ROUTED, "{'volume':'" INNER "'}", REACH_REFUSED },
+        { "spare", "edge", "iso.list", REACH_ROUTED, "{'volume':'" SHARED "'}", REACH_REFUSED },
         { "core", "edge", "iso.list", REACH_TARGETED, "{'volume':'" SHARED "'}", REACH_ALLOWED },
         { "spare", "edge", "iso.list", REACH_TARGETED, "{}", REACH_REFUSED },
         { "spare", "edge", "backup.guest", REACH_TARGETED, "{'guest':'www'}", REACH_REFUSED },
@@ -138,6 +150,17 @@ calls(void **state)
             fail_msg("%s from %s: %s", cases[i].call, cases[i].peer, cases[i].args);
         json_decref(args);
     }
+}
+
+static void
+routed_calls_carry_their_volume(void **state)
+{
+    const struct api_verb *verb;
+    (void)state;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        if ((verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST) &&
+            !api_verb_param(verb, "volume"))
+            fail_msg("the gate would refuse %s", verb->call);
 }
 
 static void
@@ -276,6 +299,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls),
+        cmocka_unit_test(routed_calls_carry_their_volume),
         cmocka_unit_test(reports_lose_other_zones),
         cmocka_unit_test(only_subjects_decide_on_alarms),
         cmocka_unit_test(words_do_not_decide_on_events),

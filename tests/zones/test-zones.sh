@@ -118,6 +118,13 @@ expect 0 "www: running" on edge task show "$(jq -r .task "$dir/last.out")"
 expect 3 "serves zone dmz" on ca start payroll --on spare
 expect 0 "" on edge stop www
 
+echo "# a DMZ volume does not stand in for the one whose UUID is its label"
+inner=$(on ca show payroll --json | jq -r .volume_uuid)
+add_volume "$inner" dmz spare
+assert spare '.volume_label == "inner"' show payroll --volume "$inner"
+expect 0 "" on spare set payroll cpu.count=2
+expect 0 "" on spare disk add payroll 1M
+
 echo "# an appointed manager"
 expect 0 "manages all zones" on ca zone manager edge on
 wait_until holds edge 'map(.name) == ["payroll", "www"]' list
