@@ -77,7 +77,7 @@ take_status(struct volume *volume, const json_t *status)
     size_t i;
     copy_text(volume->label, sizeof volume->label, status, "label");
     copy_text(volume->uuid, sizeof volume->uuid, status, "uuid");
-    copy_text(volume->zone, sizeof volume->zone, status, "zone");
+    copy_text(volume->claimed_zone, sizeof volume->claimed_zone, status, "zone");
     copy_text(volume->mount_point, sizeof volume->mount_point, status, "mount_point");
     copy_text(volume->source, sizeof volume->source, status, "source");
     copy_text(volume->rejoin, sizeof volume->rejoin, status, "rejoin");
@@ -94,6 +94,10 @@ take_status(struct volume *volume, const json_t *status)
     volume->self_generation = self ? (uint32_t)json_integer_value(json_object_get(self, "generation")) : 0;
     json_array_foreach(slots, i, slot)
         take_slot(volume, slot);
+    if (volume->volumes->ops->set_zone && volume->mount_point[0])
+        volume->volumes->ops->set_zone(volume->volumes->context, volume);
+    else
+        memcpy(volume->zone, volume->claimed_zone, sizeof volume->zone);
 }
 
 static void

@@ -44,6 +44,7 @@ struct volume {
     bool failing_over;              /* guests are being restarted, or about to be: background work waits; rescue.c keeps it */
     bool starts_wait;               /* guests with start = auto are started when the host's maintenance ends */
     char label[64], uuid[37], zone[64], mount_point[VOLUME_PATH_SIZE], source[VOLUME_PATH_SIZE];
+    char claimed_zone[64];          /* by its superblock; 'zone' is what this host accepts */
     char rejoin[VOLUME_OPTIONS_SIZE];   /* options to mount it with again when it was lost; "" = nobody shall */
     pid_t daemon, supervisor;       /* 0: nobody starts another one */
     uint64_t away_ns;               /* its daemon has died then, and the next one is not there yet; 0: it is there */
@@ -69,6 +70,8 @@ struct volumes_ops {
      * (which also comes when volume.status says otherwise than before).  And "resumed", with "away_ms": another daemon goes on where one
      * died. */
     void (*event)(void *context, struct volume *volume, const char *name, json_t *body);
+    /* Optional: sets volume->zone after each volume.status.  By default it is the claimed one. */
+    void (*set_zone)(void *context, struct volume *volume);
 };
 
 /* Starts to look into 'run_dir'.  'ops' must stay.  Returns 0 or a negative error. */

@@ -252,9 +252,10 @@ may_go(struct move *move, struct guest *guest)
     const struct volume *volume = guests_volume_of(guests, guest);
     uint64_t since_ns = failover_quarantined_ns(guests->failover, to);
     char age[32];
-    if (volume && volume->zone[0] && host && !roster_zones_have(&host->zones, volume->zone))
+    if (volume && volume->claimed_zone[0] && host &&
+        !roster_zones_have(&host->zones, volume->claimed_zone))
         refuse(move, BOT_EZONE, "host %s is not in zone %s, to which guest %s belongs", to,
-               volume->zone, guest_name(guest));
+               volume->claimed_zone, guest_name(guest));
     else if (since_ns)
         refuse(move, BOT_EREFUSED,
                "host %s is in quarantine for %s, as it died three times in an hour; "

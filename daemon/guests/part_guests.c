@@ -448,7 +448,13 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
                                   "inode", json_number(body, "inode")));
 }
 
-static const struct volumes_ops volume_ops = { .added = volume_added, .gone = volume_gone, .event = volume_event };
+static void
+set_zone(void *context, struct volume *volume)
+{
+    zones_set_zone(((struct guests *)context)->agent, volume);
+}
+
+static const struct volumes_ops volume_ops = { .added = volume_added, .gone = volume_gone, .event = volume_event, .set_zone = set_zone };
 
 static void
 hint_taken(void *data, const struct rpc_answer *answer)

@@ -93,7 +93,8 @@ note_volumes(struct catalog *catalog, const struct inventory_host *host)
         }
         json_t *volume = json_object_get(catalog->volumes, uuid);
         note(catalog, volume, "label", json_object_get(told, "label"));
-        note(catalog, volume, "zone", json_object_get(told, "zone"));
+        if (json_text(told, "zone")[0] != ZONES_DISPUTED)
+            note(catalog, volume, "zone", json_object_get(told, "zone"));
     }
 }
 

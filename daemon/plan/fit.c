@@ -58,7 +58,7 @@ fit_question(const struct volume *volume, const struct guest_conf *conf,
 {
     CLEANUP_FREE char *text = guest_conf_format(conf);
     json_t *question = json_pack("{s:s, s:s, s:s, s:o}", "guest", conf->name, "volume",
-                                 volume->uuid, "zone", volume->zone, "conf",
+                                 volume->uuid, "zone", volume->claimed_zone, "conf",
                                  text ? rpc_json_text(text) : NULL);
     if (running)
         json_object_set_new(question, "running",

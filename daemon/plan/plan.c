@@ -79,7 +79,7 @@ spec_of(const struct plan *plan, const struct guest *guest)
         return NULL;
     json_t *edited = json_object_get(plan->edited, guest_name(guest));
     json_t *spec = edited ? json_copy(edited)
-                          : placing_spec(guest_conf(guest), volume->uuid, volume->zone);
+                          : placing_spec(guest_conf(guest), volume->uuid, volume->claimed_zone);
     uint64_t bytes = running ? running->conf.memory_bytes : guest_conf(guest)->memory_bytes;
     json_object_set_new(spec, "memory_bytes", json_integer((json_int_t)bytes));
     return freshen(plan, spec);
@@ -282,7 +282,7 @@ on_look(void *arg)
         const struct volume *volume = guest ? guests_volume_of(plan->guests, guest) : NULL;
         if (!volume || look->error || look->conf_error || strcmp(look->conf.name, look->name) != 0)
             continue;
-        json_t *spec = placing_spec(&look->conf, volume->uuid, volume->zone);
+        json_t *spec = placing_spec(&look->conf, volume->uuid, volume->claimed_zone);
         json_object_set(spec, "as_of", json_object_get(refresh->versions, look->name));
         json_object_set_new(plan->edited, look->name, spec);
     }
@@ -578,7 +578,7 @@ plan_of_host(struct plan *plan, const char *name, const char *uuid)
         spec = json_deep_copy(spec);
         json_object_set_new(spec, "guest", json_string(key + length + 1));
         json_object_set_new(spec, "volume", json_string(uuid));
-        json_object_set_new(spec, "zone", json_string(volume->zone));
+        json_object_set_new(spec, "zone", json_string(volume->claimed_zone));
         json_array_append_new(specs, freshen(plan, spec));
     }
     return specs;

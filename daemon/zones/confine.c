@@ -9,13 +9,16 @@
 #include "daemon/zones/private.h"
 
 #include "base/clock.h"
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "base/writer.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/settings.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/guest_confine.h"
 #include "hypervisor/host/landlock.h"
@@ -34,7 +37,6 @@
 #define REPORT_KEY "shared_user_guests"
 #define ZONE_USERS_PROTOCOL 3
 #define SAVE_MS 2000
-#define DISPUTED "(changed)" /* no zone has this name */
 
 struct confine {
     struct policy policy;
@@ -130,30 +132,44 @@ store_state(struct agent *agent)
 
 /* --- volumes ---------------------------------------------------------------------------------- */
 
-static const struct volume *
-next_volume(struct agent *agent, const struct volume *volume)
+static struct volume *
+next_volume(struct agent *agent, const struct volume *last)
 {
-    volume = volume ? volume->next : agent->volumes ? volumes_first(agent->volumes) : NULL;
+    struct volume *first = agent->volumes ? volumes_first(agent->volumes) : NULL;
+    struct volume *volume = last ? last->next : first;
     while (volume && !volume->known)
         volume = volume->next;
     return volume;
 }
 
-/* Any host of a volume can rewrite the zone in its superblock.  Returns the zone that its mount
- * point had before, if that is another one. */
-static const char *
-former_zone(struct agent *agent, const struct volume *volume)
+static bool
+accept_zone(struct agent *agent, const char *mount_point, const char *zone)
 {
-    struct confine *confine = agent->zones->confine;
-    json_t *zones = json_object_get(confine->state, "volumes");
-    const char *former = json_string_value(json_object_get(zones, volume->mount_point));
-    if (!has_several_zones(agent) || (former && strcmp(former, volume->zone) == 0))
-        return NULL;
-    if (former && !policy_lists(&confine->policy, volume->zone, POLICY_VOLUME, volume->mount_point))
-        return former;
-    json_object_set_new(zones, volume->mount_point, json_string(volume->zone));
+    json_t *zones = json_object_get(agent->zones->confine->state, "volumes");
+    const char *former = json_string_value(json_object_get(zones, mount_point));
+    if (!has_several_zones(agent) || (former && strcmp(former, zone) == 0))
+        return true;
+    if (former && !policy_lists(current_policy(agent), zone, POLICY_VOLUME, mount_point))
+        return false;
+    json_object_set_new(zones, mount_point, json_string(zone));
     store_state(agent);
-    return NULL;
+    return true;
+}
+
+void
+zones_set_zone(struct agent *agent, struct volume *volume)
+{
+    const char *mount_point = volume->mount_point;
+    char zone[sizeof volume->zone];
+    text_copy(zone, volume->claimed_zone);
+    if (agent->zones && !accept_zone(agent, mount_point, zone))
+        snprintf(zone, sizeof zone, "%cchanged-%08x)", ZONES_DISPUTED,
+                 crc32c(mount_point, strlen(mount_point)));
+    if (strcmp(zone, volume->zone) == 0)
+        return;
+    text_copy(volume->zone, zone);
+    if (volume->known && !volume->lost && guest_paths_set_volume(mount_point, volume->label, zone))
+        log_err("volume %s: its zone cannot be updated: no memory", volume->label);
 }
 
 static bool
@@ -175,8 +191,8 @@ zones_seal_volumes(struct agent *agent)
     struct confine *confine = agent->zones->confine;
     if (mounts_changed(confine))
         json_object_clear(confine->sealed);
-    for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));) {
-        (void)former_zone(agent, volume);
+    for (struct volume *volume = NULL; (volume = next_volume(agent, volume));) {
+        zones_set_zone(agent, volume);
         if (json_object_get(confine->sealed, volume->mount_point))
             continue;
         int failed = mount_setattr(AT_FDCWD, volume->mount_point, 0, &options, sizeof options);
@@ -192,8 +208,7 @@ list_volumes(struct agent *agent)
     json_t *volumes = json_object();
     for (const struct volume *volume = NULL; (volume = next_volume(agent, volume));)
         json_object_set_new(volumes, volume->mount_point,
-                            json_pack("{s:s, s:s}", "label", volume->label, "zone",
-                                      former_zone(agent, volume) ? DISPUTED : volume->zone));
+                            json_pack("{s:s, s:s}", "label", volume->label, "zone", volume->zone));
     return volumes;
 }
 
@@ -223,14 +238,13 @@ check_means(struct agent *agent, const struct volume *volume, char *why, size_t 
 {
     zones_seal_volumes(agent);
     const struct confine *confine = agent->zones->confine;
-    const char *former = former_zone(agent, volume), *self = agent->host.name;
+    const char *claimed = volume->claimed_zone, *self = agent->host.name;
     int error = (int)json_number(confine->sealed, volume->mount_point);
-    if (former)
+    if (volume->zone[0] == ZONES_DISPUTED)
         snprintf(why, why_size,
                  "the volume on %.200s has changed its zone; if that is intended, add "
                  "`allow.%s%svolume = %.200s` to " POLICY_NAME " of host %s",
-                 volume->mount_point, volume->zone, volume->zone[0] ? "." : "", volume->mount_point,
-                 self);
+                 volume->mount_point, claimed, *claimed ? "." : "", volume->mount_point, self);
     else if (error)
         snprintf(why, why_size, "host %s cannot set nosymfollow on %.200s: %s", self,
                  volume->mount_point, bot_strerror(error));

@@ -69,15 +69,29 @@ check_host(struct agent *agent, const struct volume *volume, const struct guest_
     return BOT_EZONE;
 }
 
+static int
+check_policy(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
+             char *why, size_t why_size)
+{
+    char reason[ZONES_WHY_SIZE];
+    int error = confine_check(agent, volume, conf, false, reason, sizeof reason);
+    if (error)
+        snprintf(why, why_size, "guest %s: %s", conf->name, reason);
+    return error;
+}
+
 int
 zones_may_run(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
               char *why, size_t why_size)
 {
     char reason[ZONES_WHY_SIZE];
     struct tap_port port;
+    int error = 0;
+    if (volume->zone[0] == ZONES_DISPUTED) /* this also notices that the change is now allowed */
+        error = check_policy(agent, volume, conf, why, why_size);
     /* A volume without a zone is for every host. */
-    int error = volume->zone[0] || conf->zone[0] ? check_host(agent, volume, conf, why, why_size)
-                                                 : 0;
+    if (!error && (volume->zone[0] || conf->zone[0]))
+        error = check_host(agent, volume, conf, why, why_size);
     for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++) {
         if (!conf->nics[n].present || zones_find_network(agent, volume->zone, conf->nics[n].network,
                                                          &port, reason, sizeof reason) != BOT_EZONE)
@@ -85,12 +99,7 @@ zones_may_run(struct agent *agent, const struct volume *volume, const struct gue
         snprintf(why, why_size, "guest %s: nic.%u: %s", conf->name, n, reason);
         error = BOT_EZONE;
     }
-    if (error)
-        return error;
-    error = confine_check(agent, volume, conf, false, reason, sizeof reason);
-    if (error)
-        snprintf(why, why_size, "guest %s: %s", conf->name, reason);
-    return error;
+    return error ? error : check_policy(agent, volume, conf, why, why_size);
 }
 
 /* --- calls ------------------------------------------------------------------------------------ */

@@ -171,5 +171,9 @@ wait_until on spare volume forget late --yes
 add_volume late intranet spare
 expect 0 "" on spare create turned --volume late memory=32M
 expect 3 "has changed its zone" on spare start turned --on spare
+expect 3 "zone" on spare disk add turned 1M --on inner
+expect 3 "zone" on spare move payroll late
+expect 3 "zone" on spare export payroll "$dir/spare-late/payroll.ova"
 policy spare "allow.intranet.volume = $dir/spare-late"
 expect 0 "" on spare start turned --on spare
+expect 0 "" on spare disk add turned 1M --on inner
