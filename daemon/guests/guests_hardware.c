@@ -66,15 +66,18 @@ guests_disks_came(const struct volume *volume)
         log_err("volume %s cannot hold disks of other volumes' guests: no memory", volume->label);
 }
 
+/* A guest's disks are in its own zone, and other zones may use the same label. */
 static void
-end_if_on(void *label, struct guest *guest)
+end_if_on(void *arg, struct guest *guest)
 {
-    guest_lose_disks(guest, label);
+    const struct volume *gone = arg, *home = volumes_find(gone->volumes, guest_volume(guest));
+    if (!home || strcmp(home->zone, gone->zone) == 0)
+        guest_lose_disks(guest, gone->label);
 }
 
 void
 guests_disks_gone(struct guests *guests, struct volume *volume)
 {
     guest_paths_set_volume(volume->mount_point, NULL, "");
-    guest_host_each(guests->host, end_if_on, volume->label);
+    guest_host_each(guests->host, end_if_on, volume);
 }

@@ -177,3 +177,19 @@ expect 3 "zone" on spare export payroll "$dir/spare-late/payroll.ova"
 policy spare "allow.intranet.volume = $dir/spare-late"
 expect 0 "" on spare start turned --on spare
 expect 0 "" on spare disk add turned 1M --on inner
+
+echo "# the loss of a DMZ volume with an intranet label stops no intranet guest"
+truncate -s 1G "$dir/twin.lun"
+mkdir "$dir/twin"
+"$builddir/mkfs.botella" -q -L inner --slots 4 --zone dmz "$dir/twin.lun"
+id=$(sed -n 's/^uuid = //p' "$dir/spare/etc/botella/botella.conf")
+"$builddir/mount.botella" "$dir/twin.lun" "$dir/twin" -F \
+    -o "host=spare,hostid=$id,run-dir=$dir/spare/run/botella,zone=dmz" \
+    -o "ctl=$dir/spare/run/botella/volume-twin.sock" 2>"$dir/twin.log" &
+running["mount-twin"]=$!
+labelled() { holds spare "[.volumes[] | select(.label == \"inner\")] | length == $1" status; }
+wait_until labelled 2
+wait_until umount "$dir/twin"
+wait_until labelled 1
+! grep "ending its QEMU" "$dir/spare.log" || fail "the guest was killed"
+assert spare '.state == "running"' show turned
