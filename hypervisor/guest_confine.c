@@ -1,29 +1,17 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/guest_confine.h"
 
-#include "base/log.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_nvram.h"
 #include "hypervisor/guest_priv.h"
-#include "hypervisor/host/landlock.h"
+#include "hypervisor/qemu/qemu_access.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-
-static const struct {
-    const char *path, *access;
-} system_paths[] = {
-    { "/usr/bin", "rx" },      { "/usr/lib", "rx" },     { "/usr/libexec", "rx" },
-    { "/usr/share", "r" },     { "/lib", "rx" },         { "/etc/ld.so.cache", "r" },
-    { "/etc/localtime", "r" }, { "/etc/gnutls", "r" },   { "/etc/ssl/openssl.cnf", "r" },
-    { "/proc/sys", "r" },      { "/proc/cpuinfo", "r" }, { "/sys/devices", "r" },
-    { "/sys/kernel/mm", "r" }, { "/sys/module", "r" },   { "/dev/null", "rw" },
-    { "/dev/urandom", "r" },   { "/dev/random", "r" },   { "/dev/kvm", "rw" },
-};
 
 void
 guest_confinement_clear(struct guest_confinement *confinement)
@@ -33,12 +21,18 @@ guest_confinement_clear(struct guest_confinement *confinement)
     *confinement = (struct guest_confinement){ 0 };
 }
 
+static uid_t
+usual_uid(const struct guest_confinement *confinement, uid_t shared_uid)
+{
+    bool own_zone = confinement->prefers_zone_user || confinement->refuses_shared_user;
+    return own_zone && confinement->zone_uid ? confinement->zone_uid : shared_uid;
+}
+
 int
 guest_confine_user(const struct guest_confinement *confinement, uid_t shared_uid, uid_t owner,
                    uid_t *ret_uid, char *why, size_t why_size)
 {
-    bool own_zone = confinement->prefers_zone_user || confinement->refuses_shared_user;
-    uid_t usual = own_zone && confinement->zone_uid ? confinement->zone_uid : shared_uid;
+    uid_t usual = usual_uid(confinement, shared_uid);
     char whom[32] = "several users";
     *ret_uid = owner == GUEST_OWNER_NONE ? usual : owner;
     if (*ret_uid == shared_uid ? !confinement->refuses_shared_user
@@ -113,30 +107,10 @@ guest_confine_check_files(const char *folder, const struct guest_conf *conf, con
     return error;
 }
 
-/* A path that cannot be added stays closed, and QEMU says so if it needs it. */
-static void
-allow(int ruleset, const char *path, const char *access)
-{
-    int error = landlock_allow(ruleset, path, access);
-    if (error && error != -ENOENT)
-        log_warn("QEMU cannot be given access to %s: %s", path, bot_strerror(error));
-}
-
 int
 guest_confine_ruleset(const json_t *paths, const struct guest_conf *conf)
 {
-    const char *path;
-    json_t *access;
-    int ruleset = landlock_open(conf->qemu_args[0] != '\0');
-    if (ruleset < 0)
-        return ruleset;
-    for (size_t i = 0; i < ARRAY_SIZE(system_paths); i++)
-        allow(ruleset, system_paths[i].path, system_paths[i].access);
-    if (conf->passthrough[0])
-        allow(ruleset, "/dev/vfio", "rw"); /* each group is for its owner only */
-    json_object_foreach((json_t *)paths, path, access)
-        allow(ruleset, path, json_string_value(access));
-    return ruleset;
+    return qemu_access_ruleset(paths, conf->qemu_args[0] != '\0', conf->passthrough[0] != '\0');
 }
 
 /* --- on the loop ------------------------------------------------------------------------------ */
@@ -187,6 +161,15 @@ guest_confine_reaches(const struct guest *guest, const char *mount_point)
                    json_equal(then, json_object_get(now.mounts, mount_point));
     guest_confinement_clear(&now);
     return reaches;
+}
+
+struct qemu_user
+guest_confine_usual_user(const struct guest_host *host, const struct guest_confinement *confinement)
+{
+    struct qemu_user user = host->user;
+    if (user.uid)
+        user.uid = usual_uid(confinement, user.uid);
+    return user;
 }
 
 bool

@@ -4,6 +4,7 @@
 #define BOTELLA_HYPERVISOR_GUEST_CONFINE_H
 
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/qemu/qemu_user.h"
 
 #include <jansson.h>
 #include <sys/types.h>
@@ -12,6 +13,7 @@
 #define GUEST_OWNER_MIXED ((uid_t)-2)
 
 struct guest;
+struct guest_host;
 
 /* What the host's policy says about one launch: guest_host_ops.confine. */
 struct guest_confinement {
@@ -49,6 +51,9 @@ int guest_confine_check(const struct guest *guest, const struct guest_conf *conf
 void guest_confine_forget(struct guest *guest);
 /* A ruleset cannot be widened, so QEMU cannot open files of a volume that was mounted after it. */
 bool guest_confine_reaches(const struct guest *guest, const char *mount_point);
+/* Returns the user that a start or a failover would get. */
+struct qemu_user guest_confine_usual_user(const struct guest_host *host,
+                                          const struct guest_confinement *confinement);
 /* Whether its QEMU runs, and as the user that all zones share. */
 bool guest_has_shared_user(const struct guest *guest);
 

@@ -68,6 +68,8 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/qemu/qemu.c hypervisor/qemu/qemu.h \
 	hypervisor/qemu/qemu_config.c hypervisor/qemu/qemu_config.h \
 	hypervisor/qemu/qemu_device.c hypervisor/qemu/qemu_device.h \
+	hypervisor/qemu/qemu_access.c hypervisor/qemu/qemu_access.h \
+	hypervisor/qemu/qemu_files.c hypervisor/qemu/qemu_files.h \
 	hypervisor/qemu/qemu_offer.c hypervisor/qemu/qemu_offer.h \
 	hypervisor/guest_confine.c hypervisor/guest_confine.h \
 	hypervisor/host/landlock.c hypervisor/host/landlock.h \

@@ -228,8 +228,10 @@ confine_mounts(struct agent *agent)
 json_t *
 confine_basis(struct agent *agent)
 {
-    return json_pack("[i, o, o]", agent->zones->confine->changes, list_volumes(agent),
-                     settings_list(agent->settings, ZONES_NETWORKS));
+    return json_pack("[i, i, O?, o, o]", agent->zones->confine->changes,
+                     (int)protocol_of_cluster(agent),
+                     json_object_get(agent->zones->confine->state, "zone_users"),
+                     list_volumes(agent), settings_list(agent->settings, ZONES_NETWORKS));
 }
 
 /* Whether a restricted host can confine the guests of 'volume' at all. */

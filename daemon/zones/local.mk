@@ -3,6 +3,7 @@ daemon_botellad_SOURCES += \
 	daemon/zones/check.c \
 	daemon/zones/confine.c \
 	daemon/zones/crossing.c \
+	daemon/zones/host_files.c \
 	daemon/zones/latch.c \
 	daemon/zones/networks.c \
 	daemon/zones/peers.c \

@@ -4,6 +4,7 @@
 #define BOTELLA_DAEMON_ZONES_PRIVATE_H
 
 #include "daemon/zones/zones.h"
+#include "hypervisor/qemu/qemu_user.h"
 #include "zones/reach.h"
 
 #define ZONES_MANAGERS "managers" /* settings: { HOST UUID: true } */
@@ -62,6 +63,17 @@ int confine_check(struct agent *agent, const struct volume *volume, const struct
 json_t *confine_basis(struct agent *agent);
 /* Returns guest_confinement.mounts. */
 json_t *confine_mounts(struct agent *agent);
+
+/* host_files.c: whether QEMU could open the files of a definition that the policy allows. */
+struct host_files {
+    json_t *files; /* of qemu_files_add() */
+    json_t *paths; /* as in struct guest_confinement */
+    struct qemu_user user;
+    char zone[ROSTER_NAME_SIZE];
+    char why[ZONES_WHY_SIZE]; /* "": it could */
+};
+/* Sets check->why.  'folder' is the guest's.  May block. */
+void host_files_check(struct host_files *check, const char *folder);
 
 struct inventory_table;
 void review_tick(struct zones *zones, const struct inventory_table *table);

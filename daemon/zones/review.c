@@ -4,7 +4,8 @@
  * refuse.  It reads them itself, as stopped guests and those of older hosts are in no plan.
  *
  * A guest is read when its facts have changed and then stood still, one guest at a time, so that a
- * failover is not slowed down.  Only guests with a finding are read again and again.
+ * failover is not slowed down.  Only guests with a finding or with absolute paths are read
+ * again and again.
  */
 #include "daemon/zones/private.h"
 
@@ -17,6 +18,7 @@
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_restore.h"
+#include "hypervisor/qemu/qemu_files.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,6 +26,7 @@
 
 #define SETTLE_MS 2000
 #define AGAIN_MS 10000
+#define HOST_FILES_MS 300000
 
 struct reading {
     struct zones *zones;
@@ -36,6 +39,7 @@ struct reading {
     struct guest_conf conf, *started; /* a failover uses the latter */
     bool restoring;
     char files[ZONES_WHY_SIZE]; /* what is wrong with them */
+    struct host_files host;     /* the second step */
 };
 
 static void read_next(struct zones *zones);
@@ -67,11 +71,14 @@ drop_reading(void *arg)
 {
     struct reading *reading = arg;
     json_decref(reading->mounts);
+    json_decref(reading->host.files);
+    json_decref(reading->host.paths);
     free(reading->started);
     free(reading);
 }
 
-static void
+/* Returns whether the guest is to fail over, and the policy allows it. */
+static bool
 judge(const struct reading *reading, const struct volume *volume, json_t *record)
 {
     struct agent *agent = reading->zones->agent;
@@ -82,20 +89,81 @@ judge(const struct reading *reading, const struct volume *volume, json_t *record
     json_object_del(record, "files");
     if (!reading->error &&
         (reading->conf.is_template || reading->conf.failover == GUEST_FAILOVER_OFF))
-        return;
+        return false;
     for (size_t i = 0; !error && i < ARRAY_SIZE(confs); i++)
         if (confs[i])
             error = confine_check(agent, volume, confs[i], reading->restoring, why, sizeof why);
     if (!error && !reading->files[0])
-        return;
+        return true;
     json_object_set_new(record, "why", rpc_json_text(error ? why : reading->files));
     json_object_set_new(record, "files", json_boolean(!error || reading->restoring));
+    return false;
 }
 
 static void
 set_due(json_t *record, unsigned in_ms)
 {
     json_object_set_new(record, "due", json_integer((json_int_t)clock_now_ms() + in_ms));
+}
+
+static void
+check_host_files(void *arg)
+{
+    struct reading *reading = arg;
+    host_files_check(&reading->host, reading->folder);
+}
+
+/* This is a prediction, so it raises the alarm but prevents no attempt to fail over. */
+static void
+on_host_files(void *arg, int error)
+{
+    const struct reading *reading = arg;
+    struct zones *zones = reading->zones;
+    json_t *record = json_object_get(zones->reviews, reading->key);
+    json_object_del(zones->reading, reading->volume);
+    if (!json_object_get(record, "due"))
+        set_due(record, error || reading->host.why[0] ? AGAIN_MS : HOST_FILES_MS);
+    if (error)
+        return;
+    json_object_del(record, "denied");
+    if (reading->host.why[0])
+        json_object_set_new(record, "denied", rpc_json_text(reading->host.why));
+    read_next(zones);
+}
+
+/* A second step, so that no path is touched before the policy has allowed the definition.  Returns
+ * 1 if it has begun, 0 if there is nothing to check, or an error. */
+static int
+begin_host_files(const struct reading *first, const struct volume *volume)
+{
+    struct zones *zones = first->zones;
+    struct guest_confinement confinement = { 0 };
+    json_auto_t *files = json_object();
+    if (first->started)
+        qemu_files_add(files, first->started);
+    if (!first->error)
+        qemu_files_add(files, &first->conf);
+    if (!json_object_size(files))
+        return 0;
+    struct reading *reading = malloc(sizeof *reading);
+    if (!reading)
+        return -ENOMEM;
+    int error = zones_confine(zones->agent, volume, first->started ? first->started : &first->conf,
+                              &confinement);
+    *reading = *first;
+    reading->mounts = NULL;
+    reading->started = NULL;
+    reading->host.files = json_deep_copy(files);
+    reading->host.paths = json_deep_copy(confinement.paths);
+    reading->host.user = guest_confine_usual_user(zones->guests, &confinement);
+    text_copy(reading->host.zone, volume->zone);
+    guest_confinement_clear(&confinement);
+    if (!error)
+        error = guest_host_work_alone(zones->guests, volume->mount_point, check_host_files,
+                                      on_host_files, drop_reading, reading);
+    if (error)
+        drop_reading(reading);
+    return error ? error : 1;
 }
 
 static void
@@ -106,10 +174,14 @@ on_read(void *arg, int error)
     json_t *record = json_object_get(zones->reviews, reading->key);
     struct volumes *volumes = error ? NULL : zones->agent->volumes;
     const struct volume *volume = volumes ? volumes_find(volumes, reading->volume) : NULL;
+    bool allowed = volume && record && judge(reading, volume, record);
+    int begun = allowed ? begin_host_files(reading, volume) : 0;
+    if (begun > 0)
+        return;
     json_object_del(zones->reading, reading->volume);
-    if (volume && record)
-        judge(reading, volume, record);
-    bool failed = !volume ||
+    if (volume && !begun)
+        json_object_del(record, "denied");
+    bool failed = !volume || begun < 0 ||
                   (reading->error && reading->error != BOT_ECONFIG && reading->error != -ENOENT);
     if (!json_object_get(record, "due") && (failed || json_object_get(record, "why")))
         set_due(record, AGAIN_MS);
@@ -164,7 +236,7 @@ read_next(struct zones *zones)
     }
 }
 
-/* Returns the guest's record: { guest, volume, version, running, due, why, files }. */
+/* Returns the guest's record: { guest, volume, version, running, due, why, files, denied }. */
 static json_t *
 update_record(json_t *record, const struct inventory_entry *entry, bool outdated)
 {
@@ -220,12 +292,14 @@ review_add_alarms(struct zones *zones, json_t *status)
     const struct inventory_table *table = inventory_known(zones->agent->inventory);
     const char *key;
     json_t *record;
-    json_object_foreach(zones->reviews, key, record)
-        if (json_object_get(record, "why"))
+    json_object_foreach(zones->reviews, key, record) {
+        const char *why = rpc_args_text(record, json_object_get(record, "why") ? "why" : "denied");
+        if (why)
             alarm_raise(status, ALARM_POLICY_REFUSES,
                         inventory_subject(table, json_text(record, "volume"),
                                           json_text(record, "guest")),
-                        "which", zones->agent->host.name, "why", json_text(record, "why"));
+                        "which", zones->agent->host.name, "why", why);
+    }
 }
 
 void

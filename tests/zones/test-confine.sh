@@ -117,8 +117,26 @@ policy spare "allow.dmz.path = $dir/iso" "allow.dmz.lun = $dir/raw.lun" \
 expect 0 "" on edge set odd "cdrom.0.file=$dir/iso/link.iso"
 expect 1 "Permission denied" on edge start odd --on spare
 
+echo "# what QEMU could not open raises an alarm"
+wait_until has_alarm spare "for $dir/iso/link.iso, guest-policy.conf lacks"
+install -m 600 "$dir/other.iso" "$dir/iso/private.iso"
+expect 0 "" on edge set odd "cdrom.0.file=$dir/iso/private.iso"
+wait_until has_alarm spare "cannot read $dir/iso/private.iso"
+allow() { echo "allow.dmz.$1" >>"$dir/spare/etc/botella/guest-policy.conf"; }
+mkdir -m 777 "$dir/out" "$dir/debug"
+install -m 644 <(echo data) "$dir/blob"
+args="-fw_cfg name=opt/x,file=$dir/blob -D $dir/debug/log -smbios type=1,serial=/none"
+allow "qemu-args = $args"
+expect 0 "" on edge set odd cdrom.0.file= "qemu.args=$args"
+for line in "path = $dir/blob" "write-path = $dir/debug"; do
+    wait_until has_alarm spare "allow.dmz.$line"
+    allow "$line"
+done
+wait_until holds spare 'all(.alarms[]; contains("odd cannot fail over") | not)' status
+expect 0 "" on edge start odd --on spare
+expect 0 "" on edge stop odd
+
 echo "# what is allowed works"
-mkdir -m 777 "$dir/out"
 hardware=("qemu.args=-chardev file,id=out,path=$dir/out/full")
 [[ ! -e /usr/share/OVMF/OVMF_CODE_4M.fd ]] || hardware+=(firmware=uefi)
 [[ ! -x /usr/bin/swtpm ]] || ! printf '6.6\n%s\n' "$(uname -r)" | sort -VC || hardware+=(tpm=yes)

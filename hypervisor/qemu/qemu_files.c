@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "hypervisor/qemu/qemu_files.h"
+
+#include "base/text.h"
+
+#include <fnmatch.h>
+#include <string.h>
+
+#define BLANKS " \t\"'"
+
+static bool
+matches(const char *text, const char *pattern)
+{
+    return fnmatch(pattern, text, FNM_EXTMATCH) == 0;
+}
+
+static void
+add(json_t *files, const char *path, const char *use)
+{
+    if (*path == '/' && (*use != 'r' || !json_object_get(files, path)))
+        json_object_set_new(files, path, json_string(use));
+}
+
+static const char *
+use_of(const char *option, const char *value)
+{
+    if (matches(option, "-@(D|pidfile)") ||
+        matches(value, "@(file[,:]*|filter-dump,*|*,server?(=on)?(,*))"))
+        return "c";
+    if (matches(value, "*@(read?(-)only=on|media=cdrom)*"))
+        return "r";
+    return matches(option, "-@(drive|blockdev|hd[a-d]|pflash|chardev|serial)") ? "w" : "r";
+}
+
+static void
+add_value(json_t *files, const char *option, char *value)
+{
+    const char *use = use_of(option, value);
+    for (const char *item; (item = strsep(&value, ","));)
+        if (matches(item, "?(*([!/])@(file|filename|path|dir|splash)=|file:|unix:)/*"))
+            add(files, strchr(item, '/'), matches(item, "logfile=*") ? "c" : use);
+}
+
+void
+qemu_files_add(json_t *files, const struct guest_conf *conf)
+{
+    char args[sizeof conf->qemu_args], *rest;
+    const char *option = "";
+    add(files, conf->boot_kernel, "r");
+    add(files, conf->boot_initrd, "r");
+    for (unsigned n = 0; n < GUEST_CDROMS_MAX; n++)
+        if (conf->cdroms[n].present && conf->cdroms[n].media == GUEST_MEDIA_INSERTED)
+            add(files, conf->cdroms[n].file, "r");
+    text_copy(args, conf->qemu_args);
+    for (char *word = strtok_r(args, BLANKS, &rest); word; word = strtok_r(NULL, BLANKS, &rest)) {
+        if (*word == '-')
+            option = word + (word[1] == '-');
+        else if (strcmp(option, "-append") != 0)
+            add_value(files, option, word);
+    }
+}
