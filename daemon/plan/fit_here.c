@@ -162,7 +162,9 @@ check_cpu(const struct subject *subject, const struct qemu_zone *zone)
                            level, zone->cpu_name);
     } else if (accel && strcmp(model, zone->cpu_model ? zone->cpu_model : zone->cpu_name) != 0 &&
                !json_object_get(subject->exam->fit->cpus, model)) {
-        add_probe(subject, "cpu", what, json_pack("{s:s, s:s}", "cpu", model, "accel", accel));
+        add_probe(subject, "cpu", what,
+                  json_pack("{s:s, s:s, s:b}", "cpu", model, "accel", accel, "confined",
+                            zones_uses_landlock(subject->guests->agent)));
     }
 }
 

@@ -28,8 +28,8 @@ fit_probe(const json_t *probe, char *why, size_t why_size)
 {
     const char *path = rpc_args_text(probe, "path");
     if (!path)
-        return qemu_offer_try_cpu(json_text(probe, "cpu"), json_text(probe, "accel"), why,
-                                  why_size);
+        return qemu_offer_try_cpu(json_text(probe, "cpu"), json_text(probe, "accel"),
+                                  json_is_true(json_object_get(probe, "confined")), why, why_size);
     if (access(path, F_OK) == 0)
         return 0;
     if (errno != ENOENT && errno != ENOTDIR)

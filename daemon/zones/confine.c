@@ -121,6 +121,13 @@ confine_restricts(struct agent *agent)
     return policy_restricts(&host);
 }
 
+bool
+zones_uses_landlock(struct agent *agent)
+{
+    return agent->zones && confine_restricts(agent) &&
+           agent->zones->confine->policy.landlock != POLICY_NO;
+}
+
 static void
 store_state(struct agent *agent)
 {

@@ -44,6 +44,7 @@ int zones_check_call(struct agent *agent, const struct api_verb *verb, const jso
 /* As guest_host_ops.confine. */
 int zones_confine(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                   struct guest_confinement *ret) BOT_CHECK_RESULT;
+bool zones_uses_landlock(struct agent *agent);
 /* Any host of a volume can rewrite its superblock.  So on a host of several zones, a volume whose
  * mount point had another zone is alone in one that begins with ZONES_DISPUTED, until the policy
  * allows the change. */

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/qemu/qemu.h"
+#include "hypervisor/qemu/qemu_access.h"
 #include "hypervisor/qemu/qemu_user.h"
 
 #include <errno.h>
@@ -191,7 +192,7 @@ qemu_offer_probe(const char *program, enum accel accel)
 
 /* Returns QEMU's wait status after it was told to quit, or -1. */
 static int
-run_qemu(const char *cpu, const char *accel, int output)
+run_qemu(const char *cpu, const char *accel, int ruleset, int output)
 {
     static const char quit[] = "{\"execute\":\"qmp_capabilities\"}{\"execute\":\"quit\"}";
     const char *argv[] = {
@@ -227,6 +228,7 @@ run_qemu(const char *cpu, const char *accel, int output)
         .fds = &ends[1],
         .fd_count = 1,
         .output = output,
+        .ruleset = ruleset,
         .uid = user.uid,
         .gid = user.gid,
         .groups = user.groups,
@@ -247,12 +249,15 @@ run_qemu(const char *cpu, const char *accel, int output)
 }
 
 int
-qemu_offer_try_cpu(const char *model, const char *accel, char *why, size_t why_size)
+qemu_offer_try_cpu(const char *model, const char *accel, bool confined, char *why, size_t why_size)
 {
     char cpu[QEMU_CPU_MODEL_SIZE + 16], said[4096];
     CLEANUP_CLOSE int output = memfd_create("qemu", MFD_CLOEXEC);
     snprintf(cpu, sizeof cpu, "%s%s", model, strcmp(accel, "kvm") == 0 ? ",enforce=on" : "");
-    int status = output < 0 ? -1 : run_qemu(cpu, accel, output);
+    CLEANUP_CLOSE int ruleset = confined ? qemu_access_ruleset(NULL, false, false) : -1;
+    if (output < 0 || (confined && ruleset < 0))
+        return -EAGAIN;
+    int status = run_qemu(cpu, accel, confined ? ruleset : 0, output);
     if (status == -1 || !WIFEXITED(status))
         return -EAGAIN;
     if (WEXITSTATUS(status) == 0)

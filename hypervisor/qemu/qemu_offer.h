@@ -25,7 +25,8 @@ json_t *qemu_offer_probe(const char *program, enum accel accel);
 
 /* Starts QEMU with the CPU 'model'; blocks.  Returns 0, BOT_EQEMU with QEMU's reason in 'why', or
  * -EAGAIN if the trial itself failed. */
-int qemu_offer_try_cpu(const char *model, const char *accel, char *why, size_t why_size);
+int qemu_offer_try_cpu(const char *model, const char *accel, bool confined, char *why,
+                       size_t why_size);
 
 /* Makes an offer of QEMU's answers to query-machines, query-cpu-model-expansion of "max", and
  * query-cpu-definitions (NULL: named models are not offered). */

@@ -136,6 +136,16 @@ wait_until holds spare 'all(.alarms[]; contains("odd cannot fail over") | not)' 
 expect 0 "" on edge start odd --on spare
 expect 0 "" on edge stop odd
 
+echo "# the probe of a CPU model is confined too"
+expect 0 "" on edge set odd qemu.args= cpu.model=core2duo
+install -m 755 <(printf '#!/bin/sh\ncat %s\nexit 1\n' "$dir/blob") "$dir/qemu"
+mount --bind "$dir/qemu" /usr/bin/qemu-system-x86_64 # in this mount namespace only
+assert spare 'tostring | contains("blob: Permission denied")' check odd
+umount /usr/bin/qemu-system-x86_64
+expect 0 good on spare check odd
+expect 0 "" on edge set odd cpu.model=Z80
+assert spare 'tostring | contains("CPU model Z80")' check odd
+
 echo "# what is allowed works"
 hardware=("qemu.args=-chardev file,id=out,path=$dir/out/full")
 [[ ! -e /usr/share/OVMF/OVMF_CODE_4M.fd ]] || hardware+=(firmware=uefi)
