@@ -37,6 +37,7 @@
 #define REPORT_KEY "shared_user_guests"
 #define ZONE_USERS_PROTOCOL 3
 #define SAVE_MS 2000
+#define REPORTS_MS 10000 /* after the start, for the other hosts to connect */
 
 struct confine {
     struct policy policy;
@@ -418,6 +419,8 @@ confine_add_alarms(struct zones *zones, json_t *status)
     bool waits = has_several_zones(agent) && !refuses_shared_user(agent) &&
                  zones->confine->policy.shared_user == POLICY_AUTO;
     const char *other = waits ? find_shared_user(agent, false) : NULL;
+    if (waits && !other && clock_now_ms() > agent->started_ms + REPORTS_MS)
+        other = find_shared_user(agent, true);
     if (other)
         alarm_raise(status, ALARM_POLICY_SHARED_USER, NULL, "which", agent->host.name, "other",
                     other);

@@ -221,3 +221,10 @@ wait_until umount "$dir/twin"
 wait_until labelled 1
 ! grep "ending its QEMU" "$dir/spare.log" || fail "the guest was killed"
 assert spare '.state == "running"' show turned
+
+echo "# a host that has not reported keeps the shared user, with an alarm"
+kill_hard edge
+kill_hard spare
+rm "$dir/spare/var/lib/botella/confinement.json"
+start_daemon spare
+wait_until has_alarm spare "shared QEMU user"
