@@ -76,6 +76,7 @@ set_login(CURL *curl, const struct credentials *credentials)
 struct dialogue {
     char recipient[300]; /* whose reply is next; "": none */
     char refused[600];
+    json_t *deferred;
 };
 
 /* Only libcurl's trace tells which recipients were refused. */
@@ -98,15 +99,18 @@ on_trace(CURL *curl, curl_infotype type, char *data, size_t size, void *arg)
     if (line[0] != '2')
         snprintf(dialogue->refused + used, sizeof dialogue->refused - used, "%s%s (%.100s)",
                  used ? ", " : "", dialogue->recipient, line);
+    const char *address = dialogue->recipient + 1; /* after "<" */
+    if (line[0] == '4')
+        json_array_append_new(dialogue->deferred, json_stringn(address, strcspn(address, ">")));
     dialogue->recipient[0] = '\0';
     return 0;
 }
 
 static int
 transmit(CURL *curl, const char *server, const char *from, const json_t *recipients, FILE *message,
-         bool *ret_sent, struct target_error *why)
+         struct mail_outcome *outcome, struct target_error *why)
 {
-    struct dialogue dialogue = { "", "" };
+    struct dialogue dialogue = { "", "", outcome ? outcome->deferred : NULL };
     char detail[CURL_ERROR_SIZE] = "";
     struct curl_slist *list = NULL;
     const json_t *recipient;
@@ -130,8 +134,8 @@ transmit(CURL *curl, const char *server, const char *from, const json_t *recipie
     curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, NULL);
     curl_easy_setopt(curl, CURLOPT_VERBOSE, 0L);
     curl_slist_free_all(list);
-    if (ret_sent)
-        *ret_sent = code == CURLE_OK;
+    if (outcome)
+        outcome->sent = code == CURLE_OK;
     if (code == CURLE_OK && dialogue.refused[0])
         return target_fail(why, -EIO, "%s refused %s; the mail went to the other recipients",
                            server, dialogue.refused);
@@ -146,7 +150,7 @@ transmit(CURL *curl, const char *server, const char *from, const json_t *recipie
 
 int
 mail_send(const json_t *settings, const char *host, const char *subject, const char *body,
-          bool *ret_sent, struct target_error *why)
+          struct mail_outcome *outcome, struct target_error *why)
 {
     const char *file = job_text(settings, "mail-credentials");
     struct credentials credentials;
@@ -166,7 +170,7 @@ mail_send(const json_t *settings, const char *host, const char *subject, const c
         if (file)
             set_login(curl, &credentials);
         error = transmit(curl, job_text(settings, "mail-server"), from, recipients, message,
-                         ret_sent, why);
+                         outcome, why);
     } else {
         error = target_fail(why, -ENOMEM, "out of memory");
     }

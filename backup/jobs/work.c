@@ -7,7 +7,9 @@
 #include "backup/jobs/mail.h"
 #include "backup/jobs/report.h"
 #include "backup/jobs/settings.h"
+#include "base/clock.h"
 #include "base/scope.h"
+#include "base/table.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -108,6 +110,27 @@ run_backup(struct backup_job *job)
     return error;
 }
 
+/* The run waits for this, so recipients that the server defers get only two more attempts. */
+static void
+mail_report(struct backup_job *job, const char *subject, const char *body)
+{
+    static const unsigned pauses_ms[] = { 2000, 20000 };
+    json_auto_t *settings = json_deep_copy(settings_of(job)), *left = json_pack("{s:[]}", "to");
+    struct mail_outcome outcome = { .deferred = json_object_get(left, "to") };
+    char to[4096];
+    size_t retries = 0;
+    while (mail_send(settings, backup_job_host(job), subject, body, &outcome, &job->why)) {
+        warn(job, job->why.text);
+        if (!json_array_size(outcome.deferred) || retries == ARRAY_SIZE(pauses_ms))
+            return;
+        if (outcome.sent)
+            json_object_set_new(settings, "mail-to",
+                                json_string(json_list(left, "to", to, sizeof to)));
+        json_array_clear(outcome.deferred);
+        clock_sleep_ms(pauses_ms[retries++]);
+    }
+}
+
 static void
 send_report(struct backup_job *job)
 {
@@ -119,8 +142,7 @@ send_report(struct backup_job *job)
     backup_job_activity(job, "sending the report");
     CLEANUP_FREE char *body = report_text(job->result);
     report_subject(job->result, subject, sizeof subject);
-    if (mail_send(settings, backup_job_host(job), subject, body ? body : subject, NULL, &job->why))
-        warn(job, job->why.text);
+    mail_report(job, subject, body ? body : subject);
 }
 
 static void

@@ -2,7 +2,8 @@
 /*
  * botella-notify: sends notices (told.h) through one channel.
  *
- *      { channel, settings, cluster, host, notices } -> { sent: [NOTICE], error? }
+ *      { channel, settings, cluster, host, notices }
+ *          -> { sent: [NOTICE], final, deferred: [ADDRESS], error? }
  */
 #include "backup/jobs/hook.h"
 #include "backup/jobs/mail.h"
@@ -29,7 +30,7 @@ struct delivery {
     const json_t *settings, *notices;
     const char *cluster, *host;
     json_t *sent;
-    bool is_final; /* nothing is to be repeated, even after an error */
+    struct mail_outcome mail;
     struct target_error why;
 };
 
@@ -165,9 +166,9 @@ send_mail(struct delivery *delivery)
         snprintf(more, sizeof more, " (and %zu more)", count - 1);
     snprintf(subject, sizeof subject, "[%.63s] %.120s%s", delivery->cluster, line_of(first, line),
              more);
-    int error = mail_send(delivery->settings, delivery->host, subject, body, &delivery->is_final,
+    int error = mail_send(delivery->settings, delivery->host, subject, body, &delivery->mail,
                           &delivery->why);
-    if (delivery->is_final)
+    if (delivery->mail.sent)
         json_array_extend(delivery->sent, (json_t *)delivery->notices);
     return error;
 }
@@ -230,11 +231,13 @@ deliver(const json_t *input)
                                  .notices = json_object_get(input, "notices"),
                                  .cluster = json_text(input, "cluster"),
                                  .host = json_text(input, "host"),
-                                 .sent = json_array() };
+                                 .sent = json_array(),
+                                 .mail.deferred = json_array() };
     int error = strcmp(channel, "mail") == 0   ? send_mail(&delivery)
                 : strcmp(channel, "hook") == 0 ? send_to_hook(&delivery)
                                                : send_syslog(&delivery);
-    return json_pack("{s:o, s:b, s:o*}", "sent", delivery.sent, "final", delivery.is_final, "error",
+    return json_pack("{s:o, s:b, s:o, s:o*}", "sent", delivery.sent, "final", delivery.mail.sent,
+                     "deferred", delivery.mail.deferred, "error",
                      error ? rpc_json_text(delivery.why.text) : NULL);
 }
 

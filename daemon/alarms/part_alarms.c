@@ -60,6 +60,7 @@ close_part(void *self)
     json_decref(alarms->seen);
     json_decref(alarms->told);
     json_decref(alarms->taken);
+    json_decref(alarms->deferred);
     free(alarms);
 }
 
@@ -73,6 +74,7 @@ open_part(struct agent *agent, void **ret_self)
                                .runner = { agent->loop, .limit = 16, .what = "notifications" },
                                .seen = json_object(),
                                .told = json_object(),
+                               .deferred = json_object(),
                                .taken = json_object() };
     for (unsigned channel = 0; channel < CHANNEL_COUNT; channel++)
         alarms->routes[channel] = (struct alarm_route){ .alarms = alarms, .channel = channel };

@@ -28,7 +28,9 @@ struct alarms {
     struct runner runner;
     json_t *seen;
     json_t *told;
-    json_t *taken; /* { HOST: its stored state, as it was adopted } */
+    json_t *taken;     /* { HOST: its stored state, as it was adopted } */
+    json_t *deferred;  /* { ADDRESS: { notices, attempts, due_ms } }, after a 4xx reply */
+    char retried[300]; /* the address of the attempt in progress */
     struct alarm_route routes[CHANNEL_COUNT];
     char sender[ROSTER_NAME_SIZE]; /* "": none yet */
     uint64_t ready_ms;             /* when the other hosts had connected, or were given up */

@@ -24,6 +24,8 @@
 #define DELAY_MAX_MS 3600000
 #define RETRY_MIN_MS 2000
 #define RETRY_MAX_MS 60000
+#define DEFERRED_ATTEMPTS 11 /* the pauses double, and add up to 68 minutes */
+#define DEFERRED_NOTICES 100
 #define SEND_MS 90000
 #define KINDS_PROTOCOL 3
 /* Summands of a rank.  Among equals the sender stays, as a handover can repeat a notice. */
@@ -95,16 +97,16 @@ alarms_is_configured(const struct alarms *alarms, enum alarm_channel channel)
 
 /* --- delivery --------------------------------------------------------------------------------- */
 
-void
-alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, run_done *done,
-            void *data)
+/* 'settings' and 'notices' are taken over. */
+static void
+send_with(struct alarms *alarms, enum alarm_channel channel, json_t *settings, json_t *notices,
+          run_done *done, void *data)
 {
     const struct agent *agent = alarms->agent;
     uint64_t hooks_ms = json_array_size(notices) * duration_ms(alarms, "hook-timeout");
     json_auto_t *input = json_pack("{s:s, s:o, s:s, s:s, s:o}", "channel", channels[channel].name,
-                                   "settings", form_values(&alarms_form, agent), "cluster",
-                                   agent->host.roster->cluster, "host", agent->host.name, "notices",
-                                   notices);
+                                   "settings", settings, "cluster", agent->host.roster->cluster,
+                                   "host", agent->host.name, "notices", notices);
     const struct run_config config = {
         .arg = data,
         .done = done,
@@ -112,6 +114,72 @@ alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, 
         .process = { HELPER_NOTIFY, .args = input },
     };
     run_start(&alarms->runner, &config);
+}
+
+void
+alarms_send(struct alarms *alarms, enum alarm_channel channel, json_t *notices, run_done *done,
+            void *data)
+{
+    send_with(alarms, channel, form_values(&alarms_form, alarms->agent), notices, done, data);
+}
+
+/* An address that is waiting also gets the later notices, so its last mail has the latest state. */
+static void
+defer(struct alarms *alarms, const json_t *addresses, json_t *sent)
+{
+    const char *address;
+    json_t *item;
+    size_t i;
+    json_array_foreach(addresses, i, item)
+        if (!json_object_get(alarms->deferred, json_string_value(item)))
+            json_object_set_new(alarms->deferred, json_string_value(item),
+                                json_pack("{s:[], s:I}", "notices", "due_ms",
+                                          (json_int_t)clock_now_ms() + RETRY_MIN_MS));
+    json_object_foreach(alarms->deferred, address, item) {
+        json_t *notices = json_object_get(item, "notices");
+        json_array_extend(notices, sent);
+        while (json_array_size(notices) > DEFERRED_NOTICES)
+            json_array_remove(notices, 0);
+    }
+}
+
+static void
+on_retried(void *data, const struct rpc_answer *outcome)
+{
+    struct alarms *alarms = data;
+    json_t *item = json_object_get(alarms->deferred, alarms->retried);
+    json_int_t attempts = json_number(item, "attempts") + 1;
+    alarms->routes[CHANNEL_MAIL].busy = false;
+    json_object_set_new(item, "attempts", json_integer(attempts));
+    json_object_set_new(item, "due_ms",
+                        json_integer((json_int_t)clock_now_ms() + (RETRY_MIN_MS << attempts)));
+    if (outcome->error && attempts < DEFERRED_ATTEMPTS)
+        return;
+    if (outcome->error)
+        log_warn("alarm notification: giving up on %s: %s", alarms->retried, outcome->message);
+    json_object_del(alarms->deferred, alarms->retried);
+}
+
+static void
+retry_deferred(struct alarms *alarms)
+{
+    const char *address;
+    json_t *item;
+    json_object_foreach(alarms->routes[CHANNEL_MAIL].busy ? NULL : alarms->deferred, address, item)
+        if ((uint64_t)json_number(item, "due_ms") <= clock_now_ms())
+            break;
+    if (!address)
+        return;
+    text_copy(alarms->retried, address);
+    if (!job_has_word(form_text(&alarms_form, alarms->agent, "mail-to"), address)) {
+        json_object_del(alarms->deferred, alarms->retried);
+        return;
+    }
+    json_t *settings = form_values(&alarms_form, alarms->agent);
+    json_t *notices = json_object_get(json_object_get(alarms->deferred, address), "notices");
+    json_object_set_new(settings, "mail-to", json_string(address));
+    alarms->routes[CHANNEL_MAIL].busy = true;
+    send_with(alarms, CHANNEL_MAIL, settings, json_incref(notices), on_retried, alarms);
 }
 
 /* After a failure the state in memory counts, and the next tick tries again. */
@@ -139,8 +207,12 @@ on_sent(void *data, const struct rpc_answer *outcome)
     const char *error = outcome->error ? outcome->message : NULL;
     const json_t *notice;
     size_t i;
+    bool is_mailed = json_is_true(json_object_get(outcome->result, "final"));
+    if (is_mailed)
+        defer(route->alarms, json_object_get(outcome->result, "deferred"),
+              json_object_get(outcome->result, "sent"));
     /* One wrong address must not delay the mail of the others. */
-    if (error && json_is_true(json_object_get(outcome->result, "final"))) {
+    if (error && is_mailed) {
         log_warn("alarm notification: %s", error);
         error = NULL;
     }
@@ -306,6 +378,7 @@ alarms_tick(struct alarms *alarms, const struct inventory_table *table)
     tell_events(alarms);
     for (unsigned channel = CHANNEL_SYSLOG; channel < CHANNEL_COUNT; channel++)
         deliver(alarms, &alarms->routes[channel]);
+    retry_deferred(alarms);
     save(alarms);
     json_decref(away);
 }

@@ -51,9 +51,14 @@ echo "# one refused recipient does not cost the others their mail"
 cat >"$dir/picky.py" <<'PYTHON'
 from aiosmtpd.handlers import Mailbox
 class Picky(Mailbox):
+    attempts = 0
     async def handle_RCPT(self, server, session, envelope, address, options):
         if address.startswith("gone"):
             return "550 no such user"
+        if address.startswith("grey"):
+            self.attempts += 1
+            if self.attempts % 2:
+                return "450 try again later"
         envelope.rcpt_tos.append(address)
         return "250 OK"
 PYTHON
@@ -66,3 +71,20 @@ expect 1 "refused <gone@example.org> (550 no such user)" a alarm test
 grep -q '^X-RcptTo: ops@example.org' "$dir"/picky/new/* || fail "no mail for the other recipient"
 a alarm set mail-to=gone@example.org >/dev/null
 expect 1 "cannot send mail" a alarm test
+
+echo "# a deferred recipient gets the mail later, and the others only once"
+a alarm set mail-to=gone@example.org,grey@example.org,ops@example.org >/dev/null
+# received NAME TEXT: in exactly one mail.
+received() {
+    [[ $(grep -lF "$2" "$dir"/picky/new/* | xargs -r grep -l "^X-RcptTo:.*$1@" | wc -l) == 1 ]]
+}
+echo "nonsense = yes" >"$dir/a/etc/botella/guest-policy.conf"
+wait_until received grey "ALARM: the guest policy"
+received ops "ALARM: the guest policy" || fail "the alarm was repeated"
+a alarm set mail-to= >/dev/null
+expect 0 "" a job create nightly all=yes "to=$dir" schedule=manual \
+    mail-server=smtp://127.0.0.1:2527 mail-to=grey@example.org,ops@example.org
+a job run nightly >/dev/null 2>&1 || true
+for name in grey ops; do
+    received "$name" "Subject: Backup job nightly" || fail "not one report for $name"
+done
