@@ -14,6 +14,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define PERIOD_MS 60000
 #define SERVER_MS 45000
@@ -28,6 +29,8 @@ struct account_review {
     struct rpc_request *waiters[WAITERS_MAX];
     unsigned waiter_count;
     char problem[600]; /* of the last round; "": none */
+    json_t *login;     /* the version of the credentials that were tried last */
+    char refusal[400]; /* of those; "": none */
     /* The round in progress, if there are 'queries'. */
     json_t *queries, *answers, *directory;
     json_t *pending; /* the queries that the present server has yet to answer */
@@ -91,6 +94,21 @@ server_at(const struct account_review *review, size_t index)
     return json_array_get(json_object_get(review->directory, "servers"), index);
 }
 
+/* Repeating a wrong password would lock the service account. */
+static bool
+is_still_refused(struct account_review *review, const char *path, const char *domain)
+{
+    struct stat st = { 0 };
+    (void)stat(path, &st);
+    json_t *login = json_pack("[s, I, I, I]", domain, (json_int_t)st.st_ino,
+                              (json_int_t)st.st_mtim.tv_sec, (json_int_t)st.st_mtim.tv_nsec);
+    if (review->served || !json_equal(login, review->login))
+        review->refusal[0] = '\0';
+    json_decref(review->login);
+    review->login = login;
+    return review->refusal[0];
+}
+
 /* Returns the arguments for botella-login, or NULL with review->why. */
 static json_t *
 lookup_args(struct account_review *review)
@@ -100,6 +118,12 @@ lookup_args(struct account_review *review)
     struct credentials login;
     struct target_error why;
     host_path(review->agent->host.conf_dir, CREDENTIALS_NAME, path, sizeof path);
+    if (is_still_refused(review, path, domain)) {
+        snprintf(review->why, sizeof review->why,
+                 "%s; to try again, correct " CREDENTIALS_NAME " or run: botella directory check",
+                 review->refusal);
+        return NULL;
+    }
     if (credentials_read(path, &login, &why)) {
         snprintf(review->why, sizeof review->why, "it needs a service account: %.500s", why.text);
         return NULL;
@@ -163,9 +187,12 @@ on_answer(void *arg, const struct rpc_answer *answer)
             json_object_set(review->answers, key, value);
     if (answer->error)
         snprintf(review->why, sizeof review->why, "%s", answer->message);
-    if (answer->error == BOT_EAUTH) /* more attempts would only lock the service account */
+    if (answer->error == BOT_EAUTH) {
+        text_copy(review->refusal, answer->message);
         finish(review);
-    else if (json_object_size(review->pending) && json_object_size(review->pending) < before)
+        return;
+    }
+    if (json_object_size(review->pending) && json_object_size(review->pending) < before)
         ask(review);
     else
         ask_next_server(review);
@@ -241,5 +268,6 @@ account_review_close(struct account_review *review)
     for (unsigned i = 0; i < review->waiter_count; i++)
         rpc_request_error(review->waiters[i], -ECANCELED, "botellad is stopping");
     clear_round(review);
+    json_decref(review->login);
     free(review);
 }

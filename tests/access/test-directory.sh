@@ -89,7 +89,14 @@ service_account wrong
 expect 1 "Invalid credentials" a directory check
 expect 0 "cannot check whether accounts" a status
 is "$(role_of "$alice")" operator "after a failed check"
+# A change of the grants begins a round.
+says() { [[ $(a status) == *"$1"* ]]; }
+is_checking() { ! says "cannot check whether accounts"; }
+expect 0 "" a grant add nobody viewer --cluster
+wait_until says "to try again, correct directory.credentials"
 service_account "$password"
+expect 0 "" a grant rm nobody --cluster
+wait_until is_checking
 check
 expect 0 "is now platform@ad.test" a grant ls
 expect 0 "" a grant ls --json
