@@ -24,7 +24,7 @@ struct edit {
     struct guest_host *host;
     char name[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE];
 
-    json_t *conf, *disks;                       /* create, set: copies of our own */
+    json_t *conf, *disks, *checked;             /* create, set: copies of our own */
     struct guest_lock *lock;
     int error;
     char why[4096];
@@ -51,6 +51,7 @@ edit_free(void *arg)
     struct edit *edit = arg;
     json_decref(edit->conf);
     json_decref(edit->disks);
+    json_decref(edit->checked);
     guest_unlock_soon(edit->lock);
     free(edit);
 }
@@ -274,6 +275,9 @@ set_work(void *arg)
     struct edit *edit = arg;
     edit->error = guest_lock(edit->volume, edit->name, &edit->lock, edit->why, sizeof edit->why);
     if (!edit->error)
+        edit->error = guest_conf_confirm(guest_lock_folder(edit->lock), json_string_value(edit->checked), false, edit->why,
+                                         sizeof edit->why);
+    if (!edit->error)
         edit->error = guest_conf_update(edit->lock, set_keys, edit, edit->why, sizeof edit->why);
 }
 
@@ -304,7 +308,10 @@ guest_rpc_set(struct rpc_request *request, json_t *args, void *host)
     if (!edit)
         return;
     edit->conf = json_object();
-    if (key || !json_object_size(conf))
+    const char *checked = rpc_args_text(args, GUEST_CONF_CHECKED);
+    if (checked && !(edit->checked = json_string(checked)))
+        edit->error = -ENOMEM;
+    else if (key || !json_object_size(conf))
         edit->error = add_setting(edit, key, json_object_get(args, "value"));
     json_object_foreach(conf, key, value)
         if (!edit->error)

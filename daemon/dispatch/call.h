@@ -30,6 +30,8 @@ struct call {
     bool running;              /* its handler, on this host */
     bool no_wait;              /* it is a task, and is answered as soon as that has begun */
     struct rpc_request *query; /* the handler's request while it runs, if nothing is changed */
+    json_t *checked;           /* the text of guest.conf on which its rights were decided */
+    unsigned checks;
     struct task *task;
     char task_id[96];
     struct page page; /* that the caller wants of a list */

@@ -18,12 +18,14 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/tasks/tasks.h"
 #include "daemon/zones/zones.h"
+#include "hypervisor/conf/guest_update.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <uuid/uuid.h>
 
+#define CHECKS_MAX 16 /* of one call, while its guest.conf keeps changing */
 #define MERGES_MAX 48
 #define RELAY_MS (24ULL * 3600 * 1000)
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
@@ -83,6 +85,7 @@ free_call(struct call *call)
     json_decref(call->result);
     json_decref(call->args);
     json_decref(call->subject);
+    json_decref(call->checked);
     free(call);
 }
 
@@ -99,6 +102,7 @@ call_of(const struct dispatcher *dispatcher, const struct rpc_peer *caller)
 /* --- the answer ------------------------------------------------------------------------------- */
 
 static void route_or_yield(void *arg);
+static void check_definition(struct call *call);
 
 static void
 answer(void *arg)
@@ -285,12 +289,16 @@ on_handled(void *data, const struct rpc_answer *outcome)
     struct agent *agent = call->dispatcher->agent;
     call->running = false;
     call->query = NULL;
+    if (call->task)
+        *task_request(call->task) = NULL;
+    if (outcome->error == BOT_ESTALE && call->checked && call->checks < CHECKS_MAX) {
+        check_definition(call);
+        return;
+    }
     keep_outcome(call, outcome);
     shown_learn_guest(agent, call);
-    if (call->task) {
-        *task_request(call->task) = NULL;
+    if (call->task)
         json_object_set_new(call->result, "task", json_string(call->task_id));
-    }
     if (call->verb->object == API_OBJECT_GUEST && !(call->verb->flags & API_SHOWS))
         json_object_set_new(call->result, "host", json_string(agent->host.name));
     durable_wait(call, publish);
@@ -332,6 +340,7 @@ run_handler(struct call *call, bool resumed)
     json_t *args = json_copy(call->args);
     if (call->task)
         json_object_del(args, "no_wait");
+    json_object_set(args, GUEST_CONF_CHECKED, call->checked);
     if (resumed)
         json_object_set_new(args, "resumed", json_true());
     bool is_query = !call->task && !api_mutates(call->verb, call->args);
@@ -365,7 +374,7 @@ run(struct call *call)
         fail(call, BOT_EREFUSED, why);
         return;
     }
-    if (api_is_task(call->verb, call->args)) {
+    if (!call->task && api_is_task(call->verb, call->args)) {
         int error = task_begin(call->dispatcher->tasks, call->verb, call->args, call->subject,
                                &call->caller, &call->task, why, sizeof why);
         if (error) {
@@ -400,7 +409,7 @@ authorize(struct call *call, const json_t *definition)
     return !error;
 }
 
-/* An edit applies only to the text that it was checked against. */
+/* The handler confirms under its lock that the text which was checked still applies. */
 static void
 on_definition(void *data, const struct rpc_answer *outcome)
 {
@@ -415,8 +424,19 @@ on_definition(void *data, const struct rpc_answer *outcome)
     } else if (authorize(call, outcome->result)) {
         if (api_verb_param(call->verb, "checksum"))
             json_object_set(call->args, "checksum", checksum);
+        else
+            call->checked = json_incref(json_object_get(outcome->result, "text"));
         run(call);
     }
+}
+
+static void
+check_definition(struct call *call)
+{
+    json_decrefp(&call->checked);
+    call->checks++;
+    definition_read(call->dispatcher->agent, &call->dispatcher->reader, call->args, &call->caller,
+                    &(struct rpc_callback){ .done = on_definition, .data = call });
 }
 
 /* A caller without the right does not learn why routing has failed. */
@@ -434,9 +454,7 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
         relay(call);
     else if (call->viewer.rights.cluster < API_RIGHT_ADMIN &&
              access_needs_definition(call->verb, call->args))
-        definition_read(call->dispatcher->agent, &call->dispatcher->reader, call->args,
-                        &call->caller,
-                        &(struct rpc_callback){ .done = on_definition, .data = call });
+        check_definition(call);
     else
         run(call);
 }

@@ -22,6 +22,7 @@
 #include "hypervisor/change/move_journal.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_snapshot.h"
 
@@ -529,6 +530,9 @@ take_lock(void *data)
     ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why, sizeof ask->why);
     if (ask->error == -ENOSPC && is(ask, "snapshot.delete"))
         ask->error = 0;
+    else if (!ask->error)
+        ask->error = guest_conf_confirm(guest_lock_folder(ask->lock), rpc_args_text(ask->args, GUEST_CONF_CHECKED), ask->snapshot[0],
+                                        ask->why, sizeof ask->why);
     if (!ask->error && is(ask, "snapshot.create") && json_is_true(json_object_get(ask->args, "partial")))
         ask->error = check_no_disk_arrives(ask);
 }
@@ -542,6 +546,7 @@ locked(void *data)
         REFUSE(ask, ask->error, "%s", ask->why);
         return;
     }
+    json_object_del(ask->args, GUEST_CONF_CHECKED);
     json_object_set_new(ask->args, "volume", json_string(ask->uuid));
     json_decref(ask->list);
     ask->list = NULL;

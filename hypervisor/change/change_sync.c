@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/change/move.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/qemu/qemu_device.h"
 
@@ -147,6 +148,9 @@ int
 change_open(struct change *change)
 {
     int error = change_acquire(change);
+    if (!error)
+        error = guest_conf_confirm(change->folder, rpc_args_text(change->args, GUEST_CONF_CHECKED),
+                                   false, change->why, sizeof change->why);
     if (!error)
         error = move_refuse_unfinished(change, change->volume);
     if (!error)

@@ -2,7 +2,10 @@
 #include "hypervisor/conf/guest_update.h"
 
 #include "base/file.h"
+#include "base/rpc.h"
 #include "base/scope.h"
+#include "base/table.h"
+#include "hypervisor/conf/guest_key.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -50,6 +53,43 @@ guest_conf_update(const struct guest_lock *lock, guest_conf_editor *editor, void
     if (error == BOT_ECONFIG && !guest_text_parse(text, size, path, NULL, unused, sizeof unused))
         return -EINVAL;
     return error;
+}
+
+static bool
+limits_rights(const char *key, bool reverts)
+{
+    struct guest_key_ref ref;
+    char unused[1];
+    if (guest_key_find(key, &ref, unused, sizeof unused))
+        return true;
+    return reverts ? ref.key->setter != GUEST_SET_OWNER
+                   : ref.key->setter == GUEST_SET_ADMIN || ref.key->setter == GUEST_SET_HOST;
+}
+
+int
+guest_conf_confirm(const char *folder, const char *checked, bool reverts, char *why,
+                   size_t why_size)
+{
+    char path[PATH_SIZE];
+    CLEANUP_FREE char *text = NULL;
+    const json_t *change;
+    size_t size, i;
+    if (!checked)
+        return 0;
+    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, folder);
+    int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
+    if (error)
+        return complain(error, path, why, why_size);
+    json_auto_t *present = rpc_json_text(text); /* as 'checked' has been converted */
+    json_auto_t *changes = present ? guest_text_changes(checked, json_string_value(present)) : NULL;
+    json_array_foreach(changes, i, change) {
+        if (!limits_rights(json_text(change, "key"), reverts))
+            continue;
+        snprintf(why, why_size, "%.64s was changed in the meantime; try again",
+                 json_text(change, "key"));
+        return BOT_ESTALE;
+    }
+    return changes ? 0 : complain(-ENOMEM, path, why, why_size);
 }
 
 int

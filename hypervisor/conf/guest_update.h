@@ -18,6 +18,12 @@ typedef int guest_conf_editor(void *arg, const char *text, size_t size, char **r
  * replaces the file durably.  -EINVAL: the change is invalid; BOT_ECONFIG: the file already was. */
 int guest_conf_update(const struct guest_lock *lock, guest_conf_editor *editor, void *arg,
                       char *why, size_t why_size) BOT_CHECK_RESULT;
+/* The argument in which a handler gets the text on which its caller's rights were decided. */
+#define GUEST_CONF_CHECKED "checked_conf"
+/* BOT_ESTALE if a key that limits an owner's rights has changed since 'checked', which may be NULL.
+ * A call that 'reverts' the definition depends on every key that an owner may not set freely. */
+int guest_conf_confirm(const char *folder, const char *checked, bool reverts, char *why,
+                       size_t why_size) BOT_CHECK_RESULT;
 /* Writes the first guest.conf into the guest's folder; -EEXIST if it has one. */
 int guest_conf_create(const struct guest_lock *lock, const char *text, char *why,
                       size_t why_size) BOT_CHECK_RESULT;

@@ -62,6 +62,39 @@ expect 0 "" as team delete raw --yes
 expect 3 "that has disk.1.lun" as team undelete raw
 expect 0 "" as admin undelete raw
 
+echo "# rights are decided again if the definition changes before it is locked"
+conf=$dir/spare-other/vms/racy/guest.conf
+expect 0 "" on spare create racy memory=32M tags=team --volume other --disk 4M nic.0.network=lan
+expect 0 "" on spare snapshot create racy first
+cp "$conf" "$dir/before"
+# race LINE CODE WORDS COMMAND...: the line is added while the command waits for the lock.
+race() {
+    cp "$dir/before" "$conf"
+    exec 7>"$dir/spare-other/.locks/racy"
+    flock 7
+    expect "$2" "$3" as team "${@:4}" 7>&- &
+    sleep 1 # a command that takes longer to get there has the same outcome
+    echo "$1" >>"$conf"
+    flock -u 7
+    exec 7>&-
+    wait $!
+}
+lun="disk.1.lun = 36001405000000000000000000000abce"
+race "$lun" 3 "that has disk.1.lun" set racy disk.1.readonly=no
+race "$lun" 3 "that has disk.1.lun" disk remove racy 1
+race "$lun" 3 "permission denied" rollback racy first --yes
+race "qemu.args = -S" 3 "that has qemu.args" clone racy racy2
+race "nic.0.filter = mac" 3 "that has nic.0.filter" nic remove racy 0
+race "qemu.args = -S" 0 "" set racy disk.0.readonly=yes
+race "qemu.args = -S" 0 "" nic remove racy 0
+setters=()
+for n in {0..5}; do
+    as team set racy "nic.$n.network=net$n" >/dev/null &
+    setters+=($!)
+done
+for setter in "${setters[@]}"; do wait "$setter"; done
+is "$(grep -c 'network = net' "$conf")" 6 "concurrent changes"
+
 echo "# a numbered deployment takes no foreign name"
 expect 0 "" on edge create base memory=32M tags=team --disk 4M
 expect 0 "" on edge template base
