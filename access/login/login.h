@@ -18,6 +18,10 @@
  *      answers: { SID or name: { sid?, name?, sids?, closed?, problem? } }
  *
  * "closed" is "removed", "disabled" or "expired".  Names are groups as in access/rights.h.
+ *
+ * A third call needs no password.  It runs PAM's account management for "pam:USER" or "pam:uid-N":
+ *
+ *      accounts {queries, folder?} -> answers: { query: { closed?, unknown?, problem? } }
  */
 #ifndef BOTELLA_ACCESS_LOGIN_LOGIN_H
 #define BOTELLA_ACCESS_LOGIN_LOGIN_H
@@ -26,11 +30,14 @@
 
 #include <jansson.h>
 
+#define LOGIN_PAM_QUERY "pam:"
 #define LOGIN_WHY_SIZE 400
 #define LOGIN_GROUPS_MAX 2048
 
 /* Both fill the object 'result', or return a negative error with 'why'. */
 int login_pam(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE]) BOT_CHECK_RESULT;
 int login_ldap(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE]) BOT_CHECK_RESULT;
+/* Returns the "answers". */
+json_t *login_pam_accounts(const json_t *args);
 
 #endif

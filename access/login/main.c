@@ -19,6 +19,8 @@ static int
 check(const struct rpc_message *call, json_t *result, char why[LOGIN_WHY_SIZE])
 {
     const char *password = rpc_args_text(call->body, "password");
+    if (strcmp(call->name, "accounts") == 0)
+        return json_object_set_new(result, "answers", login_pam_accounts(call->body)) ? -ENOMEM : 0;
     /* An LDAP bind with an empty password is anonymous, and may succeed. */
     if (!rpc_args_text(call->body, "user") || !password || !password[0]) {
         snprintf(why, LOGIN_WHY_SIZE, "the user name or password is empty");

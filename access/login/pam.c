@@ -3,6 +3,7 @@
 #include "access/login/login.h"
 
 #include "base/rpc.h"
+#include "base/text.h"
 
 #include <errno.h>
 #include <grp.h>
@@ -82,4 +83,52 @@ login_pam(const json_t *args, json_t *result, char why[LOGIN_WHY_SIZE])
         snprintf(why, LOGIN_WHY_SIZE, "PAM: %s", pam_strerror(pam, status));
     pam_end(pam, status);
     return status == PAM_SUCCESS && name ? 0 : BOT_EAUTH;
+}
+
+/* While SSSD is down its users are unknown, and stacks deny those with various codes.  So a denial
+ * closes only an account that NSS knows. */
+static json_t *
+judge_account(const char *name, bool exists, int status)
+{
+    if (status == PAM_SUCCESS || status == PAM_NEW_AUTHTOK_REQD || status == PAM_AUTHTOK_EXPIRED)
+        return json_object();
+    if (status == PAM_ACCT_EXPIRED || (status == PAM_PERM_DENIED && exists))
+        return json_pack("{s:s}", "closed", status == PAM_ACCT_EXPIRED ? "expired" : "disabled");
+    if (status == PAM_USER_UNKNOWN ||
+        (!exists && (status == PAM_AUTH_ERR || status == PAM_PERM_DENIED)))
+        return json_pack("{s:b, s:o}", "unknown", true, "problem",
+                         json_sprintf("PAM does not know user %s", name));
+    return json_pack("{s:o}", "problem",
+                     json_sprintf("PAM, user %s: %s", name, pam_strerror(NULL, status)));
+}
+
+static json_t *
+check_account(const char *given, const char *folder)
+{
+    const char *password = NULL;
+    const struct pam_conv conversation = { converse, (void *)&password };
+    pam_handle_t *pam;
+    uint64_t uid;
+    bool is_number = strncmp(given, "uid-", 4) == 0 && !text_u64(given + 4, &uid);
+    const struct passwd *user = is_number ? getpwuid((uid_t)uid) : getpwnam(given);
+    int status = pam_start_confdir("botella", user ? user->pw_name : given, &conversation, folder,
+                                   &pam);
+    if (status == PAM_SUCCESS) {
+        status = pam_acct_mgmt(pam, PAM_SILENT);
+        pam_end(pam, status);
+    }
+    return judge_account(given, user != NULL, status);
+}
+
+json_t *
+login_pam_accounts(const json_t *args)
+{
+    const size_t prefix = strlen(LOGIN_PAM_QUERY);
+    json_t *answers = json_object(), *value;
+    const char *query;
+    json_object_foreach(json_object_get(args, "queries"), query, value)
+        if (strncmp(query, LOGIN_PAM_QUERY, prefix) == 0)
+            json_object_set_new(answers, query,
+                                check_account(query + prefix, rpc_args_text(args, "folder")));
+    return answers;
 }

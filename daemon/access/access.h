@@ -16,6 +16,8 @@ struct account_review;
 
 /* login.c: session.login. */
 int logins_open(struct agent *agent, struct logins **ret_logins) BOT_CHECK_RESULT;
+/* Returns the "folder" for botella-login, or NULL for that of the system. */
+json_t *logins_pam_folder(const struct agent *agent);
 void logins_close(struct logins *logins);
 void logins_add_alarms(const struct logins *logins, json_t *status);
 
@@ -54,9 +56,13 @@ int sids_release(struct agent *agent, const char *name) BOT_CHECK_RESULT;
 /* accounts.c: queries and answers are those of access/login/login.h. */
 struct accounts_outcome {
     unsigned sessions, tokens; /* that have ended */
+    char unchecked[200];       /* the tokens whose accounts nobody can check */
 };
-/* Returns the "account" of a user in /etc/passwd, or NULL. */
+/* Each returns a new "account". */
 json_t *accounts_local(const struct agent *agent, const char *user);
+json_t *accounts_of_token(const struct agent *agent, const json_t *token);
+json_t *accounts_of_session(const struct agent *agent, const json_t *identity);
+
 json_t *accounts_queries(struct agent *agent);
 /* Ends what closed accounts, also local ones, had at 'asked_ms', and updates groups and SIDs.
  * Returns 0, or the error of settings_set() for a token. */

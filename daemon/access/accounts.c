@@ -5,12 +5,16 @@
  *
  *      { user, sid }                   in the directory
  *      { user, host, has_password }    in /etc/passwd of that host
+ *      { user, host, pam }             known only to PAM and NSS of that host, as through SSSD
+ *      { user, host, by_name }         any of these: older versions have recorded only the name
+ *      { root }                        none: the token outlives its creator
  *
- * Those of older versions have only a name.  Without an answer, nothing changes.
+ * Without an answer, nothing changes.
  */
 #include "daemon/access/access.h"
 
 #include "access/local_account.h"
+#include "access/login/login.h"
 #include "base/log.h"
 #include "base/table.h"
 #include "daemon/zones/zones.h"
@@ -22,24 +26,54 @@ json_t *
 accounts_local(const struct agent *agent, const char *user)
 {
     enum local_account state = local_account_state(user);
-    if (state < LOCAL_ACCOUNT_LOCKED)
-        return NULL;
+    if (state <= LOCAL_ACCOUNT_MISSING)
+        return json_pack("{s:s, s:s, s:b}", "user", user, "host", agent->host.name, "pam", true);
     return json_pack("{s:s, s:s, s:b}", "user", user, "host", agent->host.name, "has_password",
                      state == LOCAL_ACCOUNT_ACTIVE);
 }
 
-/* Writes "user:NAME" for a session or token; returns 'to'. */
-static const char *
-user_of(const json_t *holder, char to[ACCESS_GROUP_SIZE])
+json_t *
+accounts_of_token(const struct agent *agent, const json_t *token)
 {
-    const json_t *account = json_object_get(holder, "account");
-    const char *user = rpc_args_text(account ? account : holder, "user");
-    const char *actor = json_text(holder, "created_by"), *end = strrchr(actor, '@');
-    if (user)
-        snprintf(to, ACCESS_GROUP_SIZE, "user:%s", user);
-    else
-        snprintf(to, ACCESS_GROUP_SIZE, "user:%.*s", end ? (int)(end - actor) : 0, actor);
+    char user[ACCESS_GROUP_SIZE];
+    while (!json_object_get(token, "account")) {
+        const char *actor = json_text(token, "created_by"), *at = strrchr(actor, '@');
+        snprintf(user, sizeof user, "%.*s", at ? (int)(at - actor) : 0, actor);
+        if (strcmp(user, "root") == 0)
+            return json_pack("{s:b}", "root", true);
+        if (at && strncmp(user, "token:", 6) != 0)
+            return json_pack("{s:s, s:s, s:b}", "user", user, "host", at + 1, "by_name", true);
+        const json_t *parent = at ? settings_get(agent->settings, SETTINGS_TOKENS, user + 6) : NULL;
+        if (!parent || json_number(parent, "created_ms") >= json_number(token, "created_ms"))
+            return json_object(); /* it was revoked, and its name may be in use again */
+        token = parent;
+    }
+    return json_deep_copy(json_object_get(token, "account"));
+}
+
+json_t *
+accounts_of_session(const struct agent *agent, const json_t *identity)
+{
+    const char *user = json_text(identity, "user");
+    if (json_object_get(identity, "account"))
+        return json_deep_copy(json_object_get(identity, "account"));
+    if (strcmp(json_text(identity, "kind"), "directory") != 0)
+        return accounts_local(agent, user);
+    return json_pack("{s:s, s:b}", "user", user, "by_name", true);
+}
+
+/* Writes "user:NAME"; returns 'to'. */
+static const char *
+user_of(const json_t *account, char to[ACCESS_GROUP_SIZE])
+{
+    snprintf(to, ACCESS_GROUP_SIZE, "user:%s", json_text(account, "user"));
     return to;
+}
+
+static bool
+is_here(const struct agent *agent, const json_t *account)
+{
+    return strcmp(json_text(account, "host"), agent->host.name) == 0;
 }
 
 /* Returns by what the directory finds 'name': its SID or, until that is known, the name itself.
@@ -54,22 +88,35 @@ key_of_name(const struct agent *agent, const char *name)
     return sid ? sid : name;
 }
 
+/* Returns the query for the account, which may be in 'to'; NULL if this host has nobody to ask. */
 static const char *
-key_of(const struct agent *agent, const json_t *holder, char user[ACCESS_GROUP_SIZE])
+key_of(const struct agent *agent, const json_t *account, char to[ACCESS_GROUP_SIZE])
 {
-    const json_t *account = json_object_get(holder, "account");
-    const char *key = key_of_name(agent, user_of(holder, user));
-    if (!key || strcmp(json_text(holder, "kind"), "local") == 0)
+    const char *key = key_of_name(agent, user_of(account, to)), *user = json_text(account, "user");
+    if (key && json_object_get(account, "by_name"))
+        return key;
+    if (json_object_get(account, "sid"))
+        return key ? rpc_args_text(account, "sid") : NULL;
+    if (!is_here(agent, account) || json_object_get(account, "has_password") ||
+        local_account_state(user) != LOCAL_ACCOUNT_MISSING)
         return NULL;
-    return account ? rpc_args_text(account, "sid") : key;
+    snprintf(to, ACCESS_GROUP_SIZE, LOGIN_PAM_QUERY "%s", user);
+    return to;
 }
 
-/* Only a manager can change tokens and SIDs.  Both return NULL on other hosts. */
+/* Returns copies that all have an "account".  Only a manager can change tokens and SIDs: both
+ * functions return NULL on other hosts. */
 static json_t *
 tokens_to_check(struct agent *agent)
 {
-    bool is_manager = zones_reaches_all(agent, agent->host.name);
-    return is_manager ? settings_list(agent->settings, SETTINGS_TOKENS) : NULL;
+    if (!zones_reaches_all(agent, agent->host.name))
+        return NULL;
+    json_auto_t *stored = settings_list(agent->settings, SETTINGS_TOKENS);
+    json_t *tokens = json_deep_copy(stored), *token;
+    const char *name;
+    json_object_foreach(tokens, name, token)
+        json_object_set_new(token, "account", accounts_of_token(agent, token));
+    return tokens;
 }
 
 static json_t *
@@ -78,9 +125,11 @@ names_to_check(struct agent *agent, json_t *tokens)
     json_t *names = tokens ? sids_names_in_use(agent) : NULL, *token;
     char user[ACCESS_GROUP_SIZE];
     const char *key;
-    json_object_foreach(tokens, key, token)
-        if (!json_object_get(token, "account"))
-            json_object_set(names, user_of(token, user), json_true());
+    json_object_foreach(tokens, key, token) {
+        const json_t *account = json_object_get(token, "account");
+        if (json_object_get(account, "by_name"))
+            json_object_set(names, user_of(account, user), json_true());
+    }
     return names;
 }
 
@@ -96,22 +145,26 @@ accounts_queries(struct agent *agent)
     json_object_foreach(names, key, item)
         json_object_set(queries, key_of_name(agent, key), json_false());
     json_object_foreach(tokens, key, item)
-        json_object_set(queries, key_of(agent, item, user), json_false());
-    json_object_foreach(sessions->all, key, item)
-        json_object_set(queries, key_of(agent, item, user), json_true());
+        json_object_set(queries, key_of(agent, json_object_get(item, "account"), user),
+                        json_false());
+    json_object_foreach(sessions->all, key, item) {
+        json_auto_t *account = accounts_of_session(agent, item);
+        json_object_set(queries, key_of(agent, account, user), json_true());
+    }
     return queries;
 }
 
 /* Returns "removed", "disabled" or "expired"; NULL if the account is usable, or nobody knows. */
 static const char *
-verdict_on(const struct agent *agent, const json_t *holder, const json_t *answer)
+verdict_on(const struct agent *agent, const json_t *account, const json_t *answers)
 {
-    const json_t *account = json_object_get(holder, "account");
-    if (strcmp(json_text(account, "host"), agent->host.name) != 0)
-        return rpc_args_text(answer, "closed");
+    char buffer[ACCESS_GROUP_SIZE];
+    const char *key = key_of(agent, account, buffer);
+    if (key || !is_here(agent, account))
+        return rpc_args_text(json_object_get(answers, key), "closed");
     switch (local_account_state(json_text(account, "user"))) {
     case LOCAL_ACCOUNT_MISSING:
-        return "removed";
+        return json_object_get(account, "has_password") ? "removed" : NULL;
     case LOCAL_ACCOUNT_EXPIRED:
         return "expired";
     case LOCAL_ACCOUNT_LOCKED:
@@ -119,6 +172,25 @@ verdict_on(const struct agent *agent, const json_t *holder, const json_t *answer
     default:
         return NULL;
     }
+}
+
+/* Whether nobody can tell if a token's account is closed.  An outage is not meant. */
+static bool
+is_unchecked(struct agent *agent, const json_t *token, const json_t *answers)
+{
+    const json_t *account = json_object_get(token, "account");
+    char buffer[ACCESS_GROUP_SIZE];
+    const char *key = key_of(agent, account, buffer);
+    json_int_t expires_ms = json_number(token, "expires_ms");
+    if (json_object_get(account, "root") || (expires_ms && expires_ms <= identity_now_ms()))
+        return false;
+    if (key)
+        return json_object_get(json_object_get(answers, key), "unknown");
+    if (!is_here(agent, account))
+        return !zones_reaches_all(agent, json_text(account, "host"));
+    /* It may never have had a password. */
+    return !json_object_get(account, "has_password") &&
+           local_account_state(json_text(account, "user")) == LOCAL_ACCOUNT_LOCKED;
 }
 
 static unsigned
@@ -131,8 +203,11 @@ apply_to_sessions(struct agent *agent, const json_t *answers, json_int_t asked_m
     unsigned count = 0;
     json_t *identity;
     json_object_foreach(all, digest, identity) {
-        const json_t *answer = json_object_get(answers, key_of(agent, identity, user));
-        const char *verdict = verdict_on(agent, identity, answer);
+        json_auto_t *account = accounts_of_session(agent, identity);
+        const json_t *answer = json_object_get(answers, key_of(agent, account, user));
+        const char *verdict = json_object_get(answer, "unknown")
+                                  ? "unknown"
+                                  : verdict_on(agent, account, answers);
         json_t *sids = json_object_get(answer, "sids");
         if (json_number(identity, "started_ms") > asked_ms)
             continue;
@@ -168,13 +243,16 @@ accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_ms,
                struct accounts_outcome *outcome)
 {
     json_auto_t *tokens = tokens_to_check(agent);
-    char user[ACCESS_GROUP_SIZE];
     const char *name;
     json_t *token;
     outcome->sessions = apply_to_sessions(agent, answers, asked_ms);
     json_object_foreach(tokens, name, token) {
-        const char *verdict = verdict_on(agent, token,
-                                         json_object_get(answers, key_of(agent, token, user)));
+        const json_t *account = json_object_get(token, "account");
+        const char *verdict = verdict_on(agent, account, answers);
+        size_t used = strlen(outcome->unchecked);
+        if (!verdict && is_unchecked(agent, token, answers))
+            snprintf(outcome->unchecked + used, sizeof outcome->unchecked - used, "%s%s",
+                     used ? ", " : "", name);
         if (!verdict || json_number(token, "created_ms") > asked_ms)
             continue;
         int error = tokens_revoke(agent, name);
@@ -182,7 +260,8 @@ accounts_apply(struct agent *agent, const json_t *answers, json_int_t asked_ms,
             return error;
         outcome->tokens++;
         agent_event(agent, EVENT_TOKEN_REVOKED,
-                    notice_values("name", name, "user", strchr(user, ':') + 1, "state", verdict));
+                    notice_values("name", name, "user", json_text(account, "user"), "state",
+                                  verdict));
     }
     apply_to_names(agent, tokens, answers);
     return 0;

@@ -79,7 +79,7 @@ identity_of(const struct login *login, const json_t *result)
     json_int_t now_ms = identity_now_ms(), seconds = json_number(login->args, "seconds");
     json_t *account = login->directory ? json_pack("{s:s, s:s}", "user", user, "sid",
                                                    rpc_args_text(result, "sid"))
-                                       : accounts_local(login->logins->agent, user);
+                                       : accounts_local(login->logins->agent, name);
     return json_pack("{s:s, s:o*, s:O*, s:s, s:o, s:b, s:s, s:I, s:I}", "user", user, "account",
                      account, "sids", json_object_get(result, "sids"), "kind",
                      login->directory ? "directory" : "local", "groups", groups, "root",
@@ -147,14 +147,20 @@ ldap_args(const struct login *login)
                      domain, "ca", json_object_get(login->directory, "ca"));
 }
 
+json_t *
+logins_pam_folder(const struct agent *agent)
+{
+    const char *conf_dir = agent->host.conf_dir;
+    char path[HOST_PATH_SIZE + 32];
+    bool has_own = access(host_path(conf_dir, "pam.d/botella", path, sizeof path), F_OK) == 0;
+    return has_own ? json_string(host_path(conf_dir, "pam.d", path, sizeof path)) : NULL;
+}
+
 static json_t *
 pam_args(const struct login *login)
 {
-    const char *conf_dir = login->logins->agent->host.conf_dir;
-    char path[HOST_PATH_SIZE + 32];
-    bool has_own = access(host_path(conf_dir, "pam.d/botella", path, sizeof path), F_OK) == 0;
-    return json_pack("{s:s, s:s*}", "user", json_text(login->args, "user"), "folder",
-                     has_own ? host_path(conf_dir, "pam.d", path, sizeof path) : NULL);
+    return json_pack("{s:s, s:o*}", "user", json_text(login->args, "user"), "folder",
+                     logins_pam_folder(login->logins->agent));
 }
 
 static run_done on_checked;

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Asks the directory about the accounts in use (accounts.c): every minute, and for directory.check.
+ * Asks PAM and then the directory about the accounts in use (accounts.c): every minute, and for
+ * directory.check.
  * A server may lag behind the others, so what one does not find is asked of the next.
  */
 #include "daemon/access/access.h"
 
+#include "access/login/login.h"
 #include "backup/target/credentials.h"
 #include "base/clock.h"
 #include "base/runner.h"
@@ -71,7 +73,11 @@ finish(struct account_review *review)
     struct accounts_outcome outcome = { 0 };
     int error = accounts_apply(agent, review->answers, review->asked_ms, &outcome);
     const char *problem = error ? settings_strerror(error) : find_problem(review);
-    snprintf(review->problem, sizeof review->problem, "%.590s", problem ? problem : "");
+    text_copy(review->problem, problem ? problem : "");
+    if (outcome.unchecked[0])
+        snprintf(review->problem, sizeof review->problem,
+                 "revoke or recreate the tokens whose creators cannot be checked: %s%s%.320s",
+                 outcome.unchecked, problem ? "; " : "", problem ? problem : "");
     json_auto_t *result = json_pack("{s:s, s:i, s:i, s:i}", "host", agent->host.name, "looked_up",
                                     (int)json_object_size(review->answers), "sessions_ended",
                                     (int)outcome.sessions, "tokens_revoked", (int)outcome.tokens);
@@ -80,7 +86,7 @@ finish(struct account_review *review)
         review->waiter_count--;
         for (unsigned i = 0; i < review->waiter_count; i++)
             review->waiters[i] = review->waiters[i + 1];
-        if (problem)
+        if (review->problem[0])
             rpc_request_error(request, -EIO, "cannot check the accounts: %s", review->problem);
         else
             rpc_request_result(request, json_copy(result));
@@ -158,6 +164,12 @@ ask(struct account_review *review)
         finish(review);
 }
 
+static bool
+is_for_pam(const char *query)
+{
+    return strncmp(query, LOGIN_PAM_QUERY, strlen(LOGIN_PAM_QUERY)) == 0;
+}
+
 static void
 ask_next_server(struct account_review *review)
 {
@@ -165,7 +177,7 @@ ask_next_server(struct account_review *review)
     json_t *value;
     json_object_clear(review->pending);
     json_object_foreach(review->queries, key, value)
-        if (!json_object_get(json_object_get(review->answers, key), "sid"))
+        if (!is_for_pam(key) && !json_object_get(json_object_get(review->answers, key), "sid"))
             json_object_set(review->pending, key, value);
     if (json_object_size(review->pending) && server_at(review, review->next_server++))
         ask(review);
@@ -198,6 +210,41 @@ on_answer(void *arg, const struct rpc_answer *answer)
         ask_next_server(review);
 }
 
+static void
+on_pam_answer(void *arg, const struct rpc_answer *answer)
+{
+    struct account_review *review = arg;
+    if (review->runner.stopped)
+        return;
+    json_object_update(review->answers, json_object_get(answer->result, "answers"));
+    if (answer->error)
+        snprintf(review->why, sizeof review->why, "PAM: %s", answer->message);
+    ask_next_server(review);
+}
+
+static void
+ask_pam(struct account_review *review)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(review->queries, key, value)
+        if (is_for_pam(key))
+            json_object_set(review->pending, key, value);
+    if (!json_object_size(review->pending)) {
+        ask_next_server(review);
+        return;
+    }
+    json_auto_t *args = json_pack("{s:O, s:o*}", "queries", review->pending, "folder",
+                                  logins_pam_folder(review->agent));
+    const struct run_config config = {
+        .arg = review,
+        .done = on_pam_answer,
+        .idle_ms = SERVER_MS,
+        .process = { HELPER_LOGIN, "accounts", args, .quiet = true },
+    };
+    (void)run_start(&review->runner, &config);
+}
+
 void
 account_review_tick(struct account_review *review)
 {
@@ -216,7 +263,7 @@ account_review_tick(struct account_review *review)
     review->pending = json_object();
     review->next_server = 0;
     text_copy(review->why, "no server has answered");
-    ask_next_server(review);
+    ask_pam(review);
 }
 
 void

@@ -41,7 +41,9 @@ describe(const struct agent *agent, const char *name, json_t *record)
     enum api_right role = grants_role_on_cluster(agent, group_of(name, group));
     json_t *token = json_pack("{s:s, s:s}", "name", name, "role", access_role_name(role));
     json_object_update(token, record);
-    json_object_set(token, "account", json_object_get(json_object_get(record, "account"), "user"));
+    json_auto_t *account = accounts_of_token(agent, record);
+    json_object_del(token, "account");
+    json_object_set(token, "account", json_object_get(account, "user"));
     json_object_del(token, "sha256");
     return token;
 }
@@ -102,11 +104,12 @@ account_of(const struct agent *agent, const struct rpc_request *request)
 {
     const json_t *identity =
         dispatch_viewer(agent->dispatcher, rpc_request_peer(request))->identity;
-    if (json_is_true(json_object_get(identity, "root")))
-        return NULL;
-    if (strcmp(json_text(identity, "kind"), "unix") == 0)
-        return accounts_local(agent, json_text(identity, "user"));
-    return json_deep_copy(json_object_get(identity, "account"));
+    if (!identity || json_is_true(json_object_get(identity, "root")))
+        return json_pack("{s:b}", "root", true);
+    if (strcmp(json_text(identity, "kind"), "token") != 0)
+        return accounts_of_session(agent, identity);
+    const char *name = json_text(identity, "user") + strlen("token:");
+    return accounts_of_token(agent, settings_get(agent->settings, SETTINGS_TOKENS, name));
 }
 
 static void

@@ -143,9 +143,8 @@ identity_of_token(const struct agent *agent, const struct sessions *sessions, co
         return NULL;
     json_t *user = json_sprintf("token:%s", name), *groups = json_pack("[O]", user);
     json_array_extend(groups, json_object_get(record, "groups"));
-    return json_pack("{s:o, s:s, s:o, s:O*, s:O*}", "user", user, "kind", "token", "groups", groups,
-                     "expires_ms", json_object_get(record, "expires_ms"), "account",
-                     json_object_get(record, "account"));
+    return json_pack("{s:o, s:s, s:o, s:O*}", "user", user, "kind", "token", "groups", groups,
+                     "expires_ms", json_object_get(record, "expires_ms"));
 }
 
 /* Only /etc/group is read: a directory service that hangs must not stop the event loop. */

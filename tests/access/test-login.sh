@@ -118,6 +118,54 @@ rewrite passwd /^t-bob:/d
 expect 0 "" a directory check
 expect 3 "not logged in" as "$bobs" a list
 
+echo "# tokens of 0.2.0 follow their creators, or raise an alarm"
+rewrite shadow 's/^t-ann:!/t-ann:/'
+ann=$(login t-ann "$password" 2>/dev/null)
+parent=$(as "$ann" new_token parent --role administrator)
+child=$(as "$parent" new_token child --role administrator)
+expect 0 "" as "$(new_token gone --role administrator)" new_token orphan
+expect 0 "" a token revoke gone
+expect 0 "" as "$ann" new_token abroad --groups abroad
+kill_hard a
+jq 'walk(if type == "object" and .sha256 then
+        if .account.root and (.created_by | startswith("token:") | not)
+        then .created_by = "root@a" else . end |
+        if .groups == ["abroad"] then .account.host = "left" else del(.account) end
+    else . end)' "$state/settings.json" >"$dir/rewritten"
+cp "$dir/rewritten" "$state/settings.json"
+start_daemon a
+grandchild=$(as "$child" new_token grandchild --role viewer)
+expect 1 "cannot be checked: abroad, orphan" a directory check
+expect 0 "cannot be checked: abroad, orphan" a status
+for name in abroad orphan; do expect 0 "" a token revoke $name; done
+expect 0 "" as "$grandchild" a list
+rewrite shadow '/^t-ann:/s/:$/1:/'
+expect 0 "" a directory check
+for token in "$parent" "$child" "$grandchild"; do expect 3 "not logged in" as "$token" a list; done
+
+echo "# an account that is not in /etc/passwd is checked by PAM"
+pam_says() {
+    printf '%s\n' "auth required pam_permit.so" "account required pam_debug.so acct=$1" >"$dir/pam"
+    mv "$dir/pam" "$dir/a/etc/botella/pam.d/botella"
+}
+pam_says success
+expect 0 "" a grant add user:t-far administrator --cluster
+far=$(login t-far any 2>/dev/null)
+fars=$(as "$far" new_token fars --role viewer)
+expect 0 "" a directory check
+pam_says authinfo_unavail
+expect 1 "PAM, user t-far" a directory check
+expect 0 "" as "$far" a list
+for status in user_unknown auth_err perm_denied; do
+    pam_says $status
+    expect 1 "fars; PAM does not know user t-far" a directory check
+    expect 3 "not logged in" as "$far" a list
+    expect 0 "" as "$fars" a list
+done
+pam_says acct_expired
+expect 0 "" a directory check
+expect 3 "not logged in" as "$fars" a list
+
 echo "# the audit log has all that, and no secret"
 expect 0 "" a audit --user t-ann --call failover --json
 is "$(field '.records[] | .actor, .outcome')" "t-ann@a denied" "a denied call"
