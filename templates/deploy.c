@@ -10,6 +10,7 @@
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
+#include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/copy.h"
 #include "templates/plan.h"
@@ -86,6 +87,9 @@ read_template(struct deployment *job)
     int error = work_has(work, "dry_run") ? 0
                                           : guest_lock(work->volume->mount_point, job->template,
                                                        &job->lock, work->why, sizeof work->why);
+    if (!error)
+        error = guest_conf_confirm(job->folder, rpc_args_text(work->args, GUEST_CONF_CHECKED),
+                                   false, work->why, sizeof work->why);
     if (!error)
         error = work_read_conf(work, job->template, path, &job->text, &size);
     if (!error)
