@@ -131,6 +131,7 @@ case_start_during_rollback() {
     ! a start back &>"$dir/start.log" || fail "it has started"
     grep -q "changed its definition" "$dir/start.log" || fail "$(<"$dir/start.log")"
     kill_hard holder
+    flock "$dir/a/here/.locks/back" true # the kernel releases it in the background
     expect 0 "" a start back
     is "$(getfattr -d "$dir/a/here/vms/back")" "" attributes
     expect 0 "" a stop back

@@ -31,4 +31,5 @@ wait_until stores_uuid
 expect 0 "" on h2 rename db3 db4
 stored "apart = $uuid"
 expect 3 "apart from guest db1" on h1 start db4
+expect 0 "" on h1 stop db1
 echo ok
