@@ -7,6 +7,7 @@
 #include "backup/worker/origin.h"
 #include "backup/worker/replace.h"
 #include "backup/worker/salvage.h"
+#include "backup/worker/select.h"
 #include "backup/worker/unfinished.h"
 #include "base/clock.h"
 #include "base/scope.h"
@@ -378,6 +379,25 @@ create_files(struct restore *restore)
     return error;
 }
 
+/* Other hosts read the volumes that this one lacks.  One that is lost must not prevent a restore.
+ */
+static int
+check_unseen(struct restore *restore, const json_t *survey, char why[BIN_WHY_SIZE])
+{
+    json_auto_t *selector = json_pack("{s:[s]}", "guests", restore->conf.uuid), *selection = NULL;
+    const json_t *guest;
+    size_t i;
+    if (!json_array_size(json_object_get(survey, "unseen")) ||
+        backup_select(restore->job, selector, &selection))
+        return 0;
+    json_array_foreach(json_object_get(selection, "guests"), i, guest)
+        if (!json_object_get(guest, "error") &&
+            !survey_volume(survey, json_text(guest, "volume_label")))
+            return bin_fail(why, -EEXIST, "guest %s on volume %s has the same UUID",
+                            json_text(guest, "name"), json_text(guest, "volume_label"));
+    return 0;
+}
+
 /* Another command may have brought a guest with that UUID back while the data was restored. */
 static int
 claim_identity(struct restore *restore, struct uuid_lock *lock)
@@ -391,6 +411,8 @@ claim_identity(struct restore *restore, struct uuid_lock *lock)
     int error = uuid_lock(survey, home, uuid, lock, why);
     if (!error && takes_uuid)
         error = survey_find_uuid(survey, home, restore->name, uuid, why);
+    if (!error && takes_uuid)
+        error = check_unseen(restore, survey, why);
     return error ? backup_fail(&restore->job->why, error, "%s", why) : 0;
 }
 

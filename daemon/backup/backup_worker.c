@@ -160,8 +160,8 @@ backup_worker_handle(struct rpc_request *request, json_t *args, void *data)
     snprintf(child->record, sizeof child->record, "%016llx", (unsigned long long)clock_wall_ns());
     json_object_set_new(child->args, "context", context_of(child));
     json_auto_t *survey = bin_survey(workers->agent);
-    json_object_set_new(json_object_get(child->args, "context"), "survey",
-                        json_pack("{s:O}", "volumes", json_object_get(survey, "volumes")));
+    json_object_del(survey, "guests"); /* they may exceed a message */
+    json_object_set(json_object_get(child->args, "context"), "survey", survey);
     const struct run_config config = {
         .arg = child,
         .done = on_answer,

@@ -169,6 +169,22 @@ case_identity() {
     mv "${folders[0]}"/{.guest.conf.moved,guest.conf}
 }
 
+# Host c does not mount "cold".
+case_identity_on_unseen_volume() {
+    local restorer restore=(restore far --from "$dir/far" --keep-identity)
+    new far
+    mkdir "$dir/far"
+    dd if=/dev/urandom of="$dir/a/here/vms/far/disk0.img" bs=1M count=8 conv=fsync status=none
+    expect 0 "" a backup run far --to "$dir/far"
+    expect 0 "" a delete far --all --yes
+    c "${restore[@]}" --as far1 --volume here --bwlimit 1M &
+    restorer=$!
+    passed=0
+    ! b "${restore[@]}" --as far2 --volume cold || passed=1
+    ! wait $restorer || passed=$((passed + 1))
+    is $passed 1 "guests with one UUID"
+}
+
 grow_or_stop() {
     if (($2)); then "$1" stop busy; else "$1" disk grow busy 0 +4096 || (($? != 4)); fi
 }
