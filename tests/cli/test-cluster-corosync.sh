@@ -40,7 +40,8 @@ volume_start() {
     cat >"$dir/$host.json" <<JSON
 {"label":"fast","uuid":"0a0a0a0a-0000-4000-8000-000000000001","zone":"internal","source":"x",
  "mount_point":"$dir/$host.d","read_only":false,"pid":1,"now_ns":1,"size_bytes":1,"lockop":"caw","fence":"pr","beat_interval_ms":250,"lease_ms":3000,
- "suspect_ms":1000,"space":null,"lost":null,"self":{"slot":$2,"generation":7,"incarnation":1},"slots":[]}
+ "suspect_ms":1000,"space":null,"lost":null,"self":{"slot":$2,"generation":7,"incarnation":1},"slots":[],
+ "supervisor":null,"net_lease":null,"rejoin":null}
 JSON
     mkfifo "$dir/$host.fifo"
     exec {fd}<>"$dir/$host.fifo"

@@ -24,7 +24,8 @@ volume() {
     number=$(cksum <<<"$1")
     cat >"$dir/$1.json" <<JSON
 {"label":"$1","uuid":"0a0a0a0a-0000-4000-8000-$(printf %012d "${number%% *}")","zone":"","source":"$dir/$1","mount_point":"$dir/vmfs/$1",
- "read_only":false,"pid":1,"lease_ms":3000,"suspect_ms":1000,"space":null,"lost":$2,"self":null,"slots":[]}
+ "read_only":false,"pid":1,"lease_ms":3000,"suspect_ms":1000,"space":null,"lost":$2,"slots":[],
+ "now_ns":1,"size_bytes":1,"lockop":"caw","fence":"pr","beat_interval_ms":250,"supervisor":null,"net_lease":null,"rejoin":null}
 JSON
     echo "${3:-[]}" >"$dir/$1.guests"
     "$builddir/tests/cli/fake-volume" "$run/volume-$1.sock" "$dir/$1.json" "$dir/$1.guests" <&"$silence" >"$dir/$1.calls" &
