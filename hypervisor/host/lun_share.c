@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/host/lun_share.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
@@ -46,14 +47,15 @@ struct lun_share {
 static int
 lock_file(struct lun_share *share, int flags)
 {
-    uint64_t until_ms = clock_now_ms() + LOCK_WAIT_MS;
+    uint64_t until_ms = array_time_ms() + LOCK_WAIT_MS;
     share->fd = open(share->path, O_RDWR | O_DIRECT | O_NOFOLLOW | O_CLOEXEC | flags, 0600);
     if (share->fd < 0)
         return -errno;
     while (flock(share->fd, LOCK_EX | LOCK_NB)) {
         if (errno != EWOULDBLOCK && errno != EBUSY)
             return -errno;
-        if (clock_now_ms() >= until_ms)
+        array_time_ask_fd(share->fd);
+        if (!array_time_left_ms(until_ms))
             return -EBUSY;
         clock_sleep_ms(LOCK_RETRY_MS + arc4random_uniform(LOCK_RETRY_MS));
     }

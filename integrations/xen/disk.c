@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "integrations/xen/disk.h"
 
+#include "base/array_time.h"
 #include "base/clock.h"
 #include "base/file_use.h"
 #include "base/scope.h"
@@ -106,9 +107,11 @@ disk_open_unused(struct disk *disk, struct why *why)
         error = open_image(disk, why);
     if (error)
         return error;
-    uint64_t deadline_ms = clock_now_ms() + RELEASE_MS;
-    while ((error = try_lock(disk)) == -EWOULDBLOCK && clock_now_ms() < deadline_ms)
+    uint64_t deadline_ms = array_time_ms() + RELEASE_MS;
+    while ((error = try_lock(disk)) == -EWOULDBLOCK && array_time_left_ms(deadline_ms)) {
+        array_time_ask_fd(disk->file);
         clock_sleep_ms(RETRY_MS);
+    }
     if (error == -EWOULDBLOCK)
         return WHY(why, -EBUSY, "%s is in use: stop the domain or program that has locked it",
                    disk->path);
