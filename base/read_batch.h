@@ -10,11 +10,13 @@
 #ifndef BOTELLA_BASE_READ_BATCH_H
 #define BOTELLA_BASE_READ_BATCH_H
 
+#include <inttypes.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <sys/xattr.h>
 
 #define READ_BATCH_BEGIN "trusted.botella.batch-begin"
+#define READ_BATCH_JOIN "trusted.botella.batch-join:" /* followed by an instant */
 #define READ_BATCH_END "trusted.botella.batch-end"
 #define READ_BATCH_FOLDER "trusted.botella.batch-folder:" /* followed by a path */
 
@@ -28,6 +30,16 @@ static inline void
 read_batch_begin(const char *mount_point)
 {
     (void)getxattr(mount_point, READ_BATCH_BEGIN, NULL, 0);
+}
+
+/* Within a batch: moves its beginning back to 'began_ns' (clock_now_ns()), so that all threads
+ * that name this instant share one check of each directory.  A stale instant is ignored. */
+static inline void
+read_batch_join(const char *mount_point, uint64_t began_ns)
+{
+    char name[64];
+    snprintf(name, sizeof name, READ_BATCH_JOIN "%" PRIu64, began_ns);
+    (void)getxattr(mount_point, name, NULL, 0);
 }
 
 /* Within a batch: checks the guest's folder, the path to it and its files in parallel.  From now

@@ -40,6 +40,7 @@ struct looking {
     char (*waits_for)[GUEST_PATH_SIZE]; /* they; "" = has answered */
     size_t asked;
     uint64_t until_ms;                  /* in array time */
+    uint64_t batch_ns;                  /* 0: none */
     qb_loop_timer_handle timer;
     void (*done)(void *arg);
     void *arg;
@@ -53,6 +54,7 @@ struct look_job {
     char volume[GUEST_PATH_SIZE];
     char (*names)[GUEST_NAME_SIZE];     /* NULL: all */
     size_t name_count;
+    uint64_t batch_ns;
     struct guest_look *seen;
 };
 
@@ -198,6 +200,8 @@ job_work(void *arg)
         struct guest_look *look = text_check_name(job->names[i]) ? NULL : new_look(&job->seen, job->volume, job->names[i]);
         if (i % BATCH_GUESTS == 0)
             read_batch_begin(job->volume);
+        if (i == 0 && job->batch_ns)
+            read_batch_join(job->volume, job->batch_ns);
         if (look) {
             read_batch_guest(job->volume, look->name);
             look_closely(look);
@@ -309,6 +313,7 @@ ask_volume(struct looking *looking, struct guest_volume *volume, const char *con
     job->host = looking->host;
     job->id = looking->id;
     job->place = place;
+    job->batch_ns = looking->batch_ns;
     job->name_count = names ? name_count : 0;
     snprintf(job->volume, sizeof job->volume, "%s", volume->mountpoint);
     for (size_t i = 0; i < job->name_count; i++)
@@ -320,9 +325,9 @@ ask_volume(struct looking *looking, struct guest_volume *volume, const char *con
         looking->open++;
 }
 
-int
-guest_host_look(struct guest_host *host, const char *volume, const char *const *names, size_t name_count,
-                void (*done)(void *arg), void *arg)
+static int
+begin_look(struct guest_host *host, const char *volume, const char *const *names, size_t name_count, uint64_t batch_ns,
+           void (*done)(void *arg), void *arg)
 {
     size_t count = 0;
     for (struct guest_volume *v = host->volumes; v; v = v->next)
@@ -330,7 +335,7 @@ guest_host_look(struct guest_host *host, const char *volume, const char *const *
     struct looking *looking = calloc(1, sizeof *looking);
     if (!looking)
         return -ENOMEM;
-    *looking = (struct looking){ .host = host, .id = ++host->look_id, .done = done, .arg = arg };
+    *looking = (struct looking){ .host = host, .id = ++host->look_id, .batch_ns = batch_ns, .done = done, .arg = arg };
     looking->waits_for = calloc(count + 1, sizeof *looking->waits_for);
     int error = looking->waits_for ? 0 : -ENOMEM;
     bool any = false;
@@ -352,6 +357,20 @@ guest_host_look(struct guest_host *host, const char *volume, const char *const *
         if (!volume || !strcmp(volume, v->mountpoint))
             ask_volume(looking, v, names, name_count);
     return 0;
+}
+
+int
+guest_host_look(struct guest_host *host, const char *volume, const char *const *names, size_t name_count,
+                void (*done)(void *arg), void *arg)
+{
+    return begin_look(host, volume, names, name_count, 0, done, arg);
+}
+
+int
+guest_host_look_in_batch(struct guest_host *host, const char *volume, const char *name, uint64_t batch_ns,
+                         void (*done)(void *arg), void *arg)
+{
+    return begin_look(host, volume, &name, 1, batch_ns, done, arg);
 }
 
 const struct guest_look *

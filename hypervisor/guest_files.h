@@ -42,6 +42,10 @@ struct guest_look {
  */
 int guest_host_look(struct guest_host *host, const char *volume, const char *const *names, size_t name_count,
                     void (*done)(void *arg), void *arg) BOT_CHECK_RESULT;
+/* The same for one guest of a batch that began at 'batch_ns' (clock_now_ns(); 0: none).  It sees at least what other
+ * hosts had done by then, and shares its LUN reads with the rest of the batch. */
+int guest_host_look_in_batch(struct guest_host *host, const char *volume, const char *name, uint64_t batch_ns,
+                             void (*done)(void *arg), void *arg) BOT_CHECK_RESULT;
 
 /* Ends all looks and work that somebody waits for, as if the volumes had gone away, before those who wait are taken away; no
  * guest is found any more.  guest_host_close() does it too. */

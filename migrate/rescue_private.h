@@ -27,6 +27,9 @@ struct rescue {
     struct orphan *orphans;
     struct start *starts; /* the queue */
     bool pumping;
+    struct ordered { /* the last batch of starts that another host has ordered */
+        uint64_t id, batch_ns;
+    } ordered;
     struct looked { /* when the guests of a volume were listed */
         char volume[37];
         uint64_t next_ns;

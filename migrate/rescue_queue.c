@@ -1,5 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The starts that failover has decided on, here and on other hosts, paced by start_pace.h. */
+/*
+ * The starts that failover has decided on, here and on other hosts, paced by start_pace.h.
+ *
+ * Those that begin together are one batch: their run records are found and their folders are read
+ * as of the same instant, so each directory is validated once for all of them.  No start waits for
+ * another.  What must be read after the run record is taken is read again then.
+ */
 #include "migrate/rescue_private.h"
 
 #include "base/array_time.h"
@@ -25,6 +31,7 @@ struct start {
     struct pace_item pace; /* has the guest's name and the target */
     const char *volume;
     char from[RESCUE_NAME_MAX]; /* the failed host; empty: not known */
+    uint64_t batch_ns;          /* when its batch began */
     bool unread;                /* its run record has not shown yet that it needs a host */
     bool scanning;              /* its folder is being read meanwhile */
 };
@@ -97,7 +104,7 @@ local_looked(void *arg)
  * callback of a guest_host_look() at it. */
 static void
 start_here(struct rescue *rescue, const char *guest, const char *uuid, bool scanned,
-           guest_done *done, void *arg)
+           uint64_t batch_ns, guest_done *done, void *arg)
 {
     const struct volume *volume = volumes_find(rescue->config.volumes, uuid);
     char why[GUEST_WHY_SIZE] = "the guest's volume is not mounted here";
@@ -115,8 +122,8 @@ start_here(struct rescue *rescue, const char *guest, const char *uuid, bool scan
         local_looked(local);
         return;
     }
-    if (!local || guest_host_look(rescue->config.guests, local->mount_point,
-                                  (const char *const[]){ local->guest }, 1, local_looked, local)) {
+    if (!local || guest_host_look_in_batch(rescue->config.guests, local->mount_point, local->guest,
+                                           batch_ns, local_looked, local)) {
         free(local);
         done(arg, -ENOMEM, bot_strerror(-ENOMEM));
     }
@@ -131,14 +138,23 @@ started_for(void *request, int error, const char *why)
         rpc_request_result(request, NULL);
 }
 
+/* Another host's batch begins here when its first order arrives. */
+static uint64_t
+join_batch(struct rescue *rescue, uint64_t id)
+{
+    if (id && id != rescue->ordered.id)
+        rescue->ordered = (struct ordered){ id, clock_now_ns() };
+    return id ? rescue->ordered.batch_ns : 0;
+}
+
 static void
 on_start(struct rpc_request *request, json_t *args, void *rescue)
 {
     if (!rpc_args_text(args, "guest") || !rpc_args_text(args, "volume"))
         rpc_request_error(request, BOT_EREFUSED, "\"guest\" or \"volume\" is missing");
     else
-        start_here(rescue, json_text(args, "guest"), json_text(args, "volume"), false, started_for,
-                   request);
+        start_here(rescue, json_text(args, "guest"), json_text(args, "volume"), false,
+                   join_batch(rescue, (uint64_t)json_number(args, "batch")), started_for, request);
 }
 
 int
@@ -240,12 +256,14 @@ order(struct start *start)
     log_note("failover: guest %s of %s: to be started on %s", guest,
              start->from[0] ? start->from : "a dead host", to);
     if (strcmp(to, config->self) == 0) {
-        start_here(start->rescue, guest, start->volume, start->scanning, start_ended, start);
+        start_here(start->rescue, guest, start->volume, start->scanning, start->batch_ns,
+                   start_ended, start);
         return;
     }
     const struct rpc_callback callback = { .done = started_there, .data = start };
     int error = config->net->call(config->net_context, to, "failover.start",
-                                  json_pack("{s:s, s:s}", "guest", guest, "volume", start->volume),
+                                  json_pack("{s:s, s:s, s:I}", "guest", guest, "volume",
+                                            start->volume, "batch", (json_int_t)start->batch_ns),
                                   START_MS, &callback);
     if (error)
         start_ended(start, error, bot_strerror(error));
@@ -287,20 +305,23 @@ on_scanned(void *arg)
 }
 
 static void
-begin(struct start *start)
+begin(struct start *start, uint64_t batch_ns)
 {
     struct volume *volume = volumes_find(start->rescue->config.volumes, start->volume);
     const struct rpc_callback callback = { .done = on_record, .data = start };
     set_state(start, PACE_STARTING);
+    start->batch_ns = batch_ns;
     if (!start->unread)
         order(start);
-    else if (!volume ||
-             volume_call(volume, "guest.show", json_pack("{s:s}", "name", start->pace.name),
-                         RESCUE_CALL_MS, &callback))
+    else if (!volume || volume_call(volume, "guest.show",
+                                    json_pack("{s:s, s:I}", "name", start->pace.name, "batch_ns",
+                                              (json_int_t)batch_ns),
+                                    RESCUE_CALL_MS, &callback))
         withdraw(start, false);
     else if (strcmp(start->pace.host, start->rescue->config.self) == 0)
-        start->scanning = !guest_host_look(start->rescue->config.guests, volume->mount_point,
-                                           &start->pace.name, 1, on_scanned, start);
+        start->scanning = !guest_host_look_in_batch(start->rescue->config.guests,
+                                                    volume->mount_point, start->pace.name, batch_ns,
+                                                    on_scanned, start);
 }
 
 /* --- the queue -------------------------------------------------------------------------------- */
@@ -356,9 +377,10 @@ rescue_pump(struct rescue *rescue)
     if (rescue->pumping || !rescue->starts)
         return;
     bool armed = rescue->config.who(rescue->config.context).armed, open = false;
+    uint64_t batch_ns = clock_now_ns();
     rescue->pumping = true;
     for (struct start *start; armed && (start = next_start(rescue));)
-        begin(start);
+        begin(start, batch_ns);
     rescue->pumping = false;
     for (struct start *start = rescue->starts; start; start = start->next) {
         if (!armed && start->pace.state == PACE_WAITING)

@@ -2,6 +2,7 @@
 /* Run records: who may write a guest's disks, before, in and after a hand-over, and after the death of either side. */
 #include "tests/test.h"
 
+#include "base/clock.h"
 #include "base/scope.h"
 #include "tests/vmfs/mount_fixture.h"
 #include "vmfs/as_of.h"
@@ -654,6 +655,43 @@ test_read_ahead_is_never_behind(void **state)
     down(&w);
 }
 
+/* A batch looks names up as of its beginning, and still reads each record as it is now. */
+static void
+test_batch_shares_names_but_not_records(void **state)
+{
+    struct vmfs_guest_info info;
+    struct world w;
+    (void)state;
+    up(&w);
+    struct vmfs_inode *guests = mount_walk(&w.a, "vms");
+    assert_int_equal(vmfs_rename(guests, "vm1", guests, "before", 0), 0);
+    uint64_t batch_ns = clock_now_ns();
+    assert_int_equal(vmfs_guest_show_in_batch(w.b.vol, "vm1", batch_ns, &info), -ENOENT);
+    assert_int_equal(vmfs_guest_show_in_batch(w.b.vol, "before", batch_ns, &info), 0);
+    assert_false(info.owned);
+    assert_int_equal(vmfs_rename(guests, "before", guests, "after", 0), 0);
+    assert_int_equal(vmfs_guest_take(w.a.vol, "after"), 0);
+    int err = vmfs_guest_show_in_batch(w.b.vol, "before", batch_ns, &info);
+    if (clock_now_ns() - batch_ns < VMFS_JOIN_NS) {
+        assert_int_equal(err, 0);
+        assert_true(info.owned);
+    }
+    assert_int_equal(vmfs_guest_show_in_batch(w.b.vol, "before", VMFS_ANY_TIME, &info), -ENOENT);
+    vmfs_inode_put(guests);
+    down(&w);
+}
+
+static void
+test_only_a_recent_batch_is_joined(void **state)
+{
+    const uint64_t now_ns = 5 * VMFS_JOIN_NS, ignored[] = { 0, VMFS_ANY_TIME, 4 * VMFS_JOIN_NS, now_ns + 1, UINT64_MAX };
+    (void)state;
+    assert_int_equal(vmfs_as_of_joined(4 * VMFS_JOIN_NS + 1, now_ns), 4 * VMFS_JOIN_NS + 1);
+    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
+        assert_int_equal(vmfs_as_of_joined(ignored[i], now_ns), now_ns);
+    assert_int_equal(vmfs_as_of_joined(VMFS_ANY_TIME, 1000), 1000);
+}
+
 /* The destination remembers another guest under that name. */
 static void
 test_accept_after_a_rename(void **state)
@@ -713,6 +751,8 @@ main(void)
         cmocka_unit_test(test_hand_over),
         cmocka_unit_test(test_read_ahead_is_never_behind),
         cmocka_unit_test(test_only_a_running_guests_disk_is_found_in_the_cache),
+        cmocka_unit_test(test_batch_shares_names_but_not_records),
+        cmocka_unit_test(test_only_a_recent_batch_is_joined),
         cmocka_unit_test(test_accept_after_a_rename),
         cmocka_unit_test(test_only_paths_of_running_guests_are_trusted),
         cmocka_unit_test(test_given_back),

@@ -582,15 +582,21 @@ vmfs_guest_take_and_show(struct vmfs_volume *vol, const char *name, struct vmfs_
 }
 
 int
-vmfs_guest_show(struct vmfs_volume *vol, const char *name, struct vmfs_guest_info *ret_info)
+vmfs_guest_show_in_batch(struct vmfs_volume *vol, const char *name, uint64_t batch_ns, struct vmfs_guest_info *ret_info)
 {
     struct vmfs_inode *run;
-    int err = vmfs_guest_find(vol, name, &run);
+    int err = vmfs_guest_find_in_batch(vol, name, batch_ns, &run);
     if (err)
         return err;
     err = show_run(run, name, ret_info);
     vmfs_inode_put(run);
     return err;
+}
+
+int
+vmfs_guest_show(struct vmfs_volume *vol, const char *name, struct vmfs_guest_info *ret_info)
+{
+    return vmfs_guest_show_in_batch(vol, name, 0, ret_info);
 }
 
 struct guest_list {

@@ -11,16 +11,23 @@
 #include <stdio.h>
 #include <string.h>
 
+static uint64_t
+read_ahead(struct vmfs_volume *vol, const char *name, const char *file, enum vmfs_read_ahead what,
+           uint64_t as_of_ns)
+{
+    char path[PATH_MAX];
+    uint64_t before = vmfs_as_of();
+    vmfs_set_as_of(as_of_ns);
+    if (snprintf(path, sizeof path, "vms/%s/%s", name, file) < (int)sizeof path)
+        vmfs_read_ahead(vol, path, what);
+    return before;
+}
+
 uint64_t
 vmfs_guest_read_ahead(struct vmfs_volume *vol, const char *name, const char *file,
                       enum vmfs_read_ahead what)
 {
-    char path[PATH_MAX];
-    uint64_t before = vmfs_as_of();
-    vmfs_set_as_of(clock_now_ns());
-    if (snprintf(path, sizeof path, "vms/%s/%s", name, file) < (int)sizeof path)
-        vmfs_read_ahead(vol, path, what);
-    return before;
+    return read_ahead(vol, name, file, what, clock_now_ns());
 }
 
 static int
@@ -47,7 +54,8 @@ vmfs_guest_find_cached(struct vmfs_volume *vol, const char *name, struct vmfs_in
 
 /* A guest that runs here keeps its name, so cached directories are good enough to find it. */
 int
-vmfs_guest_find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
+vmfs_guest_find_in_batch(struct vmfs_volume *vol, const char *name, uint64_t batch_ns,
+                         struct vmfs_inode **ret_run)
 {
     struct vmfs_inode *run;
     if (vmfs_guest_find_cached(vol, name, &run) == 0) {
@@ -57,10 +65,17 @@ vmfs_guest_find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **r
         }
         vmfs_inode_put(run);
     }
-    uint64_t before = vmfs_guest_read_ahead(vol, name, "", VMFS_AHEAD_PATH);
+    uint64_t as_of_ns = vmfs_as_of_joined(batch_ns, clock_now_ns());
+    uint64_t before = read_ahead(vol, name, "", VMFS_AHEAD_PATH, as_of_ns);
     int err = find(vol, name, ret_run);
     vmfs_set_as_of(before);
     return err;
+}
+
+int
+vmfs_guest_find(struct vmfs_volume *vol, const char *name, struct vmfs_inode **ret_run)
+{
+    return vmfs_guest_find_in_batch(vol, name, 0, ret_run);
 }
 
 static bool

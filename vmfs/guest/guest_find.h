@@ -9,6 +9,13 @@
 uint64_t vmfs_guest_read_ahead(struct vmfs_volume *vol, const char *name, const char *file,
                                enum vmfs_read_ahead what);
 
+/* As vmfs_guest_find() and vmfs_guest_show(), but the name is looked up as of 'batch_ns'
+ * (vmfs_as_of_joined()); 0 is now.  The record itself is always read from the LUN. */
+int vmfs_guest_find_in_batch(struct vmfs_volume *vol, const char *name, uint64_t batch_ns,
+                             struct vmfs_inode **ret_run) BOT_CHECK_RESULT;
+int vmfs_guest_show_in_batch(struct vmfs_volume *vol, const char *name, uint64_t batch_ns,
+                             struct vmfs_guest_info *ret_info) BOT_CHECK_RESULT;
+
 /* The run record that had this name when this host last looked. */
 int vmfs_guest_find_cached(struct vmfs_volume *vol, const char *name,
                            struct vmfs_inode **ret_run) BOT_CHECK_RESULT;

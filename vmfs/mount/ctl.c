@@ -19,6 +19,7 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "vmfs/core.h"
+#include "vmfs/guest/guest_find.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -127,7 +128,7 @@ run_show(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
     const char *name;
     int err = arg_name(args, &name);
     if (!err)
-        err = vmfs_guest_show(ctl->options.vol, name, &info);
+        err = vmfs_guest_show_in_batch(ctl->options.vol, name, (uint64_t)json_integer_value(json_object_get(args, "batch_ns")), &info);
     if (!err)
         *ret_result = vmfs_json_guest(ctl->options.vol, &info);
     return err;

@@ -2,6 +2,7 @@
 #include "vmfs/mount/fuse_batch.h"
 
 #include "base/scope.h"
+#include "vmfs/as_of.h"
 
 static struct fuse_batch *
 find(struct fuse_batches *batches, uint32_t thread)
@@ -29,6 +30,15 @@ fuse_batch_begin(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns)
     struct fuse_batch *batch = find(batches, thread);
     if (thread)
         *(batch ? batch : oldest(batches)) = (struct fuse_batch){ thread, now_ns };
+}
+
+void
+fuse_batch_join(struct fuse_batches *batches, uint32_t thread, uint64_t began_ns)
+{
+    SCOPED_LOCK(&batches->mutex);
+    struct fuse_batch *batch = find(batches, thread);
+    if (batch)
+        batch->began_ns = vmfs_as_of_joined(began_ns, batch->began_ns);
 }
 
 void

@@ -22,6 +22,8 @@ struct fuse_batches {
 /* Replaces the thread's earlier batch, or else the oldest.  'thread' 0 is ignored: it stands for
  * every process outside our PID namespace. */
 void fuse_batch_begin(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns);
+/* Moves the beginning of the thread's batch back, if vmfs_as_of_joined() allows it. */
+void fuse_batch_join(struct fuse_batches *batches, uint32_t thread, uint64_t began_ns);
 void fuse_batch_end(struct fuse_batches *batches, uint32_t thread);
 /* Returns the instant whose state a request of 'thread' must see. */
 uint64_t fuse_batch_as_of(struct fuse_batches *batches, uint32_t thread, uint64_t now_ns);

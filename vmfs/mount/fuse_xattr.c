@@ -169,6 +169,8 @@ reply_to_batch(fuse_req_t req, const char *name, size_t size)
     int err = 0;
     if (strcmp(name, READ_BATCH_BEGIN) == 0)
         fuse_batch_begin(batches, thread, clock_now_ns());
+    else if (strncmp(name, READ_BATCH_JOIN, strlen(READ_BATCH_JOIN)) == 0)
+        fuse_batch_join(batches, thread, strtoull(name + strlen(READ_BATCH_JOIN), NULL, 10));
     else if (strcmp(name, READ_BATCH_END) == 0)
         fuse_batch_end(batches, thread);
     else if (strncmp(name, READ_BATCH_FOLDER, strlen(READ_BATCH_FOLDER)) == 0)
