@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The calls of the verb table, and the session cookie. */
+/* The calls of the verb table, the resources, and the session cookie. */
 #include "web/handlers.h"
 
 #include "base/log.h"
@@ -33,6 +33,16 @@ respond_with_cookie(struct client *client, json_t *session)
 }
 
 static void
+respond_for_resource(struct client *client, const json_t *result)
+{
+    const char *task = client->now.status == 202 ? rpc_args_text(result, "task") : NULL;
+    char header[REQUEST_TOKEN_SIZE + 64] = "";
+    if (task && request_is_token(task))
+        snprintf(header, sizeof header, "Location: " REQUEST_API "tasks/%s\r\n", task);
+    client_respond_json(client, client->now.status, header, result);
+}
+
+static void
 on_answer(void *data, const struct rpc_answer *answer)
 {
     struct client *client = data;
@@ -49,6 +59,8 @@ on_answer(void *data, const struct rpc_answer *answer)
         client_respond_json(client, 200,
                             "Set-Cookie: " REQUEST_COOKIE "=; Max-Age=0" COOKIE_ATTRIBUTES "\r\n",
                             answer->result);
+    else if (client->now.resource)
+        respond_for_resource(client, answer->result);
     else
         client_respond_json(client, 200, NULL, answer->result);
 }
@@ -58,6 +70,15 @@ static void
 call(struct client *client, json_t *args)
 {
     static const struct handler waiting = { 0 };
+    struct exchange *now = &client->now;
+    char why[200];
+    if (now->resource && resource_bind(now->resource, now->route.name, args, why, sizeof why)) {
+        client_fail(client, 0, -EINVAL, "%s", why);
+        json_decref(args);
+        return;
+    }
+    if (now->resource)
+        now->status = resource_status(now->resource, args);
     if (is_login(client)) {
         client->now.token[0] = '\0';
         json_object_set_new(args, "source", json_string(client->address));
@@ -94,7 +115,7 @@ begin_post(struct client *client)
     if ((*type || client->now.length) && strcasecmp(type, JSON_TYPE) != 0) {
         client_fail(client, 415, -EINVAL, "send the arguments with Content-Type: " JSON_TYPE);
     } else if (lws_hdr_total_length(client->wsi, WSI_TOKEN_HTTP_URI_ARGS)) {
-        client_fail(client, 0, -EINVAL, "POST takes its arguments in the body, not in the URL");
+        client_fail(client, 0, -EINVAL, "this method takes its arguments in the body, not the URL");
     } else {
         client->now.handler = &receiving;
         if (lws_hdr_total_length(client->wsi, WSI_TOKEN_HTTP_EXPECT))
@@ -115,6 +136,45 @@ handle_call(struct client *client)
     } else {
         client_fail_method(client, request_allows_get(verb) ? "GET, POST" : "POST");
     }
+}
+
+static const char *
+name_of_method(int method)
+{
+    switch (method) {
+    case LWSHUMETH_GET:
+        return "GET";
+    case LWSHUMETH_POST:
+        return "POST";
+    case LWSHUMETH_PUT:
+        return "PUT";
+    case LWSHUMETH_PATCH:
+        return "PATCH";
+    case LWSHUMETH_DELETE:
+        return "DELETE";
+    default:
+        return "";
+    }
+}
+
+void
+handle_resource(struct client *client)
+{
+    struct exchange *now = &client->now;
+    char methods[RESOURCE_METHODS_SIZE];
+    now->resource = resource_find(name_of_method(now->method), now->route.name);
+    if (!now->resource) {
+        client_fail_method(client, resource_methods(now->route.name, methods));
+        return;
+    }
+    now->route.verb = api_verb_by_call(now->resource->call);
+    if (resource_has_body(now->resource)) {
+        begin_post(client);
+        return;
+    }
+    json_t *args = client_query(client, now->route.verb);
+    if (args)
+        call(client, args);
 }
 
 void

@@ -136,6 +136,8 @@ reason_of(unsigned status)
         const char *text;
     } reasons[] = {
         { 200, "OK" },
+        { 201, "Created" },
+        { 202, "Accepted" },
         { 400, "Bad Request" },
         { 401, "Unauthorized" },
         { 403, "Forbidden" },

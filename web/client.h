@@ -16,6 +16,7 @@
 #include "base/rpc_message.h"
 #include "web/link.h"
 #include "web/request.h"
+#include "web/resources.h"
 
 #include <netinet/in.h>
 
@@ -52,10 +53,12 @@ struct handler {
 struct exchange {
     int method; /* LWSHUMETH_* */
     struct route route;
-    char token[REQUEST_TOKEN_SIZE]; /* "": not logged in */
-    uint64_t length, received;      /* of the body */
-    bool body_ended;                /* libwebsockets has said so */
-    bool last;                      /* the connection ends after the response */
+    const struct resource *resource; /* of ROUTE_RESOURCE, for the method */
+    unsigned status;                 /* of that, if its call succeeds */
+    char token[REQUEST_TOKEN_SIZE];  /* "": not logged in */
+    uint64_t length, received;       /* of the body */
+    bool body_ended;                 /* libwebsockets has said so */
+    bool last;                       /* the connection ends after the response */
     bool paused;
     bool text; /* each line of 'out' is a WebSocket message */
     struct rpc_buffer in, out;

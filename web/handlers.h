@@ -6,6 +6,7 @@
 #include "web/client.h"
 
 void handle_call(struct client *client);     /* web/calls.c */
+void handle_resource(struct client *client); /* web/calls.c */
 void handle_session(struct client *client);  /* web/calls.c */
 void handle_console(struct client *client);  /* web/proxy.c */
 void handle_download(struct client *client); /* web/download.c */

@@ -40,12 +40,24 @@ read_head(struct client *client)
     now->method = lws_http_get_uri_and_method(client->wsi, &path, &length);
     if (path && strlen(path) == (size_t)length)
         now->route = request_route(path);
+    if (now->route.kind == ROUTE_UPLOAD && now->method == LWSHUMETH_DELETE) {
+        bool fits = (size_t)length < sizeof now->route.name;
+        now->route.kind = fits ? ROUTE_RESOURCE : ROUTE_NONE;
+        text_copy(now->route.name, path + strlen(REQUEST_API));
+    }
     (void)client_header(client, WSI_TOKEN_HTTP_AUTHORIZATION, authorization, sizeof authorization);
     (void)client_header(client, WSI_TOKEN_HTTP_COOKIE, cookies, sizeof cookies);
     request_token(authorization, cookies, now->token);
 }
 
 /* --- requests --------------------------------------------------------------------------------- */
+
+static bool
+may_have_body(const struct exchange *now)
+{
+    return now->method == LWSHUMETH_POST || now->method == LWSHUMETH_PUT ||
+           now->method == LWSHUMETH_PATCH;
+}
 
 /* Returns false if it has failed the request. */
 static bool
@@ -63,8 +75,7 @@ read_length(struct client *client)
     }
     now->length = strtoull(text, NULL, 10);
     /* Without a length, libwebsockets would take the next request for the body. */
-    now->last = !*text && (now->method == LWSHUMETH_POST || now->method == LWSHUMETH_PUT ||
-                           now->method == LWSHUMETH_PATCH);
+    now->last = !*text && may_have_body(now);
     return true;
 }
 
@@ -85,8 +96,8 @@ admit(struct client *client)
     else if (now->length > most)
         client_fail(client, 0, -EMSGSIZE, "the body exceeds the limit of %s",
                     text_format_size(most, size, sizeof size));
-    else if (now->length && now->method != LWSHUMETH_POST && now->method != LWSHUMETH_PUT)
-        client_fail(client, 0, -EINVAL, "only POST and PUT requests may have a body");
+    else if (now->length && !may_have_body(now))
+        client_fail(client, 0, -EINVAL, "only POST, PUT and PATCH requests may have a body");
     else
         return true;
     return false;
@@ -101,6 +112,8 @@ route(struct client *client)
     bool is_static = kind == ROUTE_FILE || kind == ROUTE_OPENAPI;
     if (kind == ROUTE_CALL)
         handle_call(client);
+    else if (kind == ROUTE_RESOURCE)
+        handle_resource(client);
     else if (kind == ROUTE_SESSION)
         handle_session(client);
     else if (kind == ROUTE_UPLOAD)

@@ -14,6 +14,7 @@ web_libweb_a_SOURCES = \
 	web/openapi.c web/openapi.h \
 	web/prometheus.c web/prometheus.h \
 	web/request.c web/request.h \
+	web/resources.c web/resources.h \
 	web/schema.c web/schema.h
 WEB_LIBS = web/libweb.a $(API_LIBS) $(BASE_LIBS) $(NETTLE_LIBS)
 

@@ -3,8 +3,10 @@
 
 #include "api/shapes.h"
 #include "web/request.h"
+#include "web/resources.h"
 #include "web/schema.h"
 
+#include <ctype.h>
 #include <string.h>
 
 static const char *const roles[] = {
@@ -35,12 +37,19 @@ type_of(const struct api_param *param)
     }
 }
 
+/* 'resource' may be NULL. */
+static bool
+is_in_path(const struct resource *resource, const struct api_param *param)
+{
+    return resource && resource_binds(resource, param->key);
+}
+
 static json_t *
-body_of(const struct api_verb *verb)
+body_of(const struct api_verb *verb, const struct resource *resource)
 {
     json_t *properties = json_object(), *required = json_array();
     for (const struct api_param *param = verb->params; param->key; param++) {
-        if (param->flags & API_CLIENT)
+        if (param->flags & API_CLIENT || is_in_path(resource, param))
             continue;
         json_t *schema = type_of(param);
         json_object_set_new(schema, "description", json_string(param->help));
@@ -65,11 +74,15 @@ parameter(const char *place, const char *name, bool required, const char *help, 
 }
 
 static json_t *
-query_of(const struct api_verb *verb)
+parameters_of(const struct api_verb *verb, const struct resource *resource)
 {
+    bool has_query = !resource || !resource_has_body(resource);
     json_t *list = json_array();
     for (const struct api_param *param = verb->params; param->key; param++)
-        if (!(param->flags & (API_CLIENT | API_PRIVATE)) && param->type != API_SETTINGS)
+        if (is_in_path(resource, param))
+            json_array_append_new(list, parameter("path", param->key, true, param->help, NULL));
+        else if (has_query && !(param->flags & (API_CLIENT | API_PRIVATE)) &&
+                 param->type != API_SETTINGS)
             json_array_append_new(list, parameter("query", param->key, param->flags & API_REQUIRED,
                                                   param->help, type_of(param)));
     return list;
@@ -104,23 +117,59 @@ add_json(json_t *paths, const char *path, const char *method, const char *id, co
 }
 
 static void
+describe(json_t *operation, const struct api_verb *verb, const char *tag, size_t tag_length)
+{
+    json_object_set_new(operation, "description", json_string(verb->help));
+    json_object_set_new(operation, "tags", json_pack("[s%]", tag, tag_length));
+    json_object_set_new(operation, "x-botella-role", json_string(roles[verb->right]));
+    json_object_set_new(operation, "x-botella-task", json_boolean(verb->flags & API_TASK));
+}
+
+static void
 add_call(json_t *paths, const struct api_verb *verb, bool get)
 {
     char path[REQUEST_NAME_SIZE], id[REQUEST_NAME_SIZE];
     snprintf(id, sizeof id, "%s%s", verb->call, get ? ".get" : "");
     json_t *operation = add_json(paths, request_path_of(verb, path), get ? "get" : "post", id,
                                  verb->summary, verb->call);
-    json_object_set_new(operation, "description", json_string(verb->help));
-    json_object_set_new(operation, "tags", json_pack("[s%]", verb->call, strcspn(verb->call, ".")));
-    json_object_set_new(operation, "x-botella-role", json_string(roles[verb->right]));
-    json_object_set_new(operation, "x-botella-task", json_boolean(verb->flags & API_TASK));
+    describe(operation, verb, verb->call, strcspn(verb->call, "."));
     json_object_set_new(operation, get ? "parameters" : "requestBody",
-                        get ? query_of(verb) : body_of(verb));
+                        get ? parameters_of(verb, NULL) : body_of(verb, NULL));
     if (strcmp(verb->call, "session.login") == 0)
         json_object_set_new(operation, "security", json_array());
 }
 
-/* --- the other resources ---------------------------------------------------------------------- */
+/* --- the resources ---------------------------------------------------------------------------- */
+
+static void
+add_status(json_t *responses, const char *status, const char *description)
+{
+    json_t *response = json_copy(json_object_get(responses, "200"));
+    json_object_set_new(response, "description", json_string(description));
+    json_object_set_new(responses, status, response);
+}
+
+static void
+add_resource(json_t *paths, const struct resource *resource)
+{
+    const struct api_verb *verb = api_verb_by_call(resource->call);
+    char path[REQUEST_NAME_SIZE], method[8] = "";
+    for (size_t i = 0; resource->method[i] && i + 1 < sizeof method; i++)
+        method[i] = (char)tolower(resource->method[i]);
+    snprintf(path, sizeof path, REQUEST_API "%s", resource->path);
+    json_t *operation = add_json(paths, path, method, resource->id, verb->summary, verb->call);
+    json_t *responses = json_object_get(operation, "responses");
+    describe(operation, verb, resource->path, strcspn(resource->path, "/"));
+    json_object_set_new(operation, "parameters", parameters_of(verb, resource));
+    if (resource_has_body(resource))
+        json_object_set_new(operation, "requestBody", body_of(verb, resource));
+    if (verb->flags & API_TASK)
+        add_status(responses, "202", "With no_wait: the task has started; Location names it");
+    if (resource->creates)
+        add_status(responses, "201", "It was created");
+    if (resource->creates && !api_verb_param(verb, "dry_run"))
+        json_object_del(responses, "200");
+}
 
 static void
 add_session(json_t *paths)
@@ -128,7 +177,7 @@ add_session(json_t *paths)
     const char *path = REQUEST_API "session";
     json_t *login = add_json(paths, path, "post", "cookie.create", "log in and set the cookie",
                              "session.login");
-    json_object_set_new(login, "requestBody", body_of(api_verb_by_call("session.login")));
+    json_object_set_new(login, "requestBody", body_of(api_verb_by_call("session.login"), NULL));
     json_object_set_new(login, "security", json_array());
     add_json(paths, path, "get", "cookie.show", "show the user and their rights", "session.show");
     add_json(paths, path, "delete", "cookie.delete", "log out and delete the cookie",
@@ -156,7 +205,7 @@ add_streams(json_t *paths)
     json_object_set_new(add(paths, REQUEST_API "download", "get", "file.download",
                             "download a file from an open snapshot or restore point",
                             "application/octet-stream"),
-                        "parameters", query_of(api_verb_by_call("files.open")));
+                        "parameters", parameters_of(api_verb_by_call("files.open"), NULL));
     json_t *upload = add_json(paths, REQUEST_API "isos/{name}", "put", "image.put",
                               "upload a CD image into the ISO library", "iso.upload");
     json_object_set_new(upload, "parameters",
@@ -192,6 +241,8 @@ openapi_document(void)
         if (verb->call && request_allows_get(verb))
             add_call(paths, verb, true);
     }
+    for (size_t i = 0; resource_at(i); i++)
+        add_resource(paths, resource_at(i));
     add_session(paths);
     add_streams(paths);
     return json_pack("{s:s, s:{s:s, s:s, s:s}, s:[{s:[]}, {s:[]}], s:o, s:o}", "openapi", "3.0.3",

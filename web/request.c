@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/text.h"
+#include "web/resources.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -54,6 +55,8 @@ route_api(const char *path)
         return (struct route){ ROUTE_DOWNLOAD };
     if (image)
         return named(ROUTE_UPLOAD, image, strlen(image));
+    if (resource_find(NULL, path))
+        return named(ROUTE_RESOURCE, path, strlen(path));
     if (!guest)
         return route_call(path);
     size_t length = strcspn(guest, "/");

@@ -26,6 +26,7 @@ enum route_kind {
     ROUTE_SCREEN, /* 'name': the guest */
     ROUTE_SERIAL,
     ROUTE_DOWNLOAD,
+    ROUTE_RESOURCE, /* 'name': the path below REQUEST_API; see web/resources.h */
 };
 
 struct route {

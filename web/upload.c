@@ -118,7 +118,7 @@ handle_upload(struct client *client)
     static const struct handler handler = { .receive = on_piece, .tick = on_tick, .end = on_end };
     struct exchange *now = &client->now;
     if (now->method != LWSHUMETH_PUT) {
-        client_fail_method(client, "PUT");
+        client_fail_method(client, "PUT, DELETE");
         return;
     }
     if (!now->length) {

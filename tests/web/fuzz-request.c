@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "web/config.h"
 #include "web/request.h"
+#include "web/resources.h"
 
 #include <assert.h>
 #include <string.h>
@@ -51,6 +52,19 @@ check_arguments(const char *const parts[PARTS], const struct api_verb *verb)
 }
 
 static void
+check_resource(const char *path)
+{
+    const struct resource *resource = resource_find(NULL, path);
+    json_auto_t *args = json_object();
+    char why[200] = "";
+    const char *key;
+    json_t *value;
+    assert(!resource_bind(resource, path, args, why, sizeof why) || *why);
+    json_object_foreach(args, key, value)
+        assert(json_string_length(value) && !strchr(json_string_value(value), '/'));
+}
+
+static void
 check_config(const char *text, size_t size)
 {
     static struct config config;
@@ -72,6 +86,8 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         parts[i] = !rest ? "" : i == BODY ? rest : strsep(&rest, "\n");
     struct route route = request_route(parts[PATH]);
     check_head(parts, &route);
+    if (route.kind == ROUTE_RESOURCE)
+        check_resource(route.name);
     check_arguments(parts, route.verb ? route.verb : api_verb_by_call("guest.list"));
     return 0;
 }

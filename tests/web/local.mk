@@ -7,7 +7,7 @@ tests_web_fuzz_request_SOURCES = tests/web/fuzz-request.c $(FUZZ_DRIVER)
 tests_web_fuzz_request_LDADD = $(WEB_LIBS)
 
 web_scripts = tests/web/test-http.sh tests/web/test-limits.sh tests/web/test-guests.sh \
-	tests/web/test-client.sh \
+	tests/web/test-client.sh tests/web/test-resources.sh \
 	tests/web/test-certificate.sh
 dist_check_SCRIPTS += $(web_scripts)
 SYSTEM_TESTS += $(web_scripts)

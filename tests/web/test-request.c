@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* What botella-web decides without I/O: routes, headers, arguments, settings and its documents. */
 #include "api/bytes.h"
+#include "api/shapes.h"
 #include "base/scope.h"
 #include "web/config.h"
 #include "web/openapi.h"
 #include "web/prometheus.h"
 #include "web/request.h"
+#include "web/resources.h"
 
 #include <errno.h>
 #include <setjmp.h>
@@ -35,7 +37,11 @@ routes(void **state)
         { "/api/v1/isos/a.iso", ROUTE_UPLOAD, "a.iso" },
         { "/api/v1/guests/web/screen", ROUTE_SCREEN, "web" },
         { "/api/v1/guests/web/serial", ROUTE_SERIAL, "web" },
-        { "/api/v1/guests/web", ROUTE_NONE },
+        { "/api/v1/guests/web", ROUTE_RESOURCE, "guests/web" },
+        { "/api/v1/guests/", ROUTE_NONE },
+        { "/api/v1/guests//start", ROUTE_NONE },
+        { "/api/v1/guests/web/start/", ROUTE_NONE },
+        { "/api/v1/guests/web/frob", ROUTE_NONE },
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
@@ -110,6 +116,90 @@ every_call_is_served_and_documented(void **state)
                              !!(param->flags & API_CLIENT));
     }
     json_decref(document);
+}
+
+static void
+resources_agree_with_their_calls(void **state)
+{
+    json_auto_t *ids = json_object();
+    const struct resource *resource;
+    char why[200];
+    (void)state;
+    for (size_t i = 0; (resource = resource_at(i)); i++) {
+        const struct api_verb *verb = api_verb_by_call(resource->call);
+        json_auto_t *args = json_object();
+        const char *key;
+        json_t *value;
+        assert_non_null(verb);
+        assert_ptr_equal(resource_find(resource->method, resource->path), resource);
+        assert_int_equal(strcmp(resource->method, "GET") == 0, request_allows_get(verb));
+        assert_true(strncmp(resource->id, "list", 4) != 0 || verb->list);
+        assert_null(json_object_get(ids, resource->id));
+        json_object_set_new(ids, resource->id, json_true());
+        assert_int_equal(resource_bind(resource, resource->path, args, why, sizeof why), 0);
+        json_object_foreach(args, key, value) {
+            const struct api_param *param = api_verb_param(verb, key);
+            if (!param || param->type != API_TEXT || param->flags & (API_CLIENT | API_PRIVATE))
+                fail_msg("%s has no parameter %s for a path", verb->call, key);
+        }
+    }
+}
+
+static void
+a_path_gives_arguments(void **state)
+{
+    const char *path = "guests/web/snapshots/s.1";
+    const struct resource *resource = resource_find("DELETE", path);
+    json_auto_t *args = json_object();
+    json_auto_t *expected = json_pack("{s:s, s:s}", "guest", "web", "snapshot", "s.1");
+    char why[200], methods[RESOURCE_METHODS_SIZE];
+    (void)state;
+    assert_int_equal(resource_bind(resource, path, args, why, sizeof why), 0);
+    assert_true(json_equal(args, expected));
+    assert_int_equal(resource_bind(resource, path, args, why, sizeof why), -EINVAL);
+    json_object_clear(args);
+    assert_int_equal(resource_bind(resource, "guests/\xff/snapshots/s", args, why, sizeof why),
+                     -EINVAL);
+    assert_null(resource_find("PUT", path));
+    assert_string_equal(resource_methods("guests/web", methods), "GET, PATCH, DELETE");
+}
+
+static json_t *
+resolve(json_t *document, json_t *schema)
+{
+    const char *reference = json_string_value(json_object_get(schema, "$ref"));
+    json_t *schemas = json_object_get(json_object_get(document, "components"), "schemas");
+    return reference ? json_object_get(schemas, strrchr(reference, '/') + 1) : schema;
+}
+
+static void
+check_results(json_t *document, const char *path, json_t *responses)
+{
+    const char *status;
+    json_t *response;
+    json_object_foreach(responses, status, response) {
+        json_t *media = json_object_get(json_object_get(response, "content"), "application/json");
+        json_t *schema = resolve(document, json_object_get(media, "schema"));
+        if (json_object_get(schema, "items"))
+            schema = resolve(document, json_object_get(schema, "items"));
+        const struct api_verb *verb = request_route(path).verb;
+        bool is_empty = verb ? verb->result == &shape_empty : !strcmp(path, REQUEST_API "session");
+        if (media && !is_empty && !json_object_size(json_object_get(schema, "properties")) &&
+            !json_object_get(schema, "anyOf") && !json_object_get(schema, "additionalProperties"))
+            fail_msg("%s: the result with status %s has no schema", path, status);
+    }
+}
+
+static void
+every_result_has_a_schema(void **state)
+{
+    json_auto_t *document = openapi_document();
+    const char *path, *method;
+    json_t *methods, *operation;
+    (void)state;
+    json_object_foreach(json_object_get(document, "paths"), path, methods)
+        json_object_foreach(methods, method, operation)
+            check_results(document, path, json_object_get(operation, "responses"));
 }
 
 static void
@@ -208,10 +298,17 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(routes),           cmocka_unit_test(tokens),
-        cmocka_unit_test(arguments),        cmocka_unit_test(every_call_is_served_and_documented),
-        cmocka_unit_test(labels_stay_text), cmocka_unit_test(settings),
-        cmocka_unit_test(bytes_round_trip), cmocka_unit_test(file_names_stay_in_their_header),
+        cmocka_unit_test(routes),
+        cmocka_unit_test(tokens),
+        cmocka_unit_test(arguments),
+        cmocka_unit_test(every_call_is_served_and_documented),
+        cmocka_unit_test(resources_agree_with_their_calls),
+        cmocka_unit_test(a_path_gives_arguments),
+        cmocka_unit_test(every_result_has_a_schema),
+        cmocka_unit_test(labels_stay_text),
+        cmocka_unit_test(settings),
+        cmocka_unit_test(bytes_round_trip),
+        cmocka_unit_test(file_names_stay_in_their_header),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

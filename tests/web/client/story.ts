@@ -38,3 +38,10 @@ await assert.rejects(api.postApiV1GuestDelete({ guest }), { status: 409 });
 assert.equal((await api.postApiV1GuestStop({ guest })).state, 'stopped');
 assert.equal((await api.postApiV1GuestDelete({ guest, purge: true })).purged, true);
 await assert.rejects(api.getApiV1GuestShow(guest), { status: 404 });
+
+// The same through the resources.
+const made = await api.createGuest({ guest, conf: { memory: '32M' }, disks: ['4M'] });
+assert.equal((await api.updateGuest(guest, { conf: { description: 'shop' } })).description, 'shop');
+assert.equal((await api.getGuest(guest)).uuid, made.uuid);
+assert.equal((await api.listGuests({ filter: 'state=stopped' })).length, 1);
+assert.equal((await api.deleteGuest(guest, { purge: true })).purged, true);
