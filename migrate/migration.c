@@ -136,6 +136,31 @@ migrations_guest_changed(struct migrations *migrations, struct guest *guest)
     incoming_guest_changed(migrations, guest);
 }
 
+bool
+migrations_leftover(const struct migrations *migrations, const struct guest *guest,
+                    enum guest_state before, struct migration_leftover *ret_leftover)
+{
+    const struct guest_machine *machine = guest_machine(guest);
+    /* A guest that really stops releases its run record on the way. */
+    bool ended = machine->state == GUEST_STOPPED &&
+                 (before == GUEST_STOPPING || before == GUEST_MIGRATING || before == GUEST_INCOMING);
+    if (!ended && !guest_machine_is_leftover(machine))
+        return false;
+    const struct outgoing *out = migrations->outgoing;
+    const struct incoming *in = migrations->incoming;
+    while (out && strcmp(out->guest, guest_name(guest)) != 0)
+        out = out->next;
+    while (in && strcmp(in->guest, guest_name(guest)) != 0)
+        in = in->next;
+    if (out && out->step.outcome == SOURCE_MOVED)
+        *ret_leftover = (struct migration_leftover){ migrations->self, out->to, true };
+    else if (!out && in && in->step.state != DEST_RUNNING && !machine->ran)
+        *ret_leftover = (struct migration_leftover){ in->from, migrations->self, false };
+    else
+        return false;
+    return true;
+}
+
 json_t *
 migrations_list(struct migrations *migrations)
 {

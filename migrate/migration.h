@@ -99,6 +99,15 @@ int migrations_cancel(struct migrations *migrations, const char *guest, struct r
 /* What is under way, as JSON array (new). */
 json_t *migrations_list(struct migrations *migrations);
 
+/* A migration whose end takes a guest's QEMU off this host, while the guest is another host's. */
+struct migration_leftover {
+    const char *from, *to; /* valid until the loop's next turn */
+    bool moved;
+};
+/* Whether that is why 'guest' has just changed its state from 'before'. */
+bool migrations_leftover(const struct migrations *migrations, const struct guest *guest,
+                         enum guest_state before, struct migration_leftover *ret_leftover);
+
 /* From guest_host_ops: something came from QEMU; a guest's state has changed. */
 void migrations_vm_event(struct migrations *migrations, struct guest *guest, const struct vm_event *event);
 void migrations_guest_changed(struct migrations *migrations, struct guest *guest);

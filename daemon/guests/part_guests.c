@@ -219,12 +219,17 @@ changed(void *context, struct guest *guest, enum guest_state before)
     /* A start that no call has asked for is failover's, or automatic. */
     bool starts = machine->state == GUEST_TAKING || before == GUEST_TAKING || before == GUEST_LAUNCHING || before == GUEST_STARTING;
     const char *actor = starts && !machine->crashes && guest_by(guest)[0] ? guest_by(guest) : NULL;
-    agent_event(guests->agent, EVENT_GUEST_STATE,
-                notice_values("actor", actor, "guest", guest_name(guest),
-                              "guest_uuid", guest_conf(guest)->uuid, "volume", guest_volume(guest),
-                              "before", guest_state_name(before),
-                              "state", guest_state_name(machine->state),
-                              "cause", guests_pause_cause(guest), "now_ns", clock_now_ns()));
+    struct migration_leftover leftover = { 0 };
+    const char *cause = guests_pause_cause(guest);
+    if (migrations_leftover(guests->migrations, guest, before, &leftover))
+        cause = machine->state != GUEST_STOPPED ? "leftover" : leftover.moved ? "migrated" : "not-migrated";
+    json_t *values = notice_values("actor", actor, "guest", guest_name(guest),
+                                   "guest_uuid", guest_conf(guest)->uuid, "volume", guest_volume(guest),
+                                   "before", guest_state_name(before),
+                                   "state", guest_state_name(machine->state),
+                                   "cause", cause, "now_ns", clock_now_ns());
+    json_object_update_new(values, notice_values("from", leftover.from, "to", leftover.to));
+    agent_event(guests->agent, EVENT_GUEST_STATE, values);
 }
 
 static void
