@@ -23,6 +23,7 @@ daemon_botellad_SOURCES += \
 	daemon/access/audit_list.c \
 	daemon/access/directory.c \
 	daemon/access/grants.c \
+	daemon/access/groups.c daemon/access/groups.h \
 	daemon/access/login.c \
 	daemon/access/originals.c daemon/access/originals.h \
 	daemon/access/review.c \

@@ -45,7 +45,8 @@
 extern const struct api_shape shape_string, shape_integer, shape_number, shape_boolean, shape_empty,
     shape_failure, shape_role, shape_settings, shape_tasked, shape_merged, shape_paged,
     shape_of_guest, shape_guest_reference, shape_subject, shape_progress, shape_task,
-    shape_audit_record, shape_grant, shape_session, shape_login, shape_token, shape_directory;
+    shape_audit_record, shape_grant, shape_session, shape_login, shape_token, shape_directory,
+    shape_warned;
 /* shapes_guests.c */
 extern const struct api_shape shape_guest, shape_disk, shape_nic, shape_console_paths,
     shape_guest_details, shape_guest_state, shape_device_change, shape_storage_move, shape_snapshot,

@@ -64,6 +64,7 @@ const struct api_shape shape_network = TYPE("Network", "a named network",
     OPT("bridge", "its bridge on the hosts", STRING),
     OPT("vlan", "its VLAN id", NULLABLE(INTEGER)),
     OPT("subnet", "its IP subnet", STRING),
+    INCLUDE(shape_warned),
     INCLUDE(shape_paged));
 
 const struct api_shape shape_finding = TYPE("Finding", "a result of checking a host's wiring",

@@ -28,6 +28,10 @@ const struct api_shape shape_tasked = GROUP(
     OPT("host", "the host that does the work", STRING),
     OPT("incomplete", "set if only part of the work was done", &shape_failure));
 
+const struct api_shape shape_warned = GROUP(
+    OPT("name_warnings", "after a change: networks, bridges, groups and hosts that it names, "
+        "but that are not known", ARRAY(STRING)));
+
 const struct api_shape shape_merged = GROUP(
     KEY("unreachable", "hosts that did not respond; their part is missing", ARRAY(STRING)));
 
@@ -117,6 +121,7 @@ const struct api_shape shape_grant = TYPE("Grant", "a role that a group has",
     OPT("sid", "the SID that the group's name stands for", STRING),
     OPT("group_now", "that SID's name, if it has changed; empty if none is known", STRING),
     OPT("uuid", "UUID of the guest", STRING),
+    INCLUDE(shape_warned),
     INCLUDE(shape_paged));
 
 const struct api_shape shape_session = TYPE("Session", "a user and their roles",

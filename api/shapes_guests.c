@@ -104,7 +104,9 @@ const struct api_shape shape_guest_details = TYPE("GuestDetails",
             KEY("name", "name in the guest", STRING),
             OPT("mac", "MAC address", STRING),
             KEY("addresses", "IP addresses", ARRAY(STRING))))))),
-    OPT("stored", "after a change of several keys: those keys", ARRAY(STRING)));
+    OPT("stored", "after a change of several keys: those keys", ARRAY(STRING)),
+    OPT("task", "id of the task that has created it", STRING),
+    INCLUDE(shape_warned));
 
 const struct api_shape shape_guest_state = TYPE("GuestState",
     "a guest after a change of its power state",
@@ -119,7 +121,8 @@ static const struct api_shape shape_change = GROUP(
     OPT("applied", "live, pending (at the next start) or saved (the guest is stopped)", STRING),
     OPT("reason", "why it is pending", STRING),
     OPT("warning", "a warning", STRING),
-    OPT("device", "the device, such as disk.1", STRING));
+    OPT("device", "the device, such as disk.1", STRING),
+    INCLUDE(shape_warned));
 
 const struct api_shape shape_device_change = TYPE("DeviceChange", "a change of a guest's hardware",
     INCLUDE(shape_change),
@@ -249,6 +252,7 @@ const struct api_shape shape_deployment = TYPE("Deployment", "guests created fro
         KEY("name", "its name", STRING),
         OPT("uuid", "its UUID", STRING),
         OPT("address", "its static address", STRING)))),
+    INCLUDE(shape_warned),
     OPT("dry_run", "nothing was changed", BOOLEAN),
     INCLUDE(shape_tasked));
 

@@ -101,6 +101,21 @@ const struct api_verb api_access_verbs[] = {
     },
     {
         .noun = "grant",
+        .name = "groups",
+        .call = "grant.groups",
+        .summary = "list the groups and users that this host knows",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .params = { PAGE_OPTIONS },
+        .result = ARRAY(OBJECT(
+            KEY("group", "the name for a grant", STRING),
+            KEY("source", "where it is known from", ENUM("unix", "directory", "login", "token")),
+            INCLUDE(shape_paged))),
+        .list = LIST(NULL, { "group" }),
+    },
+    {
+        .noun = "grant",
         .name = "ls",
         .call = "grant.list",
         .summary = "list the grants",
@@ -142,6 +157,7 @@ const struct api_verb api_access_verbs[] = {
         },
         .result = OBJECT(
             INCLUDE(shape_token),
+            INCLUDE(shape_warned),
             KEY("token", "the secret, which is shown only now", STRING)),
     },
     {

@@ -70,6 +70,7 @@ const struct api_verb api_cluster_verbs[] = {
         .object = API_OBJECT_CLUSTER,
         .route = API_ROUTE_LOCAL,
         .flags = API_FILTERS,
+        .params = { { "no_guests", API_BOOL, .help = "leave \"guests\" empty, which is faster" } },
         .result = &shape_status,
         .prints = OBJECT(
             INCLUDE(shape_status),

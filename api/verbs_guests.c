@@ -38,6 +38,7 @@ const struct api_verb api_guest_verbs[] = {
         .call = "guest.create",
         .summary = "create a guest",
         .help = "KEY=VALUE as in guest.conf(5): memory=512M nic.0.network=lan ...\n"
+                "With --iso or --start it is one task, which completes or leaves no guest.\n"
                 "With --from, KEY=VALUE changes the template's definition, --volume defaults\n"
                 "to its volume, and --disk grows its first disk.  With --count, the guests are\n"
                 "named GUEST-1, GUEST-2 ..., or by a pattern: web## gives web01, web02 ...",
@@ -54,6 +55,9 @@ const struct api_verb api_guest_verbs[] = {
                    "where to create it (default: the only volume mounted here)"),
             CLIENT_OPTION("disk", "SIZE", "create a thin disk of that size"),
             { "disks", API_LIST, .help = "thin disks to create: SIZE or {size, file}" },
+            /* For guest.provision. */
+            CLIENT_OPTION("iso", "IMAGE", "insert this image of the volume's ISO library"),
+            CLIENT_SWITCH("start", "start it; if that fails, it is removed again"),
             /* From here on: for template.deploy. */
             CLIENT_OPTION("from", "TEMPLATE", "deploy this template; the options below need it"),
             { "count", API_INT, API_OPTION | API_CLIENT, "N", "create so many guests", .min = 1,
@@ -76,6 +80,27 @@ const struct api_verb api_guest_verbs[] = {
         .prints = ONE_OF(
             CASE("the new guest", &shape_guest_details),
             CASE("with --from", &shape_deployment)),
+    },
+    {
+        .call = "guest.provision",
+        .summary = "create a guest, insert a CD and start it, in one task",
+        .help = "If a step fails or the task is cancelled, the guest is removed again.",
+        .right = API_RIGHT_OWN,
+        .object = API_OBJECT_GUEST,
+        .checks = { { API_CHECK_CREATES }, { API_CHECK_NEW_NAME, "guest" },
+                    { API_CHECK_SETTINGS, "conf" }, { API_CHECK_NEW_DISKS, "disks" } },
+        .route = API_ROUTE_VOLUME,
+        .flags = API_MUTATES | API_TASK | API_SHOWS,
+        .params = {
+            { "guest", API_TEXT, API_REQUIRED, .help = "name of the new guest" },
+            { "conf", API_SETTINGS, API_PRIVATE, .help = "its keys of guest.conf" },
+            { "volume", API_TEXT, .help = "where to create it (default: the only volume here)" },
+            { "disks", API_LIST, .help = "thin disks to create: SIZE or {size, file}" },
+            { "iso", API_TEXT, .help = "an image of that volume's ISO library, for cdrom.0" },
+            { "start", API_BOOL, .help = "start it" },
+            { "no_wait", API_BOOL, .help = "return once the task has started" },
+        },
+        .result = &shape_guest_details,
     },
     {
         .name = "set",

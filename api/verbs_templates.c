@@ -31,7 +31,8 @@ const struct api_verb api_templates_verbs[] = {
             KEY("volume", "label of its volume", STRING),
             OPT("text", "in a dry run without text: its guest.conf", STRING),
             OPT("checksum", "checksum of that text", STRING),
-            OPT("changed", "the new text differs", BOOLEAN)),
+            OPT("changed", "the new text differs", BOOLEAN),
+            INCLUDE(shape_warned)),
     },
     {
         .name = "rename",

@@ -278,6 +278,11 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
     if (error)
         return command_fail(command, error, "%s", rpc_client_message(command->client));
     command_end_progress(command);
+    const json_t *warnings = json_object_get(*ret_result, "name_warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        fprintf(stderr, "botella: warning: %s\n", json_string_value(json_array_get(warnings, i)));
+    if (warnings && !command->json)
+        json_object_del(*ret_result, "name_warnings");
     return 0;
 }
 

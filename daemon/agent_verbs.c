@@ -109,20 +109,25 @@ agent_host_status(struct agent *agent)
     return status;
 }
 
-json_t *
-agent_status(struct agent *agent)
+static json_t *
+cluster_status(struct agent *agent, bool no_guests)
 {
     json_t *status = agent_host_status(agent);
     if (status)
-        inventory_add_status(agent->inventory, status);
+        inventory_add_status(agent->inventory, status, no_guests);
     return status;
+}
+
+json_t *
+agent_status(struct agent *agent)
+{
+    return cluster_status(agent, false);
 }
 
 static void
 handle_status(struct rpc_request *request, json_t *args, void *data)
 {
-    (void)args;
-    rpc_request_result(request, agent_status(data));
+    rpc_request_result(request, cluster_status(data, json_is_true(json_object_get(args, "no_guests"))));
 }
 
 static void

@@ -36,6 +36,7 @@ daemon_botellad_SOURCES = \
 	daemon/monitor/part_monitor.c \
 	daemon/templates/part_templates.c \
 	daemon/guests/part_guests.c \
+	daemon/guests/part_provision.c \
 	daemon/hosts/part_hosts.c \
 	daemon/storage/part_fstab.c \
 	daemon/storage/part_multipath.c \
@@ -58,6 +59,7 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/names.c \
 	daemon/dispatch/route.c daemon/dispatch/route.h \
 	daemon/dispatch/shown.c \
+	daemon/dispatch/typos.c \
 	daemon/inventory/facts.c \
 	daemon/inventory/find.c \
 	daemon/inventory/first_names.c \

@@ -20,6 +20,7 @@ const struct agent_part *const agent_parts[] = {
     &part_monitor,
     &part_streams,
     &part_templates,
+    &part_provision,
     &part_import,
     &part_backup,
     &part_jobs,

@@ -19,6 +19,7 @@ extern const struct agent_part part_devices;
 extern const struct agent_part part_monitor;
 extern const struct agent_part part_streams;
 extern const struct agent_part part_templates;
+extern const struct agent_part part_provision;
 extern const struct agent_part part_import;
 extern const struct agent_part part_backup;
 extern const struct agent_part part_jobs;

@@ -7,9 +7,9 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "hypervisor/conf/guest_define.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_update.h"
+#include "hypervisor/guest_define.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_priv.h"
@@ -27,6 +27,7 @@ struct edit {
     json_t *conf, *disks, *checked;             /* create, set: copies of our own */
     bool adds_wwns;
     struct guest_lock *lock;
+    struct guest_conf saved;
     int error;
     char why[4096];
 };
@@ -88,7 +89,23 @@ struct showing {
     struct guest_host *host;
     char name[GUEST_NAME_SIZE], volume[GUEST_PATH_SIZE];
     struct guest_lock *lock;                    /* until then, nobody renames or deletes it */
+    json_t *brief;                              /* the answer if its volume is too slow for a look */
 };
+
+/* The change is stored, so an error would make the caller try again, or leave the rest undone. */
+static json_t *
+brief_of(const struct edit *edit)
+{
+    const struct guest *guest = guest_find(edit->host, edit->name);
+    const struct guest_conf *conf = &edit->saved;
+    json_t *brief = guest && !guest_is_down(guest) && !strcmp(guest_volume(guest), edit->volume)
+                        ? guest_to_json(guest, false)
+                        : json_pack("{s:s, s:s, s:s, s:s, s:s, s:[], s:b, s:I, s:I}", "name", edit->name, "volume", edit->volume,
+                                    "uuid", conf->uuid, "state", "stopped", "wanted", "stopped", "paused_by", "held", false,
+                                    "memory_bytes", (json_int_t)conf->memory_bytes, "cpus", (json_int_t)conf->cpu_count);
+    (void)json_object_set_new(brief, "tags", rpc_json_text(conf->tags));
+    return brief;
+}
 
 static void
 show_looked(void *arg)
@@ -98,13 +115,13 @@ show_looked(void *arg)
     struct guest *guest = NULL;
     int error = guest_get(showing->host, showing->name, showing->volume, &guest, why, sizeof why);
     if (error == -ETIMEDOUT)
-        rpc_request_error(showing->request, error, "guest %s was saved, but volume %s does not respond; check with: botella show %s",
-                          showing->name, showing->volume, showing->name);
+        rpc_request_result(showing->request, json_incref(showing->brief));
     else if (error)
         rpc_request_error(showing->request, error, "%s", *why ? why : bot_strerror(error));
     else
         guest_rpc_show(showing->request, guest);
     guest_unlock_soon(showing->lock);
+    json_decref(showing->brief);
     free(showing);
 }
 
@@ -119,6 +136,7 @@ show_edited(struct edit *edit)
         text_copy(showing->name, edit->name);
         text_copy(showing->volume, edit->volume);
         if (!guest_host_look(edit->host, edit->volume, names, 1, show_looked, showing)) {
+            showing->brief = brief_of(edit);
             showing->lock = edit->lock;
             edit->lock = NULL;
             return;
@@ -164,7 +182,7 @@ static void
 create_work(void *arg)
 {
     struct edit *edit = arg;
-    edit->error = guest_define(edit->volume, edit->name, edit->conf, edit->disks, edit->why, sizeof edit->why);
+    edit->error = guest_define(edit->volume, edit->name, edit->conf, edit->disks, &edit->saved, edit->why, sizeof edit->why);
 }
 
 static void
@@ -247,12 +265,10 @@ guest_rpc_create(struct rpc_request *request, json_t *args, void *data)
 
 /* Refuses to attach a file that is not a raw image.  'text' is the definition with it. */
 static int
-check_attached(const struct edit *edit, const char *text, char *why, size_t why_size)
+check_attached(struct edit *edit, const char *text, char *why, size_t why_size)
 {
     char key[32];
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    if (!conf)
-        return -ENOMEM;
+    struct guest_conf *conf = &edit->saved;
     if (guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, conf))
         return 0;       /* guest_conf_update() refuses it */
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
@@ -266,7 +282,7 @@ check_attached(const struct edit *edit, const char *text, char *why, size_t why_
 static int
 set_keys(void *arg, const char *text, size_t size, char **ret_text, char *why, size_t why_size)
 {
-    const struct edit *edit = arg;
+    struct edit *edit = arg;
     if (strlen(text) != size)   /* what follows a NUL would be lost */
         return guest_text_parse(text, size, GUEST_CONF_NAME, NULL, why, why_size);
     int error = guest_text_apply(text, edit->conf, ret_text, why, why_size);

@@ -39,7 +39,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/run_record_rpc.c hypervisor/run_record_rpc.h \
 	hypervisor/conf/guest_clone.c hypervisor/conf/guest_clone.h \
 	hypervisor/conf/guest_conf.c hypervisor/conf/guest_conf.h \
-	hypervisor/conf/guest_define.c hypervisor/conf/guest_define.h \
+	hypervisor/guest_define.c hypervisor/guest_define.h \
 	hypervisor/conf/guest_identity.c hypervisor/conf/guest_identity.h \
 	hypervisor/conf/guest_level.c hypervisor/conf/guest_level.h \
 	hypervisor/qemu/qemu_facts.c hypervisor/qemu/qemu_facts.h \

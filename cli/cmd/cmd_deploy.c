@@ -27,9 +27,10 @@ own_option(const struct command *command)
 }
 
 bool
-cmd_deploy_is_meant(const struct command *command)
+cmd_deploy_is_meant(const struct command *command, bool is_task)
 {
-    return own_option(command);
+    const struct api_param *option = own_option(command);
+    return option && !(is_task && strcmp(option->key, "no_wait") == 0);
 }
 
 static const char *

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cli/cmd/cmd_templates.h"
 #include "cli/cmd/guest_table.h"
+#include "cli/interrupt.h"
 
 #include "hypervisor/host/console.h"
 
@@ -144,12 +145,44 @@ warn_of_bare_size(const char *size)
             text_format_size(bytes, shown, sizeof shown), size, size);
 }
 
+static void
+show_provisioned(const json_t *guest)
+{
+    const char *task = json_text(guest, "task");
+    if (!rpc_args_text(guest, "name")) {
+        printf("Started task %s. To follow it: botella task wait %s\n", task, task);
+        return;
+    }
+    show_guest_created(guest);
+    if (rpc_args_text(guest, "host"))
+        printf("%s: %s on %s\n", json_text(guest, "name"), json_text(guest, "state"), json_text(guest, "host"));
+}
+
+static int
+provision(struct command *command, json_t *args)
+{
+    json_t *result;
+    if (command_has(command, "iso"))
+        json_object_set_new(args, "iso", rpc_json_text(command_option(command, "iso")));
+    json_object_set_new(args, "start", json_boolean(command_has(command, "start")));
+    json_object_set_new(args, "no_wait", json_boolean(command_has(command, "no-wait")));
+    if (!command_has(command, "no-wait"))
+        interrupt_cancels_task(command);
+    int code = command_call(command, "guest.provision", args, &result);
+    interrupt_restore(command);
+    if (code == EXIT_UNKNOWN && command->task[0])
+        fprintf(stderr, "For the outcome: botella task wait %s\n", command->task);
+    return code ? code : run_report_with(command, result, show_provisioned);
+}
+
 int
 cmd_guest_create(struct command *command)
 {
     json_t *args, *result;
-    if (cmd_deploy_is_meant(command))
-        return cmd_deploy(command);
+    bool provisions = command_has(command, "iso") || command_has(command, "start");
+    if (cmd_deploy_is_meant(command, provisions))
+        return provisions ? command_fail(command, -EINVAL, "--iso and --start cannot be used with --from and its options")
+                          : cmd_deploy(command);
     int code = run_args(command, &args);
     if (code)
         return code;
@@ -159,6 +192,8 @@ cmd_guest_create(struct command *command)
         warn_of_bare_size(command_option(command, "disk"));
         json_object_set_new(args, "disks", json_pack("[o]", rpc_json_text(command_option(command, "disk"))));
     }
+    if (provisions)
+        return provision(command, args);
     code = run_call(command, args, &result);
     return code ? code : run_report(command, result);
 }

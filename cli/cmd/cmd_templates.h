@@ -5,8 +5,9 @@
 
 #include "cli/command.h"
 
-/* Whether a `create` command has --from, or an option that needs it. */
-bool cmd_deploy_is_meant(const struct command *command);
+/* Whether a `create` command has --from, or an option that needs it.  'is_task': --no-wait does
+ * not. */
+bool cmd_deploy_is_meant(const struct command *command, bool is_task);
 int cmd_deploy(struct command *command);
 int cmd_edit(struct command *command);
 

@@ -3,6 +3,7 @@
 #include "daemon/parts.h"
 
 #include "daemon/access/access.h"
+#include "daemon/access/groups.h"
 #include "daemon/access/originals.h"
 
 #include <errno.h>
@@ -54,6 +55,8 @@ open_part(struct agent *agent, void **ret_self)
         error = sessions_add_verbs(agent);
     if (!error)
         error = grants_add_verbs(agent);
+    if (!error)
+        error = groups_add_verbs(agent);
     if (!error)
         error = tokens_add_verbs(agent);
     if (!error)

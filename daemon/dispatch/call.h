@@ -73,6 +73,9 @@ void names_identify(struct agent *agent, struct call *call);
 /* Puts the guests' present names into a result that consists of events, tasks or other history. */
 void names_update(struct agent *agent, struct call *call);
 
+/* typos.c: adds "name_warnings" to the result of a change that this host has made. */
+void typos_warn(struct agent *agent, struct call *call);
+
 /* durable.c: calls 'next' when what the handler has changed is on this host's disk.  If that fails,
  * so does the call. */
 void durable_wait(struct call *call, void (*next)(struct call *call));
@@ -93,7 +96,8 @@ void durable_add_alarms(const struct agent *agent, const struct audit *audit, js
  * call is not audited. */
 json_t *audit_call(struct audit *audit, const struct call *call, const char *self);
 
-/* shown.c: adds what the inventory knows to a result that describes a guest (API_SHOWS). */
+/* shown.c: adds what the inventory knows to a result that describes a guest (API_SHOWS), and
+ * warnings to any. */
 void shown_complete(struct agent *agent, struct call *call);
 /* A guest that was not known before the call, a new one say, is known by its description. */
 void shown_learn_guest(struct agent *agent, struct call *call);

@@ -120,7 +120,7 @@ answer(void *arg)
     *link = call->next;
     if (dispatcher->current == call)
         dispatcher->current = NULL;
-    if (call->verb->flags & API_SHOWS && !call->error)
+    if (!call->error)
         shown_complete(dispatcher->agent, call);
     if (!call->subject || !call->error) /* it may have created the guest */
         names_identify(dispatcher->agent, call);

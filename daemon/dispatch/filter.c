@@ -157,7 +157,8 @@ filter_status(const struct filter *filter, json_t *status)
     keep_if(filter, json_object_get(status, "cluster_volumes"), sees_volume);
     keep_if(filter, guests, sees_guest);
     json_object_set_new(status, "guests_total", json_integer((json_int_t)json_array_size(guests)));
-    keep_first(guests, STATUS_GUESTS_MAX);
+    bool no_guests = json_is_true(json_object_get(filter->call->args, "no_guests"));
+    keep_first(guests, no_guests ? 0 : STATUS_GUESTS_MAX);
     json_object_set_new(status, "guests", guests);
 }
 
@@ -193,6 +194,7 @@ static const struct rule {
     { "host.list", .test = sees_host },
     { "zone.list", .test = sees_zone },
     { "network.list", .test = sees_volume },
+    { "network.choices", .test = sees_volume },
     { "iso.list", .test = sees_image },
     { "migrate.list", .test = sees_named_guest },
     { "alarm.list", .test = sees_alarm, .key = "alarms" },

@@ -40,8 +40,8 @@ add_stored(struct call *call)
     json_object_set_new(call->result, "stored", keys);
 }
 
-void
-shown_complete(struct agent *agent, struct call *call)
+static void
+complete_guest(struct agent *agent, struct call *call)
 {
     static const char *const always[] = { "host",  "volume_label", "volume_uuid",
                                           "stale", "stale_why",    "template" };
@@ -71,6 +71,15 @@ shown_complete(struct agent *agent, struct call *call)
             json_object_set(record, "ours", json_object_get(view, "held"));
     }
     json_decref(view);
+}
+
+void
+shown_complete(struct agent *agent, struct call *call)
+{
+    if (call->verb->flags & API_SHOWS)
+        complete_guest(agent, call);
+    if (!call->route.host[0])
+        typos_warn(agent, call);
 }
 
 bool

@@ -316,7 +316,7 @@ inventory_add_alarms(const struct inventory *inventory, json_t *status)
 }
 
 void
-inventory_add_status(struct inventory *inventory, json_t *status)
+inventory_add_status(struct inventory *inventory, json_t *status, bool no_guests)
 {
     const struct inventory_table *table = inventory_table(inventory);
     json_auto_t *others = json_object();
@@ -325,7 +325,7 @@ inventory_add_status(struct inventory *inventory, json_t *status)
             json_object_set(others, table->hosts[i].name, table->hosts[i].report);
     alarm_merge(status, others);
     size_t total, n, used = json_dumpb(status, NULL, 0, JSON_COMPACT);
-    json_t *guests = inventory_list(table, NULL, 0, STATUS_GUESTS_MAX, &total);
+    json_t *guests = inventory_list(table, NULL, 0, no_guests ? 0 : STATUS_GUESTS_MAX, &total);
     /* Long tags and error texts could make even these too many. */
     while (json_array_size(guests) > STATUS_GUESTS_SAFE &&
            used + json_dumpb(guests, NULL, 0, JSON_COMPACT) > RPC_LINE_MAX * 3 / 4)

@@ -38,7 +38,7 @@ json_t *inventory_volumes(struct inventory *inventory);
 /* Adds what is wrong with the inventory to the alarms of a status. */
 void inventory_add_alarms(const struct inventory *inventory, json_t *status);
 /* Adds the cluster's guests and volumes, and the alarms of the other hosts, to a status. */
-void inventory_add_status(struct inventory *inventory, json_t *status);
+void inventory_add_status(struct inventory *inventory, json_t *status, bool no_guests);
 
 /* The following call 'done' exactly once, possibly before they return, and wait a bounded time. */
 

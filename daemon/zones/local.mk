@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 daemon_botellad_SOURCES += \
+	daemon/zones/bridges.c daemon/zones/bridges.h \
 	daemon/zones/check.c \
 	daemon/zones/confine.c \
 	daemon/zones/crossing.c \

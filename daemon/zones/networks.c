@@ -9,6 +9,7 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/settings/confirm.h"
 #include "daemon/settings/settings.h"
+#include "daemon/zones/bridges.h"
 #include "hypervisor/guest.h"
 #include "hypervisor/net/links.h"
 #include "hypervisor/net/shape.h"
@@ -289,6 +290,8 @@ networks_open(struct zones *zones)
     int error = worker_open(agent->loop, &zones->watcher);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "network.list", on_list, agent);
+    if (!error)
+        error = bridges_add_verbs(agent);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "network.add", on_add, agent);
     return error ? error : rpc_verbs_add(agent->verbs, "network.remove", on_remove, agent);

@@ -4,6 +4,7 @@
 
 #include "base/table.h"
 #include "base/worker.h"
+#include "daemon/zones/bridges.h"
 #include "daemon/zones/private.h"
 
 #include <errno.h>
@@ -85,6 +86,7 @@ add_report(void *self, json_t *report)
     if (serving)
         json_object_set_new(report, "serving", json_string(serving));
     networks_add_report(zones, report);
+    bridges_add_report(zones->links, report);
     confine_add_report(zones, report);
 }
 

@@ -32,7 +32,7 @@ static const struct guest_key general_keys[] = {
     { "version", BY(OWNER), GUEST_KEY_NUMBER, FIELD(guest_conf, version), 1, UINT32_MAX },
     { "uuid", BY(ADMIN), GUEST_KEY_UUID, FIELD(guest_conf, uuid), ADMIN },
     { "name", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_conf, name), ADMIN },
-    { "description", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, description), ADMIN },
+    { "description", BY(OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, description), ADMIN, AT_ONCE },
     { "tags", BY(TAGS), GUEST_KEY_NAMES, FIELD(guest_conf, tags), ADMIN, AT_ONCE },
     { "owner", BY(ZONE_OWNER), GUEST_KEY_TEXT, FIELD(guest_conf, owner), .later = true, ADMIN, AT_ONCE },
     { "zone", BY(OWNER), GUEST_KEY_NAME, FIELD(guest_conf, zone), ADMIN },

@@ -7,6 +7,7 @@
 /* With "x" there, these calls would change the cluster for the next ones. */
 static const char *const spoiled[][2] = {
     { "guest.create", "guest" },
+    { "guest.provision", "guest" },
     { "host.fence", "host" },
     { "host.remove", "host" },
     { "failover.rehearse", "zone" },

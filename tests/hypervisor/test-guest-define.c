@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "hypervisor/bin/delete.h"
-#include "hypervisor/conf/guest_define.h"
+#include "hypervisor/guest_define.h"
 #include "tests/base/syncs.h"
 
 #include <stdio.h>
@@ -22,20 +22,24 @@ exists(const char *name)
     return access(path, F_OK) == 0;
 }
 
-/* guest.conf comes last: a guest that is there has its disks. */
+/* The folder comes last: a guest that is there has its disks. */
 static void
 what_is_made_stays(void **state)
 {
     char why[256] = "";
-    unsigned size = 0;
     json_t *conf = json_pack("{s:s}", "memory", "64M"), *disks = json_pack("[s, i]", "1M", 8192);
     (void)state;
     (void)syncs_take();
-    if (guest_define(volume, "web", conf, disks, why, sizeof why))
+    static struct guest_conf made;
+    if (guest_define(volume, "web", conf, disks, &made, why, sizeof why))
         fail_msg("%s", why);
     const char *said = syncs_take();
-    assert_int_equal(sscanf(said, "file 1048576, file 8192, file %u, name guest.conf, folder web", &size), 1);
-    assert_non_null(strstr(said, ", name guest.conf, folder web"));
+    const char *folder = strstr(said, "folder web"), *large = strstr(said, "file 1048576"), *small = strstr(said, "file 8192");
+    unsigned files = 0;
+    for (const char *at = said; (at = strstr(at, "file ")) && at < folder; at++)
+        files++;
+    assert_true(large && small && large < folder && small < folder && files == 3);
+    assert_string_equal(said + strlen(said) - strlen("folder vms"), "folder vms");
     assert_true(exists("web/disk0.img") && exists("web/disk1.img") && exists("web/guest.conf"));
     json_decref(conf);
     json_decref(disks);

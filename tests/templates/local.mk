@@ -11,7 +11,7 @@ tests_templates_fuzz_plan_LDADD = $(TEMPLATES_LIBS)
 EXTRA_DIST += tests/templates/corpus tests/templates/hosts.sh
 
 templates_system_tests = tests/templates/test-templates.sh tests/templates/test-deploy-faults.sh \
-	tests/templates/test-cloud-init.sh
+	tests/templates/test-cloud-init.sh tests/templates/test-create.sh
 dist_check_SCRIPTS += $(templates_system_tests)
 SYSTEM_TESTS += $(templates_system_tests)
 QUICK_SYSTEM_TESTS += tests/templates/test-templates.sh

@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "hypervisor/conf/guest_define.h"
+#include "hypervisor/guest_define.h"
 
 #include "base/conf.h"
 #include "base/file.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/conf/guest_update.h"
+#include "hypervisor/guest_stage.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -141,7 +142,7 @@ make_disks(const char *directory, const struct guest_conf *conf, json_t *disks, 
             return complain(error, why, why_size, "%s: %s", folder, bot_strerror(error));
         CLEANUP_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
         *made += fd >= 0;
-        if (fd < 0 || ftruncate(fd, (off_t)bytes) || fsync(fd))
+        if (fd < 0 || ftruncate(fd, (off_t)bytes) || (foreign && fsync(fd)))    /* the stage syncs its own */
             return complain(-errno, why, why_size, "%s: %s", path, strerror(errno));
         if (foreign && (error = file_sync_folder_of(path)))
             return complain(error, why, why_size, "%s: %s", folder, bot_strerror(error));
@@ -149,39 +150,43 @@ make_disks(const char *directory, const struct guest_conf *conf, json_t *disks, 
     return 0;
 }
 
-/* Takes away again what was made. */
+/* Removes the disks that were made on other volumes; the rest goes with the stage. */
 static void
 undo(const char *directory, const struct guest_conf *conf, unsigned made)
 {
     char path[PATH_SIZE], folder[PATH_SIZE];
     for (unsigned n = 0; n < made; n++)
-        if (!guest_disk_path(directory, conf, n, path, sizeof path) && !unlink(path) && conf->disks[n].volume[0])
+        if (conf->disks[n].volume[0] && !guest_disk_path(directory, conf, n, path, sizeof path) && !unlink(path))
             (void)rmdir(foreign_folder(conf, n, path, folder));
-    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
-    (void)unlink(path);
-    (void)rmdir(directory);
 }
 
-/* A guest has that name, or one that was deleted has left something. */
 static int
-complain_taken(const char *directory, const char *name, const char *volume, char *why, size_t why_size)
+build(const char *volume, const struct guest_conf *conf, const char *text, json_t *disks, char *why, size_t why_size)
 {
-    char path[PATH_SIZE];
-    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, directory);
-    return access(path, F_OK) ? complain(-EEXIST, why, why_size, "there is a folder %s already, without guest.conf: move or remove it", directory)
-                              : complain(-EEXIST, why, why_size, "there is a guest %s on %s already", name, volume);
+    char directory[GUEST_STAGE_PATH_SIZE];
+    struct guest_stage *stage = NULL;
+    unsigned made = 0;
+    int error = guest_stage_open(volume, &stage, why, why_size);
+    if (!error)
+        error = guest_stage_add(stage, conf->name, directory, why, why_size);
+    if (!error)
+        error = make_disks(directory, conf, disks, &made, why, why_size);
+    if (!error)
+        error = guest_stage_publish(stage, conf->name, text, why, why_size);
+    if (error && error != BOT_EUNKNOWN)     /* which leaves the guest published */
+        undo(directory, conf, made);
+    guest_stage_close(stage);
+    return error;
 }
 
 int
-guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, char *why, size_t why_size)
+guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, struct guest_conf *ret_conf, char *why,
+             size_t why_size)
 {
-    char directory[PATH_SIZE / 2], path[PATH_SIZE], said[4096] = "";
+    char path[PATH_SIZE], said[4096] = "";
     CLEANUP_FREE char *text = NULL;
-    CLEANUP_FREE struct guest_conf *parsed = malloc(sizeof *parsed);
     struct guest_conf_text collected = { said, sizeof said, 0 };
     struct guest_conf_report report = { guest_conf_collect, &collected };
-    if (!parsed)
-        return -ENOMEM;
     if (text_check_name(name))
         return complain(-EINVAL, why, why_size, "\"%.64s\" cannot be a guest's name: 1 to 63 of A-Z a-z 0-9 . _ -", name);
     if ((conf && !json_is_object(conf)) || (disks && !json_is_array(disks)))
@@ -189,7 +194,7 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
     int error = make_text(name, conf, disks, &text, why, why_size);
     if (error)
         return error;
-    error = guest_conf_parse(text, strlen(text), "the definition", &report, parsed);
+    error = guest_conf_parse(text, strlen(text), "the definition", &report, ret_conf);
     if (error)      /* of what the caller gave, not of a file */
         return complain(error == BOT_ECONFIG ? -EINVAL : error, why, why_size, "%s", said);
     snprintf(path, sizeof path, "%s/vms", volume);
@@ -198,17 +203,5 @@ guest_define(const char *volume, const char *name, json_t *conf, json_t *disks, 
         return complain(error, why, why_size, "%s: %s", path, bot_strerror(error));
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
     error = guest_lock(volume, name, &lock, why, why_size);
-    if (error)
-        return error;
-    snprintf(directory, sizeof directory, "%s/vms/%s", volume, name);
-    if (mkdir(directory, 0750))
-        return errno == EEXIST ? complain_taken(directory, name, volume, why, why_size)
-                               : complain(-errno, why, why_size, "%s: %s", directory, strerror(errno));
-    unsigned made = 0;
-    error = make_disks(directory, parsed, disks, &made, why, why_size);
-    if (!error)     /* last: a directory without it is not a guest */
-        error = guest_conf_create(lock, text, why, why_size);
-    if (error)
-        undo(directory, parsed, made);
-    return error;
+    return error ? error : build(volume, ret_conf, text, disks, why, why_size);
 }

@@ -1,0 +1,162 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Warns of networks, bridges, groups and hosts that a change names, but that are not known.  They
+ * are stored all the same: they may be created later, or exist only on a host that is down.
+ */
+#include "daemon/dispatch/call.h"
+
+#include "base/conf.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/access/groups.h"
+#include "daemon/inventory/inventory.h"
+#include "daemon/zones/bridges.h"
+
+#include <fnmatch.h>
+#include <stdio.h>
+#include <string.h>
+
+struct review {
+    struct agent *agent;
+    const struct call *call;
+    json_t *warnings;
+};
+
+static void
+add(const struct review *review, json_t *warning)
+{
+    json_auto_t *owned = warning;
+    for (size_t i = 0; warning && i < json_array_size(review->warnings); i++)
+        if (json_equal(warning, json_array_get(review->warnings, i)))
+            return;
+    json_array_append(review->warnings, owned);
+}
+
+static void
+check_network(const struct review *review, const char *network)
+{
+    json_auto_t *volumes = inventory_volumes(review->agent->inventory);
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(volumes, i, volume) {
+        const char *zone = rpc_args_text(volume, "zone");
+        if (network && strcmp(json_text(volume, "uuid"), review->call->route.volume) == 0)
+            add(review, bridges_warn_of_network(review->agent, zone ? zone : "", network));
+    }
+}
+
+static json_t *
+warn_of_host(struct agent *agent, const char *host)
+{
+    return roster_find(agent->host.roster, host)
+               ? NULL
+               : json_sprintf("there is no host %s; see botella host ls", host);
+}
+
+/* 'list' is separated by commas, and may be NULL. */
+static void
+check_each(const struct review *review, const char *list,
+           json_t *(*warn)(struct agent *agent, const char *name))
+{
+    json_auto_t *names = access_split_tags(list);
+    const char *name;
+    json_t *value;
+    json_object_foreach(names, name, value)
+        add(review, warn(review->agent, name));
+}
+
+static void
+check_key(const struct review *review, const char *key, const char *value)
+{
+    if (!key || !value || !*value)
+        return;
+    if (fnmatch("nic.*.network", key, 0) == 0)
+        check_network(review, value);
+    else if (strcmp(key, "owner") == 0)
+        add(review, groups_warn(review->agent, value));
+    else if (strcmp(key, "failover.hosts") == 0)
+        check_each(review, value, warn_of_host);
+}
+
+static void
+check_settings(const struct review *review, const json_t *args)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(json_object_get(args, "conf"), key, value)
+        check_key(review, key, json_string_value(value));
+    check_key(review, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
+}
+
+static void
+check_text(const struct review *review, const json_t *args)
+{
+    const json_t *pieces = json_object_get(args, "text");
+    CLEANUP_FREE char *text = NULL;
+    struct conf *conf = NULL;
+    struct conf_error why;
+    size_t size = 0;
+    FILE *to = open_memstream(&text, &size);
+    for (size_t i = 0; to && i < json_array_size(pieces); i++)
+        if (json_is_string(json_array_get(pieces, i)))
+            (void)fputs(json_string_value(json_array_get(pieces, i)), to);
+    if (!to || fclose(to) || conf_parse("", text, size, &conf, &why))
+        return;
+    for (size_t i = 0; i < conf->count; i++)
+        check_key(review, conf->entries[i].key, conf->entries[i].value);
+    conf_free(conf);
+}
+
+static void
+check_nic(const struct review *review, const json_t *args)
+{
+    check_network(review, rpc_args_text(args, "network"));
+}
+
+static void
+check_bridge(const struct review *review, const json_t *args)
+{
+    const char *bridge = rpc_args_text(args, "bridge");
+    if (bridge)
+        add(review,
+            bridges_warn_of_bridge(review->agent, json_text(review->call->result, "zone"), bridge));
+}
+
+static void
+check_groups(const struct review *review, const json_t *args)
+{
+    add(review, groups_warn(review->agent, rpc_args_text(args, "group")));
+    check_each(review, rpc_args_text(args, "groups"), groups_warn);
+}
+
+void
+typos_warn(struct agent *agent, struct call *call)
+{
+    static const struct {
+        const char *call;
+        void (*check)(const struct review *review, const json_t *args);
+    } checks[] = {
+        { "guest.create", check_settings },
+        { "guest.set", check_settings },
+        { "template.deploy", check_settings },
+        { "guest.edit", check_text },
+        { "nic.add", check_nic },
+        { "nic.set", check_nic },
+        { "network.add", check_bridge },
+        { "grant.add", check_groups },
+        { "token.create", check_groups },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
+        if (strcmp(checks[i].call, call->verb->call) != 0)
+            continue;
+        json_auto_t *warnings = json_array();
+        checks[i].check(&(struct review){ agent, call, warnings }, call->args);
+        /* On a copy: a handler may answer with an object that the settings store. */
+        json_t *result = json_array_size(warnings) ? json_copy(call->result) : NULL;
+        if (!result)
+            continue;
+        json_object_set(result, "name_warnings", warnings);
+        json_decref(call->result);
+        call->result = result;
+    }
+}
