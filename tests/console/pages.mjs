@@ -6,6 +6,7 @@ import {
   botella,
   button,
   dialog,
+  field,
   fill,
   loggedIn,
   main,
@@ -93,7 +94,14 @@ await runSteps({
     await shot(page, 'create');
     await next(page, { Name: 'mail.1', Tags: 'mail' });
     await next(page, { 'ISO image': 'setup.iso' });
-    await next(page, { Memory: '64M', Disk: '1G', Network: 'br0' });
+    await next(page, { Memory: '64M', Disk: '1G', Network: 'br9', 'Start it now': true });
+    await sees(dialog(page), 'No host has a network or bridge of this name.');
+    await button(dialog(page), 'Create').click();
+    await sees(dialog(page), 'was removed again');
+    assert.ok((await botella('list')).every(({ name }) => name !== 'mail.1'));
+    await button(dialog(page), 'Back').click();
+    await button(dialog(page), 'Back').click();
+    await next(page, { Network: 'br0', 'Start it now': false });
     await shot(page, 'create-review');
     await submit(page, 'Create');
     await stateIs(page, 'Stopped');
@@ -128,6 +136,27 @@ await runSteps({
     await shot(page, 'editor');
     await submit(page, 'Save', { 'guest.conf': `${text}firmware = uefi\n` });
     await sees(main(page), 'uefi');
+  },
+
+  async 'the definition of a running guest'() {
+    await open(page, 'web1');
+    for (const restart of [false, true]) {
+      await button(page, 'Edit').click();
+      const description = `Restart: ${restart}`;
+      await submit(page, 'Save', {
+        Description: description,
+        'Restart after a host failure': restart,
+      });
+      await sees(main(page), description);
+      assert.equal((await guest('web1')).failover.restart, restart);
+    }
+    await botella('set', 'web1', 'memory=64M');
+    await sees(main(page), 'At the next start: 64M');
+    await tab(page, 'Hardware');
+    await button(page, 'CPU and memory').click();
+    assert.equal(await field(page, 'Memory').inputValue(), '64M');
+    await submit(page, 'Cancel');
+    await open(page, 'mail.1');
   },
 
   async 'snapshot, clone, rename and delete'() {
@@ -251,7 +280,9 @@ await runSteps({
   async 'rights, tokens and networks'() {
     await section(page, 'Administration');
     await button(page, 'Grant role').click();
-    await submit(page, 'Grant role', { Group: 'auditors', 'Applies to': 'guest', Name: 'db1' });
+    await fill(page, { Group: 'auditors' });
+    await sees(dialog(page), 'does not know auditors');
+    await submit(page, 'Grant role', { 'Applies to': 'guest', Name: 'db1' });
     await button(row(main(page), 'auditors'), 'Revoke').click();
     await submit(page, 'Revoke');
     await row(main(page), 'auditors').waitFor({ state: 'detached' });

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Bundles src/ into dist/.  Files in dist/assets/ have a hash in their name, and a gzip copy.
+// first-bundle.json says what the first page loads, for a test.
 import { build } from 'esbuild';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -35,14 +36,25 @@ const { metafile } = await build({
   logLevel: 'warning',
 });
 
+const early = await build({
+  entryPoints: ['src/early.ts'],
+  outdir: `${out}/assets`,
+  entryNames: '[name]-[hash]',
+  bundle: true,
+  minify: true,
+  metafile: true,
+});
+
+const isStatic = ({ kind }) => kind === 'import-statement';
 const url = (file) => file.slice(out.length);
 const outputs = Object.entries(metafile.outputs);
 const [script, main] = outputs.find(([, output]) => output.entryPoint === 'src/main.tsx');
 const tags = [
+  `<script src="${url(Object.keys(early.metafile.outputs)[0])}"></script>`,
   `<link rel="stylesheet" href="${url(main.cssBundle)}" />`,
   `<script type="module" src="${url(script)}"></script>`,
   ...main.imports
-    .filter(({ kind }) => kind === 'import-statement')
+    .filter(isStatic)
     .map((chunk) => `<link rel="modulepreload" href="${url(chunk.path)}" />`),
 ];
 const page = fs.readFileSync('public/index.html', 'utf8');
@@ -53,5 +65,16 @@ fs.writeFileSync(
   licences(outputs.flatMap(([, o]) => Object.keys(o.inputs))),
 );
 for (const [file] of outputs) fs.writeFileSync(`${file}.gz`, gzipSync(fs.readFileSync(file)));
+const first = [script, ...main.imports.filter(isStatic).map((chunk) => chunk.path)];
+fs.writeFileSync(
+  'first-bundle.json',
+  JSON.stringify({
+    gzip_bytes: [main.cssBundle, ...first].reduce(
+      (sum, file) => sum + fs.statSync(`${file}.gz`).size,
+      0,
+    ),
+    sources: first.flatMap((file) => Object.keys(metafile.outputs[file].inputs)),
+  }),
+);
 fs.rmSync('dist', { recursive: true, force: true });
 fs.renameSync(out, 'dist');

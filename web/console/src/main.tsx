@@ -6,32 +6,56 @@ import 'uplot/dist/uPlot.min.css';
 import './style.css';
 
 import { MantineProvider } from '@mantine/core';
-import { Notifications } from '@mantine/notifications';
 import { QueryClientProvider } from '@tanstack/react-query';
 import { useEffect } from 'react';
 import { createRoot } from 'react-dom/client';
-import { sessionStore } from './api/client';
+import { cookie, early, sessionStore } from './api/client';
+import { prefetchInventory } from './api/inventory';
 import { queryClient } from './api/queries';
-import { language } from './i18n';
-import { Login } from './shell/Login';
-import { Shell } from './shell/Shell';
+import { language, loadLanguage } from './i18n';
+import { loadRest, useLater } from './lib/later';
+import { FIRST_PAGES, Shell } from './shell/Shell';
+import { Failure } from './ui/states';
+
+/** For so long the first frame waits for its data, which saves rendering it twice. */
+const INVENTORY_WAIT_MS = 1000;
 
 function App() {
   const current = language.useValue();
   const { session } = sessionStore.useValue();
+  const { rest, error } = useLater();
   useEffect(() => {
     document.documentElement.lang = current;
   }, [current]);
-  return session ? <Shell key={current} session={session} /> : <Login key={current} />;
+  // After the first frame.
+  useEffect(() => void requestAnimationFrame(() => setTimeout(() => void loadRest())), []);
+  return (
+    <>
+      {rest && <rest.Notifications position="bottom-right" limit={4} />}
+      {session && <Shell key={current} session={session} />}
+      {!session && rest && <rest.Login key={current} />}
+      {!session && Boolean(error) && <Failure error={error} retry={() => location.reload()} />}
+    </>
+  );
+}
+
+async function prepare() {
+  if (!FIRST_PAGES.has(location.pathname)) void loadRest();
+  const [session] = await Promise.all([cookie.show().catch(() => null), loadLanguage()]);
+  sessionStore.set({ session });
+  const timeout = new Promise((resolve) => setTimeout(resolve, INVENTORY_WAIT_MS));
+  await (session ? Promise.race([prefetchInventory(), timeout]) : loadRest());
+  early.clear();
 }
 
 // The content security policy forbids style elements, so the theme's variables are in style.css.
 // For the same reason, Mantine's Grid, Flex, AppShell and responsive props cannot be used.
-createRoot(document.getElementById('root') ?? document.body).render(
-  <MantineProvider defaultColorScheme="auto" withCssVariables={false} withGlobalClasses={false}>
-    <QueryClientProvider client={queryClient}>
-      <Notifications position="bottom-right" limit={4} />
-      <App />
-    </QueryClientProvider>
-  </MantineProvider>,
+void prepare().then(() =>
+  createRoot(document.getElementById('root') ?? document.body).render(
+    <MantineProvider defaultColorScheme="auto" withCssVariables={false} withGlobalClasses={false}>
+      <QueryClientProvider client={queryClient}>
+        <App />
+      </QueryClientProvider>
+    </MantineProvider>,
+  ),
 );

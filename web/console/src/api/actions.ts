@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Calls that change something, and how their outcome is reported.
-import { notifications } from '@mantine/notifications';
+import type { NotificationData } from '@mantine/notifications';
 import { t } from '../i18n';
 import { callLabel } from '../i18n/labels';
+import { loadRest } from '../lib/later';
 import { call, messageOf } from './client';
 import { refresh } from './queries';
 import type { Arguments, Call, Task, TaskCall } from './types';
@@ -13,15 +14,25 @@ const PARALLEL = 3;
 /** The tasks that were started here, and whose end has not been reported. */
 const awaited = new Set<string>();
 
-export const notifyDone = (message: string) =>
-  notifications.show({ message, color: 'teal', role: 'status' });
+const notify = (data: NotificationData) =>
+  void loadRest().then((rest) => rest?.notifications.show(data));
+
+/** For a network, group or host that was stored although nobody knows it. */
+function notifyWarnings(result: unknown) {
+  for (const message of (result as { name_warnings?: string[] } | null)?.name_warnings ?? [])
+    notify({ title: t('Warning'), message, color: 'yellow', autoClose: 20_000 });
+}
+
+export const notifyDone = (message: string) => notify({ message, color: 'teal', role: 'status' });
 
 export const notifyFailed = (title: string, message: string) =>
-  notifications.show({ title, message, color: 'red', autoClose: 20_000 });
+  notify({ title, message, color: 'red', autoClose: 20_000 });
 
 export async function change<Name extends Call>(name: Name, args: Arguments[Name]) {
   try {
-    return await call(name, args);
+    const result = await call(name, args);
+    notifyWarnings(result);
+    return result;
   } finally {
     refresh('all');
   }

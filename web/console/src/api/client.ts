@@ -35,12 +35,25 @@ function parse(status: number, text: string): unknown {
 
 const unreachable = () => new ApiError(0, t('The server cannot be reached.'));
 
+/** The requests of early.ts, by their path and body. */
+export type Early = Map<string, Promise<Response | undefined>>;
+export const early: Early =
+  (window as { botellaEarly?: Early }).botellaEarly ?? (new Map() as Early);
+
+function send(path: string, init: RequestInit & { body?: string }) {
+  const key = path + (init.body ?? '');
+  const again = () => fetch(`/api/v1/${path}`, init);
+  const sent = early.get(key);
+  early.delete(key);
+  return sent ? sent.then((response) => response ?? again()) : again();
+}
+
 async function request<T>(method: string, path: string, args?: object): Promise<T> {
   const init = args && {
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify(args),
   };
-  const [status, text] = await fetch(`/api/v1/${path}`, { method, ...init })
+  const [status, text] = await send(path, { method, ...init })
     .then(async (response) => [response.status, await response.text()] as const)
     .catch(() => {
       throw unreachable();

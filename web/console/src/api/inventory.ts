@@ -5,11 +5,12 @@ import { useMemo } from 'react';
 import type { Alarm } from '../i18n/notices';
 import { compare } from '../lib/format';
 import { call } from './client';
-import { useCall } from './queries';
+import { queryClient, useCall } from './queries';
 import type { Arguments, Call, Guest, Host, Volume } from './types';
 
-/** An answer is limited to 1 MiB. */
+/** An answer is limited to 1 MiB.  early.ts sends the first requests with the same arguments. */
 const PAGE = 1000;
+const STATUS = { no_guests: true };
 const EVERY_MS = 5000;
 
 async function listGuests() {
@@ -23,6 +24,15 @@ async function listGuests() {
   return guests.sort((a, b) => compare(a.name, b.name));
 }
 
+export const prefetchInventory = () =>
+  Promise.all([
+    queryClient.prefetchQuery({ queryKey: ['guests'], queryFn: listGuests }),
+    queryClient.prefetchQuery({
+      queryKey: ['status', STATUS],
+      queryFn: () => call('status', STATUS),
+    }),
+  ]);
+
 export interface Inventory {
   cluster: string;
   version: string;
@@ -34,7 +44,7 @@ export interface Inventory {
 }
 
 export function useInventory() {
-  const status = useCall('status', {}, { every: EVERY_MS });
+  const status = useCall('status', STATUS, { every: EVERY_MS });
   const guests = useQuery({ queryKey: ['guests'], queryFn: listGuests, refetchInterval: EVERY_MS });
   const { cluster, version, alarms, hosts, cluster_volumes: volumes } = status.data ?? {};
   const details = status.data?.alarm_details;

@@ -17,11 +17,11 @@ import { useCall } from '../api/queries';
 import { mayOnGuest } from '../api/rights';
 import type { Disk, Guest, GuestDetails, Nic } from '../api/types';
 import { t } from '../i18n';
-import { bytes, NONE } from '../lib/format';
+import { bytes } from '../lib/format';
 import { parseConf } from '../lib/text';
 import { DataTable } from '../ui/DataTable';
 import { Card, Facts, IconTool, Tool } from '../ui/parts';
-import { Empty, Loaded, Notice } from '../ui/states';
+import { Empty, Loaded } from '../ui/states';
 import { moveStorage } from './actions';
 import {
   addDisk,
@@ -33,6 +33,7 @@ import {
   resize,
   send,
 } from './devices';
+import { PendingNotice, WithPending } from './pending';
 import { editDefinition } from './settings';
 
 interface Props {
@@ -102,7 +103,15 @@ function Adapters({ guest, inventory, owner, conf }: Props & { conf?: Record<str
         rowTools={owner ? tools : undefined}
         columns={(column) => [
           column.text('#', (nic) => nic.number),
-          column.text(t('Network'), (nic) => nic.network),
+          column.text(
+            t('Network'),
+            (nic) => nic.network,
+            (nic) => (
+              <WithPending guest={guest} name={`nic.${nic.number}.network`}>
+                {nic.network}
+              </WithPending>
+            ),
+          ),
           column.text('MAC', (nic) => nic.mac),
           column.text(t('Link'), link),
         ]}
@@ -136,34 +145,51 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
   const definition = useCall(
     'guest.edit',
     { ...guestArgs(guest), dry_run: true },
-    { enabled: owner, costly: true, every: false },
+    { enabled: owner, costly: true, every: 30_000 },
   ).data;
   const conf = definition && parseConf(definition.text ?? '');
-  const actions = owner && (
-    <>
-      <Tool icon={Pencil} label={t('CPU and memory')} onClick={() => resize(guest)} />
-      <Tool icon={FileText} label="guest.conf" onClick={() => editDefinition(guest)} />
-    </>
-  );
+  const defined = (details: GuestDetails, key: string) => {
+    const change = details.pending?.find((one) => one.key === key);
+    return (
+      <WithPending guest={details} name={key}>
+        {(change ? change.current : conf?.[key]) ?? t('Default')}
+      </WithPending>
+    );
+  };
+  const actions = (details: GuestDetails) =>
+    owner && (
+      <>
+        <Tool
+          icon={Pencil}
+          label={t('CPU and memory')}
+          onClick={() => resize({ ...guest, ...details })}
+        />
+        <Tool icon={FileText} label="guest.conf" onClick={() => editDefinition(guest)} />
+      </>
+    );
   return (
     <Loaded from={useCall('guest.show', guestArgs(guest))}>
       {(details) => (
         <>
-          {Boolean(details.pending?.length) && (
-            <Notice color="blue" title={t('Pending until the next start')}>
-              {details.pending
-                ?.map(({ key, current, next }) => `${key}: ${current ?? NONE} → ${next ?? NONE}`)
-                .join('\n')}
-            </Notice>
-          )}
+          <PendingNotice guest={details} />
           <div className="columns">
-            <Card title={t('System')} actions={actions}>
+            <Card title={t('System')} actions={actions(details)}>
               <Facts
                 rows={[
-                  [t('vCPUs'), details.cpus],
-                  [t('Memory'), bytes(details.memory_bytes)],
-                  [t('Operating system'), conf?.os],
-                  [t('Firmware'), conf?.firmware],
+                  [
+                    t('vCPUs'),
+                    <WithPending guest={details} name="cpu.count">
+                      {details.cpus}
+                    </WithPending>,
+                  ],
+                  [
+                    t('Memory'),
+                    <WithPending guest={details} name="memory">
+                      {bytes(details.memory_bytes)}
+                    </WithPending>,
+                  ],
+                  [t('Operating system'), conf && defined(details, 'os')],
+                  [t('Firmware'), conf && defined(details, 'firmware')],
                   [t('CPU model'), details.process?.cpu_model],
                   [
                     t('Machine type'),

@@ -13,6 +13,7 @@ import { bytes, list, NONE, percent, rate, sum, yesNo } from '../lib/format';
 import { guestPath, volumePath } from '../lib/paths';
 import { Card, Facts, guestState, HostLink, Meter, Tags, Tool } from '../ui/parts';
 import { Loaded, Notice } from '../ui/states';
+import { PendingNotice, WithPending } from './pending';
 import { editSettings } from './settings';
 
 async function screenshot(guest: Guest) {
@@ -77,28 +78,32 @@ function Resources({ guest }: { guest: Guest & GuestDetails }) {
         rows={[
           [
             t('CPU'),
-            now?.cpu_percent == null ? (
-              vcpus
-            ) : (
-              <Meter
-                value={now.cpu_percent}
-                of={100 * cpus}
-                label={t('{part} of {total}', {
-                  part: percent(now.cpu_percent / cpus),
-                  total: vcpus,
-                })}
-              />
-            ),
+            <WithPending guest={guest} name="cpu.count">
+              {now?.cpu_percent == null ? (
+                vcpus
+              ) : (
+                <Meter
+                  value={now.cpu_percent}
+                  of={100 * cpus}
+                  label={t('{part} of {total}', {
+                    part: percent(now.cpu_percent / cpus),
+                    total: vcpus,
+                  })}
+                />
+              )}
+            </WithPending>,
           ],
           // The resident size includes QEMU itself.
           [
             t('Memory'),
-            now?.resident_bytes == null
-              ? bytes(memory)
-              : t('{size}; the host uses {used} for it', {
-                  size: bytes(memory),
-                  used: bytes(now.resident_bytes),
-                }),
+            <WithPending guest={guest} name="memory">
+              {now?.resident_bytes == null
+                ? bytes(memory)
+                : t('{size}; the host uses {used} for it', {
+                    size: bytes(memory),
+                    used: bytes(now.resident_bytes),
+                  })}
+            </WithPending>,
           ],
           [t('Storage'), size > 0 ? space(used, size) : NONE],
           [
@@ -126,7 +131,7 @@ function General({ guest, inventory }: { guest: Guest & GuestDetails; inventory:
       title={t('General')}
       actions={
         mayOnGuest(guest, 'owner') && (
-          <Tool icon={Pencil} label={t('Edit')} onClick={() => editSettings(guest)} />
+          <Tool icon={Pencil} label={t('Edit')} onClick={() => editSettings(guest, inventory)} />
         )
       }
     >
@@ -163,6 +168,7 @@ export function Summary({ guest, inventory }: { guest: Guest; inventory: Invento
               {details.why}
             </Notice>
           )}
+          <PendingNotice guest={details} />
           <div className="columns">
             <General guest={{ ...details, ...guest }} inventory={inventory} />
             {!guest.template && mayOnGuest(guest, 'operator') && <Preview guest={guest} />}

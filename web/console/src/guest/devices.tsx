@@ -3,11 +3,12 @@
 import { change } from '../api/actions';
 import { withGuest, type OtherArgs } from '../api/inventory';
 import { useCall } from '../api/queries';
-import type { Call, Disk, Guest, Nic } from '../api/types';
+import type { Call, Disk, Guest, GuestDetails, Nic } from '../api/types';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
 import { confirm, Form, openDialog, openForm } from '../ui/dialogs';
 import { checkCount, checkSize, type Choice, type Field } from '../ui/Fields';
+import { pendingValue } from './pending';
 
 export const send = <Name extends Call>(guest: Guest, name: Name, args: OtherArgs<Name>) =>
   change(name, withGuest<Name>(guest, args));
@@ -17,13 +18,20 @@ export const withDefault = (choices: string[]): Choice[] => [
   ...choices,
 ];
 
-/** The zone's named networks.  The name of a bridge can be typed instead. */
-export function useNetworks() {
-  const { data = [] } = useCall('network.list', {}, { costly: true });
-  return (zone: string | undefined) =>
-    data
-      .filter((network) => network.zone === zone && network.role === 'guests')
-      .map((network) => network.name);
+/** For a field that takes a network or bridge of `zone`.  Another name can be typed, too. */
+export function useNetworks(
+  zone: string | undefined,
+  key: 'name' | 'bridge' = 'name',
+): Pick<Field, 'suggestions' | 'warn'> {
+  const { data } = useCall('network.choices', {}, { costly: true });
+  const choices = data?.filter((one) => one.zone === (zone ?? '')) ?? [];
+  const warn = (name: string) => {
+    const choice = choices.find((one) => one[key] === name);
+    if (!choice) return data && t('No host has a network or bridge of this name.');
+    if (choice.missing.length === 0) return undefined;
+    return t('Its bridge is missing on {hosts}.', { hosts: choice.missing.join(', ') });
+  };
+  return { suggestions: choices.map((one) => one[key]), warn };
 }
 
 export function useImages(volume: string | undefined) {
@@ -31,8 +39,9 @@ export function useImages(volume: string | undefined) {
   return data ?? [];
 }
 
-export function resize(guest: Guest) {
-  const [memory, cpus] = [`${(guest.memory_bytes ?? 0) / 2 ** 20}M`, String(guest.cpus)];
+export function resize(guest: Guest & GuestDetails) {
+  const memory = pendingValue(guest, 'memory') ?? `${(guest.memory_bytes ?? 0) / 2 ** 20}M`;
+  const cpus = pendingValue(guest, 'cpu.count') ?? String(guest.cpus);
   openForm(t('CPU and memory'), {
     action: t('Save'),
     text: t('What cannot be changed while the guest runs takes effect at its next start.'),
@@ -110,12 +119,12 @@ export function removeDisk(guest: Guest, disk: Disk) {
   });
 }
 
-function NicForm({ guest, zone, nic }: { guest: Guest; zone?: string; nic?: Nic }) {
+function NicForm({ guest, zone, nic }: { guest: Guest & GuestDetails; zone?: string; nic?: Nic }) {
   const network: Field = {
     key: 'network',
     label: t('Network'),
-    suggestions: useNetworks()(zone),
-    initial: nic?.network,
+    ...useNetworks(zone),
+    initial: nic && (pendingValue(guest, `nic.${nic.number}.network`) ?? nic.network),
     required: true,
   };
   if (!nic) {
@@ -146,7 +155,7 @@ function NicForm({ guest, zone, nic }: { guest: Guest; zone?: string; nic?: Nic 
   );
 }
 
-export const editNic = (guest: Guest, zone?: string, nic?: Nic) =>
+export const editNic = (guest: Guest & GuestDetails, zone?: string, nic?: Nic) =>
   openDialog(
     nic ? t('Edit adapter') : t('Add adapter'),
     <NicForm guest={guest} zone={zone} nic={nic} />,

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Dialogs that change a guest's definition.
 import { change } from '../api/actions';
-import { guestArgs } from '../api/inventory';
+import { guestArgs, type Inventory } from '../api/inventory';
 import { useOnce } from '../api/queries';
+import { mayOnGuest } from '../api/rights';
 import type { Guest, GuestDetails } from '../api/types';
 import { t } from '../i18n';
 import { toPieces } from '../lib/text';
@@ -16,7 +17,7 @@ const SWITCHES: Record<string, [string, string]> = {
   start: ['auto', 'manual'],
 };
 
-export function editSettings(guest: Guest & GuestDetails) {
+export function editSettings(guest: Guest & GuestDetails, inventory: Inventory) {
   const fields: Field[] = [
     { key: 'description', label: t('Description'), initial: guest.description },
     { key: 'tags', label: t('Tags'), help: t('Separated by commas'), initial: guest.tags },
@@ -25,6 +26,7 @@ export function editSettings(guest: Guest & GuestDetails) {
       label: t('Restart priority'),
       help: t('0 to 1000, the highest first'),
       initial: guest.failover?.priority.toString(),
+      hidden: !mayOnGuest(guest, 'administrator'),
       half: true,
     },
     {
@@ -32,6 +34,7 @@ export function editSettings(guest: Guest & GuestDetails) {
       label: t('Preferred hosts'),
       help: t('Separated by commas'),
       initial: guest.failover?.hosts,
+      suggestions: inventory.hosts.map((host) => host.name),
       half: true,
     },
     {
@@ -51,10 +54,15 @@ export function editSettings(guest: Guest & GuestDetails) {
     action: t('Save'),
     fields,
     submit: async (values) => {
-      for (const { key, initial = '' } of fields) {
-        if ((values[key] ?? '') === initial) continue;
-        const value = SWITCHES[key]?.[values[key] ? 0 : 1] ?? values[key] ?? null;
-        await change('guest.set', { ...guestArgs(guest), key, value });
+      const changes = fields
+        .filter(({ key, initial = '', hidden }) => !hidden && (values[key] ?? '') !== initial)
+        .map(
+          ({ key }) => [key, SWITCHES[key]?.[values[key] ? 0 : 1] ?? values[key] ?? null] as const,
+        );
+      // The first call stores all or nothing, except on an older host, which takes one key a call.
+      const conf = Object.fromEntries(changes);
+      for (const [key, value] of changes) {
+        if ((await change('guest.set', { ...guestArgs(guest), key, value, conf })).stored) break;
       }
     },
   });

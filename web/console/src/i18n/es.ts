@@ -404,6 +404,12 @@ export const es = {
   'Path on host {host}': 'Ruta en el host {host}',
   Pause: 'Pausar',
   Paused: 'En pausa',
+  'At the next start: {value}': 'En el próximo arranque: {value}',
+  'No host has a network or bridge of this name.':
+    'Ningún host tiene una red o un puente con este nombre.',
+  'Its bridge is missing on {hosts}.': 'Su puente falta en {hosts}.',
+  'This host does not know {name} yet. Check the spelling.':
+    'Este host aún no conoce {name}. Compruebe cómo se escribe.',
   'Pending until the next start': 'Pendiente hasta el próximo inicio',
   Period: 'Periodo',
   'Power off': 'Forzar apagado',

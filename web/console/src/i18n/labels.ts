@@ -61,6 +61,7 @@ const CALLS: Record<string, Text> = {
   'guest.import': 'Import',
   'guest.migrate': 'Migrate',
   'guest.move': 'Move to volume',
+  'guest.provision': 'Create guest',
   'guest.reboot': 'Reboot',
   'guest.shutdown': 'Shut down',
   'guest.start': 'Start',

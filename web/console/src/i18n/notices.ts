@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Alarms and events in the user's language.  build.sh generates kinds.ts from api/notices.def.
-import { language } from '.';
+import { translations } from '.';
 import { bytes, duration } from '../lib/format';
 import { render, type Formats, type Values } from '../lib/message';
-import { alarms, events } from './kinds';
 import { stateLabel } from './labels';
 
 const FORMATS: Formats = {
@@ -23,12 +22,11 @@ export interface Alarm {
 }
 
 function translate(message: string | undefined, values: Values) {
-  const wanted = language.get() === 'es' && typeof message === 'string';
-  return wanted ? render(message, values, FORMATS) : undefined;
+  return typeof message === 'string' ? render(message, values, FORMATS) : undefined;
 }
 
 export function alarmText({ text, kind = '', host, values }: Alarm) {
-  const translated = translate(alarms[kind], { ...values });
+  const translated = translate(translations()?.alarms[kind], { ...values });
   return translated && host ? `host ${host}: ${translated}` : (translated ?? text);
 }
 
@@ -37,5 +35,5 @@ export function eventText(event: { event: string; text?: string }) {
   const values: Values = { ...event };
   if (!values.severity || values.truncated) return event.text;
   values.guest = values.guest_was ?? values.guest;
-  return translate(events[event.event], values) ?? event.text;
+  return translate(translations()?.events[event.event], values) ?? event.text;
 }

@@ -12,7 +12,7 @@ import { wordLabel } from '../i18n/labels';
 import { list, yesNo } from '../lib/format';
 import { toPieces } from '../lib/text';
 import { DataTable } from '../ui/DataTable';
-import { closeDialog, confirm, openDialog, openForm } from '../ui/dialogs';
+import { closeDialog, confirm, Form, openDialog, openForm, type FormProps } from '../ui/dialogs';
 import { checkName } from '../ui/Fields';
 import { Card, Facts, IconTool, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
@@ -24,7 +24,20 @@ const scopeArgs = (scope: string, name?: string) => ({
 const scopeLabel = ({ scope, name }: Grant) =>
   scope === 'cluster' ? wordLabel(scope) : `${wordLabel(scope)} ${name ?? ''}`;
 
-function addGrant({ guests, zones }: Inventory) {
+function useGroups() {
+  const { data } = useCall('grant.groups', {}, { costly: true });
+  const suggestions = data?.map(({ group }) => group) ?? [];
+  const isKnown = (group: string) =>
+    suggestions.includes(group.includes('@') ? group.toLowerCase() : group);
+  const warn = (list: string) => {
+    const name = data && list.split(/\s*,\s*/).find((group) => group && !isKnown(group));
+    return name && t('This host does not know {name} yet. Check the spelling.', { name });
+  };
+  return { suggestions, warn };
+}
+
+function GrantForm({ inventory: { guests, zones } }: { inventory: Inventory }) {
+  const groups = useGroups();
   const names: Record<string, string[]> = {
     tag: guests.flatMap(tagsOf),
     guest: guests.map((guest) => guest.name),
@@ -36,13 +49,14 @@ function addGrant({ guests, zones }: Inventory) {
     owner: t('Also creates, changes and deletes guests'),
     administrator: t('Also manages hosts, storage, backups and rights'),
   };
-  openForm(t('Grant role'), {
+  const form: FormProps = {
     action: t('Grant role'),
     fields: ({ scope = 'tag', role = 'viewer' }) => [
       {
         key: 'group',
         label: t('Group'),
         help: t('GROUP@DOMAIN, a local GROUP, or user:NAME'),
+        ...groups,
         required: true,
       },
       { key: 'role', label: t('Role'), choices: words(ROLES), help: roles[role] },
@@ -63,8 +77,12 @@ function addGrant({ guests, zones }: Inventory) {
     ],
     submit: ({ group = '', role = '', scope = '', name }) =>
       change('grant.add', { group, role, ...scopeArgs(scope, name) }),
-  });
+  };
+  return <Form {...form} />;
 }
+
+const addGrant = (inventory: Inventory) =>
+  openDialog(t('Grant role'), <GrantForm inventory={inventory} />);
 
 export function Rights({ inventory }: { inventory: Inventory }) {
   const remove = (grant: Grant) =>
@@ -121,8 +139,9 @@ function showSecret(token: string) {
   );
 }
 
-function createToken() {
-  openForm(t('New token'), {
+function TokenForm() {
+  const groups = useGroups();
+  const form: FormProps = {
     action: t('Create'),
     fields: [
       { key: 'name', label: t('Name'), required: true, check: checkName, half: true },
@@ -133,12 +152,15 @@ function createToken() {
         choices: [{ value: '', label: t('None') }, ...words(ROLES)],
         half: true,
       },
-      { key: 'groups', label: t('Groups'), help: t('Separated by commas'), half: true },
+      { key: 'groups', label: t('Groups'), help: t('Separated by commas'), ...groups, half: true },
     ],
     submit: ({ name = '', ...values }) =>
       change('token.create', { ...values, name }).then(({ token }) => showSecret(token)),
-  });
+  };
+  return <Form {...form} />;
 }
+
+const createToken = () => openDialog(t('New token'), <TokenForm />);
 
 export function Tokens() {
   const revoke = (name: string) =>

@@ -8,7 +8,7 @@ import { DataTable } from '../ui/DataTable';
 import { Events, Stored } from '../ui/history';
 import { Page, PageTabs, State } from '../ui/parts';
 import { Empty } from '../ui/states';
-import { TaskTable } from '../ui/tasks';
+import { TaskTable } from '../ui/TaskTable';
 
 const argumentsOf = ({ args = {} }: AuditRecord) =>
   Object.entries(args)

@@ -5,14 +5,13 @@ import { guestKey, isOff, isOn, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { mayCreate } from '../api/rights';
 import type { Guest } from '../api/types';
-import { GuestTools } from '../guest/menu';
 import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { number, percent } from '../lib/format';
+import { useLater } from '../lib/later';
 import { DataTable } from '../ui/DataTable';
 import { Card, GuestLink, guestState, Page, State, Tags } from '../ui/parts';
 import { Empty } from '../ui/states';
-import { openCreate } from '../wizards/create';
 
 export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: Inventory }) {
   const latest = useCall('history.latest', {}, { costly: true, every: 20_000 }).data?.guests ?? [];
@@ -22,10 +21,13 @@ export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: 
       one.cpu_percent && one.cpu_percent / one.cpus,
     ]),
   );
+  const { rest } = useLater();
   const state = (guest: Guest) => (guest.stale ? 'unknown' : guestState(guest));
   const empty = (
     <Empty icon={Monitor} title={t('No guests')}>
-      {mayCreate() && <Button onClick={() => openCreate(inventory)}>{t('Create guest')}</Button>}
+      {mayCreate() && rest && (
+        <Button onClick={() => rest.openCreate(inventory)}>{t('Create guest')}</Button>
+      )}
     </Empty>
   );
   return (
@@ -40,7 +42,7 @@ export function GuestTable({ guests, inventory }: { guests: Guest[]; inventory: 
             <Text size="sm" mx="xs">
               {t('{count} selected', { count: selected.length })}
             </Text>
-            <GuestTools guests={selected} inventory={inventory} />
+            {rest && <rest.GuestTools guests={selected} inventory={inventory} />}
           </>
         )}
         columns={(column) => [

@@ -6,100 +6,24 @@ import { useHasHistory } from '../api/history';
 import { guestsOn, hostState, type Inventory } from '../api/inventory';
 import { useCall, useOnce } from '../api/queries';
 import { mayOnZone } from '../api/rights';
-import type { Host, HostUsage } from '../api/types';
+import type { Host } from '../api/types';
 import { t } from '../i18n';
-import { stateLabel } from '../i18n/labels';
-import { bytes, list, NONE, number, percent, sum, yesNo } from '../lib/format';
+import { bytes, list, sum, yesNo } from '../lib/format';
 import { Charts } from '../ui/Charts';
 import { DataTable } from '../ui/DataTable';
 import { closeDialog, Form, openDialog } from '../ui/dialogs';
 import type { Values } from '../ui/Fields';
 import { Events } from '../ui/history';
-import { Card, Facts, HostLink, Meter, Page, PageTabs, State, Tool } from '../ui/parts';
-import { Empty, Loaded, Notice } from '../ui/states';
+import { Card, Facts, Page, PageTabs, Tool } from '../ui/parts';
+import { Loaded, Notice } from '../ui/states';
 import { FollowTask } from '../ui/tasks';
 import { Plan } from './Failover';
 import { GuestTable } from './Guests';
-import { VolumeTable } from './Volumes';
+import { cpuMeter, HostTable, memoryMeter, useUsage, VolumeTable } from './tables';
 
 interface Props {
   host: Host;
   inventory: Inventory;
-}
-
-function useUsage() {
-  const { data } = useCall('history.latest', {}, { costly: true, every: 10_000 });
-  return (host: Host) => data?.hosts?.find((one) => one.host === host.name);
-}
-
-const cpuMeter = (usage?: HostUsage) =>
-  usage?.cpu_percent == null ? (
-    NONE
-  ) : (
-    <Meter value={usage.cpu_percent} of={100} label={percent(usage.cpu_percent)} />
-  );
-
-function memoryMeter(usage?: HostUsage) {
-  const { resident_bytes: used, memory_bytes: total } = usage ?? {};
-  return used && total ? (
-    <Meter
-      value={used}
-      of={total}
-      label={t('{part} of {total}', { part: bytes(used), total: bytes(total) })}
-    />
-  ) : (
-    NONE
-  );
-}
-
-export function HostTable({
-  hosts,
-  inventory,
-  brief,
-}: {
-  hosts: Host[];
-  inventory: Inventory;
-  brief?: boolean;
-}) {
-  const usage = useUsage();
-  return (
-    <DataTable
-      rows={hosts}
-      rowKey={(host) => host.name}
-      file={brief ? undefined : 'hosts'}
-      empty={<Empty icon={Server} title={t('No hosts')} />}
-      columns={(column) => [
-        column.text(
-          t('Name'),
-          (host) => host.name,
-          (host) => <HostLink name={host.name} />,
-        ),
-        column.text(
-          t('State'),
-          (host) => stateLabel(hostState(host)),
-          (host) => <State state={hostState(host)} />,
-        ),
-        ...(brief
-          ? []
-          : [
-              column.text(t('Zones'), (host) => list(host.zones)),
-              column.text(t('Address'), (host) => host.address),
-              column.text(t('Standby'), (host) => yesNo(host.standby)),
-            ]),
-        column.text(
-          t('CPU'),
-          (host) => usage(host)?.cpu_percent,
-          (host) => cpuMeter(usage(host)),
-        ),
-        column.text(
-          t('Memory'),
-          (host) => usage(host)?.resident_bytes,
-          (host) => memoryMeter(usage(host)),
-        ),
-        column.number(t('Guests'), (host) => guestsOn(inventory, host.name).length, number),
-      ]}
-    />
-  );
 }
 
 export function HostsPage({ inventory }: { inventory: Inventory }) {

@@ -12,8 +12,7 @@ import { EventTable } from '../ui/history';
 import { Card, Figure, Page } from '../ui/parts';
 import { Loaded } from '../ui/states';
 import { GuestTable } from './Guests';
-import { HostTable } from './Hosts';
-import { VolumeTable } from './Volumes';
+import { HostTable, VolumeTable } from './tables';
 
 function Alarms({ alarms }: { alarms: Alarm[] }) {
   // The status has an alarm at once; alarm.list knows since when.

@@ -1,98 +1,20 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 import { Database, Disc3, Maximize2, ShieldCheck, Trash2, Upload } from 'lucide-react';
-import { Link } from 'wouter';
 import { attempt, change, notifyDone, startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { isAdministrator, mayOnZone } from '../api/rights';
 import type { Image, Results, Space, Volume } from '../api/types';
 import { t } from '../i18n';
-import { bytes, duration, list, NONE, number, percent } from '../lib/format';
-import { volumePath } from '../lib/paths';
+import { bytes, duration, list, number, percent } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
 import { confirm, openForm } from '../ui/dialogs';
-import {
-  Card,
-  Facts,
-  Figure,
-  HostLink,
-  IconTool,
-  Meter,
-  Page,
-  PageTabs,
-  State,
-  Tool,
-} from '../ui/parts';
+import { Card, Facts, Figure, HostLink, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
 import { openUpload } from '../wizards/upload';
 import { GuestTable } from './Guests';
 import { RecycleBin } from './RecycleBin';
-
-const useSpace = (volume: Volume) =>
-  useCall('volume.df', { volume: volume.uuid }, { costly: true, every: 30_000 });
-
-function SpaceMeter({ total, free }: { total: number; free: number }) {
-  return (
-    <Meter
-      value={total - free}
-      of={total}
-      label={t('{free} free of {total}', { free: bytes(free), total: bytes(total) })}
-    />
-  );
-}
-
-function SpaceCell({ volume }: { volume: Volume }) {
-  const { data, error } = useSpace(volume);
-  const space = data?.volumes[0];
-  return space ? (
-    <SpaceMeter total={space.total_bytes} free={space.free_bytes} />
-  ) : (
-    <span title={error?.message}>{NONE}</span>
-  );
-}
-
-export function VolumeTable({
-  volumes,
-  inventory,
-  brief,
-}: {
-  volumes: Volume[];
-  inventory: Inventory;
-  brief?: boolean;
-}) {
-  return (
-    <DataTable
-      rows={volumes}
-      rowKey={(volume) => volume.uuid}
-      empty={
-        <Empty
-          icon={Database}
-          title={t('No volumes')}
-          text={t('Format a LUN with mkfs.botella, and mount it on the hosts.')}
-        />
-      }
-      columns={(column) => [
-        column.text(
-          t('Name'),
-          (volume) => volume.label,
-          (volume) => <Link href={volumePath(volume.label)}>{volume.label}</Link>,
-        ),
-        column.text(t('Zone'), (volume) => volume.zone),
-        ...(brief ? [] : [column.text(t('Mounted on'), (volume) => list(volume.hosts))]),
-        column.text(
-          t('Space'),
-          (volume) => volume.label,
-          (volume) => <SpaceCell volume={volume} />,
-        ),
-        column.number(
-          t('Guests'),
-          (volume) => inventory.guests.filter((guest) => guest.volume_uuid === volume.uuid).length,
-          number,
-        ),
-      ]}
-    />
-  );
-}
+import { useSpace, VolumeTable } from './tables';
 
 export function VolumesPage({ inventory }: { inventory: Inventory }) {
   return (

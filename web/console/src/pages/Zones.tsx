@@ -5,18 +5,18 @@ import { change } from '../api/actions';
 import { volumeOf, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { isAdministrator } from '../api/rights';
+import { useNetworks } from '../guest/devices';
 import { t } from '../i18n';
 import { wordLabel } from '../i18n/labels';
 import { number } from '../lib/format';
 import { zonePath } from '../lib/paths';
 import { DataTable } from '../ui/DataTable';
-import { confirm, openForm } from '../ui/dialogs';
+import { confirm, Form, openDialog, type FormProps } from '../ui/dialogs';
 import { checkCount, checkName } from '../ui/Fields';
 import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
 import { GuestTable } from './Guests';
-import { HostTable } from './Hosts';
-import { VolumeTable } from './Volumes';
+import { HostTable, VolumeTable } from './tables';
 
 function Report() {
   return (
@@ -87,8 +87,9 @@ export function ZonesPage() {
   );
 }
 
-function addNetwork(zone: string) {
-  openForm(t('Add network'), {
+function NetworkForm({ zone }: { zone: string }) {
+  const bridges = useNetworks(zone, 'bridge');
+  const form: FormProps = {
     action: t('Add'),
     fields: [
       { key: 'name', label: t('Name'), required: true, check: checkName, half: true },
@@ -101,14 +102,17 @@ function addNetwork(zone: string) {
         })),
         half: true,
       },
-      { key: 'bridge', label: t('Bridge'), half: true },
+      { key: 'bridge', label: t('Bridge'), ...bridges, half: true },
       { key: 'vlan', label: 'VLAN', check: checkCount, half: true },
       { key: 'subnet', label: t('Subnet'), placeholder: '192.0.2.0/24' },
     ],
     submit: ({ name = '', vlan, ...values }) =>
       change('network.add', { ...values, name, zone, vlan: vlan ? Number(vlan) : undefined }),
-  });
+  };
+  return <Form {...form} />;
 }
+
+const addNetwork = (zone: string) => openDialog(t('Add network'), <NetworkForm zone={zone} />);
 
 function Networks({ zone }: { zone: string }) {
   const remove = (name: string) =>

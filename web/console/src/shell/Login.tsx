@@ -20,7 +20,7 @@ async function logIn(user: string, password: string) {
 }
 
 export function Login() {
-  const { session, expired } = sessionStore.useValue();
+  const { expired } = sessionStore.useValue();
   const [user, setUser] = useState('');
   const [password, setPassword] = useState('');
   const { busy, error, run } = useSubmit();
@@ -29,18 +29,7 @@ export function Login() {
     queryClient.clear();
     closeDialog();
     document.title = 'Botella';
-    if (session !== undefined) return;
-    cookie.show().then(
-      (found) => sessionStore.set({ session: found }),
-      () => sessionStore.set({ session: null }),
-    );
-  }, [session]);
-  if (session === undefined)
-    return (
-      <div className="login" aria-busy>
-        <img src="/icon.svg" alt={t('Loading')} width={48} />
-      </div>
-    );
+  }, []);
 
   const onSubmit = (event: FormEvent) => {
     event.preventDefault();

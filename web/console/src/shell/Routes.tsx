@@ -8,9 +8,7 @@ import { ActivityPage } from '../pages/Activity';
 import { AdminPage } from '../pages/Admin';
 import { BackupsPage } from '../pages/Backups';
 import { FailoverPage } from '../pages/Failover';
-import { GuestsPage } from '../pages/Guests';
 import { HostPage, HostsPage } from '../pages/Hosts';
-import { Overview } from '../pages/Overview';
 import { VolumePage, VolumesPage } from '../pages/Volumes';
 import { ZonePage, ZonesPage } from '../pages/Zones';
 import { Empty } from '../ui/states';
@@ -48,12 +46,6 @@ export function Routes({ inventory }: { inventory: Inventory }) {
   };
   return (
     <Switch>
-      <Route path="/">
-        <Overview inventory={inventory} />
-      </Route>
-      <Route path="/guests">
-        <GuestsPage inventory={inventory} />
-      </Route>
       <Route path="/guests/:volume/:name/:tab">
         {({ volume, name }) => guestPage(volume, name)}
       </Route>

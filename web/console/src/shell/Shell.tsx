@@ -5,15 +5,16 @@ import { Lock, Unplug } from 'lucide-react';
 import { Component, useEffect, useState, type ReactNode } from 'react';
 import { useLocation } from 'wouter';
 import { ApiError } from '../api/client';
-import { useInventory } from '../api/inventory';
+import { useInventory, type Inventory } from '../api/inventory';
 import { followEvents, lostSince } from '../api/stream';
 import type { Session } from '../api/types';
 import { t } from '../i18n';
 import { dateTime } from '../lib/format';
-import { DialogHost } from '../ui/dialogs';
+import { loadRest, useLater } from '../lib/later';
+import { GuestsPage } from '../pages/Guests';
+import { Overview } from '../pages/Overview';
 import { Empty, Failure, Loaded, Loading } from '../ui/states';
-import { Header, openShortcuts, sections } from './Header';
-import { Routes } from './Routes';
+import { Header, sections } from './Header';
 import { TaskPane } from './TaskPane';
 import { Tree } from './Tree';
 
@@ -49,8 +50,24 @@ function Disconnected({ error }: { error: Error | null }) {
   );
 }
 
+/** These are in the first bundle.  All other pages are in Routes.tsx. */
+export const FIRST_PAGES = new Map([
+  ['/', Overview],
+  ['/guests', GuestsPage],
+]);
+
+function Content({ path, inventory }: { path: string; inventory: Inventory }) {
+  const { rest, error } = useLater();
+  const Page = FIRST_PAGES.get(path.replace(/(.)\/$/, '$1')) ?? rest?.Routes;
+  if (Page) return <Page inventory={inventory} />;
+  return error ? <Failure error={error} retry={() => location.reload()} /> : <Loading />;
+}
+
+const openShortcuts = () => void loadRest().then((rest) => rest?.openShortcuts());
+
 export function Shell({ session }: { session: Session }) {
   const inventory = useInventory();
+  const { rest } = useLater();
   const [path, navigate] = useLocation();
   const [treeOpen, setTreeOpen] = useState(innerWidth > 800);
   const [tasksOpen, setTasksOpen] = useLocalStorage({
@@ -98,7 +115,7 @@ export function Shell({ session }: { session: Session }) {
         <main id="main" tabIndex={-1}>
           <Boundary path={path}>
             {hasRights ? (
-              <Loaded from={inventory}>{(data) => <Routes inventory={data} />}</Loaded>
+              <Loaded from={inventory}>{(data) => <Content path={path} inventory={data} />}</Loaded>
             ) : (
               <Empty
                 icon={Lock}
@@ -107,9 +124,7 @@ export function Shell({ session }: { session: Session }) {
               />
             )}
           </Boundary>
-          <Boundary path={path}>
-            <DialogHost />
-          </Boundary>
+          <Boundary path={path}>{rest && <rest.DialogHost />}</Boundary>
         </main>
       </div>
       {hasRights && <TaskPane open={tasksOpen} onToggle={() => setTasksOpen(!tasksOpen)} />}

@@ -6,7 +6,7 @@ import { reportEnded } from '../api/actions';
 import { useCall } from '../api/queries';
 import { t } from '../i18n';
 import { Loaded } from '../ui/states';
-import { TaskTable } from '../ui/tasks';
+import { TaskTable } from '../ui/TaskTable';
 
 const FINISHED_SHOWN = 10;
 

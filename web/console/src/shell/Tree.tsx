@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The inventory tree.  Only the rows on the screen are rendered.
-import { Kbd, Menu, SegmentedControl, TextInput } from '@mantine/core';
+import { Kbd, SegmentedControl, TextInput } from '@mantine/core';
 import { useVirtualizer } from '@tanstack/react-virtual';
 import {
   ChevronDown,
@@ -19,9 +19,9 @@ import { useMemo, useRef, useState, type KeyboardEvent } from 'react';
 import { useLocation } from 'wouter';
 import type { Inventory } from '../api/inventory';
 import type { Guest } from '../api/types';
-import { GuestMenuItems } from '../guest/menu';
 import { t } from '../i18n';
 import { stateLabel, stateTone } from '../i18n/labels';
+import { useLater } from '../lib/later';
 import { Empty } from '../ui/states';
 import { buildTree, isMatch, visibleRows, type Row, type View } from './nodes';
 
@@ -39,7 +39,7 @@ const ICONS = {
 const withoutTab = (path: string) => decodeURI(path).replace(/[^/]*$/, '');
 const rowId = (index: number) => `tree-${index}`;
 
-interface Popup {
+export interface Popup {
   guest: Guest;
   x: number;
   y: number;
@@ -97,37 +97,6 @@ function Item({
       {open === false && <span className="dimmed">{node.children?.length}</span>}
       {node.state && <span className="state" data-tone={stateTone(node.state)} title={state} />}
     </div>
-  );
-}
-
-function ContextMenu({
-  popup,
-  inventory,
-  onClose,
-}: {
-  popup: Popup;
-  inventory: Inventory;
-  onClose: () => void;
-}) {
-  return (
-    <Menu
-      opened
-      onClose={onClose}
-      position="right-start"
-      shadow="md"
-      offset={0}
-      hideDetached={false}
-      clickOutsideEvents={['mousedown', 'touchstart']}
-      returnFocus={false}
-    >
-      <Menu.Target>
-        <div style={{ position: 'fixed', left: popup.x, top: popup.y }} />
-      </Menu.Target>
-      <Menu.Dropdown>
-        <Menu.Label>{popup.guest.name}</Menu.Label>
-        <GuestMenuItems guests={[popup.guest]} inventory={inventory} />
-      </Menu.Dropdown>
-    </Menu>
   );
 }
 
@@ -190,6 +159,7 @@ interface RowsProps {
 
 function Rows({ rows, inventory, toggle }: RowsProps) {
   const [location] = useLocation();
+  const { rest } = useLater();
   const { scroller, virtual, at, open, onKeyDown, popup, setPopup } = useCursor(rows, toggle);
   return (
     <>
@@ -223,8 +193,8 @@ function Rows({ rows, inventory, toggle }: RowsProps) {
           })}
         </div>
       </div>
-      {popup && (
-        <ContextMenu
+      {popup && rest && (
+        <rest.ContextMenu
           popup={popup}
           inventory={inventory}
           onClose={() => {

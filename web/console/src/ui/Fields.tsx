@@ -22,6 +22,8 @@ export interface Field {
   suggestions?: string[];
   /** Returns what is wrong with a value that is not empty. */
   check?: (value: string) => string | undefined;
+  /** The same for what is doubtful, but can be submitted. */
+  warn?: (value: string) => string | undefined;
 }
 
 const checker = (pattern: RegExp, complaint: () => string) => (value: string) =>
@@ -64,6 +66,12 @@ export function display(field: Field, value: string) {
   return typeof choice === 'object' ? choice.label : value;
 }
 
+export const Doubt = ({ children }: { children: string }) => (
+  <span className="doubt" role="status">
+    {children}
+  </span>
+);
+
 interface InputProps {
   field: Field;
   value: string;
@@ -74,9 +82,10 @@ interface InputProps {
 
 function Input({ field, value, error, first, onChange }: InputProps) {
   const { label, help, placeholder, required, kind } = field;
+  const warning = value.trim() && field.warn?.(value.trim());
   const common = {
     label,
-    description: help,
+    description: warning ? <Doubt>{warning}</Doubt> : help,
     error,
     className: field.half ? undefined : 'wide',
     'data-autofocus': first || undefined,

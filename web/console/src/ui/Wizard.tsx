@@ -4,7 +4,7 @@ import { Button, Stepper } from '@mantine/core';
 import { useState, type FormEvent, type ReactNode } from 'react';
 import { t } from '../i18n';
 import { Buttons, closeDialog, useSubmit } from './dialogs';
-import { complaint, display, Fields, resolve, type Field, type Values } from './Fields';
+import { complaint, display, Doubt, Fields, resolve, type Field, type Values } from './Fields';
 import { Facts } from './parts';
 import { Notice } from './states';
 import { FollowTask } from './tasks';
@@ -24,34 +24,49 @@ interface Props {
   success?: string;
   /** Shown when the task has succeeded. */
   after?: (result: unknown) => ReactNode;
+  /** Called instead, and closes the dialog. */
+  onDone?: (result: unknown, values: Values) => void;
   onChange?: (typed: Values) => void;
 }
 
 function Review({ fields, values }: { fields: Field[]; values: Values }) {
   const row = (field: Field): [string, ReactNode] => {
     const value = values[field.key];
-    return [field.label, value && display(field, value)];
+    const warning = value && field.warn?.(value);
+    return [
+      field.label,
+      value && (
+        <>
+          {display(field, value)} {warning && <Doubt>{warning}</Doubt>}
+        </>
+      ),
+    ];
   };
   return <Facts rows={fields.map(row)} />;
 }
 
 export function Wizard(props: Props) {
-  const { action, review, submit, success = '', after } = props;
+  const { action, review, submit, success = '', after, onDone } = props;
   const [typed, setTyped] = useState<Values>({});
   const [index, setIndex] = useState(0);
   const [tried, setTried] = useState(false);
   const [task, setTask] = useState<string>();
   const { busy, error, run, clear } = useSubmit();
+  const steps = props.steps(typed);
+  const fields = steps.flatMap((one) => one.fields).filter((field) => !field.hidden);
+  const values = resolve(fields, typed);
   if (task)
     return (
-      <FollowTask id={task} success={success} onBack={() => setTask(undefined)}>
+      <FollowTask
+        id={task}
+        success={success}
+        onDone={onDone && ((result) => onDone(result, values))}
+        onBack={() => setTask(undefined)}
+      >
         {after}
       </FollowTask>
     );
 
-  const steps = props.steps(typed);
-  const fields = steps.flatMap((one) => one.fields).filter((field) => !field.hidden);
-  const values = resolve(fields, typed);
   const step = steps[index];
   const go = (to: number) => {
     setIndex(to);

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 import { useState } from 'react';
 import { navigate } from 'wouter/use-browser-location';
-import { attempt, change, startTask } from '../api/actions';
+import { startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { refreshGuests } from '../api/queries';
-import type { Volume } from '../api/types';
+import type { GuestDetails, Volume } from '../api/types';
 import { useImages, useNetworks, withDefault } from '../guest/devices';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
-import { openDialog } from '../ui/dialogs';
+import { closeDialog, openDialog } from '../ui/dialogs';
 import { checkCount, checkName, checkSize, type Field, type Values } from '../ui/Fields';
 import { Wizard, type Step } from '../ui/Wizard';
 
@@ -56,22 +56,20 @@ export const nameField = (inventory: Inventory): Field => ({
       : checkName(name),
 });
 
-async function create({ name = '', volume, disk, image, power, ...conf }: Values) {
-  const guest = await change('guest.create', {
+const create = ({ name = '', volume, disk, image, power, ...conf }: Values) =>
+  startTask('guest.provision', {
     guest: name,
     volume,
     conf: { usb: 'yes', ...conf },
     disks: disk ? [disk] : [],
+    iso: image,
+    start: Boolean(power),
   });
-  const finish = async () => {
-    if (image) await change('cdrom.insert', { guest: name, volume, file: image });
-    if (power) await startTask('guest.start', { guest: name, volume });
-  };
-  // The guest exists now, so a failure from here on must not lead back to the wizard.
-  attempt(guest.name, finish());
-  await refreshGuests();
-  navigate(guestPath({ volume_label: volume ?? '', ...guest }, power ? 'screen' : 'summary'));
-  return undefined;
+
+function show(result: unknown, { volume = '', power }: Values) {
+  const guest = { volume_label: volume, ...(result as GuestDetails) };
+  closeDialog();
+  void refreshGuests().then(() => navigate(guestPath(guest, power ? 'screen' : 'summary')));
 }
 
 const generalFields = (inventory: Inventory): Field[] => [
@@ -94,7 +92,7 @@ const systemFields = (images: string[]): Field[] => [
   { key: 'agent', label: t('Guest agent'), kind: 'switch', initial: 'yes' },
 ];
 
-const hardwareFields = (networks: string[]): Field[] => [
+const hardwareFields = (networks: ReturnType<typeof useNetworks>): Field[] => [
   {
     key: 'cpu.count',
     label: t('vCPUs'),
@@ -122,8 +120,8 @@ const hardwareFields = (networks: string[]): Field[] => [
   {
     key: 'nic.0.network',
     label: t('Network'),
-    suggestions: networks,
-    initial: networks[0],
+    ...networks,
+    initial: networks.suggestions?.[0],
     placeholder: t('None'),
     half: true,
   },
@@ -132,7 +130,7 @@ const hardwareFields = (networks: string[]): Field[] => [
 
 function Create({ inventory }: { inventory: Inventory }) {
   const [volume, setVolume] = useState(inventory.volumes[0]);
-  const networks = useNetworks()(volume?.zone);
+  const networks = useNetworks(volume?.zone);
   const images = useImages(volume?.uuid).map((image) => image.name);
   const steps: Step[] = [
     { title: t('General'), fields: generalFields(inventory) },
@@ -141,7 +139,16 @@ function Create({ inventory }: { inventory: Inventory }) {
   ];
   const onChange = (typed: Values) =>
     setVolume(inventory.volumes.find((one) => one.uuid === typed.volume) ?? volume);
-  return <Wizard steps={() => steps} action={t('Create')} submit={create} onChange={onChange} />;
+  return (
+    <Wizard
+      steps={() => steps}
+      action={t('Create')}
+      submit={create}
+      success={t('Completed')}
+      onDone={show}
+      onChange={onChange}
+    />
+  );
 }
 
 export const openCreate = (inventory: Inventory) =>

@@ -1,0 +1,4 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Loaded only when it is needed.
+export { es } from './es';
+export { alarms, events } from './kinds';

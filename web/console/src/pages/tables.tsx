@@ -1,0 +1,155 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// The tables of hosts and volumes.  The overview shows them, so they are in the first bundle.
+import { Database, Server } from 'lucide-react';
+import { Link } from 'wouter';
+import { guestsOn, hostState, type Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import type { Host, HostUsage, Volume } from '../api/types';
+import { t } from '../i18n';
+import { stateLabel } from '../i18n/labels';
+import { bytes, list, NONE, number, percent, yesNo } from '../lib/format';
+import { volumePath } from '../lib/paths';
+import { DataTable } from '../ui/DataTable';
+import { HostLink, Meter, State } from '../ui/parts';
+import { Empty } from '../ui/states';
+
+export function useUsage() {
+  const { data } = useCall('history.latest', {}, { costly: true, every: 10_000 });
+  return (host: Host) => data?.hosts?.find((one) => one.host === host.name);
+}
+
+export const cpuMeter = (usage?: HostUsage) =>
+  usage?.cpu_percent == null ? (
+    NONE
+  ) : (
+    <Meter value={usage.cpu_percent} of={100} label={percent(usage.cpu_percent)} />
+  );
+
+export function memoryMeter(usage?: HostUsage) {
+  const { resident_bytes: used, memory_bytes: total } = usage ?? {};
+  return used && total ? (
+    <Meter
+      value={used}
+      of={total}
+      label={t('{part} of {total}', { part: bytes(used), total: bytes(total) })}
+    />
+  ) : (
+    NONE
+  );
+}
+
+export function HostTable({
+  hosts,
+  inventory,
+  brief,
+}: {
+  hosts: Host[];
+  inventory: Inventory;
+  brief?: boolean;
+}) {
+  const usage = useUsage();
+  return (
+    <DataTable
+      rows={hosts}
+      rowKey={(host) => host.name}
+      file={brief ? undefined : 'hosts'}
+      empty={<Empty icon={Server} title={t('No hosts')} />}
+      columns={(column) => [
+        column.text(
+          t('Name'),
+          (host) => host.name,
+          (host) => <HostLink name={host.name} />,
+        ),
+        column.text(
+          t('State'),
+          (host) => stateLabel(hostState(host)),
+          (host) => <State state={hostState(host)} />,
+        ),
+        ...(brief
+          ? []
+          : [
+              column.text(t('Zones'), (host) => list(host.zones)),
+              column.text(t('Address'), (host) => host.address),
+              column.text(t('Standby'), (host) => yesNo(host.standby)),
+            ]),
+        column.text(
+          t('CPU'),
+          (host) => usage(host)?.cpu_percent,
+          (host) => cpuMeter(usage(host)),
+        ),
+        column.text(
+          t('Memory'),
+          (host) => usage(host)?.resident_bytes,
+          (host) => memoryMeter(usage(host)),
+        ),
+        column.number(t('Guests'), (host) => guestsOn(inventory, host.name).length, number),
+      ]}
+    />
+  );
+}
+
+export const useSpace = (volume: Volume) =>
+  useCall('volume.df', { volume: volume.uuid }, { costly: true, every: 30_000 });
+
+function SpaceMeter({ total, free }: { total: number; free: number }) {
+  return (
+    <Meter
+      value={total - free}
+      of={total}
+      label={t('{free} free of {total}', { free: bytes(free), total: bytes(total) })}
+    />
+  );
+}
+
+function SpaceCell({ volume }: { volume: Volume }) {
+  const { data, error } = useSpace(volume);
+  const space = data?.volumes[0];
+  return space ? (
+    <SpaceMeter total={space.total_bytes} free={space.free_bytes} />
+  ) : (
+    <span title={error?.message}>{NONE}</span>
+  );
+}
+
+export function VolumeTable({
+  volumes,
+  inventory,
+  brief,
+}: {
+  volumes: Volume[];
+  inventory: Inventory;
+  brief?: boolean;
+}) {
+  return (
+    <DataTable
+      rows={volumes}
+      rowKey={(volume) => volume.uuid}
+      empty={
+        <Empty
+          icon={Database}
+          title={t('No volumes')}
+          text={t('Format a LUN with mkfs.botella, and mount it on the hosts.')}
+        />
+      }
+      columns={(column) => [
+        column.text(
+          t('Name'),
+          (volume) => volume.label,
+          (volume) => <Link href={volumePath(volume.label)}>{volume.label}</Link>,
+        ),
+        column.text(t('Zone'), (volume) => volume.zone),
+        ...(brief ? [] : [column.text(t('Mounted on'), (volume) => list(volume.hosts))]),
+        column.text(
+          t('Space'),
+          (volume) => volume.label,
+          (volume) => <SpaceCell volume={volume} />,
+        ),
+        column.number(
+          t('Guests'),
+          (volume) => inventory.guests.filter((guest) => guest.volume_uuid === volume.uuid).length,
+          number,
+        ),
+      ]}
+    />
+  );
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+import { Button, Progress, Text } from '@mantine/core';
+import { attempt, change } from '../api/actions';
+import { useInventory } from '../api/inventory';
+import type { Task } from '../api/types';
+import { t } from '../i18n';
+import { callLabel, stateLabel } from '../i18n/labels';
+import { bytes, duration } from '../lib/format';
+import { DataTable } from './DataTable';
+import { State } from './parts';
+import { Empty } from './states';
+
+export const cancel = (task: Task) =>
+  attempt(t('Cancel task'), change('task.cancel', { task: task.id, no_wait: true }));
+
+/** A task may name its guest by UUID. */
+function useTargetName() {
+  const guests = useInventory().data?.guests;
+  return ({ target }: Task) =>
+    target.replace(
+      /^[0-9a-f-]{36}/,
+      (uuid) => guests?.find((guest) => guest.uuid === uuid)?.name ?? uuid,
+    );
+}
+
+export function TaskProgress({ task: { progress = {} } }: { task: Task }) {
+  const { text, done_bytes: done, total_bytes: total, eta_ms: left } = progress;
+  const share = progress.percent ?? (total ? (100 * (done ?? 0)) / total : undefined);
+  const details = [
+    total ? t('{part} of {total}', { part: bytes(done), total: bytes(total) }) : text,
+    left ? t('{time} left', { time: duration(left) }) : '',
+  ];
+  return (
+    <div className="meter" title={text}>
+      <Progress
+        value={share ?? 100}
+        animated={share === undefined}
+        size={6}
+        aria-label={t('Progress')}
+      />
+      <Text size="xs" c="dimmed">
+        {details.filter(Boolean).join(' · ')}
+      </Text>
+    </div>
+  );
+}
+
+export function TaskTable({ tasks, file }: { tasks: Task[]; file?: string }) {
+  const state = (task: Task) => (task.state === 'running' ? 'working' : task.state);
+  const targetName = useTargetName();
+  return (
+    <DataTable
+      rows={tasks}
+      file={file}
+      rowKey={(task) => task.id}
+      empty={<Empty title={t('No tasks yet')} />}
+      columns={(column) => [
+        column.text(t('Task'), (task) => callLabel(task.call)),
+        column.text(t('Target'), targetName),
+        column.text(
+          t('State'),
+          (task) => stateLabel(state(task)),
+          (task) => <State state={state(task)} />,
+        ),
+        column.text(
+          t('Details'),
+          (task) => task.error?.message,
+          (task) => (task.state === 'running' ? <TaskProgress task={task} /> : task.error?.message),
+        ),
+        column.text(t('User'), (task) => task.owner),
+        column.text(t('Host'), (task) => task.host),
+        column.time(t('Started'), (task) => task.started_ms),
+        column.number(
+          t('Duration'),
+          (task) => task.ended_ms && task.ended_ms - task.started_ms,
+          duration,
+        ),
+      ]}
+      rowTools={(task) =>
+        task.state === 'running' && (
+          <Button size="compact-xs" variant="default" onClick={() => cancel(task)}>
+            {t('Cancel')}
+          </Button>
+        )
+      }
+    />
+  );
+}
