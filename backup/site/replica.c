@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/replica.h"
 
-#include "base/clock.h"
+#include "base/array_time.h"
 #include "base/file.h"
 #include "base/file_use.h"
 #include "base/scope.h"
@@ -175,7 +175,8 @@ take(const struct site *site, int fd, uint64_t until_ms)
     while (flock(fd, LOCK_EX | LOCK_NB)) {
         if (errno != EWOULDBLOCK && errno != EBUSY)
             return site_fail_at(site, -errno, "its lock");
-        if (clock_now_ms() >= until_ms)
+        array_time_ask_fd(fd);
+        if (array_time_ms() >= until_ms)
             return site_fail(site, -EBUSY,
                              "it is being replicated, or another site command is using it; see "
                              "botella site status and botella tasks");
@@ -190,7 +191,7 @@ int
 site_replica_lock(struct site_replica *replica, unsigned wait_ms)
 {
     const struct site *site = replica->folder.site;
-    uint64_t until_ms = clock_now_ms() + wait_ms;
+    uint64_t until_ms = array_time_ms() + wait_ms;
     replica->is_locked = true;
     replica->want_fd = -1;
     int error = open_lock(replica, "lock", &replica->lock_fd);

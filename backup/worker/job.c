@@ -336,9 +336,10 @@ take_guard(const char *directory, const char *subdirectory, const char *key)
     if (fd < 0)
         return -errno;
     /* Other hosts see the lock of a process for a moment after its exit. */
-    for (uint64_t until_ms = clock_now_ms() + GUARD_WAIT_MS; flock(fd, LOCK_EX | LOCK_NB);) {
+    for (uint64_t until_ms = array_time_ms() + GUARD_WAIT_MS; flock(fd, LOCK_EX | LOCK_NB);) {
         int error = -errno;
-        if (error != -EWOULDBLOCK || clock_now_ms() >= until_ms) {
+        array_time_ask_fd(fd);
+        if (error != -EWOULDBLOCK || array_time_ms() >= until_ms) {
             close(fd);
             return error;
         }

@@ -238,7 +238,7 @@ on_key_confirmed(struct sites *sites, json_t *state, struct rpc_request *request
     if (error)
         rpc_request_error(request, error, "%s", why);
     else
-        rpc_request_result(request, describe(sites, json_text(state, "site")));
+        sites_reply(sites, request, describe(sites, json_text(state, "site")));
 }
 
 static void
@@ -447,7 +447,7 @@ on_change(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     streams_update(sites, inventory_table(sites->agent->inventory));
-    rpc_request_result(request, result ? json_incref(result) : describe(sites, site));
+    sites_reply(sites, request, result ? json_incref(result) : describe(sites, site));
 }
 
 /* --- the worker's calls ----------------------------------------------------------------------- */

@@ -27,6 +27,14 @@ struct site_work {
     site_done *done;
 };
 
+struct site_reply {
+    struct site_reply *next;
+    struct rpc_request *request;
+    json_t *result;
+};
+
+static void update_server(struct sites *sites);
+
 /* --- workers ---------------------------------------------------------------------------------- */
 
 static void
@@ -61,8 +69,11 @@ on_progress(void *data, json_t *progress)
         tell(work->sites->agent, EVENT_SITE_ACTIVATED, json_object_get(progress, "activated"));
     if (json_object_get(progress, "demoted"))
         tell(work->sites->agent, EVENT_SITE_DEMOTED, json_object_get(progress, "demoted"));
-    if (json_object_get(progress, "listening"))
+    if (json_object_get(progress, "listening")) {
         json_object_del(work->state, "failures");
+        json_object_set_new(work->state, "listening", json_true());
+        update_server(work->sites);
+    }
     if (total > 0)
         json_object_set_new(work->state, "percent",
                             json_integer(json_number(progress, "done_bytes") * 100 / total));
@@ -225,19 +236,29 @@ sites_paired(const struct sites *sites)
 
 /* --- the listener ----------------------------------------------------------------------------- */
 
-static void update_server(struct sites *sites);
+static void
+send_replies(struct sites *sites)
+{
+    for (struct site_reply *reply; (reply = sites->replies); free(reply)) {
+        sites->replies = reply->next;
+        rpc_request_result(reply->request, reply->result);
+    }
+}
 
 static void
 on_server_ended(struct sites *sites, json_t *server, struct rpc_request *request,
                 const struct rpc_answer *answer)
 {
     (void)request;
+    json_object_del(server, "listening");
     if (!json_object_del(server, "outdated")) {
         update_server(sites);
         return;
     }
     json_object_update_new(server, json_pack("{s:o, s:I}", "error", rpc_json_text(answer->message),
                                              "failures", json_number(server, "failures") + 1));
+    if (json_number(server, "failures") >= LISTEN_FAILURES)
+        send_replies(sites);
 }
 
 static void
@@ -256,16 +277,33 @@ update_server(struct sites *sites)
                                   agent->host.listen, "port", sites_port(agent), "manager",
                                   zones_reaches_all(agent, agent->host.name));
     if (json_object_get(sites->server, "running")) {
-        if (json_equal(args, json_object_get(sites->server, "args")))
-            return;
-        json_object_set_new(sites->server, "outdated", json_true());
-        sites_cancel(sites, sites->server);
+        if (!json_equal(args, json_object_get(sites->server, "args"))) {
+            json_object_set_new(sites->server, "outdated", json_true());
+            json_object_del(sites->server, "args");
+            sites_cancel(sites, sites->server);
+        } else if (json_object_get(sites->server, "listening")) {
+            send_replies(sites);
+        }
     } else if (json_array_size(pairings) && agent->host.self) {
         json_object_set(sites->server, "args", args);
         sites_run(sites, "site.serve", json_copy(args), sites->server, NULL, on_server_ended);
     } else {
         json_object_clear(sites->server);
+        send_replies(sites);
     }
+}
+
+void
+sites_reply(struct sites *sites, struct rpc_request *request, json_t *result)
+{
+    struct site_reply *reply = malloc(sizeof *reply);
+    if (!reply) {
+        rpc_request_result(request, result);
+        return;
+    }
+    *reply = (struct site_reply){ sites->replies, request, result };
+    sites->replies = reply;
+    update_server(sites);
 }
 
 static void
@@ -303,6 +341,7 @@ close_part(void *self)
     sites->agent->sites = NULL;
     settings_unwatch(sites->agent->settings, sites);
     runner_stop(&sites->runner);
+    send_replies(sites);
     json_decref(sites->server);
     json_decref(sites->streams);
     json_decref(sites->watches);

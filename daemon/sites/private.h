@@ -17,14 +17,16 @@
 #include "daemon/sites/sites.h"
 
 struct site_work;
+struct site_reply;
 
 struct sites {
     struct agent *agent;
     struct runner runner;
     struct site_work *works;
-    json_t *server;  /* {args, error, failures} */
-    json_t *streams; /* by SITE/UUID */
-    json_t *watches; /* by SITE */
+    json_t *server;             /* {args, listening, error, failures} */
+    json_t *streams;            /* by SITE/UUID */
+    json_t *watches;            /* by SITE */
+    struct site_reply *replies; /* that wait for the listener */
 };
 
 /* The end of a work; not called when botellad stops.  'state' is what it was started with. */
@@ -37,6 +39,8 @@ void sites_run(struct sites *sites, const char *call, json_t *args, json_t *stat
                struct rpc_request *request, site_done *done);
 /* Cancels the work of 'state', if there is one. */
 void sites_cancel(struct sites *sites, const json_t *state);
+/* Answers with 'result' (taken over) once this host's listener has the present pairings. */
+void sites_reply(struct sites *sites, struct rpc_request *request, json_t *result);
 /* Returns the pairing as the worker needs it (backup/site/site.h), or NULL. */
 json_t *sites_pairing(const struct sites *sites, const char *name);
 /* Returns the pairings whose token has been used, by name. */

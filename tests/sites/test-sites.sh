@@ -37,12 +37,19 @@ done
 expect 2 "keep: expected" b site set east keep=5min
 expect 2 "unknown setting" b site set east colour=red
 
+echo "# a token works as soon as it is printed"
+for _ in {1..5}; do
+    b site invite quick 2>/dev/null | a site pair quick >/dev/null
+    expect 0 "" a site unpair quick --yes
+    expect 0 "" b site unpair quick --yes
+done
+
 echo "# only what has changed is sent"
 new_guest wiki 64M qemu.args=-no-reboot
 scribble "$disk" 1024 4096
 expect 3 "no volume is set for new replicas" a site sync west wiki
 expect 0 "volume = far" b site set east volume=far
-wait_until a site sync west wiki
+expect 0 "" a site sync west wiki
 same "$(newest b wiki)" "$disk"
 expect 1 "" b start wiki
 check is_no_guest b wiki
