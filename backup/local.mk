@@ -41,6 +41,7 @@ pkglibexec_PROGRAMS += backup/botella-backup
 backup_botella_backup_SOURCES = \
 	backup/worker/boot.c \
 	backup/worker/capture.c backup/worker/capture.h \
+	backup/worker/changes.c backup/worker/changes.h \
 	backup/worker/cluster.c backup/worker/cluster.h backup/bundle.c backup/bundle.h \
 	backup/worker/foreign.c backup/worker/foreign.h \
 	backup/worker/job.c backup/worker/job.h \

@@ -15,7 +15,7 @@
 #include <sys/stat.h>
 
 #define POINT_BYTES_MAX ((size_t)8 * GUEST_CONF_BYTES_MAX)
-#define PREFIX_SIZE sizeof "backup-01234567-"
+#define PREFIX_SIZE BACKUP_BASE_PREFIX_SIZE
 
 static const char *const kinds[] = { "sent", "received", "kept" };
 
@@ -117,13 +117,8 @@ site_store(const struct site *site, const char *path, const char *text)
 static void
 prefix_of(const struct site *site, enum site_kind kind, char ret_prefix[PREFIX_SIZE])
 {
-    char text[128], tag[9];
-    uint8_t hash[BACKUP_HASH_BYTES];
-    snprintf(text, sizeof text, "site\n%s", site->name);
-    backup_hash(text, strlen(text), hash);
-    text_hex(hash, 4, tag);
     if (kind == SITE_SENT)
-        snprintf(ret_prefix, PREFIX_SIZE, "backup-%s-", tag);
+        backup_base_prefix("site", site->name, ret_prefix);
     else
         snprintf(ret_prefix, PREFIX_SIZE, "%s", kind == SITE_KEPT ? "kept-" : "replica-");
 }
@@ -278,15 +273,14 @@ site_point_path(const struct site_folder *folder, const json_t *point, const cha
     return tree_path(to, "%s/.snapshots/%s/%s", folder->path, json_text(point, "snapshot"), file);
 }
 
-/* In a snapshot, the inode number stands for the file and the snapshot. */
 static json_t *
 describe_file(const char *path)
 {
     struct stat status;
     if (stat(path, &status))
         return NULL;
-    return json_pack("{s:o, s:I}", "id", json_sprintf("%llx", (unsigned long long)status.st_ino),
-                     "size", (json_int_t)status.st_size);
+    return json_pack("{s:o, s:I}", "id", backup_file_identity(&status), "size",
+                     (json_int_t)status.st_size);
 }
 
 int
@@ -441,46 +435,22 @@ next_data(struct site_changes *changes, uint64_t offset)
     off_t hole = data < 0 ? data : lseek(changes->fd, data, SEEK_HOLE);
     if (hole < 0 && (data >= 0 || errno != ENXIO))
         return site_fail_at(changes->folder->site, -errno, changes->file);
-    changes->begin = data < 0 ? UINT64_MAX : (uint64_t)data;
-    changes->end = data < 0 ? UINT64_MAX : (uint64_t)MAX_OF(hole, data + 1);
+    changes->diff.begin = data < 0 ? UINT64_MAX : (uint64_t)data;
+    changes->diff.end = data < 0 ? UINT64_MAX : (uint64_t)MAX_OF(hole, data + 1);
     return 0;
 }
 
 static int
-next_page(struct site_changes *changes, uint64_t offset)
+fetch_changes(void *arg, uint64_t offset, json_t **ret_files)
 {
+    const struct site_changes *changes = arg;
     const struct site_folder *folder = changes->folder;
-    json_auto_t *result = NULL;
-    offset = MAX_OF(offset, changes->more);
-    int error = site_volume_call(folder, "snapshot.diff",
-                                 json_pack("{s:o, s:s, s:s*, s:I}", "path",
-                                           json_sprintf("%s/%s", folder->place, changes->file),
-                                           "snapshot", changes->from, "to", changes->to, "offset",
-                                           (json_int_t)offset),
-                                 &result);
-    if (error)
-        return error;
-    const json_t *diff = json_array_get(result, 0), *next = json_object_get(diff, "next");
-    json_decref(changes->ranges);
-    changes->ranges = json_incref(json_object_get(diff, "ranges"));
-    changes->index = 0;
-    changes->is_last = json_is_null(next);
-    changes->more = (uint64_t)json_integer_value(next);
-    if (!json_is_array(changes->ranges) || (!changes->is_last && changes->more <= offset))
-        return site_fail(folder->site, BOT_EPROTO, "%s has no list of changes", changes->file);
-    return 0;
-}
-
-static int
-next_range(struct site_changes *changes, uint64_t offset)
-{
-    const json_t *range = json_array_get(changes->ranges, changes->index);
-    if (!range && !changes->is_last)
-        return next_page(changes, offset);
-    changes->index++;
-    changes->begin = range ? (uint64_t)json_integer_value(json_array_get(range, 0)) : UINT64_MAX;
-    changes->end = changes->begin + (uint64_t)json_integer_value(json_array_get(range, 1));
-    return 0;
+    return site_volume_call(folder, "snapshot.diff",
+                            json_pack("{s:o, s:s, s:s*, s:I}", "path",
+                                      json_sprintf("%s/%s", folder->place, changes->file),
+                                      "snapshot", changes->from, "to", changes->to, "offset",
+                                      (json_int_t)offset),
+                            ret_files);
 }
 
 int
@@ -490,21 +460,22 @@ site_changes_next(struct site_changes *changes, uint64_t block, uint64_t *ret_bl
     *ret_block = SITE_NO_BLOCK;
     if (offset >= changes->size)
         return 0;
-    while (changes->end <= offset) {
-        int error = changes->from ? next_range(changes, offset) : next_data(changes, offset);
+    while (changes->diff.end <= offset) {
+        int error = changes->from ? backup_diff_next(&changes->diff, fetch_changes, changes,
+                                                     &changes->folder->site->job->why)
+                                  : next_data(changes, offset);
         if (error)
             return error;
     }
-    if (changes->begin < changes->size)
-        *ret_block = MAX_OF(block, changes->begin / BACKUP_BLOCK_BYTES);
+    if (changes->diff.begin < changes->size)
+        *ret_block = MAX_OF(block, changes->diff.begin / BACKUP_BLOCK_BYTES);
     return 0;
 }
 
 void
 site_changes_clear(struct site_changes *changes)
 {
-    json_decref(changes->ranges);
-    changes->ranges = NULL;
+    backup_diff_clear(&changes->diff);
 }
 
 int

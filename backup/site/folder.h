@@ -9,6 +9,7 @@
 #define BOTELLA_BACKUP_SITE_FOLDER_H
 
 #include "backup/site/site.h"
+#include "backup/worker/changes.h"
 
 #include <limits.h>
 
@@ -93,12 +94,7 @@ struct site_changes {
     const char *to;   /* a snapshot; NULL: now */
     int fd;
     uint64_t size;
-
-    /* Private, zero at first. */
-    uint64_t begin, end, more;
-    bool is_last;
-    json_t *ranges;
-    size_t index;
+    struct backup_diff diff; /* private, zero at first */
 };
 
 /* Returns the first changed block from 'block' on, which must not decrease, or SITE_NO_BLOCK. */

@@ -8,6 +8,7 @@
 #include "backup/target/driver.h"
 
 #include "backup/target/listing.h"
+#include "backup/target/stall.h"
 #include "base/clock.h"
 #include "base/scope.h"
 
@@ -37,8 +38,7 @@ struct remote {
     char message[CURL_ERROR_SIZE];
     char reply[200];  /* the last line from the server */
     char caveat[200]; /* a line of a positive reply that says that the listing is incomplete */
-    curl_off_t moved;
-    uint64_t active_ms;
+    struct stall stall;
     bool uploading;
 };
 
@@ -68,21 +68,8 @@ keep_reply(char *data, size_t one, size_t count, void *arg)
         remote->caveat[0] = 0; /* the transfer begins: that was the greeting */
     else if (strcasestr(remote->reply, " truncated") || strstr(remote->reply, "failed to open"))
         memcpy(remote->caveat, remote->reply, sizeof remote->caveat);
-    remote->active_ms = clock_now_ms();
+    remote->stall.active_ms = clock_now_ms();
     return one * count;
-}
-
-static int
-watch_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
-               curl_off_t up)
-{
-    struct remote *remote = arg;
-    (void)down_total;
-    (void)up_total;
-    if (down + up != remote->moved)
-        remote->active_ms = clock_now_ms();
-    remote->moved = down + up;
-    return clock_now_ms() - remote->active_ms > remote->config->timeout_s * 1000ULL;
 }
 
 /* A TLS 1.3 server sends session tickets that libcurl does not read during an upload.  Closing the
@@ -92,7 +79,7 @@ static int
 close_socket(void *arg, curl_socket_t fd)
 {
     const struct remote *remote = arg;
-    uint64_t until_ms = remote->active_ms + remote->config->timeout_s * 1000ULL, now_ms;
+    uint64_t until_ms = remote->stall.active_ms + remote->stall.limit_ms, now_ms;
     struct pollfd watch = { fd, POLLIN };
     char unread[4096];
     bool accepted = remote->uploading && remote->reply[0] == '1'; /* "150 Ok to send data" */
@@ -142,9 +129,6 @@ begin(struct remote *remote, const char *path, const char *suffix)
     curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
     curl_easy_setopt(curl, CURLOPT_CLOSESOCKETFUNCTION, close_socket);
     curl_easy_setopt(curl, CURLOPT_CLOSESOCKETDATA, remote);
-    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, watch_progress);
-    curl_easy_setopt(curl, CURLOPT_XFERINFODATA, remote);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, discard);
     curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, keep_reply);
     curl_easy_setopt(curl, CURLOPT_HEADERDATA, remote);
@@ -255,12 +239,11 @@ static int
 perform(struct remote *remote)
 {
     remote->message[0] = remote->reply[0] = remote->caveat[0] = 0;
-    remote->moved = 0;
-    remote->active_ms = clock_now_ms();
+    stall_watch(&remote->stall, remote->curl, remote->config->timeout_s);
     curl_easy_setopt(remote->curl, CURLOPT_QUOTE, remote->commands);
     CURLcode code = transfer(remote);
     /* vsftpd requires a TLS session ticket, and an unused data connection has spent ours. */
-    if (status_of(remote) == NO_TLS_REUSE && !remote->uploading && !remote->moved) {
+    if (status_of(remote) == NO_TLS_REUSE && !remote->uploading && !remote->stall.moved) {
         curl_easy_setopt(remote->curl, CURLOPT_FRESH_CONNECT, 1L);
         code = transfer(remote);
     }

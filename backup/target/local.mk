@@ -22,6 +22,7 @@ backup_target_libtarget_a_SOURCES = \
 	backup/target/sftp.c \
 	backup/target/smb.c \
 	backup/target/ssh.c backup/target/ssh.h \
+	backup/target/stall.c backup/target/stall.h \
 	backup/target/target.c backup/target/target.h
 BACKUP_TARGET_LIBS = backup/target/libtarget.a backup/target/libtargeturl.a \
 	$(LIBNFS_LIBS) $(LIBCURL_LIBS) $(LIBSSH2_LIBS) $(LIBXML_LIBS) $(NETTLE_LIBS) $(JANSSON_LIBS)

@@ -64,19 +64,6 @@ rewind_body(void *arg, curl_off_t offset, int origin)
     return CURL_SEEKFUNC_OK;
 }
 
-static int
-watch_progress(void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total,
-               curl_off_t up)
-{
-    struct s3_http *http = arg;
-    (void)down_total;
-    (void)up_total;
-    if (down + up != http->moved)
-        http->active_ms = clock_now_ms();
-    http->moved = down + up;
-    return clock_now_ms() - http->active_ms > http->config->timeout_s * 1000ULL;
-}
-
 /* Returns NULL without memory. */
 static char *
 format_url(const struct s3_http *http, const struct s3_request *request)
@@ -160,9 +147,6 @@ prepare(struct s3_http *http, const char *url, struct curl_slist *headers, bool 
     curl_easy_setopt(curl, CURLOPT_USERNAME, credentials->user);
     curl_easy_setopt(curl, CURLOPT_PASSWORD, credentials->password);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, watch_progress);
-    curl_easy_setopt(curl, CURLOPT_XFERINFODATA, http);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, http);
     curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 512L << 10);
@@ -188,9 +172,8 @@ transfer(struct s3_http *http, char message[CURL_ERROR_SIZE])
 {
     http->status = 0;
     http->size = http->sent = 0;
-    http->moved = 0;
     http->error = (struct s3_error){ .code = "" };
-    http->active_ms = clock_now_ms();
+    stall_watch(&http->stall, http->curl, http->config->timeout_s);
     curl_easy_setopt(http->curl, CURLOPT_ERRORBUFFER, message);
     CURLcode code = curl_easy_perform(http->curl);
     curl_easy_setopt(http->curl, CURLOPT_ERRORBUFFER, NULL);

@@ -10,6 +10,7 @@
 
 #include "backup/target/driver.h"
 #include "backup/target/s3_reply.h"
+#include "backup/target/stall.h"
 
 #include <curl/curl.h>
 
@@ -43,8 +44,7 @@ struct s3_http {
     /* Private: */
     size_t capacity, limit, sent;
     const struct s3_request *request;
-    curl_off_t moved;
-    uint64_t active_ms;
+    struct stall stall;
 };
 
 /* Sends nothing.  Close also after an error. */

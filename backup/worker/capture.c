@@ -2,6 +2,7 @@
 #include "backup/worker/capture.h"
 
 #include "backup/immutable.h"
+#include "backup/worker/changes.h"
 #include "backup/worker/foreign.h"
 #include "backup/worker/origin.h"
 #include "backup/writer.h"
@@ -36,7 +37,7 @@ struct capture {
     const char *guest, *uuid;
     char directory[GUEST_PATH_SIZE * 2]; /* the guest's, on the volume */
     char folder[BACKUP_FOLDER_SIZE], id[BACKUP_ID_SIZE];
-    char prefix[sizeof "backup-01234567-"], snapshot[BACKUP_NAME_SIZE];
+    char prefix[BACKUP_BASE_PREFIX_SIZE], snapshot[BACKUP_NAME_SIZE];
     struct backup_claim claim;
     struct backup_survey survey;
     struct origin origin;
@@ -118,14 +119,9 @@ delete_earlier_snapshots(struct capture *capture, const char *spared)
 static void
 name_snapshot(struct capture *capture)
 {
-    char place[PATH_MAX], tag[9];
-    uint8_t hash[BACKUP_HASH_BYTES];
-    snprintf(place, sizeof place, "%s\n%s", target_name(capture->order->store->target),
-             capture->order->session);
-    backup_hash(place, strlen(place), hash);
-    text_hex(hash, 4, tag);
+    backup_base_prefix(target_name(capture->order->store->target), capture->order->session,
+                       capture->prefix);
     backup_new_id(backup_wall_ms(), capture->survey.newest_id, capture->id);
-    snprintf(capture->prefix, sizeof capture->prefix, "backup-%s-", tag);
     snprintf(capture->snapshot, sizeof capture->snapshot, "%s%s", capture->prefix, capture->id);
 }
 
@@ -323,13 +319,6 @@ snapshot_path(const struct capture *capture, const struct foreign_disk *foreign,
              foreign ? foreign->folder : ".", snapshot, file);
 }
 
-/* In a snapshot, the inode number stands for the file and the snapshot. */
-static json_t *
-identity_of(const struct stat *status)
-{
-    return json_sprintf("%llx", (unsigned long long)status->st_ino);
-}
-
 /* Whether 'name' is the file that the parent has under that name; files can be renamed. */
 static bool
 continues_parent(const struct capture *capture, const struct foreign_disk *foreign,
@@ -343,40 +332,47 @@ continues_parent(const struct capture *capture, const struct foreign_disk *forei
     snapshot_path(capture, foreign, base_snapshot(capture), name, path);
     if (stat(path, &status))
         return false;
-    json_t *identity = identity_of(&status);
+    json_t *identity = backup_file_identity(&status);
     bool same = json_equal(identity, json_object_get(capture->parent->files[file].entry, "source"));
     json_decref(identity);
     return same;
+}
+
+struct comparison {
+    struct capture *capture;
+    const struct foreign_disk *foreign;
+    const char *name;
+};
+
+static int
+fetch_changes(void *arg, uint64_t offset, json_t **ret_files)
+{
+    const struct comparison *it = arg;
+    struct capture *capture = it->capture;
+    json_auto_t *result = NULL;
+    json_t *args = it->foreign ? foreign_args(&capture->foreign, it->foreign, "diff",
+                                              base_snapshot(capture))
+                               : snapshot_args(capture, base_snapshot(capture));
+    json_object_update_new(args, json_pack("{s:s, s:s, s:I}", "to", capture->snapshot, "file",
+                                           it->name, "offset", (json_int_t)offset));
+    int error = backup_job_insist(capture->job, it->foreign ? "backup.disk" : "snapshot.diff", args,
+                                  &result);
+    *ret_files = json_incref(json_object_get(result, "files"));
+    return error;
 }
 
 static int
 read_changes(struct capture *capture, const struct foreign_disk *foreign, const char *name,
              uint64_t size, uint8_t *bitmap)
 {
-    for (json_int_t offset = 0; offset >= 0;) {
-        json_t *args = foreign ? foreign_args(&capture->foreign, foreign, "diff",
-                                              base_snapshot(capture))
-                               : snapshot_args(capture, base_snapshot(capture));
-        json_t *result, *range;
-        size_t i;
-        json_object_update_new(args, json_pack("{s:s, s:s, s:I}", "to", capture->snapshot, "file",
-                                               name, "offset", offset));
-        int error = backup_job_insist(capture->job, foreign ? "backup.disk" : "snapshot.diff", args,
-                                      &result);
-        if (error)
-            return error;
-        const json_t *diff = json_array_get(json_object_get(result, "files"), 0);
-        const json_t *next = json_object_get(diff, "next");
-        bool valid = json_is_null(next) || json_integer_value(next) > offset;
-        json_array_foreach(json_object_get(diff, "ranges"), i, range)
-            backup_bitmap_add(bitmap, size, (uint64_t)json_integer_value(json_array_get(range, 0)),
-                              (uint64_t)json_integer_value(json_array_get(range, 1)));
-        offset = json_is_integer(next) ? json_integer_value(next) : -1;
-        json_decref(result);
-        if (!valid)
-            return backup_fail(&capture->job->why, BOT_EPROTO, "%s has no list of changes", name);
-    }
-    return 0;
+    struct comparison comparison = { capture, foreign, name };
+    struct backup_diff diff = { 0 };
+    int error;
+    while (!(error = backup_diff_next(&diff, fetch_changes, &comparison, &capture->job->why)) &&
+           diff.begin != UINT64_MAX)
+        backup_bitmap_add(bitmap, size, diff.begin, diff.end - diff.begin);
+    backup_diff_clear(&diff);
+    return error;
 }
 
 static int
@@ -411,7 +407,7 @@ add_file(struct capture *capture, const struct foreign_disk *foreign, const char
     source->entry = json_pack("{s:s, s:I, s:i, s:b, s:o}", "name", name, "size", (json_int_t)size,
                               "mode", (int)(status.st_mode & 0777), "raw",
                               fgetxattr(source->fd, DISK_FORMAT_MARK, NULL, 0) >= 0, "source",
-                              identity_of(&status));
+                              backup_file_identity(&status));
     if (!continues_parent(capture, foreign, name))
         return 0;
     if (!(capture->bitmaps[index] = backup_bitmap_new(size)))
