@@ -13,8 +13,6 @@
 #include "backup/site/link.h"
 #include "backup/site/replica.h"
 
-#define SITE_SUMS_MAX 4096                     /* in a message */
-#define SITE_SUM_BYTES (8 + BACKUP_HASH_BYTES) /* a block's number and SHA-256 */
 #define SITE_LOCK_WAIT_MS 60000
 
 struct site_order {

@@ -9,11 +9,11 @@
 #define BOTELLA_BACKUP_SITE_FOLDER_H
 
 #include "backup/site/site.h"
+#include "backup/site/wire.h"
 #include "backup/worker/changes.h"
 
 #include <limits.h>
 
-#define SITE_FILES_MAX 64
 #define SITE_SNAPSHOT_SIZE 64
 #define SITE_NO_BLOCK UINT64_MAX
 

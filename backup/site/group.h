@@ -9,8 +9,6 @@
 
 #include "backup/site/cycle.h"
 
-#define SITE_GROUP_MAX 32
-
 /* One cycle of 'members', [{guest, uuid, volume}], in place of the guest of 'order'.  'report' is
  * that of site_send(), with the sums. */
 int site_send_group(const struct site *site, const json_t *members, const struct site_order *order,

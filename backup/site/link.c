@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/link.h"
 
+#include "backup/site/wire.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "cluster/tls.h"
@@ -17,8 +18,6 @@
 #include <sys/mman.h>
 
 #define PRIORITY "SECURE128:-VERS-ALL:+VERS-TLS1.3:-KX-ALL:+ECDHE-PSK"
-#define TEXT_MAX (1U << 20)
-#define DATA_MAX BACKUP_STORED_MAX(BACKUP_DATA_FRAME_MAX)
 #define STAGGER_MS 250 /* until the next address is tried as well */
 #define HANDSHAKE_MS 10000
 #define IDLE_MS 600000 /* for a busy peer; TCP notices a dead one */
@@ -42,7 +41,7 @@ struct site_link {
     _Atomic uint64_t *paced_ns; /* shared by this host's links to the site */
     json_t *message;
     size_t size;
-    uint8_t buffer[TEXT_MAX + DATA_MAX];
+    uint8_t buffer[SITE_TEXT_MAX + SITE_DATA_MAX];
 };
 
 /* --- the transport ---------------------------------------------------------------------------- */
@@ -241,34 +240,28 @@ read_exactly(struct site_link *link, void *to, size_t size)
 static int
 their_error(const struct site_link *link)
 {
-    char text[600];
-    json_int_t number = json_number(link->message, "error");
-    snprintf(text, sizeof text, "%s", json_text(link->message, "message"));
-    for (char *at = text; *at; at++)
-        if (*at < ' ' || *at > '~')
-            *at = '?';
-    bool usable = number < 0 && number > -4096 && number != -ECANCELED && number != BOT_EUNKNOWN;
-    return site_fail(link->site, usable ? (int)number : BOT_EPEER, "at site %s: %s",
-                     link->site->name, text);
+    json_auto_t *text = site_wire_printable(json_object_get(link->message, "message"));
+    return site_fail(link->site, site_wire_error(link->message), "at site %s: %s", link->site->name,
+                     json_string_value(text));
 }
 
 int
 site_link_receive(struct site_link *link, const json_t **ret_message)
 {
-    uint32_t header[2];
+    uint8_t header[SITE_HEADER_BYTES];
+    size_t length = 0;
     json_decref(link->message);
     *ret_message = link->message = NULL;
     int error = read_exactly(link, header, sizeof header);
     if (error)
         return error;
-    size_t length = be32toh(header[0]);
-    link->size = be32toh(header[1]);
-    if (length > TEXT_MAX || link->size > DATA_MAX)
-        return site_fail(link->site, BOT_EPROTO, "a message is too long");
+    const char *wrong = site_wire_header(header, &length, &link->size);
+    if (wrong)
+        return site_fail(link->site, BOT_EPROTO, "%s", wrong);
     if ((error = read_exactly(link, link->buffer, length)))
         return error;
-    link->message = json_loadb((const char *)link->buffer, length, 0, NULL);
-    if (!json_is_object(link->message))
+    link->message = site_wire_message(link->buffer, length);
+    if (!link->message)
         return site_fail(link->site, BOT_EPROTO, "a message is not a JSON object");
     if ((error = read_exactly(link, link->buffer, link->size)))
         return error;
@@ -289,7 +282,7 @@ site_link_send(struct site_link *link, json_t *message, const void *data, size_t
     CLEANUP_FREE char *text = json_dumps(message, JSON_COMPACT);
     const json_t *unasked;
     json_decref(message);
-    if (!text || strlen(text) > TEXT_MAX)
+    if (!text || strlen(text) > SITE_TEXT_MAX)
         return site_fail(link->site, -EMSGSIZE, "a message cannot be encoded");
     if (link->client && poll(&(struct pollfd){ link->fd, POLLIN }, 1, 0) > 0) {
         int error = site_link_receive(link, &unasked);

@@ -7,7 +7,8 @@ noinst_LIBRARIES += backup/site/libsite.a
 backup_site_libsite_a_SOURCES = \
 	backup/site/definition.c backup/site/definition.h \
 	backup/site/keep.c backup/site/keep.h \
-	backup/site/pairing.c backup/site/pairing.h
+	backup/site/pairing.c backup/site/pairing.h \
+	backup/site/wire.c backup/site/wire.h
 
 backup_botella_backup_SOURCES += \
 	backup/site/choose.c backup/site/choose.h \
@@ -27,7 +28,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/start.c \
 	backup/site/switchover.c backup/site/switchover.h \
 	backup/site/watch.c
-backup_botella_backup_LDADD += backup/site/libsite.a cluster/libcluster.a $(HYPERVISOR_LIBS)
+backup_botella_backup_LDADD += backup/site/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)
 
 daemon_botellad_SOURCES += daemon/sites/calls.c daemon/sites/private.h daemon/sites/sites.h \
 	daemon/sites/streams.c daemon/sites/watches.c daemon/sites/part_sites.c

@@ -10,8 +10,6 @@
 #include "base/file.h"
 #include "base/file_use.h"
 #include "base/scope.h"
-#include "base/text.h"
-#include "hypervisor/conf/guest_conf.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -21,7 +19,6 @@
 
 #define FOLDER_FILES_MAX 256
 #define AGE_MAX_MS (365 * 86400000LL)
-#define GENERATION_MAX (1LL << 50)
 
 struct receiving {
     const struct site *site;
@@ -125,25 +122,19 @@ static int
 write_range(struct receiving *it, const json_t *message)
 {
     const struct site_changes *changes = &it->changes;
-    uint64_t offset = (uint64_t)json_number(message, "offset");
-    uint64_t length = (uint64_t)json_number(message, "length");
-    uint64_t limit = MIN_OF(changes->size, it->summed * BACKUP_BLOCK_BYTES);
-    struct backup_frame frame = { .raw = (uint32_t)length };
-    size_t size;
+    uint64_t limit = MIN_OF(changes->size, it->summed * BACKUP_BLOCK_BYTES), offset = 0;
+    size_t size, length = 0;
     uint8_t *stored = site_link_data(it->link, &size);
-    if (changes->fd < 0 || !length || length > sizeof it->raw || offset > limit ||
-        length > limit - offset)
-        return malformed(it, "a range is outside its file");
+    const char *wrong = site_wire_range(message, limit, &offset, &length);
+    if (wrong)
+        return malformed(it, wrong);
     if (is_op(message, "zero"))
         return fallocate(changes->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset,
                          (off_t)length)
                    ? site_fail_at(it->site, -errno, changes->file)
                    : 0;
-    frame.stored = (uint32_t)size;
-    if (!site_is_hex(rpc_args_text(message, "sha256"), sizeof frame.hash) ||
-        !backup_unhex(json_text(message, "sha256"), frame.hash, sizeof frame.hash) ||
-        backup_frame_decode(it->codec, &frame, stored, it->raw))
-        return malformed(it, "data is damaged");
+    if ((wrong = site_wire_data(it->codec, message, stored, size, it->raw, length)))
+        return malformed(it, wrong);
     for (size_t done = 0; done < length;) {
         ssize_t written = pwrite(changes->fd, it->raw + done, length - done,
                                  (off_t)(offset + done));
@@ -162,16 +153,8 @@ read_files(struct receiving *it, json_t *names, json_t *raw)
     json_auto_t *seen = json_object(), *present = NULL;
     json_t *file;
     size_t i;
-    if (!json_is_array(it->files) || json_array_size(it->files) > SITE_FILES_MAX)
-        return malformed(it, "the list of files");
     json_array_foreach(it->files, i, file) {
-        const char *name = rpc_args_text(file, "name");
-        json_int_t size = json_number(file, "size");
-        if (!name || !backup_is_file_name(name) || !strcmp(name, "run.json") ||
-            !strcmp(name, GUEST_CONF_NAME) || json_object_get(seen, name) || size < 0 ||
-            size > BACKUP_FILE_BYTES_MAX)
-            return malformed(it, "a file's name or size");
-        json_object_set_new(seen, name, json_true());
+        json_object_set_new(seen, json_text(file, "name"), json_true());
         json_array_append(names, json_object_get(file, "name"));
         if (json_is_true(json_object_get(file, "raw")))
             json_array_append(raw, json_object_get(file, "name"));
@@ -189,7 +172,7 @@ static int
 note(struct receiving *it, json_int_t current_ms)
 {
     const json_t *record = it->replica.record;
-    json_int_t theirs = MIN_OF(json_number(it->request, "generation"), GENERATION_MAX);
+    json_int_t theirs = site_wire_generation(json_object_get(it->request, "generation"));
     return site_replica_note(&it->replica,
                              json_pack("{s:s, s:I, s:I, s:I}", "guest",
                                        json_text(it->request, "guest"), "generation",
@@ -214,17 +197,6 @@ prepare_folder(struct receiving *it)
                                 path);
 }
 
-static bool
-is_group(const json_t *group)
-{
-    const json_t *uuid;
-    size_t i;
-    json_array_foreach(group, i, uuid)
-        if (!site_is_uuid(json_string_value(uuid)))
-            return false;
-    return json_is_array(group) && i <= SITE_GROUP_MAX;
-}
-
 static int
 begin_point(struct receiving *it, const json_t *message)
 {
@@ -232,12 +204,9 @@ begin_point(struct receiving *it, const json_t *message)
     const char *id = rpc_args_text(message, "point"), *text = rpc_args_text(message, "conf");
     struct target_error *why = &it->site->job->why;
     it->files = json_incref(json_object_get(message, "files"));
-    if (!id || !backup_is_id(id) || site_point_find(it->replica.points, id) || !text ||
-        strlen(text) > GUEST_CONF_BYTES_MAX)
-        return malformed(it, "the point's name or definition");
-    json_t *group = json_object_get(message, "group");
-    if (group && !is_group(group))
-        return malformed(it, "the group");
+    const char *wrong = site_wire_check_begin(message);
+    if (wrong || site_point_find(it->replica.points, id))
+        return malformed(it, wrong ? wrong : "the point exists");
     CLEANUP_FREE char *conf = strdup(text);
     int error = conf ? read_files(it, names, raw) : site_fail(it->site, -ENOMEM, "out of memory");
     if (!error)
@@ -252,7 +221,7 @@ begin_point(struct receiving *it, const json_t *message)
                            json_pack("{s:b, s:O, s:O}", "running",
                                      json_is_true(json_object_get(message, "running")), "raw", raw,
                                      "dropped", dropped));
-    json_object_set(site_point_facts(it->point), "group", group);
+    json_object_set(site_point_facts(it->point), "group", json_object_get(message, "group"));
     return prepare_folder(it);
 }
 
@@ -350,9 +319,9 @@ open_replica(struct receiving *it)
 {
     const struct site *site = it->site;
     const json_t *volume = site_volume(site, json_text(site->pairing, "volume"));
-    json_int_t rpo_ms = json_number(it->request, "rpo_ms");
-    if (text_check_name(json_text(it->request, "guest")) || rpo_ms < 0 || rpo_ms > SITE_RPO_MAX_MS)
-        return malformed(it, "the guest's name or objective");
+    const char *wrong = site_wire_check_cycle(it->request);
+    if (wrong)
+        return malformed(it, wrong);
     int error = site_replica_find(site, rpc_args_text(it->request, "uuid"), volume, &it->replica);
     if (!error && it->replica.folder.volume)
         error = site_replica_lock(&it->replica, SITE_LOCK_WAIT_MS);

@@ -11,7 +11,6 @@
 #include "hypervisor/conf/guest_text.h"
 #include "hypervisor/host/disk_format.h"
 
-#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -45,11 +44,7 @@ struct sending {
 static uint64_t
 sum_block(const struct sending *it, size_t index)
 {
-    uint64_t block;
-    if (index >= it->sum_count)
-        return SITE_NO_BLOCK;
-    memcpy(&block, it->sums + index * SITE_SUM_BYTES, sizeof block);
-    return be64toh(block);
+    return index < it->sum_count ? site_wire_sum_block(it->sums, index) : SITE_NO_BLOCK;
 }
 
 /* Stores the answer about the blocks from 'from' on. */
@@ -58,15 +53,14 @@ take_sums(struct sending *it, const json_t *answer, uint64_t from, uint64_t bloc
 {
     size_t size;
     const uint8_t *data = site_link_data(it->link, &size);
+    const char *wrong = site_wire_check_sums(answer, data, size, from, blocks);
+    if (wrong)
+        return site_fail(it->site, BOT_EPROTO, "%s", wrong);
     it->sums_end = (uint64_t)json_number(answer, "end");
-    bool valid = size <= sizeof it->sums && size % SITE_SUM_BYTES == 0 && it->sums_end <= blocks &&
-                 (it->sums_end > from || !blocks);
     it->sum_index = 0;
-    it->sum_count = valid ? size / SITE_SUM_BYTES : 0;
-    memcpy(it->sums, data, it->sum_count * SITE_SUM_BYTES);
-    for (size_t i = 0; valid && i < it->sum_count; from = sum_block(it, i++) + 1)
-        valid = sum_block(it, i) >= from && sum_block(it, i) < it->sums_end;
-    return valid ? 0 : site_fail(it->site, BOT_EPROTO, "the list of checksums is malformed");
+    it->sum_count = size / SITE_SUM_BYTES;
+    memcpy(it->sums, data, size);
+    return 0;
 }
 
 enum action { SKIP, ZERO, DATA };

@@ -7,7 +7,6 @@
 #include "base/scope.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <string.h>
 
 #define GUESTS_MAX 256 /* each holds two descriptors */
@@ -257,27 +256,16 @@ restart_staying(struct handover *it)
         json_array_append(json_object_get(copy, "warnings"), json_object_get(copy, "error"));
 }
 
-static json_t *
-printable(const json_t *text)
-{
-    char line[400];
-    snprintf(line, sizeof line, "%s", json_is_string(text) ? json_string_value(text) : "");
-    for (char *at = line; *at; at++)
-        if (*at < ' ' || *at > '~')
-            *at = '?';
-    return json_string(line);
-}
-
 static void
 conclude(struct handover *it, size_t index, const json_t *theirs)
 {
     const struct site *site = it->site;
     json_t *report = json_array_get(it->reports, index), *warning;
-    json_auto_t *message = printable(json_object_get(theirs, "error"));
+    json_auto_t *message = site_wire_printable(json_object_get(theirs, "error"));
     size_t i;
     json_array_foreach(json_object_get(theirs, "warnings"), i, warning)
         if (i < NOTES_MAX)
-            json_array_append_new(json_object_get(report, "warnings"), printable(warning));
+            json_array_append_new(json_object_get(report, "warnings"), site_wire_printable(warning));
     int error = has(theirs, "ok") ? 0
                                   : site_fail(site, BOT_EPEER, "at site %s: %s", site->name,
                                               json_string_value(message));
@@ -286,9 +274,9 @@ conclude(struct handover *it, size_t index, const json_t *theirs)
         return;
     }
     /* So that a failover back outranks it, even before its first cycle. */
-    json_int_t generation = json_number(theirs, "generation");
+    json_int_t generation = site_wire_generation(json_object_get(theirs, "generation"));
     const struct target_error cause = site->job->why;
-    if (generation > json_number(it->own[index].record, "generation") && generation < INT32_MAX &&
+    if (generation > json_number(it->own[index].record, "generation") &&
         site_replica_note(&it->own[index], json_pack("{s:I}", "generation", generation)))
         json_array_append_new(json_object_get(report, "warnings"),
                               rpc_json_text(site->job->why.text));

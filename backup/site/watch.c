@@ -31,8 +31,7 @@ ask_generations(const struct site *site, json_t *generations)
     if ((error = site_link_ask(link, json_pack("{s:s}", "op", "generations"), &answer)))
         return error;
     json_object_foreach(json_object_get(answer, "generations"), uuid, value)
-        if (site_is_uuid(uuid) && json_integer_value(value) > 0 &&
-            json_integer_value(value) < INT32_MAX &&
+        if (site_is_uuid(uuid) && site_wire_generation(value) &&
             json_object_size(generations) < GENERATIONS_MAX)
             json_object_set(generations, uuid, value);
     return 0;

@@ -1,0 +1,124 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A connection from another site.  Each message is read as each kind, at either end. */
+#include "tests/fuzz.h"
+
+#include "backup/site/pairing.h"
+#include "backup/site/wire.h"
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <string.h>
+
+#define BLOCKS 40
+#define FILE_BYTES ((uint64_t)BLOCKS * BACKUP_BLOCK_BYTES - 512)
+
+static void
+check_answer(const json_t *message)
+{
+    json_auto_t *text = site_wire_printable(json_object_get(message, "message"));
+    for (const char *at = json_string_value(text); *at; at++)
+        assert(*at >= ' ' && *at <= '~');
+    int error = site_wire_error(message);
+    assert(error < 0 && error != -ECANCELED && error != BOT_EUNKNOWN);
+    json_int_t generation = site_wire_generation(json_object_get(message, "generation"));
+    assert(generation >= 0 && generation <= SITE_GENERATION_MAX);
+}
+
+/* What becomes a path is a plain name, and none of the replica's own files. */
+static void
+check_names(const json_t *message)
+{
+    json_auto_t *seen = json_object();
+    const json_t *item;
+    size_t i;
+    if (!site_wire_check_cycle(message))
+        assert(!strpbrk(json_text(message, "uuid"), "/.") &&
+               !strchr(json_text(message, "guest"), '/'));
+    if (site_wire_check_begin(message))
+        return;
+    assert(!strpbrk(json_text(message, "point"), "/."));
+    json_array_foreach(json_object_get(message, "group"), i, item)
+        assert(!strpbrk(json_string_value(item), "/."));
+    json_array_foreach(json_object_get(message, "files"), i, item) {
+        const char *name = json_text(item, "name");
+        assert(*name && *name != '.' && !strchr(name, '/') && strcmp(name, "guest.conf") != 0);
+        assert(i < SITE_FILES_MAX && json_number(item, "size") >= 0);
+        assert(!json_object_get(seen, name));
+        json_object_set_new(seen, name, json_true());
+    }
+}
+
+/* The checksum is also put right, so that damage reaches the decompressor. */
+static void
+check_data(json_t *message, const uint8_t *data, size_t size)
+{
+    static struct backup_codec *codec;
+    uint8_t hash[BACKUP_HASH_BYTES];
+    char text[BACKUP_HASH_TEXT_SIZE];
+    uint64_t offset;
+    size_t length;
+    if (site_wire_range(message, FILE_BYTES, &offset, &length))
+        return;
+    assert(length && length <= BACKUP_DATA_FRAME_MAX && offset < FILE_BYTES &&
+           offset + length <= FILE_BYTES);
+    CLEANUP_FREE uint8_t *stored = malloc(size + 1), *raw = malloc(length);
+    codec = codec ? codec : backup_codec_new(NULL);
+    assert(stored && raw && codec);
+    backup_hash(data, size, hash);
+    text_hex(hash, sizeof hash, text);
+    memcpy(stored, data, size);
+    if (!site_wire_data(codec, message, stored, size, raw, length))
+        assert(strcmp(json_text(message, "sha256"), text) == 0);
+    json_object_set_new(message, "sha256", json_string(text));
+    memcpy(stored, data, size);
+    (void)site_wire_data(codec, message, stored, size, raw, length);
+}
+
+/* The sender advances, and meets each checksum in order. */
+static void
+check_sums(const json_t *message, const uint8_t *data, size_t size)
+{
+    const uint64_t from = 2;
+    if (site_wire_check_sums(message, data, size, from, BLOCKS))
+        return;
+    uint64_t end = (uint64_t)json_number(message, "end"), next = from;
+    assert(end > from && end <= BLOCKS);
+    for (size_t i = 0; i * SITE_SUM_BYTES < size; i++) {
+        assert(site_wire_sum_block(data, i) >= next && site_wire_sum_block(data, i) < end);
+        next = site_wire_sum_block(data, i) + 1;
+    }
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    size_t length, data_size;
+    while (size >= SITE_HEADER_BYTES && !site_wire_header(data, &length, &data_size)) {
+        size_t whole = SITE_HEADER_BYTES + length + data_size;
+        assert(length <= SITE_TEXT_MAX && data_size <= SITE_DATA_MAX);
+        if (whole > size)
+            break;
+        json_auto_t *message = site_wire_message(data + SITE_HEADER_BYTES, length);
+        if (message) {
+            check_answer(message);
+            check_names(message);
+            check_sums(message, data + whole - data_size, data_size);
+            check_data(message, data + whole - data_size, data_size);
+        }
+        data += whole;
+        size -= whole;
+    }
+    return 0;
+}
+
+#ifndef FUZZER
+int
+main(int argc, char **argv)
+{
+    return fuzz_main(argc, argv, "tests/sites/corpus/wire", FUZZ_BUDGET / 10);
+}
+#endif
