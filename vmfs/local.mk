@@ -174,7 +174,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/ctl.c vmfs/mount/ctl.h \
 	vmfs/mount/ctl_bypass.c \
 	vmfs/mount/ctl_disks.c \
-	vmfs/mount/ctl_grow.c \
+	vmfs/mount/ctl_grow.c vmfs/mount/ctl_hold.c \
 	vmfs/mount/ctl_inventory.c vmfs/mount/ctl_prepare.c \
 	vmfs/mount/ctl_json.c \
 	vmfs/mount/ctl_locks.c \

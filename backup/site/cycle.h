@@ -20,8 +20,10 @@ struct site_order {
     uint64_t rpo_ms; /* 0: it has no objective */
     bool compare;    /* use no base */
     unsigned attempt;
-    /* For a member of a group: the ID of the point to send, and when that was its state. */
+    /* For a member of a group: the ID of the point to send, its folder, and when that was its
+     * state. */
     const char *point;
+    const struct site_folder *folder;
     uint64_t instant_ms;
 };
 

@@ -46,33 +46,56 @@ site_fail_at(const struct site *site, int error, const char *path)
     return error ? site_fail(site, error, "%s: %s", path, bot_strerror(error)) : 0;
 }
 
+/* botellad passes it on to the guest's host. */
+static int
+call_elsewhere(struct rpc_client *client, const struct site_folder *folder, const char *call,
+               json_t *args, const struct rpc_client_hooks *hooks, json_t **ret_result)
+{
+    json_auto_t *result = NULL;
+    json_object_update_new(args, json_pack("{s:s, s:s, s:s}", "action", call, "guest",
+                                           strrchr(folder->place, '/') + 1, "volume",
+                                           json_text(folder->volume, "uuid")));
+    int error = rpc_client_call(client, "site.member", args, 0, hooks, &result);
+    if (!error && !(*ret_result = json_loads(json_text(result, "answer"), 0, NULL)))
+        return BOT_EPROTO;
+    return error;
+}
+
 /* A connection for each call, as the daemon accepts few and a cycle can last for hours. */
 int
-site_volume_call(const struct site_folder *folder, const char *call, json_t *args,
-                 json_t **ret_result)
+site_volume_follow(const struct site_folder *folder, const char *call, json_t *args,
+                   const struct rpc_client_hooks *hooks, json_t **ret_result)
 {
     const char *label = json_text(folder->volume, "label");
+    const char *run_dir = json_text(folder->site->job->context, "run_dir");
     struct rpc_client *client;
-    json_t *result = NULL;
+    json_auto_t *result = NULL;
     char path[PATH_MAX];
-    int error = rpc_client_open(tree_path(path, "%s/volume-%s.sock",
-                                          json_text(folder->site->job->context, "run_dir"), label),
+    int error = rpc_client_open(*folder->host
+                                    ? tree_path(path, "%s/botellad.sock", run_dir)
+                                    : tree_path(path, "%s/volume-%s.sock", run_dir, label),
                                 &client);
     if (error) {
         json_decref(args);
         return site_fail(folder->site, -ENODEV, "volume %s does not respond: %s", label,
                          bot_strerror(error));
     }
-    error = rpc_client_call(client, call, args, 0, NULL, &result);
+    error = *folder->host ? call_elsewhere(client, folder, call, args, hooks, &result)
+                          : rpc_client_call(client, call, args, 0, hooks, &result);
     if (error)
         site_fail(folder->site, error, "volume %s, %s of %s: %s", label, call, folder->place,
                   rpc_client_message(client));
     rpc_client_close(client);
     if (!error && ret_result)
-        *ret_result = result;
-    else if (!error)
-        json_decref(result);
+        *ret_result = json_incref(result);
     return error;
+}
+
+int
+site_volume_call(const struct site_folder *folder, const char *call, json_t *args,
+                 json_t **ret_result)
+{
+    return site_volume_follow(folder, call, args, NULL, ret_result);
 }
 
 static int
@@ -246,16 +269,14 @@ site_point_paths(const struct site_folder *folder, const json_t *point, json_t *
 }
 
 int
-site_snapshot(const struct site_folder *folder, const json_t *point, json_t *paths)
+site_snapshot(const struct site_folder *folder, const char *snapshot, json_t *paths)
 {
     if (json_array_size(paths) > SITE_FILES_MAX)
         return site_fail(folder->site, -E2BIG, "a point has at most %d files", SITE_FILES_MAX);
     if (!json_array_size(paths))
         return 0;
     return site_volume_call(folder, "snapshot.create",
-                            json_pack("{s:O, s:s}", "paths", paths, "snapshot",
-                                      json_text(point, "snapshot")),
-                            NULL);
+                            json_pack("{s:O, s:s}", "paths", paths, "snapshot", snapshot), NULL);
 }
 
 int
@@ -263,7 +284,7 @@ site_point_take(const struct site_folder *folder, const json_t *point)
 {
     json_auto_t *paths = json_array();
     site_point_paths(folder, point, paths);
-    return site_snapshot(folder, point, paths);
+    return site_snapshot(folder, json_text(point, "snapshot"), paths);
 }
 
 const char *
@@ -320,6 +341,23 @@ site_point_has(const struct site_folder *folder, const json_t *point, const char
     return json_equal(now, content_of(point, file));
 }
 
+/* Only a running guest's own host knows its files' present size. */
+static int
+ask_size(const struct site_changes *changes, json_t *file)
+{
+    json_auto_t *files = NULL;
+    int error = site_volume_call(changes->folder, "snapshot.diff",
+                                 json_pack("{s:o, s:s, s:I, s:b}", "path",
+                                           json_sprintf("%s/%s", changes->folder->place,
+                                                        changes->file),
+                                           "snapshot", changes->from, "offset",
+                                           (json_int_t)changes->size, "size", true),
+                                 &files);
+    json_object_set_new(file, "size",
+                        json_integer(json_number(json_array_get(files, 0), "size_bytes")));
+    return error;
+}
+
 int
 site_point_is_current(const struct site_folder *folder, const json_t *point, bool *ret_current)
 {
@@ -335,12 +373,16 @@ site_point_is_current(const struct site_folder *folder, const json_t *point, boo
     json_array_foreach(names, i, name) {
         const char *file = json_string_value(name);
         json_auto_t *now = describe_file(site_folder_path(folder, file, path));
-        struct site_changes changes = { folder, file, json_text(point, "snapshot"),
-                                        NULL,   -1,   (uint64_t)json_number(now, "size") };
+        struct site_changes changes = {
+            folder, file, json_text(point, "snapshot"), .fd = -1,
+            .size = (uint64_t)json_number(content_of(point, file), "size")
+        };
         uint64_t block = 0;
-        if (!now || !site_point_has(folder, point, file) ||
-            json_number(now, "size") != json_number(content_of(point, file), "size"))
+        if (!now || !site_point_has(folder, point, file))
             return 0;
+        if ((*folder->host && (error = ask_size(&changes, now))) ||
+            json_number(now, "size") != (json_int_t)changes.size)
+            return error;
         error = site_changes_next(&changes, 0, &block);
         site_changes_clear(&changes);
         if (error || block != SITE_NO_BLOCK)

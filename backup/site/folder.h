@@ -28,6 +28,7 @@ struct site_folder {
     const json_t *volume;
     char place[192]; /* within the volume */
     char path[1024];
+    char host[64]; /* of a guest that runs elsewhere, and gets its volume calls there; else "" */
 };
 
 void site_folder_init(struct site_folder *folder, const struct site *site, const json_t *volume,
@@ -39,6 +40,9 @@ int site_fail_at(const struct site *site, int error, const char *path);
 /* Calls the volume's daemon with 'args' (taken over).  'ret_result' may be NULL. */
 int site_volume_call(const struct site_folder *folder, const char *call, json_t *args,
                      json_t **ret_result) BOT_CHECK_RESULT;
+/* The same, with 'hooks' for its progress. */
+int site_volume_follow(const struct site_folder *folder, const char *call, json_t *args,
+                       const struct rpc_client_hooks *hooks, json_t **ret_result) BOT_CHECK_RESULT;
 /* Returns the sorted names of the files that a snapshot would hold. */
 int site_folder_files(const struct site_folder *folder, json_t **ret_names) BOT_CHECK_RESULT;
 /* '*ret_text' is NULL if the folder has no definition. */
@@ -65,7 +69,7 @@ enum site_kind site_point_kind(const json_t *point);
 int site_point_take(const struct site_folder *folder, const json_t *point) BOT_CHECK_RESULT;
 /* The same in two steps, for several folders of a volume; 'paths' is an array. */
 void site_point_paths(const struct site_folder *folder, const json_t *point, json_t *paths);
-int site_snapshot(const struct site_folder *folder, const json_t *point,
+int site_snapshot(const struct site_folder *folder, const char *snapshot,
                   json_t *paths) BOT_CHECK_RESULT;
 /* Completes it, as newer than all 'points'. */
 int site_point_save(const struct site_folder *folder, json_t *point,

@@ -2,13 +2,16 @@
 #include "backup/site/group.h"
 
 #include "backup/site/definition.h"
+#include "backup/site/instant.h"
 #include "backup/site/role.h"
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/table.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 
 /* --- the sender ------------------------------------------------------------------------------- */
@@ -52,12 +55,24 @@ lock_cycle(struct group *group, struct member *member)
 }
 
 static int
+locate(struct group *group, struct member *member)
+{
+    json_auto_t *shown = NULL;
+    int error = site_volume_call(&member->folder, "guest.show",
+                                 json_pack("{s:s}", "name", member->name), &shown);
+    const json_t *owner = json_object_get(shown, "owner");
+    (void)group;
+    if (json_is_true(json_object_get(owner, "alive")) &&
+        !json_is_true(json_object_get(shown, "mine")))
+        snprintf(member->folder.host, sizeof member->folder.host, "%s", json_text(owner, "host"));
+    return error == -ENOENT ? 0 : error;
+}
+
+static int
 check_owner(struct group *group, struct member *member)
 {
-    int error = site_check_owner(&member->folder, member->name, &member->running);
-    return error == BOT_ELOCKED ? site_fail(group->site, error, "%s, and a group needs one host",
-                                            group->site->job->why.text)
-                                : error;
+    (void)group;
+    return site_check_owner(&member->folder, member->name, &member->running);
 }
 
 static int
@@ -117,10 +132,20 @@ save(struct group *group, struct member *member)
     return site_point_save(&member->folder, member->point, member->points);
 }
 
+/* Deletes the snapshots of an attempt that has failed.  Keeps job->why. */
+static void
+sweep_all(struct group *group)
+{
+    const struct target_error cause = group->site->job->why;
+    for (size_t i = 0; i < group->count; i++)
+        (void)!site_folder_sweep(&group->members[i].folder, NULL);
+    group->site->job->why = cause;
+}
+
 static int
 take(struct group *group)
 {
-    json_auto_t *paths = json_array();
+    __attribute__((cleanup(site_instant_clear))) struct site_instant instant = { 0 };
     char id[BACKUP_ID_SIZE];
     backup_new_id(backup_wall_ms(), NULL, id);
     for (struct member *member = group->members; member < group->members + group->count; member++) {
@@ -132,9 +157,11 @@ take(struct group *group)
         json_object_update_new(site_point_facts(member->point),
                                json_pack("{s:b, s:O}", "running", member->running, "group",
                                          group->uuids));
-        site_point_paths(&member->folder, member->point, paths);
+        site_instant_add(&instant, &member->folder, member->point);
     }
-    int error = site_snapshot(&group->members->folder, group->members->point, paths);
+    int error = site_instant_take(&instant);
+    if (error)
+        sweep_all(group);
     return error ? error : for_all(group, save);
 }
 
@@ -142,6 +169,8 @@ static int
 capture(struct group *group, bool may_idle)
 {
     int error = for_all(group, look);
+    if (!error)
+        error = for_all(group, locate);
     group->instant_ms = clock_now_ms();
     if (!error)
         error = for_all(group, check_owner);
@@ -174,6 +203,7 @@ send_all(struct group *group, const struct site_order *given, json_t *report)
         struct site_order order = *given;
         order.guest = member->name;
         order.point = json_text(site_point_facts(member->point), "point");
+        order.folder = &member->folder;
         order.instant_ms = group->instant_ms;
         int error = site_send(&member->own, &order, cycle);
         if (error)
@@ -194,17 +224,18 @@ static int
 gather(struct group *group, const json_t *members)
 {
     const struct site *site = group->site;
-    const json_t *first = json_array_get(members, 0), *item;
-    const json_t *volume = site_volume(site, json_text(first, "volume"));
+    const json_t *item;
     size_t i;
     if (json_array_size(members) > SITE_GROUP_MAX)
         return site_fail(site, -E2BIG, "a group has at most %d guests", SITE_GROUP_MAX);
     json_array_foreach(members, i, item) {
         struct member *member = &group->members[group->count++];
         member->name = json_text(item, "guest");
-        if (!volume || site_volume(site, json_text(item, "volume")) != volume)
-            return site_fail(site, BOT_EREFUSED, "a group needs one volume, but %s is not on %s's",
-                             member->name, json_text(first, "guest"));
+        const json_t *volume = site_volume(site, json_text(item, "volume"));
+        if (!volume)
+            return site_fail(site, -ENODEV,
+                             "guest %s of its group is on a volume that host %s has not mounted",
+                             member->name, backup_job_host(site->job));
         site_folder_init(&member->folder, site, volume, "vms/%s", member->name);
         int error = site_replica_of_guest(site, json_text(item, "uuid"), volume, &member->own);
         if (error)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Consistency groups.  One snapshot holds the files of all members, so they must be on one host and
- * one volume.  Each member's point gets the same ID and "group", the UUIDs of all, and is then sent
- * by itself.  A failover uses the newest point that all their replicas have.
+ * Consistency groups.  The snapshots of all members are of one instant (instant.h).  Each member's
+ * point gets the same ID and "group", the UUIDs of all, and is then sent by itself, from this host.
+ * A failover uses the newest point that all their replicas have.
  */
 #ifndef BOTELLA_BACKUP_SITE_GROUP_H
 #define BOTELLA_BACKUP_SITE_GROUP_H

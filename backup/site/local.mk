@@ -16,6 +16,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/failover.c \
 	backup/site/folder.c backup/site/folder.h \
 	backup/site/group.c backup/site/group.h \
+	backup/site/instant.c backup/site/instant.h \
 	backup/site/link.c backup/site/link.h \
 	backup/site/manage.c \
 	backup/site/receive.c \
@@ -31,6 +32,6 @@ backup_botella_backup_SOURCES += \
 backup_botella_backup_LDADD += backup/site/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)
 
 daemon_botellad_SOURCES += daemon/sites/calls.c daemon/sites/private.h daemon/sites/sites.h \
-	daemon/sites/streams.c daemon/sites/watches.c daemon/sites/part_sites.c
+	daemon/sites/members.c daemon/sites/streams.c daemon/sites/watches.c daemon/sites/part_sites.c
 daemon_botellad_LDADD += backup/site/libsite.a $(BASE_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_sites.c

@@ -307,8 +307,8 @@ send_point(struct sending *it)
     const char *name;
     char path[PATH_MAX];
     json_object_foreach(json_object_get(facts, "contents"), name, content) {
-        bool raw = getxattr(site_folder_path(&it->folder, name, path), DISK_FORMAT_MARK, NULL, 0) >=
-                   0;
+        site_point_path(&it->folder, it->point, name, path);
+        bool raw = getxattr(path, DISK_FORMAT_MARK, NULL, 0) >= 0;
         json_array_append_new(files, json_pack("{s:s, s:I, s:b}", "name", name, "size",
                                                json_number(content, "size"), "raw", raw));
         it->total_bytes += (uint64_t)json_number(content, "size");
@@ -361,7 +361,10 @@ site_send(struct site_replica *own, const struct site_order *order, json_t *repo
     it->own = own;
     it->order = order;
     it->reported_ms = clock_now_ms();
-    site_folder_init(&it->folder, site, own->folder.volume, "vms/%s", order->guest);
+    if (order->folder)
+        it->folder = *order->folder;
+    else
+        site_folder_init(&it->folder, site, own->folder.volume, "vms/%s", order->guest);
     int error = run(it);
     if (!error)
         json_object_update_new(

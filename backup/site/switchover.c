@@ -110,7 +110,7 @@ prepare(struct handover *it)
         json_object_set_new(args, "site", json_string(site->name));
         backup_job_activity(site->job, "replicating %s", json_text(report, "guest"));
         error = backup_job_call(site->job, "site.sync", args, &cycle);
-        /* Its group may be spread over hosts; the last cycle does not mind. */
+        /* It may be migrating; the last cycle does not mind. */
         if (error && error != BOT_ELOCKED)
             return about(site, report, error);
         count_bytes(report, cycle);

@@ -556,6 +556,8 @@ sites_add_verbs(struct sites *sites)
     int error = rpc_verbs_add(verbs, "site.list", on_list, sites);
     if (!error)
         error = rpc_verbs_add(verbs, "site.pair", on_pair, sites);
+    if (!error)
+        error = rpc_verbs_add(verbs, "site.member", members_handle, sites);
     for (size_t i = 0; !error && i < ARRAY_SIZE(changes); i++)
         error = rpc_verbs_add(verbs, changes[i].call, on_change, sites);
     for (size_t i = 0; !error && i < ARRAY_SIZE(works); i++)

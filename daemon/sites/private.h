@@ -5,6 +5,7 @@
  *      part_sites.c    the listener, and the workers
  *      streams.c       the cycles of the guests that this host sends, and their alarms
  *      watches.c       what the other sites have taken over
+ *      members.c       what a group needs from the hosts of its guests
  *      calls.c         the verbs
  */
 #ifndef BOTELLA_DAEMON_SITES_PRIVATE_H
@@ -68,6 +69,10 @@ void watches_update(struct sites *sites);
 /* Adds "state" and "error". */
 void watches_describe(const struct sites *sites, const char *name, json_t *item);
 void watches_add_alarms(const struct sites *sites, json_t *status);
+
+/* ---- members.c ---- */
+
+void members_handle(struct rpc_request *request, json_t *args, void *data);
 
 /* ---- calls.c ---- */
 

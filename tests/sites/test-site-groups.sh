@@ -5,24 +5,27 @@
 set -euo pipefail
 # shellcheck source=tests/sites/common.sh
 source "$(dirname "$0")/common.sh"
+need socat
 two_sites site-groups
 pair_sites
 
-# Counts on the disk of front, and then on that of store.
+# count FOLDER...: on the disk of each in turn.
 count() {
-    local n guest
+    local n folder
     for ((n = 1; ; n++)); do
-        for guest in front store; do
-            printf '%08d' $n |
-                dd of=a/fast/vms/$guest/disk0.img bs=8 seek=1024 conv=notrunc status=none
+        for folder; do
+            printf '%08d' $n | dd of="$folder/disk0.img" bs=8 seek=1024 conv=notrunc status=none
         done
     done
 }
 counted() { echo $((10#$(dd if="$1" bs=8 skip=1024 count=1 status=none))); }
-# in_step FRONT STORE
+# in_step DISK...: no disk is ahead of the one before it, and the first at most 1 ahead of the last.
 in_step() {
-    local lead=$(($(counted "$1") - $(counted "$2")))
-    ((lead == 0 || lead == 1)) || fail "front is $lead ahead of store"
+    local disk counts=()
+    for disk; do counts+=("$(counted "$disk")"); done
+    if ((counts[0] - counts[-1] > 1)) || ! printf '%s\n' "${counts[@]}" | sort -rnC; then
+        fail "the disks are of different instants: ${counts[*]}"
+    fi
 }
 point_of() { b site replicas east "$1" --json | jq -r '.replicas[0].points[0].point'; }
 
@@ -37,7 +40,7 @@ expect 0 "" a site sync west front --json
 is .idle true
 
 echo "# one instant"
-count &
+count a/fast/vms/{front,store} &
 running[count]=$!
 for _ in {1..6}; do
     expect 0 "" a site sync west store
@@ -45,17 +48,49 @@ for _ in {1..6}; do
     in_step "$(newest b front)" "$(newest b store)"
 done
 
-echo "# a group that is spread over hosts is refused"
+echo "# also on several hosts and volumes"
+kill_hard count
 mkdir -m 755 a2
 on a2 join "$(a join --token --zone dmz 2>/dev/null)" --name a2 --address 127.0.86.2 \
     --listen 127.0.86.2 >/dev/null
 power_on a2 fast
-kill -STOP "${running[count]}"
+new_volume slow dmz
+mount_volume a slow dmz
+mount_volume a2 slow dmz
+new_guest log 8M
+expect 0 "" a move log slow
+expect 0 "" a set log tags=app
 wait_until a start front --on a2 # once it has asked the other site
-expect 3 "a group needs one host" a site sync west store
+disks=(a2/fast/vms/front a/fast/vms/store a/slow/vms/log)
+count "${disks[@]}" &
+running[count]=$!
+has_counted() { (($(counted "${disks[2]}/disk0.img") > 0)); }
+wait_until has_counted
+for guest in front store front store front store; do
+    expect 0 "" a site sync west $guest
+    in_step "$(newest b front)" "$(newest b store)" "$(newest b log)"
+done
+kill_hard count
+expect 0 "" a site sync west store
+expect 0 "" a site sync west store --json
+is .idle true
+expect 0 "" a disk grow front 0 16M
+expect 0 "" a migrate store a2
+expect 0 "" a site sync west log --json
+is '[.idle, .changed_bytes, .compared_bytes]' '[false,0,0]'
+same "$(newest b front)" a2/fast/vms/front/disk0.img
+has_snapshots front 1 || fail "snapshots are left: $(snapshots front)"
+expect 0 "" a migrate store a
+
+echo "# a hold ends by itself, and says so"
+hold='{"id": 1, "call": "snapshot.hold", "args": {"paths": ["vms/log/disk0.img"], "snapshot": "s"}}'
+(echo "$hold" && sleep 5) | socat - UNIX-CONNECT:a/run/botella/volume-slow.sock >hold.log
+grep -q '"released": *false' hold.log || fail "the hold has answered: $(<hold.log)"
+expect 0 "" a delete log --all --yes
 expect 0 "" a stop front
-power_off a2 fast
-kill -CONT "${running[count]}"
+kill_hard a2
+count a/fast/vms/{front,store} &
+running[count]=$!
 wait_until is_ok # so no further cycle is due
 shared=$(point_of store)
 

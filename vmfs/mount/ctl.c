@@ -298,6 +298,7 @@ VOLUME_CALL(run_forget_key, vmfs_ctl_forget_key)
 VOLUME_CALL(run_force, vmfs_ctl_force)
 VOLUME_CALL(run_fenced, vmfs_ctl_fenced)
 VOLUME_CALL(run_snapshot_create, vmfs_ctl_snapshot_create)
+VOLUME_CALL(run_snapshot_release, vmfs_ctl_snapshot_release)
 VOLUME_CALL(run_snapshot_list, vmfs_ctl_snapshot_list)
 VOLUME_CALL(run_snapshot_delete, vmfs_ctl_snapshot_delete)
 VOLUME_CALL(run_snapshot_diff, vmfs_ctl_snapshot_diff)
@@ -313,6 +314,12 @@ CALL(run_release, vmfs_ctl_release, DISKS)
 CALL(run_give_back, vmfs_ctl_give_back, DISKS)
 
 static int run_scrub(struct vmfs_ctl_job *job, json_t **ret_result);
+
+static int
+run_snapshot_hold(struct vmfs_ctl_job *job, json_t **ret_result)
+{
+    return vmfs_ctl_snapshot_hold(job->ctl->options.vol, job->args, job, ret_result);
+}
 
 static const struct verb verbs[] = {
     { "volume.status", run_status, .no_io = true },
@@ -347,6 +354,8 @@ static const struct verb verbs[] = {
     { "volume.registrations", run_registrations },
     { "volume.forget_key", run_forget_key },
     { "snapshot.create", run_snapshot_create },
+    { "snapshot.hold", .run_long = run_snapshot_hold },
+    { "snapshot.release", run_snapshot_release, .in_order = true },
     { "snapshot.list", run_snapshot_list },
     { "snapshot.delete", run_snapshot_delete },
     { "snapshot.diff", run_snapshot_diff },

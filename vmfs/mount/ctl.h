@@ -64,6 +64,9 @@ int vmfs_ctl_fenced(struct vmfs_volume *vol, const json_t *args, json_t **ret_re
 /* --- ctl_snapshots.c: the same ------------------------------------------------------------------------------------------ */
 
 int vmfs_ctl_snapshot_create(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+/* With "paths", as vmfs_snapshot_take_held(). */
+int vmfs_ctl_snapshot_create_held(struct vmfs_volume *vol, const json_t *args, void (*held)(void *arg), void *arg, json_t **ret_result)
+    BOT_CHECK_RESULT;
 int vmfs_ctl_snapshot_list(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_snapshot_diff(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
@@ -136,5 +139,10 @@ bool vmfs_ctl_job_is_over(const struct vmfs_ctl_job *job);
 void vmfs_ctl_job_progress(struct vmfs_ctl_job *job, json_t *body);
 
 int vmfs_ctl_scrub(struct vmfs_volume *vol, const json_t *args, struct vmfs_ctl_job *job, json_t **ret_result) BOT_CHECK_RESULT;
+
+/* --- ctl_hold.c --------------------------------------------------------------------------------------------------------- */
+
+int vmfs_ctl_snapshot_hold(struct vmfs_volume *vol, const json_t *args, struct vmfs_ctl_job *job, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_snapshot_release(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 
 #endif

@@ -87,7 +87,8 @@ names_of(const struct vmfs_files *files)
 
 /* On success 'ret_files' are to be put. */
 static int
-take(struct vmfs_volume *vol, const json_t *args, const char *name, struct vmfs_files *ret_files, uint64_t *ret_held_ns)
+take(struct vmfs_volume *vol, const json_t *args, const char *name, vmfs_snapshot_held *held, void *arg, struct vmfs_files *ret_files,
+     uint64_t *ret_held_ns)
 {
     const char *guest = rpc_args_text(args, "guest");
     if (guest && !rpc_args_text(args, "path"))
@@ -96,7 +97,7 @@ take(struct vmfs_volume *vol, const json_t *args, const char *name, struct vmfs_
     int err = paths ? listed_files(vol, paths, ret_files) : files_of(vol, args, ret_files);
     if (err)
         return err;
-    err = vmfs_snapshot_take_all(ret_files->inodes, ret_files->count, name, ret_held_ns);
+    err = vmfs_snapshot_take_held(ret_files->inodes, ret_files->count, name, held, arg, ret_held_ns);
     if (err)
         vmfs_files_put(ret_files);
     return err;
@@ -105,12 +106,18 @@ take(struct vmfs_volume *vol, const json_t *args, const char *name, struct vmfs_
 int
 vmfs_ctl_snapshot_create(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
+    return vmfs_ctl_snapshot_create_held(vol, args, NULL, NULL, ret_result);
+}
+
+int
+vmfs_ctl_snapshot_create_held(struct vmfs_volume *vol, const json_t *args, vmfs_snapshot_held *held, void *arg, json_t **ret_result)
+{
     struct vmfs_files files;
     const char *name;
     uint64_t held_ns = 0;
     int err = arg_snapshot(args, &name);
     if (!err)
-        err = take(vol, args, name, &files, &held_ns);
+        err = take(vol, args, name, held, arg, &files, &held_ns);
     if (err)
         return err;
     for (unsigned i = 0; !err && i < files.count; i++)
@@ -239,6 +246,10 @@ diff_file(struct vmfs_inode *inode, const char *name, const json_t *args, unsign
         err = vmfs_snapshot_find(inode, to, 0, &newer);
     if (!err)
         err = vmfs_snapshot_diff(inode, older.epoch, newer.epoch, offset, ranges, *room, &count, &next);
+    bool with_size = json_is_true(json_object_get(args, "size"));
+    struct stat status = { 0 };
+    if (!err && with_size)
+        err = vmfs_stat(inode, &status);
     if (err)
         return err;
     json_t *list = json_array();
@@ -246,6 +257,8 @@ diff_file(struct vmfs_inode *inode, const char *name, const json_t *args, unsign
         (void)json_array_append_new(list, json_pack("[I, I]", (json_int_t)ranges[i].offset, (json_int_t)ranges[i].length));
     *ret_diff = json_pack("{s:o, s:o, s:o}", "file", rpc_json_text(name), "ranges", list, "next",
                           next == UINT64_MAX ? json_null() : json_integer((json_int_t)next));
+    if (with_size)
+        json_object_set_new(*ret_diff, "size_bytes", json_integer(status.st_size));
     *room -= MIN_OF(count, *room - 1);              /* at least one each, so that every file gets on */
     return 0;
 }

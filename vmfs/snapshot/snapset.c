@@ -36,6 +36,8 @@ struct set {
     const char *name;
     int64_t now_ns;
     uint32_t epoch;                 /* of the last one */
+    vmfs_snapshot_held *held;       /* may be NULL */
+    void *arg;
 };
 
 static void
@@ -152,6 +154,8 @@ take_closed(struct set *set, int *ret_err)
         vmfs_inode_close_gate(set->inodes[i]);
     set->now_ns = clock_wall_ns();
     *ret_err = take_all(set);
+    if (!*ret_err && set->held)
+        set->held(set->arg);
     for (unsigned i = set->count; i > 0; i--)
         vmfs_gate_open(&set->inodes[i - 1]->gate);
     return clock_now_ns() - began_ns;
@@ -180,6 +184,13 @@ take(struct set *set, uint64_t *ret_held_ns)
 int
 vmfs_snapshot_take_all(struct vmfs_inode *const *inodes, unsigned count, const char *name, uint64_t *ret_held_ns)
 {
+    return vmfs_snapshot_take_held(inodes, count, name, NULL, NULL, ret_held_ns);
+}
+
+int
+vmfs_snapshot_take_held(struct vmfs_inode *const *inodes, unsigned count, const char *name, vmfs_snapshot_held *held, void *arg,
+                        uint64_t *ret_held_ns)
+{
     if (count == 0 || count > VMFS_SNAPSHOT_FILES_MAX)
         return count ? -E2BIG : -ENOENT;
     if (inodes[0]->vol->read_only)
@@ -189,6 +200,8 @@ vmfs_snapshot_take_all(struct vmfs_inode *const *inodes, unsigned count, const c
         return -ENOMEM;
     set->vol = inodes[0]->vol;
     set->name = name;
+    set->held = held;
+    set->arg = arg;
     for (unsigned i = 0; i < count; i++)
         set_add(set, inodes[i]);
     return take(set, ret_held_ns);
