@@ -132,7 +132,7 @@ const struct api_verb api_sites_verbs[] = {
         .name = "set",
         .call = "site.set",
         .summary = "change the settings of a pairing",
-        .help = "Sending:    addresses, bwlimit\n"
+        .help = "Sending:    addresses, bwlimit, takeover\n"
                 "Receiving:  volume, keep, switchover, networks, test-networks, paths\n"
                 "An empty VALUE removes the key.",
         .right = API_RIGHT_ADMIN,
@@ -252,7 +252,9 @@ const struct api_verb api_sites_verbs[] = {
             { "offset", API_INT, .help = "continue there", .max = INT64_MAX },
             { "size", API_BOOL, .help = "report the file's size" },
         },
-        .result = OBJECT(KEY("answer", "the volume's answer, as JSON text", STRING)),
+        .result = OBJECT(
+            KEY("answer", "the volume's answer, as JSON text", STRING),
+            OPT("host", "the guest's host", STRING)),
     },
     {
         .noun = "site",

@@ -184,6 +184,10 @@ site_open_point(const struct site *site, const json_t *report, struct site_repli
                 const json_t **ret_point)
 {
     const char *at = rpc_args_text(rpc_args_text(report, "at") ? report : site->job->args, "at");
+    if (json_object_get(report, "is_alone"))
+        return site_fail(site, BOT_EREFUSED,
+                         "it has no point in common with its group, or has left that; --newest "
+                         "takes its own");
     int error = site_replica_find(site, json_text(report, "uuid"), NULL, replica);
     if (!error && replica->exists)
         error = site_replica_lock(replica, SITE_LOCK_WAIT_MS);

@@ -214,6 +214,31 @@ site_definition_settle(char **text, const json_t *pairing, const char *own,
     return error ? error : site_definition_change(text, json_incref(settings), why);
 }
 
+/* A clone has its guest's addresses, so it must not get a network that a failover would use. */
+static int
+check_apart(const char *text, const json_t *pairing, const json_t *tested, struct target_error *why)
+{
+    json_auto_t *map = site_network_map(pairing, "networks"), *live = json_object();
+    CLEANUP_FREE struct guest_conf *conf = NULL;
+    const char *key;
+    json_t *to;
+    int error = parse(text, &conf, why);
+    json_object_foreach(map, key, to)
+        json_object_set_new(live, json_string_value(to), json_true());
+    for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++)
+        if (conf->nics[n].present && !json_object_get(map, conf->nics[n].network))
+            json_object_set_new(live, conf->nics[n].network, json_true());
+    for (unsigned n = 0; !error && n < GUEST_NICS_MAX; n++) {
+        const char *network = rpc_args_text(tested, conf->nics[n].network);
+        if (conf->nics[n].present && network && json_object_get(live, network))
+            error = FAIL(why, BOT_EREFUSED,
+                         "test-networks puts nic.%u on %s, which a failover would use too; choose "
+                         "an isolated network",
+                         n, network);
+    }
+    return error;
+}
+
 int
 site_definition_isolate(char **text, const json_t *pairing, json_t *dropped,
                         struct target_error *why)
@@ -222,6 +247,8 @@ site_definition_isolate(char **text, const json_t *pairing, json_t *dropped,
     json_auto_t *settings = json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n}", "failover", "off",
                                       "serial", "yes", "tags", SITE_TEST_TAG, "start", "owner",
                                       "together", "apart", "template");
-    int error = map_networks(*text, map, settings, dropped, why);
+    int error = check_apart(*text, pairing, map, why);
+    if (!error)
+        error = map_networks(*text, map, settings, dropped, why);
     return error ? error : site_definition_change(text, json_incref(settings), why);
 }

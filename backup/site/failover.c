@@ -3,56 +3,86 @@
 #include "backup/site/choose.h"
 
 #include "backup/site/group.h"
+#include "backup/site/probe.h"
 #include "backup/site/role.h"
-#include "base/clock.h"
+#include "base/scope.h"
 #include "base/text.h"
 
 #include <errno.h>
+#include <string.h>
 
-#define ASK_MS 1000
+#define AHEAD_MAX 64 /* each holds some descriptors */
 
-/* A site that does not answer counts as dead. */
-static int
-check_not_running(const struct site *site, const json_t *reports)
+struct takeover {
+    struct site_replica replica;
+    struct site_activation how;
+    int error;
+};
+
+static void
+prepare(const struct site *site, json_t *report, struct takeover *it)
 {
-    CLEANUP_LINK struct site_link *link = NULL;
-    json_auto_t *uuids = json_array();
-    const json_t *report, *answer;
-    size_t i;
-    json_array_foreach(reports, i, report)
-        json_array_append(uuids, json_object_get(report, "uuid"));
-    int error = site_link_dial(site, 0, ASK_MS, &link);
-    if (!error) {
-        site_link_limit(link, SITE_CONNECT_MS);
-        error = site_link_ask(link, json_pack("{s:s, s:O}", "op", "running", "uuids", uuids),
-                              &answer);
-    }
-    if (error)
-        return error == -ECANCELED ? error : 0;
-    json_array_foreach(reports, i, report)
-        if (json_object_get(json_object_get(answer, "running"), json_text(report, "uuid")))
-            return site_fail(site, BOT_EREFUSED,
-                             "guest %s is running at site %s: use site switchover there, or "
-                             "--force to run it twice",
-                             json_text(report, "guest"), site->name);
-    return 0;
+    it->how.name = backup_job_text(site->job, "as");
+    it->error = backup_job_pause(site->job, 0);
+    if (!it->error)
+        it->error = site_open_point(site, report, &it->replica, &it->how.point);
+    if (!it->error)
+        it->error = site_prepare_activation(&it->replica, &it->how, report);
+    backup_job_outcome(site->job, report, it->error);
 }
 
-static int
-take_over(const struct site *site, json_t *report)
+static void
+complete(const struct site *site, json_t *report, struct takeover *it, const json_t *generations)
 {
-    CLEANUP_REPLICA struct site_replica replica = { 0 };
-    struct site_activation how = { .name = backup_job_text(site->job, "as") };
+    if (it->error)
+        return;
     backup_job_activity(site->job, "activating %s", json_text(report, "guest"));
+    it->how.generation = site_wire_generation(json_object_get(generations, it->replica.uuid));
     int error = backup_job_pause(site->job, 0);
     if (!error)
-        error = site_open_point(site, report, &replica, &how.point);
-    if (!error)
-        error = site_activate(&replica, &how, report);
+        error = site_activate(&it->replica, &it->how, report);
     bool wanted = backup_job_flag(site->job, "start_all") ||
                   json_is_true(json_object_get(report, "was_running"));
     json_object_update_new(report, json_pack("{s:b, s:b}", "active", !error, "start",
                                              wanted && !backup_job_flag(site->job, "no_start")));
+    backup_job_outcome(site->job, report, error);
+}
+
+/* Two guests of one name would wait for each other's lock. */
+static bool
+can_prepare_ahead(const json_t *reports, size_t index)
+{
+    return index < MIN_OF(json_array_size(reports), (size_t)AHEAD_MAX) &&
+           (!index || strcmp(json_text(json_array_get(reports, index), "guest"),
+                             json_text(json_array_get(reports, index - 1), "guest")) != 0);
+}
+
+/* While the other site is asked, replicas are prepared, which changes none of them. */
+static int
+take_over(const struct site *site, json_t *reports)
+{
+    CLEANUP_FREE struct takeover *all = calloc(json_array_size(reports), sizeof *all);
+    struct site_probe probe = { 0 };
+    size_t prepared = 0, i;
+    json_t *report;
+    int error = 0;
+    if (!all)
+        return site_fail(site, -ENOMEM, "out of memory");
+    if (!backup_job_flag(site->job, "force")) {
+        site_probe_begin(&probe, site, reports);
+        for (; !atomic_load(&probe.is_over) && can_prepare_ahead(reports, prepared); prepared++)
+            prepare(site, json_array_get(reports, prepared), &all[prepared]);
+        error = site_probe_end(&probe, site, reports);
+    }
+    json_array_foreach(reports, i, report) {
+        if (!error && i >= prepared)
+            prepare(site, report, &all[i]);
+        if (!error)
+            complete(site, report, &all[i], probe.generations);
+        site_activation_clear(&all[i].how);
+        site_replica_clear(&all[i].replica);
+    }
+    site_probe_clear(&probe);
     return error;
 }
 
@@ -62,8 +92,6 @@ site_failover(struct backup_job *job)
     const struct site site = site_of(job);
     const char *name = backup_job_text(job, "as");
     json_auto_t *reports = NULL;
-    json_t *report;
-    size_t i;
     int error = site_check_selector(&site);
     if (error || (error = site_choose_replicas(&site, &reports)))
         return error;
@@ -73,12 +101,9 @@ site_failover(struct backup_job *job)
         return site_fail(&site, -EINVAL, "--as: a guest's name is 1 to 63 of A-Z a-z 0-9 . _ -");
     if (backup_job_flag(job, "start_all") && backup_job_flag(job, "no_start"))
         return site_fail(&site, -EINVAL, "--start-all and --no-start exclude each other");
-    if (!backup_job_flag(job, "force") && (error = check_not_running(&site, reports)))
+    site_choose_instants(&site, reports);
+    if ((error = take_over(&site, reports)))
         return error;
-    if ((error = site_choose_instants(&site, reports)))
-        return error;
-    json_array_foreach(reports, i, report)
-        backup_job_outcome(job, report, take_over(&site, report));
     site_start_guests(&site, reports, false);
     site_protect_guests(&site, reports);
     site_summarize(&site, reports, "guests failed");

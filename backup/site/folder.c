@@ -346,13 +346,13 @@ static int
 ask_size(const struct site_changes *changes, json_t *file)
 {
     json_auto_t *files = NULL;
-    int error = site_volume_call(changes->folder, "snapshot.diff",
-                                 json_pack("{s:o, s:s, s:I, s:b}", "path",
-                                           json_sprintf("%s/%s", changes->folder->place,
-                                                        changes->file),
-                                           "snapshot", changes->from, "offset",
-                                           (json_int_t)changes->size, "size", true),
-                                 &files);
+    int error =
+        site_volume_call(changes->folder, "snapshot.diff",
+                         json_pack("{s:o, s:s, s:I, s:b}", "path",
+                                   json_sprintf("%s/%s", changes->folder->place, changes->file),
+                                   "snapshot", changes->from, "offset", (json_int_t)changes->size,
+                                   "size", true),
+                         &files);
     json_object_set_new(file, "size",
                         json_integer(json_number(json_array_get(files, 0), "size_bytes")));
     return error;
@@ -373,10 +373,9 @@ site_point_is_current(const struct site_folder *folder, const json_t *point, boo
     json_array_foreach(names, i, name) {
         const char *file = json_string_value(name);
         json_auto_t *now = describe_file(site_folder_path(folder, file, path));
-        struct site_changes changes = {
-            folder, file, json_text(point, "snapshot"), .fd = -1,
-            .size = (uint64_t)json_number(content_of(point, file), "size")
-        };
+        struct site_changes changes = { folder, file, json_text(point, "snapshot"), .fd = -1,
+                                        .size = (uint64_t)json_number(content_of(point, file),
+                                                                      "size") };
         uint64_t block = 0;
         if (!now || !site_point_has(folder, point, file))
             return 0;

@@ -331,48 +331,45 @@ warn(json_t *report, const char *text)
     json_array_append_new(json_object_get(report, "warnings"), json_string(text));
 }
 
-/* 'chosen' maps UUIDs to points, so that a cycle that ends meanwhile cannot split a group. */
-static int
+/* 'chosen' has the point of each group, so that a cycle that ends meanwhile cannot split it.  The
+ * replica of a former member names another group, and must not draw the others back. */
+static void
 choose_instant(const struct site *site, json_t *report, json_t *chosen)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
     const json_t *uuid;
     size_t i, absent = 0;
     if (site_replica_find(site, json_text(report, "uuid"), NULL, &replica))
-        return 0; /* it fails again when it is opened */
+        return; /* it fails again when it is opened */
     const json_t *newest = json_array_get(replica.points, 0);
     if (!group_of(newest))
-        return 0;
-    const json_t *point = site_point_find(replica.points, rpc_args_text(chosen, replica.uuid));
-    if (!point && !(point = site_shared_point(&replica)))
-        return site_fail(site, BOT_EREFUSED,
-                         "the guests in the group of %s have no point in common; --newest takes "
-                         "each one's own",
-                         json_text(report, "guest"));
-    json_t *id = json_object_get(site_point_facts(point), "point");
-    json_array_foreach(group_of(point), i, uuid) {
-        json_object_set(chosen, json_string_value(uuid), id);
-        absent += !replica_has(site, uuid, ".");
+        return;
+    CLEANUP_FREE char *group = json_dumps(group_of(newest), JSON_COMPACT);
+    const json_t *point = site_point_find(replica.points,
+                                          group ? rpc_args_text(chosen, group) : NULL);
+    if (!point && !(point = site_shared_point(&replica))) {
+        json_object_set_new(report, "is_alone", json_true());
+        return;
     }
+    json_t *id = json_object_get(site_point_facts(point), "point");
+    json_array_foreach(group_of(point), i, uuid)
+        absent += !replica_has(site, uuid, ".");
+    json_object_set(chosen, group, id);
     json_object_set(report, "at", id);
     if (point != newest)
         warn(report, "it has a newer point, which the rest of its group lacks");
     if (absent)
         warn(report, "a guest of its group has no replica here");
-    return 0;
 }
 
-int
+void
 site_choose_instants(const struct site *site, json_t *reports)
 {
     json_auto_t *chosen = json_object();
     json_t *report;
     size_t i;
-    int error = 0;
     if (backup_job_text(site->job, "at") || backup_job_flag(site->job, "newest"))
-        return 0;
+        return;
     json_array_foreach(reports, i, report)
-        if (!error)
-            error = choose_instant(site, report, chosen);
-    return error;
+        choose_instant(site, report, chosen);
 }

@@ -15,7 +15,8 @@ int site_send_group(const struct site *site, const json_t *members, const struct
                     json_t *report) BOT_CHECK_RESULT;
 /* Returns the newest point that no replica of its group lacks, or NULL. */
 const json_t *site_shared_point(const struct site_replica *replica);
-/* Gives the reports of the replicas in groups "at", unless the arguments have "at" or "newest". */
-int site_choose_instants(const struct site *site, json_t *reports) BOT_CHECK_RESULT;
+/* Gives the reports of the replicas in groups "at", or "is_alone" if there is no such point; unless
+ * the arguments have "at" or "newest". */
+void site_choose_instants(const struct site *site, json_t *reports);
 
 #endif

@@ -17,7 +17,8 @@ struct site_instant {
     } parts[SITE_GROUP_MAX];
 };
 
-/* Adds the files of 'point'.  All points have one name, and outlive 'instant' like their folders. */
+/* Adds the files of 'point'.  All points have one name, and outlive 'instant' like their folders.
+ */
 void site_instant_add(struct site_instant *instant, const struct site_folder *folder,
                       const json_t *point);
 /* After an error, some of the snapshots may exist. */

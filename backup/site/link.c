@@ -19,6 +19,7 @@
 
 #define PRIORITY "SECURE128:-VERS-ALL:+VERS-TLS1.3:-KX-ALL:+ECDHE-PSK"
 #define STAGGER_MS 250 /* until the next address is tried as well */
+#define TRIES_MIN 4    /* TCP repeats a lost SYN only after a second */
 #define HANDSHAKE_MS 10000
 #define IDLE_MS 600000 /* for a busy peer; TCP notices a dead one */
 #define DEAD_MS 20000
@@ -222,6 +223,14 @@ site_link_bytes(const struct site_link *link)
     return link->bytes;
 }
 
+unsigned
+site_link_round_trip_ms(const struct site_link *link)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    return getsockopt(link->fd, IPPROTO_TCP, TCP_INFO, &info, &size) ? 0 : info.tcpi_rtt / 1000 + 1;
+}
+
 /* --- messages --------------------------------------------------------------------------------- */
 
 static int
@@ -420,7 +429,7 @@ share_pace(struct site_link *link)
 }
 
 static int
-greet(const struct site *site, int fd, unsigned wait_ms, struct site_link **ret_link)
+greet(const struct site *site, int fd, struct site_link **ret_link)
 {
     char identity[IDENTITY_SIZE];
     uint8_t key[SITE_KEY_BYTES] = { 0 };
@@ -438,7 +447,7 @@ greet(const struct site *site, int fd, unsigned wait_ms, struct site_link **ret_
                                           GNUTLS_PSK_KEY_RAW) ||
         gnutls_credentials_set(link->session, GNUTLS_CRD_PSK, link->client))
         return site_fail(site, BOT_ECONFIG, "the key of site %s is unusable", site->name);
-    error = shake_hands(link, wait_ms);
+    error = shake_hands(link, SITE_CONNECT_MS);
     if (!error)
         error = site_link_receive(link, &greeting);
     if (error)
@@ -488,7 +497,7 @@ dial_next(struct dialing *dialing)
 }
 
 static struct site_link *
-try_connected(struct dialing *dialing, unsigned n, unsigned wait_ms)
+try_connected(struct dialing *dialing, unsigned n)
 {
     struct site_link *link = NULL;
     int fd = dialing->fds[n].fd, error = 0;
@@ -500,7 +509,7 @@ try_connected(struct dialing *dialing, unsigned n, unsigned wait_ms)
         close(fd);
         return NULL;
     }
-    if (!(error = greet(dialing->site, fd, wait_ms, &link)))
+    if (!(error = greet(dialing->site, fd, &link)))
         return link;
     if (!dialing->error || dialing->error == -ENOTCONN) {
         dialing->error = error;
@@ -515,7 +524,8 @@ site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
                struct site_link **ret_link)
 {
     struct dialing dialing = { site, .port = (int)json_number(site->pairing, "port") };
-    uint64_t last_ms = 0;
+    uint64_t last_ms = 0, until_ms = 0;
+    unsigned stagger_ms = MIN_OF(wait_ms / 20, (unsigned)STAGGER_MS);
     *ret_link = NULL;
     if (!site_addresses_parse(rpc_args_text(site->pairing, "addresses"), &dialing.addresses))
         return site_fail(site, BOT_ECONFIG, "site %s has no addresses; see botella site set",
@@ -523,15 +533,20 @@ site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
     dialing.first = first % dialing.addresses.count;
     while (!*ret_link && !backup_job_cancelled()) {
         bool has_more = dialing.begun < dialing.addresses.count;
-        if (has_more && (!dialing.open || clock_now_ms() >= last_ms + STAGGER_MS)) {
+        if (has_more && (!dialing.open || clock_now_ms() >= last_ms + stagger_ms)) {
             dial_next(&dialing);
             last_ms = clock_now_ms();
-        } else if (!has_more && (!dialing.open || clock_now_ms() >= last_ms + wait_ms)) {
+            until_ms = last_ms + wait_ms;
+        } else if (!has_more && (!dialing.open || clock_now_ms() >= until_ms)) {
             break;
-        } else if (poll(dialing.fds, dialing.begun, STAGGER_MS / 5) > 0) {
+        } else if (!has_more && dialing.begun < TRIES_MIN && !dialing.error &&
+                   clock_now_ms() >= last_ms + MIN_OF(wait_ms / TRIES_MIN, (unsigned)STAGGER_MS)) {
+            dial_next(&dialing);
+            last_ms = clock_now_ms();
+        } else if (poll(dialing.fds, dialing.begun, STAGGER_MS / 10) > 0) {
             for (unsigned n = 0; !*ret_link && n < dialing.begun; n++)
                 if (dialing.fds[n].fd >= 0 && dialing.fds[n].revents)
-                    *ret_link = try_connected(&dialing, n, wait_ms);
+                    *ret_link = try_connected(&dialing, n);
         }
     }
     for (unsigned n = 0; n < dialing.begun; n++) {

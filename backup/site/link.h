@@ -17,7 +17,7 @@
 struct site_link;
 
 /* Connects to a host of the other site that can serve the pairing.  'first' chooses the address to
- * begin with, and 'wait_ms' is the time that each has for TCP's and for the TLS handshake. */
+ * begin with, and 'wait_ms' is the time that each has for TCP's handshake. */
 int site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
                    struct site_link **ret_link) BOT_CHECK_RESULT;
 /* Authenticates the caller on 'fd' (taken over) as one of 'pairings', and completes '*site', which
@@ -53,5 +53,7 @@ int site_link_ask(struct site_link *link, json_t *message,
 void site_link_refuse(struct site_link *link, int error);
 /* Bytes sent and received, TLS included. */
 uint64_t site_link_bytes(const struct site_link *link);
+/* As TCP has measured it, rounded up; 0: unknown. */
+unsigned site_link_round_trip_ms(const struct site_link *link);
 
 #endif

@@ -19,6 +19,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/instant.c backup/site/instant.h \
 	backup/site/link.c backup/site/link.h \
 	backup/site/manage.c \
+	backup/site/probe.c backup/site/probe.h \
 	backup/site/receive.c \
 	backup/site/rehearsal.c \
 	backup/site/replica.c backup/site/replica.h \

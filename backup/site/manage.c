@@ -135,7 +135,7 @@ demote(const struct site *site, json_t *report)
                        : site_fail(site, -ENODEV, "its volume is not mounted here");
     if (!error)
         error = site_replica_lock(&own, SITE_LOCK_WAIT_MS);
-    return error ? error : site_demote(&own, json_string_value(name), report);
+    return error ? error : site_demote(&own, json_string_value(name), false, report);
 }
 
 int

@@ -191,6 +191,7 @@ static const struct setting {
     { "keep", is_keep, "24h", "a time from 1h to 90 days, such as 48h" },
     { "bwlimit", is_rate, NULL, "bytes per second, at least 64K, such as 5M" },
     { "switchover", is_bool, "no", "yes or no" },
+    { "takeover", is_bool, "yes", "yes or no" },
     { "networks", is_map, NULL, "THEIRS:OURS,..., with each of theirs once" },
     { "test-networks", is_map, NULL, "THEIRS:OURS,..., with each of theirs once" },
     { "paths", is_folders, NULL, "absolute paths of directories other than /" },
@@ -225,7 +226,7 @@ site_settings_apply(json_t *pairing, const json_t *changes, char *why, size_t wh
         if (!setting) {
             snprintf(why, why_size,
                      "unknown setting %.64s; there are addresses, volume, keep, bwlimit, "
-                     "switchover, networks, test-networks and paths",
+                     "switchover, takeover, networks, test-networks and paths",
                      key);
             return -EINVAL;
         }
@@ -268,10 +269,10 @@ site_bwlimit(const json_t *pairing)
 }
 
 bool
-site_allows_switchover(const json_t *pairing)
+site_allows(const json_t *pairing, const char *key)
 {
     bool allows;
-    return !text_bool(value_of(pairing, "switchover"), &allows) && allows;
+    return !text_bool(value_of(pairing, key), &allows) && allows;
 }
 
 json_t *

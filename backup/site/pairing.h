@@ -52,7 +52,8 @@ json_t *site_settings(const json_t *pairing);
 uint64_t site_keep_ms(const json_t *pairing);
 /* Bytes per second; 0: no limit. */
 uint64_t site_bwlimit(const json_t *pairing);
-bool site_allows_switchover(const json_t *pairing);
+/* 'key' is "switchover" or "takeover". */
+bool site_allows(const json_t *pairing, const char *key);
 /* Returns the setting 'key', a list of FROM:TO, as a new object. */
 json_t *site_network_map(const json_t *pairing, const char *key);
 /* Whether the setting "paths" lets a definition from the other site name this file. */

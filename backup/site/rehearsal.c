@@ -168,8 +168,7 @@ site_test(struct backup_job *job)
     int error = site_check_selector(&site);
     if (error || (error = site_choose_replicas(&site, &reports)))
         return error;
-    if ((error = site_choose_instants(&site, reports)))
-        return error;
+    site_choose_instants(&site, reports);
     json_array_foreach(reports, i, report)
         backup_job_outcome(job, report, make_clone(&site, report));
     uint64_t began_ms = clock_now_ms();

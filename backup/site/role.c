@@ -7,7 +7,6 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/bin/uuid_lock.h"
 #include "hypervisor/change/move_journal.h"
 #include "hypervisor/conf/guest_identity.h"
 #include "hypervisor/guest_stage.h"
@@ -152,15 +151,16 @@ retire(const struct site_folder *folder, const char *name, bool *ret_wanted)
 
 /* Returns a point that has the folder's present content. */
 static int
-keep_state(const struct site_folder *folder, const char *conf, bool running, json_t *report,
-           json_t **ret_point)
+keep_state(const struct site_folder *folder, const char *conf, bool running, bool for_good,
+           json_t *report, json_t **ret_point)
 {
     json_auto_t *points = NULL, *files = NULL;
     char id[BACKUP_ID_SIZE];
     bool current = false;
     int error = site_points(folder, &points);
     json_t *newest = json_array_get(points, 0);
-    if (!error && !strcmp(conf, json_text(newest, "conf")))
+    if (!error && !strcmp(conf, json_text(newest, "conf")) &&
+        (!for_good || site_point_kind(newest) == SITE_KEPT))
         error = site_point_is_current(folder, newest, &current);
     if (current)
         *ret_point = json_incref(newest);
@@ -220,7 +220,7 @@ confirm_unused(const struct site_folder *folder, const json_t *point)
 }
 
 int
-site_demote(struct site_replica *replica, const char *name, json_t *report)
+site_demote(struct site_replica *replica, const char *name, bool claims, json_t *report)
 {
     const struct site *site = replica->folder.site;
     CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
@@ -240,7 +240,7 @@ site_demote(struct site_replica *replica, const char *name, json_t *report)
     if (!error)
         error = file_check_unused(folder.path, WHY(site));
     if (!error)
-        error = keep_state(&folder, conf, wanted, report, &point);
+        error = keep_state(&folder, conf, wanted, claims, report, &point);
     if (!error)
         error = site_replica_note(replica,
                                   json_pack("{s:s, s:O}", "guest", name, "current_ms",
@@ -413,35 +413,57 @@ claim(struct site_replica *replica, const char *name, struct uuid_lock *identity
     return error ? error : site_fail_at(site, file_make_folder(path, 0755), path);
 }
 
-int
-site_activate(struct site_replica *replica, const struct site_activation *how, json_t *report)
+static int
+note_activation(struct site_replica *replica, const struct site_activation *how)
 {
-    const struct site *site = replica->folder.site;
-    CLEANUP_UUID_UNLOCK struct uuid_lock identity = { 0 };
-    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
-    CLEANUP_FREE char *text = NULL;
-    char name[GUEST_NAME_SIZE], path[PATH_MAX];
-    struct site_folder folder;
-    int error = define(replica, how, report, &text);
+    json_int_t before = MAX_OF(json_number(replica->record, "generation"), how->generation);
+    json_object_del(replica->record, "handover");
+    return site_replica_note(replica,
+                             json_pack("{s:I, s:I, s:s*}", "generation", before + 1, "activated_ms",
+                                       (json_int_t)backup_wall_ms(), "handover",
+                                       how->is_handover
+                                           ? json_text(site_point_facts(how->point), "point")
+                                           : NULL));
+}
+
+int
+site_prepare_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
+{
+    char name[GUEST_NAME_SIZE];
+    int error = define(replica, how, report, &how->text);
     if (error)
         return error;
     text_copy(name, json_text(report, "guest"));
     name_guest(replica, name, report);
-    site_folder_init(&folder, site, replica->folder.volume, "vms/%s", name);
-    error = claim(replica, name, &identity, &lock);
+    return claim(replica, name, &how->identity, &how->lock);
+}
+
+int
+site_activate(struct site_replica *replica, const struct site_activation *how, const json_t *report)
+{
+    const struct site *site = replica->folder.site;
+    struct site_folder folder;
+    char path[PATH_MAX];
+    site_folder_init(&folder, site, replica->folder.volume, "vms/%s", json_text(report, "guest"));
+    site_folder_path(&replica->folder, GUEST_CONF_NAME, path);
+    int error = restore_files(replica, how->point);
     if (!error)
-        error = restore_files(replica, how->point);
+        error = site_store(site, path, how->text);
     if (!error)
-        error = site_store(site, site_folder_path(&replica->folder, GUEST_CONF_NAME, path), text);
+        error = note_activation(replica, how);
     if (!error)
-        error = site_replica_note(replica, json_pack("{s:I, s:I}", "generation",
-                                                     json_number(replica->record, "generation") + 1,
-                                                     "activated_ms", (json_int_t)backup_wall_ms()));
-    if (!error)
-        error = publish(&replica->folder, &folder, lock);
+        error = publish(&replica->folder, &folder, how->lock);
     if (error)
         return error;
     replica->exists = false;
     site_announce(site, "activated", report);
     return 0;
+}
+
+void
+site_activation_clear(struct site_activation *how)
+{
+    guest_unlock(how->lock);
+    uuid_unlock(&how->identity);
+    free(how->text);
 }

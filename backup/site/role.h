@@ -10,6 +10,7 @@
 #define BOTELLA_BACKUP_SITE_ROLE_H
 
 #include "backup/site/replica.h"
+#include "hypervisor/bin/uuid_lock.h"
 #include "hypervisor/conf/guest_lock.h"
 
 /* Locks the guest 'name' in 'folder', which must not be moving, and reads its definition. */
@@ -23,15 +24,22 @@ int site_guests(const struct site *site, json_t **ret_guests) BOT_CHECK_RESULT;
 /* The replicas below are locked.  Each 'report' gets "guest", "uuid" and "volume_uuid". */
 
 /* Makes the stopped guest 'name' the replica.  'report' gets "kept", the name of a snapshot, if the
- * guest has changed since its newest point. */
-int site_demote(struct site_replica *replica, const char *name, json_t *report) BOT_CHECK_RESULT;
+ * guest has changed since its newest point, or if the other site alone 'claims' it: that site's
+ * points must not make this state expire. */
+int site_demote(struct site_replica *replica, const char *name, bool claims,
+                json_t *report) BOT_CHECK_RESULT;
 /* Takes that back, if nothing was received since. */
 int site_undo_demotion(struct site_replica *replica, const char *name) BOT_CHECK_RESULT;
 
 struct site_activation {
     const json_t *point;
-    const char *name; /* NULL: the one it had */
-    bool is_handover; /* the guest continues where it was shut down */
+    const char *name;      /* NULL: the one it had */
+    bool is_handover;      /* the guest continues where it was shut down */
+    json_int_t generation; /* to be exceeded, besides that of the record */
+    /* Private, zero at first: */
+    char *text;
+    struct uuid_lock identity;
+    struct guest_lock *lock;
 };
 
 /* Checks that the point has its files.  What its definition lacks is added to 'warnings'. */
@@ -39,10 +47,15 @@ int site_point_check(const struct site_replica *replica, const json_t *point,
                      json_t *warnings) BOT_CHECK_RESULT;
 /* Returns up to when the point has the guest's writes. */
 json_int_t site_point_time_ms(const struct site_replica *replica, const json_t *point);
-/* Publishes the replica as a stopped guest.  'report' has "warnings"; it also gets point, time_ms,
- * was_running, and what site_start_guests() needs. */
+/* Makes the guest's definition, and reserves its name and UUID.  It changes nothing.  'report' has
+ * "warnings"; it also gets point, time_ms, was_running, and what site_start_guests() needs. */
+int site_prepare_activation(struct site_replica *replica, struct site_activation *how,
+                            json_t *report) BOT_CHECK_RESULT;
+/* Then publishes the replica as a stopped guest. */
 int site_activate(struct site_replica *replica, const struct site_activation *how,
-                  json_t *report) BOT_CHECK_RESULT;
+                  const json_t *report) BOT_CHECK_RESULT;
+/* Also after an error. */
+void site_activation_clear(struct site_activation *how);
 /* The files of an interrupted activation cannot be opened before this. */
 int site_finish_rollback(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Tells botellad of a change of role, which is "activated" or "demoted". */

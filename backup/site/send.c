@@ -13,6 +13,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/xattr.h>
@@ -345,8 +346,10 @@ run(struct sending *it)
     if (!error)
         error = site_link_ask(it->link, json_pack("{s:s}", "op", it->point ? "commit" : "current"),
                               NULL);
-    if (!error && it->point)
-        (void)!prune(it, NULL); /* the next cycle does it again, and reports a failure */
+    /* The next cycle does it again, and fails if that does. */
+    if (!error && it->point && prune(it, NULL))
+        fprintf(stderr, "botella-backup: guest %s keeps an old snapshot: %s\n", it->order->guest,
+                it->site->job->why.text);
     return error;
 }
 

@@ -66,7 +66,7 @@ answer_running(const struct site *site, struct site_link *link, const json_t *re
     json_array_foreach(json_object_get(request, "uuids"), i, uuid) {
         const json_t *guest = json_object_get(guests, json_string_value(uuid));
         const char *state = json_text(guest, "state");
-        if ((!strcmp(state, "running") || !strcmp(state, "migrating")) &&
+        if (guest && strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0 &&
             !json_is_true(json_object_get(guest, "stale")))
             json_object_set_new(running, json_string_value(uuid), json_true());
     }

@@ -149,9 +149,9 @@ site_protect_guests(const struct site *site, json_t *reports)
 void
 site_summarize(const struct site *site, json_t *reports, const char *what)
 {
-    static const char *const private[] = { "order",       "delay_ms",    "task",
-                                           "start",       "rpo_ms",      "active",
-                                           "volume_uuid", "was_running", "at" };
+    static const char *const private[] = { "order",  "delay_ms", "task",        "start",
+                                           "rpo_ms", "active",   "volume_uuid", "was_running",
+                                           "at",     "is_alone" };
     json_t *report;
     size_t i;
     json_array_foreach(reports, i, report)

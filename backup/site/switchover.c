@@ -4,6 +4,7 @@
 #include "backup/site/choose.h"
 #include "backup/site/cycle.h"
 #include "backup/site/role.h"
+#include "base/clock.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -11,6 +12,9 @@
 
 #define GUESTS_MAX 256 /* each holds two descriptors */
 #define NOTES_MAX 32
+#define REPEAT_MS 60000 /* for the link or the other site's daemon to come back */
+#define REPEAT_PAUSE_MS 500
+#define RESUME_MS 3600000 /* after which a repeated request no longer starts a guest */
 
 static bool
 has(const json_t *object, const char *flag)
@@ -19,6 +23,31 @@ has(const json_t *object, const char *flag)
 }
 
 /* --- the site that receives them -------------------------------------------------------------- */
+
+/* Whether an earlier request, whose answer was lost, has made it a guest.  Describes that. */
+static bool
+was_accepted(const struct site *site, const json_t *offer, const json_t *record, json_t *report)
+{
+    const json_t *volume;
+    size_t i;
+    if (!json_equal(json_object_get(record, "handover"), json_object_get(offer, "point")) ||
+        backup_wall_ms() - json_number(record, "activated_ms") > RESUME_MS)
+        return false;
+    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume) {
+        CLEANUP_FREE char *conf = NULL;
+        struct site_folder folder;
+        site_folder_init(&folder, site, volume, "vms/%s", json_text(record, "guest"));
+        if (site_folder_definition(&folder, &conf) || !conf)
+            continue;
+        site_describe(report, conf);
+        json_object_update_new(report,
+                               json_pack("{s:s, s:I}", "volume_uuid", json_text(volume, "uuid"),
+                                         "rpo_ms", json_number(record, "rpo_ms")));
+        if (strcasecmp(json_text(report, "uuid"), json_text(offer, "uuid")) == 0)
+            return true;
+    }
+    return false;
+}
 
 static int
 accept_guest(const struct site *site, const json_t *offer, json_t *report)
@@ -30,7 +59,12 @@ accept_guest(const struct site *site, const json_t *offer, json_t *report)
     if (!error && how.point != site_point_find(replica.points, rpc_args_text(offer, "point")))
         error = site_fail(site, -ESTALE, "the replica's newest point is another one");
     if (!error)
+        error = site_prepare_activation(&replica, &how, report);
+    if (!error)
         error = site_activate(&replica, &how, report);
+    site_activation_clear(&how);
+    if (error == -ENOENT && !replica.exists && was_accepted(site, offer, replica.record, report))
+        error = 0;
     json_object_set(report, "generation", json_object_get(replica.record, "generation"));
     json_object_update_new(report, json_pack("{s:b, s:b, s:b}", "active", !error, "start",
                                              has(offer, "start"), "replica",
@@ -46,11 +80,13 @@ site_accept_handover(const struct site *site, struct site_link *link, const json
     size_t i;
     if (json_array_size(offers) > GUESTS_MAX)
         return site_fail(site, BOT_EPROTO, "too many guests");
-    if (!site_allows_switchover(site->pairing))
+    if (!site_allows(site->pairing, "switchover"))
         return site_fail(site, BOT_EREFUSED,
                          "a switchover is not allowed; there, run: botella site set %s "
                          "switchover=yes",
                          site->name);
+    if (!json_array_size(json_object_get(site->pairing, "volumes")))
+        return site_fail(site, -ENODEV, "no volume of the zone is mounted");
     json_array_foreach(offers, i, offer) {
         json_t *report = json_pack("{s:[]}", "warnings");
         json_array_append_new(reports, report);
@@ -68,6 +104,7 @@ struct handover {
     json_t *reports;
     struct site_replica *own; /* one for each report */
     json_t *staying;          /* copies of the reports of guests that were taken back */
+    bool is_repeated;         /* an earlier request may still take effect */
 };
 
 static int
@@ -217,7 +254,7 @@ release(struct handover *it, size_t index)
     if (!error && !json_object_size(own->record))
         error = site_replica_note(own, json_pack("{s:b}", "home", true));
     if (!error)
-        error = site_demote(own, order.guest, report);
+        error = site_demote(own, order.guest, false, report);
     if (!error && rpc_args_text(report, "kept"))
         error = site_fail(it->site, -EBUSY, "it was written to after its last cycle");
     return about(it->site, report, error);
@@ -265,14 +302,18 @@ conclude(struct handover *it, size_t index, const json_t *theirs)
     size_t i;
     json_array_foreach(json_object_get(theirs, "warnings"), i, warning)
         if (i < NOTES_MAX)
-            json_array_append_new(json_object_get(report, "warnings"), site_wire_printable(warning));
+            json_array_append_new(json_object_get(report, "warnings"),
+                                  site_wire_printable(warning));
     int error = has(theirs, "ok") ? 0
                                   : site_fail(site, BOT_EPEER, "at site %s: %s", site->name,
                                               json_string_value(message));
-    if (error && has(theirs, "replica")) {
+    if (error && has(theirs, "replica") && !it->is_repeated) {
         take_back(it, index, error);
         return;
     }
+    if (error && has(theirs, "replica"))
+        site_fail(site, error, "%s; it is a replica at both sites: use site failover",
+                  site->job->why.text);
     /* So that a failover back outranks it, even before its first cycle. */
     json_int_t generation = site_wire_generation(json_object_get(theirs, "generation"));
     const struct target_error cause = site->job->why;
@@ -285,11 +326,29 @@ conclude(struct handover *it, size_t index, const json_t *theirs)
     backup_job_outcome(site->job, report, error);
 }
 
+/* The request can be repeated: the other site recognizes the guests that it has accepted. */
+static int
+insist(struct handover *it, struct site_link **link, json_t *offers, const json_t **ret_answer)
+{
+    int error = ask(*link, json_incref(offers), ret_answer);
+    for (uint64_t until_ms = clock_now_ms() + REPEAT_MS;
+         (error == -ENOTCONN || error == -ENODEV) && clock_now_ms() < until_ms;) {
+        it->is_repeated = true;
+        site_link_close(*link);
+        *link = NULL;
+        if (!(error = backup_job_pause(it->site->job, REPEAT_PAUSE_MS)) &&
+            !(error = site_link_dial(it->site, 0, SITE_CONNECT_MS, link)))
+            error = ask(*link, json_incref(offers), ret_answer);
+    }
+    return error;
+}
+
 static void
-hand_over(struct handover *it, struct site_link *link)
+hand_over(struct handover *it, struct site_link **link)
 {
     const struct site *site = it->site;
-    json_t *offers = json_array(), *report;
+    json_auto_t *offers = json_array();
+    json_t *report;
     const json_t *answer;
     size_t i;
     json_array_foreach(it->reports, i, report)
@@ -297,7 +356,7 @@ hand_over(struct handover *it, struct site_link *link)
                                                 json_text(report, "point"), "start",
                                                 has(report, "was_running")));
     backup_job_activity(site->job, "waiting for site %s to start the guests", site->name);
-    int error = ask(link, offers, &answer);
+    int error = insist(it, link, offers, &answer);
     if (error)
         error = site_fail(site, BOT_EUNKNOWN,
                           "%s; it is a replica here, and complete at both sites: if site %s does "
@@ -325,7 +384,7 @@ run(struct handover *it)
     if (!error)
         error = site_link_dial(it->site, 0, SITE_CONNECT_MS, &link);
     if (!error)
-        hand_over(it, link);
+        hand_over(it, &link);
     for (size_t i = 0; error && i < count; i++)
         take_back(it, i, error);
     restart_staying(it);

@@ -4,13 +4,16 @@
  * over, makes their stopped copies replicas, and looks for replicas that are out of date.
  *
  * The result is {generations, superseded: {UUID: {guest, volume_uuid, why}}, late: [{guest,
- * age_ms}], error?}.  If the site does not answer, the argument "generations" stands in.
+ * age_ms}], round_trip_ms?, error?, silent?}.  If the site does not answer, the argument
+ * "generations" stands in.
  */
 #include "backup/site/link.h"
 
 #include "backup/site/role.h"
+#include "base/clock.h"
 #include "base/scope.h"
 
+#include <errno.h>
 #include <string.h>
 
 #define ANSWER_MS 15000
@@ -23,10 +26,15 @@ ask_generations(const struct site *site, json_t *generations)
     const json_t *answer;
     const char *uuid;
     json_t *value;
+    uint64_t began_ms = clock_now_ms();
     int error = site_link_dial(site, (unsigned)json_number(site->job->args, "attempt"),
                                SITE_CONNECT_MS, &link);
+    if (error == -ENOTCONN && clock_now_ms() - began_ms >= SITE_CONNECT_MS)
+        json_object_set_new(site->job->result, "silent", json_true());
     if (error)
         return error;
+    json_object_set_new(site->job->result, "round_trip_ms",
+                        json_integer(site_link_round_trip_ms(link)));
     site_link_limit(link, ANSWER_MS);
     if ((error = site_link_ask(link, json_pack("{s:s}", "op", "generations"), &answer)))
         return error;
@@ -48,7 +56,7 @@ give_way(struct site_replica *own, const json_t *guest, json_int_t theirs)
     if (!json_object_size(own->record))
         error = site_replica_note(own, json_pack("{s:b}", "home", true));
     if (!error)
-        error = site_demote(own, json_text(guest, "name"), report);
+        error = site_demote(own, json_text(guest, "name"), true, report);
     return error ? error : site_replica_note(own, json_pack("{s:I}", "generation", theirs));
 }
 
@@ -63,6 +71,9 @@ judge(const struct site *site, const char *uuid, const json_t *guest, json_int_t
     int error = site_replica_of_guest(site, uuid, volume, &own);
     if (!error && json_number(own.record, "generation") >= theirs)
         return;
+    if (!error && !site_allows(site->pairing, "takeover"))
+        error = site_fail(site, BOT_EREFUSED,
+                          "takeover=no is set; if that is true, stop it and use site demote");
     if (!error && !strcmp(json_text(guest, "state"), "running"))
         error = site_fail(site, BOT_ERUNNING, "it is running here too");
     if (error || give_way(&own, guest, theirs))

@@ -516,6 +516,8 @@ on_work(struct rpc_request *request, json_t *given, void *data)
         error = FAIL(-EBUSY, "too many site commands are running on this host; try again");
     json_object_set_new(args, "pairing", sites_pairing(sites, site));
     json_object_set_new(args, "rules", settings_list(sites->agent->settings, SITE_RULE_SECTION));
+    json_object_set_new(args, "silent_round_trip_ms",
+                        json_integer(watches_silent_round_trip_ms(sites, site)));
     if (!error && strcmp(call, "site.sync") == 0)
         error = add_guest(sites, args, why);
     if (error) {

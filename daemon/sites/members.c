@@ -33,7 +33,9 @@ on_progress(void *request, json_t *progress)
 void
 members_handle(struct rpc_request *request, json_t *args, void *data)
 {
-    static const char *const keys[] = { "name", "path", "paths", "snapshot", "to", "offset", "size" };
+    static const char *const keys[] = {
+        "name", "path", "paths", "snapshot", "to", "offset", "size"
+    };
     const struct agent *agent = ((const struct sites *)data)->agent;
     const char *name = json_text(args, "volume"), *call = NULL;
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;

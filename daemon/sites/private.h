@@ -68,6 +68,8 @@ void streams_add_alarms(const struct sites *sites, json_t *status);
 void watches_update(struct sites *sites);
 /* Adds "state" and "error". */
 void watches_describe(const struct sites *sites, const char *name, json_t *item);
+/* If the site has left the last watch unanswered, returns the round trip that it had; else 0. */
+json_int_t watches_silent_round_trip_ms(const struct sites *sites, const char *name);
 void watches_add_alarms(const struct sites *sites, json_t *status);
 
 /* ---- members.c ---- */

@@ -44,6 +44,7 @@ on_watched(struct sites *sites, json_t *watch, struct rpc_request *request,
     const char *key;
     (void)sites, (void)request;
     json_object_del(watch, "error");
+    json_object_del(watch, "silent");
     json_object_update(watch, answer->error ? NULL : answer->result);
     json_object_update_new(watch,
                            json_pack("{s:I, s:I}", "due_ms", (json_int_t)clock_now_ms() + PERIOD_MS,
@@ -136,6 +137,13 @@ watches_describe(const struct sites *sites, const char *name, json_t *item)
     json_object_set(item, "error", json_object_get(watch, "error"));
 }
 
+json_int_t
+watches_silent_round_trip_ms(const struct sites *sites, const char *name)
+{
+    const json_t *watch = json_object_get(sites->watches, name);
+    return json_object_get(watch, "silent") ? json_number(watch, "round_trip_ms") : 0;
+}
+
 static void
 alarm_late(const char *site, const json_t *watch, json_t *status)
 {
@@ -194,6 +202,7 @@ sites_may_start(struct agent *agent, const struct volume *volume, const struct g
         const json_t *watch = json_object_get(agent->sites->watches, site);
         bool superseded = json_object_get(json_object_get(watch, "superseded"), uuid) != NULL;
         if (strcmp(*volume->zone ? volume->zone : "-", json_text(pairing, "zone")) != 0 ||
+            !site_allows(pairing, "takeover") ||
             (!superseded && !is_waiting(json_object_get(json_object_get(watch, "mounts"),
                                                         mount_key(volume, key)))))
             continue;

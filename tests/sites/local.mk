@@ -10,7 +10,8 @@ tests_sites_fuzz_wire_SOURCES = tests/sites/fuzz-wire.c $(FUZZ_DRIVER)
 tests_sites_fuzz_wire_LDADD = backup/site/libsite.a $(BACKUP_LIBS) $(HYPERVISOR_LIBS)
 
 site_scripts = tests/sites/test-sites.sh tests/sites/test-site-failover.sh \
-	tests/sites/test-site-faults.sh tests/sites/test-site-groups.sh tests/sites/test-demo-sites.sh
+	tests/sites/test-site-faults.sh tests/sites/test-site-groups.sh tests/sites/test-site-handover.sh \
+	tests/sites/test-demo-sites.sh
 SYSTEM_TESTS += $(site_scripts)
 dist_check_SCRIPTS += $(site_scripts)
 EXTRA_DIST += tests/sites/common.sh tests/sites/corpus

@@ -5,6 +5,7 @@
 set -euo pipefail
 # shellcheck source=tests/sites/common.sh
 source "$(dirname "$0")/common.sh"
+need nft
 two_sites site-failover
 pair_sites
 here=a/fast/vms/shop/disk0.img
@@ -105,6 +106,16 @@ expect 0 "" a stop shop
 wait_until is_no_guest a shop
 wait_until has_arrived a shop good.img
 wait_until no_alarm a site.superseded
+
+echo "# a site that was silent is still asked"
+check state_is a mysql running
+nft -f - <<RULES
+table inet wan { chain in { type filter hook input priority 0; tcp dport $((port - 1)) drop; }; }
+RULES
+is_unreachable() { b site ls --json | jq -e '.sites[0].state == "unreachable"'; }
+wait_until is_unreachable
+nft delete table inet wan
+expect 3 "is running at site east" b site failover east mysql --yes
 
 echo "# a failover right after a switchover outranks it"
 new_guest quick 8M

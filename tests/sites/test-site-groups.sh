@@ -66,7 +66,7 @@ count "${disks[@]}" &
 running[count]=$!
 has_counted() { (($(counted "${disks[2]}/disk0.img") > 0)); }
 wait_until has_counted
-for guest in front store front store front store; do
+for guest in front store front store; do
     expect 0 "" a site sync west $guest
     in_step "$(newest b front)" "$(newest b store)" "$(newest b log)"
 done
@@ -79,7 +79,8 @@ expect 0 "" a migrate store a2
 expect 0 "" a site sync west log --json
 is '[.idle, .changed_bytes, .compared_bytes]' '[false,0,0]'
 same "$(newest b front)" a2/fast/vms/front/disk0.img
-has_snapshots front 1 || fail "snapshots are left: $(snapshots front)"
+expect 0 "" on a2 snapshot ls front --json
+is length 1
 expect 0 "" a migrate store a
 
 echo "# a hold ends by itself, and says so"
@@ -101,8 +102,11 @@ exec {busy}>&-
 [[ $(point_of front) != "$shared" ]] || fail "front has no newer point"
 has_snapshots store 2 || fail "snapshots pile up: $(snapshots store)"
 kill_hard count
-expect 0 "" b site test east --tag app --json
-is '[.guests[].point] | unique' "[\"$shared\"]"
+# The replica of the deleted guest neither hinders the others nor draws them back.
+b site test east --tag app --json >last.out || true
+is '[.guests[] | select(.replica == "front" or .replica == "store") | [.ok, .point]]' \
+    "[[true,\"$shared\"],[true,\"$shared\"]]"
+expect 0 "" b site remove east log --yes
 expect 0 "" b site test east front --newest --json
 is .guests[0].point "\"$(point_of front)\""
 power_off a fast

@@ -63,7 +63,8 @@ test_settings(void **unused)
     (void)unused;
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++)
         assert_int_equal(set(pairing, bad[i][0], bad[i][1]), -EINVAL);
-    assert_false(site_allows_switchover(pairing) || site_allows_path(pairing, "/srv/iso/a"));
+    assert_false(site_allows(pairing, "switchover") || site_allows_path(pairing, "/srv/iso/a"));
+    assert_true(site_allows(pairing, "takeover"));
     assert_int_equal(site_keep_ms(pairing), DAY_MS);
     assert_int_equal(set(pairing, "paths", "/boot, /srv/iso/"), 0);
     assert_true(site_allows_path(pairing, "/srv/iso/a"));
@@ -194,6 +195,21 @@ test_local_keys_stay_at_their_site(void **unused)
 }
 
 static void
+test_a_clone_stays_off_live_networks(void **unused)
+{
+    static const char *const maps[] = { "lan:lan2", "wan:wan", "lan:wan", "wan:dmz2" };
+    (void)unused;
+    for (size_t i = 0; i < ARRAY_SIZE(maps); i++) {
+        json_auto_t *dropped = json_array();
+        json_auto_t *pairing = json_pack("{s:s, s:s}", "networks", "lan:lan2,dmz:dmz2",
+                                         "test-networks", maps[i]);
+        CLEANUP_FREE char *text = strdup(CONF "nic.0.network = lan\nnic.1.network = wan\n");
+        struct target_error why;
+        assert_int_equal(site_definition_isolate(&text, pairing, dropped, &why), BOT_EREFUSED);
+    }
+}
+
+static void
 test_no_disk_is_left_out_silently(void **unused)
 {
     json_auto_t *files = json_pack("[s]", "disk0.img");
@@ -219,6 +235,7 @@ main(void)
         cmocka_unit_test(test_retention),
         cmocka_unit_test(test_a_flood_displaces_nothing),
         cmocka_unit_test(test_local_keys_stay_at_their_site),
+        cmocka_unit_test(test_a_clone_stays_off_live_networks),
         cmocka_unit_test(test_no_disk_is_left_out_silently),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
