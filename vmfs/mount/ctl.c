@@ -135,22 +135,6 @@ run_show(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
 }
 
 static int
-run_list(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
-{
-    struct vmfs_guest_info *infos;
-    unsigned count;
-    (void)args;
-    int err = vmfs_guest_list(ctl->options.vol, &infos, &count);
-    if (err)
-        return err;
-    *ret_result = json_array();
-    for (unsigned i = 0; i < count; i++)
-        json_array_append_new(*ret_result, vmfs_json_guest(ctl->options.vol, &infos[i]));
-    free(infos);
-    return 0;
-}
-
-static int
 run_set_wanted(struct vmfs_ctl *ctl, const json_t *args, json_t **ret_result)
 {
     const char *name, *wanted = rpc_args_text(args, "wanted");
@@ -290,6 +274,7 @@ VOLUME_CALL(run_lock_list, vmfs_ctl_lock_list)
 VOLUME_CALL(run_lock_show, vmfs_ctl_lock_show)
 CALL(run_restart, vmfs_ctl_restart, &ctl->options)
 VOLUME_CALL(run_usage, vmfs_ctl_usage)
+VOLUME_CALL(run_list, vmfs_ctl_guest_list)
 VOLUME_CALL(run_names, vmfs_ctl_guest_names)
 VOLUME_CALL(run_describe, vmfs_ctl_guest_describe)
 VOLUME_CALL(run_grow, vmfs_ctl_grow)

@@ -84,6 +84,7 @@ int vmfs_ctl_usage(struct vmfs_volume *vol, const json_t *args, json_t **ret_res
 
 /* --- ctl_inventory.c: the same ------------------------------------------------------------------------------------------ */
 
+int vmfs_ctl_guest_list(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_guest_names(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 

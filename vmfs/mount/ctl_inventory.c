@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The calls guest.names and guest.describe, from which botellad builds its inventory. */
+/* The calls guest.list, guest.names and guest.describe, from which botellad builds its inventory. */
 #include "vmfs/mount/ctl.h"
 
 #include "base/recycle.h"
@@ -96,6 +96,22 @@ stamp_bin(struct vmfs_volume *vol, json_t **ret_result)
     }
     *ret_result = json_pack("{s:s}", "bin_stamp", stamp);
     return is_absent(err) ? 0 : err;
+}
+
+int
+vmfs_ctl_guest_list(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    struct vmfs_guest_info *infos;
+    unsigned count;
+    (void)args;
+    int err = vmfs_guest_list(vol, &infos, &count);
+    if (err)
+        return err;
+    *ret_result = json_array();
+    for (unsigned i = 0; i < count; i++)
+        json_array_append_new(*ret_result, vmfs_json_guest(vol, &infos[i]));
+    free(infos);
+    return 0;
 }
 
 int
