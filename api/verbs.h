@@ -27,6 +27,7 @@ extern const struct api_verb api_access_verbs[];
 extern const struct api_verb api_history_verbs[];
 extern const struct api_verb api_operations_verbs[];
 extern const struct api_verb api_cluster_verbs[];
+extern const struct api_verb api_volumes_verbs[];
 extern const struct api_verb api_storage_verbs[];
 
 /* clang-format off */

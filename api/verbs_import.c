@@ -3,6 +3,12 @@
 #include "api/verbs.h"
 
 /* clang-format off */
+static const struct api_shape shape_inspected = GROUP(
+    KEY("format", "format of the source", STRING),
+    OPT("version", "version of a VMFS datastore", INTEGER),
+    INCLUDE_OPTIONAL(shape_source_machine),
+    OPT("guests", "all guests, if the source can have several", ARRAY(&shape_source_machine)));
+
 const struct api_verb api_import_verbs[] = {
     {
         .name = "import",
@@ -27,6 +33,7 @@ const struct api_verb api_import_verbs[] = {
             OPTION("network", "MAP", "a bridge for all NICs, or NETWORK=BRIDGE,..."),
             OPTION("guest", "NAME", "which guest of a datastore or vApp"),
             SWITCH("all", "all guests of a datastore or vApp"),
+            { "only", API_LIST, 0, NULL, "with all: just the guests with these paths or names" },
             OPTION("allow", "PATHS", "other folders that hold its disks, separated by commas"),
             OPTION("extents", "PATHS", "the other LUNs of a VMFS datastore, separated by commas"),
             SWITCH("ignore_locks", "read files that a crashed ESXi host has left locked"),
@@ -44,12 +51,20 @@ const struct api_verb api_import_verbs[] = {
         .result = &shape_imported,
         .prints = ONE_OF(
             CASE("an import", &shape_imported),
-            CASE("with --inspect", OBJECT(
-                KEY("format", "format of the source", STRING),
-                OPT("version", "version of a VMFS datastore", INTEGER),
-                INCLUDE_OPTIONAL(shape_source_machine),
-                OPT("guests", "all guests, if the source can have several",
-                    ARRAY(&shape_source_machine))))),
+            CASE("with --inspect", &shape_inspected)),
+    },
+    {
+        .call = "import.inspect",
+        .summary = "describe the guests in a source of an import, such as a VMFS LUN",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_LOCAL,
+        .params = {
+            ARG("source", "SOURCE", "a file or a block device on this host"),
+            OPTION("extents", "PATHS", "the other LUNs of a VMFS datastore, separated by commas"),
+            SWITCH("ignore_locks", "read files that a crashed ESXi host has left locked"),
+        },
+        .result = &shape_inspected,
     },
     {
         .name = "export",

@@ -19,6 +19,7 @@ static const struct {
     [HELPER_EXPORT] = { "botella-export", "../daemon/history" },
     [HELPER_FILES] = { "botella-files", "../backup" },
     [HELPER_LOGIN] = { "botella-login", "../access" },
+    [HELPER_LUN] = { "botella-lun", "../storage" },
     [HELPER_NBD_PLUGIN] = { "nbdkit-botella-plugin.so", "../backup/jobs" },
     [HELPER_NOTIFY] = { "botella-notify", "../daemon/alarms" },
     [HELPER_QUALIFY] = { "botella-qualify", "../qualify" },
@@ -56,6 +57,19 @@ helper_path(enum helper helper, char to[PATH_MAX])
                  exists(folder, "../libexec/botella", helper, to)))
         return to;
     snprintf(to, PATH_MAX, BOTELLA_LIBEXECDIR "/%s", helper_name(helper));
+    return to;
+}
+
+char *
+helper_find_program(const char *name, char to[PATH_MAX])
+{
+    char self[PATH_MAX / 2] = "";
+    const char *folder = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? dirname(self) : "";
+    snprintf(to, PATH_MAX, "%s/../%s", folder, name);
+    if (access(to, X_OK))
+        snprintf(to, PATH_MAX, "%s/../../sbin/%s", folder, name);
+    if (access(to, X_OK))
+        snprintf(to, PATH_MAX, "/sbin/%s", name);
     return to;
 }
 

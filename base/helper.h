@@ -13,6 +13,7 @@ enum helper {
     HELPER_EXPORT,
     HELPER_FILES,
     HELPER_LOGIN,
+    HELPER_LUN,
     HELPER_NBD_PLUGIN,
     HELPER_NOTIFY,
     HELPER_QUALIFY,
@@ -25,6 +26,8 @@ enum helper {
 const char *helper_name(enum helper helper);
 /* Prefers the copy in the build tree or installation of the calling program.  Returns 'to'. */
 char *helper_path(enum helper helper, char to[PATH_MAX]);
+/* For a helper: finds a program of sbin in the build tree, this installation, or the system. */
+char *helper_find_program(const char *name, char to[PATH_MAX]);
 /* Once, at start-up: helper_path() then answers from memory. */
 void helper_find_all(void);
 /* Starts 'helper' with a socket as HELPER_FD, and 'output' as in process_options.  Returns the

@@ -38,7 +38,12 @@ daemon_botellad_SOURCES = \
 	daemon/guests/part_guests.c \
 	daemon/guests/part_provision.c \
 	daemon/hosts/part_hosts.c \
-	daemon/storage/part_fstab.c \
+	daemon/storage/fanout.c daemon/storage/fanout.h \
+	daemon/storage/part_fstab.c daemon/storage/part_fstab.h \
+	daemon/storage/part_volumes.c \
+	daemon/storage/volume_create.c daemon/storage/volume_retire.c \
+	daemon/storage/volume_job.c daemon/storage/volume_job.h \
+	daemon/storage/zone_mounts.c daemon/storage/zone_mounts.h \
 	daemon/storage/part_multipath.c \
 	daemon/storage/part_outage.c \
 	daemon/hosts/part_roster.c \

@@ -16,6 +16,7 @@ const struct agent_part *const agent_parts[] = {
     &part_space,
     &part_bin,
     &part_storage,
+    &part_volumes,
     &part_devices,
     &part_monitor,
     &part_streams,

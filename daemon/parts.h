@@ -15,6 +15,7 @@ extern const struct agent_part part_multipath;
 extern const struct agent_part part_snapshots;
 extern const struct agent_part part_space;
 extern const struct agent_part part_storage;
+extern const struct agent_part part_volumes;
 extern const struct agent_part part_devices;
 extern const struct agent_part part_monitor;
 extern const struct agent_part part_streams;

@@ -18,7 +18,7 @@ dist_doc_DATA = NEWS docs/guide/install.md docs/guide/lab.md docs/guide/outages.
 	docs/guide/repair.md docs/guide/runbooks.md docs/guide/planning.md docs/guide/san.md \
 	docs/reference/format.md docs/reference/glossary.md docs/reference/volume-calls.md \
 	docs/internals/bypass.md docs/internals/control-plane.md docs/internals/invariants.md \
-	docs/internals/round-trips.md \
+	docs/internals/round-trips.md docs/guide/storage.md \
 	docs/internals/locking.md docs/internals/performance.md docs/internals/restart.md
 
 man_pages = $(MAN_PODS:.pod=)
@@ -39,6 +39,7 @@ docs/man/%: docs/man/%.pod
 verb_pods = docs/man/verbs/devices.pod docs/man/verbs/monitor.pod docs/man/verbs/templates.pod \
 	docs/man/verbs/import.pod docs/man/verbs/backup.pod docs/man/verbs/jobs.pod \
 	docs/man/verbs/sites.pod \
+	docs/man/verbs/volumes.pod \
 	docs/man/verbs/plan.pod docs/man/verbs/migration.pod docs/man/verbs/zones.pod \
 	docs/man/verbs/alarms.pod docs/man/verbs/operations.pod docs/man/verbs/access.pod \
 	docs/man/verbs/history.pod docs/man/verbs/files.pod

@@ -64,8 +64,17 @@ choose_guests(struct import *import)
                    "the source has %zu guest%s: list them with --inspect, and choose "
                    "with --guest NAME or --all",
                    count, count == 1 ? "" : "s");
-    json_array_extend(import->chosen, import->source.guests);
-    return 0;
+    const json_t *only = json_object_get(args, "only");
+    if (!json_is_array(only))
+        return json_array_extend(import->chosen, import->source.guests) ? -ENOMEM : 0;
+    for (size_t i = 0; i < json_array_size(only); i++) {
+        const char *name = json_string_value(json_array_get(only, i));
+        int error = source_find(&import->source, name ? name : "", &machine, why);
+        if (error)
+            return error;
+        json_array_append(import->chosen, machine);
+    }
+    return json_array_size(only) ? 0 : WHY(why, -EINVAL, "\"only\" names no guest");
 }
 
 static int

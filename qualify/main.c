@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "qualify/step.h"
 
+#include "base/helper.h"
 #include "base/helper_main.h"
 #include "base/log.h"
 #include "base/process.h"
 #include "base/scope.h"
 #include "qualify/load.h"
 
-#include <libgen.h>
 #include <stdarg.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -40,19 +40,6 @@ step_flag(const struct step *step, const char *key)
     return json_is_true(json_object_get(step->args, key));
 }
 
-/* Looks in the build tree, in this installation, and in the system's folder. */
-static void
-find_program(const char *name, char to[PATH_MAX])
-{
-    char self[PATH_MAX / 2] = "";
-    const char *folder = readlink("/proc/self/exe", self, sizeof self - 1) > 0 ? dirname(self) : "";
-    snprintf(to, PATH_MAX, "%s/../%s", folder, name);
-    if (access(to, X_OK))
-        snprintf(to, PATH_MAX, "%s/../../sbin/%s", folder, name);
-    if (access(to, X_OK))
-        snprintf(to, PATH_MAX, "/sbin/%s", name);
-}
-
 int
 step_run(struct step *step, const char **argv)
 {
@@ -60,8 +47,7 @@ step_run(struct step *step, const char **argv)
     const char *name = argv[0];
     char path[PATH_MAX];
     int status = 0;
-    find_program(name, path);
-    argv[0] = path;
+    argv[0] = helper_find_program(name, path);
     int error = process_run((char *const *)argv, PROGRAM_MS, &text, &status);
     argv[0] = name;
     for (char *at = text; at && (at = strchr(at, '\n'));)

@@ -17,8 +17,6 @@
 #define MIB ((uint64_t)VMFS_MIB)
 #define LUN_BYTES_MIN (1024 * MIB)
 #define VOLUME_BYTES_MAX (4096 * MIB)
-#define SAMPLES 256
-#define SAMPLE_BYTES ((uint64_t)65536)
 
 /* The UUID of a test volume begins with this, so that a label alone has nothing erased. */
 static const uint8_t uuid_mark[] = { 0x90, 0xa1, 0x1f, 0x1e };
@@ -44,24 +42,18 @@ step_close_lun(struct step *step)
     step->lun = NULL;
 }
 
-/* Returns 1 if there is anything but zeros, 0, or an error. */
-static int
-has_data(struct step *step, uint64_t offset, size_t size)
-{
-    int error = lun_read(step->queue, offset, buffer, size);
-    return error ? error : buffer[0] || memcmp(buffer, buffer + 1, size - 1) != 0;
-}
-
 /* A volume's first MiB is zero.  Else the LUN has been reused, and the superblock is a remnant. */
 static bool
 has_test_volume(struct step *step, struct vmfs_super *super)
 {
     struct vmfs_super_copy copies[VMFS_SUPER_COPIES];
     char why[300];
+    uint64_t offset;
     return !vmfs_super_find(step->queue, step->lun->info.size_bytes, super, copies, why,
                             sizeof why) &&
            strcmp(super->label, QUALIFY_NAME) == 0 &&
-           memcmp(super->uuid, uuid_mark, sizeof uuid_mark) == 0 && !has_data(step, 0, MIB);
+           memcmp(super->uuid, uuid_mark, sizeof uuid_mark) == 0 &&
+           !vmfs_inuse_read(step->queue, 0, MIB, &offset);
 }
 
 bool
@@ -80,30 +72,19 @@ note_uuid(struct step *step, const struct vmfs_super *super)
     step_note(step, "uuid", "%s", text);
 }
 
-static int
-sample(struct step *step)
-{
-    uint64_t size = step->lun->info.size_bytes;
-    int found = has_data(step, ROUND_DOWN(size, (uint64_t)step->lun->info.block_bytes) - MIB, MIB);
-    for (uint64_t at = 0; !found && at < VMFS_GROUPS_OFFSET; at += MIB)
-        found = has_data(step, at, MIB);
-    for (uint64_t n = 0; !found && n < SAMPLES; n++)
-        found = has_data(step, ROUND_DOWN(size / SAMPLES * n, SAMPLE_BYTES), SAMPLE_BYTES);
-    return found;
-}
-
 /* Notes under 'key' why the LUN must not be overwritten. */
 static void
 find_objection(struct step *step, const char *key)
 {
     struct vmfs_findings findings = { 0 };
+    uint64_t offset;
     int found = vmfs_inuse_look(step->lun, step->queue, &findings);
     if (findings.count)
         step_note(step, key, "the LUN is not empty: %s; use a spare LUN", findings.item[0].text);
     else if (step->lun->info.size_bytes < LUN_BYTES_MIN)
         step_note(step, key, "the LUN must have at least 1 GiB");
     else if (!found && !step_flag(step, "force"))
-        found = sample(step);
+        found = vmfs_inuse_sample(step->queue, &offset);
     if (found < 0)
         step_note(step, "error", "cannot inspect the LUN: %s", bot_strerror(found));
     else if (found)

@@ -14,3 +14,16 @@ storage_libstorage_a_SOURCES = \
 	storage/slots.c storage/slots.h \
 	storage/volumes.c storage/volumes.h
 STORAGE_LIBS = storage/libstorage.a $(API_LIBS)
+
+# LUNs and volumes from the API.
+pkglibexec_PROGRAMS += storage/botella-lun
+storage_botella_lun_SOURCES = \
+	storage/lun/look.c \
+	storage/lun/main.c \
+	storage/lun/mount.c \
+	storage/lun/step.h \
+	storage/lun/users.c \
+	vmfs/mount/exit_file.c
+storage_botella_lun_LDADD = $(API_LIBS) $(HYPERVISOR_LIBS) $(VMFS_LIBS) $(LOCK_LIBS) $(LUN_LIBS) \
+	$(BASE_LIBS) $(BLKID_LIBS)
+api_libapi_a_SOURCES += api/verbs_volumes.c

@@ -7,6 +7,7 @@ daemon_botellad_SOURCES += daemon/dispatch/rules.c daemon/dispatch/rules.h
 AM_CFLAGS += $(SEED_CFLAGS)
 noinst_LIBRARIES += templates/libtemplates.a
 templates_libtemplates_a_SOURCES = \
+	templates/browse.c templates/browse.h templates/register.c \
 	templates/copy.c templates/copy.h \
 	templates/definition.c templates/definition.h \
 	templates/deploy.c templates/deploy.h \

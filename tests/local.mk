@@ -43,6 +43,7 @@ include tests/console/local.mk
 include tests/sim/local.mk
 include tests/trips/local.mk
 include tests/qualify/local.mk
+include tests/storage/local.mk
 include tests/lab/local.mk
 include tests/model-based/local.mk
 include tests/models/local.mk

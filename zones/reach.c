@@ -367,7 +367,8 @@ reach_call(const struct reach *reach, const char *call, enum reach_kind kind, co
     /* These name a volume, unless the caller has lost it. */
     static const char *const optional[] = { "migrate.status", "migrate.accept", "migrate.abort",
                                             "guest.fit", NULL };
-    if (strcmp(call, "qualify.step") == 0) /* it formats any LUN that the host can reach */
+    /* These format any LUN that the host can reach. */
+    if (strcmp(call, "qualify.step") == 0 || strcmp(call, "lun.step") == 0)
         return reach_is_manager(reach, reach->peer) ? REACH_ALLOWED : REACH_REFUSED;
     if (strncmp(call, "roster.", 7) == 0 || reach_is_equal(reach))
         return REACH_ALLOWED;

@@ -128,6 +128,11 @@ need_of(const struct api_verb *verb, json_t *args)
     if (strcmp(verb->call, "guest.upgrade_hardware") == 0 ||
         strcmp(verb->call, "site.invite") == 0 || strcmp(verb->call, "site.pair") == 0)
         need = (struct need){ 3, "this command" };
+    /* An older host would not mount the volume, and would pass its secret on to other zones.  A
+     * registered guest may have any key. */
+    if (strcmp(verb->call, "volume.create") == 0 || strcmp(verb->call, "volume.mount") == 0 ||
+        strcmp(verb->call, "volume.retire") == 0 || strcmp(verb->call, "guest.register") == 0)
+        need = (struct need){ 3, "this command" };
     if (strcmp(verb->call, "disk.add") == 0)
         need_key(&need, "disk.0.serial", rpc_args_text(args, "serial"));
     if (strcmp(verb->call, "guest.create") == 0 || strcmp(verb->call, "guest.set") == 0 ||

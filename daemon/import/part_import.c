@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/guests/zone_hardware.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/storage/fanout.h"
 #include "import/machine.h"
 #include "import/why.h"
 
@@ -16,6 +17,7 @@
 #include <string.h>
 
 #define TRANSFERS_MAX 16
+#define INSPECT_MS 600000
 #define CLEAN_UP_MS 600000 /* for a cancelled process to remove its partial files */
 
 struct transfers {
@@ -210,6 +212,8 @@ prepare_import(struct transfer *transfer, json_t *args)
         return WHY(&transfer->why, -EINVAL, "\"source\" must be an absolute path");
     if (member_flag(args, "all") && (rpc_args_text(args, "guest") || rpc_args_text(args, "name")))
         return WHY(&transfer->why, -EINVAL, "--all cannot be combined with --guest or --name");
+    if (json_is_array(json_object_get(args, "only")) && !member_flag(args, "all"))
+        return WHY(&transfer->why, -EINVAL, "\"only\" needs \"all\"");
     int error = check_switches(args, &transfer->why);
     if (error)
         return error;
@@ -291,6 +295,25 @@ on_call(struct rpc_request *request, json_t *given, void *data)
         rpc_request_progress(request, json_pack("{s:{s:s}}", "begun", "volume", transfer->label));
 }
 
+static void
+on_inspect(struct rpc_request *request, json_t *args, void *data)
+{
+    struct transfers *part = data;
+    const struct run_config config = {
+        .arg = request,
+        .done = fanout_answer,
+        .request = request,
+        .cancellable = true,
+        .idle_ms = INSPECT_MS,
+        .process = { HELPER_CONVERT, "inspect", args, .quiet = true, .watches_socket = true,
+                     .grace_ms = CLEAN_UP_MS },
+    };
+    if (*member_text(args, "source") != '/')
+        rpc_request_error(request, -EINVAL, "\"source\" must be an absolute path");
+    else
+        (void)run_start(&part->runner, &config);
+}
+
 /* Each helper sees its socket close, removes its partial files and exits. */
 static void
 close_part(void *self)
@@ -310,6 +333,8 @@ open_part(struct agent *agent, void **ret_self)
     int error = rpc_verbs_add(agent->verbs, "guest.import", on_call, part);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "guest.export", on_call, part);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "import.inspect", on_inspect, part);
     if (error)
         free(part);
     else

@@ -10,6 +10,7 @@
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/private.h"
 #include "daemon/settings/settings.h"
+#include "daemon/storage/zone_mounts.h"
 #include "daemon/zones/zones.h"
 
 #include <errno.h>
@@ -217,11 +218,13 @@ forget(struct agent *agent, struct rpc_request *request, const char *uuid, const
 {
     const char *label = rpc_args_text(volume, "label"), *name;
     json_t *guest;
-    int error = settings_set(agent->settings, CATALOG_SECTION, uuid,
+    int error = zone_mounts_remove(agent, uuid);
+    if (!error)
+        error = settings_set(agent->settings, CATALOG_SECTION, uuid,
                              json_pack("{s:s?, s:b}", "zone", rpc_args_text(volume, "zone"),
                                        "forgotten", true));
     if (error) {
-        rpc_request_error(request, error, "nothing was changed: %s", settings_strerror(error));
+        rpc_request_error(request, error, "it is not forgotten: %s", settings_strerror(error));
         return;
     }
     json_t *result = json_pack("{s:s, s:s, s:s*}", "volume", label ? label : uuid, "volume_uuid",

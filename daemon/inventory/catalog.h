@@ -19,6 +19,9 @@
  * { VOLUME UUID: { error } or { versions: { NAME: of its facts; 0: it could not be read } } }. */
 json_t *catalog_view(struct inventory *inventory, const json_t *checks);
 
+/* Returns { UUID: { label?, zone, guests? } } of the volumes that are not retired. */
+json_t *catalog_volumes(struct inventory *inventory);
+
 /* Has 'changed' (NULL: nothing) called after the facts of guests have changed. */
 void catalog_watch(struct inventory *inventory, void (*changed)(void *arg, const json_t *names),
                    void *arg);

@@ -37,7 +37,4 @@ void inventory_check_waits(struct inventory *inventory);
 /* Reads every guest of this host's volumes; those that were not reached in time are stale. */
 void inventory_reread(struct inventory *inventory, void (*done)(void *arg), void *arg);
 
-/* catalog.c: returns { UUID: { label?, zone, guests? } } of the volumes that are not retired. */
-json_t *catalog_volumes(struct inventory *inventory);
-
 #endif

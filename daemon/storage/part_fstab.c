@@ -1,18 +1,23 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Volumes in fstab whose array was not up at boot: mounts each as soon as that succeeds.
+ * Mounts the volumes that this host should have, each as soon as that succeeds: those in fstab whose
+ * array was not up at boot, and those of its zones (zone_mounts.h).
  *
  * A volume that has been mounted since the boot is left alone, so that an unmount lasts.  Those
  * are noted in the run directory, which survives a restart of botellad but not a reboot.
  */
-#include "daemon/parts.h"
+#include "daemon/storage/part_fstab.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mirror.h"
+#include "base/table.h"
 #include "base/text.h"
 #include "base/worker.h"
+#include "daemon/parts.h"
+#include "daemon/settings/settings.h"
 #include "daemon/storage/mounts.h"
+#include "daemon/storage/zone_mounts.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -22,6 +27,9 @@
 #include <string.h>
 
 #define RETRY_MS 5000 /* also before the first try: the boot's own mount may be under way */
+#define GOSSIP_MS 2000 /* after a start, for the settings that this host has missed */
+#define STAMP_SIZE 64
+#define FROM_FSTAB "botella"
 
 struct attempt {
     struct entry *entry; /* the loop's */
@@ -33,7 +41,10 @@ struct attempt {
 struct entry {
     struct entry *next;
     struct fstab *fstab;
-    struct worker *worker;
+    struct worker *worker;       /* for a line of fstab */
+    json_t *wanted;              /* else the cluster setting */
+    struct rpc_request *request; /* waits for the outcome */
+    char stamp[STAMP_SIZE];      /* tells a setting from earlier ones for the same directory */
     char dir[PATH_MAX], why[400];
     bool busy, done;
     uint64_t at_ms;
@@ -43,17 +54,20 @@ struct fstab {
     struct agent *agent;
     char table[PATH_MAX], noted[PATH_MAX];
     struct entry *first;
+    struct runner runner;
 };
 
+/* 'source' NULL: any. */
 static bool
-lists(const char *table, const char *dir)
+lists(const char *table, const char *source, const char *dir)
 {
     FILE *file = mirror_stream(table);
     struct mntent entry;
     char line[8192];
     bool found = false;
     while (file && !found && getmntent_r(file, &entry, line, sizeof line))
-        found = strcmp(entry.mnt_dir, dir) == 0 && !hasmntopt(&entry, "noauto");
+        found = strcmp(entry.mnt_dir, dir) == 0 && !hasmntopt(&entry, "noauto") &&
+                (!source || strcmp(entry.mnt_fsname, source) == 0);
     if (file)
         fclose(file);
     return found;
@@ -63,7 +77,7 @@ static void
 note_mounted(struct entry *entry)
 {
     char type[] = "botella";
-    struct mntent line = { type, entry->dir, type, type, 0, 0 };
+    struct mntent line = { entry->stamp, entry->dir, type, type, 0, 0 };
     FILE *file = setmntent(entry->fstab->noted, "ae");
     if (!file || addmntent(file, &line))
         log_warn("%s: %s", entry->fstab->noted, strerror(errno));
@@ -115,17 +129,153 @@ try_mount(struct entry *entry)
         free(attempt);
 }
 
+static struct entry *
+new_entry(struct fstab *fstab, const char *stamp, const char *dir)
+{
+    struct entry *entry = calloc(1, sizeof *entry);
+    if (!entry)
+        return NULL;
+    text_copy(entry->stamp, stamp);
+    text_copy(entry->dir, dir);
+    entry->fstab = fstab;
+    entry->done = lists(fstab->noted, stamp, dir);
+    entry->next = fstab->first;
+    return fstab->first = entry;
+}
+
+/* --- the volumes of this host's zones --------------------------------------------------------- */
+
+static void
+answer(struct entry *entry, int error, const char *why)
+{
+    struct rpc_request *request = entry->request;
+    entry->request = NULL;
+    if (request && error)
+        rpc_request_error(request, error, "%s", why);
+    else if (request)
+        rpc_request_result(request, json_object());
+}
+
+static bool
+has_volume(const struct entry *entry)
+{
+    struct volumes *volumes = entry->fstab->agent->volumes;
+    return volumes && volumes_find(volumes, json_text(entry->wanted, "uuid"));
+}
+
+static void
+on_mounted(void *arg, const struct rpc_answer *outcome)
+{
+    struct entry *entry = arg;
+    entry->busy = false;
+    entry->at_ms = clock_now_ms() + RETRY_MS;
+    if (outcome->error && strncmp(entry->why, outcome->message, sizeof entry->why - 1) != 0)
+        log_warn("%s cannot be mounted yet: %s; retrying", entry->dir, outcome->message);
+    snprintf(entry->why, sizeof entry->why, "%s", outcome->error ? outcome->message : "");
+    if (outcome->error)
+        answer(entry, outcome->error, outcome->message);
+}
+
+static bool
+is_ours(const struct agent *agent, const json_t *wanted)
+{
+    const char *zone = rpc_args_text(wanted, "zone"), *label = rpc_args_text(wanted, "label");
+    return zone && label && !text_check_name(label) && agent->host.self &&
+           roster_zones_have(&agent->host.self->zones, zone);
+}
+
+/* Returns the entry for a setting, which it adds if necessary; or NULL. */
+static struct entry *
+entry_of(struct fstab *fstab, const json_t *wanted)
+{
+    char stamp[STAMP_SIZE], dir[PATH_MAX];
+    if (!is_ours(fstab->agent, wanted))
+        return NULL;
+    for (struct entry *entry = fstab->first; entry; entry = entry->next)
+        if (entry->wanted && json_equal(entry->wanted, wanted))
+            return entry;
+    snprintf(stamp, sizeof stamp, "%.36s@%lld", json_text(wanted, "uuid"),
+             json_number(wanted, "since_ms"));
+    json_t *copy = json_deep_copy(wanted);
+    zone_mounts_dir(fstab->agent, json_text(wanted, "label"), dir);
+    struct entry *entry = copy ? new_entry(fstab, stamp, dir) : NULL;
+    if (!entry) {
+        json_decref(copy);
+        return NULL;
+    }
+    entry->wanted = copy;
+    entry->at_ms = fstab->agent->started_ms + GOSSIP_MS;
+    return entry;
+}
+
+static bool
+is_being_mounted(const struct entry *entry)
+{
+    for (const struct entry *other = entry->fstab->first; other; other = other->next)
+        if (other->busy && strcmp(other->dir, entry->dir) == 0)
+            return true;
+    return false;
+}
+
+static void
+follow_setting(struct entry *entry)
+{
+    struct fstab *fstab = entry->fstab;
+    const json_t *now = settings_get(fstab->agent->settings, ZONE_MOUNTS_SECTION,
+                                     json_text(entry->wanted, "label"));
+    if (has_volume(entry)) {
+        note_mounted(entry);
+        answer(entry, 0, NULL);
+    } else if (!json_equal(now, entry->wanted) || !is_ours(fstab->agent, now)) {
+        entry->done = true;
+        answer(entry, BOT_ESTALE, "another command has changed the volume's settings");
+    } else if (clock_now_ms() >= entry->at_ms && !is_being_mounted(entry)) {
+        entry->busy = true;
+        zone_mounts_run(fstab->agent, &fstab->runner, "mount", entry->wanted,
+                        (struct run_config){ entry, on_mounted });
+    }
+}
+
+void
+fstab_mount_now(struct agent *agent, const char *uuid, struct rpc_request *request)
+{
+    struct entry *entry = NULL;
+    for (unsigned i = 0; i < agent->part_count; i++)
+        if (agent->parts[i].part == &part_fstab)
+            entry = entry_of(agent->parts[i].self, zone_mounts_find(agent, uuid));
+    if (!entry) {
+        rpc_request_error(request, -EAGAIN, "it has not received the cluster settings yet");
+        return;
+    }
+    answer(entry, BOT_ESTALE, "another command is mounting the volume");
+    entry->request = request;
+    entry->done = false;
+    entry->at_ms = 0;
+    if (!entry->busy)
+        follow_setting(entry);
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
 static void
 on_inventory(void *self, const struct inventory_table *table)
 {
     struct fstab *fstab = self;
+    const struct settings *settings = fstab->agent->settings;
+    json_auto_t *all = settings ? settings_list(settings, ZONE_MOUNTS_SECTION) : NULL;
+    const char *label;
+    json_t *wanted;
     (void)table;
+    json_object_foreach(all, label, wanted)
+        (void)entry_of(fstab, wanted);
     for (struct entry *entry = fstab->first; entry; entry = entry->next) {
         if (entry->done || entry->busy)
             continue;
-        if (mounts_have(entry->dir))
+        if (entry->wanted)
+            follow_setting(entry);
+        else if (mounts_have(entry->dir))
             note_mounted(entry);
-        else if (!lists(fstab->table, entry->dir))
+        else if (!lists(fstab->table, NULL, entry->dir))
             entry->done = true;
         else if (clock_now_ms() >= entry->at_ms)
             try_mount(entry);
@@ -136,36 +286,39 @@ static void
 add_status(void *self, json_t *status)
 {
     const struct fstab *fstab = self;
-    for (const struct entry *entry = fstab->first; entry; entry = entry->next)
-        if (!entry->done && entry->why[0])
+    for (const struct entry *entry = fstab->first; entry; entry = entry->next) {
+        if (entry->done || !entry->why[0])
+            continue;
+        if (entry->wanted)
+            alarm_raise(status, ALARM_VOLUME_MOUNT_FAILED,
+                        subject_volume(json_text(entry->wanted, "uuid")), "volume",
+                        json_text(entry->wanted, "label"), "mount_point", entry->dir, "why",
+                        entry->why);
+        else
             alarm_raise(status, ALARM_VOLUME_UNMOUNTED, subject_volume(NULL), "mount_point",
                         entry->dir, "why", entry->why);
+    }
 }
 
 static int
 add_entry(struct fstab *fstab, const char *dir)
 {
-    struct entry *entry = calloc(1, sizeof *entry);
-    int error = entry ? worker_open(fstab->agent->loop, &entry->worker) : -ENOMEM;
-    if (error) {
-        free(entry);
-        return error;
-    }
-    text_copy(entry->dir, dir);
-    entry->fstab = fstab;
-    entry->done = lists(fstab->noted, entry->dir);
+    struct entry *entry = new_entry(fstab, FROM_FSTAB, dir);
+    if (!entry)
+        return -ENOMEM;
     entry->at_ms = clock_now_ms() + RETRY_MS;
-    entry->next = fstab->first;
-    fstab->first = entry;
-    return 0;
+    return worker_open(fstab->agent->loop, &entry->worker);
 }
 
 static void
 close_part(void *self)
 {
     struct fstab *fstab = self;
+    runner_stop(&fstab->runner);
     for (struct entry *entry = fstab->first, *next; entry; entry = next) {
         next = entry->next;
+        answer(entry, -ECANCELED, "botellad is stopping");
+        json_decref(entry->wanted);
         worker_close(entry->worker);
         free(entry);
     }
@@ -182,6 +335,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!fstab)
         return -ENOMEM;
     fstab->agent = agent;
+    fstab->runner = (struct runner){ agent->loop };
     snprintf(fstab->table, sizeof fstab->table, "%.4000s/../fstab", agent->host.conf_dir);
     snprintf(fstab->noted, sizeof fstab->noted, "%.4000s/fstab-mounted", agent->host.run_dir);
     FILE *file = setmntent(fstab->table, "re");

@@ -5,6 +5,7 @@
 #include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/storage/fanout.h"
 #include "daemon/zones/zones.h"
 #include "qualify/qualify.h"
 
@@ -23,27 +24,10 @@ struct part {
 
 struct job {
     struct qualify qualify;
-    struct agent *agent;
-    struct rpc_request *request;
-    struct run *run;
-    json_t *calls;
-    size_t unanswered;
-    struct pending {
-        struct job *job;
-        json_t *call;
-    } pending[ROSTER_HOSTS_MAX];
+    struct fanout fanout;
 };
 
 /* --- a step on this host ---------------------------------------------------------------------- */
-
-static void
-on_step_done(void *request, const struct rpc_answer *outcome)
-{
-    if (outcome->error)
-        rpc_request_error(request, outcome->error, "%s", outcome->message);
-    else
-        rpc_request_result(request, json_incref(outcome->result));
-}
 
 static void
 on_step(struct rpc_request *request, json_t *args, void *data)
@@ -55,7 +39,7 @@ on_step(struct rpc_request *request, json_t *args, void *data)
                                    host->roster->profile == ROSTER_FAST);
     const struct run_config config = {
         request,
-        on_step_done,
+        fanout_answer,
         request,
         .cancellable = true,
         .idle_ms = STEP_MS,
@@ -65,61 +49,13 @@ on_step(struct rpc_request *request, json_t *args, void *data)
     (void)run_start(&part->steps, &config);
 }
 
-/* --- the task's calls ------------------------------------------------------------------------- */
-
-static void
-on_answer(void *data, const struct rpc_answer *answer)
-{
-    const struct pending *pending = data;
-    const char *message = answer->error == -ENOSYS ? "its botellad is too old" : answer->message;
-    json_object_update_new(pending->call,
-                           answer->error
-                               ? json_pack("{s:i, s:o}", "error", answer->error, "message",
-                                           rpc_json_text(message))
-                               : json_pack("{s:o}", "result", json_deep_copy(answer->result)));
-    if (!--pending->job->unanswered)
-        run_reply(pending->job->run, 0);
-}
-
-static void
-send_call(struct pending *pending)
-{
-    struct agent *agent = pending->job->agent;
-    const struct rpc_peer *caller = rpc_request_peer(pending->job->request);
-    const struct rpc_callback callback = { .done = on_answer, .data = pending };
-    const char *host = rpc_args_text(pending->call, "host");
-    json_t *args = json_deep_copy(json_object_get(pending->call, "args"));
-    if (!host)
-        rpc_verbs_call(agent->client_verbs, json_text(pending->call, "verb"), args, caller,
-                       &callback, NULL);
-    else if (strcmp(host, agent->host.name) == 0)
-        rpc_verbs_call(agent->verbs, STEP_CALL, args, caller, &callback, NULL);
-    else if (agent_call_host(agent, host, STEP_CALL, args, STEP_MS + 4 * GRACE_MS, &callback))
-        on_answer(pending, &(struct rpc_answer){ -EHOSTUNREACH, "it cannot be reached" });
-}
-
-static int
-send_calls(struct run *run, void *arg)
-{
-    struct job *job = arg;
-    job->run = run;
-    job->unanswered = json_array_size(job->calls) + 1;
-    for (size_t i = 0; i < json_array_size(job->calls); i++) {
-        job->pending[i] = (struct pending){ job, json_array_get(job->calls, i) };
-        send_call(&job->pending[i]);
-    }
-    return --job->unanswered ? RUN_LATER : 0;
-}
+/* --- the task --------------------------------------------------------------------------------- */
 
 static void
 call_from_thread(struct qualify *qualify, json_t *calls)
 {
-    struct job *job = (struct job *)qualify;
-    job->calls = calls;
-    (void)run_on_loop(send_calls, job);
+    fanout_call(&((struct job *)qualify)->fanout, calls);
 }
-
-/* --- the task --------------------------------------------------------------------------------- */
 
 static int
 work(void *qualify)
@@ -148,7 +84,8 @@ on_done(void *arg, const struct rpc_answer *outcome)
 {
     struct job *job = arg;
     const char *why = *outcome->message ? outcome->message : job->qualify.why;
-    on_step_done(job->request, &(struct rpc_answer){ outcome->error, why, job->qualify.report });
+    fanout_answer(job->fanout.request,
+                  &(struct rpc_answer){ outcome->error, why, job->qualify.report });
     drop(job);
 }
 
@@ -209,8 +146,7 @@ on_qualify(struct rpc_request *request, json_t *args, void *data)
         return;
     *job = (struct job){
         { json_deep_copy(args), json_deep_copy(hosts), call_from_thread, run_progress },
-        part->agent,
-        request,
+        { part->agent, request, STEP_CALL, STEP_MS + 4 * GRACE_MS },
     };
     const struct run_config config = {
         job, on_done, request, .cancellable = true, .thread = { work, cancel, .drop = drop },

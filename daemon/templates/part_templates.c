@@ -21,6 +21,7 @@
 #include "daemon/streams/stream.h"
 #include "hypervisor/guest_stage.h"
 #include "templates/bin.h"
+#include "templates/browse.h"
 #include "templates/definition.h"
 #include "templates/deploy.h"
 #include "templates/iso.h"
@@ -59,6 +60,8 @@ static const struct operation operations[] = {
     { "bin.list", bin_call_list },
     { "bin.purge", bin_call_purge },
     { "bin.retention", bin_call_retention },
+    { "volume.files", browse_files },
+    { "guest.register", browse_register, NULL, EVENT_GUEST_REGISTERED },
 };
 
 struct templates {
@@ -193,6 +196,10 @@ finish(struct job *job)
         tell_purged(agent, work);
     if (!job->error && job->operation->run == bin_call_undelete)
         publish_undeleted(job);
+    else if (changed && job->operation->run == browse_register)
+        inventory_publish(agent->inventory, work->volume->uuid,
+                          (const char *const[]){ json_text(work->result, "guest"), NULL }, answer,
+                          job);
     else if (changed && job->operation->adds_names)
         inventory_settle(agent->inventory, NULL, publish_referrers, job);
     else

@@ -12,6 +12,7 @@
 #include "daemon/gossip.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/settings.h"
+#include "daemon/storage/zone_mounts.h"
 #include "hypervisor/guest.h"
 
 #include <errno.h>
@@ -282,8 +283,9 @@ may_receive(void *data, const char *host, const char *section, const char *key)
     if (strcmp(section, CATALOG_SECTION) == 0)
         return zones_reaches(agent, host,
                              rpc_args_text(settings_get(agent->settings, section, key), "zone"));
-    /* A pairing has its key.  A deletion must reach whoever had it. */
-    if (strcmp(section, SITE_SECTION) == 0 || strcmp(section, SITE_RULE_SECTION) == 0) {
+    /* A pairing has its key, and a mount its secret.  A deletion must reach whoever had it. */
+    if (strcmp(section, SITE_SECTION) == 0 || strcmp(section, SITE_RULE_SECTION) == 0 ||
+        strcmp(section, ZONE_MOUNTS_SECTION) == 0) {
         const json_t *value = settings_get(agent->settings, section, key);
         return !value || zones_reaches(agent, host, rpc_args_text(value, "zone"));
     }

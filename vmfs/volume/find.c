@@ -27,6 +27,10 @@ look(const struct vmfs_find *find, const char *source, char *why, size_t why_siz
     struct lun *lun;
     struct lun_queue *queue;
     struct vmfs_super super;
+    if (find->unit) {
+        find->unit(find->arg, source);
+        return 0;
+    }
     int err = lun_open(source, find->options, &lun, why, why_size);
     if (err)
         return err;
@@ -120,6 +124,65 @@ vmfs_find_on_devices(const struct vmfs_find *find)
     return 0;
 }
 
+/* Reads the first line of an attribute of block device 'name'; "" if it has none. */
+static const char *
+attribute(const char *class, const char *name, const char *file, char to[256])
+{
+    char path[1024];
+    snprintf(path, sizeof path, "%s/%s/%s", class, name, file);
+    FILE *from = fopen(path, "re");
+    if (!from || !fgets(to, 256, from))
+        to[0] = '\0';
+    if (from)
+        fclose(from);
+    to[strcspn(to, "\n")] = '\0';
+    return to;
+}
+
+static bool
+is_multipath(const char *class, const char *name)
+{
+    char uuid[256];
+    return strncmp(attribute(class, name, "dm/uuid", uuid), "mpath-", strlen("mpath-")) == 0;
+}
+
+static bool
+is_lone_disk(const char *class, const char *name)
+{
+    char path[1024];
+    snprintf(path, sizeof path, "%s/%s/device/scsi_disk", class, name);
+    bool alone = access(path, F_OK) == 0;
+    snprintf(path, sizeof path, "%s/%s/holders", class, name);
+    DIR *holders = opendir(path);
+    for (const struct dirent *entry; holders && (entry = readdir(holders));)
+        alone = alone && (entry->d_name[0] == '.' || !is_multipath(class, entry->d_name));
+    if (holders)
+        closedir(holders);
+    return alone;
+}
+
+int
+vmfs_find_disks(const struct vmfs_find *find, const char *class)
+{
+    struct dirent **entries;
+    int count = scandir(class, &entries, NULL, versionsort);
+    if (count < 0)
+        return errno == ENOENT ? 0 : -errno;
+    for (int i = 0; i < count; i++) {
+        const char *name = entries[i]->d_name;
+        char text[256], path[300] = "";
+        if (is_multipath(class, name))
+            snprintf(path, sizeof path, "/dev/mapper/%s", attribute(class, name, "dm/name", text));
+        else if (is_lone_disk(class, name))
+            snprintf(path, sizeof path, "/dev/%s", name);
+        if (path[0] && strtoull(attribute(class, name, "size", text), NULL, 10))
+            find->unit(find->arg, path);
+        free(entries[i]);
+    }
+    free(entries);
+    return 0;
+}
+
 /* --- other places ------------------------------------------------------------------------------------------------------------------- */
 
 int
@@ -132,12 +195,19 @@ vmfs_find_lun(const struct vmfs_find *find, const char *source, char *why, size_
     return err;
 }
 
+static void
+tell_refused(void *arg, const char *text)
+{
+    const struct vmfs_find *find = arg;
+    find->tell(find->arg, text);
+}
+
 int
 vmfs_find_at(const struct vmfs_find *find, const char *place, char *why, size_t why_size)
 {
     if (strchr(place, '/') || access(place, F_OK) == 0)
         return vmfs_find_lun(find, place, why, why_size);
-    return lun_discover(place, find->options, look_too, find->tell, (void *)find, why, why_size);
+    return lun_discover(place, find->options, look_too, tell_refused, (void *)find, why, why_size);
 }
 
 int

@@ -20,10 +20,14 @@ struct vmfs_find {
     void (*found)(void *arg, const char *source, const struct vmfs_super *super, const struct lun_info *info);
     void (*tell)(void *arg, const char *text);      /* what could not be looked at */
     void *arg;
+    void (*unit)(void *arg, const char *source);    /* if set, it gets each LUN unopened, and 'found' is not used */
 };
 
 /* Looks at all block devices but those that another device stands on. */
 int vmfs_find_on_devices(const struct vmfs_find *find) BOT_CHECK_RESULT;
+/* Gives find->unit the block devices that could hold a volume: multipath devices, and whole SCSI disks that are no path of one.  'class' is
+ * /sys/class/block. */
+int vmfs_find_disks(const struct vmfs_find *find, const char *class) BOT_CHECK_RESULT;
 /* Looks at one LUN. */
 int vmfs_find_lun(const struct vmfs_find *find, const char *source, char *why, size_t why_size) BOT_CHECK_RESULT;
 /* Looks at 'place': an iSCSI portal with all that its targets have for us; or a LUN, if it is there or has a slash in it.  An error with a

@@ -27,6 +27,9 @@
 #include <uuid.h>
 
 #define WATCH_MS_MAX 5000u
+#define READ_BYTES   ((uint64_t)8 * VMFS_MIB)
+#define SAMPLES      256
+#define SAMPLE_BYTES ((uint64_t)65536)
 
 static void __attribute__((format(printf, 3, 4)))
 found(struct vmfs_findings *findings, enum vmfs_finding_kind kind, const char *format, ...)
@@ -101,6 +104,29 @@ out:
     return err;
 }
 
+/* The volume header of a VMFS extent is 1 MiB into it. */
+static bool
+is_vmware_extent(struct lun_queue *queue, uint64_t offset)
+{
+    _Alignas(4096) uint8_t block[4096];
+    return !lun_read(queue, offset + VMFS_MIB, block, sizeof block) && !memcmp(block, "\x0d\xd0\x01\xc0", 4);
+}
+
+static void
+look_for_vmware(struct lun *lun, struct lun_queue *queue, int fd, struct vmfs_findings *findings)
+{
+    blkid_probe probe = blkid_new_probe();
+    blkid_partlist list = NULL;
+    if (probe && !blkid_probe_set_device(probe, fd, 0, 0) && !blkid_probe_set_sectorsize(probe, lun->info.block_bytes))
+        list = blkid_probe_get_partitions(probe);
+    findings->vmware = is_vmware_extent(queue, 0);
+    for (int i = 0; list && !findings->vmware && i < blkid_partlist_numof_partitions(list); i++)
+        findings->vmware = is_vmware_extent(queue, (uint64_t)blkid_partition_get_start(blkid_partlist_get_partition(list, i)) * 512);
+    blkid_free_probe(probe);
+    if (findings->vmware)
+        found(findings, VMFS_FOUND_OLD, "it holds a VMware VMFS datastore");
+}
+
 static int
 look_for_signatures(struct lun *lun, struct lun_queue *queue, struct vmfs_findings *findings)
 {
@@ -111,7 +137,45 @@ look_for_signatures(struct lun *lun, struct lun_queue *queue, struct vmfs_findin
     int err = copy_part(queue, fd, 0, part);
     if (!err)
         err = copy_part(queue, fd, size - part, part);
+    if (!err)
+        look_for_vmware(lun, queue, fd, findings);
     return err ? err : probe_signatures(fd, findings);
+}
+
+/* --- data without a signature ------------------------------------------------------------------------------------------- */
+
+int
+vmfs_inuse_read(struct lun_queue *queue, uint64_t offset, uint64_t length, uint64_t *ret_offset)
+{
+    CLEANUP_FREE uint8_t *data = aligned_alloc(4096, READ_BYTES);
+    uint64_t end = ROUND_DOWN(queue->lun->info.size_bytes, (uint64_t)queue->lun->info.block_bytes);
+    if (!data)
+        return -ENOMEM;
+    end = MIN_OF(end, offset + length);
+    for (; offset < end; offset += READ_BYTES) {
+        size_t size = MIN_OF(end - offset, READ_BYTES);
+        int err = lun_read(queue, offset, data, size);
+        if (err)
+            return err;
+        for (size_t at = 0; at < size; at += VMFS_MIB)
+            if (data[at] || memcmp(data + at, data + at + 1, MIN_OF(size - at, (size_t)VMFS_MIB) - 1)) {
+                *ret_offset = offset + at;
+                return 1;
+            }
+    }
+    return 0;
+}
+
+int
+vmfs_inuse_sample(struct lun_queue *queue, uint64_t *ret_offset)
+{
+    uint64_t size = ROUND_DOWN(queue->lun->info.size_bytes, (uint64_t)queue->lun->info.block_bytes);
+    int has = vmfs_inuse_read(queue, 0, VMFS_GROUPS_OFFSET, ret_offset);
+    if (!has && size > VMFS_MIB)
+        has = vmfs_inuse_read(queue, size - VMFS_MIB, VMFS_MIB, ret_offset);
+    for (uint64_t n = 0; !has && n < SAMPLES; n++)
+        has = vmfs_inuse_read(queue, ROUND_DOWN(size / SAMPLES * n, SAMPLE_BYTES), SAMPLE_BYTES, ret_offset);
+    return has;
 }
 
 /* --- a volume of ours --------------------------------------------------------------------------------------------------- */

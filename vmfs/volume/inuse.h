@@ -23,6 +23,7 @@ struct vmfs_finding {
 struct vmfs_findings {
     unsigned count;             /* when there is no room left, the last one says so */
     struct vmfs_finding item[VMFS_FINDINGS_MAX];
+    bool vmware;                /* one of them is a VMware VMFS datastore */
 };
 
 /*
@@ -32,6 +33,11 @@ struct vmfs_findings {
  * Returns 0 with what it found ('ret_findings->count' 0: nothing), or an error when something could not be looked at.
  */
 int vmfs_inuse_look(struct lun *lun, struct lun_queue *queue, struct vmfs_findings *ret_findings) BOT_CHECK_RESULT;
+
+/* These two look for data without a signature.  They return 1 if there is anything but zeros in the MiB at '*ret_offset', 0, or an error. */
+int vmfs_inuse_read(struct lun_queue *queue, uint64_t offset, uint64_t length, uint64_t *ret_offset) BOT_CHECK_RESULT;
+/* Reads the first 8 MiB, the last one, and 256 evenly spaced samples of 64 KiB. */
+int vmfs_inuse_sample(struct lun_queue *queue, uint64_t *ret_offset) BOT_CHECK_RESULT;
 
 /* Removes all registrations and the reservation, so that this process can write: registers a key of its own for the moment.
  * For who was told to go ahead. */

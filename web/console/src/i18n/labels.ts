@@ -80,6 +80,9 @@ const CALLS: Record<string, Text> = {
   'site.test': 'Test',
   'snapshot.rollback': 'Revert',
   'template.deploy': 'Deploy from template',
+  'volume.create': 'Format and mount',
+  'volume.mount': 'Mount on all hosts',
+  'volume.retire': 'Retire volume',
   'volume.scrub': 'Check metadata',
 };
 

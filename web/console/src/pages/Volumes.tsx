@@ -1,6 +1,16 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-import { Database, Disc3, Maximize2, ShieldCheck, Trash2, Upload } from 'lucide-react';
-import { attempt, change, notifyDone, startTask } from '../api/actions';
+import {
+  Archive,
+  Database,
+  Disc3,
+  Import,
+  Maximize2,
+  Plus,
+  ShieldCheck,
+  Trash2,
+  Upload,
+} from 'lucide-react';
+import { attempt, change, startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { isAdministrator, mayOnZone } from '../api/rights';
@@ -8,17 +18,27 @@ import type { Image, Results, Space, Volume } from '../api/types';
 import { t } from '../i18n';
 import { bytes, duration, list, number, percent } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
-import { confirm, openForm } from '../ui/dialogs';
+import { confirm } from '../ui/dialogs';
 import { Card, Facts, Figure, HostLink, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
+import { openLunFinder } from '../wizards/luns';
 import { openUpload } from '../wizards/upload';
+import { openGrow, openRetire } from '../wizards/volume';
 import { GuestTable } from './Guests';
 import { RecycleBin } from './RecycleBin';
 import { useSpace, VolumeTable } from './tables';
+import { VolumeFiles } from './VolumeFiles';
 
 export function VolumesPage({ inventory }: { inventory: Inventory }) {
+  const finder = (label: string) => ({ label, onClick: () => openLunFinder(inventory, label) });
+  const actions = isAdministrator() && (
+    <>
+      <Tool icon={Import} {...finder(t('Import from VMFS'))} />
+      <Tool icon={Plus} primary {...finder(t('Add volume'))} />
+    </>
+  );
   return (
-    <Page icon={Database} title={t('Storage')}>
+    <Page icon={Database} title={t('Storage')} actions={actions}>
       <Card>
         <VolumeTable volumes={inventory.volumes} inventory={inventory} />
       </Card>
@@ -184,13 +204,6 @@ function Images({ volume }: { volume: Volume }) {
 
 export function VolumePage({ volume, inventory }: { volume: Volume; inventory: Inventory }) {
   const args = { volume: volume.uuid };
-  const grow = () =>
-    openForm(t('Grow volume'), {
-      action: t('Grow volume'),
-      text: t('Enlarge the LUN at the array first. Guests keep running.'),
-      submit: () =>
-        change('volume.grow', args).then(() => notifyDone(t('The volume fills its LUN'))),
-    });
   const actions = mayOnZone(volume.zone, 'administrator') && (
     <>
       <Tool
@@ -198,7 +211,10 @@ export function VolumePage({ volume, inventory }: { volume: Volume; inventory: I
         label={t('Check metadata')}
         onClick={() => attempt(volume.label, startTask('volume.scrub', args))}
       />
-      <Tool icon={Maximize2} label={t('Grow volume')} onClick={grow} />
+      <Tool icon={Maximize2} label={t('Grow volume')} onClick={() => openGrow(volume)} />
+      {isAdministrator() && (
+        <Tool icon={Archive} label={t('Retire volume')} onClick={() => openRetire(volume)} />
+      )}
     </>
   );
   return (
@@ -218,6 +234,12 @@ export function VolumePage({ volume, inventory }: { volume: Volume; inventory: I
                 inventory={inventory}
               />
             ),
+          },
+          {
+            id: 'files',
+            label: t('Files'),
+            hidden: !mayOnZone(volume.zone, 'administrator'),
+            content: <VolumeFiles key={volume.uuid} volume={volume} inventory={inventory} />,
           },
           { id: 'images', label: t('ISO images'), content: <Images volume={volume} /> },
           { id: 'bin', label: t('Recycle bin'), content: <RecycleBin volume={volume} /> },

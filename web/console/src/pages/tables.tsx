@@ -128,7 +128,7 @@ export function VolumeTable({
         <Empty
           icon={Database}
           title={t('No volumes')}
-          text={t('Format a LUN with mkfs.botella, and mount it on the hosts.')}
+          text={t('An administrator adds one under Storage.')}
         />
       }
       columns={(column) => [

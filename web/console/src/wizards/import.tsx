@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 import { Text } from '@mantine/core';
+import { useState } from 'react';
 import { startTask } from '../api/actions';
 import type { Inventory } from '../api/inventory';
 import { useOnce } from '../api/queries';
-import type { Results } from '../api/types';
+import type { Arguments, Results, SourceMachine } from '../api/types';
+import { useNetworks } from '../guest/devices';
 import { t } from '../i18n';
-import { openDialog } from '../ui/dialogs';
-import { checkName, checkSize, type Values } from '../ui/Fields';
+import { bytes } from '../lib/format';
+import { Form, openDialog } from '../ui/dialogs';
+import { checkName, checkSize, resolve, type Field, type Values } from '../ui/Fields';
 import { Card } from '../ui/parts';
-import { Loaded, Notice } from '../ui/states';
+import { Empty, Loaded, Notice } from '../ui/states';
 import { Wizard, type Step } from '../ui/Wizard';
 import { volumeField } from './create';
 import { NewGuests } from './deploy';
@@ -49,16 +52,20 @@ function Findings({ result }: { result: Results['guest.import'] }) {
   );
 }
 
-function DryRun({ values }: { values: Values }) {
+const thisHost = ({ hosts }: Inventory) => hosts.find((one) => one.self)?.name ?? '';
+const destinationField = (inventory: Inventory) =>
+  volumeField(inventory.volumes.filter((volume) => volume.hosts.includes(thisHost(inventory))));
+
+function DryRun({ args }: { args: Arguments['guest.import'] }) {
   return (
-    <Loaded from={useOnce('guest.import', { ...toArgs(values), dry_run: true })}>
+    <Loaded from={useOnce('guest.import', { ...args, dry_run: true })}>
       {(result) => <Findings result={result} />}
     </Loaded>
   );
 }
 
-export function openImport(inventory: Inventory) {
-  const host = inventory.hosts.find((one) => one.self)?.name ?? '';
+export function openImport(inventory: Inventory, source?: string) {
+  const host = thisHost(inventory);
   const steps = ({ all }: Values): Step[] => [
     {
       title: t('Source'),
@@ -69,6 +76,7 @@ export function openImport(inventory: Inventory) {
           help: t(
             'A .vmx file, OVF, OVA, libvirt XML, a disk image or a VMFS LUN. It is only read.',
           ),
+          initial: source,
           required: true,
         },
         { key: 'all', label: t('All guests of a datastore or vApp'), kind: 'switch' },
@@ -78,7 +86,7 @@ export function openImport(inventory: Inventory) {
     {
       title: t('Destination'),
       fields: [
-        volumeField(inventory.volumes.filter((volume) => volume.hosts.includes(host))),
+        destinationField(inventory),
         {
           key: 'name',
           label: t('Name'),
@@ -108,7 +116,7 @@ export function openImport(inventory: Inventory) {
     <Wizard
       steps={steps}
       action={t('Import')}
-      review={(values) => <DryRun values={values} />}
+      review={(values) => <DryRun args={toArgs(values)} />}
       submit={(values) => startTask('guest.import', toArgs(values))}
       success={t('Imported')}
       after={(result) => <NewGuests result={result} />}
@@ -116,3 +124,127 @@ export function openImport(inventory: Inventory) {
     true,
   );
 }
+
+function guestField(machine: SourceMachine, index: number): Field {
+  const { name, path, vcpus, memory_mib: memory, disks, problems = [] } = machine;
+  const size = disks.reduce((sum, disk) => sum + (disk.capacity_bytes ?? 0), 0);
+  const facts = [path, `${vcpus} vCPU`, bytes(memory * 2 ** 20), size > 0 && bytes(size)];
+  return {
+    key: `guest${index}`,
+    label: name,
+    kind: 'switch',
+    initial: problems.length > 0 ? '' : 'yes',
+    help: [...facts, ...problems].filter(Boolean).join(' · '),
+  };
+}
+
+interface DatastoreProps {
+  inventory: Inventory;
+  source: string;
+  extents?: string;
+}
+
+function DatastoreWizard(props: DatastoreProps & { machines: SourceMachine[] }) {
+  const { inventory, source, extents, machines } = props;
+  const networksOf = useNetworks();
+  const guestFields = machines.map(guestField);
+  const chosen = (values: Values) => machines.filter((_, index) => values[`guest${index}`]);
+  const networks = [
+    ...new Set(machines.flatMap(({ nics }) => nics.flatMap(({ network }) => network ?? []))),
+  ];
+  const steps = (typed: Values): Step[] => {
+    const used = chosen(resolve(guestFields, typed)).flatMap(({ nics }) => nics);
+    const { volume } = resolve([destinationField(inventory)], typed);
+    const zone = inventory.volumes.find(({ uuid }) => uuid === volume)?.zone;
+    return [
+      { title: t('Guests'), fields: guestFields },
+      {
+        title: t('Destination'),
+        fields: [
+          destinationField(inventory),
+          ...networks.map((network, index) => ({
+            key: `network${index}`,
+            label: t('Network for {name}', { name: network }),
+            suggestions: networksOf(zone),
+            required: true,
+            hidden: !used.some((nic) => nic.network === network),
+          })),
+          { key: 'new_identity', label: t('New UUID and MAC addresses'), kind: 'switch' },
+          {
+            key: 'ignore_locks',
+            label: t('Ignore the locks of a crashed ESXi host'),
+            help: t('Only if no ESXi host runs these guests'),
+            kind: 'switch',
+          },
+        ],
+      },
+    ];
+  };
+  const args = (values: Values) => ({
+    source,
+    extents,
+    volume: values.volume,
+    all: true,
+    only: chosen(values).map(({ path, name }) => path ?? name),
+    network:
+      networks
+        .flatMap((network, index) => {
+          const to = values[`network${index}`];
+          return to ? `${network}=${to}` : [];
+        })
+        .join(',') || undefined,
+    new_identity: Boolean(values.new_identity),
+    ignore_locks: Boolean(values.ignore_locks),
+  });
+  return (
+    <Wizard
+      steps={steps}
+      action={t('Import')}
+      review={(values) => <DryRun args={args(values)} />}
+      submit={(values) => startTask('guest.import', args(values))}
+      success={t('Imported')}
+      after={(result) => <NewGuests result={result} />}
+    />
+  );
+}
+
+function Datastore({ inventory, source }: DatastoreProps) {
+  const [extents, setExtents] = useState<string>();
+  const query = useOnce('import.inspect', { source, extents });
+  if (query.error)
+    return (
+      <Form
+        stay
+        action={t('Try again')}
+        fields={[
+          {
+            key: 'extents',
+            label: t('Other LUNs of the datastore'),
+            help: t('Separated by commas'),
+            initial: extents,
+          },
+        ]}
+        submit={async (values) => {
+          if (values.extents === extents) await query.refetch();
+          setExtents(values.extents);
+        }}
+      >
+        <Notice>{query.error.message}</Notice>
+      </Form>
+    );
+  return (
+    <Loaded from={query}>
+      {({ guests = [] }) =>
+        guests.length > 0 ? (
+          <DatastoreWizard {...{ inventory, source, extents }} machines={guests} />
+        ) : (
+          <Empty title={t('No guests')} />
+        )
+      }
+    </Loaded>
+  );
+}
+
+/** Lists the guests of a VMFS LUN, and imports those that are chosen. */
+export const openDatastoreImport = (inventory: Inventory, source: string) =>
+  openDialog(t('Import from VMFS'), <Datastore inventory={inventory} source={source} />, true);

@@ -1,0 +1,210 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* lun.list, the tasks of volume_job.h, and the steps that these give to this host. */
+#include "daemon/parts.h"
+
+#include "api/args.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "daemon/storage/part_fstab.h"
+#include "daemon/storage/volume_job.h"
+#include "daemon/storage/zone_mounts.h"
+#include "daemon/zones/zones.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define TASKS_MAX 8
+#define STEPS_MAX 16
+#define ANSWER_MS (ZONE_MOUNTS_STEP_MS + 30000)
+
+struct part {
+    struct agent *agent;
+    struct runner tasks, steps;
+};
+
+static const struct task_kind {
+    const char *call;
+    int (*work)(struct volume_job *job);
+} kinds[] = {
+    { "volume.create", volume_create },
+    { "volume.mount", volume_mount },
+    { "volume.retire", volume_retire },
+};
+
+struct task {
+    struct volume_job job;
+    const struct task_kind *kind;
+};
+
+/* --- arguments -------------------------------------------------------------------------------- */
+
+static bool
+has_credentials(const char *place)
+{
+    return place && *place != '/' && strchr(place, '@');
+}
+
+/* Returns what is wrong, or NULL.  The initiator and the watchdog become mount options. */
+static const char *
+objection(const json_t *args)
+{
+    const char *source = rpc_args_text(args, "source"), *chap = rpc_args_text(args, "chap");
+    const char *watchdog = rpc_args_text(args, "watchdog");
+    const char *profile = rpc_args_text(args, "profile");
+    const json_t *place;
+    size_t i;
+    bool has_secret = has_credentials(source);
+    json_array_foreach(json_object_get(args, "places"), i, place)
+        has_secret |= has_credentials(json_string_value(place));
+    if (has_secret)
+        return "give CHAP credentials with --secret-file, not in the address";
+    if (source && strchr(source, '/') && *source != '/' && strncmp(source, "iscsi://", 8) != 0)
+        return "SOURCE must be an absolute path or iscsi://PORTAL/IQN/LUN";
+    if (chap && (strcspn(chap, ":") >= strcspn(chap, "\r\n") || *chap == ':'))
+        return "the CHAP secret must begin with the line user:password";
+    if (strpbrk(json_text(args, "initiator"), ", \t\n"))
+        return "an initiator name cannot contain a comma or a blank";
+    if (watchdog && (strchr(watchdog, ',') || (*watchdog != '/' && strcmp(watchdog, "off") != 0)))
+        return "--watchdog takes a device or off";
+    if (profile && strcmp(profile, "safe") != 0 && strcmp(profile, "fast") != 0)
+        return "--profile takes safe or fast";
+    return NULL;
+}
+
+/* --- steps on this host ----------------------------------------------------------------------- */
+
+/* A step that changes something is never cut short. */
+static void
+run_step(struct part *part, struct rpc_request *request, const char *step, json_t *args)
+{
+    const struct run_config config = { request, fanout_answer, request,
+                                       .cancellable = strcmp(step, "list") == 0 };
+    zone_mounts_run(part->agent, &part->steps, step, args, config);
+}
+
+static void
+on_step(struct rpc_request *request, json_t *args, void *data)
+{
+    struct part *part = data;
+    if (strcmp(json_text(args, "step"), "mount") == 0)
+        fstab_mount_now(part->agent, json_text(args, "uuid"), request);
+    else
+        run_step(part, request, json_text(args, "step"), args);
+}
+
+static void
+on_list(struct rpc_request *request, json_t *args, void *data)
+{
+    if (objection(args))
+        rpc_request_error(request, -EINVAL, "%s", objection(args));
+    else
+        run_step(data, request, "list", args);
+}
+
+/* --- tasks ------------------------------------------------------------------------------------ */
+
+static int
+work(void *arg)
+{
+    struct task *task = arg;
+    return task->kind->work(&task->job);
+}
+
+static void
+cancel(void *arg)
+{
+    ((struct task *)arg)->job.cancelled = true;
+}
+
+static void
+drop(void *arg)
+{
+    struct task *task = arg;
+    json_decref(task->job.args);
+    json_decref(task->job.common);
+    json_decref(task->job.view);
+    json_decref(task->job.result);
+    free(task);
+}
+
+static void
+on_done(void *arg, const struct rpc_answer *outcome)
+{
+    const struct volume_job *job = arg;
+    const char *why = *outcome->message ? outcome->message : job->why;
+    fanout_answer(job->fanout.request, &(struct rpc_answer){ outcome->error, why, job->result });
+    drop(arg);
+}
+
+static void
+on_task(struct rpc_request *request, json_t *args, void *data)
+{
+    struct part *part = data;
+    const struct task_kind *kind = kinds;
+    char why[400];
+    while (strcmp(kind->call, rpc_request_verb(request)) != 0)
+        kind++;
+    if (objection(args)) {
+        rpc_request_error(request, -EINVAL, "%s", objection(args));
+        return;
+    }
+    if (zones_check_manager(part->agent, why, sizeof why)) {
+        rpc_request_error(request, BOT_EZONE, "%s", why);
+        return;
+    }
+    struct task *task = part->agent->settings ? malloc(sizeof *task) : NULL;
+    if (!task) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *task = (struct task){
+        { { part->agent, request, VOLUME_STEP_CALL, ANSWER_MS },
+          json_deep_copy(args),
+          json_object(),
+          .result = json_object() },
+        kind,
+    };
+    const struct run_config config = {
+        task, on_done, request, .cancellable = true, .thread = { work, cancel, .drop = drop },
+    };
+    if (run_start(&part->tasks, &config))
+        rpc_request_progress(request, json_pack("{s:{}}", "begun"));
+}
+
+/* --- the part --------------------------------------------------------------------------------- */
+
+static void
+close_part(void *self)
+{
+    struct part *part = self;
+    runner_stop(&part->tasks);
+    runner_stop(&part->steps);
+    free(part);
+}
+
+static int
+open_part(struct agent *agent, void **ret_self)
+{
+    struct part *part = malloc(sizeof *part);
+    if (!part)
+        return -ENOMEM;
+    *part = (struct part){ agent,
+                           { agent->loop, TASKS_MAX, "tasks on volumes" },
+                           { agent->loop, STEPS_MAX, "steps on LUNs" } };
+    int error = rpc_verbs_add(agent->verbs, VOLUME_STEP_CALL, on_step, part);
+    if (!error)
+        error = rpc_verbs_add(agent->peer_verbs, VOLUME_STEP_CALL, on_step, part);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "lun.list", on_list, part);
+    for (size_t i = 0; !error && i < ARRAY_SIZE(kinds); i++)
+        error = rpc_verbs_add(agent->verbs, kinds[i].call, on_task, part);
+    if (error)
+        free(part);
+    else
+        *ret_self = part;
+    return error;
+}
+
+const struct agent_part part_volumes = { .name = "volumes",
+                                         .open = open_part,
+                                         .close = close_part };

@@ -1,0 +1,117 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "storage/lun/step.h"
+
+#include "base/helper_main.h"
+#include "base/log.h"
+#include "base/scope.h"
+
+#include <stdarg.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#define DEFAULT_INITIATOR "iqn.2026-11.org.botella:" /* see lun/lun.h */
+
+void
+step_note(struct step *step, const char *key, const char *format, ...)
+{
+    char text[900];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    if (!json_object_get(step->result, key))
+        json_object_set_new(step->result, key, rpc_json_text(text));
+}
+
+bool
+step_flag(const struct step *step, const char *key)
+{
+    return json_is_true(json_object_get(step->args, key));
+}
+
+const json_t *
+step_volume(const struct step *step, const char *uuid)
+{
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(json_object_get(step->args, "volumes"), i, volume)
+        if (strcmp(json_text(volume, "uuid"), uuid) == 0)
+            return volume;
+    return NULL;
+}
+
+/* Without a host ID each session gets a random ISID, and so replaces no other. */
+static void
+set_initiator(struct step *step)
+{
+    const char *pattern = rpc_args_text(step->args, "initiator");
+    const char *mark = pattern ? strstr(pattern, "%h") : NULL;
+    if (mark)
+        snprintf(step->initiator, sizeof step->initiator, "%.*s%s%s", (int)(mark - pattern),
+                 pattern, json_text(step->args, "host"), mark + 2);
+    else
+        snprintf(step->initiator, sizeof step->initiator, "%s%s", pattern ? "" : DEFAULT_INITIATOR,
+                 pattern ? pattern : json_text(step->args, "host_uuid"));
+    step->options.initiator = step->initiator;
+}
+
+/* The secret is a file in memory for as long as this process lives. */
+static bool
+set_secret(struct step *step)
+{
+    const char *secret = rpc_args_text(step->args, "chap");
+    if (!secret)
+        return true;
+    int fd = memfd_create("chap", MFD_CLOEXEC);
+    if (fd < 0 || fchmod(fd, 0600) || write(fd, secret, strlen(secret)) != (ssize_t)strlen(secret))
+        return step_error(step, "cannot hold the CHAP secret: %m");
+    snprintf(step->secret_file, sizeof step->secret_file, "/proc/%d/fd/%d", (int)getpid(), fd);
+    step->options.secret_file = step->secret_file;
+    return true;
+}
+
+static bool
+dispatch(struct step *step)
+{
+    static const struct {
+        const char *name;
+        bool (*run)(struct step *step);
+    } steps[] = {
+        { "list", step_list },
+        { "describe", step_describe },
+        { "check", step_check },
+        { "read", step_read },
+        { "check-guests", step_check_guests },
+        { "format", step_format },
+        { "mount", step_mount },
+        { "check-needs", step_check_needs },
+        { "unmount", step_unmount },
+        { "unlist", step_unlist },
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(steps); i++)
+        if (strcmp(steps[i].name, json_text(step->args, "step")) == 0)
+            return steps[i].run(step);
+    return step_error(step, "it does not know this step; upgrade all hosts to one version");
+}
+
+static json_t *
+work(const json_t *args)
+{
+    struct step step = { args, json_object(), { .read_only = true } };
+    set_initiator(&step);
+    if (!(set_secret(&step) && dispatch(&step)) && !json_object_get(step.result, "refused"))
+        step_note(&step, "error", "the step has failed");
+    step_close(&step);
+    return step.result;
+}
+
+int
+main(void)
+{
+    umask(022);
+    log_open("botella-lun", true, false);
+    int code = helper_main(work);
+    log_close();
+    return code;
+}

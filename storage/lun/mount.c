@@ -1,0 +1,275 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The steps that format, mount and unmount. */
+#include "storage/lun/step.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/helper.h"
+#include "base/scope.h"
+#include "hypervisor/bin/tree.h"
+#include "vmfs/format/super.h"
+#include "vmfs/mount/exit_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/magic.h>
+#include <mntent.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <uuid/uuid.h>
+
+#define MKFS_MS 840000
+#define MOUNT_MS 180000
+#define BUSY_MS 10000 /* botellad reads the volume in the background */
+#define POLL_MS 100
+#define FSTAB_BYTES_MAX (1 << 20)
+
+/* Runs a program of sbin.  Returns its output, or NULL; '*ret_failed' says whether it failed. */
+static char *
+run(const char **argv, uint32_t limit_ms, bool *ret_failed)
+{
+    const char *name = argv[0];
+    char path[PATH_MAX], *text = NULL;
+    int status = 0;
+    argv[0] = helper_find_program(name, path);
+    int error = process_run((char *const *)argv, limit_ms, &text, &status);
+    argv[0] = name;
+    *ret_failed = error || status;
+    if (error) {
+        free(text);
+        return asprintf(&text, "%s: %s", name, bot_strerror(error)) < 0 ? NULL : text;
+    }
+    for (char *at = text; at && (at = strchr(at, '\n'));)
+        *at = at[1] ? ' ' : '\0';
+    return text;
+}
+
+static int
+refuse_any(void *arg, int folder, const struct dirent *entry)
+{
+    (void)arg, (void)folder, (void)entry;
+    return -ENOTEMPTY;
+}
+
+static bool
+check_mount_point(struct step *step, const char *key)
+{
+    const char *dir = json_text(step->args, "mount_point");
+    struct statx st;
+    int error = statx(AT_FDCWD, dir, 0, 0, &st) ? -errno : 0;
+    if (!error)
+        error = st.stx_attributes & STATX_ATTR_MOUNT_ROOT
+                    ? -EBUSY
+                    : tree_each(AT_FDCWD, dir, refuse_any, NULL);
+    if (!error || error == -ENOENT)
+        return true;
+    step_note(step, key, "%s cannot be the mount point: %s", dir,
+              error == -EBUSY ? "something is mounted on it" : bot_strerror(error));
+    return false;
+}
+
+/* A new disk of a guest is a file of zeros, too. */
+static bool
+check_not_on_volume(struct step *step)
+{
+    struct statfs fs;
+    return statfs(step->source, &fs) || fs.f_type != FUSE_SUPER_MAGIC ||
+           step_refuse(step, "%s is a file on a volume, not a LUN", step->source);
+}
+
+bool
+step_check(struct step *step)
+{
+    bool is_mounted = step_volume(step, json_text(step->args, "uuid"));
+    if (!step_locate(step) || !check_not_on_volume(step))
+        return false;
+    step_note(step, "source", "%s", step->source);
+    if (step->lun->info.size_bytes != (uint64_t)json_number(step->args, "size_bytes"))
+        return step_refuse(step, "it sees another size of the LUN: rescan its SCSI devices");
+    return (!step_flag(step, "empty") || step_check_empty(step)) &&
+           (is_mounted || check_mount_point(step, "refused"));
+}
+
+/* --- formatting ------------------------------------------------------------------------------- */
+
+/* Returns what mkfs.botella has printed, or NULL. */
+static json_t *
+run_mkfs(struct step *step, bool names_initiator)
+{
+    const char *profile = rpc_args_text(step->args, "profile");
+    char slots[24];
+    bool failed;
+    snprintf(slots, sizeof slots, "%lld", json_number(step->args, "slots"));
+    const char *argv[20] = {
+        "mkfs.botella", "--json",
+        "--label",      json_text(step->args, "label"),
+        "--zone",       json_text(step->args, "zone"),
+        "--slots",      slots,
+        "--profile",    profile ? profile : "safe",
+    };
+    const char **next = argv + 10;
+    if (names_initiator) {
+        *next++ = "--initiator";
+        *next++ = step->initiator;
+    }
+    if (step->options.secret_file) {
+        *next++ = "--secret-file";
+        *next++ = step->options.secret_file;
+    }
+    *next = step->source;
+    CLEANUP_FREE char *text = run(argv, MKFS_MS, &failed);
+    const char *start = text ? strstr(text, "{ ") : NULL; /* after any warnings */
+    json_t *told = start ? json_loads(start, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
+    if (!told)
+        step_note(step, "error", "mkfs.botella has failed: %s", text ? text : "out of memory");
+    return told;
+}
+
+bool
+step_format(struct step *step)
+{
+    bool is_named = rpc_args_text(step->args, "initiator");
+    if (!step_locate(step) || !step_check_empty(step))
+        return false;
+    step_close(step);
+    json_auto_t *told = run_mkfs(step, is_named);
+    /* An access list refuses the names that the probe makes up. */
+    if (!is_named && strcmp(json_text(told, "error"), "EACCES") == 0) {
+        json_decref(told);
+        told = run_mkfs(step, true);
+    }
+    if (json_is_true(json_object_get(told, "ok")))
+        return !json_object_update(step->result, told);
+    const char *probe = rpc_args_text(told, "probe");
+    if (told)
+        step_note(step, strcmp(json_text(told, "error"), "BOT_EREFUSED") == 0 ? "refused" : "error",
+                  "mkfs.botella: %s%s%s",
+                  json_text(told, json_string_length(json_object_get(told, "why")) ? "why" : "error"),
+                  probe ? "; the probe has found:\n" : "", probe ? probe : "");
+    return false;
+}
+
+/* --- mounting --------------------------------------------------------------------------------- */
+
+static const char *
+secret_path(const struct step *step, char to[PATH_MAX])
+{
+    return tree_path(to, "%s/chap-%s", json_text(step->args, "run_dir"),
+                     json_text(step->args, "uuid"));
+}
+
+static bool
+check_volume(struct step *step)
+{
+    struct vmfs_super super;
+    char uuid[UUID_STR_LEN];
+    int error = step_find_volume(step, &super);
+    if (error)
+        return step_error(step, "%s has no usable volume: %s", step->source, bot_strerror(error));
+    uuid_unparse_lower(super.uuid, uuid);
+    return strcmp(uuid, json_text(step->args, "uuid")) == 0 ||
+           step_error(step, "%s holds another volume, %s (%s)", step->source, super.label, uuid);
+}
+
+bool
+step_mount(struct step *step)
+{
+    const json_t *args = step->args;
+    const char *secret = rpc_args_text(args, "chap"), *watchdog = rpc_args_text(args, "watchdog");
+    const char *dir = json_text(args, "mount_point");
+    bool is_named = rpc_args_text(args, "initiator"), failed;
+    char path[PATH_MAX] = "";
+    if (!step_locate(step) || !check_volume(step) || !check_mount_point(step, "error"))
+        return false;
+    step_close(step);
+    int error = file_make_folder(dir, 0755);
+    if (!error && secret)
+        error = file_replace(secret_path(step, path), secret, strlen(secret), 0600);
+    if (error)
+        return step_error(step, "cannot create %s: %s", *path ? path : dir, bot_strerror(error));
+    json_auto_t *options =
+        json_sprintf("rejoin,host=%s,hostid=%s,zone=%s,run-dir=%s%s%s%s%s%s%s",
+                     json_text(args, "host"), json_text(args, "host_uuid"), json_text(args, "zone"),
+                     json_text(args, "run_dir"), is_named ? ",initiator=" : "",
+                     is_named ? step->initiator : "", secret ? ",secret-file=" : "", path,
+                     watchdog ? ",watchdog=" : "", watchdog ? watchdog : "");
+    const char *argv[] = {
+        "mount.botella", step->source, dir, "-o", json_string_value(options), NULL,
+    };
+    CLEANUP_FREE char *text = run(argv, MOUNT_MS, &failed);
+    return !failed || step_error(step, "%s", text && *text ? text : "mount.botella has failed");
+}
+
+/* --- retiring --------------------------------------------------------------------------------- */
+
+bool
+step_unmount(struct step *step)
+{
+    const json_t *volume = step_volume(step, json_text(step->args, "uuid"));
+    const char *dir = json_text(volume, "mount_point");
+    uint64_t until_ms = clock_now_ms() + BUSY_MS;
+    char path[PATH_MAX];
+    CLEANUP_CLOSE int exit_file = open(tree_path(path, "%s.exit", json_text(volume, "socket")),
+                                       O_RDONLY | O_CLOEXEC);
+    for (;; clock_sleep_ms(POLL_MS)) {
+        if (!step_check_contents(step))
+            return false;
+        if (umount2(dir, UMOUNT_NOFOLLOW) == 0)
+            break;
+        if (errno != EBUSY)
+            return step_error(step, "cannot unmount %s: %m", dir);
+        if (clock_now_ms() > until_ms)
+            return step_refuse(step, "a program uses %s: find it with fuser -vm", dir);
+    }
+    int error = exit_file < 0 ? 0 : exit_file_wait(exit_file);
+    (void)unlink(secret_path(step, path));
+    return !error || step_error(step, "%s is unmounted, but not cleanly: %s", dir,
+                                bot_strerror(error));
+}
+
+static bool
+lists(char *line, size_t length, const char *dir)
+{
+    FILE *file = fmemopen(line, length, "r");
+    struct mntent entry;
+    char fields[8192];
+    bool is_ours = file && getmntent_r(file, &entry, fields, sizeof fields) &&
+                   strcmp(entry.mnt_type, "botella") == 0;
+    CLEANUP_FREE char *real = is_ours ? realpath(entry.mnt_dir, NULL) : NULL;
+    if (file)
+        (void)fclose(file);
+    return real && strcmp(real, dir) == 0;
+}
+
+bool
+step_unlist(struct step *step)
+{
+    const char *dir = rpc_args_text(step->args, "directory");
+    CLEANUP_FREE char *old = NULL, *new = NULL;
+    char path[PATH_MAX];
+    size_t old_size, new_size = 0;
+    struct stat st;
+    tree_path(path, "%s" BOTELLA_SYSCONFDIR "/../fstab",
+              json_string_value(json_object_get(step->args, "root")));
+    CLEANUP_FREE char *real = realpath(path, NULL);
+    int error = real && !stat(real, &st) ? file_read(real, FSTAB_BYTES_MAX, &old, &old_size) : -errno;
+    FILE *to = error ? NULL : open_memstream(&new, &new_size);
+    if (!to)
+        return error == -ENOENT ||
+               step_error(step, "cannot read %s: %s", path, bot_strerror(error ? error : -ENOMEM));
+    for (size_t at = 0, length; at < old_size; at += length) {
+        const char *end = memchr(old + at, '\n', old_size - at);
+        length = end ? (size_t)(end + 1 - old) - at : old_size - at;
+        if (lists(old + at, length, dir ? dir : json_text(step->args, "mount_point")))
+            (void)fputs("# retired: ", to);
+        (void)fwrite(old + at, 1, length, to);
+    }
+    if (fclose(to))
+        error = -ENOMEM;
+    else if (new_size != old_size)
+        error = file_replace(real, new, new_size, st.st_mode & 07777);
+    json_object_set_new(step->result, "changed", json_boolean(new_size != old_size));
+    return !error || step_error(step, "cannot write %s: %s", real, bot_strerror(error));
+}
