@@ -148,7 +148,9 @@ const struct api_shape shape_snapshot = TYPE("Snapshot", "a snapshot",
     KEY("files", "its files", ARRAY(OBJECT(
         KEY("file", "name of the file", STRING),
         KEY("size_bytes", "its size", INTEGER),
-        KEY("clones", "clones that share its data", INTEGER)))),
+        KEY("clones", "clones that share its data", INTEGER),
+        OPT("volume", "its volume, if that is not the guest's", STRING)))),
+    OPT("missing", "its files that are lost, or on a volume that is not mounted", ARRAY(STRING)),
     INCLUDE(shape_paged));
 
 const struct api_shape shape_disk_place = TYPE("DiskPlace", "where a disk is stored",
@@ -168,7 +170,7 @@ static const struct api_shape shape_snapshot_of = GROUP(
 const struct api_shape shape_snapshot_change = TYPE("SnapshotChange",
     "what was done with a snapshot",
     INCLUDE(shape_snapshot_of),
-    OPT("files", "the files concerned", ARRAY(STRING)),
+    OPT("files", "the files concerned; VOLUME/FILE on other volumes", ARRAY(STRING)),
     OPT("held_ns", "how long writes were held", INTEGER),
     OPT("clone", "name of the clone", STRING),
     OPT("definition", "the snapshot includes guest.conf", BOOLEAN),

@@ -23,7 +23,7 @@ daemon_botellad_SOURCES = \
 	daemon/storage/mounts.c daemon/storage/mounts.h \
 	daemon/guests/net_lease.c daemon/guests/net_lease.h \
 	daemon/backup/part_backup.c \
-	daemon/guests/part_devices.c \
+	daemon/guests/part_devices.c daemon/guests/snapshot_call.h \
 	daemon/import/part_import.c \
 	daemon/jobs/part_jobs.c \
 	daemon/operations/part_operations.c \

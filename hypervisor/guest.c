@@ -305,7 +305,7 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
     bool start = event == GUEST_EV_START || event == GUEST_EV_START_OWNED;
     assert(event <= GUEST_EV_RESUME);
     if (guest->switching && (event == GUEST_EV_RESUME || (event == GUEST_EV_PAUSE && by))) {
-        snprintf(why, why_size, "guest %s: its disks are being switched to another volume", guest->name);
+        snprintf(why, why_size, "guest %s: its disks are being snapshotted or switched to another volume", guest->name);
         return -EBUSY;
     }
     int error = start && guest_is_down(guest) ? check_start(guest, event, rescue, why, why_size) : 0;

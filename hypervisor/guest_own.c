@@ -22,6 +22,7 @@
 #include "hypervisor/guest_nvram.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/host/file_rights.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -225,7 +226,9 @@ own_work(void *arg)
     struct owning *owning = arg;
     read_batch_begin(owning->volume);
     read_batch_guest(owning->volume, owning->conf.name);
-    owning->error = owning->unconfirmed ? confirm_definition(owning) : 0;
+    owning->error = owning->incoming ? 0 : snapshot_journal_check_start(owning->volume, owning->conf.name, owning->why, sizeof owning->why);
+    if (!owning->error && owning->unconfirmed)
+        owning->error = confirm_definition(owning);
     if (!owning->error)
         own_files(owning);
     read_batch_end(owning->volume);

@@ -6,11 +6,13 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "hypervisor/conf/guest_identity.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_restore.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -21,6 +23,7 @@
 #define SAVED_BYTES_MAX ((size_t)4 * GUEST_CONF_BYTES_MAX)
 #define HEX2 "[0-9a-f][0-9a-f]"
 #define BACKUP_BASE "backup-" HEX2 HEX2 HEX2 HEX2 "-[0-9]*T[0-9]*Z-" HEX2 HEX2 HEX2
+#define TEMPORARY "backup-00000000-0T0Z-"
 
 struct paths {
     char folder[GUEST_PATH_SIZE * 2], conf[GUEST_FOLDER_PATH_SIZE], saved[GUEST_FOLDER_PATH_SIZE];
@@ -55,15 +58,21 @@ present_definition(const struct paths *paths)
     return last ? guest_conf_format(last) : NULL;
 }
 
-int
-guest_snapshot_check_whole(const struct guest_snapshot *snapshot, char *why, size_t why_size)
+bool
+guest_snapshot_present(const struct guest_snapshot *snapshot, struct guest_conf *ret_conf)
 {
     struct paths paths = paths_of(snapshot);
     CLEANUP_FREE char *text = present_definition(&paths);
-    CLEANUP_FREE struct guest_conf *conf = text ? malloc(sizeof *conf) : NULL;
-    if (!conf || guest_conf_parse(text, strlen(text), paths.conf, NULL, conf))
+    return text && !guest_conf_parse(text, strlen(text), paths.conf, NULL, ret_conf);
+}
+
+int
+guest_snapshot_check_whole(const struct guest_snapshot *snapshot, char *why, size_t why_size)
+{
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    if (!conf || !guest_snapshot_present(snapshot, conf))
         return 0;
-    return guest_conf_foreign_disk(conf, why, why_size) ? BOT_EREFUSED : 0;
+    return guest_conf_raw_lun(conf, why, why_size) ? BOT_EREFUSED : 0;
 }
 
 int
@@ -82,6 +91,30 @@ bool
 guest_snapshot_is_backup_base(const char *name)
 {
     return fnmatch(BACKUP_BASE, name, 0) == 0;
+}
+
+const char *
+guest_snapshot_temporary(char to[GUEST_NAME_SIZE])
+{
+    snprintf(to, GUEST_NAME_SIZE, TEMPORARY "%06x", arc4random_uniform(1U << 24));
+    return to;
+}
+
+bool
+guest_snapshot_is_temporary(const char *name)
+{
+    return strncmp(name, TEMPORARY, strlen(TEMPORARY)) == 0;
+}
+
+bool
+guest_snapshot_of_file(const char *file, char ret_name[GUEST_NAME_SIZE])
+{
+    if (fnmatch(GUEST_SNAPSHOT_PREFIX "?*.json", file, 0) != 0)
+        return false;
+    file += strlen(GUEST_SNAPSHOT_PREFIX);
+    int length = snprintf(ret_name, GUEST_NAME_SIZE, "%.*s", (int)(strlen(file) - strlen(".json")),
+                          file);
+    return length < GUEST_NAME_SIZE && !text_check_name(ret_name);
 }
 
 bool
@@ -144,15 +177,45 @@ guest_snapshot_forget(const struct guest_snapshot *snapshot)
         log_warn("%s cannot be removed: %s", paths.saved, bot_strerror(error));
 }
 
-static bool
-has_file(const json_t *files, const char *name)
+json_t *
+guest_snapshot_file(const char *volume, const char *file)
+{
+    return json_sprintf("%s%s%s", volume, *volume ? "/" : "", file);
+}
+
+const char *
+guest_snapshot_file_name(const json_t *recorded)
+{
+    const char *text = json_is_string(recorded) ? json_string_value(recorded) : "";
+    const char *slash = strchr(text, '/');
+    return slash ? slash + 1 : text;
+}
+
+int
+guest_snapshot_files(const struct guest_snapshot *snapshot, json_t **ret_files)
+{
+    CLEANUP_FREE char *text = NULL;
+    size_t size;
+    int error = file_read(paths_of(snapshot).saved, SAVED_BYTES_MAX, &text, &size);
+    if (error)
+        return error == -EFBIG ? BOT_ECORRUPT : error;
+    json_auto_t *saved = json_loadb(text, size, 0, NULL);
+    if (!json_is_array(json_object_get(saved, "files")))
+        return BOT_ECORRUPT;
+    *ret_files = json_incref(json_object_get(saved, "files"));
+    return 0;
+}
+
+/* Returns the label of the volume on which 'files' has 'name', "" for the folder, or NULL. */
+static const char *
+place_of(const json_t *files, const char *name)
 {
     const json_t *file;
     size_t i;
     json_array_foreach(files, i, file)
         if (!strcmp(json_text(file, "file"), name))
-            return true;
-    return false;
+            return rpc_args_text(file, "volume") ? rpc_args_text(file, "volume") : "";
+    return NULL;
 }
 
 /* Returns a file that the snapshot had and no longer has, or NULL. */
@@ -162,8 +225,8 @@ lost_file(const json_t *saved, const json_t *files)
     const json_t *name;
     size_t i;
     json_array_foreach(json_object_get(saved, "files"), i, name)
-        if (json_is_string(name) && !has_file(files, json_string_value(name)))
-            return json_string_value(name);
+        if (json_is_string(name) && !place_of(files, guest_snapshot_file_name(name)))
+            return guest_snapshot_file_name(name);
     return NULL;
 }
 
@@ -172,7 +235,8 @@ static const char *
 missing_disk(const struct paths *paths, const struct guest_conf *conf)
 {
     for (unsigned n = 0; conf && n < GUEST_DISKS_MAX; n++)
-        if (guest_folder_lacks(paths->folder, conf->disks[n].file))
+        if (conf->disks[n].volume[0] ? guest_folder_lacks_disk(paths->folder, conf, n)
+                                     : guest_folder_lacks(paths->folder, conf->disks[n].file))
             return conf->disks[n].file;
     return NULL;
 }
@@ -182,6 +246,7 @@ missing_disk(const struct paths *paths, const struct guest_conf *conf)
 struct loading {
     struct paths paths;
     const json_t *files;
+    const json_t *recorded;       /* the saved "files" */
     const char *present;          /* the text of guest.conf; "" if it is missing */
     const struct guest_conf *now; /* NULL: that is invalid */
     struct guest_conf parsed, then;
@@ -190,7 +255,24 @@ struct loading {
 static bool
 is_covered(const struct loading *loading, const struct guest_disk *disk)
 {
-    return guest_disk_is_local(disk) && has_file(loading->files, disk->file);
+    const char *place = place_of(loading->files, disk->file);
+    return disk->present && !disk->lun[0] && place && !strcmp(place, disk->volume);
+}
+
+/* A disk that the snapshot holds stays on the volume to which it was moved.  false: not held. */
+static bool
+follow_move(const struct loading *loading, unsigned n, json_t *settings)
+{
+    const struct guest_disk *disk = &loading->then.disks[n];
+    const char *place = place_of(loading->files, disk->file);
+    json_auto_t *recorded = guest_snapshot_file(disk->volume, disk->file);
+    char key[32];
+    if (!disk->present || !place || !json_array_has(loading->recorded, recorded))
+        return false;
+    snprintf(key, sizeof key, "disk.%u.volume", n);
+    if (strcmp(place, disk->volume) != 0)
+        json_object_set_new(settings, key, *place ? json_string(place) : json_null());
+    return true;
 }
 
 /* Returns the disk of 'conf' with the same image or LUN; with 'anywhere', on any volume. */
@@ -251,8 +333,9 @@ adapt(struct loading *loading, const char *saved, const char *name, bool for_clo
         json_object_set_new(settings, "template", json_null());
     if (loading->now)
         follow_identity(loading, settings);
-    for (unsigned n = 0; loading->now && !for_clone && n < GUEST_DISKS_MAX; n++)
-        follow_disk(loading, n, settings);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        if (!follow_move(loading, n, settings) && loading->now && !for_clone)
+            follow_disk(loading, n, settings);
     error = guest_text_apply(merged, settings, ret_text, why, why_size);
     json_decref(settings);
     return error ? error
@@ -310,6 +393,7 @@ load_saved(const struct guest_snapshot *snapshot, struct loading *loading, bool 
         snprintf(why, why_size, "%s: %s; remove it to keep the present " GUEST_CONF_NAME,
                  paths->saved, bot_strerror(error));
     } else {
+        loading->recorded = json_object_get(saved, "files");
         error = adapt(loading, then, snapshot->guest, for_clone, ret_text, why, why_size);
     }
     json_decref(saved);
@@ -352,8 +436,8 @@ put_back(void *restored, const char *text, size_t size, char **ret_text, char *w
     return *ret_text ? guest_genid_renew(ret_text, why, why_size) : -ENOMEM;
 }
 
-int
-guest_snapshot_restore(const struct guest_lock *lock, const char *text, char *why, size_t why_size)
+static int
+restore(const struct guest_lock *lock, const char *text, char *why, size_t why_size)
 {
     CLEANUP_FREE char *renewed = NULL;
     int error = guest_conf_update(lock, put_back, (void *)text, why, why_size);
@@ -361,4 +445,17 @@ guest_snapshot_restore(const struct guest_lock *lock, const char *text, char *wh
         return error;
     error = put_back((void *)text, "", 0, &renewed, why, why_size);
     return error || !renewed ? error : guest_conf_create(lock, renewed, why, why_size);
+}
+
+int
+guest_snapshot_restore(const struct guest_lock *lock, const char *text, char *why, size_t why_size)
+{
+    int error = restore(lock, text, why, why_size);
+    if (error)
+        return error;
+    error = snapshot_journal_end_rollback(guest_lock_volume(lock),
+                                          strrchr(guest_lock_folder(lock), '/') + 1);
+    if (error)
+        snprintf(why, why_size, "its journal cannot be removed: %s", bot_strerror(error));
+    return error;
 }

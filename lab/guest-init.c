@@ -10,7 +10,8 @@
  *
  * Console lines:  "guest: booted BOOT first N" once, then "record N BOOT N" for each.  A line that is being printed when the guest
  * moves begins on one host's console and ends on the next one's, behind whatever was cut off there earlier: "record 2130 BOOT 30".
- * Kernel command line: guest.ip=ADDRESS guest.pause_ms=N (between records, default 10) guest.disk=DEVICE (default /dev/vda).
+ * Kernel command line: guest.ip=ADDRESS guest.pause_ms=N (between records, default 10) guest.disk=DEVICE (default /dev/vda)
+ * guest.second=DEVICE (gets each record after the first disk has it).
  */
 #include "lab/record.h"
 
@@ -164,11 +165,20 @@ main(void)
     uint64_t number = first_free(fd, block, blocks);
     printf("guest: booted %s first %llu\n", boot, (unsigned long long)number);
 
+    command_line("guest.second", text, sizeof text);
+    int second = *text ? open(text, O_RDWR | O_DIRECT | O_CLOEXEC) : -1;
+    if (*text && second < 0)
+        die("%s", text);
+    if (second >= 0)
+        number = first_free(second, block, blocks);
+
     struct timespec pause_time = { pause_ms / 1000, pause_ms % 1000 * 1000000 };
     for (; number < blocks; number++) {
         record_make(block, number, boot);
         if (pwrite(fd, block, RECORD_BYTES, (off_t)(number * RECORD_BYTES)) != RECORD_BYTES || fdatasync(fd) < 0)
             die("write of record %llu", (unsigned long long)number);
+        if (second >= 0 && (pwrite(second, block, RECORD_BYTES, (off_t)(number * RECORD_BYTES)) != RECORD_BYTES || fdatasync(second) < 0))
+            die("second write of record %llu", (unsigned long long)number);
         printf("record %llu %s %llu\n", (unsigned long long)number, boot, (unsigned long long)number);
         nanosleep(&pause_time, NULL);
     }

@@ -6,8 +6,10 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_snapshot.h"
 #include "hypervisor/host/nbd_server.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -85,13 +87,13 @@ open_snapshot(struct backup_job *job, int *ret_folder, char **ret_definition)
     size_t size;
     snprintf(path, sizeof path, "%s/.snapshots/%s", guest, name);
     *ret_folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (*ret_folder < 0 && errno == ENOENT)
-        return backup_fail(&job->why, -ENOENT, "guest %s has no snapshot %s",
-                           backup_job_text(job, "guest"), name);
-    if (*ret_folder < 0)
+    if (*ret_folder < 0 && errno != ENOENT)
         return backup_fail(&job->why, -EIO, "cannot open snapshot %s: %m", name);
     snprintf(path, sizeof path, "%s/" GUEST_SNAPSHOT_PREFIX "%s.json", guest, name);
     json_auto_t *saved = json_load_file(path, 0, NULL);
+    if (*ret_folder < 0 && !saved)
+        return backup_fail(&job->why, -ENOENT, "guest %s has no snapshot %s",
+                           backup_job_text(job, "guest"), name);
     if (rpc_args_text(saved, "conf") && (*ret_definition = strdup(json_text(saved, "conf"))))
         return 0;
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, guest);
@@ -131,6 +133,50 @@ disk_key(const struct conf *conf, unsigned n, const char *key)
     return conf_text(conf, name, "");
 }
 
+/* Opens the snapshot in the guest's folder on the volume 'label', if it has 'file' there. */
+static int
+open_on(struct backup_job *job, const char *label, const char *uuid, const char *file)
+{
+    const json_t *volume = backup_job_volume(job, label);
+    char path[PATH_MAX];
+    if (!volume || strcmp(json_text(volume, "zone"), json_text(job->context, "zone")) != 0)
+        return -1;
+    snprintf(path, sizeof path, "%s/" GUEST_DISKS_FOLDER "/%s/.snapshots/%s",
+             json_text(volume, "mount_point"), uuid, backup_job_text(job, "snapshot"));
+    int folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (folder < 0 || faccessat(folder, file, F_OK, 0) == 0)
+        return folder;
+    close(folder);
+    return -1;
+}
+
+/* A disk that the snapshot recorded may be on any volume of the guest by now. */
+static int
+add_snapshot_disk(struct backup_job *job, struct files_disks *disks, int folder, const char *volume,
+                  const char *file)
+{
+    const struct guest_snapshot snapshot = { .name = backup_job_text(job, "snapshot"),
+                                             .folder = json_text(job->context, "folder") };
+    json_auto_t *recorded = NULL, *index = NULL, *entry = guest_snapshot_file(volume, file);
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    bool is_recorded = !guest_snapshot_files(&snapshot, &recorded) &&
+                       json_array_has(recorded, entry);
+    if (folder >= 0 && (is_recorded || !*volume) && faccessat(folder, file, F_OK, 0) == 0)
+        return add_disk(job, disks, folder, file);
+    if (!is_recorded || !conf || snapshot_index_read(snapshot.folder, &index) ||
+        !guest_snapshot_present(&snapshot, conf))
+        return -ENOENT;
+    text_lower(conf->uuid);
+    const json_t *labels = json_object_get(index, "volumes");
+    for (size_t i = 0; i < json_array_size(labels); i++) {
+        CLEANUP_CLOSE int other = open_on(job, json_string_value(json_array_get(labels, i)),
+                                          conf->uuid, file);
+        if (other >= 0)
+            return add_disk(job, disks, other, file);
+    }
+    return -ENOENT;
+}
+
 /* The disks are those that the guest had attached: a detached copy would duplicate LVM's IDs. */
 static int
 add_disks(struct backup_job *job, struct files_disks *disks, int folder, const struct conf *conf)
@@ -139,10 +185,12 @@ add_disks(struct backup_job *job, struct files_disks *disks, int folder, const s
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const char *file = disk_key(conf, n, "file");
         bool is_lun = *disk_key(conf, n, "lun");
-        bool is_elsewhere = is_lun || (!disks->point && *disk_key(conf, n, "volume"));
         if (!*file && !is_lun)
             continue;
-        int error = is_elsewhere ? -ENOENT : add_disk(job, disks, folder, file);
+        int error = is_lun ? -ENOENT
+                    : disks->point
+                        ? add_disk(job, disks, folder, file)
+                        : add_snapshot_disk(job, disks, folder, disk_key(conf, n, "volume"), file);
         if (error == -ENOENT)
             json_array_append_new(disks->warnings,
                                   json_sprintf("disk.%u is not in this %s", n, source));

@@ -300,7 +300,7 @@ describe_file(const char *path)
     struct stat status;
     if (stat(path, &status))
         return NULL;
-    return json_pack("{s:o, s:I}", "id", backup_file_identity(&status), "size",
+    return json_pack("{s:o, s:I}", "id", backup_file_identity(path, &status), "size",
                      (json_int_t)status.st_size);
 }
 

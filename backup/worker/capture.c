@@ -173,23 +173,6 @@ record_undo(struct capture *capture, bool resumes)
     return backup_job_record_undo(capture->job, json_text(capture->volume, "uuid"), calls);
 }
 
-enum activity { RUNS, PAUSED, DOWN, IN_BETWEEN };
-
-static int
-read_activity(struct capture *capture, enum activity *ret_activity)
-{
-    json_t *shown = NULL;
-    int error = backup_job_call(capture->job, "guest.show", snapshot_args(capture, NULL), &shown);
-    const char *state = json_is_true(json_object_get(shown, "stale")) ? ""
-                                                                      : json_text(shown, "state");
-    *ret_activity = strcmp(state, "running") == 0                            ? RUNS
-                    : strcmp(state, "paused") == 0                           ? PAUSED
-                    : !strcmp(state, "stopped") || !strcmp(state, "crashed") ? DOWN
-                                                                             : IN_BETWEEN;
-    json_decref(shown);
-    return error;
-}
-
 /* The guest does not run. */
 static int
 snapshot_volumes(struct capture *capture, enum activity expected)
@@ -202,14 +185,14 @@ snapshot_volumes(struct capture *capture, enum activity expected)
     if (!error || error == -ENOENT)
         error = foreign_create(&capture->foreign, capture->snapshot);
     if (!error)
-        error = read_activity(capture, &now);
+        error = foreign_activity(&capture->foreign, &now);
     if (!error && now != expected)
         return backup_fail(&job->why, -EAGAIN,
                            "it was started, resumed or moved during its snapshots; try again");
     return error;
 }
 
-/* Snapshots of several volumes are of one instant only if the guest is paused meanwhile. */
+/* For a guest whose host cannot take a snapshot across volumes: an older one, or during a move. */
 static int
 take_snapshots_paused(struct capture *capture)
 {
@@ -217,7 +200,7 @@ take_snapshots_paused(struct capture *capture)
     uint64_t until_ms = array_time_ms() + SETTLE_MS;
     enum activity before;
     int error;
-    while (!(error = read_activity(capture, &before)) && before == IN_BETWEEN) {
+    while (!(error = foreign_activity(&capture->foreign, &before)) && before == IN_BETWEEN) {
         array_time_ask_path(json_text(capture->volume, "mount_point"));
         if (array_time_ms() >= until_ms)
             return backup_fail(&job->why, -EBUSY, "it is in transition, or its host is down");
@@ -254,17 +237,21 @@ take_snapshot(struct capture *capture)
     struct backup_job *job = capture->job;
     json_t *args = snapshot_args(capture, capture->snapshot);
     int error = record_undo(capture, false);
-    json_object_set_new(args, "partial", json_true());
+    bool spreads = capture->foreign.any_wanted;
+    json_object_update_new(args, json_pack("{s:b, s:b, s:b}", "partial", !spreads, "skip_luns",
+                                           true, "for_backup", true));
     capture->may_have_snapshot = !error;
     if (!error)
         error = backup_job_insist(job, "snapshot.create", json_incref(args), &capture->taken);
     json_decref(args);
+    if (spreads && capture->may_have_snapshot && (error == BOT_EREFUSED || error == -EBUSY))
+        return take_snapshots_paused(capture);
     if (rpc_args_text(capture->taken, "quiesce_error")) {
         backup_fail(&job->why, 0, "%s", json_text(capture->taken, "quiesce_error"));
         warn(capture, "not quiesced");
     }
     /* A guest without files has no snapshot; add_sources() notices a missing disk. */
-    return error == -ENOENT && capture->may_have_snapshot ? 0 : error;
+    return error == -ENOENT && capture->may_have_snapshot && !spreads ? 0 : error;
 }
 
 /* --- the sources ------------------------------------------------------------------------------ */
@@ -332,7 +319,7 @@ continues_parent(const struct capture *capture, const struct foreign_disk *forei
     snapshot_path(capture, foreign, base_snapshot(capture), name, path);
     if (stat(path, &status))
         return false;
-    json_t *identity = backup_file_identity(&status);
+    json_t *identity = backup_file_identity(path, &status);
     bool same = json_equal(identity, json_object_get(capture->parent->files[file].entry, "source"));
     json_decref(identity);
     return same;
@@ -407,7 +394,7 @@ add_file(struct capture *capture, const struct foreign_disk *foreign, const char
     source->entry = json_pack("{s:s, s:I, s:i, s:b, s:o}", "name", name, "size", (json_int_t)size,
                               "mode", (int)(status.st_mode & 0777), "raw",
                               fgetxattr(source->fd, DISK_FORMAT_MARK, NULL, 0) >= 0, "source",
-                              backup_file_identity(&status));
+                              backup_file_identity(path, &status));
     if (!continues_parent(capture, foreign, name))
         return 0;
     if (!(capture->bitmaps[index] = backup_bitmap_new(size)))
@@ -500,7 +487,8 @@ add_sources(struct capture *capture)
     if (!error)
         error = add_definition(capture);
     json_array_foreach(json_object_get(capture->taken, "files"), i, name)
-        if (!error && json_is_string(name) && capture->source_count < BACKUP_FILES_MAX)
+        if (!error && json_is_string(name) && !strchr(json_string_value(name), '/') &&
+            capture->source_count < BACKUP_FILES_MAX)
             error = add_file(capture, NULL, json_string_value(name));
     for (unsigned n = 0; !error && n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &capture->conf.disks[n];
@@ -662,8 +650,7 @@ run_locked(struct capture *capture)
     struct backup_job *job = capture->job;
     int error = prepare(capture);
     if (!error)
-        error = capture->foreign.any_wanted ? take_snapshots_paused(capture)
-                                            : take_snapshot(capture);
+        error = take_snapshot(capture);
     int64_t time_ms = backup_wall_ms();
     if (!error)
         error = add_sources(capture);

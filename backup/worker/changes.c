@@ -4,6 +4,7 @@
 #include "backup/frame.h"
 #include "backup/store.h"
 #include "base/text.h"
+#include "hypervisor/snapshot_identity.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -23,9 +24,9 @@ backup_base_prefix(const char *destination, const char *session,
 
 /* In a snapshot, the inode number stands for the file and the snapshot. */
 json_t *
-backup_file_identity(const struct stat *status)
+backup_file_identity(const char *path, const struct stat *status)
 {
-    return json_sprintf("%llx", (unsigned long long)status->st_ino);
+    return json_sprintf("%llx", (unsigned long long)snapshot_identity(path, status->st_ino));
 }
 
 static int

@@ -14,7 +14,7 @@
 void backup_base_prefix(const char *destination, const char *session,
                         char ret_prefix[BACKUP_BASE_PREFIX_SIZE]);
 /* Returns what tells a file in a snapshot from another that later gets its name. */
-json_t *backup_file_identity(const struct stat *status);
+json_t *backup_file_identity(const char *path, const struct stat *status);
 
 /* Calls snapshot.diff for one file from 'offset' on, and returns its list of files. */
 typedef int backup_diff_fetch(void *arg, uint64_t offset, json_t **ret_files);

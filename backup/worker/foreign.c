@@ -90,6 +90,23 @@ foreign_list(struct foreign_disks *foreign, json_t *snapshots)
 }
 
 int
+foreign_activity(struct foreign_disks *foreign, enum activity *ret_activity)
+{
+    json_auto_t *shown = NULL;
+    int error =
+        backup_job_call(foreign->job, "guest.show",
+                        json_pack("{s:s, s:s}", "guest", foreign->guest, "volume", foreign->home),
+                        &shown);
+    const char *state = json_is_true(json_object_get(shown, "stale")) ? ""
+                                                                      : json_text(shown, "state");
+    *ret_activity = strcmp(state, "running") == 0                            ? RUNS
+                    : strcmp(state, "paused") == 0                           ? PAUSED
+                    : !strcmp(state, "stopped") || !strcmp(state, "crashed") ? DOWN
+                                                                             : IN_BETWEEN;
+    return error;
+}
+
+int
 foreign_create(struct foreign_disks *foreign, const char *snapshot)
 {
     int error = 0;

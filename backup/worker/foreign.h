@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * The disks that a guest has on other volumes.  A guest's snapshot covers only its folder, so each
- * of them gets a snapshot of the same name, through backup.disk (daemon/backup/backup_disk.c).
+ * The disks that a guest has on other volumes.  They are reached through backup.disk
+ * (daemon/backup/backup_disk.c), which hosts of protocol 2 know too.
  */
 #ifndef BOTELLA_BACKUP_WORKER_FOREIGN_H
 #define BOTELLA_BACKUP_WORKER_FOREIGN_H
@@ -23,6 +23,8 @@ struct foreign_disks {
     struct foreign_disk disks[GUEST_DISKS_MAX];
 };
 
+enum activity { RUNS, PAUSED, DOWN, IN_BETWEEN };
+
 /* Fills in the disks from the guest.conf in 'directory'; one that cannot be read has none. */
 int foreign_find(struct foreign_disks *foreign, const char *directory) BOT_CHECK_RESULT;
 /* Returns the arguments of backup.disk.  'action' is create, list, diff or delete. */
@@ -30,6 +32,8 @@ json_t *foreign_args(const struct foreign_disks *foreign, const struct foreign_d
                      const char *action, const char *snapshot);
 /* Adds their snapshots to 'snapshots' ([{"snapshot": NAME}]), unless it has them. */
 int foreign_list(struct foreign_disks *foreign, json_t *snapshots) BOT_CHECK_RESULT;
+/* They may get their snapshots one by one only while the guest is paused or down. */
+int foreign_activity(struct foreign_disks *foreign, enum activity *ret_activity) BOT_CHECK_RESULT;
 int foreign_create(struct foreign_disks *foreign, const char *snapshot) BOT_CHECK_RESULT;
 /* A snapshot that does not exist is no error. */
 int foreign_delete(struct foreign_disks *foreign, const char *snapshot) BOT_CHECK_RESULT;

@@ -117,7 +117,8 @@ origin_unproven(const struct origin *origin, json_t *ids)
     return error;
 }
 
-/* cp takes along the file that is saved with a backup's snapshot; move and restore do not. */
+/* cp takes along the file that is saved with a backup's snapshot, but not the snapshot.  A move
+ * takes both or neither, and a restore neither. */
 static int
 check_absent_original(const struct origin *origin, const json_t *self)
 {
@@ -125,6 +126,11 @@ check_absent_original(const struct origin *origin, const json_t *self)
     for (size_t i = 0; i < origin->survey->count; i++) {
         const json_t *manifest = manifest_at(origin, i);
         if (!is_unproven(origin, manifest) || same(manifest, "source", self, "source"))
+            continue;
+        snprintf(path, sizeof path, "%s/vms/%s/.snapshots/%s",
+                 json_text(origin->volume, "mount_point"), origin->guest,
+                 json_text(manifest, "snapshot"));
+        if (access(path, F_OK) == 0)
             continue;
         snprintf(path, sizeof path, "%s/vms/%s/" GUEST_SNAPSHOT_PREFIX "%s.json",
                  json_text(origin->volume, "mount_point"), origin->guest,

@@ -166,17 +166,22 @@ our_zones(struct agent *agent)
     return zones;
 }
 
-/* 'folder' (taken over) is that of a snapshot's guest; NULL for a restore point. */
+/* 'volume' is that of a snapshot's guest; NULL for a restore point. */
 static void
-open_view(struct files *files, struct rpc_request *request, json_t *args, json_t *folder)
+open_view(struct files *files, struct rpc_request *request, json_t *args,
+          const struct volume *volume)
 {
     struct agent *agent = files->agent;
     json_auto_t *work = json_copy(args);
     json_t *context = backup_worker_context(agent);
-    json_object_update_new(context, json_pack("{s:o, s:s*, s:o, s:o*}", "appliance",
+    if (volume)
+        json_object_update_new(context,
+                               json_pack("{s:s++, s:s}", "folder", volume->mount_point, "/vms/",
+                                         json_text(args, "guest"), "zone", volume->zone));
+    json_object_update_new(context, json_pack("{s:o, s:s*, s:o}", "appliance",
                                               json_sprintf("%s/appliance", agent->host.state_dir),
                                               "accel", rpc_args_text(agent->offer, "accel"),
-                                              "zones", our_zones(agent), "folder", folder));
+                                              "zones", our_zones(agent)));
     json_object_set_new(work, "context", context);
     if (!make_room(files)) {
         rpc_request_error(request, -EBUSY,
@@ -226,7 +231,7 @@ on_browse_snapshot(struct rpc_request *request, json_t *args, void *data)
         rpc_request_error(request, -ENOENT, "there is no guest %s on the volumes of host %s", guest,
                           files->agent->host.name);
     else
-        open_view(files, request, args, json_sprintf("%s/vms/%s", volume->mount_point, guest));
+        open_view(files, request, args, volume);
 }
 
 /* --- calls on a view -------------------------------------------------------------------------- */

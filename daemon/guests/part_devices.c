@@ -3,7 +3,9 @@
 #include "daemon/parts.h"
 
 #include "base/table.h"
+#include "daemon/dispatch/protocol.h"
 #include "daemon/guests/guests_private.h"
+#include "daemon/guests/snapshot_call.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/change/change.h"
 
@@ -11,6 +13,7 @@
 #include <string.h>
 
 #define CALL_MS 30000
+#define WORK_MS (24ULL * 3600 * 1000) /* a rollback writes all that has changed */
 
 static json_t *
 hosts_of(const json_t *cluster_volumes, const char *uuid)
@@ -44,8 +47,10 @@ call(void *context, const char *name, const char *verb, json_t *args,
 {
     const struct agent *agent = context;
     struct volume *volume = volumes_find(agent->volumes, name);
+    bool is_work = strncmp(verb, "snapshot.", strlen("snapshot.")) == 0 &&
+                   strcmp(verb, "snapshot.list") != 0;
     if (volume)
-        return volume_call(volume, verb, args, CALL_MS, callback);
+        return volume_call(volume, verb, args, is_work ? WORK_MS : CALL_MS, callback);
     json_decref(args);
     return -ENODEV;
 }
@@ -71,7 +76,26 @@ tell(void *context, const char *event, const json_t *result)
     agent_event_named(agent, event, json_deep_copy(result));
 }
 
-static const struct changes_ops ops = { list_volumes, call, publish, tell };
+static unsigned
+protocol(void *context)
+{
+    return protocol_of_cluster(context);
+}
+
+static const struct changes_ops ops = { list_volumes, call, publish, tell, protocol };
+
+int
+snapshot_call(struct agent *agent, const struct volume *volume, const char *verb, json_t *args,
+              const struct rpc_callback *callback)
+{
+    json_auto_t *taken = args;
+    if (json_object_set_new(taken, "volume", json_string(volume->mount_point)))
+        return -ENOMEM;
+    for (unsigned i = 0; i < agent->part_count; i++)
+        if (agent->parts[i].part == &part_devices && agent->parts[i].self)
+            return changes_snapshot(agent->parts[i].self, verb, taken, callback);
+    return -ESHUTDOWN;
+}
 
 static int
 open_part(struct agent *agent, void **ret_self)
@@ -99,7 +123,9 @@ add_status(void *self, json_t *status)
     json_t *stuck = changes_stuck(self), *move;
     size_t i;
     json_array_foreach(stuck, i, move)
-        alarm_raise(status, ALARM_MOVE_UNFINISHED,
+        alarm_raise(status,
+                    rpc_args_text(move, "snapshot") ? ALARM_SNAPSHOT_UNFINISHED
+                                                    : ALARM_MOVE_UNFINISHED,
                     subject_guest(rpc_args_text(move, "guest_uuid"),
                                   rpc_args_text(move, "volume_uuid"), json_text(move, "guest")),
                     "why", json_text(move, "why"));

@@ -18,9 +18,10 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/guests/snapshot_call.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/monitor/monitor.h"
-#include "hypervisor/change/move_journal.h"
+#include "hypervisor/change/move_records.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
@@ -34,7 +35,6 @@
 
 #define LIST_MS 10000
 #define FREEZE_TIMEOUT_S 30
-#define WORK_MS (24 * 3600 * 1000ull)   /* a rollback writes all that has changed */
 
 static const char *const verbs[] = {
     "snapshot.create", "snapshot.list", "snapshot.delete", "snapshot.diff", "snapshot.rollback", "snapshot.clone",
@@ -213,7 +213,8 @@ define(void *data)
     if (is(ask, "snapshot.clone")) {
         guest_unlock(ask->lock);        /* before that of the clone is taken */
         ask->lock = NULL;
-        ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
+        if (json_object_del(ask->result, "defined"))
+            ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
     } else if (is(ask, "snapshot.delete")) {
         guest_snapshot_forget(&snapshot);
     } else if (is(ask, "snapshot.create")) {
@@ -301,7 +302,9 @@ act(struct ask *ask)
 {
     struct volume *volume = volumes_find(ask->agent->volumes, ask->uuid);
     const struct rpc_callback callback = { .done = done, .data = ask };
-    int error = volume ? volume_call(volume, ask->verb, json_incref(ask->args), WORK_MS, &callback) : -ENODEV;
+    json_object_del(ask->args, "is_held");
+    json_object_set_new(ask->args, "definition", json_string(ask->text ? ask->text : ""));
+    int error = volume ? snapshot_call(ask->agent, volume, ask->verb, json_copy(ask->args), &callback) : -ENODEV;
     if (error)
         REFUSE(ask, error, "guest %s: volume %s does not respond: %s", ask->guest, ask->label, bot_strerror(error));
     else
@@ -334,17 +337,6 @@ freeze_and_act(struct ask *ask)
 
 static const json_t *find(const struct ask *ask, const char *name);
 
-/* A clone would share such a disk with its original. */
-static int
-check_clone(struct ask *ask)
-{
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    int error = conf ? guest_conf_parse(ask->text, strlen(ask->text), GUEST_CONF_NAME, NULL, conf) : -ENOMEM;
-    if (error)
-        snprintf(ask->why, sizeof ask->why, "%s", bot_strerror(error));
-    return error ? error : guest_conf_foreign_disk(conf, ask->why, sizeof ask->why) ? BOT_EREFUSED : 0;
-}
-
 /* On the worker. */
 static void
 prepare(void *data)
@@ -352,13 +344,13 @@ prepare(void *data)
     struct ask *ask = data;
     const struct guest_snapshot snapshot = snapshot_of(ask);
     const char *to = rpc_args_text(ask->args, "to");
-    uint8_t uuid[16];
     ask->error = guest_snapshot_check_restored(&snapshot, ask->why, sizeof ask->why);
     ask->is_restoring = ask->error != 0;
     if (ask->error)
         return;
     if (is(ask, "snapshot.create")) {
-        ask->error = guest_snapshot_check_whole(&snapshot, ask->why, sizeof ask->why);
+        if (!json_is_true(json_object_get(ask->args, "skip_luns")))
+            ask->error = guest_snapshot_check_whole(&snapshot, ask->why, sizeof ask->why);
         return;
     }
     if (is(ask, "snapshot.rollback"))
@@ -374,10 +366,7 @@ prepare(void *data)
         return;
     CLEANUP_FREE char *saved = ask->text;
     ask->text = NULL;
-    ask->error = saved ? guest_clone_conf(saved, to, ask->snapshot, &ask->text, uuid, ask->why, sizeof ask->why)
-                       : guest_clone_text(ask->mount_point, ask->guest, to, &ask->text, ask->why, sizeof ask->why);
-    if (!ask->error)
-        ask->error = check_clone(ask);
+    ask->error = guest_clone_text(ask->mount_point, ask->guest, saved, to, &ask->text, ask->why, sizeof ask->why);
 }
 
 static void
@@ -404,7 +393,7 @@ prepared(void *data)
     if (ask->is_restoring)
         REFUSE(ask, ask->error, "guest %s: %s", ask->guest, ask->why);
     else if (ask->error && is(ask, "snapshot.create"))
-        REFUSE(ask, ask->error, "guest %s: %s; to take a snapshot of its other disks, use --partial", ask->guest, ask->why);
+        REFUSE(ask, ask->error, "guest %s: %s; to take a snapshot of its other disks, use --skip-luns or --partial", ask->guest, ask->why);
     else if (ask->error)
         REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest, is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);
     else
@@ -514,24 +503,6 @@ looked(void *data, const struct rpc_answer *answer)
     look(ask);
 }
 
-/* A snapshot would hold the unfinished copy, and a rollback would later put that in the place of the disk. */
-static int
-check_no_disk_arrives(struct ask *ask)
-{
-    CLEANUP_FREE struct move *move = malloc(sizeof *move);
-    CLEANUP_FREE char *text = NULL;
-    char path[sizeof ask->mount_point + sizeof ask->guest + 32];
-    size_t size;
-    snprintf(path, sizeof path, "%s/" MOVE_FOLDER "/%s.json", ask->mount_point, ask->guest);
-    int error = move ? file_read(path, MOVE_JOURNAL_BYTES_MAX, &text, &size) : -ENOMEM;
-    if (!error)
-        error = move_journal_parse(text, size, move);
-    if (error == -ENOENT || (!error && (move->whole || move->phase == MOVE_DONE || *move_copy_volume(move))))
-        return 0;
-    snprintf(ask->why, sizeof ask->why, "guest %s has an unfinished move; see botella tasks, and try again afterwards", ask->guest);
-    return -EBUSY;
-}
-
 /* agent.freeze applies without a restart. */
 static void
 read_freeze_mode(struct ask *ask)
@@ -554,8 +525,8 @@ take_lock(void *data)
     else if (!ask->error)
         ask->error = guest_conf_confirm(guest_lock_folder(ask->lock), rpc_args_text(ask->args, GUEST_CONF_CHECKED), ask->snapshot[0],
                                         ask->why, sizeof ask->why);
-    if (!ask->error && is(ask, "snapshot.create") && json_is_true(json_object_get(ask->args, "partial")))
-        ask->error = check_no_disk_arrives(ask);
+    if (!ask->error)
+        ask->error = move_check_snapshot_call(ask->mount_point, ask->guest, ask->verb, ask->snapshot, ask->why, sizeof ask->why);
     if (!ask->error && ask->freeze_mode != GUEST_FREEZE_AUTO)
         read_freeze_mode(ask);
 }
@@ -604,7 +575,10 @@ look(struct ask *ask)
             continue;
         ask->next = n + 1;
         text_copy(ask->asked, volume->uuid);
-        int error = volume_call(volume, "snapshot.list", json_pack("{s:s}", "guest", ask->guest), LIST_MS, &callback);
+        json_t *args = json_pack("{s:s}", "guest", ask->guest);
+        int error = ask->asked_lock || is(ask, "snapshot.list") || is(ask, "snapshot.diff")
+                        ? snapshot_call(ask->agent, volume, "snapshot.list", args, &callback)
+                        : volume_call(volume, "snapshot.list", args, LIST_MS, &callback);     /* it only finds the guest */
         if (error)
             REFUSE(ask, error, "volume %s does not respond: %s", volume->label, bot_strerror(error));
         return;

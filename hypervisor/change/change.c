@@ -83,6 +83,28 @@ change_say(struct change *change, const char *key, const char *format, ...)
 }
 
 void
+change_set_result(struct change *change, json_t *result)
+{
+    json_decref(change->result);
+    change->result = result;
+}
+
+static int
+protocol_step(struct change *change, void *protocol)
+{
+    *(unsigned *)protocol = change->changes->ops->protocol(change->changes->context);
+    return 0;
+}
+
+unsigned
+change_protocol(struct change *change)
+{
+    unsigned protocol = 0;
+    (void)change_call(change, protocol_step, &protocol);
+    return protocol;
+}
+
+void
 change_applied(struct change *change, const char *reason)
 {
     change_say(change, "applied", "%s", !change->live ? "saved" : reason ? "pending" : "live");
@@ -192,7 +214,9 @@ answer(void *arg, const struct rpc_answer *outcome)
         changes->ops->tell(changes->context,
                            json_object_get(change->result, "to") ? "guest.moved" : "guest.changed",
                            change->result);
-    if (change->request && outcome->error)
+    if (change->kind->is_snapshot && outcome->error)
+        rpc_request_error(change->request, outcome->error, "%s", why);
+    else if (change->request && outcome->error)
         rpc_request_error(change->request, outcome->error, "guest %s: %s", change->name, why);
     else if (change->request)
         rpc_request_result(change->request, json_deep_copy(change->result));

@@ -128,16 +128,23 @@ survey_step(struct change *change, void *survey)
     return 0;
 }
 
+json_t *
+change_survey(struct change *change)
+{
+    json_t *survey = NULL;
+    (void)change_call(change, survey_step, (void *)&survey);
+    return survey;
+}
+
 int
 change_check_others(struct change *change, const char *except, const json_t *paths, bool is_foreign,
                     char why[BIN_WHY_SIZE])
 {
-    CLEANUP_JSON json_t *survey = NULL;
-    int error = change_call(change, survey_step, &survey);
+    CLEANUP_JSON json_t *survey = change_survey(change);
     const json_t *home = survey_volume(survey, change->volume);
-    if (error || !home)
-        return bin_fail(why, error ? error : -ENODEV, "its volume does not respond");
-    error = survey_check_paths(survey, home, except, paths, why);
+    if (!home)
+        return bin_fail(why, -ENODEV, "its volume does not respond");
+    int error = survey_check_paths(survey, home, except, paths, why);
     if (!error && is_foreign)
         error = survey_check_uuid(survey, home, change->name, change->conf.uuid, why);
     return error == -EEXIST ? BOT_EREFUSED : error;
@@ -145,47 +152,64 @@ change_check_others(struct change *change, const char *except, const json_t *pat
 
 /* --- snapshots of a file ---------------------------------------------------------------------- */
 
-struct file_call {
-    const char *volume, *path, *verb, *snapshot;
+struct volume_call {
+    const char *volume, *verb, *path; /* 'path' is for the message, and may be NULL */
+    json_t *args, **ret_result;
     struct change *change;
-    json_t *result;
 };
 
 static void
 on_answer(void *arg, const struct rpc_answer *answer)
 {
-    struct file_call *call = arg;
+    struct volume_call *call = arg;
     if (answer->error)
-        change_fail(call->change, answer->error, "%s: %s", call->path, answer->message);
-    else
-        call->result = json_deep_copy(answer->result);
+        change_fail(call->change, answer->error, "%s%s%s", call->path ? call->path : "",
+                    call->path ? ": " : "", answer->message);
+    else if (call->ret_result)
+        *call->ret_result = json_deep_copy(answer->result);
     change_reply(call->change, answer->error);
 }
 
 static int
 call_step(struct change *change, void *arg)
 {
-    struct file_call *call = arg;
+    struct volume_call *call = arg;
     const struct rpc_callback callback = { .done = on_answer, .data = arg };
-    const char *within = call->path + strlen(call->volume) + 1;
-    call->change = change;
     int error = change->changes->ops->call(change->changes->context, call->volume, call->verb,
-                                           json_pack("{s:s, s:s*}", "path", within, "snapshot",
-                                                     call->snapshot),
-                                           &callback);
-    return error ? error : CHANGE_LATER;
+                                           json_deep_copy(call->args), &callback);
+    return error ? change_fail(change, error, "the volume at %s does not respond: %s", call->volume,
+                               bot_strerror(error))
+                 : CHANGE_LATER;
+}
+
+int
+change_file_call(struct change *change, const char *volume, const char *path, const char *verb,
+                 json_t *args, json_t **ret_result)
+{
+    struct volume_call call = { volume, verb, path, args, ret_result, change };
+    bool failed = !args || (path && json_object_set_new(args, "path",
+                                                        json_string(path + strlen(volume) + 1)));
+    int error = failed ? -ENOMEM : change_call(change, call_step, &call);
+    json_decref(args);
+    return error;
+}
+
+int
+change_volume_call(struct change *change, const char *volume, const char *verb, json_t *args,
+                   json_t **ret_result)
+{
+    return change_file_call(change, volume, NULL, verb, args, ret_result);
 }
 
 /* Refuses snapshots other than those of backups, and returns the list. */
 static int
 list_bases(struct change *change, const char *volume, const char *path, json_t **ret_snapshots)
 {
-    struct file_call call = { volume, path, "snapshot.list" };
     const json_t *snapshot;
     size_t i;
-    int error = change_call(change, call_step, &call);
-    *ret_snapshots = call.result;
-    json_array_foreach(call.result, i, snapshot)
+    int error = change_file_call(change, volume, path, "snapshot.list", json_object(),
+                                 ret_snapshots);
+    json_array_foreach(*ret_snapshots, i, snapshot)
         if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")))
             return change_fail(change, BOT_EREFUSED,
                                "%s has snapshots, such as %s, which would be lost; delete them "
@@ -230,10 +254,9 @@ delete_bases(struct change *change, const char *path)
     CLEANUP_JSON json_t *snapshots = NULL;
     int error = *volume ? list_bases(change, volume, path, &snapshots) : -ENODEV;
     for (size_t i = 0; !error && i < json_array_size(snapshots); i++) {
-        struct file_call call = { volume, path, "snapshot.delete",
-                                  json_text(json_array_get(snapshots, i), "snapshot") };
-        error = change_call(change, call_step, &call);
-        json_decref(call.result);
+        const char *name = json_text(json_array_get(snapshots, i), "snapshot");
+        error = change_file_call(change, volume, path, "snapshot.delete",
+                                 json_pack("{s:s}", "snapshot", name), NULL);
     }
     return error;
 }

@@ -46,7 +46,7 @@ acquire_running(struct change *change, struct guest *guest)
         return change_fail(change, -EAGAIN, "it is %s; try again", guest_state_name(state));
     if (!guest->resolved)
         return change_fail(change, BOT_EREFUSED, "its configuration is unknown: stop and start it");
-    if (change->request && guest->machine.asleep)
+    if (change->request && !change->kind->is_snapshot && guest->machine.asleep)
         return change_fail(change, BOT_EREFUSED,
                            "it has been paused since it was migrated here: resume it first");
     if (change->request && strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
@@ -162,7 +162,7 @@ change_acquire(struct change *change)
     if (volume && !change->volume[0])
         snprintf(change->volume, sizeof change->volume, "%s", json_text(volume, "mount_point"));
     uint64_t until_ms = array_time_ms() + PATIENCE_MS;
-    bool locks = change->request && !change->pid;
+    bool locks = change->request && !change->pid && !change->kind->is_snapshot;
     for (;;) {
         /* Before the run record, so that changes from several hosts wait for each other. */
         int error = locks && change->volume[0] ? change_lock(change) : 0;

@@ -23,6 +23,7 @@
 #define CHANGE_ID_SIZE 32        /* of a device, node or key */
 #define CHANGE_FILE_NODE "-file" /* after a raw node's name: its child, if it was added apart */
 #define CHANGE_LATER RUN_LATER   /* a step's result: it calls change_reply() later */
+#define CHANGE_SPREAD_PROTOCOL 3 /* of hosts that know snapshots across volumes */
 #define CHANGE_POLL_MS 100       /* between two questions to QEMU */
 
 static inline void
@@ -38,8 +39,9 @@ typedef int change_step(struct change *change, void *arg);
 struct change_kind {
     const char *call; /* NULL: botellad begins it by itself */
     int (*run)(struct change *change);
-    bool is_move;  /* it takes long and can be cancelled; other changes do not wait for it */
-    bool is_check; /* it only follows QEMU, and does not bar migration */
+    bool is_move;     /* it takes long and can be cancelled; other changes do not wait for it */
+    bool is_check;    /* it only follows QEMU, and does not bar migration */
+    bool is_snapshot; /* of changes_snapshot(): its caller has the lock, and names the guest */
 };
 
 struct changes {
@@ -101,6 +103,10 @@ void change_progress(struct change *change, json_t *progress);
 /* Sets a text in the result. */
 void change_say(struct change *change, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* Replaces the result; 'result' is taken over. */
+void change_set_result(struct change *change, json_t *result);
+/* The lowest protocol version in the cluster. */
+unsigned change_protocol(struct change *change);
 /* Sets "applied" in the result.  'reason' is why a running guest gets the change only at its next
  * start, or NULL. */
 void change_applied(struct change *change, const char *reason);
@@ -204,6 +210,15 @@ int change_let_qemu(struct change *change, const char *path, bool writes) BOT_CH
 int change_check_policy(struct change *change, struct guest_conf *conf) BOT_CHECK_RESULT;
 /* Whether the running guest's QEMU can open files on 'volume'. */
 int change_check_reach(struct change *change, const json_t *volume) BOT_CHECK_RESULT;
+/* Returns what hypervisor/bin/survey.h describes, or NULL. */
+json_t *change_survey(struct change *change);
+/* Calls the mount.botella of the volume mounted at 'volume'.  'args' are taken over; 'ret_result'
+ * may be NULL. */
+int change_volume_call(struct change *change, const char *volume, const char *verb, json_t *args,
+                       json_t **ret_result) BOT_CHECK_RESULT;
+/* The same about the file 'path' on that volume. */
+int change_file_call(struct change *change, const char *volume, const char *path, const char *verb,
+                     json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 /* Removes a file that may have been closed only a moment ago; a missing one is no error.  The
  * snapshots that backups keep of it go with it. */
 int change_remove_file(struct change *change, const char *path) BOT_CHECK_RESULT;

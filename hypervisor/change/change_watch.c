@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Finds what needs settling though nobody asks: a guest that has released a device, a change that
- * an earlier botellad has left, a live restore, and the journals of moves whose host has died.
+ * an earlier botellad has left, a live restore, and the journals of moves and snapshots whose host
+ * has died.
  */
 #include "hypervisor/change/move.h"
 
@@ -10,6 +11,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/change/spread.h"
 #include "hypervisor/guest_restore.h"
 
 #include <dirent.h>
@@ -94,6 +96,8 @@ recover_running(struct change *change)
     if (error)
         return error;
     change->unfinished = true;
+    if ((error = spread_recover(change, change->volume, NULL)) != -ENOENT)
+        return error;
     json_array_foreach(change->volumes, i, volume) {
         const char *mount = json_text(volume, "mount_point");
         error = read_journal(change, mount, move);
@@ -120,8 +124,10 @@ recover_stopped(struct change *change)
     CLEANUP_FREE struct move *move = malloc(sizeof *move);
     struct run_record_state state;
     int error = move ? change_record_read(change, home, &state) : -ENOMEM;
-    if (error || state.phase != RUN_RECORD_FREE || state.wanted)
-        return error; /* the host that runs it, or is going to, settles it */
+    if (error || (error = spread_recover(change, home, &state)) != -ENOENT)
+        return error;
+    if (state.phase != RUN_RECORD_FREE || state.wanted)
+        return 0; /* the host that runs it, or is going to, settles it */
     error = change_acquire(change);
     bool is_gone = error == -ENOENT;
     if ((error && !is_gone) || change->live)
@@ -153,9 +159,10 @@ note_outcome_step(struct change *change, void *arg)
                     json_object_get(change_volume(change, json_text(journal, "volume")), "uuid"));
     json_object_update_new(
         journal,
-        json_pack("{s:I, s:I, s:o, s:O?}", "tries", tries, "next_tick", watch->ticks + pause, "why",
-                  rpc_json_text(change->why[0] ? change->why : bot_strerror(error)), "guest_uuid",
-                  json_object_get(change->result, "guest_uuid")));
+        json_pack("{s:I, s:I, s:o, s:O?, s:O?}", "tries", tries, "next_tick", watch->ticks + pause,
+                  "why", rpc_json_text(change->why[0] ? change->why : bot_strerror(error)),
+                  "guest_uuid", json_object_get(change->result, "guest_uuid"), "snapshot",
+                  json_object_get(change->result, "snapshot")));
     return error;
 }
 

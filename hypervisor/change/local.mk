@@ -27,5 +27,15 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/move_mirror.c \
 	hypervisor/change/move_plan.c \
 	hypervisor/change/move_proof.c \
-	hypervisor/change/move_settle.c
-dist_doc_DATA += docs/guide/devices.md
+	hypervisor/change/move_settle.c \
+	hypervisor/change/move_history.c \
+	hypervisor/change/move_records.c hypervisor/change/move_records.h \
+	hypervisor/change/spread.c hypervisor/change/spread.h \
+	hypervisor/change/spread_clone.c \
+	hypervisor/change/spread_list.c hypervisor/change/spread_list.h \
+	hypervisor/change/spread_rollback.c \
+	hypervisor/change/spread_scan.c \
+	hypervisor/change/spread_settle.c \
+	hypervisor/snapshot_identity.c hypervisor/snapshot_identity.h \
+	hypervisor/snapshot_journal.c hypervisor/snapshot_journal.h
+dist_doc_DATA += docs/guide/devices.md docs/guide/tiers.md

@@ -48,9 +48,8 @@ move_tell(struct change *change, const struct move *move, struct move_meter *met
     return 0;
 }
 
-/* A guest that was never started has no run record, so another host could start it meanwhile. */
-static int
-need_record(struct change *change)
+int
+move_need_record(struct change *change)
 {
     if (change->live || change->has_record)
         return 0;
@@ -113,14 +112,15 @@ copy_all(struct change *change, struct move *move, struct move_meter *meter)
     for (unsigned i = 0; !error && i < move->count; i++) {
         if (move_is_in_use(&move->items[i]))
             continue;
-        error = move_copy(change, move, i, meter);
+        error = move->items[i].history ? move_history_copy(change, move, i, meter)
+                                       : move_copy(change, move, i, meter);
         if (!error)
             error = move_flush(change, move, i);
         if (!error)
             error = move_stamp(change, move, i, true);
     }
     if (!error && change->live)
-        error = move_mirror_start(change, move, meter->bandwidth);
+        error = move_mirror_start(change, move, false, meter->bandwidth);
     move_reached(change, "move.copy");
     if (!error && change->live)
         error = move_mirror_wait(change, move, meter, false);
@@ -133,19 +133,6 @@ copy_all(struct change *change, struct move *move, struct move_meter *meter)
     return error;
 }
 
-/* From here on, nobody else pauses or resumes the guest, so what is noted stays true. */
-static int
-note_pause_step(struct change *change, void *arg)
-{
-    struct move *move = arg;
-    struct guest *guest = change_guest(change);
-    if (guest)
-        guest->switching = true;
-    move->restart = guest != NULL;
-    move->resume = guest && !guest_is_held_paused(guest);
-    return 0;
-}
-
 static int
 switch_over(struct change *change, struct move *move, struct move_meter *meter,
             uint64_t *ret_paused_ms)
@@ -156,9 +143,13 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
     if (!error)
         error = move_check_unused(change, move);
     if (!error)
+        error = move_history_finish(change, move, meter);
+    if (!error && move->whole)
+        error = move_records_copy(change, move);
+    if (!error)
         error = move_tell(change, move, meter, meter->total);
     if (!error)
-        error = change_call(change, note_pause_step, move);
+        error = move_hold(change, &move->restart, &move->resume);
     if (error)
         return error;
     move->phase = MOVE_SWITCHING;
@@ -168,10 +159,12 @@ switch_over(struct change *change, struct move *move, struct move_meter *meter,
         error = move_exports_disconnect(change, move);
     if (!error && change->live)
         error = move_pause(change);
-    if (!error && change->live)
-        error = move_mirror_wait(change, move, meter, true);
     if (!error)
         error = move_exports_finish(change, move);
+    if (!error && change->live)
+        error = move_mirror_start(change, move, true, 0);
+    if (!error && change->live)
+        error = move_mirror_wait(change, move, meter, true);
     for (unsigned i = 0; !error && i < move->count; i++)
         if (move_is_in_use(&move->items[i]))
             error = move_flush(change, move, i);
@@ -200,7 +193,9 @@ carry_out(struct change *change, struct move *move, struct move_meter *meter)
     char why[sizeof change->why];
     CLEANUP_GUEST_UNLOCK struct guest_lock *destination = NULL;
     uint64_t paused_ms = 0, resumed_ms = 0;
-    int error = need_record(change);
+    int error = move_need_record(change);
+    if (!error && !move->whole)
+        error = move_records_note(change, move);
     if (!error)
         error = move_journal_write(change, move);
     if (error)
@@ -240,9 +235,8 @@ drops_backup_base(struct change *change, const struct move *move)
 {
     char path[CHANGE_PATH_SIZE];
     for (unsigned i = 0; i < move->count; i++) {
-        const char *label = move->items[i].volume[0] ? move->items[i].volume : move->home;
-        if (move_item_path(change, move, i, false, path) &&
-            change_has_backup_base(change, move_mount(change, label), path))
+        if (!move->items[i].history && move_item_path(change, move, i, false, path) &&
+            change_has_backup_base(change, move_item_mount(change, move, i, false), path))
             return true;
     }
     return false;
@@ -273,7 +267,8 @@ run_move(struct change *change, int disk)
                what, move->to, text_format_size(meter.total, size, sizeof size),
                drops_backup_base(change, move)
                    ? ", without its backup snapshot: the next backup reads all data"
-                   : "");
+               : move_has_history(move) ? ", with its snapshots"
+                                        : "");
     json_object_set_new(change->result, "bytes", json_integer((json_int_t)meter.total));
     if (dry_run)
         return 0;

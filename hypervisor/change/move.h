@@ -12,6 +12,9 @@
  * A vhost-user disk is copied by botellad, then what the guest has written meanwhile, again and
  * again, and for the last time during the pause.  QEMU reconnects to the export of the copy.
  *
+ * A file with snapshots is copied by botellad too, with either backend (move_history.c).  QEMU's
+ * mirror of it starts only in the pause, copies nothing, and serves for the pivot.
+ *
  * The commit of a disk empties run.json, so that failover reads guest.conf too, and then replaces
  * guest.conf.  The commit of a whole guest holds both run records, marks the old one as not wanted
  * and hides the old guest.conf; only then does the new one appear.  So the guest is never defined
@@ -42,6 +45,8 @@ struct move_meter {
 /* move.c */
 int move_disk(struct change *change);
 int move_guest(struct change *change);
+/* A stopped guest that has no run record gets one, so that no other host can start it. */
+int move_need_record(struct change *change) BOT_CHECK_RESULT;
 /* Reports progress now and then.  Returns 0, or -ECANCELED if the move was cancelled. */
 int move_tell(struct change *change, const struct move *move, struct move_meter *meter,
               uint64_t more) BOT_CHECK_RESULT;
@@ -59,7 +64,8 @@ int move_check_plan(struct change *change, const struct move *move) BOT_CHECK_RE
 int move_stamp(struct change *change, struct move *move, unsigned i, bool copy) BOT_CHECK_RESULT;
 /* The labels must lead to the volumes that the move began with. */
 int move_check_volumes(struct change *change, const struct move *move) BOT_CHECK_RESULT;
-/* No original may have snapshots or a writer other than the guest, or be named by another guest. */
+/* No original may have snapshots that stay behind or a writer other than the guest, or be named by
+ * another guest. */
 int move_check_unused(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 /* Before the commit: nobody but the guest has changed an original or a copy. */
 int move_check_equal(struct change *change, const struct move *move) BOT_CHECK_RESULT;
@@ -73,6 +79,10 @@ const char *move_folder_path(struct change *change, const char *label, const cha
                              char to[CHANGE_PATH_SIZE]);
 const char *move_item_path(struct change *change, const struct move *move, unsigned i, bool copy,
                            char to[CHANGE_PATH_SIZE]);
+const char *move_item_mount(struct change *change, const struct move *move, unsigned i, bool copy);
+/* The file as it is in 'snapshot', or if that is NULL now. */
+const char *move_snapshot_path(struct change *change, const struct move *move, unsigned i,
+                               bool copy, const char *snapshot, char to[CHANGE_PATH_SIZE]);
 /* Reads the guest's journal on the volume mounted at 'volume'; -ENOENT, without a reason: none. */
 int move_journal_read(struct change *change, const char *volume,
                       struct move *ret_move) BOT_CHECK_RESULT;
@@ -84,19 +94,54 @@ int move_refuse_unfinished(struct change *change, const char *volume) BOT_CHECK_
 /* Adds the space that a copy of 'path' takes to '*bytes', in units of 'cluster' bytes. */
 int move_measure(struct change *change, const char *path, uint64_t cluster,
                  uint64_t *bytes) BOT_CHECK_RESULT;
+/* The same for 'ranges', an array of [offset, length]. */
+int move_measure_ranges(struct change *change, const char *path, const json_t *ranges,
+                        uint64_t cluster, uint64_t *bytes) BOT_CHECK_RESULT;
 /* Creates the copy of item 'i', without data. */
 int move_create(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
 /* Fills it, and keeps holes. */
 int move_copy(struct change *change, const struct move *move, unsigned i,
               struct move_meter *meter) BOT_CHECK_RESULT;
-/* Copies 'ranges', an array of [offset, length].  'blank': the copy has no data there yet. */
+/* Gives it the size that the original has in 'snapshot', or if that is NULL now. */
+int move_resize(struct change *change, const struct move *move, unsigned i,
+                const char *snapshot) BOT_CHECK_RESULT;
+/* Copies 'ranges' from there.  'blank': the copy has no data in them yet. */
 int move_copy_ranges(struct change *change, const struct move *move, unsigned i,
-                     const json_t *ranges, bool blank, struct move_meter *meter) BOT_CHECK_RESULT;
+                     const char *snapshot, const json_t *ranges, bool blank,
+                     struct move_meter *meter) BOT_CHECK_RESULT;
 /* Gives it the owner and mode of the original, and flushes it. */
 int move_flush(struct change *change, const struct move *move, unsigned i) BOT_CHECK_RESULT;
 
+/* move_history.c: the items that have snapshots */
+/* Sets 'history' if the snapshots of item 'i' move with it, and then adds as move_measure(). */
+int move_history_plan(struct change *change, struct move *move, unsigned i, uint64_t cluster,
+                      uint64_t *bytes) BOT_CHECK_RESULT;
+/* Brings the copy up to date; may be repeated. */
+int move_history_copy(struct change *change, struct move *move, unsigned i,
+                      struct move_meter *meter) BOT_CHECK_RESULT;
+/* Under the guest's lock: makes sure that all copies have the snapshots of their originals. */
+int move_history_finish(struct change *change, struct move *move,
+                        struct move_meter *meter) BOT_CHECK_RESULT;
+/* Proves that no snapshot, except a backup's, is lost with the original or with the copy. */
+int move_history_prove(struct change *change, const struct move *move, unsigned i,
+                       bool copy) BOT_CHECK_RESULT;
+/* Deletes all its snapshots, or only the temporary ones.  A missing file is no error. */
+int move_history_delete(struct change *change, const struct move *move, unsigned i, bool copy,
+                        bool all) BOT_CHECK_RESULT;
+
+/* move_records.c: the files in the guest's folder that describe its snapshots */
+bool move_is_record(const char *file);
+/* Lets the index name the volumes of the move. */
+int move_records_note(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+/* For a whole guest, under its lock. */
+int move_records_copy(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+void move_records_remove(const char *folder);
+/* Takes the volumes that the guest has left off the index. */
+void move_records_forget_volumes(struct change *change, const struct move *move);
+
 /* move_mirror.c: the items that QEMU has open */
-int move_mirror_start(struct change *change, const struct move *move,
+/* Starts the mirrors of those with 'history', or of the others. */
+int move_mirror_start(struct change *change, const struct move *move, bool history,
                       uint64_t bandwidth) BOT_CHECK_RESULT;
 /* Waits until the mirrors are in step; with 'exactly', until no write is left either. */
 int move_mirror_wait(struct change *change, const struct move *move, struct move_meter *meter,
@@ -104,20 +149,26 @@ int move_mirror_wait(struct change *change, const struct move *move, struct move
 /* Ends the mirrors that exist: switches QEMU to the copies, or leaves it on the originals. */
 int move_mirror_end(struct change *change, const struct move *move, bool pivot) BOT_CHECK_RESULT;
 
-/* move_export.c: the items that mount.botella serves */
+/* move_export.c: the items that mount.botella serves, and for copying those in use with 'history'
+ */
 /* Copies them while the guest runs, until the rest takes little time. */
-int move_exports_copy(struct change *change, const struct move *move,
+int move_exports_copy(struct change *change, struct move *move,
                       struct move_meter *meter) BOT_CHECK_RESULT;
 /* Stops serving the originals, just before the pause. */
 int move_exports_disconnect(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 /* Copies the rest, while it is paused. */
-int move_exports_finish(struct change *change, const struct move *move) BOT_CHECK_RESULT;
+int move_exports_finish(struct change *change, struct move *move) BOT_CHECK_RESULT;
 /* Has the copies served instead of the originals, or leaves these. */
 int move_exports_end(struct change *change, const struct move *move, bool pivot) BOT_CHECK_RESULT;
 
 /* move_settle.c */
-/* Pauses the guest, and keeps it so until move_settle(). */
+/* From now until move_resume(), nobody else pauses or resumes the guest.  Tells whether it is
+ * active, and whether it is to be resumed. */
+int move_hold(struct change *change, bool *ret_active, bool *ret_resume) BOT_CHECK_RESULT;
 int move_pause(struct change *change) BOT_CHECK_RESULT;
+int move_resume(struct change *change, bool resume) BOT_CHECK_RESULT;
+/* Returns once the other hosts know what 'volume' says about the guest. */
+void move_publish(struct change *change, const char *volume);
 /* Puts the copies in force. */
 int move_commit(struct change *change, const struct move *move) BOT_CHECK_RESULT;
 /* Completes or undoes the move; move->phase tells which.  '*ret_resumed_ms' is set to the time at

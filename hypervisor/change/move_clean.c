@@ -4,7 +4,6 @@
 
 #include "base/file.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -54,7 +53,13 @@ remove_items(struct change *change, const struct move *move, bool copies)
     for (unsigned i = 0; i < move->count; i++) {
         if (!move_item_path(change, move, i, copies, path))
             return -ENODEV;
-        error = change_remove_file(change, path);
+        if (move->items[i].history && copies)
+            error = move_history_delete(change, move, i, false, false);
+        /* The volume protects a file that has snapshots, while it is beside a guest.conf. */
+        if (!error && move->items[i].history && !move->whole)
+            error = move_history_delete(change, move, i, copies, true);
+        if (!error)
+            error = change_remove_file(change, path);
         if (error)
             return error;
         if (*(copies ? move_copy_volume(move) : move->items[i].volume))
@@ -104,7 +109,7 @@ remove_folder(struct change *change, const struct move *move, const char *label,
     else if (!error)
         change->why[0] = '\0'; /* there is no record, or the removal of its file tells */
     if (!error)
-        guest_snapshot_sweep(move_folder_path(change, label, "", path), "", NULL);
+        move_records_remove(move_folder_path(change, label, "", path));
     if (!error)
         (void)!tree_each(AT_FDCWD, move_folder_path(change, label, "", path), remove_temporary,
                          NULL);
@@ -129,5 +134,7 @@ move_clean(struct change *change, const struct move *move)
         error = remove_items(change, move, !done);
     if (error == BOT_ESTALE)
         return move_keep_both(change, move);
+    if (!error && done && change->request) /* a recovery lacks the lock */
+        move_records_forget_volumes(change, move);
     return error ? error : move_journal_remove(change, home);
 }

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
+#include "hypervisor/guest_snapshot.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,6 +19,7 @@
 
 struct pair {
     char from[CHANGE_PATH_SIZE], to[CHANGE_PATH_SIZE];
+    const char *snapshot; /* of the original; NULL: its present state */
     int in, out;
     struct stat st; /* of the original */
     bool blank;     /* the copy has no data yet */
@@ -36,7 +38,7 @@ static int
 pair_open(struct change *change, const struct move *move, unsigned i, bool create,
           struct pair *pair)
 {
-    if (!move_item_path(change, move, i, false, pair->from) ||
+    if (!move_snapshot_path(change, move, i, false, pair->snapshot, pair->from) ||
         !move_item_path(change, move, i, true, pair->to))
         return -ENODEV;
     pair->in = open(pair->from, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
@@ -76,6 +78,22 @@ move_create(struct change *change, const struct move *move, unsigned i)
         file_sync_folder_of(pair.to))
         return change_fail_errno(change, pair.to);
     return mirrored || move->items[i].exported ? change_let_qemu(change, pair.to, true) : 0;
+}
+
+int
+move_resize(struct change *change, const struct move *move, unsigned i, const char *snapshot)
+{
+    PAIR(pair);
+    struct stat st;
+    pair.snapshot = snapshot;
+    int error = pair_open(change, move, i, false, &pair);
+    if (error)
+        return error;
+    bool mirrored = move->items[i].node[0] && snapshot && guest_snapshot_is_temporary(snapshot);
+    off_t size = mirrored ? ROUND_UP(pair.st.st_size, SECTOR_BYTES) : pair.st.st_size;
+    if (fstat(pair.out, &st) || (st.st_size != size && ftruncate(pair.out, size)))
+        return change_fail_errno(change, pair.to);
+    return 0;
 }
 
 static int
@@ -152,21 +170,43 @@ find_data(const struct pair *pair, off_t at, off_t end, off_t *ret_from, off_t *
 
 /* Not st_blocks: that leaves out what a linked clone shares, and counts snapshots and unwritten
  * space. */
+static int
+measure_range(struct change *change, int fd, const json_t *range, uint64_t cluster, uint64_t *bytes)
+{
+    uint64_t at = (uint64_t)json_integer_value(json_array_get(range, 0));
+    uint64_t end = at + (uint64_t)json_integer_value(json_array_get(range, 1));
+    while (at < end) {
+        if (change->cancelled)
+            return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
+        off_t from = lseek(fd, (off_t)at, SEEK_DATA);
+        if (from < 0 || (uint64_t)from >= end)
+            return from >= 0 || errno == ENXIO ? 0 : -errno;
+        /* Looking for the hole may read the map of the whole file. */
+        off_t to = end - (uint64_t)from <= CHUNK_BYTES ? (off_t)end : lseek(fd, from, SEEK_HOLE);
+        if (to < 0)
+            return -errno;
+        at = ROUND_UP(MIN_OF((uint64_t)to, end), cluster);
+        *bytes += at - (uint64_t)from / cluster * cluster;
+    }
+    return 0;
+}
+
+int
+move_measure_ranges(struct change *change, const char *path, const json_t *ranges, uint64_t cluster,
+                    uint64_t *bytes)
+{
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
+    int error = fd < 0 ? -errno : 0;
+    for (size_t n = 0; !error && n < json_array_size(ranges); n++)
+        error = measure_range(change, fd, json_array_get(ranges, n), cluster, bytes);
+    return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
+}
+
 int
 move_measure(struct change *change, const char *path, uint64_t cluster, uint64_t *bytes)
 {
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
-    if (fd < 0)
-        return change_fail_errno(change, path);
-    for (uint64_t at = 0; !change->cancelled;) {
-        off_t from = lseek(fd, (off_t)at, SEEK_DATA);
-        off_t to = from < 0 ? from : lseek(fd, from, SEEK_HOLE);
-        if (to < 0)
-            return errno == ENXIO ? 0 : change_fail_errno(change, path);
-        at = ROUND_UP((uint64_t)to, cluster);
-        *bytes += at - (uint64_t)from / cluster * cluster;
-    }
-    return change_fail(change, -ECANCELED, "the move was cancelled; nothing has changed");
+    CLEANUP_JSON json_t *all = json_pack("[[i, I]]", 0, (json_int_t)INT64_MAX);
+    return all ? move_measure_ranges(change, path, all, cluster, bytes) : -ENOMEM;
 }
 
 static int
@@ -196,10 +236,11 @@ copy_range(struct change *change, const struct move *move, struct pair *pair, of
 }
 
 int
-move_copy_ranges(struct change *change, const struct move *move, unsigned i, const json_t *ranges,
-                 bool blank, struct move_meter *meter)
+move_copy_ranges(struct change *change, const struct move *move, unsigned i, const char *snapshot,
+                 const json_t *ranges, bool blank, struct move_meter *meter)
 {
     PAIR(pair);
+    pair.snapshot = snapshot;
     pair.blank = blank;
     pair.began_ms = clock_now_ms();
     int error = pair_open(change, move, i, false, &pair);
@@ -216,7 +257,7 @@ int
 move_copy(struct change *change, const struct move *move, unsigned i, struct move_meter *meter)
 {
     CLEANUP_JSON json_t *all = json_pack("[[i, I]]", 0, (json_int_t)INT64_MAX);
-    return all ? move_copy_ranges(change, move, i, all, true, meter) : -ENOMEM;
+    return all ? move_copy_ranges(change, move, i, NULL, all, true, meter) : -ENOMEM;
 }
 
 int

@@ -55,7 +55,7 @@ copy_changes(struct change *change, const struct move *move, unsigned i, bool bl
             json_is_true(json_object_get(answer, "begun")))
             return change_fail(change, -EAGAIN, "mount.botella was restarted; try again");
         if (!error)
-            error = move_copy_ranges(change, move, i, ranges, blank, meter);
+            error = move_copy_ranges(change, move, i, NULL, ranges, blank, meter);
         if (error || !json_is_true(json_object_get(answer, "more")))
             return error;
         const json_t *last = json_array_get(ranges, json_array_size(ranges) - 1);
@@ -65,16 +65,29 @@ copy_changes(struct change *change, const struct move *move, unsigned i, bool bl
     }
 }
 
+static bool
+is_followed(const struct move_item *item)
+{
+    return item->history ? move_is_in_use(item) : item->exported;
+}
+
 static int
-pass(struct change *change, const struct move *move, bool first, struct move_meter *meter)
+follow(struct change *change, struct move *move, unsigned i, bool first, struct move_meter *meter)
+{
+    if (move->items[i].history)
+        return move_history_copy(change, move, i, meter);
+    int error = first ? stop_tracking(change, move, i) : 0;
+    return error ? error : copy_changes(change, move, i, first, meter);
+}
+
+static int
+pass(struct change *change, struct move *move, bool first, struct move_meter *meter)
 {
     int error = 0;
     for (unsigned i = 0; !error && i < move->count; i++) {
-        if (!move->items[i].exported)
+        if (!is_followed(&move->items[i]))
             continue;
-        error = first ? stop_tracking(change, move, i) : 0;
-        if (!error)
-            error = copy_changes(change, move, i, first, meter);
+        error = follow(change, move, i, first, meter);
         if (!error)
             error = move_flush(change, move, i);
     }
@@ -83,7 +96,7 @@ pass(struct change *change, const struct move *move, bool first, struct move_met
 
 /* Only the first pass is limited in bandwidth: the others must keep up with the guest. */
 int
-move_exports_copy(struct change *change, const struct move *move, struct move_meter *meter)
+move_exports_copy(struct change *change, struct move *move, struct move_meter *meter)
 {
     uint64_t shortest_ms = UINT64_MAX;
     int error = pass(change, move, true, meter);
@@ -122,13 +135,13 @@ move_exports_disconnect(struct change *change, const struct move *move)
 }
 
 int
-move_exports_finish(struct change *change, const struct move *move)
+move_exports_finish(struct change *change, struct move *move)
 {
     struct move_meter silent = { .told_ms = UINT64_MAX };
     int error = 0;
     for (unsigned i = 0; !error && i < move->count; i++)
-        if (move->items[i].exported)
-            error = copy_changes(change, move, i, false, &silent);
+        if (is_followed(&move->items[i]))
+            error = follow(change, move, i, false, &silent);
     return error;
 }
 

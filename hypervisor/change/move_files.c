@@ -2,15 +2,12 @@
 /* Where the files of a move are on this host, and its journal. */
 #include "hypervisor/change/move.h"
 
-#include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-
-#define JOURNAL_TRIES 3 /* the end of another move removes the folder if it is empty */
 
 const char *
 move_mount(struct change *change, const char *label)
@@ -54,6 +51,26 @@ move_item_path(struct change *change, const struct move *move, unsigned i, bool 
     return to;
 }
 
+const char *
+move_item_mount(struct change *change, const struct move *move, unsigned i, bool copy)
+{
+    const char *own = move->items[i].volume;
+    return move_mount(change, copy ? move->to : *own ? own : move->home);
+}
+
+const char *
+move_snapshot_path(struct change *change, const struct move *move, unsigned i, bool copy,
+                   const char *snapshot, char to[CHANGE_PATH_SIZE])
+{
+    if (!move_item_path(change, move, i, copy, to))
+        return NULL;
+    size_t folder = strlen(to) - strlen(move->items[i].file);
+    if (snapshot)
+        snprintf(to + folder, CHANGE_PATH_SIZE - folder, ".snapshots/%s/%s", snapshot,
+                 move->items[i].file);
+    return to;
+}
+
 static const char *
 journal_path(const struct change *change, const char *volume, char to[CHANGE_PATH_SIZE])
 {
@@ -67,7 +84,8 @@ move_journal_read(struct change *change, const char *volume, struct move *ret_mo
     char path[CHANGE_PATH_SIZE];
     CLEANUP_FREE char *text = NULL;
     size_t size;
-    int error = file_read(journal_path(change, volume, path), MOVE_JOURNAL_BYTES_MAX, &text, &size);
+    int error = journal_file_read(volume, change->name, &text, &size);
+    journal_path(change, volume, path);
     if (!error)
         error = move_journal_parse(text, size, ret_move);
     if (error && error != -ENOENT)
@@ -91,13 +109,8 @@ move_journal_write(struct change *change, const struct move *move)
     const char *volume = move_mount(change, move->home);
     if (!text || !volume)
         return text ? -ENODEV : -ENOMEM;
-    int error = -ENOENT;
-    for (unsigned turn = 0; error == -ENOENT && turn < JOURNAL_TRIES; turn++) {
-        snprintf(path, sizeof path, "%s/" MOVE_FOLDER, volume);
-        error = mkdir(path, 0700) == 0 ? file_sync_folder_of(path) : errno == EEXIST ? 0 : -errno;
-        if (!error)
-            error = file_replace(journal_path(change, volume, path), text, strlen(text), 0600);
-    }
+    int error = journal_file_write(volume, change->name, text);
+    journal_path(change, volume, path);
     return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
 }
 

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <uuid/uuid.h>
 
-#define JOURNAL_VERSION 1
+#define JOURNAL_VERSION 2 /* 1 without snapshots */
 
 static const char *const phases[] = { "copying", "switching", "done", "undone" };
 
@@ -46,16 +46,16 @@ move_journal_format(const struct move *move)
     bool good = true;
     for (unsigned i = 0; good && i < move->count; i++) {
         const struct move_item *item = &move->items[i];
-        good = !json_array_append_new(items, json_pack("{s:s, s:s, s:s, s:i, s:b, s:o, s:o}",
-                                                       "file", item->file, "volume", item->volume,
-                                                       "node", item->node, "disk", item->disk,
-                                                       "exported", item->exported, "original",
-                                                       format_stamp(&item->original), "copy",
-                                                       format_stamp(&item->copy)));
+        json_t *entry = json_pack("{s:s, s:s, s:s, s:i, s:b, s:b, s:o, s:o}", "file", item->file,
+                                  "volume", item->volume, "node", item->node, "disk", item->disk,
+                                  "exported", item->exported, "history", item->history, "original",
+                                  format_stamp(&item->original), "copy", format_stamp(&item->copy));
+        good = !json_array_append_new(items, entry);
     }
+    int version = move_has_history(move) ? JOURNAL_VERSION : 1;
     json_t *json = json_pack("{s:i, s:s, s:s, s:s, s:b, s:s, s:b, s:b, s:o, s:s, s:s}", "version",
-                             JOURNAL_VERSION, "uuid", move->uuid, "home", move->home, "to",
-                             move->to, "whole", move->whole, "phase", phases[move->phase], "resume",
+                             version, "uuid", move->uuid, "home", move->home, "to", move->to,
+                             "whole", move->whole, "phase", phases[move->phase], "resume",
                              move->resume, "restart", move->restart, "items", items, "home_uuid",
                              move->home_uuid, "to_uuid", move->to_uuid);
     char *text = json && good ? json_dumps(json, JSON_INDENT(2)) : NULL;
@@ -80,6 +80,7 @@ parse_item(json_t *json, struct move_item *item)
     item->original = parse_stamp(json_object_get(json, "original"));
     item->copy = parse_stamp(json_object_get(json, "copy"));
     item->exported = item->disk >= 0 && json_is_true(json_object_get(json, "exported"));
+    item->history = json_is_true(json_object_get(json, "history"));
     return true;
 }
 
@@ -127,6 +128,15 @@ move_journal_parse(const char *text, size_t size, struct move *ret_move)
     int error = json ? parse_move(json, ret_move) : BOT_ECORRUPT;
     json_decref(json);
     return error;
+}
+
+bool
+move_has_history(const struct move *move)
+{
+    for (unsigned i = 0; i < move->count; i++)
+        if (move->items[i].history)
+            return true;
+    return false;
 }
 
 bool

@@ -8,11 +8,10 @@
 #define BOTELLA_HYPERVISOR_CHANGE_MOVE_JOURNAL_H
 
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/snapshot_journal.h"
 
-#define MOVE_FOLDER ".moves"
 #define MOVE_ITEMS_MAX 256
 #define MOVE_NODE_SIZE 32
-#define MOVE_JOURNAL_BYTES_MAX (1U << 20)
 
 enum move_phase {
     MOVE_COPYING,   /* the originals are valid */
@@ -32,7 +31,11 @@ struct move_item {
     char volume[GUEST_NAME_SIZE]; /* of the original; "": it is in the guest's folder */
     char node[MOVE_NODE_SIZE];    /* QEMU's block node on the original; "": it is not open */
     bool exported;                /* the guest uses it by vhost-user; it has no node then */
+    bool history;                 /* its snapshots move with it */
     int disk;                     /* its number; -1: another file of the guest's folder */
+    /* Not in the journal: the newest snapshot of the original that was copied; "": none. */
+    char base[GUEST_NAME_SIZE];
+    int64_t base_epoch;
 };
 
 struct move {
@@ -56,6 +59,8 @@ int move_journal_parse(const char *text, size_t size, struct move *ret_move) BOT
 enum move_side { MOVE_AT_ORIGINAL, MOVE_AT_COPY, MOVE_ELSEWHERE };
 enum move_verdict { MOVE_COMPLETE, MOVE_UNDO, MOVE_KEEP_BOTH };
 
+/* Whether any item has 'history'.  Older releases cannot read such a journal. */
+bool move_has_history(const struct move *move);
 /* Whether the running guest has the file open. */
 bool move_is_in_use(const struct move_item *item);
 /* The value of disk.N.volume for the copies. */

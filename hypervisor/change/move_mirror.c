@@ -47,19 +47,20 @@ start_job(struct change *change, const struct move *move, unsigned i, uint64_t b
         return error;
     change_next_node(item->node, target);
     return change_qmp(change,
-                      qmp_blockdev_mirror(job_id(i, id), root, item->node, target, bandwidth),
+                      qmp_blockdev_mirror(job_id(i, id), root, item->node, target, !item->history,
+                                          bandwidth),
                       NULL);
 }
 
 int
-move_mirror_start(struct change *change, const struct move *move, uint64_t bandwidth)
+move_mirror_start(struct change *change, const struct move *move, bool history, uint64_t bandwidth)
 {
     unsigned disks = 0;
     int error = 0;
     for (unsigned i = 0; i < move->count; i++)
-        disks += move->items[i].node[0] && move->items[i].disk >= 0;
+        disks += move->items[i].node[0] && move->items[i].disk >= 0 && !move->items[i].history;
     for (unsigned i = 0; !error && i < move->count; i++)
-        if (move->items[i].node[0])
+        if (move->items[i].node[0] && move->items[i].history == history)
             error = start_job(change, move, i, disks ? bandwidth / disks : bandwidth);
     return error;
 }
@@ -73,7 +74,7 @@ count_behind(struct change *change, const struct move *move, bool exactly, doubl
     int behind = 0, error = change_qmp(change, qmp_query_block_jobs(), &jobs);
     for (unsigned i = 0; !error && i < move->count; i++) {
         char id[CHANGE_ID_SIZE];
-        if (!move->items[i].node[0])
+        if (!move->items[i].node[0] || (move->items[i].history && !exactly))
             continue;
         const struct qmp_job job = qmp_job(jobs, job_id(i, id));
         if (!job.exists || job.concluded)

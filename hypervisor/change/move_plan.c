@@ -6,7 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/change/spread.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -20,7 +20,7 @@ add_item(struct change *change, struct move *move, const char *file, const char 
     for (unsigned i = 0; i < move->count; i++) {
         if (strcmp(move->items[i].file, file) != 0)
             continue;
-        if (disk < 0 && !move->items[i].volume[0])
+        if (disk < 0 && !*volume && !move->items[i].volume[0])
             return 0; /* a disk, listed already */
         return change_fail(change, -EEXIST, "two of its files on different volumes are named %s",
                            file);
@@ -80,7 +80,7 @@ each_file(struct change *change, int (*visit)(struct change *change, void *arg, 
             error = errno ? change_fail_errno(change, change->folder) : 0;
             break;
         }
-        bool skip = guest_snapshot_is_backup_file(entry->d_name);
+        bool skip = move_is_record(entry->d_name);
         for (size_t i = 0; i < ARRAY_SIZE(skipped); i++)
             skip = skip || strcmp(entry->d_name, skipped[i]) == 0;
         if (!skip)
@@ -106,6 +106,31 @@ check_absolute(struct change *change, const struct guest_conf *conf)
     return 0;
 }
 
+/* A detached disk on another volume comes along if a snapshot needs it. */
+static int
+add_detached(struct change *change, struct move *move)
+{
+    SPREAD(spread, change);
+    const json_t *snapshot, *file;
+    size_t i, n;
+    int error = snapshot_index_read(change->folder, &spread.index);
+    if (error)
+        return error == -ENOENT ? 0 : error;
+    error = spread_scan(&spread);
+    json_array_foreach(spread.list, i, snapshot) {
+        json_array_foreach(json_object_get(snapshot, "files"), n, file) {
+            bool is_listed = !*spread_volume_of(file) ||
+                             guest_snapshot_is_backup_base(json_text(snapshot, "snapshot"));
+            for (unsigned at = 0; at < move->count; at++)
+                is_listed |= strcmp(move->items[at].file, json_text(file, "file")) == 0 &&
+                             strcmp(move->items[at].volume, spread_volume_of(file)) == 0;
+            if (!error && !is_listed)
+                error = add_item(change, move, json_text(file, "file"), spread_volume_of(file), -1);
+        }
+    }
+    return error;
+}
+
 static int
 list_whole(struct change *change, struct move *move)
 {
@@ -127,7 +152,9 @@ list_whole(struct change *change, struct move *move)
         if (change->conf.disks[n].present ||
             (change->live && change->running.conf.disks[n].present))
             error = add_disk(change, move, n);
-    return error ? error : each_file(change, add_file, move);
+    if (!error)
+        error = each_file(change, add_file, move);
+    return error ? error : add_detached(change, move);
 }
 
 static int
@@ -173,7 +200,9 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
     const char *mount = move_mount(change, move->to);
     if (!mount || statvfs(mount, &target))
         return change_fail_errno(change, move->to);
-    return error ? error : move_measure(change, path, target.f_frsize, bytes);
+    if (!error)
+        error = move_history_plan(change, move, i, target.f_frsize, bytes);
+    return error || item->history ? error : move_measure(change, path, target.f_frsize, bytes);
 }
 
 static int

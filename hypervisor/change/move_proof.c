@@ -107,13 +107,6 @@ check_no_writer(struct change *change, const char *path)
     return error ? change_fail(change, error, "%s", why) : 0;
 }
 
-static const char *
-mount_of(struct change *change, const struct move *move, unsigned i, bool copy)
-{
-    const char *own = move->items[i].volume;
-    return move_mount(change, copy ? move->to : *own ? own : move->home);
-}
-
 int
 move_check_unused(struct change *change, const struct move *move)
 {
@@ -124,7 +117,8 @@ move_check_unused(struct change *change, const struct move *move)
     for (unsigned i = 0; !error && i < move->count; i++) {
         if (!move_item_path(change, move, i, false, path))
             return -ENODEV;
-        error = change_refuse_snapshots(change, mount_of(change, move, i, false), path);
+        if (!move->items[i].history)
+            error = change_refuse_snapshots(change, move_item_mount(change, move, i, false), path);
         if (!error && !move_is_in_use(&move->items[i]))
             error = check_no_writer(change, path);
         json_array_append_new(paths, rpc_json_text(path));
@@ -214,7 +208,8 @@ compare(struct change *change, const struct move *move, unsigned i)
         return error;
     if (!kept.now.inode)
         return doubt(change, &kept, "is missing");
-    if (kept.now.size < spare.now.size - (done ? 0 : SECTOR_BYTES - 1))
+    bool may_be_older = !done && move->items[i].history; /* a snapshot can be larger */
+    if (!may_be_older && kept.now.size < spare.now.size - (done ? 0 : SECTOR_BYTES - 1))
         return doubt(change, &kept, done ? "is shorter than its original" : "has shrunk");
     if (!done)
         return check_own_copy(change, move, &spare);
@@ -237,10 +232,14 @@ prove_item(struct change *change, const struct move *move, unsigned i, const str
     if (uses(guest->folder, &guest->conf, spare.path) ||
         (change->live && uses(change->folder, &change->running.conf, spare.path)))
         return doubt(change, &spare, "is a disk of the guest");
-    error = change_refuse_snapshots(change, mount_of(change, move, i, copy), spare.path);
+    bool history = move->items[i].history;
+    if (!history)
+        error = change_refuse_snapshots(change, move_item_mount(change, move, i, copy), spare.path);
     if (!error)
         error = check_no_writer(change, spare.path);
-    return error ? error : compare(change, move, i);
+    if (!error)
+        error = compare(change, move, i);
+    return error || !history ? error : move_history_prove(change, move, i, copy);
 }
 
 int

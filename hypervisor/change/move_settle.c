@@ -23,6 +23,21 @@ on_wished(void *arg, int error, const char *why)
     change_reply(arg, error);
 }
 
+struct holding {
+    bool active, resume;
+};
+
+static int
+hold_step(struct change *change, void *arg)
+{
+    struct guest *guest = change_guest(change);
+    if (guest)
+        guest->switching = true;
+    *(struct holding *)arg = (struct holding){ guest != NULL,
+                                               guest && !guest_is_held_paused(guest) };
+    return 0;
+}
+
 static int
 pause_step(struct change *change, void *arg)
 {
@@ -95,13 +110,35 @@ publish_step(struct change *change, void *volume)
     return CHANGE_LATER;
 }
 
-/* --- definitions ------------------------------------------------------------------------------ */
+int
+move_hold(struct change *change, bool *ret_active, bool *ret_resume)
+{
+    struct holding holding = { 0 };
+    int error = change_call(change, hold_step, &holding);
+    *ret_active = holding.active;
+    *ret_resume = holding.resume;
+    return error;
+}
 
 int
 move_pause(struct change *change)
 {
     return change_call(change, pause_step, NULL);
 }
+
+int
+move_resume(struct change *change, bool resume)
+{
+    return change_call(change, resume_step, &resume);
+}
+
+void
+move_publish(struct change *change, const char *volume)
+{
+    (void)change_call(change, publish_step, (void *)volume);
+}
+
+/* --- definitions ------------------------------------------------------------------------------ */
 
 static json_t *
 settings_for(const struct move *move, bool copies)
@@ -305,7 +342,7 @@ move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
     if (!error && verdict != MOVE_KEEP_BOTH)
         error = switch_to(change, move, verdict == MOVE_COMPLETE);
     if (!error)
-        error = change_call(change, resume_step, &move->resume);
+        error = move_resume(change, move->resume);
     if (error)
         return error;
     *ret_resumed_ms = clock_now_ms();
@@ -321,8 +358,8 @@ move_settle(struct change *change, struct move *move, uint64_t *ret_resumed_ms)
     move_reached(change, "move.clean");
     if (!error)
         error = move_clean(change, move);
-    (void)change_call(change, publish_step, move->to);
+    move_publish(change, move->to);
     if (!change->request)
-        (void)change_call(change, publish_step, move->home);
+        move_publish(change, move->home);
     return error;
 }

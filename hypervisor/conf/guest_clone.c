@@ -16,8 +16,10 @@
 
 #define PATH_SIZE 2048
 
-int
-guest_clone_conf(const char *text, const char *to, const char *path, char **ret_text, uint8_t ret_uuid[16], char *why, size_t why_size)
+/* 'everywhere': the disks on other volumes are cloned, too. */
+static int
+clone_conf(const char *text, const char *to, const char *path, bool everywhere, char **ret_text, uint8_t ret_uuid[16], char *why,
+           size_t why_size)
 {
     struct guest_conf_text collected = { why, why_size, 0 };
     const struct guest_conf_report report = { guest_conf_collect, &collected };
@@ -26,7 +28,10 @@ guest_clone_conf(const char *text, const char *to, const char *path, char **ret_
         return -ENOMEM;
     int error = guest_conf_parse(text, strlen(text), path, &report, old);
     char foreign[128];
-    if (!error && guest_conf_foreign_disk(old, foreign, sizeof foreign)) {
+    if (!error && everywhere && guest_conf_raw_lun(old, foreign, sizeof foreign)) {
+        snprintf(why, why_size, "%s, and only image files can be cloned", foreign);
+        error = BOT_EREFUSED;
+    } else if (!error && !everywhere && guest_conf_foreign_disk(old, foreign, sizeof foreign)) {
         snprintf(why, why_size, "%s, and only disks in the guest's directory can be cloned", foreign);
         error = BOT_EREFUSED;
     }
@@ -48,19 +53,25 @@ guest_clone_conf(const char *text, const char *to, const char *path, char **ret_
 }
 
 int
-guest_clone_text(const char *volume, const char *from, const char *to, char **ret_text, char *why, size_t why_size)
+guest_clone_conf(const char *text, const char *to, const char *path, char **ret_text, uint8_t ret_uuid[16], char *why, size_t why_size)
+{
+    return clone_conf(text, to, path, false, ret_text, ret_uuid, why, why_size);
+}
+
+int
+guest_clone_text(const char *volume, const char *from, const char *saved, const char *to, char **ret_text, char *why, size_t why_size)
 {
     char path[PATH_SIZE];
     uuid_t uuid;
     size_t size;
     CLEANUP_FREE char *text = NULL;
     snprintf(path, sizeof path, "%s/vms/%s/" GUEST_CONF_NAME, volume, from);
-    int error = file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
+    int error = saved ? 0 : file_read(path, GUEST_CONF_BYTES_MAX, &text, &size);
     if (error) {
         snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
         return error;
     }
-    return guest_clone_conf(text, to, path, ret_text, uuid, why, why_size);
+    return clone_conf(saved ? saved : text, to, path, true, ret_text, uuid, why, why_size);
 }
 
 int

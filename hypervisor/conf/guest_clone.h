@@ -18,9 +18,9 @@
  * 'ret_uuid', and without MAC addresses, which then follow from the UUID.  BOT_ECONFIG: the text is wrong, with 'why'.  No I/O. */
 int guest_clone_conf(const char *text, const char *to, const char *path, char **ret_text, uint8_t ret_uuid[16], char *why,
                      size_t why_size) BOT_CHECK_RESULT;
-/* Returns in '*ret_text' (to be freed) what the guest.conf of 'to' shall be: as that of 'from', with a name and a UUID of its own, and
- * without MAC addresses, which then follow from the UUID.  A negative error with 'why' otherwise. */
-int guest_clone_text(const char *volume, const char *from, const char *to, char **ret_text, char *why, size_t why_size)
+/* Returns in '*ret_text' (to be freed) what the guest.conf of 'to' shall be: as 'saved', or if that is NULL as that of 'from',
+ * changed like above.  It may have disks on other volumes.  A negative error with 'why' otherwise. */
+int guest_clone_text(const char *volume, const char *from, const char *saved, const char *to, char **ret_text, char *why, size_t why_size)
     BOT_CHECK_RESULT;
 /* Writes it into VOLUME/vms/TO; if that fails the disks are removed, with 'why'. */
 int guest_clone_define(const char *volume, const char *to, const char *text, char *why, size_t why_size) BOT_CHECK_RESULT;

@@ -181,6 +181,12 @@ guest_unlock_soon(struct guest_lock *lock)
 }
 
 const char *
+guest_lock_volume(const struct guest_lock *lock)
+{
+    return lock->volume;
+}
+
+const char *
 guest_lock_folder(const struct guest_lock *lock)
 {
     return lock->folder;

@@ -42,7 +42,8 @@ void guest_lock_allow_starts(struct guest_lock *lock);
 /* For a start that has taken the run record.  Removes the mark of a command that has died. */
 bool guest_lock_bars_start(const char *volume, const char *name);
 
-/* VOLUME/vms/NAME */
+/* VOLUME, and VOLUME/vms/NAME */
+const char *guest_lock_volume(const struct guest_lock *lock);
 const char *guest_lock_folder(const struct guest_lock *lock);
 
 static inline void

@@ -123,3 +123,15 @@ guest_conf_foreign_disk(const struct guest_conf *conf, char *why, size_t why_siz
     }
     return NULL;
 }
+
+const char *
+guest_conf_raw_lun(const struct guest_conf *conf, char *why, size_t why_size)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        if (conf->disks[n].present && conf->disks[n].lun[0]) {
+            snprintf(why, why_size, "disk.%u is a raw LUN", n);
+            return why;
+        }
+    }
+    return NULL;
+}

@@ -28,5 +28,7 @@ bool guest_disk_is_local(const struct guest_disk *disk);
 
 /* Returns NULL if all disks are local, else 'why' with a sentence about the first that is not. */
 const char *guest_conf_foreign_disk(const struct guest_conf *conf, char *why, size_t why_size);
+/* The same for raw LUNs only. */
+const char *guest_conf_raw_lun(const struct guest_conf *conf, char *why, size_t why_size);
 
 #endif

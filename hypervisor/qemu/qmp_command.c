@@ -229,11 +229,12 @@ qmp_insert_medium(const char *id, const char *node)
 
 struct qmp_command
 qmp_blockdev_mirror(const char *id, const char *root, const char *source, const char *target,
-                    uint64_t bytes_per_s)
+                    bool copies, uint64_t bytes_per_s)
 {
     json_t *job = json_pack("{s:s, s:s, s:s, s:s, s:s, s:I, s:b}", "job-id", id, "device", root,
-                            "target", target, "sync", MIRROR_SYNC, "copy-mode", MIRROR_COPY_MODE,
-                            "speed", (json_int_t)bytes_per_s, "auto-dismiss", false);
+                            "target", target, "sync", copies ? MIRROR_SYNC : "none", "copy-mode",
+                            MIRROR_COPY_MODE, "speed", (json_int_t)bytes_per_s, "auto-dismiss",
+                            false);
     if (strcmp(root, source) != 0) /* the disk's limits stay above it */
         json_object_set_new(job, "replaces", json_string(source));
     return qmp_command("blockdev-mirror", job);

@@ -69,9 +69,10 @@ struct qmp_command qmp_insert_medium(const char *id, const char *node);
 
 /* --- jobs ------------------------------------------------------------------------------------- */
 
-/* Mirrors 'root' to 'target', which replaces 'source' on completion.  The job must be dismissed. */
+/* Mirrors 'root' to 'target', which replaces 'source' on completion.  Unless it 'copies', only new
+ * writes are mirrored.  The job must be dismissed. */
 struct qmp_command qmp_blockdev_mirror(const char *id, const char *root, const char *source,
-                                       const char *target, uint64_t bytes_per_s);
+                                       const char *target, bool copies, uint64_t bytes_per_s);
 struct qmp_command qmp_query_jobs(void);
 struct qmp_command qmp_query_block_jobs(void);
 struct qmp_command qmp_job_complete(const char *id);

@@ -15,7 +15,7 @@ new_volume fast dmz
 mount_volume a fast dmz
 at_end() { a stop two >/dev/null 2>&1; }
 
-echo "# the base snapshot does not keep a disk from being moved or deleted; other snapshots do"
+echo "# the base snapshot moves with its disk, and does not keep it from being deleted"
 new_volume slow dmz
 mount_volume a slow dmz
 expect 0 "" a create two memory=64M --disk 1M --volume fast
@@ -24,8 +24,8 @@ for n in 0 1 2; do scribble a/fast/vms/two/disk$n.img 0 128; done
 expect 0 "" a start two
 expect 0 "" a backup run two --to nas
 expect 0 "" a disk move two 1 slow
-expect 0 "it was paused for" a backup run two --to nas --json
-is '.guests[0] | [.kind, (.read_bytes / 65536 | floor)]' '["incremental",2]'
+expect 0 "" a backup run two --to nas --json
+is '.guests[0] | [.kind, (.read_bytes / 65536 | floor), .warnings]' '["incremental",0,[]]'
 moved=$(echo a/slow/disks/*/disk1.img)
 scribble "$moved" 512 64
 expect 0 "" a backup run two --to nas --json
@@ -41,16 +41,15 @@ expect 0 "" a disk move two 1 fast
 expect 0 "" a stop two
 expect 0 "and deleted" a disk remove two 2 --delete
 expect 0 "" a backup run two --to nas --json
-is '.guests[0] | [.kind, (.read_bytes / 65536 | floor)]' '["incremental",3]'
+is '.guests[0] | [.kind, (.read_bytes / 65536 | floor)]' '["incremental",0]'
 expect 0 "" a restore two --from nas --as check
 for n in 0 1; do same a/fast/vms/{two,check}/disk$n.img; done
 expect 0 "" a delete check --all --yes
 expect 0 "" a snapshot create two mine
-expect 3 "such as mine" a disk move two 1 slow
-expect 0 "" a snapshot delete two mine
 expect 0 "" a move two slow
 [[ ! -e a/fast/vms/two ]] || fail "the move has left files"
-expect 0 "full" a backup run two --to nas
+expect 0 "" a backup run two --to nas --json
+is '.guests[0] | [.kind, (.read_bytes / 65536 | floor)]' '["incremental",0]'
 expect 0 "" a delete two --all --yes
 
 echo "# a move during the backup's pause does not leave the guest paused"

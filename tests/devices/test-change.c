@@ -109,7 +109,7 @@ journal_names_stay_in_their_folders(void **state)
     assert_int_equal(round_trip("a.img", "../x", "two"), BOT_ECORRUPT);
     assert_int_equal(round_trip("a.img", "two", "two"), BOT_ECORRUPT);
     assert_int_equal(round_trip("a.img", "", "one"), BOT_ECORRUPT);
-    assert_int_equal(move_journal_parse("{\"version\": 2}", 14, &parsed), BOT_EVERSION);
+    assert_int_equal(move_journal_parse("{\"version\": 3}", 14, &parsed), BOT_EVERSION);
 }
 
 static void

@@ -43,7 +43,7 @@ expect 1 "there is no guest" a resize nobody --cpus 2
 expect 0 "would move the guest" a move web two --dry-run
 expect 0 "and delete" a disk remove web 0 --delete --dry-run
 expect 0 "" a snapshot create web before
-expect 3 "has snapshots, such as before" a disk move web 0 two
+expect 0 "with its snapshots" a disk move web 0 two --dry-run
 expect 3 "has snapshots" a disk remove web 0 --delete
 expect 0 "" a snapshot delete web before
 fallocate -l 600M "$web/big"

@@ -82,7 +82,7 @@ case_temporary_file() {
 case_backup_base() {
     mkdir "$dir/backups"
     expect 0 "" a backup run "$g" --to "$dir/backups"
-    expect 0 "without its backup snapshot" a move "$g" two
+    expect 0 "with its snapshots" a move "$g" two
     is_absent "$old"
 }
 

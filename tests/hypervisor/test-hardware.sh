@@ -24,7 +24,8 @@ wait_until a create big --volume here memory=256M "${direct[@]}" "${keys[@]}"
 cold=$(echo "$dir"/a/cold/disks/*/disk0.img)
 truncate -s 1M "$dir"/a/here/vms/big/disk{1..59}.img
 [[ -f $cold ]] || fail "no disk on the other volume"
-expect 3 "disk.0 is on another volume" a clone big twin
+expect 0 "" a clone big twin
+expect 0 "" a delete twin --all --purge --yes
 
 echo "# what the guest sees"
 expect 0 "x86-64-v3" a zone show here

@@ -111,10 +111,11 @@ def check_snapshots(lab: Lab, host: str, guest: Guest, folder: str) -> None:
     directory = f"{folder}/.snapshots"
     compare(lab, host, f"ls {directory} | grep -v ^backup-",
             (n for n in os.listdir(lab.path(host, directory)) if not n.startswith("backup-")),
-            guest.snapshots)
+            (name for name, snapshot in guest.snapshots.items() if snapshot.local().images))
     for name, snapshot in guest.snapshots.items():
-        check_folder(lab, host, f"{directory}/{name}", snapshot)
-        then = replace(guest, machine=snapshot,
+        if snapshot.local().images:
+            check_folder(lab, host, f"{directory}/{name}", snapshot)
+        then = replace(guest, machine=replace(snapshot, disks=snapshot.saved_disks or {}),
                        admin={"template": "yes" * (name in guest.template_snapshots)})
         check_definition(lab, host, then, f"{folder}/.snapshot-{name}.json", SNAPSHOT_KEYS)
 
@@ -122,6 +123,27 @@ def check_snapshots(lab: Lab, host: str, guest: Guest, folder: str) -> None:
 def snapshots(model: Model, lab: Lab, host: str) -> None:
     for guest in model.guests.values():
         check_snapshots(lab, guest.host or host, guest, guest.directory)
+        check_other_volumes(lab, guest.host or host, guest)
+
+
+def check_other_volumes(lab: Lab, host: str, guest: Guest) -> None:
+    for volume in VOLUMES:
+        directory = f"/vmfs/{volume}/disks/{guest.uuid}/.snapshots"
+        wanted = {f"{directory}/{name}/{image.file}": data
+                  for name, snapshot in guest.snapshots.items()
+                  for image, data in snapshot.images.items() if image.volume == volume}
+        found = (f"{directory}/{path.parent.name}/{path.name}"
+                 for path in lab.path(host, directory).glob("*/*"))
+        compare(lab, host, f"ls -d {directory}/*/* 2>/dev/null | grep -v /backup-",
+                (path for path in found if "/backup-" not in path), wanted)
+        for path, data in wanted.items():
+            check_image(lab, host, path, data)
+    if guest.snapshots or guest.machine.spans_volumes():
+        reply = lab.query(host, "snapshot", "ls", guest.name).exited(0)
+        compare(lab, host, f"botella snapshot ls {guest.name} --json | jq -r '.[].snapshot' | "
+                "grep -v ^backup-",
+                (s["snapshot"] for s in reply.json if not s["snapshot"].startswith("backup-")),
+                guest.snapshots)
 
 
 def try_restore(model: Model, lab: Lab, host: str, point: Point) -> None:

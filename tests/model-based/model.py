@@ -15,6 +15,7 @@ class Machine:
     keys: dict[str, str]
     disks: dict[int, Image]
     images: dict[Image, bytes]  # detached ones, too
+    saved_disks: dict[int, Image] | None = None  # of a snapshot: 'disks' before any move
 
     def copy(self) -> "Machine":
         return Machine(dict(self.keys), dict(self.disks), dict(self.images))
@@ -26,6 +27,11 @@ class Machine:
     def local(self) -> "Machine":
         return Machine(dict(self.keys), dict(self.disks),
                        {image: data for image, data in self.images.items() if not image.volume})
+
+    def whole(self) -> "Machine":
+        """What a snapshot or a clone gets: not the detached images on other volumes."""
+        return Machine(dict(self.keys), dict(self.disks),
+                       self.local().images | self.attached().images)
 
     def spans_volumes(self) -> bool:
         return any(image.volume for image in self.disks.values())
@@ -65,6 +71,12 @@ class Guest:
 
     def in_snapshot(self, image: Image) -> bool:
         return any(image in snapshot.images for snapshot in self.snapshots.values())
+
+    def relocate(self, old: Image, new: Image) -> None:
+        """An image takes its snapshots along."""
+        for machine in self.machine, *self.snapshots.values():
+            if old in machine.images:
+                machine.relocate(old, new)
 
     def has_tag(self, tag: str) -> bool:
         return tag in self.admin.get("tags", "").split(",")

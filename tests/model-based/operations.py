@@ -7,6 +7,7 @@ import ops_bin
 import ops_disk
 import ops_guest
 import ops_snapshot
+import ops_tiers
 import scenarios
 from command import Command
 from dice import Dice
@@ -41,6 +42,12 @@ OPERATIONS = {
     "disk-remove": Operation(3, ops_disk.DiskRemove),
     "disk-move": Operation(2, ops_disk.DiskMove, interruptible=True),
     "move": Operation(3, ops_disk.Move, interruptible=True),
+    "spread-snapshot": Operation(2, ops_tiers.SpreadSnapshot, interruptible=True),
+    "spread-delete": Operation(1, ops_tiers.SpreadDelete, interruptible=True),
+    "spread-rollback": Operation(2, ops_tiers.SpreadRollback, interruptible=True),
+    "spread-clone": Operation(1, ops_tiers.SpreadClone),
+    "history-disk-move": Operation(2, ops_tiers.HistoryDiskMove, interruptible=True),
+    "history-move": Operation(1, ops_tiers.HistoryMove, interruptible=True),
     "backup": Operation(7, ops_backup.Backup),
     "prune": Operation(2, ops_backup.Prune),
     "restore": Operation(2, ops_backup.Restore),

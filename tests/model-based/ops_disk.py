@@ -94,15 +94,13 @@ class DiskMove(DiskCommand):
         yield from super().obstacles(model)
         if self.destination(model) in self.guest(model).machine.images:
             yield "the destination exists"
-        if self.guest(model).in_snapshot(self.image(model)):
-            yield "the disk has snapshots"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         check_copied(reply, [self.guest(model).machine.images[self.image(model)]])
         self.apply_unanswered(model, lab)
 
     def apply_unanswered(self, model: Model, lab: Lab) -> None:
-        self.guest(model).machine.relocate(self.image(model), self.destination(model))
+        self.guest(model).relocate(self.image(model), self.destination(model))
 
 
 class Move(Command):
@@ -114,8 +112,6 @@ class Move(Command):
         guest = self.guest(model)
         if guest.volume == self.volume:
             yield "it is on that volume"
-        if guest.snapshots:
-            yield "it has snapshots"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         check_copied(reply, list(self.guest(model).machine.local().images.values()))
@@ -123,6 +119,7 @@ class Move(Command):
 
     def apply_unanswered(self, model: Model, lab: Lab) -> None:
         guest = self.guest(model)
-        for image in guest.machine.disks.values():
-            guest.machine.relocate(image, Image("", image.file))
+        for image in list(guest.machine.images):
+            if image in guest.machine.disks.values() or guest.in_snapshot(image):
+                guest.relocate(image, Image("", image.file))
         guest.volume = self.volume

@@ -11,19 +11,24 @@ from reply import Reply
 
 class Snapshot(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
-        self.name = dice.guest(model, lambda guest: guest.machine.local().images).name
+        self.name = dice.guest(model).name
         self.snapshot, self.partial = dice.one(("s1", "s2", "s3")), dice.chance(0.3)
         self.words = ["snapshot", "create", self.name, self.snapshot] + ["--partial"] * self.partial
 
     def obstacles(self, model: Model) -> Iterator[str]:
         if self.snapshot in self.guest(model).snapshots:
             yield "the snapshot exists"
-        if self.guest(model).machine.spans_volumes() and not self.partial:
-            yield "it has a disk on another volume"
+        if self.partial and not self.guest(model).machine.local().images:
+            yield "it has no file in its own directory"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        self.apply_unanswered(model, lab)
+
+    def apply_unanswered(self, model: Model, lab: Lab) -> None:
         guest = self.guest(model)
-        guest.snapshots[self.snapshot] = guest.machine.local()
+        taken = guest.machine.local() if self.partial else guest.machine.whole()
+        taken.saved_disks = dict(taken.disks)
+        guest.snapshots[self.snapshot] = taken
         guest.template_snapshots.discard(self.snapshot)
         if guest.is_template:
             guest.template_snapshots.add(self.snapshot)
@@ -38,7 +43,7 @@ class SnapshotCommand(Command):
 
     def source(self, model: Model) -> Machine:
         guest = self.guest(model)
-        return guest.snapshots[self.snapshot] if self.snapshot else guest.machine
+        return guest.snapshots[self.snapshot] if self.snapshot else guest.machine.whole()
 
     def obstacles(self, model: Model) -> Iterator[str]:
         if self.snapshot and self.snapshot not in self.guest(model).snapshots:
@@ -51,6 +56,9 @@ class SnapshotDelete(SnapshotCommand):
         self.words = ["snapshot", "delete", self.name, self.snapshot]
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        self.apply_unanswered(model, lab)
+
+    def apply_unanswered(self, model: Model, lab: Lab) -> None:
         del self.guest(model).snapshots[self.snapshot]
 
 
@@ -62,10 +70,13 @@ class Rollback(SnapshotCommand):
         self.words = ["rollback", self.name, self.snapshot, "--yes"]
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        self.apply_unanswered(model, lab)
+
+    def apply_unanswered(self, model: Model, lab: Lab) -> None:
         guest, then = self.guest(model), self.source(model).copy()
         present = {image.file: image for image in guest.machine.disks.values()}
         for number, image in list(then.disks.items()):
-            if image.volume:  # left out of the snapshot: it may have been moved or deleted
+            if image not in then.images:  # left out of the snapshot: it may have been moved or deleted
                 then.disks[number] = present.get(image.file, image)
                 if then.disks[number] not in guest.machine.images:
                     del then.disks[number]
@@ -85,8 +96,9 @@ class Clone(SnapshotCommand):
 
     def obstacles(self, model: Model) -> Iterator[str]:
         yield from super().obstacles(model)
-        if self.source(model).spans_volumes():
-            yield "it has a disk on another volume"
+        source = self.source(model)
+        if any(image not in source.images for image in source.disks.values()):
+            yield "the snapshot has left out a disk"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         origin, reply = self.guest(model), lab.query("h1", "show", self.new_name).exited(0)
@@ -95,4 +107,4 @@ class Clone(SnapshotCommand):
             admin["template"] = ""
         self.add_guest(model, reply, Guest(
             self.new_name, reply.learn("uuid", ["uuid"]), origin.volume,
-            self.source(model).local(), admin, origin.apart))
+            self.source(model).copy(), admin, origin.apart))

@@ -115,7 +115,7 @@ mount_volume a slow dmz
 expect 0 "" a move final slow
 scribble a/slow/vms/final/disk0.img 1024 64
 expect 0 "" a site sync west final --json
-is .changed_bytes $((64 << 10))
+is '[.changed_bytes, .compared_bytes]' "[$((64 << 10)),0]"
 same "$(newest b final)" a/slow/vms/final/disk0.img
 expect 0 "deleted" b site remove east final --yes
 

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "vmfs/as_of.h"
 #include "vmfs/guest/guest_find.h"
+#include "vmfs/snapshot/snapset.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -146,13 +147,20 @@ look_again(int err, struct looks *looks)
 int
 vmfs_guest_snapshot(struct vmfs_volume *vol, const char *guest, const char *name, struct vmfs_files *ret_files, uint64_t *ret_held_ns)
 {
+    return vmfs_guest_snapshot_dated(vol, guest, name, 0, ret_files, ret_held_ns);
+}
+
+int
+vmfs_guest_snapshot_dated(struct vmfs_volume *vol, const char *guest, const char *name, int64_t created_ns, struct vmfs_files *ret_files,
+                          uint64_t *ret_held_ns)
+{
     struct looks looks = { 0 };
     int err;
     do {
         err = vmfs_guest_files(vol, guest, ret_files);
         if (err)
             continue;
-        err = vmfs_snapshot_take_all(ret_files->inodes, ret_files->count, name, ret_held_ns);
+        err = vmfs_snapshot_take_held(ret_files->inodes, ret_files->count, name, created_ns, NULL, NULL, ret_held_ns);
         if (err)
             vmfs_files_put(ret_files);
     } while (look_again(err, &looks));

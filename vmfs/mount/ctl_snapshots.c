@@ -91,13 +91,16 @@ take(struct vmfs_volume *vol, const json_t *args, const char *name, vmfs_snapsho
      uint64_t *ret_held_ns)
 {
     const char *guest = rpc_args_text(args, "guest");
+    int64_t created_ns = json_integer_value(json_object_get(args, "created_ns"));
+    if (created_ns < 0)
+        return -EINVAL;
     if (guest && !rpc_args_text(args, "path"))
-        return vmfs_guest_snapshot(vol, guest, name, ret_files, ret_held_ns);
+        return vmfs_guest_snapshot_dated(vol, guest, name, created_ns, ret_files, ret_held_ns);
     const json_t *paths = rpc_args_text(args, "path") ? NULL : json_object_get(args, "paths");
     int err = paths ? listed_files(vol, paths, ret_files) : files_of(vol, args, ret_files);
     if (err)
         return err;
-    err = vmfs_snapshot_take_held(ret_files->inodes, ret_files->count, name, held, arg, ret_held_ns);
+    err = vmfs_snapshot_take_held(ret_files->inodes, ret_files->count, name, created_ns, held, arg, ret_held_ns);
     if (err)
         vmfs_files_put(ret_files);
     return err;
@@ -194,7 +197,7 @@ gather(const struct vmfs_files *files, struct entry **ret_entries, size_t *ret_c
 
 /* Those that were taken together are one snapshot. */
 static json_t *
-group(struct entry *entries, size_t count)
+group(struct entry *entries, size_t count, bool with_epochs)
 {
     json_t *list = json_array(), *files = NULL;
     if (count)
@@ -209,6 +212,8 @@ group(struct entry *entries, size_t count)
         }
         (void)json_array_append_new(files, json_pack("{s:o, s:I, s:I}", "file", rpc_json_text(entries[i].file), "size_bytes",
                                                      (json_int_t)info->size, "clones", (json_int_t)info->clones));
+        if (with_epochs)
+            (void)json_object_set_new(json_array_get(files, json_array_size(files) - 1), "epoch", json_integer(info->epoch));
     }
     return list;
 }
@@ -224,7 +229,7 @@ vmfs_ctl_snapshot_list(struct vmfs_volume *vol, const json_t *args, json_t **ret
         return err;
     err = gather(&files, &entries, &count);
     if (!err)
-        *ret_result = group(entries, count);
+        *ret_result = group(entries, count, json_is_true(json_object_get(args, "epochs")));
     vmfs_files_put(&files);
     return err;
 }

@@ -34,6 +34,7 @@ struct set {
     unsigned count;
     unsigned taken;                 /* committed */
     const char *name;
+    int64_t created_ns;             /* 0: now */
     int64_t now_ns;
     uint32_t epoch;                 /* of the last one */
     vmfs_snapshot_held *held;       /* may be NULL */
@@ -152,7 +153,7 @@ take_closed(struct set *set, int *ret_err)
     /* A write that was planned in place would land in the snapshot, and be lost to a head that was copied meanwhile. */
     for (unsigned i = 0; i < set->count; i++)
         vmfs_inode_close_gate(set->inodes[i]);
-    set->now_ns = clock_wall_ns();
+    set->now_ns = set->created_ns ? set->created_ns : clock_wall_ns();
     *ret_err = take_all(set);
     if (!*ret_err && set->held)
         set->held(set->arg);
@@ -184,12 +185,12 @@ take(struct set *set, uint64_t *ret_held_ns)
 int
 vmfs_snapshot_take_all(struct vmfs_inode *const *inodes, unsigned count, const char *name, uint64_t *ret_held_ns)
 {
-    return vmfs_snapshot_take_held(inodes, count, name, NULL, NULL, ret_held_ns);
+    return vmfs_snapshot_take_held(inodes, count, name, 0, NULL, NULL, ret_held_ns);
 }
 
 int
-vmfs_snapshot_take_held(struct vmfs_inode *const *inodes, unsigned count, const char *name, vmfs_snapshot_held *held, void *arg,
-                        uint64_t *ret_held_ns)
+vmfs_snapshot_take_held(struct vmfs_inode *const *inodes, unsigned count, const char *name, int64_t created_ns, vmfs_snapshot_held *held,
+                        void *arg, uint64_t *ret_held_ns)
 {
     if (count == 0 || count > VMFS_SNAPSHOT_FILES_MAX)
         return count ? -E2BIG : -ENOENT;
@@ -200,6 +201,7 @@ vmfs_snapshot_take_held(struct vmfs_inode *const *inodes, unsigned count, const 
         return -ENOMEM;
     set->vol = inodes[0]->vol;
     set->name = name;
+    set->created_ns = created_ns;
     set->held = held;
     set->arg = arg;
     for (unsigned i = 0; i < count; i++)

@@ -1,0 +1,375 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Moves a file with its snapshots.  They are replayed on the copy, oldest first: write what differs
+ * from the one before, then take the snapshot.  So the copy shares what the original shares.
+ *
+ * A file in use is followed by temporary snapshots of the original, which the copy does not get.
+ * The last one is taken while the guest is paused.
+ */
+#include "hypervisor/change/move.h"
+
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/guest_snapshot.h"
+#include "hypervisor/snapshot_identity.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#define RESTART_ADVICE "is too old to move snapshots: run botella volume restart"
+
+/* The original or the copy of an item. */
+struct side {
+    struct change *change;
+    const struct move *move;
+    unsigned i;
+    bool copy;
+};
+
+static int
+call(struct side side, const char *verb, json_t *args, json_t **ret_result)
+{
+    char path[CHANGE_PATH_SIZE];
+    const char *mount = move_item_mount(side.change, side.move, side.i, side.copy);
+    if (mount && move_item_path(side.change, side.move, side.i, side.copy, path))
+        return change_file_call(side.change, mount, path, verb, args, ret_result);
+    json_decref(args);
+    return -ENODEV;
+}
+
+static const char *
+name_of(const json_t *snapshot)
+{
+    return json_text(snapshot, "snapshot");
+}
+
+static int64_t
+epoch_of(const json_t *snapshot)
+{
+    return json_number(json_array_get(json_object_get(snapshot, "files"), 0), "epoch");
+}
+
+/* In the order in which they were taken, whatever the hosts' clocks said. */
+static int
+list(struct side side, json_t **ret_snapshots)
+{
+    CLEANUP_JSON json_t *by_time = NULL;
+    json_t *snapshot;
+    size_t i;
+    int error = call(side, "snapshot.list", json_pack("{s:b}", "epochs", true), &by_time);
+    *ret_snapshots = json_array();
+    json_array_foreach(by_time, i, snapshot) {
+        size_t at = i;
+        while (at && epoch_of(json_array_get(*ret_snapshots, at - 1)) > epoch_of(snapshot))
+            at--;
+        if (json_array_insert(*ret_snapshots, at, snapshot))
+            return -ENOMEM;
+    }
+    return error;
+}
+
+static bool
+has(const json_t *snapshots, const json_t *snapshot)
+{
+    const json_t *found = change_find(snapshots, "snapshot", name_of(snapshot));
+    return found && json_number(found, "created_ns") == json_number(snapshot, "created_ns");
+}
+
+static int
+delete_snapshot(struct side side, const char *name)
+{
+    return call(side, "snapshot.delete", json_pack("{s:s}", "snapshot", name), NULL);
+}
+
+/* --- the difference between two states -------------------------------------------------------- */
+
+struct step {
+    struct side original;
+    const char *from; /* NULL: an empty file */
+    const char *to;   /* NULL: the present state */
+    int (*visit)(const struct step *step, const json_t *ranges);
+    struct move_meter *meter;
+    uint64_t cluster;
+};
+
+static int
+walk(const struct step *step)
+{
+    if (!step->from) {
+        CLEANUP_JSON json_t *all = json_pack("[[i, I]]", 0, (json_int_t)INT64_MAX);
+        return all ? step->visit(step, all) : -ENOMEM;
+    }
+    for (json_int_t offset = 0;;) {
+        CLEANUP_JSON json_t *answer = NULL;
+        int error = call(step->original, "snapshot.diff",
+                         json_pack("{s:s, s:s*, s:I}", "snapshot", step->from, "to", step->to,
+                                   "offset", offset),
+                         &answer);
+        const json_t *diff = json_array_get(answer, 0), *next = json_object_get(diff, "next");
+        if (!error && !json_is_null(next) && json_integer_value(next) <= offset)
+            error = change_fail(step->original.change, BOT_EPROTO, "there is no list of changes");
+        if (!error)
+            error = step->visit(step, json_object_get(diff, "ranges"));
+        if (error || json_is_null(next))
+            return error;
+        offset = json_integer_value(next);
+    }
+}
+
+static int
+measure_ranges(const struct step *step, const json_t *ranges)
+{
+    const struct side *side = &step->original;
+    char path[CHANGE_PATH_SIZE];
+    if (!move_snapshot_path(side->change, side->move, side->i, false, step->to, path))
+        return -ENODEV;
+    return move_measure_ranges(side->change, path, ranges, step->cluster, &step->meter->total);
+}
+
+static int
+copy_ranges(const struct step *step, const json_t *ranges)
+{
+    const struct side *side = &step->original;
+    return move_copy_ranges(side->change, side->move, side->i, step->to, ranges, !step->from,
+                            step->meter);
+}
+
+/* --- the plan --------------------------------------------------------------------------------- */
+
+int
+move_history_plan(struct change *change, struct move *move, unsigned i, uint64_t cluster,
+                  uint64_t *bytes)
+{
+    struct move_meter meter = { 0 };
+    struct step step = { { change, move, i, false }, NULL, NULL, measure_ranges, &meter, cluster };
+    CLEANUP_JSON json_t *snapshots = NULL;
+    const json_t *snapshot;
+    size_t n;
+    int error = list(step.original, &snapshots);
+    if (error || !json_array_size(snapshots))
+        return error;
+    const char *obstacle = change_protocol(change) < CHANGE_SPREAD_PROTOCOL
+                               ? "moving them needs release 0.3.0 on every host"
+                           : !epoch_of(json_array_get(snapshots, 0))
+                               ? "the mount.botella of its volume " RESTART_ADVICE
+                               : NULL;
+    json_array_foreach(snapshots, n, snapshot)
+        if (obstacle && !guest_snapshot_is_backup_base(name_of(snapshot)))
+            return change_fail(change, BOT_EREFUSED, "%s has snapshots, such as %s, and %s",
+                               move->items[i].file, name_of(snapshot), obstacle);
+    move->items[i].history = !obstacle;
+    for (n = 0; !obstacle && !error && n <= json_array_size(snapshots); n++) {
+        step.from = step.to;
+        step.to = rpc_args_text(json_array_get(snapshots, n), "snapshot");
+        error = walk(&step);
+    }
+    *bytes += meter.total;
+    return error;
+}
+
+/* --- copying ---------------------------------------------------------------------------------- */
+
+/* Makes the copy equal to the original's snapshot 'to', or if that is NULL to the original. */
+static int
+advance(struct side original, const char *to, struct move_meter *meter)
+{
+    const char *base = original.move->items[original.i].base;
+    const struct step step = { original, *base ? base : NULL, to, copy_ranges, meter };
+    int error = move_resize(original.change, original.move, original.i, to);
+    return error ? error : walk(&step);
+}
+
+static int
+take_on_copy(struct side original, const json_t *snapshot)
+{
+    struct side copy = { original.change, original.move, original.i, true };
+    CLEANUP_JSON json_t *snapshots = NULL;
+    int error = move_flush(copy.change, copy.move, copy.i);
+    if (!error)
+        error = call(copy, "snapshot.create",
+                     json_pack("{s:s, s:O}", "snapshot", name_of(snapshot), "created_ns",
+                               json_object_get(snapshot, "created_ns")),
+                     NULL);
+    if (!error)
+        error = list(copy, &snapshots);
+    move_reached(copy.change, "move.snapshot");
+    if (error || has(snapshots, snapshot))
+        return error;
+    change_fail(copy.change, BOT_EREFUSED, "the mount.botella of volume %s " RESTART_ADVICE,
+                copy.move->to);
+    error = delete_snapshot(copy, name_of(snapshot));
+    return error ? error : BOT_EREFUSED;
+}
+
+/* Replays the snapshots that are newer than the base.  During the pause, nothing is deleted. */
+static int
+replay(struct change *change, struct move *move, unsigned i, struct move_meter *meter)
+{
+    const struct side original = { change, move, i, false };
+    struct move_item *item = &move->items[i];
+    CLEANUP_JSON json_t *snapshots = NULL;
+    const json_t *snapshot;
+    size_t n;
+    int error = list(original, &snapshots);
+    if (!error && epoch_of(change_find(snapshots, "snapshot", item->base)) != item->base_epoch)
+        return change_fail(change, BOT_ESTALE,
+                           "snapshot %s of %s was deleted during the move; move it again",
+                           item->base, item->file);
+    json_array_foreach(snapshots, n, snapshot) {
+        if (error || epoch_of(snapshot) <= item->base_epoch)
+            continue;
+        error = advance(original, name_of(snapshot), meter);
+        if (!error && !guest_snapshot_is_temporary(name_of(snapshot)))
+            error = take_on_copy(original, snapshot);
+        if (!error && guest_snapshot_is_temporary(item->base) && meter->told_ms != UINT64_MAX)
+            error = delete_snapshot(original, item->base);
+        snprintf(item->base, sizeof item->base, "%s", name_of(snapshot));
+        item->base_epoch = epoch_of(snapshot);
+    }
+    return error;
+}
+
+int
+move_history_copy(struct change *change, struct move *move, unsigned i, struct move_meter *meter)
+{
+    const struct side original = { change, move, i, false };
+    bool in_use = move_is_in_use(&move->items[i]);
+    char name[GUEST_NAME_SIZE];
+    int error = in_use && move->items[i].base[0] ? 0 : replay(change, move, i, meter);
+    if (error || !in_use)
+        return error ? error : advance(original, NULL, meter);
+    error = call(original, "snapshot.create",
+                 json_pack("{s:s}", "snapshot", guest_snapshot_temporary(name)), NULL);
+    return error ? error : replay(change, move, i, meter);
+}
+
+/* --- before the switch ------------------------------------------------------------------------ */
+
+static bool
+alias_of(struct side side, const char *snapshot, struct snapshot_alias *ret_alias)
+{
+    char from[CHANGE_PATH_SIZE], to[CHANGE_PATH_SIZE];
+    struct stat original, copy;
+    if (!move_snapshot_path(side.change, side.move, side.i, false, snapshot, from) ||
+        !move_snapshot_path(side.change, side.move, side.i, true, snapshot, to) ||
+        stat(from, &original) || stat(to, &copy))
+        return false;
+    *ret_alias = (struct snapshot_alias){ copy.st_ino, snapshot_identity(from, original.st_ino) };
+    return true;
+}
+
+/* The bases of backups first, then the newest.  Without it, the next backup reads all data. */
+static void
+keep_identities(struct side copy, const json_t *snapshots)
+{
+    struct snapshot_alias aliases[SNAPSHOT_ALIASES_MAX];
+    char path[CHANGE_PATH_SIZE];
+    size_t count = 0;
+    for (int bases = 1; bases >= 0; bases--) {
+        for (size_t n = json_array_size(snapshots); n-- > 0 && count < ARRAY_SIZE(aliases);) {
+            const char *name = name_of(json_array_get(snapshots, n));
+            if (guest_snapshot_is_backup_base(name) == bases)
+                count += alias_of(copy, name, &aliases[count]);
+        }
+    }
+    int error = move_item_path(copy.change, copy.move, copy.i, true, path)
+                    ? snapshot_identity_set(path, aliases, count)
+                    : -ENODEV;
+    if (error)
+        change_say(copy.change, "warning", "the next backup reads all of %s: %s",
+                   copy.move->items[copy.i].file, bot_strerror(error));
+}
+
+/* A backup may have taken a snapshot since the file was copied. */
+static int
+catch_up(struct change *change, struct move *move, unsigned i, const json_t *snapshots,
+         struct move_meter *meter)
+{
+    const json_t *newest = json_array_get(snapshots, json_array_size(snapshots) - 1);
+    bool in_use = move_is_in_use(&move->items[i]);
+    if (epoch_of(newest) == move->items[i].base_epoch)
+        return 0;
+    int error = in_use ? 0 : move_check_equal(change, move);
+    if (!error)
+        error = move_history_copy(change, move, i, meter);
+    if (!error)
+        error = move_flush(change, move, i);
+    return error || in_use ? error : move_stamp(change, move, i, true);
+}
+
+static int
+finish_item(struct change *change, struct move *move, unsigned i, struct move_meter *meter)
+{
+    const struct side copy = { change, move, i, true };
+    CLEANUP_JSON json_t *originals = NULL, *copies = NULL;
+    const json_t *snapshot;
+    size_t n;
+    int error = list((struct side){ change, move, i, false }, &originals);
+    if (!error)
+        error = catch_up(change, move, i, originals, meter);
+    if (!error)
+        error = list(copy, &copies);
+    if (error)
+        return error;
+    for (int turn = 0; turn < 2; turn++)
+        json_array_foreach(turn ? copies : originals, n, snapshot)
+            if (!guest_snapshot_is_backup_base(name_of(snapshot)) &&
+                !has(turn ? originals : copies, snapshot))
+                return change_fail(change, BOT_ESTALE,
+                                   "snapshot %s of %s was changed during the move",
+                                   name_of(snapshot), move->items[i].file);
+    keep_identities(copy, copies);
+    return move_flush(change, move, i);
+}
+
+int
+move_history_finish(struct change *change, struct move *move, struct move_meter *meter)
+{
+    struct move_meter unlimited = *meter;
+    int error = 0;
+    unlimited.bandwidth = 0;
+    for (unsigned i = 0; !error && i < move->count; i++)
+        if (move->items[i].history)
+            error = finish_item(change, move, i, &unlimited);
+    return error;
+}
+
+/* --- cleaning up ------------------------------------------------------------------------------ */
+
+int
+move_history_prove(struct change *change, const struct move *move, unsigned i, bool copy)
+{
+    CLEANUP_JSON json_t *spare = NULL, *kept = NULL;
+    const json_t *snapshot;
+    size_t n;
+    int error = list((struct side){ change, move, i, copy }, &spare);
+    if (!error)
+        error = list((struct side){ change, move, i, !copy }, &kept);
+    json_array_foreach(spare, n, snapshot)
+        if (!error && !guest_snapshot_is_backup_base(name_of(snapshot)) && !has(kept, snapshot))
+            return change_fail(change, BOT_EREFUSED,
+                               "only the %s of %s has snapshot %s, which would be lost",
+                               copy ? "copy" : "original", move->items[i].file, name_of(snapshot));
+    return error;
+}
+
+int
+move_history_delete(struct change *change, const struct move *move, unsigned i, bool copy, bool all)
+{
+    const struct side side = { change, move, i, copy };
+    CLEANUP_JSON json_t *snapshots = NULL;
+    const json_t *snapshot;
+    size_t n;
+    int error = list(side, &snapshots);
+    json_array_foreach(snapshots, n, snapshot) {
+        if (error || !(all || guest_snapshot_is_temporary(name_of(snapshot))))
+            continue;
+        error = delete_snapshot(side, name_of(snapshot));
+        move_reached(change, "move.dropped");
+    }
+    if (error == -ENOENT)
+        change->why[0] = '\0';
+    return error == -ENOENT ? 0 : error;
+}

@@ -1,0 +1,375 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Lists, creates, compares and deletes snapshots across volumes; spread.h has the protocol. */
+#include "hypervisor/change/spread.h"
+
+#include "base/clock.h"
+#include "base/read_batch.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "hypervisor/change/move.h"
+#include "hypervisor/guest_folder.h"
+
+#include <errno.h>
+#include <string.h>
+
+#define RANGES_MAX 8192 /* in one answer */
+
+int
+spread_pass(struct change *change)
+{
+    static const char *const keys[] = { "guest", "snapshot", "to", "file", "offset" };
+    json_t *args = json_object(), *result = NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        json_object_set(args, keys[i], json_object_get(change->args, keys[i]));
+    int error = change_volume_call(change, change->volume, change->kind->call, args, &result);
+    if (!error)
+        change_set_result(change, result);
+    return error;
+}
+
+void
+spread_report(struct change *change, const json_t *parts)
+{
+    json_t *names = json_array();
+    const json_t *part;
+    size_t i;
+    json_array_foreach(parts, i, part)
+        json_array_append_new(names,
+                              guest_snapshot_file(spread_volume_of(part), json_text(part, "file")));
+    json_object_set_new(change->result, "files", names);
+}
+
+static int
+call_list(struct change *change)
+{
+    SPREAD(spread, change);
+    int error = spread_open(&spread);
+    if (!error)
+        error = spread.index ? spread_scan(&spread) : spread_pass(change);
+    if (!error && spread.index)
+        change_set_result(change, json_incref(spread.list));
+    for (size_t i = json_array_size(change->result); i-- > 0;)
+        if (guest_snapshot_is_temporary(json_text(json_array_get(change->result, i), "snapshot")))
+            json_array_remove(change->result, i);
+    return error;
+}
+
+/* --- create ----------------------------------------------------------------------------------- */
+
+json_t *
+spread_disks(const struct spread *spread)
+{
+    bool for_backup = json_is_true(json_object_get(spread->change->args, "for_backup"));
+    json_t *disks = json_array();
+    for (unsigned n = 0; spread->defined && n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &spread->change->conf.disks[n];
+        if (disk->present && disk->volume[0] && !disk->lun[0] && (disk->backup || !for_backup) &&
+            json_array_append_new(disks, json_pack("{s:s, s:s}", "file", disk->file, "volume",
+                                                   disk->volume))) {
+            json_decref(disks);
+            return NULL;
+        }
+    }
+    return disks;
+}
+
+/* A snapshot knows its files by their names, which a move keeps. */
+static int
+check_names(struct change *change, const json_t *disks)
+{
+    const json_t *disk;
+    size_t i;
+    json_array_foreach(disks, i, disk) {
+        const char *file = json_text(disk, "file");
+        if (change_find(disks, "file", file) != disk || !guest_folder_lacks(change->folder, file))
+            return change_fail(change, BOT_EREFUSED,
+                               "two of its files on different volumes are named %s: rename one",
+                               file);
+    }
+    return 0;
+}
+
+static int
+take_own(struct change *change, const json_t *journal, json_t *taken)
+{
+    CLEANUP_JSON json_t *result = NULL;
+    json_t *name;
+    size_t i;
+    int error = change_volume_call(change, change->volume, "snapshot.create",
+                                   json_pack("{s:s, s:s, s:O}", "guest", change->name, "snapshot",
+                                             json_text(journal, "snapshot"), "created_ns",
+                                             json_object_get(journal, "created_ns")),
+                                   &result);
+    json_array_foreach(json_object_get(result, "files"), i, name)
+        if (json_array_append_new(taken, json_pack("{s:O}", "file", name)))
+            return -ENOMEM;
+    if (error != -ENOENT)
+        return error;
+    change->why[0] = '\0'; /* its folder has no files */
+    return 0;
+}
+
+static int
+take_on(struct change *change, const json_t *journal, const char *label, const json_t *disks,
+        json_t *taken)
+{
+    CLEANUP_JSON json_t *paths = json_array();
+    json_t *disk;
+    size_t i;
+    json_array_foreach(disks, i, disk)
+        if (strcmp(spread_volume_of(disk), label) == 0 &&
+            (json_array_append_new(paths, spread_path(change, disk)) ||
+             json_array_append(taken, disk)))
+            return -ENOMEM;
+    return change_volume_call(change, spread_mount(change, label), "snapshot.create",
+                              json_pack("{s:O, s:s, s:O}", "paths", paths, "snapshot",
+                                        json_text(journal, "snapshot"), "created_ns",
+                                        json_object_get(journal, "created_ns")),
+                              NULL);
+}
+
+/* A QEMU that has crashed is restarted, and would write between two parts. */
+static int
+still_paused_step(struct change *change, void *arg)
+{
+    const struct guest *guest = change_guest(change);
+    (void)arg;
+    if (guest && guest->machine.state == GUEST_PAUSED)
+        return 0;
+    return change_fail(change, -EAGAIN, "it was stopped or restarted meanwhile; try again");
+}
+
+static int
+take_all(struct spread *spread, const json_t *disks, json_t *taken)
+{
+    struct change *change = spread->change;
+    const json_t *label;
+    size_t i;
+    int error = change->live ? move_pause(change) : 0;
+    move_reached(change, "snapshot.paused");
+    if (!error)
+        error = take_own(change, spread->journal, taken);
+    json_array_foreach(json_object_get(spread->journal, "volumes"), i, label) {
+        move_reached(change, "snapshot.part");
+        if (!error)
+            error = take_on(change, spread->journal, json_string_value(label), disks, taken);
+    }
+    move_reached(change, "snapshot.taken");
+    return error || !change->live ? error : change_call(change, still_paused_step, NULL);
+}
+
+int
+spread_take(struct spread *spread, const json_t *disks, json_t *taken)
+{
+    struct change *change = spread->change;
+    bool ran = false, resume = false;
+    int error = move_hold(change, &ran, &resume);
+    if (error)
+        return error;
+    json_object_set_new(spread->journal, "resume", json_boolean(resume));
+    json_object_set_new(spread->journal, "created_ns", json_integer(clock_wall_ns()));
+    error = spread_write_journal(spread);
+    uint64_t began_ns = clock_now_ns();
+    if (!error)
+        error = take_all(spread, disks, taken);
+    int paused = move_resume(change, resume);
+    change->unfinished = paused != 0;
+    json_object_set_new(change->result, "held_ns",
+                        json_integer(resume ? (json_int_t)(clock_now_ns() - began_ns) : 0));
+    move_reached(change, "snapshot.resumed");
+    return error ? error : paused;
+}
+
+/* An undo deletes by name, so it must not meet a snapshot that was there before. */
+static int
+check_unused_name(struct spread *spread, const char *name, const json_t *disks)
+{
+    struct change *change = spread->change;
+    CLEANUP_JSON json_t *labels = spread_volumes(disks);
+    int error = snapshot_index_add(change->folder, labels, 0);
+    if (!error)
+        error = spread_scan(spread);
+    const json_t *part = change_find(spread->parts, "snapshot", name);
+    if (error || !part)
+        return error;
+    CLEANUP_JSON json_t *path = spread_path(change, part);
+    return change_fail(change, -EEXIST, "its file %s has a snapshot %s already",
+                       json_string_value(path), name);
+}
+
+static int
+save_record(struct change *change, const char *name)
+{
+    const struct guest_snapshot snapshot = spread_snapshot(change, name);
+    int error = guest_snapshot_save(&snapshot, json_object_get(change->result, "files"));
+    move_reached(change, "snapshot.recorded");
+    return error ? change_fail(change, error, "the list of its files cannot be saved: %s",
+                               bot_strerror(error))
+                 : 0;
+}
+
+static int
+call_create(struct change *change)
+{
+    SPREAD(spread, change);
+    const char *name = json_text(change->args, "snapshot");
+    if (guest_snapshot_is_temporary(name))
+        return change_fail(change, -EINVAL, "the snapshot name %s is reserved", name);
+    int error = spread_prepare(&spread);
+    if (error)
+        return error;
+    if (json_is_true(json_object_get(change->args, "partial")))
+        return spread_pass(change);
+    read_batch_begin(change->volume);
+    read_batch_guest(change->volume, change->name);
+    spread_read_definition(&spread);
+    read_batch_end(change->volume);
+    CLEANUP_JSON json_t *disks = spread_disks(&spread), *taken = json_array();
+    if (!json_array_size(disks))
+        return disks ? spread_pass(change) : -ENOMEM;
+    error = spread_begin(&spread, "create", name, disks);
+    if (!error)
+        error = check_names(change, disks);
+    if (!error)
+        error = check_unused_name(&spread, name, disks);
+    if (error)
+        return error;
+    error = spread_take(&spread, disks, taken);
+    spread_report(change, taken);
+    if (!error)
+        error = save_record(change, name);
+    if (!error)
+        error = spread_remove_journal(&spread);
+    return error ? spread_end(&spread, error) : 0;
+}
+
+/* --- delete ----------------------------------------------------------------------------------- */
+
+static int
+call_delete(struct change *change)
+{
+    SPREAD(spread, change);
+    const char *name = json_text(change->args, "snapshot");
+    const json_t *snapshot = NULL;
+    int error = spread_prepare(&spread);
+    if (error || !spread.index)
+        return error ? error : spread_pass(change);
+    /* The next backup deletes what is left of one, so it needs no journal. */
+    if (guest_snapshot_is_backup_base(name) && change_find(spread.parts, "snapshot", name))
+        return spread_delete(&spread, name);
+    if ((error = spread_find(&spread, name, &snapshot)))
+        return error;
+    CLEANUP_JSON json_t *files = json_incref(json_object_get(snapshot, "files"));
+    CLEANUP_JSON json_t *labels = spread_volumes(files);
+    if (!json_array_size(labels) && json_array_size(files))
+        return spread_pass(change);
+    spread_report(change, files);
+    if (spread.journal) /* of a rollback, which may need the space */
+        return spread_delete(&spread, name);
+    if ((error = spread_begin(&spread, "delete", name, files)))
+        return error;
+    error = spread_write_journal(&spread);
+    if (error && error != -ENOSPC) /* a full volume must not prevent it */
+        return error;
+    change->why[0] = '\0';
+    error = spread_delete(&spread, name);
+    return error ? error : spread_remove_journal(&spread);
+}
+
+/* --- diff ------------------------------------------------------------------------------------- */
+
+/* Every file keeps at least one range, so that its caller gets on. */
+static void
+fit(json_t *diff, size_t *room)
+{
+    json_t *ranges = json_object_get(diff, "ranges");
+    if (json_array_size(ranges) > *room)
+        json_object_set(diff, "next", json_array_get(json_array_get(ranges, *room), 0));
+    while (json_array_size(ranges) > *room)
+        json_array_remove(ranges, json_array_size(ranges) - 1);
+    *room -= MIN_OF(json_array_size(ranges), *room - 1);
+}
+
+static int
+call_diff(struct change *change)
+{
+    SPREAD(spread, change);
+    const char *name = json_text(change->args, "snapshot");
+    const char *only = rpc_args_text(change->args, "file");
+    const json_t *file;
+    size_t i, room = RANGES_MAX;
+    int error = spread_open(&spread);
+    if (!error && spread.index)
+        error = spread_scan(&spread);
+    const json_t *files = json_object_get(change_find(spread.list, "snapshot", name), "files");
+    if (error || !files)
+        return error ? error : spread_pass(change);
+    change_set_result(change, json_array());
+    json_array_foreach(files, i, file) {
+        CLEANUP_JSON json_t *diffs = NULL;
+        if (only && strcmp(only, json_text(file, "file")) != 0)
+            continue;
+        error = spread_call_part(change, file, "snapshot.diff",
+                                 json_pack("{s:s, s:s*, s:I}", "snapshot", name, "to",
+                                           rpc_args_text(change->args, "to"), "offset",
+                                           (json_int_t)json_number(change->args, "offset")),
+                                 &diffs);
+        if (error)
+            return error;
+        fit(json_array_get(diffs, 0), &room);
+        if (json_array_extend(change->result, diffs))
+            return -ENOMEM;
+    }
+    return 0;
+}
+
+/* --- on the loop ------------------------------------------------------------------------------ */
+
+/* The caller's callback must not run before changes_snapshot() has returned. */
+struct relay {
+    struct rpc_callback callback;
+    int *ret_error; /* not NULL until then */
+};
+
+static void
+on_done(void *data, const struct rpc_answer *answer)
+{
+    struct relay relay = *(struct relay *)data;
+    free(data);
+    if (relay.ret_error)
+        *relay.ret_error = answer->error;
+    else
+        relay.callback.done(relay.callback.data, answer);
+}
+
+int
+changes_snapshot(struct changes *changes, const char *verb, const json_t *args,
+                 const struct rpc_callback *callback)
+{
+    static const struct change_kind kinds[] = {
+        { .call = "snapshot.list", .run = call_list, .is_snapshot = true },
+        { .call = "snapshot.create", .run = call_create, .is_snapshot = true },
+        { .call = "snapshot.delete", .run = call_delete, .is_snapshot = true },
+        { .call = "snapshot.diff", .run = call_diff, .is_snapshot = true },
+        { .call = "snapshot.clone", .run = spread_call_clone, .is_snapshot = true },
+        { .call = "snapshot.rollback", .run = spread_call_rollback, .is_snapshot = true },
+    };
+    size_t n = 0;
+    while (n < ARRAY_SIZE(kinds) && strcmp(kinds[n].call, verb) != 0)
+        n++;
+    if (n == ARRAY_SIZE(kinds))
+        return -EINVAL;
+    struct relay *relay = malloc(sizeof *relay);
+    int error = 0;
+    if (!relay)
+        return -ENOMEM;
+    *relay = (struct relay){ *callback, &error };
+    struct rpc_request *request =
+        rpc_request_new(verb, json_object(), &(struct rpc_peer){ RPC_PEER_LOCAL },
+                        &(struct rpc_callback){ .done = on_done, .data = relay });
+    if (request && change_begin(changes, &kinds[n], request, args))
+        rpc_request_error(request, -ENOMEM, "out of memory");
+    if (!error)
+        relay->ret_error = NULL;
+    return error;
+}

@@ -1,0 +1,175 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Clones a guest's files on several volumes.  Each clone stays on the volume of its origin. */
+#include "hypervisor/change/spread.h"
+
+#include "base/file.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/bin/tree.h"
+#include "hypervisor/change/move.h"
+#include "hypervisor/guest_stage.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+
+struct cloning {
+    struct spread *spread;
+    const char *name, *text;
+    struct guest_conf conf; /* the clone's */
+    struct guest_stage *stage;
+    char folder[GUEST_STAGE_PATH_SIZE];
+    char why[GUEST_WHY_SIZE];
+};
+
+/* The clone's definition would name a disk that does not exist. */
+static int
+check_covered(const struct cloning *cloning, const json_t *files)
+{
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &cloning->conf.disks[n];
+        const json_t *file = change_find(files, "file", disk->file);
+        if (disk->present && disk->volume[0] && strcmp(spread_volume_of(file), disk->volume) != 0)
+            return change_fail(cloning->spread->change, BOT_EREFUSED,
+                               "it cannot be cloned: disk.%u is on another volume (%s), and is "
+                               "not in the snapshot",
+                               n, disk->volume);
+    }
+    return 0;
+}
+
+static int
+clone_file(const struct cloning *cloning, const char *snapshot, const json_t *file)
+{
+    struct change *change = cloning->spread->change;
+    const char *label = spread_volume_of(file), *mount = spread_mount(change, label);
+    char path[PATH_MAX];
+    if (*label)
+        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount, cloning->conf.uuid,
+                  json_text(file, "file"));
+    else
+        tree_path(path, "%s/%s", cloning->folder, json_text(file, "file"));
+    int error = *label ? change_make_folders(change, path, 0711) : 0;
+    if (!error)
+        error = spread_call_part(change, file, "snapshot.clone",
+                                 json_pack("{s:s, s:s}", "snapshot", snapshot, "to",
+                                           path + strlen(mount) + 1),
+                                 NULL);
+    move_reached(change, *label ? "clone.other" : "clone.own");
+    return error;
+}
+
+static int
+open_stage(struct cloning *cloning)
+{
+    struct change *change = cloning->spread->change;
+    int error = guest_stage_open(change->volume, &cloning->stage, cloning->why,
+                                 sizeof cloning->why);
+    if (!error)
+        error = guest_stage_add(cloning->stage, cloning->name, cloning->folder, cloning->why,
+                                sizeof cloning->why);
+    if (error)
+        return change_fail(change, error, "%s", cloning->why);
+    json_t *clone = json_pack("{s:s, s:s, s:s}", "name", cloning->name, "uuid", cloning->conf.uuid,
+                              "stage", strrchr(guest_stage_path(cloning->stage), '/') + 1);
+    return json_object_set_new(cloning->spread->journal, "clone", clone) ? -ENOMEM : 0;
+}
+
+/* 'files' are those of the snapshot, or with 'now' the disks on other volumes. */
+static int
+build(struct cloning *cloning, const json_t *files, bool now)
+{
+    struct spread *spread = cloning->spread;
+    const char *snapshot = json_text(spread->journal, "snapshot");
+    CLEANUP_JSON json_t *parts = now ? json_array() : json_deep_copy(files);
+    int error = !parts ? -ENOMEM
+                : now  ? spread_take(spread, files, parts)
+                       : spread_write_journal(spread);
+    for (size_t i = 0; !error && i < json_array_size(parts); i++)
+        error = clone_file(cloning, snapshot, json_array_get(parts, i));
+    if (error)
+        return error;
+    error = guest_stage_publish(cloning->stage, cloning->name, cloning->text, cloning->why,
+                                sizeof cloning->why);
+    move_reached(spread->change, "clone.published");
+    return error ? change_fail(spread->change, error, "%s", cloning->why) : 0;
+}
+
+static int
+clone_spread(struct cloning *cloning, const char *snapshot, const json_t *files)
+{
+    struct spread *spread = cloning->spread;
+    char temporary[GUEST_NAME_SIZE];
+    int error = spread_begin(spread, "clone",
+                             snapshot ? snapshot : guest_snapshot_temporary(temporary), files);
+    if (!error)
+        error = open_stage(cloning);
+    if (!error) {
+        error = spread_end(spread, build(cloning, files, !snapshot));
+        /* The stage is the proof that the clone's other files are to be deleted. */
+        guest_stage_keep(cloning->stage, error && access(cloning->folder, F_OK) == 0);
+    }
+    guest_stage_close(cloning->stage);
+    json_object_set_new(spread->change->result, "defined", json_true());
+    return error;
+}
+
+int
+spread_call_clone(struct change *change)
+{
+    SPREAD(spread, change);
+    const char *name = rpc_args_text(change->args, "snapshot");
+    const json_t *snapshot = NULL;
+    CLEANUP_FREE struct cloning *cloning = calloc(1, sizeof *cloning);
+    if (!cloning)
+        return -ENOMEM;
+    cloning->spread = &spread;
+    cloning->name = json_text(change->args, "to");
+    cloning->text = json_text(change->args, "definition");
+    int error = guest_text_parse(cloning->text, strlen(cloning->text), GUEST_CONF_NAME,
+                                 &cloning->conf, change->why, sizeof change->why);
+    if (!error)
+        error = spread_prepare(&spread);
+    if (!error && name && spread.index)
+        error = spread_find(&spread, name, &snapshot);
+    if (error)
+        return error;
+    if (!name)
+        spread_read_definition(&spread);
+    CLEANUP_JSON json_t *files = name ? json_incref(json_object_get(snapshot, "files"))
+                                      : spread_disks(&spread);
+    CLEANUP_JSON json_t *labels = spread_volumes(files);
+    if ((error = check_covered(cloning, files)))
+        return error;
+    return json_array_size(labels) ? clone_spread(cloning, name, files) : spread_pass(change);
+}
+
+int
+spread_undo_clone(struct spread *spread)
+{
+    struct change *change = spread->change;
+    const json_t *clone = json_object_get(spread->journal, "clone"), *label;
+    char staged[PATH_MAX], path[PATH_MAX];
+    size_t i;
+    tree_path(staged, "%s/" GUEST_STAGE_FOLDER "/%s/%s", change->volume, json_text(clone, "stage"),
+              json_text(clone, "name"));
+    if (access(staged, F_OK)) /* it was published, and may have any name by now */
+        return errno == ENOENT ? 0 : change_fail_errno(change, staged);
+    json_array_foreach(json_object_get(spread->journal, "volumes"), i, label) {
+        const char *mount = spread_mount(change, json_string_value(label));
+        if (!mount)
+            continue;
+        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", mount, json_text(clone, "uuid"));
+        int error = tree_remove(AT_FDCWD, path);
+        if (!error)
+            error = file_sync_folder_of(path);
+        if (error && error != -ENOENT)
+            return change_fail(change, error, "%s: %s", path, bot_strerror(error));
+    }
+    int error = tree_remove(AT_FDCWD, staged);
+    if (error)
+        return change_fail(change, error, "%s: %s", staged, bot_strerror(error));
+    (void)guest_stage_sweep(change->volume);
+    return 0;
+}

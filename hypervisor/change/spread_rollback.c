@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* Rolls back a guest's files on several volumes.  guest_snapshot_restore() ends the journal. */
+#include "hypervisor/change/spread.h"
+
+#include "base/file_use.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/bin/tree.h"
+#include "hypervisor/change/move.h"
+
+#include <errno.h>
+
+static int
+check_unused(struct change *change, const json_t *files)
+{
+    char path[PATH_MAX], why[sizeof change->why];
+    const json_t *file;
+    size_t i;
+    json_array_foreach(files, i, file) {
+        CLEANUP_JSON json_t *within = spread_path(change, file);
+        tree_path(path, "%s/%s", spread_mount(change, spread_volume_of(file)),
+                  json_string_value(within));
+        int error = file_check_unused(path, why, sizeof why);
+        if (error)
+            return change_fail(change, error, "%s", why);
+    }
+    return 0;
+}
+
+/* '*ret_count' is the number of files that it has finished. */
+static int
+roll_back(struct change *change, const char *snapshot, const json_t *files, size_t *ret_count)
+{
+    for (*ret_count = 0; *ret_count < json_array_size(files); ++*ret_count) {
+        int error = spread_call_part(change, json_array_get(files, *ret_count), "snapshot.rollback",
+                                     json_pack("{s:s}", "snapshot", snapshot), NULL);
+        if (error)
+            return error;
+        move_reached(change,
+                     *ret_count + 1 < json_array_size(files) ? "rollback.file" : "rollback.files");
+    }
+    return 0;
+}
+
+static int
+refuse_running(struct change *change)
+{
+    return change->live ? change_fail(change, BOT_ERUNNING, "it runs") : 0;
+}
+
+int
+spread_call_rollback(struct change *change)
+{
+    SPREAD(spread, change);
+    const char *name = json_text(change->args, "snapshot");
+    const json_t *snapshot = NULL;
+    size_t count;
+    int error = spread_prepare(&spread);
+    if (error || !spread.index)
+        return error ? error : spread_pass(change);
+    if ((error = spread_find(&spread, name, &snapshot)))
+        return error;
+    const json_t *files = json_object_get(snapshot, "files");
+    CLEANUP_JSON json_t *labels = spread_volumes(files);
+    bool repeats = spread.journal != NULL;
+    if (!json_array_size(labels) && !repeats)
+        return spread_pass(change);
+    error = spread_begin(&spread, "rollback", name, files);
+    if (!error)
+        error = refuse_running(change);
+    if (!error)
+        error = check_unused(change, files);
+    if (!error && !repeats)
+        error = spread_write_journal(&spread);
+    if (error)
+        return error;
+    spread_report(change, files);
+    error = roll_back(change, name, files, &count);
+    if (error == -EBUSY && !count && !repeats) /* it was opened just now, and nothing has changed */
+        return spread_remove_journal(&spread) ? BOT_EUNKNOWN : error;
+    if (!error)
+        return 0;
+    char why[sizeof change->why];
+    text_copy(why, change->why);
+    change->why[0] = '\0';
+    return change_fail(change, BOT_EUNKNOWN,
+                       "its rollback is not complete: %s; botellad keeps trying, and the guest "
+                       "cannot start until then",
+                       why);
+}
+
+int
+spread_complete_rollback(struct spread *spread)
+{
+    struct change *change = spread->change;
+    const char *name = json_text(spread->journal, "snapshot");
+    const struct guest_snapshot saved = spread_snapshot(change, name);
+    CLEANUP_JSON json_t *effects = json_object();
+    CLEANUP_FREE char *text = NULL;
+    char why[GUEST_WHY_SIZE] = "";
+    const json_t *snapshot = NULL;
+    size_t count;
+    int error = refuse_running(change);
+    if (error || (error = spread_find(spread, name, &snapshot)))
+        return error;
+    const json_t *files = json_object_get(snapshot, "files");
+    error = guest_snapshot_load(&saved, files, &text, effects, why, sizeof why);
+    if (!error)
+        error = roll_back(change, name, files, &count);
+    if (!error)
+        error = guest_snapshot_restore(change->lock, text, why, sizeof why);
+    return error ? change_fail(change, error, "%s", why) : 0;
+}

@@ -1,0 +1,323 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The journal of a snapshot action, from its beginning to its end.  Settling may be repeated. */
+#include "hypervisor/change/spread.h"
+
+#include "base/log.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "hypervisor/change/move.h"
+#include "hypervisor/guest_folder.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+static int
+fail_at_journal(struct change *change, int error)
+{
+    return error ? change_fail(change, error, "%s/" MOVE_FOLDER "/%s.json: %s", change->volume,
+                               change->name, bot_strerror(error))
+                 : 0;
+}
+
+int
+spread_write_journal(struct spread *spread)
+{
+    struct change *change = spread->change;
+    CLEANUP_FREE char *text = json_dumps(spread->journal, JSON_INDENT(2));
+    int error = snapshot_index_add(change->folder, json_object_get(spread->journal, "volumes"), 0);
+    if (!error)
+        error = journal_file_write(change->volume, change->name, text);
+    move_reached(change, "snapshot.journal");
+    return fail_at_journal(change, error);
+}
+
+int
+spread_remove_journal(struct spread *spread)
+{
+    struct change *change = spread->change;
+    move_reached(change, "snapshot.end");
+    return fail_at_journal(change, journal_file_remove(change->volume, change->name));
+}
+
+static const char *
+home_uuid(const struct change *change)
+{
+    return json_text(change_volume(change, change->volume), "uuid");
+}
+
+/* A copy of the guest's folder has the same UUID, and so the same files on other volumes. */
+static int
+check_alone(struct change *change)
+{
+    CLEANUP_JSON json_t *none = json_array();
+    char why[BIN_WHY_SIZE];
+    int error = change_check_others(change, change->name, none, true, why);
+    return error ? change_fail(change, error, "another guest may need its files: %s", why) : 0;
+}
+
+static bool
+is_held(const struct change *change)
+{
+    return json_is_true(json_object_get(change->args, "is_held"));
+}
+
+static int
+acquire(struct change *change)
+{
+    int error = change_acquire(change);
+    if (!error)
+        error = move_need_record(change);
+    return error || change->live ? error : check_alone(change);
+}
+
+int
+spread_begin(struct spread *spread, const char *action, const char *snapshot, const json_t *parts)
+{
+    struct change *change = spread->change;
+    CLEANUP_JSON json_t *labels = spread_volumes(parts);
+    if (change_protocol(change) < CHANGE_SPREAD_PROTOCOL)
+        return change_fail(change, BOT_EREFUSED,
+                           "it has files on several volumes, which needs release 0.3.0 on every "
+                           "host: upgrade them first");
+    for (size_t i = 0; i < json_array_size(labels); i++)
+        if (!spread_need_mount(change, json_string_value(json_array_get(labels, i))))
+            return -ENODEV;
+    int error = spread->journal ? 0 : move_refuse_unfinished(change, change->volume);
+    if (error)
+        return BOT_EREFUSED;
+    if (!is_held(change) && (error = acquire(change)))
+        return error;
+    json_decref(spread->journal);
+    spread->journal = snapshot_journal_new(action, change->conf.uuid, home_uuid(change), snapshot);
+    return json_object_set(spread->journal, "volumes", labels) ? -ENOMEM : 0;
+}
+
+/* --- deleting --------------------------------------------------------------------------------- */
+
+static int
+unless_gone(struct change *change, int error)
+{
+    if (error == -ENOENT)
+        change->why[0] = '\0';
+    return error == -ENOENT ? 0 : error;
+}
+
+static int
+delete_part(struct change *change, const json_t *part)
+{
+    json_t *args = json_pack("{s:s}", "snapshot", json_text(part, "snapshot"));
+    return unless_gone(change, spread_call_part(change, part, "snapshot.delete", args, NULL));
+}
+
+int
+spread_delete(struct spread *spread, const char *snapshot)
+{
+    struct change *change = spread->change;
+    const struct guest_snapshot saved = spread_snapshot(change, snapshot);
+    const json_t *part;
+    size_t i;
+    int error =
+        change_volume_call(change, change->volume, "snapshot.delete",
+                           json_pack("{s:s, s:s}", "guest", change->name, "snapshot", snapshot),
+                           NULL);
+    error = unless_gone(change, error);
+    json_array_foreach(spread->parts, i, part) {
+        if (error || !*spread_volume_of(part) || strcmp(json_text(part, "snapshot"), snapshot) != 0)
+            continue;
+        move_reached(change, "snapshot.deleting");
+        error = delete_part(change, part);
+    }
+    if (!error)
+        guest_snapshot_forget(&saved);
+    return error;
+}
+
+/* A volume that had hung may have taken its part after the undo. */
+static void
+delete_abandoned(struct spread *spread)
+{
+    const json_t *abandoned = json_object_get(spread->index, "abandoned");
+    for (size_t i = json_array_size(spread->parts); i-- > 0;) {
+        const json_t *part = json_array_get(spread->parts, i);
+        if (json_array_has(abandoned, json_object_get(part, "created_ns")) &&
+            !delete_part(spread->change, part))
+            json_array_remove(spread->parts, i);
+    }
+    spread->change->why[0] = '\0';
+}
+
+/* --- settling --------------------------------------------------------------------------------- */
+
+/* The journal on an array's copy of the volume, or of another guest of that name, is void. */
+static bool
+is_of_guest(const struct spread *spread)
+{
+    const struct change *change = spread->change;
+    return spread->defined && !strcasecmp(change->conf.uuid, json_text(spread->journal, "uuid"));
+}
+
+static int
+check_volumes(struct change *change, const json_t *journal)
+{
+    const json_t *labels = json_object_get(journal, "volumes");
+    for (size_t i = 0; i < json_array_size(labels); i++) {
+        const char *label = json_string_value(json_array_get(labels, i));
+        if (!spread_mount(change, label) && spread_volume_exists(change, label) &&
+            !spread_need_mount(change, label))
+            return -ENODEV;
+    }
+    return 0;
+}
+
+static int
+settle_parts(struct spread *spread)
+{
+    struct change *change = spread->change;
+    const json_t *journal = spread->journal;
+    const char *snapshot = json_text(journal, "snapshot");
+    bool is_clone = snapshot_journal_is(journal, "clone");
+    if (is_clone && !guest_snapshot_is_temporary(snapshot))
+        return 0;
+    int error = spread_scan(spread);
+    if (!error && snapshot_journal_is(journal, "create"))
+        error = snapshot_index_add(change->folder, NULL, json_number(journal, "created_ns"));
+    if (error && error != -ENOSPC)
+        return error;
+    return snapshot_journal_is(journal, "rollback") ? spread_complete_rollback(spread)
+                                                    : spread_delete(spread, snapshot);
+}
+
+int
+spread_settle(struct spread *spread)
+{
+    struct change *change = spread->change;
+    if (strcasecmp(json_text(spread->journal, "home_uuid"), home_uuid(change)) != 0)
+        return spread_remove_journal(spread);
+    spread_read_definition(spread);
+    if (!spread->defined && !guest_folder_lacks(change->folder, GUEST_CONF_NAME))
+        return change_fail(change, BOT_ECONFIG, "its " GUEST_CONF_NAME " cannot be read");
+    int error = check_volumes(change, spread->journal);
+    if (!error && snapshot_journal_is(spread->journal, "clone"))
+        error = spread_undo_clone(spread);
+    if (!error && is_of_guest(spread))
+        error = settle_parts(spread);
+    return error ? error : spread_remove_journal(spread);
+}
+
+int
+spread_end(struct spread *spread, int error)
+{
+    struct change *change = spread->change;
+    char why[sizeof change->why];
+    if (change->unfinished) /* the journal says that the guest is to be resumed */
+        return error;
+    text_copy(why, change->why);
+    change->why[0] = '\0';
+    if (spread_settle(spread))
+        log_warn("guest %s: snapshot %s is not cleaned up yet: %s", change->name,
+                 json_text(spread->journal, "snapshot"), change->why);
+    text_copy(change->why, why);
+    return error;
+}
+
+static int
+read_journal(struct spread *spread)
+{
+    struct change *change = spread->change;
+    json_decref(spread->journal);
+    spread->journal = NULL;
+    int error = snapshot_journal_read(change->volume, change->name, &spread->journal);
+    return error == -ENOENT ? 0 : fail_at_journal(change, error);
+}
+
+int
+spread_prepare(struct spread *spread)
+{
+    struct change *change = spread->change;
+    int error = spread_open(spread);
+    if (error || !spread->index || (error = read_journal(spread)))
+        return error;
+    if (snapshot_journal_is(spread->journal, "rollback")) {
+        const char *snapshot = json_text(spread->journal, "snapshot");
+        bool is_meant = strcmp(json_text(change->args, "snapshot"), snapshot) == 0;
+        if (strcmp(change->kind->call, is_meant ? "snapshot.rollback" : "snapshot.delete") != 0)
+            return change_fail(change, BOT_EREFUSED,
+                               "its rollback to snapshot %s is not complete yet; try again in a "
+                               "moment, or see botella status",
+                               snapshot);
+    } else if (spread->journal) {
+        error = is_held(change) ? 0 : change_acquire(change); /* waits until it is resumed */
+        if (!error)
+            error = spread_settle(spread);
+        if (!error)
+            error = read_journal(spread);
+        change_release(change);
+    }
+    if (!error)
+        error = spread_scan(spread);
+    if (!error)
+        delete_abandoned(spread);
+    return error;
+}
+
+/* --- for the watch ---------------------------------------------------------------------------- */
+
+static int
+acquire_stopped(struct change *change)
+{
+    int error = change_acquire(change);
+    if (error == -ENOENT)
+        change->why[0] = '\0';
+    return error == -ENOENT ? 0 : error;
+}
+
+static int
+settle_locked(struct spread *spread)
+{
+    struct change *change = spread->change;
+    char why[sizeof change->why];
+    int error = guest_try_lock(change->volume, change->name, &change->lock, why, sizeof why);
+    if (error) /* a command has it, and settles the journal itself */
+        return error == -EBUSY ? BOT_ELOCKED : change_fail(change, error, "%s", why);
+    if ((error = read_journal(spread)) || !spread->journal)
+        return error;
+    const char *action = json_text(spread->journal, "action");
+    const char *snapshot = json_text(spread->journal, "snapshot");
+    error = change->live ? 0 : acquire_stopped(change);
+    if (!error)
+        error = spread_settle(spread);
+    if (!error) {
+        log_note("guest %s: its interrupted %s (snapshot %s) was settled", change->name, action,
+                 snapshot);
+        move_publish(change, change->volume);
+        return 0;
+    }
+    text_copy(why, change->why[0] ? change->why : bot_strerror(error));
+    change->why[0] = '\0';
+    return change_fail(change, error == -ENOENT ? BOT_EREFUSED : error, "%s: %s", action, why);
+}
+
+int
+spread_recover(struct change *change, const char *home, const struct run_record_state *record)
+{
+    SPREAD(spread, change);
+    if (snapshot_journal_read(home, change->name, &spread.journal))
+        return -ENOENT; /* the recovery of moves reports one that cannot be read */
+    change_say(change, "guest_uuid", "%s", json_text(spread.journal, "uuid"));
+    change_say(change, "snapshot", "%s", json_text(spread.journal, "snapshot"));
+    if (record) {
+        /* The host that runs it, or is going to, settles it; but a rollback bars that start. */
+        if (record->phase != RUN_RECORD_FREE ||
+            (record->wanted && !snapshot_journal_is(spread.journal, "rollback")))
+            return 0;
+        snprintf(change->volume, sizeof change->volume, "%s", home);
+        snprintf(change->folder, sizeof change->folder, "%s/vms/%s", change->volume, change->name);
+        return settle_locked(&spread);
+    }
+    int error = move_resume(change, json_is_true(json_object_get(spread.journal, "resume")));
+    if (!error)
+        error = change_sync(change);
+    return error ? error : settle_locked(&spread);
+}
