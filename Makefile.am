@@ -55,6 +55,7 @@ include daemon/local.mk
 include cli/local.mk
 include docs/local.mk
 include daemon/plan/local.mk
+include daemon/balance/local.mk
 # These also add to the lists of the programs above.
 include hypervisor/change/local.mk
 include hypervisor/agent/local.mk

@@ -24,6 +24,7 @@ static const struct api_shape shape_notice_values = {
 const struct api_shape shape_alarm_values = TYPE("AlarmValues", "the values of an alarm",
     OPT("guest", "the guest that it is about", STRING),
     OPT("volume", "the volume that it is about", STRING),
+    OPT("zone", "the zone that it is about", STRING),
     INCLUDE(shape_notice_values));
 
 const struct api_shape shape_cluster_event = TYPE("ClusterEvent", "something that has happened",

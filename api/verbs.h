@@ -20,6 +20,7 @@ extern const struct api_verb api_sites_verbs[];
 extern const struct api_verb api_files_verbs[];
 extern const struct api_verb api_moving_verbs[];
 extern const struct api_verb api_plan_verbs[];
+extern const struct api_verb api_balance_verbs[];
 extern const struct api_verb api_migration_verbs[];
 extern const struct api_verb api_zones_verbs[];
 extern const struct api_verb api_alarms_verbs[];

@@ -160,7 +160,8 @@ const struct api_verb api_guest_verbs[] = {
         .call = "guest.start",
         .summary = "start a guest",
         .help = "It starts on this host.  If its volume is not mounted here, it starts on the\n"
-                "least loaded host that has the volume.",
+                "least loaded host that has the volume.  In a zone with automatic load\n"
+                "balancing, the balancer chooses the host.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_STARTS } },

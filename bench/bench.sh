@@ -39,6 +39,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   migration downtime of 30 live migrations, beside bare QEMU (only when named)
   handover  downtime of a plain QEMU's migration between standalone mounts, beside a local file (only when named)
   transfer  memory that a migration sends per CPU-second, beside release 0.2.0 (only when named)
+  balance   load balancing of 64 simulated hosts, beside none and a greedy policy (only when named)
   failover_many  the same as failover, with 64 guests running and 640 defined (only when named)
   trips     LUN commands and sequential round trips of start, stop, snapshot, migration and failover (only when named)
   web       memory of botella-web and failover time with 50 clients (only when named)

@@ -23,7 +23,7 @@ cli_botella_SOURCES = \
 	cli/cmd/cmd_alarms.c \
 	cli/cmd/cmd_zones.c \
 	cli/cmd/cmd_migration.c \
-	cli/cmd/cmd_plan.c \
+	cli/cmd/cmd_plan.c cli/cmd/cmd_balance.c \
 	cli/cmd/cmd_monitor.c \
 	cli/cmd/cmd_templates.c \
 	cli/cmd/cmd_check.c \

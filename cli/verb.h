@@ -50,6 +50,7 @@ extern const struct verb_code alarms_codes[];
 extern const struct verb_code zones_codes[];
 extern const struct verb_code migration_codes[];
 extern const struct verb_code plan_codes[];
+extern const struct verb_code balance_codes[];
 
 /* Returns the entry of 'verb', or an empty one. */
 const struct verb_code *verb_code(const struct api_verb *verb);

@@ -31,7 +31,7 @@
 #include "cluster/ring.h"
 #include "migrate/volumes.h"
 
-#define AGENT_PARTS_MAX 32
+#define AGENT_PARTS_MAX 48
 
 struct agent;
 struct agent_events;
@@ -89,6 +89,7 @@ struct agent {
     struct settings *settings;          /* daemon/settings/settings.h; set by the first part */
     struct zones *zones;                /* daemon/zones/zones.h; set by the part "zones" */
     struct sites *sites;                /* daemon/sites/sites.h; set by the part "sites" */
+    struct balancer *balancer;          /* daemon/balance/; set by the part "balance" */
     struct volumes *volumes;            /* mounted here; set by the part "guests" */
     json_t *offer, *offers;             /* this host's and all hosts' (zone_hardware.h); freed by the part "hosts" */
     json_t *protocols;                  /* dispatch/protocol.h; freed by the part "hosts" */

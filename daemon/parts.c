@@ -30,6 +30,7 @@ const struct agent_part *const agent_parts[] = {
     &part_plan,
     &part_qualify,
     &part_migration,
+    &part_balance,
     &part_alarms,
     &part_access,
     &part_history,

@@ -2,6 +2,7 @@
 noinst_LIBRARIES += migrate/libmigrate.a
 migrate_libmigrate_a_SOURCES = \
 	migrate/arbiter_step.c migrate/arbiter_step.h \
+	migrate/balance.c migrate/balance.h migrate/balance_board.c migrate/balance_board.h \
 	migrate/capacity.c \
 	migrate/dest_step.c migrate/dest_step.h \
 	migrate/dial.c migrate/dial.h \

@@ -95,6 +95,16 @@ obstacle(const struct place_guest *guest, const struct place_host *hosts, size_t
     return NONE;
 }
 
+uint64_t
+place_allowed(const struct place_guest *guest, const struct place_host *hosts, size_t host_count)
+{
+    uint64_t allowed = 0;
+    for (size_t i = 0; i < host_count; i++)
+        if (obstacle(guest, hosts, i, 0) >= MEMORY)
+            allowed |= PLACE_BIT(i);
+    return allowed;
+}
+
 static int
 preference(const struct place_guest *guest, const struct place_host *host)
 {

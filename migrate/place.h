@@ -56,6 +56,9 @@ bool place_names_have(const char *names, const char *name);
 /* Whether 'rule' has the guest with this name or UUID; 'rule' and 'uuid' may be NULL. */
 bool place_rule_has(const char *rule, const char *name, const char *uuid);
 
+/* The hosts, as PLACE_BIT(), that could take 'guest' if they had the memory for it. */
+uint64_t place_allowed(const struct place_guest *guest, const struct place_host *hosts, size_t host_count);
+
 /* Fills in 'host' and 'reason' of 'guest_count' guests, which it also sorts; counts memory in 'hosts'. */
 void place_guests(struct place_guest *guests, size_t guest_count, struct place_host *hosts, size_t host_count);
 

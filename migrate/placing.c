@@ -135,9 +135,8 @@ apply_rules(const json_t *specs, const json_t *spec, const struct placing_input 
     }
 }
 
-static void
-describe(json_t *spec, const struct placing_input *input, struct place_names *names,
-         struct place_guest *ret_guest)
+void
+placing_describe(json_t *spec, struct place_names *names, struct place_guest *ret_guest)
 {
     *ret_guest = (struct place_guest){
         .uuid = rpc_args_text(spec, "uuid"),
@@ -146,14 +145,22 @@ describe(json_t *spec, const struct placing_input *input, struct place_names *na
         .memory_bytes = (uint64_t)json_number(spec, "memory_bytes"),
         .hosts = place_split(placing_text(spec, "hosts"), names),
         .failover = json_is_true(json_object_get(spec, "restart")),
-        .moves = input->moves,
         .avoid = rpc_args_text(spec, "avoid"),
         .together = rpc_args_text(spec, "together"),
         .apart = rpc_args_text(spec, "apart"),
-        .lacking = input->lacking ? input->lacking(input->arg, placing_text(spec, "volume")) : 0,
         .data = spec,
     };
     snprintf(ret_guest->name, sizeof ret_guest->name, "%s", placing_text(spec, "guest"));
+}
+
+static void
+describe(json_t *spec, const struct placing_input *input, struct place_names *names,
+         struct place_guest *ret_guest)
+{
+    placing_describe(spec, names, ret_guest);
+    ret_guest->moves = input->moves;
+    if (input->lacking)
+        ret_guest->lacking = input->lacking(input->arg, placing_text(spec, "volume"));
     for (size_t i = 0; i < input->host_count; i++)
         if (json_array_size(json_object_get(json_object_get(spec, "unfit"), input->hosts[i].name)))
             ret_guest->unfit |= PLACE_BIT(i);

@@ -19,6 +19,8 @@
 
 #include <jansson.h>
 
+struct place_names;
+
 struct placing_input {
     struct place_host *hosts;
     size_t host_count;
@@ -41,6 +43,8 @@ const char *placing_text(const json_t *spec, const char *key);
 bool placing_is_same(const json_t *a, const json_t *b);
 /* Whether one of two guests names the other in 'rule': "together" or "apart". */
 bool placing_are_related(const json_t *a, const json_t *b, const char *rule);
+/* Describes a guest, but for what depends on the hosts; the result points into the arguments. */
+void placing_describe(json_t *spec, struct place_names *names, struct place_guest *ret_guest);
 /* Describes the start of a placed guest; the result points into 'spec'. */
 struct pace_item placing_pace(const json_t *spec);
 

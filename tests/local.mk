@@ -31,6 +31,7 @@ include tests/jobs/local.mk
 include tests/sites/local.mk
 include tests/files/local.mk
 include tests/plan/local.mk
+include tests/balance/local.mk
 include tests/migration/local.mk
 include tests/alarms/local.mk
 include tests/access/local.mk

@@ -155,7 +155,7 @@ await_boot(const struct site *site, json_t *report, uint64_t began_ms, uint64_t 
 int
 site_test(struct backup_job *job)
 {
-    const struct site site = site_of(job);
+    struct site site = site_of(job);
     const char *timeout = backup_job_text(job, "timeout"), *expect = backup_job_text(job, "expect");
     json_auto_t *reports = NULL;
     json_t *report;
@@ -172,6 +172,7 @@ site_test(struct backup_job *job)
     json_array_foreach(reports, i, report)
         backup_job_outcome(job, report, make_clone(&site, report));
     uint64_t began_ms = clock_now_ms();
+    site.starts_here = true; /* their consoles are read on this host */
     site_start_guests(&site, reports, false);
     json_array_foreach(reports, i, report)
         if (json_is_true(json_object_get(report, "started")))

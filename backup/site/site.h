@@ -22,6 +22,7 @@ struct site {
      * here; "elsewhere" and "lost", the label of one that only other hosts have, or none has. */
     const json_t *pairing;
     const char *name;
+    bool starts_here; /* load balancing does not choose the hosts of its guests */
 };
 
 #define site_fail(site, error, ...) backup_fail(&(site)->job->why, error, __VA_ARGS__)

@@ -43,6 +43,8 @@ start_args(const struct site *site, const json_t *report, size_t turn)
     json_t *args = site_guest_args(report);
     if (json_array_size(hosts))
         json_object_set(args, "on", json_array_get(hosts, turn % json_array_size(hosts)));
+    else if (site->starts_here)
+        json_object_set_new(args, "on", json_string(backup_job_host(site->job)));
     return args;
 }
 

@@ -65,7 +65,9 @@ boot(struct backup_job *job, json_t *guest, uint64_t timeout_ms, json_t *report)
 {
     uint64_t began_ms = clock_now_ms();
     const char *sign = NULL;
-    int error = backup_job_call(job, "guest.start", json_incref(guest), NULL);
+    json_t *args = json_copy(guest); /* its console is read on this host */
+    json_object_set_new(args, "on", json_string(backup_job_host(job)));
+    int error = backup_job_call(job, "guest.start", args, NULL);
     backup_job_activity(job, "waiting for %s to boot", json_text(report, "guest"));
     backup_job_wait(job, timeout_ms);
     if (!error)

@@ -208,8 +208,11 @@ live_follow(struct backup_job *job, const struct live_guest *guest)
     bool active;
     backup_job_activity(job, "starting %s", guest->name);
     int error = is_active(job, guest, &active);
-    if (!error && !active)
-        error = backup_job_call(job, "guest.start", guest_args(guest), NULL);
+    if (!error && !active) {
+        json_t *args = guest_args(guest); /* its disks are served on this host */
+        json_object_set_new(args, "on", json_string(backup_job_host(job)));
+        error = backup_job_call(job, "guest.start", args, NULL);
+    }
     if (error)
         return backup_fail(&job->why, error,
                            "%s; the guest exists, but its restore is not complete: " HOW_TO_GO_ON,

@@ -228,13 +228,13 @@ isolate(struct restore *restore)
 {
     static const char *const keys[] = { "nic.",      "passthrough", "qemu.args", "failover",
                                         "failover.", "start",       "template",  "serial",
-                                        "tags",      "cpu.pin",     "boot.order" };
+                                        "tags",      "cpu.pin",     "migrate",   "boot.order" };
     char *text;
     /* The boot order stays unless it names the network. */
     size_t count = ARRAY_SIZE(keys) - !strstr(restore->conf.boot_order, "network");
     for (size_t i = 0; i < count; i++)
         drop_keys(restore->text, keys[i]);
-    if (asprintf(&text, "%s\nfailover = off\nserial = yes\n", restore->text) < 0)
+    if (asprintf(&text, "%s\nfailover = off\nmigrate = off\nserial = yes\n", restore->text) < 0)
         return backup_fail(&restore->job->why, -ENOMEM, "out of memory");
     free(restore->text);
     restore->text = text;

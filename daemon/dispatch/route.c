@@ -4,6 +4,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/balance/start.h"
 #include "daemon/inventory/inventory.h"
 
 #include <errno.h>
@@ -216,6 +217,19 @@ send_to_both(struct routing *routing, const struct inventory_table *table, const
     send_to(routing, found);
 }
 
+/* With "on", the chosen host does not choose again. */
+static void
+on_placed(void *arg, const char *host)
+{
+    struct routing *routing = arg;
+    if (!host || !may_pass_on(routing, host)) {
+        send_to_volume(routing);
+        return;
+    }
+    json_object_set_new(routing->args, "on", json_string(host));
+    send_to(routing, host);
+}
+
 static void
 guest_found(struct routing *routing, const struct inventory_table *table, const char *volume,
             const char *name)
@@ -228,6 +242,9 @@ guest_found(struct routing *routing, const struct inventory_table *table, const 
         find_owner(routing, table);
     else if (chosen_host(routing))
         send_to_chosen(routing, table, chosen_host(routing));
+    else if (strcmp(routing->verb->call, "guest.start") == 0)
+        balance_start(routing->agent, routing->route.volume, routing->route.guest, on_placed,
+                      routing);
     else if (rpc_args_text(routing->args, "destination") && !routing->hops)
         send_to_both(routing, table, rpc_args_text(routing->args, "destination"));
     else

@@ -23,6 +23,7 @@ struct guests {
     struct plan *plan;                  /* plan/plan.h */
     bool memory_is_set;                 /* by `host capacity` */
     bool may_overcommit;                /* plan/capacity.h */
+    bool rehearsing;                    /* plan/rehearse.h */
     struct guests_watch *watch;
     struct guests_qemu *qemu;
     struct maintenance maintenance;

@@ -40,6 +40,8 @@ void rolling_close(struct migration_part *part);
 json_t *rolling_record_open(struct agent *agent, struct rpc_request *request, const json_t *args);
 /* Returns 0 or an error of settings_set(). */
 int rolling_record_store(struct agent *agent, const json_t *record) BOT_CHECK_RESULT;
+/* The host that is running a rolling maintenance, or NULL. */
+const char *rolling_record_runner(struct agent *agent);
 /* The host that has taken the work over from this one, or NULL. */
 const char *rolling_record_rival(struct agent *agent);
 /* Lets --resume run the hook again. */

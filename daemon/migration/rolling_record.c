@@ -28,6 +28,14 @@ rolling_record_store(struct agent *agent, const json_t *record)
 }
 
 const char *
+rolling_record_runner(struct agent *agent)
+{
+    const char *by = rpc_args_text(stored(agent), "by");
+    bool runs = strcmp(json_text(stored(agent), "state"), "running") == 0;
+    return by && runs && roster_find(agent->host.roster, by) ? by : NULL;
+}
+
+const char *
 rolling_record_rival(struct agent *agent)
 {
     const char *by = rpc_args_text(stored(agent), "by");

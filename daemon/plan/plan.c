@@ -55,10 +55,9 @@ struct refresh {
  * A `set` reaches every inventory before it is answered, but the plan of the guest's host only
  * seconds later.  So the facts override a spec whose "as_of" is an earlier version of them.
  */
-static json_t *
-freshen(const struct plan *plan, json_t *spec)
+json_t *
+plan_freshen(const struct inventory_table *table, json_t *spec)
 {
-    const struct inventory_table *table = inventory_known(plan->guests->agent->inventory);
     const struct inventory_entry *entry = inventory_table_find(table, placing_text(spec, "volume"),
                                                                placing_text(spec, "guest"));
     const json_t *policy = entry ? json_object_get(entry->facts, "placement") : NULL;
@@ -82,7 +81,7 @@ spec_of(const struct plan *plan, const struct guest *guest)
                           : placing_spec(guest_conf(guest), volume->uuid, volume->claimed_zone);
     uint64_t bytes = running ? running->conf.memory_bytes : guest_conf(guest)->memory_bytes;
     json_object_set_new(spec, "memory_bytes", json_integer((json_int_t)bytes));
-    return freshen(plan, spec);
+    return plan_freshen(inventory_known(plan->guests->agent->inventory), spec);
 }
 
 /* Whether a start would keep the machine version in 'conf' although the guest is not pinned. */
@@ -548,7 +547,8 @@ plan_residents(struct plan *plan)
             continue;
         json_object_foreach(json_object_get(host->report, "guests"), key, told)
             if (json_is_object(json_object_get(told, "plan")))
-                add_resident(walk.list, freshen(plan, json_copy(json_object_get(told, "plan"))),
+                add_resident(walk.list,
+                             plan_freshen(table, json_copy(json_object_get(told, "plan"))),
                              host->name);
     }
     return walk.list;
@@ -592,7 +592,7 @@ plan_of_host(struct plan *plan, const char *name, const char *uuid)
         json_object_set_new(spec, "guest", json_string(key + length + 1));
         json_object_set_new(spec, "volume", json_string(uuid));
         json_object_set_new(spec, "zone", json_string(volume->claimed_zone));
-        json_array_append_new(specs, freshen(plan, spec));
+        json_array_append_new(specs, plan_freshen(table, spec));
     }
     return specs;
 }

@@ -29,6 +29,9 @@ void plan_tick(struct plan *plan, const struct inventory_table *table);
 void plan_report(struct plan *plan, json_t *report);
 void plan_add_alarms(const struct plan *plan, json_t *status);
 
+/* Applies a later `set` to a spec from a host's report.  Returns 'spec'. */
+json_t *plan_freshen(const struct inventory_table *table, json_t *spec);
+
 /* For struct failover_config. */
 json_t *plan_residents(struct plan *plan);
 json_t *plan_of_host(struct plan *plan, const char *host, const char *volume);

@@ -402,6 +402,7 @@ answer(struct rehearsal *rehearsal)
         api_set_incomplete(result, BOT_EQEMU, why);
     struct rpc_request *request = rehearsal->request;
     rehearsal->request = NULL;
+    rehearsal->guests->rehearsing = false;
     rehearsal->results = json_array();
     json_array_clear(rehearsal->waiting);
     rpc_request_result(request, result);
@@ -617,6 +618,7 @@ begin(struct rehearsal *rehearsal, struct rpc_request *request, const json_t *ar
     json_decref(rehearsal->waiting);
     rehearsal->waiting = choose_guests(rehearsal->guests, args, agent->host.self);
     rehearsal->request = request;
+    rehearsal->guests->rehearsing = true;
     rehearsal->expect = rpc_args_text(args, "expect");
     rehearsal->stop_why[0] = '\0';
     begin_round(rehearsal);

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 console_tests = tests/console/test-console.sh tests/console/test-pages.sh \
+	tests/console/test-balance-page.sh \
 	tests/console/test-story.sh tests/console/test-files.sh tests/console/test-site-page.sh
 console_tests += tests/console/test-storage-page.sh
 EXTRA_DIST += tests/console/storage.mjs tests/console/storage-steps.mjs
 SYSTEM_TESTS += $(console_tests)
 QUICK_SYSTEM_TESTS += tests/console/test-console.sh
 EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh hosts.sh echo.s \
+	balance.mjs \
 	bench.mjs browser.mjs console.mjs files.mjs pages.mjs sites.mjs story.mjs units.mjs)
 
 # ./setup check --web

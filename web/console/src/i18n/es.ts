@@ -657,6 +657,62 @@ export const es = {
   'Your session has ended. Log in to continue.':
     'Su sesión ha terminado. Inicie sesión para continuar.',
   Zone: 'Zona',
+  Off: 'Desactivado',
+  Advise: 'Recomendar',
+  Mode: 'Modo',
+  Reason: 'Motivo',
+  Apply: 'Aplicar',
+  'Guests are migrated as needed, and start on the host with the least load.':
+    'Las máquinas se migran cuando hace falta, y arrancan en el host con menos carga.',
+  'An alarm stands while migrations are recommended.':
+    'Hay una alarma mientras se recomienden migraciones.',
+  'Guests are migrated only when you apply the plan.':
+    'Las máquinas solo se migran cuando usted aplica el plan.',
+  'It must be apart from {other}.': 'Debe estar separada de {other}.',
+  'It must be together with {other}.': 'Debe estar junto a {other}.',
+  'The standby {from} must be free for the next failure.':
+    'El host de reserva {from} debe quedar libre para el próximo fallo.',
+  'CPU load is {high} on {from} and {low} on {to}.':
+    'La carga de CPU es del {high} en {from} y del {low} en {to}.',
+  'Memory load is {high} on {from} and {low} on {to}.':
+    'La carga de memoria es del {high} en {from} y del {low} en {to}.',
+  '{to} has far less load than the other hosts.':
+    '{to} tiene mucha menos carga que los demás hosts.',
+  '{guest} and {other} must be apart, but neither can be migrated.':
+    '{guest} y {other} deben estar separadas, pero ninguna se puede migrar.',
+  '{guest} and {other} must be together, but cannot be migrated to one host.':
+    '{guest} y {other} deben estar juntas, pero no se pueden migrar a un mismo host.',
+  '{guest} stays on the standby {host}: no other host can take it.':
+    '{guest} sigue en el host de reserva {host}: ningún otro host puede acogerla.',
+  '{host} stays overloaded: no migration that is allowed now would help.':
+    '{host} sigue sobrecargado: ninguna migración permitida ahora ayudaría.',
+  'Balancing waits until a migration has ended.':
+    'El equilibrado espera a que termine una migración.',
+  'A plan is being applied.': 'Se está aplicando un plan.',
+  'Balancing waits until the failover rehearsal has ended.':
+    'El equilibrado espera a que termine el ensayo de conmutación por error.',
+  'Balancing waits until the evacuation has ended.':
+    'El equilibrado espera a que termine la evacuación.',
+  'Balancing waits until the rolling maintenance has ended.':
+    'El equilibrado espera a que termine el mantenimiento por turnos.',
+  'Balancing waits until the failover has ended.':
+    'El equilibrado espera a que termine la conmutación por error.',
+  'Balancing waits until all hosts are upgraded.':
+    'El equilibrado espera a que se actualicen todos los hosts.',
+  'Load balancing': 'Equilibrado de carga',
+  'Load is averaged over': 'La carga se promedia durante',
+  'No migration is recommended': 'No se recomienda ninguna migración',
+  'The plan was applied': 'Se ha aplicado el plan',
+  'The plan is made again, and its guests are migrated one at a time.':
+    'El plan se calcula de nuevo, y sus máquinas se migran de una en una.',
+  '{now}, after the plan {after}': '{now}, tras el plan {after}',
+  'No host of this zone responds': 'Ningún host de esta zona responde',
+  'Apply the plan': 'Aplicar el plan',
+  'Change mode': 'Cambiar el modo',
+  'Guests still being measured': 'Máquinas aún en medición',
+  'Guests migrated recently': 'Máquinas migradas hace poco',
+  'Recommended migrations': 'Migraciones recomendadas',
+  'Load of the hosts': 'Carga de los hosts',
   'Zone report': 'Informe de zonas',
   Zones: 'Zonas',
   '{count} rows': '{count} filas',

@@ -54,6 +54,7 @@ const CALLS: Record<string, Text> = {
   'backup.run': 'Back up',
   'backup.restore': 'Restore',
   'backup.verify': 'Verify',
+  'balance.apply': 'Load balancing',
   'disk.move': 'Move disk',
   'volume.qualify': 'Qualify array',
   'failover.rehearse': 'Rehearse failover',

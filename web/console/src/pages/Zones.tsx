@@ -15,6 +15,7 @@ import { confirm, Form, openDialog, type FormProps } from '../ui/dialogs';
 import { checkCount, checkName } from '../ui/Fields';
 import { Card, IconTool, Page, PageTabs, State, Tool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
+import { Balance } from './Balance';
 import { GuestTable } from './Guests';
 import { HostTable, VolumeTable } from './tables';
 
@@ -189,6 +190,7 @@ export function ZonePage({ zone, inventory }: { zone: string; inventory: Invento
               />
             ),
           },
+          { id: 'balancing', label: t('Load balancing'), content: <Balance zone={zone} /> },
         ]}
       />
     </Page>
