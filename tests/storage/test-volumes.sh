@@ -131,9 +131,9 @@ needed "it holds guest db"
 expect 0 "" on h1 delete db --all --yes
 needed "recycle bin"
 expect 0 "" on h1 bin purge --all --yes --volume slow
-expect 0 "" on h1 disk move web 0 --to slow
+expect 0 "" on h1 disk move web 0 slow
 needed "disks of guests on other volumes"
-expect 0 "" on h1 disk move web 0 --to fast
+expect 0 "" on h1 disk move web 0 fast
 echo kept >"$slow/notes.iso"
 needed "other files (notes.iso)"
 expect 0 "" on h1 set web "cdrom.0.file=$slow/notes.iso"

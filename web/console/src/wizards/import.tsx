@@ -138,6 +138,16 @@ function guestField(machine: SourceMachine, index: number): Field {
   };
 }
 
+const datastoreSwitches = (): Field[] => [
+  { key: 'new_identity', label: t('New UUID and MAC addresses'), kind: 'switch' },
+  {
+    key: 'ignore_locks',
+    label: t('Ignore the locks of a crashed ESXi host'),
+    help: t('Only if no ESXi host runs these guests'),
+    kind: 'switch',
+  },
+];
+
 interface DatastoreProps {
   inventory: Inventory;
   source: string;
@@ -146,7 +156,9 @@ interface DatastoreProps {
 
 function DatastoreWizard(props: DatastoreProps & { machines: SourceMachine[] }) {
   const { inventory, source, extents, machines } = props;
-  const networksOf = useNetworks();
+  const [latest, setLatest] = useState<Values>({});
+  const { volume } = resolve([destinationField(inventory)], latest);
+  const choices = useNetworks(inventory.volumes.find(({ uuid }) => uuid === volume)?.zone);
   const guestFields = machines.map(guestField);
   const chosen = (values: Values) => machines.filter((_, index) => values[`guest${index}`]);
   const networks = [
@@ -154,8 +166,6 @@ function DatastoreWizard(props: DatastoreProps & { machines: SourceMachine[] }) 
   ];
   const steps = (typed: Values): Step[] => {
     const used = chosen(resolve(guestFields, typed)).flatMap(({ nics }) => nics);
-    const { volume } = resolve([destinationField(inventory)], typed);
-    const zone = inventory.volumes.find(({ uuid }) => uuid === volume)?.zone;
     return [
       { title: t('Guests'), fields: guestFields },
       {
@@ -165,17 +175,11 @@ function DatastoreWizard(props: DatastoreProps & { machines: SourceMachine[] }) 
           ...networks.map((network, index) => ({
             key: `network${index}`,
             label: t('Network for {name}', { name: network }),
-            suggestions: networksOf(zone),
+            ...choices,
             required: true,
             hidden: !used.some((nic) => nic.network === network),
           })),
-          { key: 'new_identity', label: t('New UUID and MAC addresses'), kind: 'switch' },
-          {
-            key: 'ignore_locks',
-            label: t('Ignore the locks of a crashed ESXi host'),
-            help: t('Only if no ESXi host runs these guests'),
-            kind: 'switch',
-          },
+          ...datastoreSwitches(),
         ],
       },
     ];
@@ -204,6 +208,7 @@ function DatastoreWizard(props: DatastoreProps & { machines: SourceMachine[] }) 
       submit={(values) => startTask('guest.import', args(values))}
       success={t('Imported')}
       after={(result) => <NewGuests result={result} />}
+      onChange={setLatest}
     />
   );
 }
