@@ -27,6 +27,19 @@ async function act(tool, action, values) {
   await submit(page, action, values);
 }
 
+/** For a command that shows its report. */
+async function report(text) {
+  await sees(dialog(page), text);
+  await button(dialog(page), 'Close').click();
+}
+async function recover(tool, values, text = 'Completed') {
+  await button(main(page), tool).click();
+  await fill(page, values);
+  await button(dialog(page), tool).click();
+  await report(text);
+}
+const points = async () => (await botella('site', 'replicas', 'far', 'shop')).replicas[0].points;
+
 await runSteps({
   async 'two sites are paired'() {
     page = await loggedIn('admin');
@@ -45,10 +58,15 @@ await runSteps({
   async 'a guest is protected'() {
     await act('Protect guests', 'Protect', { Guests: 'shop', Objective: '5s' });
     await sees(row(page, 'shop'), 'Up to date');
+    await act('Replicate', 'Replicate', { Guest: 'shop' });
+    await until('the cycle', async () => {
+      const { tasks } = await botella('tasks');
+      return tasks.some(({ call, state }) => call === 'site.sync' && state === 'done');
+    });
   },
 
   async 'it is switched over, and its replica has points'() {
-    await act('Switch over', 'Switch over', { Guests: 'shop' });
+    await recover('Switch over', { Guests: 'shop' });
     await until('the guest at the other site', () => has(far));
     await button(row(page, 'fast'), 'Points').click();
     await sees(dialog(page), /^\d{4}-.*Z-[0-9a-f]{6}$/);
@@ -56,12 +74,37 @@ await runSteps({
     await shot(page, 'sites');
   },
 
+  async 'a test that fails has a report, which can be opened again'() {
+    const values = { Guests: 'shop', 'Text on the console': 'never', 'Time limit': '1s' };
+    await recover('Test', values, 'shop-test');
+    await button(row(page, 'Failed'), 'Report').click();
+    await sees(dialog(page), 'did not boot');
+    await shot(page, 'site-report');
+    await report('shop-test');
+  },
+
   async 'it is failed over, and sent back'() {
-    await act('Fail over', 'Fail over', { Guests: 'shop' });
+    await recover('Fail over', { Guests: 'shop' });
     await until('the guest here', () => has(botella));
     await until('the other site to give way', async () => !(await has(far)));
-    await act('Switch over', 'Switch over', { Guests: 'shop' });
+    await recover('Switch over', { Guests: 'shop' });
     await until('the guest at the other site', () => has(far));
+  },
+
+  async 'a failover is undone, and a point and the replica are deleted'() {
+    await far('site', 'unprotect', 'main', 'shop');
+    await recover('Fail over', { Guests: 'shop' });
+    await recover('Demote', { Guests: 'shop' });
+    const oldest = (await points()).at(-1).point;
+    await button(row(page, 'fast'), 'Points').click();
+    await button(row(page, oldest).first(), 'Delete').click();
+    await button(dialog(page), 'Delete').click();
+    await report('Completed');
+    await until('the point to go', async () => (await points()).at(-1).point !== oldest);
+    await button(row(page, 'fast'), 'Delete').click();
+    await button(dialog(page), 'Delete').click();
+    await report('Completed');
+    await sees(page, 'This site has sent no replicas');
   },
 
   async 'an invitation shows its token, and a pairing ends'() {

@@ -71,6 +71,27 @@ export const es = {
   'Enter this token at the other site. It works once.':
     'Introduzca este token en el otro sitio. Sirve una sola vez.',
   'Fail back': 'Devolver',
+  'Also start the guests that were stopped': 'Arrancar también las máquinas que estaban paradas',
+  'Booted after': 'Arrancó tras',
+  'Compare all data at both sites': 'Comparar todos los datos en ambos sitios',
+  'Delete replicas': 'Eliminar réplicas',
+  Demote: 'Convertir en réplica',
+  'Even if the guests still run there': 'Aunque las máquinas sigan en marcha allí',
+  'It continues if this dialog is closed.': 'Continúa aunque se cierre este diálogo.',
+  'Leave the clones running': 'Dejar los clones en marcha',
+  'New name': 'Nombre nuevo',
+  'Permanently delete the point {at} of {name}?':
+    '¿Eliminar definitivamente el punto {at} de {name}?',
+  'Permanently delete the replica {name} with all its points?':
+    '¿Eliminar definitivamente la réplica {name} con todos sus puntos?',
+  Report: 'Informe',
+  Snapshot: 'Instantánea',
+  'Start no guest': 'No arrancar ninguna máquina',
+  'The newest point of each, even in a group':
+    'El punto más reciente de cada una, incluso en un grupo',
+  'These stopped guests become replicas of the guests at {site}. Their present state is kept as a point.':
+    'Estas máquinas paradas pasan a ser réplicas de las de {site}. Su estado actual se conserva como punto.',
+  'Time limit': 'Tiempo límite',
   'Fail over': 'Conmutar por error',
   Filesystems: 'Sistemas de archivos',
   Folder: 'Carpeta',

@@ -2,6 +2,7 @@
 // The paired sites: what is replicated to each, its replicas here, and the recovery commands.
 import { Code, Text } from '@mantine/core';
 import {
+  Archive,
   ArrowRightLeft,
   FlaskConical,
   History,
@@ -10,6 +11,7 @@ import {
   Link2,
   Pencil,
   Plus,
+  RefreshCw,
   Trash2,
   Undo2,
 } from 'lucide-react';
@@ -17,7 +19,7 @@ import { attempt, change, startTask } from '../api/actions';
 import { call } from '../api/client';
 import { useCall } from '../api/queries';
 import { isAdministrator } from '../api/rights';
-import type { Site } from '../api/types';
+import type { Arguments, Site } from '../api/types';
 import { t } from '../i18n';
 import { stateLabel } from '../i18n/labels';
 import { duration, number } from '../lib/format';
@@ -26,11 +28,13 @@ import { confirm, openDialog, openForm } from '../ui/dialogs';
 import { checkName, type Field, type Values } from '../ui/Fields';
 import { Card, IconTool, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
+import { Reports, showReport } from './SiteReports';
 
 const SETTINGS = [
   'volume',
   'keep',
   'switchover',
+  'takeover',
   'networks',
   'test-networks',
   'paths',
@@ -95,11 +99,21 @@ const selected = ({ guests, tag, all }: Values) => ({
   tag,
   all: !!all,
 });
+const atPoint = (): Field[] => [
+  { key: 'at', label: t('Earlier point') },
+  { key: 'newest', label: t('The newest point of each, even in a group'), kind: 'switch' },
+];
 const forceStop = (): Field => ({
   key: 'force',
   label: t('Stop guests that do not shut down in time'),
   kind: 'switch',
 });
+
+type Recovery = `site.${'test' | 'failover' | 'switchover' | 'failback' | 'demote' | 'remove'}`;
+
+async function recover<Name extends Recovery>(name: Name, args: Arguments[Name]) {
+  showReport({ id: await startTask(name, args), call: name });
+}
 
 const protect = (site: string) =>
   openForm(t('Protect guests'), {
@@ -120,7 +134,7 @@ const switchOver = (site: string) =>
     text: t('The guests are shut down here, and started at {site}.', { site }),
     fields: [...selector(), forceStop()],
     submit: (values) =>
-      startTask('site.switchover', { site, ...selected(values), force: !!values.force }),
+      recover('site.switchover', { site, ...selected(values), force: !!values.force }),
   });
 
 const failBack = (site: string) =>
@@ -129,7 +143,7 @@ const failBack = (site: string) =>
     danger: true,
     text: t('All guests that came from {site} are shut down here, and started there.', { site }),
     fields: [forceStop()],
-    submit: ({ force }) => startTask('site.failback', { site, force: !!force }),
+    submit: ({ force }) => recover('site.failback', { site, force: !!force }),
   });
 
 const failOver = (site: string) =>
@@ -140,22 +154,81 @@ const failOver = (site: string) =>
       'The replicas start without what was written after their point. If {site} is alive but cut off, the guests run twice.',
       { site },
     ),
-    fields: [...selector(), { key: 'at', label: t('Earlier point') }],
-    submit: (values) => startTask('site.failover', { site, ...selected(values), at: values.at }),
+    fields: [
+      ...selector(),
+      ...atPoint(),
+      { key: 'as', label: t('New name') },
+      { key: 'start_all', label: t('Also start the guests that were stopped'), kind: 'switch' },
+      { key: 'no_start', label: t('Start no guest'), kind: 'switch' },
+      { key: 'force', label: t('Even if the guests still run there'), kind: 'switch' },
+    ],
+    submit: (values) =>
+      recover('site.failover', {
+        site,
+        ...selected(values),
+        at: values.at,
+        newest: !!values.newest,
+        as: values.as,
+        start_all: !!values.start_all,
+        no_start: !!values.no_start,
+        force: !!values.force,
+      }),
   });
 
 const test = (site: string) =>
   openForm(t('Test'), {
     action: t('Test'),
     text: t('Clones of the replicas boot on the test networks, and are then deleted.'),
-    fields: [...selector(), { key: 'expect', label: t('Text on the console'), initial: 'login:' }],
+    fields: [
+      ...selector(),
+      ...atPoint(),
+      { key: 'expect', label: t('Text on the console'), initial: 'login:', half: true },
+      { key: 'timeout', label: t('Time limit'), initial: '10min' },
+      { key: 'keep', label: t('Leave the clones running'), kind: 'switch' },
+    ],
     submit: (values) =>
-      startTask('site.test', {
+      recover('site.test', {
         site,
         ...selected(values),
+        at: values.at,
+        newest: !!values.newest,
         expect: values.expect === 'login:' ? undefined : values.expect,
+        timeout: values.timeout,
+        keep: !!values.keep,
       }),
   });
+
+const sync = (site: string) =>
+  openForm(t('Replicate'), {
+    action: t('Replicate'),
+    fields: [
+      { key: 'guest', label: t('Guest'), required: true },
+      { key: 'compare', label: t('Compare all data at both sites'), kind: 'switch' },
+    ],
+    submit: ({ guest = '', compare }) =>
+      startTask('site.sync', { site, guest, compare: !!compare }),
+  });
+
+const demote = (site: string) =>
+  openForm(t('Demote'), {
+    action: t('Demote'),
+    danger: true,
+    text: t(
+      'These stopped guests become replicas of the guests at {site}. Their present state is kept as a point.',
+      { site },
+    ),
+    fields: selector(),
+    submit: (values) => recover('site.demote', { site, ...selected(values) }),
+  });
+
+const removeReplica = (site: string, uuid: string, name: string, at?: string) =>
+  confirm(
+    t('Delete'),
+    at
+      ? t('Permanently delete the point {at} of {name}?', { at, name })
+      : t('Permanently delete the replica {name} with all its points?', { name }),
+    () => recover('site.remove', { site, guests: [uuid], at }),
+  );
 
 function Rules({ site: { site, rules } }: { site: Site }) {
   const remove = ({ kind, name = '' }: Site['rules'][number]) =>
@@ -223,10 +296,21 @@ async function showPoints(site: string, replica: string) {
     <DataTable
       rows={found?.points ?? []}
       rowKey={(point) => point.point}
+      rowTools={({ point }) =>
+        isAdministrator() &&
+        point !== found?.points?.[0]?.point && (
+          <IconTool
+            icon={Trash2}
+            label={t('Delete')}
+            onClick={() => removeReplica(site, replica, found?.guest ?? replica, point)}
+          />
+        )
+      }
       empty={null}
       columns={(column) => [
         column.text(t('Point'), (point) => point.point),
         column.time(t('Time'), (point) => point.time_ms),
+        column.text(t('Snapshot'), (point) => point.snapshot),
       ]}
     />,
     true,
@@ -241,11 +325,20 @@ function Replicas({ site }: { site: string }) {
           rows={replicas}
           rowKey={(replica) => replica.uuid}
           rowTools={({ guest, uuid }) => (
-            <IconTool
-              icon={History}
-              label={t('Points')}
-              onClick={() => attempt(guest, showPoints(site, uuid))}
-            />
+            <>
+              <IconTool
+                icon={History}
+                label={t('Points')}
+                onClick={() => attempt(guest, showPoints(site, uuid))}
+              />
+              {isAdministrator() && (
+                <IconTool
+                  icon={Trash2}
+                  label={t('Delete')}
+                  onClick={() => removeReplica(site, uuid, guest)}
+                />
+              )}
+            </>
           )}
           empty={<Empty title={t('This site has sent no replicas')} />}
           columns={(column) => [
@@ -270,6 +363,8 @@ function SiteTools({ one }: { one: Site }) {
       <Tool icon={Undo2} label={t('Fail back')} onClick={() => failBack(site)} />
       <Tool icon={FlaskConical} label={t('Test')} onClick={() => test(site)} />
       <Tool icon={LifeBuoy} label={t('Fail over')} onClick={() => failOver(site)} />
+      <IconTool icon={RefreshCw} label={t('Replicate')} onClick={() => sync(site)} />
+      <IconTool icon={Archive} label={t('Demote')} onClick={() => demote(site)} />
       <IconTool icon={Pencil} label={t('Edit')} onClick={() => edit(one)} />
       <IconTool
         icon={Trash2}
@@ -306,6 +401,7 @@ export function Sites() {
               <Rules site={one} />
               <Outgoing site={one.site} />
               <Replicas site={one.site} />
+              <Reports site={one.site} />
             </Card>
           ))}
         </div>
