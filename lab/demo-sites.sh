@@ -6,14 +6,15 @@ set -euo pipefail
 shopt -s inherit_errexit
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 sites_build=${LAB_BUILD:-$here/../build}
-guests=(orders stock) objective_s=5
+guests=(orders stock) objective_s=5 length=$((6 << 20))
 
 usage() {
     cat <<'HELP'
 Usage: sudo ./setup demo --sites
-Runs two clusters on this machine, joined by a link of 20 Mbit/s that loses 1 % of its packets.
-Guests write numbered records, and are replicated with an objective of 5 s.  The link and each
-botellad fail during a cycle.  Then the first site dies, the second takes over, and they fail back.
+Runs two clusters on this machine, joined by a link of 20 Mbit/s with a round trip of 40 ms that
+loses 1 % of its packets.  Guests write numbered records, and are replicated with an objective of
+5 s.  The link and each daemon of both sites fail during a cycle.  During another, the first site
+dies.  The second takes over, and the guests fail back.
 
 Its last line is "sites: ok ..." with what was measured, or "sites: FAILED ...".
 Exit status: 0 ok, 1 failed, 2 usage.
@@ -107,21 +108,37 @@ is_current() {
 }
 
 has_sent() { (($(sites_sent main) > $1)); }
-# interrupt WHAT COMMAND...: while a cycle is sending.
-interrupt() {
-    local before
-    say "$1 fails during a cycle"
+# Changes 6 MiB, and returns while a cycle sends them.
+begin_cycle() {
+    local until=$((SECONDS + 60))
     before=$(sites_sent main)
-    sites_scribble "$(disk main orders)" 16384 8192
-    sites_until "a long cycle" has_sent $((before + (1 << 20)))
-    "${@:2}"
+    sites_scribble "$(disk main orders)" 16384 $((length >> 10))
+    until has_sent $((before + (128 << 10))); do
+        ((SECONDS < until)) || { echo "no cycle has begun" >&2 && return 1; }
+        sleep 0.02
+    done
+}
+check_midway() {
+    ! has_sent $((before + length)) || { echo "the cycle had ended before the fault" >&2 && false; }
+}
+
+# interrupt WHAT FAULT REPAIR [SITE]
+interrupt() {
+    say "$1 fails during a cycle"
+    begin_cycle
+    "$2" "${4-}"
+    check_midway
+    "$3" "${4-}"
+    sites_until "the second site" is_serving
     inspect
-    sites_until "the rest of the cycle" has_sent $((before + (8 << 20)))
+    sites_until "the rest of the cycle" has_sent $((before + length))
     sites_until "the objective" is_current
     inspect
 }
-cut_link() { sites_lose 100 && sleep 25 && sites_lose 1; }
-restart() { sites_kill "$1" && sites_start_daemon "$1" && sites_until "$1" is_serving; }
+cut_link() { sites_lose 100; }
+mend_link() { sleep 25 && sites_lose 1; }
+kill_workers() { pkill -9 -P "${sites_pid[$1]}" botella-backup; }
+kill_mount() { pkill -9 -P "${sites_keeper[$1]}"; } # botella-keeper restarts it
 is_serving() { sites_cli recovery site replicas main orders; }
 has_no_guests() { sites_cli main list --json | jq -e 'length == 0'; }
 
@@ -129,7 +146,7 @@ sites_dir=$(mktemp -d /var/tmp/botella-sites.XXXXXX)
 trap finish EXIT
 trap 'exit 1' INT TERM
 say "two sites"
-sites_up 2G
+sites_up 2G 20
 sites_lose 1
 for site in main recovery; do
     sites_in $site tc qdisc add dev wan root tbf rate 20mbit burst 64k latency 100ms
@@ -153,14 +170,19 @@ sites_until "the first points" is_current
 observe 15
 typed main site status
 
-interrupt "the link" cut_link
-interrupt "the sending botellad" restart main
-interrupt "the receiving botellad" restart recovery
+interrupt "the link" cut_link mend_link
+for site in main recovery; do
+    interrupt "botellad of $site" sites_kill sites_start_daemon $site
+    interrupt "botella-backup of $site" kill_workers true $site
+    interrupt "mount.botella of $site" kill_mount true $site
+done
 observe 15
 
-say "the first site dies"
+say "the first site dies during a cycle"
+begin_cycle
 note death
 sites_in main ip link set wan down
+check_midway
 sites_power_off main
 inspect
 began=$(now)

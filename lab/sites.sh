@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # shellcheck shell=bash
 # Two clusters, "main" and "recovery", with one host and one volume on a file each.  Each has a
-# network namespace, and a veth pair joins them.  The caller has a mount namespace of its own, sets
-# sites_dir and sites_build, and ends with sites_down.
+# network namespace, and the link "wan" joins them.  The caller has a mount namespace of its own,
+# sets sites_dir and sites_build, and ends with sites_down.
 # shellcheck disable=SC2154 # see above
-declare -A sites_pid
+declare -A sites_pid sites_keeper
 declare -A sites_address=([main]=192.0.2.1 [recovery]=192.0.2.2)
 export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg}
 
@@ -39,31 +39,38 @@ sites_power_on() {
     local root=$sites_dir/$1 id
     id=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
     sites_start_daemon "$1"
-    nsenter -t "${sites_pid[net-$1]}" -n "$sites_build/mount.botella" "$root.lun" "$root/volume" \
-        -F -o "host=$1-1,hostid=$id,zone=dmz,run-dir=$root/run/botella" \
-        >>"$sites_dir/$1-mount.log" 2>&1 </dev/null &
-    sites_pid[mount-$1]=$!
+    sites_in "$1" "$sites_build/mount.botella" "$root.lun" "$root/volume" \
+        -o "host=$1-1,hostid=$id,zone=dmz,run-dir=$root/run/botella" \
+        >>"$sites_dir/$1-mount.log" 2>&1 </dev/null
+    sites_keeper[$1]=$(pgrep -x botella-keeper --ns "${sites_pid[net-$1]}" --nslist net)
     sites_until "the volume of $1" sites_has_volume "$1"
 }
 sites_has_volume() {
     { sites_cli "$1" status --json || true; } | jq -e '.cluster_volumes[0].hosts | length > 0'
 }
 
+sites_mount_pid() { [[ -n ${sites_keeper[$1]-} ]] && pgrep -P "${sites_keeper[$1]}"; }
+sites_has_ended() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
+
 sites_power_off() {
-    local pid mount=${sites_pid[mount-$1]-}
+    local pid mount
+    mount=$(sites_mount_pid "$1") || true
     sites_kill "$1"
     for pid in $(jq .pid "$sites_dir/$1"/run/botella/guests/*/state.json 2>/dev/null); do
         ((pid <= 1)) || kill -9 "$pid" 2>/dev/null || true
     done
-    [[ -z $mount ]] || pkill -9 -P "$mount" || true
-    sites_kill "mount-$1"
+    for pid in ${sites_keeper[$1]-} $mount; do
+        kill -9 "$pid" 2>/dev/null || true
+        sites_until "the end of the mount" sites_has_ended "$pid" || true
+    done
+    unset "sites_keeper[$1]"
     umount -l "$sites_dir/$1/volume" 2>/dev/null || true
     rm -rf "${sites_dir:?}/$1/run/botella"/*
 }
 
 sites_has_network() { [[ $(readlink "/proc/$1/ns/net") != "$(readlink /proc/self/ns/net)" ]]; }
 
-# sites_up LUN_SIZE
+# sites_up LUN_SIZE [LATENCY_MS]: the latency is that of each direction.
 sites_up() {
     local site
     chmod 755 "$sites_dir" # QEMU runs as another user
@@ -72,7 +79,14 @@ sites_up() {
         sites_pid[net-$site]=$!
         sites_until "a network namespace" sites_has_network $!
     done
-    sites_in main ip link add wan type veth peer name wan netns "${sites_pid[net-recovery]}"
+    if [[ -n ${2-} ]]; then
+        "$sites_build/lab/delay-line" wan "$2" "${sites_pid[net-main]}" \
+            "${sites_pid[net-recovery]}" &
+        sites_pid[link]=$!
+        sites_until "the link" sites_in recovery ip link show wan
+    else
+        sites_in main ip link add wan type veth peer name wan netns "${sites_pid[net-recovery]}"
+    fi
     for site in main recovery; do
         sites_in $site ip address add "${sites_address[$site]}/24" dev wan
         sites_in $site ip link set lo up
@@ -108,7 +122,12 @@ RULES
 }
 
 # Prints the bytes that a site has put on the link.
-sites_sent() { sites_in "$1" ip -s -j link show wan | jq '.[0].stats64.tx.bytes'; }
+sites_sent() {
+    local fields
+    while read -ra fields; do
+        [[ ${fields[0]} != wan: ]] || echo "${fields[9]}"
+    done <"/proc/${sites_pid[net-$1]}/net/dev"
+}
 
 # sites_scribble FILE OFFSET_KIB LENGTH_KIB
 sites_scribble() {
