@@ -86,7 +86,7 @@ sites_all_ok() {
 sites_start_busy() {
     local n pids=()
     for n in {1..8}; do
-        sites_cli main start "busy$n" >/dev/null &
+        sites_cli "$1" start "busy$n" >/dev/null &
         pids+=($!)
     done
     for n in "${pids[@]}"; do wait "$n"; done
@@ -114,26 +114,40 @@ sites_objective() {
               missed: map(select(.age_max_ms > .rpo_ms)) | length}))}')"
 }
 
+sites_stop_busy() { for n in {1..8}; do sites_cli recovery stop "busy$n" >/dev/null; done; }
+
+# sites_fail_over WHEN [OPTION]: beside a start of the same guests at the same site.
+sites_fail_over() {
+    local n began seconds
+    began=$EPOCHREALTIME
+    sites_cli recovery site failover main --tag busy --yes --start-all "${@:2}" >/dev/null 2>&1
+    seconds=$(jq -n "$EPOCHREALTIME - $began")
+    sites_stop_busy
+    began=$EPOCHREALTIME
+    sites_start_busy recovery
+    sites_figure "{what: \"failover\", when: \"$1\", seconds: $seconds,
+        start_seconds: ($EPOCHREALTIME - $began)}"
+    sites_stop_busy
+    sites_cli recovery site demote main --tag busy --yes >/dev/null 2>&1
+}
+
 # The dead site refuses no connection, so the failover waits for it unless it is forced.
 sites_failover() {
-    local n began force
+    local n
     sites_cli main site protect recovery --tag busy --rpo 5s >/dev/null
     for n in {1..8}; do sites_sync "busy$n" >/dev/null; done
     sites_lose 100
     sites_power_off main
-    for force in "" --force; do
-        began=$EPOCHREALTIME
-        sites_cli recovery site failover main --tag busy --yes --start-all ${force:+"$force"} \
-            >/dev/null 2>&1
-        sites_figure "{what: \"failover\", option: \"$force\",
-            seconds: ($EPOCHREALTIME - $began), start_seconds: $1}"
-        for n in {1..8}; do sites_cli recovery stop "busy$n" >/dev/null; done
-        sites_cli recovery site demote main --tag busy --yes >/dev/null 2>&1
+    sites_fail_over "at once"
+    sites_until "the site's silence" sites_is recovery unreachable
+    for ((n = 0; n < rounds; n++)); do
+        sites_fail_over "once it is unreachable"
+        sites_fail_over "with --force" --force
     done
 }
 
 bench_sites() {
-    local parts=${BENCH_SITES_PARTS:-cycle memory objective failover} n began start_seconds
+    local parts=${BENCH_SITES_PARTS:-cycle memory objective failover} n
     # shellcheck disable=SC2034 # lib.sh runs it
     sites_dir=$work/sites sites_build=$BENCH_BUILD bench_at_end=sites_down
     chmod 755 "$work"
@@ -141,7 +155,8 @@ bench_sites() {
     sites_up 16G
     sites_cli recovery site invite main --volume recovery-array 2>/dev/null |
         sites_cli main site pair recovery >/dev/null
-    sites_until "the pairing" sites_is_connected
+    sites_until "the pairing" sites_is main connected
+    sites_until "the pairing" sites_is recovery connected
     [[ $parts != *cycle* ]] || sites_cycle $((quick ? 64 : 1024))
     if [[ $parts == *memory* ]]; then
         sites_memory 1G $((quick ? 64 : 256))
@@ -149,16 +164,14 @@ bench_sites() {
     fi
     if [[ $parts == *objective* || $parts == *failover* ]]; then
         for n in {1..8}; do sites_guest "busy$n" 64M tags=busy; done
-        began=$EPOCHREALTIME
-        sites_start_busy
-        start_seconds=$(jq -n "$EPOCHREALTIME - $began")
+        sites_start_busy main
     fi
     [[ $parts != *objective* ]] ||
         sites_objective $((quick ? 4 : 56)) "${BENCH_SITES_SECONDS:-$((quick ? 10 : 1200))}"
-    [[ $parts != *failover* ]] || sites_failover "$start_seconds"
+    [[ $parts != *failover* ]] || sites_failover
     jq -s . "$work/sites.figures" >"$work/sites.json"
 }
-sites_is_connected() { sites_cli main site ls --json | jq -e '.sites[0].state == "connected"'; }
+sites_is() { sites_cli "$1" site ls --json | jq -e --arg state "$2" '.sites[0].state == $state'; }
 
 show_sites() {
     jq -r 'def fixed: . * 100 | round / 100;
@@ -172,7 +185,7 @@ show_sites() {
                 + "\($seconds) s: highest age \(.age_max_ms) ms, missed by \(.missed)"),
             "an idle guest got \(if .idle_guest_unchanged then "no" else "a" end) new snapshot"
         else
-            "site failover \(.option) of 8 guests: \(.seconds | fixed) s, "
+            "site failover of 8 guests, \(.when): \(.seconds | fixed) s, "
             + "starting them: \(.start_seconds | fixed) s"
         end' "$work/sites.json"
 }
