@@ -39,7 +39,8 @@ cluster_start_botellad() {
     if [[ -e $LAB_DIR/accel ]]; then
         lab_on "$host" sh -c 'mkdir -p /run/botella && cat >/run/botella/accel' <"$LAB_DIR/accel"
     fi
-    lab_spawn "$host" "$dir/log/botellad.log" env BOTELLA_CGROUP="${LAB_DIR##*/}/$host/guests" botellad --stderr --debug
+    # shellcheck disable=SC2086 # a list of NAME=VALUE
+    lab_spawn "$host" "$dir/log/botellad.log" env ${LAB_DAEMON_ENV-} BOTELLA_CGROUP="${LAB_DIR##*/}/$host/guests" botellad --stderr --debug
     lab_wait 20 "botellad on $host (see $dir/log/botellad.log)" cluster_answers "$host"
     lab_on "$host" cat /run/botella/accel >"$LAB_DIR/accel" 2>/dev/null || rm -f "$LAB_DIR/accel"
 }

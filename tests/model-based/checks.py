@@ -8,7 +8,7 @@ import time
 from dataclasses import replace
 from typing import Callable, Iterable
 
-from lab import HOSTS, TARGET, VOLUMES, Lab
+from lab import FAR, HOSTS, TARGET, VOLUMES, Lab
 from model import Guest, Machine, Model, Point
 from ops_guest import ADMIN_KEYS, MACHINE_KEYS
 from reply import EACH
@@ -223,6 +223,21 @@ def recycle_bin(model: Model, lab: Lab, host: str) -> None:
                 model.inspected.add(entry)
 
 
+def replicas(model: Model, lab: Lab, host: str) -> None:
+    """Each replica's newest point has its guest as of the last cycle that succeeded."""
+    if not model.replicas:
+        return
+    reply = lab.query(FAR, "site", "replicas", "lab").exited(0)
+    complete = [replica["uuid"] for replica in reply.json["replicas"] if replica["point_count"]]
+    reply.require(set(complete) == set(model.replicas), f"the replicas are {complete}",
+                  f"([.replicas[] | select(.point_count > 0).uuid] | sort) == "
+                  f"{json.dumps(sorted(model.replicas))}")
+    for uuid, guest in model.replicas.items():
+        newest = lab.query(FAR, "site", "replicas", "lab", uuid).exited(0).pick(
+            ["replicas", EACH, "points", EACH, "snapshot"])[0]
+        check_folder(lab, FAR, f"/vmfs/far/.replicas/lab/{uuid}/.snapshots/{newest}", guest.machine)
+
+
 def check_space(lab: Lab, host: str) -> None:
     reply = lab.query(host, "volume", "df").exited(0)
     reply.expect([EACH, "label"], VOLUMES)
@@ -254,5 +269,5 @@ def space(model: Model, lab: Lab, host: str) -> None:
 CHECKS: dict[str, Callable[[Model, Lab, str], None]] = {
     "guests": guests, "live-keys": live_keys, "disks": disks, "snapshots": snapshots,
     "jobs": jobs, "rules": rules, "bin": recycle_bin, "points": points,
-    "point-names": point_names, "space": space,
+    "point-names": point_names, "replicas": replicas, "space": space,
 }

@@ -9,6 +9,9 @@ lab_sh=$(dirname "${BASH_SOURCE[0]}")/../../lab/lab.sh
 . "$lab_sh"
 declare -A lun_of=([fast]=0 [slow]=1)
 target=$LAB_DATA/backup
+# Guests have no filesystem, so single files come from the stand-in for libguestfs.
+stand_in=$LAB_BUILD/tests/files/stand-in.so
+export LAB_DAEMON_ENV="BOTELLA_LIBGUESTFS=$stand_in LIBGUESTFS_PATH=$LAB_DATA/tree"
 
 # --- The lab ---
 
@@ -30,11 +33,43 @@ model_up() {
     [[ $MODEL_ARRAY != tgt ]] || methods=(--lockop reserve6 --fence time)
     "$lab_sh" up --array tgt --luns 2 --size 2G --profile safe
     echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
-    mkdir "$target"
+    mkdir "$target" "$LAB_DATA/config"
+    (umask 077 && head -c 24 /dev/urandom | base64 >"$LAB_DATA/backup.key")
+    [[ ! -e $stand_in ]] || (umask 022 && mkdir "$LAB_DATA/tree" && truncate -s 1M "$_/disk")
     for volume in fast slow; do
         on h1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
             "${methods[@]}" "$(lun $volume)"
         mount_volume $volume h1 h2 h3
+    done
+}
+
+# The second site: a cluster of one host.
+far_up() {
+    local host
+    node_host_start far 80
+    for host in h1 h2 h3 far; do node_firewall_open $host tcp 7420; done
+    lab_on far botella init far --name far --address "$LAN_PREFIX.90" --zone intranet >/dev/null
+    cluster_start_botellad far
+    truncate -s 2G "$LAB_DATA/far.img"
+    on far mkfs.botella --quiet --label far --zone intranet --slots 4 --no-probe "$LAB_DATA/far.img"
+    lab_on far mount --mkdir -t botella "$LAB_DATA/far.img" /vmfs/far
+    lab_wait 60 "the volume of far" sees_mounts far far 1
+    on far botella site invite lab --volume far | on h1 botella site pair far
+    on far botella site set lab switchover=yes
+    on h1 botella site set far switchover=yes
+}
+
+is_no_guest() {
+    on h1 botella list --json | jq -e --arg name "$1" 'all(.name != $name)' >/dev/null
+}
+await_demotion() { lab_wait 60 "$1 to become a replica" is_no_guest "$1"; }
+
+# delete_points HOST GUEST: the snapshots that it has from its time as a replica.
+delete_points() {
+    local name
+    for name in $(on "$1" botella snapshot ls "$2" --json |
+        jq -r '.[].snapshot | select(test("^(replica|kept)-"))'); do
+        on "$1" botella snapshot delete "$2" "$name" || return
     done
 }
 
@@ -115,6 +150,7 @@ sees_all_alive() {
 revive_host() {
     local host
     "$lab_sh" start "$1"
+    node_firewall_open "$1" tcp 7420
     lab_wait 60 "the hosts to see each other" cluster_is_whole h1 h2 h3
     mount_volume fast "$1"
     mount_volume slow "$1"

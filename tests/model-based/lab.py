@@ -11,6 +11,7 @@ from reply import Reply
 from script import HELPERS, Mismatch, Script
 
 HOSTS = ("h1", "h2", "h3")
+FAR = "far"  # the second site, and its only host
 VOLUMES = ("fast", "slow")
 STATE = Path(os.environ.get("LAB_DIR", "/run/botella-lab-model"))
 DATA = Path(os.environ.get("LAB_DATA", "/var/tmp/botella-lab-model"))
@@ -71,6 +72,6 @@ class Lab:
         return replies
 
     def save_logs(self, directory: Path) -> None:
-        for host in HOSTS:
+        for host in (*HOSTS, FAR):
             if (STATE / host / "log").is_dir():
                 shutil.copytree(STATE / host / "log", directory / host)

@@ -26,11 +26,17 @@ def positive(text: str) -> int:
     return int(text)
 
 
+def family(noun: str) -> set[str]:
+    return {name for name in OPERATIONS if name.startswith(f"{noun}-")}
+
+
 def names(text: str) -> set[str]:
+    found = set()
     for name in text.split(","):
-        if name not in OPERATIONS and name not in CHECKS:
+        if name not in OPERATIONS and name not in CHECKS and not family(name):
             raise argparse.ArgumentTypeError(f"{name} is neither an operation nor a check")
-    return set(text.split(","))
+        found |= {name} if name in OPERATIONS or name in CHECKS else family(name)
+    return found
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -50,7 +56,10 @@ def parse_arguments() -> argparse.Namespace:
     add("--array", choices=("file", "tgt"), default="file",
         help="the LUNs: shared files (the default), or iSCSI with RESERVE(6), which is slower")
     add("--without", type=names, metavar="NAME,...", default=set(),
-        help="leave out these operations and checks, to look past a known fault")
+        help="leave out these operations and checks, to look past a known fault; "
+             "site stands for all of site-*")
+    add("--only", type=names, metavar="NAME,...", default=set(OPERATIONS),
+        help="use only these operations")
     add("--keep-going", action="store_true", help="with --minutes: continue after a failure")
     add("--only-check", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -81,7 +90,12 @@ def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals
     say(f"seed {seed}: starting the lab")
     try:
         lab.helper("model_up", os.getpid(), record=False)
-        sequence = Sequence(lab, seed, options.without, totals)
+        without = options.without | (set(OPERATIONS) - options.only)
+        if lab.query("h1", "site", "sync", "--help").status:  # a release before 0.3.0
+            without |= family("site") | family("file") | {"cluster-config"}
+        if family("site") - without:
+            lab.helper("far_up")
+        sequence = Sequence(lab, seed, without, totals)
         sequence.step()
         while sequence.steps < options.steps and time.monotonic() < deadline:
             sequence.step()

@@ -107,6 +107,7 @@ class Model:
     jobs: dict[str, Job] = field(default_factory=dict)
     bin: dict[str, Guest] = field(default_factory=dict)  # by ID, oldest first
     inspected: set[str] = field(default_factory=set)  # entries whose files were compared
+    replicas: dict[str, Guest] = field(default_factory=dict)  # at the second site, by UUID
     damaged: set[str] = field(default_factory=set)  # files at the target
 
     def by_uuid(self, uuid: str) -> Guest | None:

@@ -6,6 +6,7 @@ import ops_backup
 import ops_bin
 import ops_disk
 import ops_guest
+import ops_site
 import ops_snapshot
 import ops_tiers
 import scenarios
@@ -66,6 +67,15 @@ OPERATIONS = {
     "salvage": Operation(1, scenario=scenarios.salvage),
     "job-typo": Operation(1, scenario=scenarios.job_with_typo),
     "job-unmounted": Operation(1, scenario=scenarios.job_without_volume),
+    "site-sync": Operation(7, ops_site.Sync),
+    "site-test": Operation(1, scenario=ops_site.rehearse),
+    "site-switchover": Operation(2, scenario=ops_site.switch_over),
+    "site-failover": Operation(1, scenario=ops_site.fail_over),
+    "site-demote": Operation(1, scenario=ops_site.undo_failover),
+    "site-remove": Operation(1, scenario=ops_site.remove),
+    "file-snapshot": Operation(1, scenario=ops_site.file_from_snapshot),
+    "file-backup": Operation(1, scenario=ops_site.file_from_backup),
+    "cluster-config": Operation(1, scenario=ops_site.cluster_config),
     "kill-host": Operation(1, scenario=scenarios.kill_host),
     "crash": Operation(1),  # the same during an interruptible command
     # Three of the commands above, one on each host: see Sequence.choose_group().

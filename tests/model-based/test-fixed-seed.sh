@@ -10,4 +10,4 @@ for program in python3 tgtd qemu-io; do
 done
 # Without the operations whose outcome depends on timing, so that each run takes the same course.
 exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
-    --without race,crash
+    --without race,crash,site,file,cluster-config
