@@ -29,6 +29,7 @@ const struct api_verb api_alarms_verbs[] = {
                 "E-mail:   mail-to, mail-from, mail-server, mail-credentials\n"
                 "Hook:     hook, hook-timeout\n"
                 "All:      delay, hosts\n"
+                "Limits:   snapshot-age, snapshot-size\n"
                 "An empty VALUE removes the key.\n"
                 "\n"
                 "Example:  botella alarm set mail-to=ops@example.org mail-server=smtp://mail",

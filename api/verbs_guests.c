@@ -3,6 +3,17 @@
 #include "api/verbs.h"
 
 /* clang-format off */
+#define DESCRIPTION_OPTION OPTION("description", "TEXT", "what the snapshot is for")
+#define JOB_PARAM { "job", API_TEXT, .help = "the job whose retention may delete it" }
+
+static const struct api_shape shape_memory_snapshot = TYPE("MemorySnapshot",
+    "a new snapshot with memory",
+    INCLUDE(shape_snapshot_change),
+    OPT("memory_bytes", "size of the saved memory", INTEGER),
+    OPT("pause_ms", "how long the guest was paused for it", NUMBER),
+    OPT("task", "id of the task", STRING),
+    OPT("running", "with no_wait: the task has started", BOOLEAN));
+
 const struct api_verb api_guest_verbs[] = {
     {
         .name = "list",
@@ -161,7 +172,7 @@ const struct api_verb api_guest_verbs[] = {
         .summary = "start a guest",
         .help = "It starts on this host.  If its volume is not mounted here, it starts on the\n"
                 "least loaded host that has the volume.  In a zone with automatic load\n"
-                "balancing, the balancer chooses the host.",
+                "balancing, the balancer chooses the host.  A suspended guest is resumed.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
         .checks = { { API_CHECK_STARTS } },
@@ -170,6 +181,7 @@ const struct api_verb api_guest_verbs[] = {
         .params = {
             GUEST_ARG,
             OPTION("on", "HOST", "start it on this host instead"),
+            SWITCH("discard_memory", "if it is suspended, boot it from its disks"),
             VOLUME_OPTION,
             NO_WAIT_SWITCH,
         },
@@ -240,15 +252,31 @@ const struct api_verb api_guest_verbs[] = {
         .result = &shape_guest_state,
     },
     {
+        .name = "suspend",
+        .call = "guest.suspend",
+        .summary = "save a guest's memory to its volume, and stop it",
+        .help = "It then needs no host.  botella resume continues it on any host of its zone.",
+        .right = API_RIGHT_OPERATE,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_OWNER,
+        .flags = API_MUTATES | API_TASK,
+        .params = { GUEST_ARG, VOLUME_OPTION, NO_WAIT_SWITCH },
+        .result = OBJECT(
+            INCLUDE(shape_guest_state),
+            OPT("suspended", "its memory is on the volume", BOOLEAN),
+            OPT("memory_bytes", "size of the saved memory", INTEGER)),
+    },
+    {
         .name = "resume",
         .call = "guest.resume",
-        .summary = "resume a paused guest",
+        .summary = "resume a paused or suspended guest",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,
         .flags = API_MUTATES,
         .params = {
             GUEST_ARG,
+            OPTION("on", "HOST", "resume a suspended guest on this host"),
             VOLUME_OPTION,
             { "no_wait", API_BOOL, .help = "do not wait until it runs" },
         },
@@ -297,9 +325,10 @@ const struct api_verb api_guest_verbs[] = {
     {
         .name = "rollback",
         .call = "snapshot.rollback",
-        .summary = "revert a guest's disks to a snapshot",
+        .summary = "revert a guest to a snapshot",
         .help = "The current contents are lost unless you take a snapshot first; all\n"
-                "snapshots are kept.  The guest must be stopped.",
+                "snapshots are kept.  The guest must be stopped.  If the snapshot includes\n"
+                "memory, the guest then continues from that moment.",
         .confirm = "Discard the current contents of this guest's disks?",
         .right = API_RIGHT_OWN,
         .object = API_OBJECT_GUEST,
@@ -309,6 +338,8 @@ const struct api_verb api_guest_verbs[] = {
         .params = {
             ARG("guest", "GUEST|FILE", "name or UUID of the guest"),
             ARG("snapshot", "SNAPSHOT", "name of the snapshot"),
+            SWITCH("disks_only", "do not use the snapshot's memory; the guest stays stopped"),
+            OPTION("on", "HOST", "do the work, and resume the guest, on this host"),
             VOLUME_OPTION,
             SWITCH("dry_run", "only check"),
             NO_WAIT_SWITCH,
@@ -316,6 +347,7 @@ const struct api_verb api_guest_verbs[] = {
         },
         .result = OBJECT(
             INCLUDE(shape_snapshot_change),
+            OPT("resumed_on", "the host on which it continues", STRING),
             OPT("task", "id of the task", STRING),
             OPT("running", "with no_wait: the task has started", BOOLEAN)),
     },
@@ -333,6 +365,9 @@ const struct api_verb api_guest_verbs[] = {
         .params = {
             ARG("guest", "GUEST|FILE", "name or UUID of the guest"),
             OPTIONAL_ARG("snapshot", "NAME", "name of the snapshot"),
+            CLIENT_SWITCH("memory", "include the memory of the running guest"),
+            DESCRIPTION_OPTION,
+            JOB_PARAM,
             VOLUME_OPTION,
             SWITCH("no_quiesce", "do not freeze the guest's file systems through its agent"),
             { "freeze_timeout", API_INT, API_OPTION, "SECONDS",
@@ -343,6 +378,48 @@ const struct api_verb api_guest_verbs[] = {
             { "dry_run", API_BOOL, .help = "only check" },
         },
         .result = &shape_snapshot_change,
+        .prints = ONE_OF(
+            CASE("of the disks", &shape_snapshot_change),
+            CASE("with --memory", &shape_memory_snapshot)),
+    },
+    {
+        .call = "snapshot.create_memory",
+        .summary = "take a snapshot of a running guest's disks and memory",
+        .right = API_RIGHT_OWN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_OWNER,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            GUEST_ARG,
+            OPTIONAL_ARG("snapshot", "NAME", "name of the snapshot"),
+            DESCRIPTION_OPTION,
+            JOB_PARAM,
+            VOLUME_OPTION,
+            NO_WAIT_SWITCH,
+        },
+        .result = &shape_memory_snapshot,
+    },
+    {
+        .noun = "snapshot",
+        .name = "set",
+        .call = "snapshot.set",
+        .summary = "describe a snapshot, or exempt it from its job's retention",
+        .right = API_RIGHT_OWN,
+        .object = API_OBJECT_GUEST,
+        .route = API_ROUTE_GUEST,
+        .flags = API_MUTATES,
+        .params = {
+            GUEST_ARG,
+            ARG("snapshot", "NAME", "name of the snapshot"),
+            DESCRIPTION_OPTION,
+            SWITCH("keep", "its job shall never delete it"),
+            VOLUME_OPTION,
+        },
+        .result = OBJECT(
+            KEY("guest", "name of the guest", STRING),
+            KEY("snapshot", "name of the snapshot", STRING),
+            OPT("description", "its description", STRING),
+            KEY("host", "the host that did the work", STRING)),
     },
     {
         .noun = "snapshot",
@@ -374,6 +451,7 @@ const struct api_verb api_guest_verbs[] = {
             ARG("snapshot", "NAME", "name of the snapshot"),
             VOLUME_OPTION,
             DRY_RUN_SWITCH,
+            { "job", API_TEXT, .help = "refuse unless it belongs to this job" },
         },
         .result = &shape_snapshot_change,
     },

@@ -36,10 +36,11 @@ const struct api_verb api_jobs_verbs[] = {
         .noun = "job",
         .name = "create",
         .call = "job.create",
-        .summary = "create a scheduled backup job",
+        .summary = "create a scheduled backup or snapshot job",
         .help = "Required:  schedule, to, and one of guests, tag, zone and all\n"
                 "Backup:    credentials, key-file, session, keep, full, bwlimit, retry-for,\n"
                 "           lock-for, cluster-config\n"
+                "Snapshots: snapshot=disks or snapshot=memory instead of to, and keep\n"
                 "Running:   enabled, hosts, takeover-delay, retries, retry-delay, max-age\n"
                 "Hooks:     pre-hook, post-hook, hook-timeout\n"
                 "Report:    mail-to, mail-from, mail-on, mail-server, mail-credentials\n"
@@ -115,6 +116,7 @@ const struct api_verb api_jobs_verbs[] = {
         .params = { JOB_ARG, JOB_HOST_OPTION, NO_WAIT_SWITCH },
         .result = OBJECT(
             KEY("job", "name of the job", STRING),
+            OPT("snapshots", "it has taken snapshots, not backups", BOOLEAN),
             INCLUDE(shape_backup_run),
             INCLUDE(shape_slotted)),
     },
@@ -130,6 +132,7 @@ const struct api_verb api_jobs_verbs[] = {
         .result = OBJECT(
             KEY("job", "name of the job", STRING),
             KEY("target", "the target that was tested", STRING),
+            OPT("snapshots", "the job takes snapshots, and has no target", BOOLEAN),
             OPT("mail_to", "who was sent a test mail", STRING),
             INCLUDE(shape_tasked)),
     },

@@ -37,6 +37,7 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   sites     replication to a second site, beside rsync; 64 guests for 20 minutes; a failover (only when named)
   console   the browser console with 640 guests: its first page, and a change on screen (only when named)
   migration downtime of 30 live migrations, beside bare QEMU (only when named)
+  suspend   the pause of a snapshot with memory, beside QEMU's savevm; suspend and resume (only when named)
   handover  downtime of a plain QEMU's migration between standalone mounts, beside a local file (only when named)
   transfer  memory that a migration sends per CPU-second, beside release 0.2.0 (only when named)
   balance   load balancing of 64 simulated hosts, beside none and a greedy policy (only when named)

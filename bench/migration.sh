@@ -66,7 +66,7 @@ migration_bare_start() {
         -machine q35,usb=off,vmport=off -accel tcg -smp 1,maxcpus=2 -m $((192 * 1024 - 8))K \
         -kernel "$LAB_DIR/guest/vmlinuz" -initrd "$LAB_DIR/guest/initrd.gz" \
         -append "$migration_append" -serial "file:$name.console" -qmp stdio \
-        -drive "file=$work/bare.img,format=raw,cache=none,if=virtio" \
+        -drive "${migration_drive:-file=$work/bare.img,format=raw},cache=none,if=virtio" \
         -netdev tap,id=n,script=no,downscript=no -device virtio-net-pci,netdev=n,romfile= \
         "${@:2}" <>"$name.in" >"$name.out" 2>"$name.log" &
     migration_bare_pid=$!

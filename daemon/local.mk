@@ -48,6 +48,12 @@ daemon_botellad_SOURCES = \
 	daemon/storage/part_outage.c \
 	daemon/hosts/part_roster.c \
 	daemon/guests/part_snapshots.c \
+	daemon/snapshots/calls.c \
+	daemon/snapshots/memory.c \
+	daemon/snapshots/private.h \
+	daemon/snapshots/snapshots.h \
+	daemon/snapshots/watch.c \
+	daemon/snapshots/work.c \
 	daemon/storage/part_space.c \
 	daemon/storage/part_storage.c \
 	daemon/parts.c daemon/parts.h \

@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/guest_confine.h"
+#include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/host/logs.h"
@@ -152,6 +153,8 @@ step_once(struct guest *guest, enum guest_event event)
                   guest_state_name(guest->machine.state), guest_actions_text(step.actions, text, sizeof text));
     if (event == GUEST_EV_START || event == GUEST_EV_START_OWNED)
         guest->starting_fresh = guest->starting_fresh || !step.error;
+    if (guest_is_down(guest) || guest->machine.ran)
+        guest->discards_memory = false;
     if (guest->machine.ran || guest->machine.state == GUEST_INCOMING)
         guest->rescuing = false;
     guest_perform(guest, step.actions);
@@ -305,7 +308,9 @@ wish(struct guest *guest, enum guest_event event, bool rescue, const char *by, g
     bool start = event == GUEST_EV_START || event == GUEST_EV_START_OWNED;
     assert(event <= GUEST_EV_RESUME);
     if (guest->switching && (event == GUEST_EV_RESUME || (event == GUEST_EV_PAUSE && by))) {
-        snprintf(why, why_size, "guest %s: its disks are being snapshotted or switched to another volume", guest->name);
+        snprintf(why, why_size, "guest %s: %s", guest->name,
+                 strcmp(guest->change, GUEST_MEMORY_CHANGE) ? "its disks are being snapshotted or switched to another volume"
+                                                            : "its memory is being saved");
         return -EBUSY;
     }
     int error = start && guest_is_down(guest) ? check_start(guest, event, rescue, why, why_size) : 0;
@@ -386,11 +391,14 @@ guest_stays(const struct guest *guest)
         return "migrate = off in its guest.conf";
     if (!strcmp(guest->change, GUEST_RESTORE_CHANGE))
         return GUEST_RESTORE_UNFINISHED;
+    if (!strcmp(guest->change, GUEST_MEMORY_CHANGE))
+        return "its memory is being saved; see botella tasks";
     if (guest->change[0])
         return "its devices or disks are being changed; see botella tasks";
     if (guest->resolved && guest->resolved->conf.passthrough[0])
         return "it uses a PCI device of its host (passthrough)";
-    return guest->machine.asleep ? "it was paused when it was migrated here, and QEMU can migrate it again only after it has run: resume it" : NULL;
+    return guest->machine.asleep ? "it was paused when it was migrated here, or saved, and QEMU can migrate it only after it has run: resume it"
+                                 : NULL;
 }
 
 int

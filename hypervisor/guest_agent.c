@@ -104,7 +104,7 @@ guest_agent_open(struct guest *guest)
     *agent = (struct guest_agent){ .guest = guest, .qga = qga, .freezer = freezer };
     agent->upkeep = (struct upkeep){ guest->host->loop, qga, guest->name };
     /* It was paused under an earlier botellad, or on another host. */
-    if (guest->machine.paused_by ||
+    if (guest->machine.paused_by || guest->resuming ||
         (guest->machine.state == GUEST_INCOMING && guest->machine.look_reasons))
         agent->behind_ms = clock_now_ms();
     guest->agent = agent;

@@ -370,8 +370,8 @@ init_start(const struct guest *guest, struct start *start)
     snprintf(start->io_directory, sizeof start->io_directory, "%s/guests/%s/io", guest->host->run_directory, guest->name);
     start->place = (struct qemu_place){
         .program = guest->host->qemu, .guest_directory = guest->directory, .io_directory = start->io_directory,
-        .qmp_fd = -1, .serial_fd = -1, .console_log_fd = -1, .aio = guest->aio, .incoming = guest->launch.incoming,
-        .waits = guest->prestart != NULL,
+        .qmp_fd = -1, .serial_fd = -1, .console_log_fd = -1, .aio = guest->aio,
+        .incoming = guest->launch.incoming || guest->resuming, .waits = guest->prestart != NULL,
     };
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         start->taps[n].fd = -1;
@@ -503,6 +503,8 @@ on_last_words(void *arg, struct log_view *log)
         launch_begin(guest, false);
         return;
     }
+    if (guest->resuming && guest->machine.state != GUEST_STOPPING)
+        guest_resume_advise(guest, guest->error, guest->why);
     guest_feed(guest, GUEST_EV_QEMU_ENDED);
 }
 

@@ -19,6 +19,7 @@
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_confine.h"
 #include "hypervisor/guest_folder.h"
+#include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_nvram.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/host/file_rights.h"
@@ -49,6 +50,7 @@ struct owning {
     uid_t owner;                        /* of the disks that it writes; see guest_confine_user() */
     int ruleset;                        /* 0: none */
     uint64_t restoring;
+    bool suspended;                     /* or that is not known */
     int error;
     char why[GUEST_WHY_SIZE];
 };
@@ -224,6 +226,7 @@ static void
 own_work(void *arg)
 {
     struct owning *owning = arg;
+    char leftover[GUEST_FOLDER_PATH_SIZE];
     read_batch_begin(owning->volume);
     read_batch_guest(owning->volume, owning->conf.name);
     owning->error = owning->incoming ? 0 : snapshot_journal_check_start(owning->volume, owning->conf.name, owning->why, sizeof owning->why);
@@ -231,7 +234,13 @@ own_work(void *arg)
         owning->error = confirm_definition(owning);
     if (!owning->error)
         own_files(owning);
+    owning->suspended = !owning->error && !owning->incoming && guest_memory_is_suspended(owning->directory) != 0;
+    /* A host has crashed while it was saving the memory. */
+    bool has_leftover = !owning->error && !owning->incoming &&
+                        access(guest_memory_path(owning->directory, GUEST_MEMORY_UNNAMED, leftover), F_OK) == 0;
     read_batch_end(owning->volume);
+    if (has_leftover && guest_memory_remove(owning->directory, GUEST_MEMORY_UNNAMED))
+        log_warn("%s cannot be removed", leftover);
 }
 
 /* For a prestarted QEMU: the guest's files are still another host's, and are not looked at. */
@@ -275,6 +284,7 @@ owned(void *arg, int error)
     guest->mounts = owning->ruleset ? json_deep_copy(owning->confinement.mounts) : NULL;
     owning->ruleset = 0;
     guest->restoring = owning->restoring;
+    guest->launch.suspended = owning->suspended;
     if (owning->changed && !owning->incoming)
         guest->host->config.record->publish(guest->host->config.record_context, guest->volume, guest->name, published, NULL);
     if (owning->unprivileged && !guest->uid)

@@ -323,7 +323,8 @@ static bool
 fits(const struct guest *holder, const struct guest *guest)
 {
     if (!has_qemu(holder) || holder->prestart->ending || guest->launch.incoming ||
-        guest->restoring || guest->uid != holder->uid || obstacle_of(&guest->resolved->conf))
+        guest->resuming || guest->restoring || guest->uid != holder->uid ||
+        obstacle_of(&guest->resolved->conf))
         return false;
     json_auto_t *basis = basis_of(guest);
     return json_equal(basis, holder->prestart->basis);

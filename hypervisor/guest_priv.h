@@ -91,6 +91,11 @@ struct guest {
     bool changing;                      /* that is a change of devices, which `stop` waits for */
     bool switching;                     /* its disks are being switched to their copies: it stays paused */
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
+    enum { GUEST_RESUME_NONE, GUEST_RESUME_LOADING, GUEST_RESUME_LOADED } resuming;     /* guest_resume.c */
+    bool discards_memory;               /* this start does not resume it */
+    bool was_resumed;                   /* this start has */
+    int transfer_events;                /* guest_watch_transfer(); 0: none */
+    int64_t stopped_us, resumed_us;     /* when its CPUs last did, by QEMU's clock */
     bool prepared;                      /* RUNDIR/guests/NAME and the group are ours to clean */
 
     enum guest_event queue[GUEST_EVENTS_MAX];
@@ -124,7 +129,7 @@ struct guest_host {
     struct looking *lookings;           /* guest_files.c: who waits for volumes */
     struct waiting_stop *stops;         /* guest_rpc.c */
     uint64_t look_id;
-    struct runner media_checks;         /* guest_media.c */
+    struct runner media_checks;         /* guest_media.c, guest_resume.c */
     struct worker *log_worker;          /* guest_logs.c */
     json_t *log_links;                  /* logs_read_links() */
     unsigned log_jobs;                  /* that it has not finished */
@@ -224,6 +229,16 @@ void guest_stop_cpus(struct guest *guest);
 void guest_look(struct guest *guest);
 /* Sends a command without arguments whose answer matters to nobody but the log. */
 void guest_command(struct guest *guest, struct qmp_command command);
+
+/* Has a copy of the eventfd 'fd' signalled whenever a memory transfer changes its phase; -1 ends that. */
+void guest_watch_transfer(struct guest *guest, int fd);
+
+/* guest_resume.c: loads the saved memory into a QEMU that has become ready, and then feeds QMP_READY. */
+void guest_resume_load(struct guest *guest);
+/* As guest_say(), for a start that leaves the guest suspended.  'why' may be guest->why. */
+void guest_resume_advise(struct guest *guest, int error, const char *why);
+/* From a runner's thread: deletes the snapshot GUEST_SUSPENDED, if there is one. */
+void guest_resume_drop_snapshot(struct guest_host *host, const char *volume, const char *name, const struct guest_conf *conf);
 
 /* guest_rpc.c: carries out each `stop` that need no longer wait for a change. */
 void guest_rpc_resume_stops(struct guest_host *host);

@@ -7,6 +7,7 @@
 
 #include "base/array_time.h"
 #include "base/scope.h"
+#include "base/table.h"
 #include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_priv.h"
@@ -68,6 +69,16 @@ state_of(struct guest_host *host, const char *name)
                      guest_state_name(guest ? guest_machine(guest)->state : GUEST_STOPPED));
 }
 
+static json_t *
+outcome_of(struct guest_host *host, const char *name, enum guest_event event)
+{
+    const struct guest *guest = guest_find(host, name);
+    json_t *result = state_of(host, name);
+    if (event == GUEST_EV_START && guest && guest->was_resumed)
+        json_object_set_new(result, "resumed", json_true());
+    return result;
+}
+
 /* A wish has failed; if the guest does not run here, its run record has the last word. */
 static void
 refuse(struct rpc_request *request, json_t *args, const struct guest_host *host, int error, const char *why)
@@ -93,7 +104,7 @@ on_wished(void *arg, int error, const char *why)
     else if (waiting->event == GUEST_EV_RESUME && guest && guest_machine(guest)->state == GUEST_PAUSED)
         rpc_request_error(waiting->request, BOT_EQEMU, "guest %s is still paused%s%s", waiting->name, guest->why[0] ? ": " : "", guest->why);
     else
-        rpc_request_result(waiting->request, state_of(waiting->host, waiting->name));
+        rpc_request_result(waiting->request, outcome_of(waiting->host, waiting->name, waiting->event));
     json_decref(waiting->args);
     free(waiting);
 }
@@ -119,6 +130,8 @@ wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum gu
     }
     say_peer(rpc_request_peer(request), by);
     int error = guest_wish_by(guest, event, by, waits ? on_wished : NULL, waiting, why, sizeof why);
+    if (!error && event == GUEST_EV_START && !guest_is_down(guest))
+        guest->discards_memory = json_is_true(json_object_get(args, "discard_memory"));
     if (error) {
         if (waiting)
             json_decref(waiting->args);
@@ -221,7 +234,12 @@ handle_pause(struct rpc_request *request, json_t *args, void *host)
 static void
 handle_resume(struct rpc_request *request, json_t *args, void *host)
 {
-    wish(request, args, host, GUEST_EV_RESUME, true);
+    const struct guest *guest = guest_find(host, json_text(args, "guest"));
+    const char *on = rpc_args_text(args, "on"), *self = ((const struct guest_host *)host)->name;
+    if (on && guest && !guest_is_down(guest) && strcmp(on, self + strlen("host ")))
+        rpc_request_error(request, BOT_EREFUSED, "guest %s is not suspended, but on %s: resume it without --on, then migrate it", guest->name, self);
+    else
+        wish(request, args, host, GUEST_EV_RESUME, true);
 }
 
 /* --- show --------------------------------------------------------------------------------------------------------- */

@@ -6,7 +6,7 @@
  *   {"version": 1, "boot": "...", "volume": "/vmfs/fast", "state": "running", "wanted": "running", "held": true,
  *    "ran": true, "paused_by": 0, "crashes": 0, "force": false, "reboot": false, "cold": false, "pid": 4711,
  *    "start_ticks": 123456, "taps": ["guest0"], "volume_uuid": "...", "by": "root", "rescuing": false,
- *    "asleep": false, "change": "", "switching": false, "mounts": {...}}
+ *    "asleep": false, "change": "", "switching": false, "resuming": 0, "mounts": {...}}
  */
 #include "hypervisor/guest_priv.h"
 
@@ -52,6 +52,7 @@ guest_save(const struct guest *guest)
         machine->asleep);
     if (!json || json_object_set_new(json, "change", json_string(guest->change)) ||
         (guest->mounts && json_object_set(json, "mounts", guest->mounts)) ||
+        json_object_set_new(json, "resuming", json_integer(guest->resuming)) ||
         json_object_set_new(json, "switching", json_boolean(guest->switching))) {
         json_decref(json);
         return -ENOMEM;
@@ -124,6 +125,8 @@ read_change(struct guest *guest, json_t *json)
     const char *change = rpc_args_text(json, "change");
     snprintf(guest->change, sizeof guest->change, "%s", change ? change : "");
     guest->switching = json_is_true(json_object_get(json, "switching"));
+    json_int_t resuming = json_integer_value(json_object_get(json, "resuming"));
+    guest->resuming = resuming == GUEST_RESUME_LOADED ? GUEST_RESUME_LOADED : resuming ? GUEST_RESUME_LOADING : GUEST_RESUME_NONE;
     guest->devices_changed = true;      /* events were missed */
 }
 
@@ -184,6 +187,8 @@ guest_adopt(struct guest_host *host, const char *name)
         int error = process_find(saved.pid, saved.start_ticks, &guest->process);
         if (!error)
             error = guest_watch_process(guest);
+        if (!error && guest->resuming == GUEST_RESUME_LOADING)
+            guest_kill(guest);          /* it has a part of its memory: the restart in place loads all of it */
         log_note("guest %s: reattached, %s, QEMU %d%s", name, guest_state_name(saved.machine.state), (int)saved.pid,
                  error ? " has exited" : "");
         struct guest_step step = guest_machine_adopt(&guest->machine, &saved.machine, !error, clock_now_ms());

@@ -20,6 +20,7 @@ static const struct step {
 } steps[] = {
     { "checking its CD images", launch_check_media, COLD },
     { "preparing its files", launch_own_files, COLD | INCOMING | PRESTART },
+    { "checking its saved memory", launch_check_memory, COLD },
     { "exporting its vhost-user disks", launch_serve_disks, COLD | INCOMING },
     { "mapping its kernel disks", launch_bypass_disks, COLD },
     { "resolving its hardware", launch_resolve, COLD },
@@ -114,6 +115,8 @@ launch_begin(struct guest *guest, bool incoming)
 {
     guest->launch = (struct launch){ .id = ++guest->host->launch_ids, .incoming = incoming };
     guest->starting_fresh = guest->starting_fresh && !incoming;
+    guest->resuming = GUEST_RESUME_NONE;
+    guest->was_resumed = false;
     guest->why[0] = '\0';
     guest->error = 0;
     guest_bypass_close(guest);

@@ -23,6 +23,7 @@ struct launch {
     uint64_t id; /* 0: none is in progress */
     bool incoming;
     bool warm;      /* it has taken over a prestarted QEMU */
+    bool suspended; /* launch_own_files() has found saved memory */
     unsigned next;  /* step */
     unsigned waits; /* tickets that are not done */
     int error;      /* the first one */
@@ -62,6 +63,7 @@ struct guest_conf *launch_conf(struct guest *guest);
 /* The steps. */
 int launch_check_media(struct guest *guest);  /* guest_media.c */
 int launch_own_files(struct guest *guest);    /* guest_own.c */
+int launch_check_memory(struct guest *guest); /* guest_resume.c */
 int launch_serve_disks(struct guest *guest);  /* guest_disks.c */
 int launch_bypass_disks(struct guest *guest); /* guest_bypass.c */
 int launch_open_logs(struct guest *guest);    /* guest_logs.c */

@@ -11,19 +11,42 @@
 #include "hypervisor/guest_agent.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #define CONNECT_MS GUEST_LAUNCH_MS
 #define CONT_MS GUEST_START_MS
 
 /* --- events ------------------------------------------------------------------------------------------------------- */
 
+void
+guest_watch_transfer(struct guest *guest, int fd)
+{
+    if (guest->transfer_events > 0)
+        close(guest->transfer_events);
+    guest->transfer_events = fd < 0 ? 0 : fcntl(fd, F_DUPFD_CLOEXEC, 1);
+}
+
+static void
+note_times(struct guest *guest, const struct vm_event *event)
+{
+    if (event->kind == VM_EVENT_CPUS_STOPPED)
+        guest->stopped_us = event->wall_us;
+    else if (event->kind == VM_EVENT_CPUS_RESUMED)
+        guest->resumed_us = event->wall_us;
+    else if (event->kind == VM_EVENT_TRANSFER && guest->transfer_events > 0)
+        (void)eventfd_write(guest->transfer_events, 1);
+}
+
 static void
 on_event(void *arg, const struct qmp_event *event)
 {
     struct guest *guest = arg;
     const struct vm_event decoded = qmp_decode_event(event);
+    note_times(guest, &decoded);
     guest_agent_event(guest, &decoded);
     if (decoded.kind == VM_EVENT_CPUS_STOPPED)
         guest_feed(guest, GUEST_EV_CPUS_STOPPED);
@@ -63,9 +86,13 @@ set_links(struct guest *guest)
 static void
 on_ready(void *arg)
 {
-    set_links(arg);
-    guest_agent_open(arg);
-    guest_feed(arg, GUEST_EV_QMP_READY);
+    struct guest *guest = arg;
+    set_links(guest);
+    guest_agent_open(guest);
+    if (guest->resuming && guest->machine.state != GUEST_STOPPING)
+        guest_resume_load(guest);
+    else
+        guest_feed(guest, GUEST_EV_QMP_READY);
 }
 
 static void
@@ -99,6 +126,7 @@ guest_disconnect(struct guest *guest)
 {
     struct qmp *qmp = guest->qmp;
     guest->qmp = NULL;
+    guest_watch_transfer(guest, -1);
     qmp_close(qmp);
     guest_agent_close(guest);
 }

@@ -16,7 +16,6 @@
 #include <unistd.h>
 
 #define OBJECT_NAME_SIZE 16
-#define SOCKET_NAME "migration"
 #define UNSAMPLED_BYTES (128 << 20) /* QEMU skips smaller blocks, and reports a rate of 0 */
 #define SAMPLE_PAGES 65536          /* in all; QEMU takes 128 to 4096 per GiB */
 
@@ -152,7 +151,7 @@ guest_transfer_attach(struct guest *guest, int fd, guest_done *done, void *arg)
     if (!kept)
         return qmp ? -ENOMEM : -ENOTCONN;
     *kept = (struct caller){ .done = done, .arg = arg };
-    int error = qmp_send_fd(qmp, SOCKET_NAME, fd, on_reply, kept);
+    int error = qmp_send_fd(qmp, GUEST_TRANSFER_SOCKET, fd, on_reply, kept);
     if (error)
         free(kept);
     return error;
@@ -161,7 +160,7 @@ guest_transfer_attach(struct guest *guest, int fd, guest_done *done, void *arg)
 int
 guest_transfer_send(struct guest *guest, guest_done *done, void *arg)
 {
-    return run(guest, qmp_migration_start(SOCKET_NAME), done, arg);
+    return run(guest, qmp_migration_start(GUEST_TRANSFER_SOCKET), done, arg);
 }
 
 int

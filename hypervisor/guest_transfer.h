@@ -18,6 +18,8 @@
 
 /* The longest pre-shared key, in hexadecimal digits. */
 #define GUEST_TRANSFER_KEY_MAX 64
+/* QEMU's name for the socket of guest_transfer_attach(). */
+#define GUEST_TRANSFER_SOCKET "migration"
 
 /* 'status' is never NULL; after an error its phase is TRANSFER_NONE. */
 typedef void guest_transfer_queried(void *arg, int error, const struct transfer_status *status,

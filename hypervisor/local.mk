@@ -18,6 +18,9 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_logs.c hypervisor/guest_logs.h \
 	hypervisor/guest_luns.c hypervisor/guest_luns.h \
 	hypervisor/guest_media.c \
+	hypervisor/guest_memory.c hypervisor/guest_memory.h \
+	hypervisor/guest_resume.c \
+	hypervisor/snapshot_tree.c hypervisor/snapshot_tree.h \
 	hypervisor/guest_nvram.c hypervisor/guest_nvram.h \
 	hypervisor/guest_own.c \
 	hypervisor/guest_priv.h \

@@ -23,6 +23,7 @@ include tests/cli/local.mk
 include tests/devices/local.mk
 include tests/monitor/local.mk
 include tests/templates/local.mk
+include tests/snapshots/local.mk
 include tests/bin/local.mk
 include tests/import/local.mk
 include tests/xen/local.mk

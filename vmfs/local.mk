@@ -115,6 +115,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/snapshot/rollback.c \
 	vmfs/snapshot/unused.c vmfs/snapshot/unused.h \
 	vmfs/snapshot/snapset.c vmfs/snapshot/snapset.h \
+	vmfs/snapshot/snapspace.c vmfs/snapshot/snapspace.h \
 	vmfs/snapshot/snapview.c \
 	vmfs/space/alloc.c \
 	vmfs/space/chunk.c vmfs/space/chunk.h \

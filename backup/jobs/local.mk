@@ -18,6 +18,7 @@ backup_botella_backup_SOURCES += \
 	backup/jobs/claim.c backup/jobs/claim.h \
 	backup/jobs/hook.c backup/jobs/hook.h \
 	backup/jobs/mail.c backup/jobs/mail.h \
+	backup/jobs/snapshots.c backup/jobs/snapshots.h \
 	backup/jobs/work.c backup/jobs/work.h \
 	backup/worker/select.c backup/worker/select.h
 backup_botella_backup_LDADD += $(JOBS_LIBS)

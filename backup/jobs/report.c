@@ -40,13 +40,16 @@ size_of(const json_t *object, const char *key, char to[32])
 }
 
 static void
-write_guest(FILE *out, const char *label, const json_t *guest)
+write_guest(FILE *out, const char *label, const json_t *guest, bool is_snapshot)
 {
     char read[32], written[32], line[1024], duration[32];
     const json_t *disk;
     size_t i;
     write_line(out, label, json_text(guest, "guest"));
-    if (json_is_true(json_object_get(guest, "ok"))) {
+    if (json_is_true(json_object_get(guest, "ok")) && is_snapshot) {
+        snprintf(line, sizeof line, "%s, %s", json_text(guest, "point"), json_text(guest, "kind"));
+        write_line(out, "  OK:       ", line);
+    } else if (json_is_true(json_object_get(guest, "ok"))) {
         snprintf(line, sizeof line, "%s, %s, %s; %s read, %s written in %s",
                  json_text(guest, "point"), json_text(guest, "kind"),
                  json_text(guest, "consistency"), size_of(guest, "read_bytes", read),
@@ -77,7 +80,10 @@ report_subject(const json_t *outcome, char *to, size_t size)
     const char *state = run_is(outcome, "ok")       ? "OK"
                         : run_is(outcome, "failed") ? "FAILED"
                                                     : json_text(outcome, "state");
-    if (total)
+    if (json_object_get(outcome, "snapshots"))
+        snprintf(to, size, "Snapshot job %s: %s, %lld of %lld snapshots taken",
+                 json_text(outcome, "job"), state, ok, total);
+    else if (total)
         snprintf(to, size, "Backup job %s: %s, %lld of %lld guests backed up",
                  json_text(outcome, "job"), state, ok, total);
     else
@@ -91,6 +97,7 @@ report_write(FILE *out, const json_t *outcome)
     long long started_ms = json_number(outcome, "started_ms");
     long long ms = json_number(outcome, "ended_ms") - started_ms;
     const json_t *guests = json_object_get(outcome, "guests"), *guest;
+    bool are_snapshots = json_object_get(outcome, "snapshots");
     const char *hook;
     json_t *output;
     char text[256];
@@ -101,8 +108,10 @@ report_write(FILE *out, const json_t *outcome)
     if (json_object_get(outcome, "message"))
         write_line(out, "Error:    ", json_text(outcome, "message"));
     write_lines(out, "Warning:  ", json_object_get(outcome, "warnings"));
-    write_line(out, "Target:   ", json_text(outcome, "target"));
-    write_line(out, "Session:  ", json_text(outcome, "session"));
+    if (!are_snapshots) {
+        write_line(out, "Target:   ", json_text(outcome, "target"));
+        write_line(out, "Session:  ", json_text(outcome, "session"));
+    }
     write_line(out, "Host:     ", json_text(outcome, "host"));
     localtime_r(&(time_t){ started_ms / 1000 }, &local);
     strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S %Z", &local);
@@ -113,7 +122,8 @@ report_write(FILE *out, const json_t *outcome)
                     ? "only the guests that were not backed up before"
                     : "the one before was interrupted");
     write_line(out, "Duration: ", text_duration(ms > 0 ? (uint64_t)ms : 0, text, sizeof text));
-    write_line(out, "Written:  ", size_of(outcome, "written_bytes", text));
+    if (!are_snapshots)
+        write_line(out, "Written:  ", size_of(outcome, "written_bytes", text));
     json_array_foreach(json_object_get(outcome, "deleted"), i, guest) {
         snprintf(text, sizeof text, "%s (%s) no longer exists", json_text(guest, "name"),
                  json_text(guest, "uuid"));
@@ -122,9 +132,9 @@ report_write(FILE *out, const json_t *outcome)
     for (int ok = 0; ok <= 1; ok++) /* failures first */
         json_array_foreach(guests, i, guest)
             if (json_is_true(json_object_get(guest, "ok")) == ok)
-                write_guest(out, "\nGuest ", guest);
+                write_guest(out, "\nGuest ", guest, are_snapshots);
     if ((guest = json_object_get(outcome, "cluster_config")))
-        write_guest(out, "\nConfiguration ", guest);
+        write_guest(out, "\nConfiguration ", guest, false);
     json_object_foreach(json_object_get(outcome, "hooks"), hook, output) {
         fprintf(out, "\nOutput of %s\n  ", hook);
         for (const char *at = json_string_value(output); at && *at; at++) {

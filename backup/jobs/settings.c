@@ -128,6 +128,12 @@ is_keep(const char *text)
     return backup_keep_parse(text, &(struct backup_keep){ 0 }, why, sizeof why) == 0;
 }
 
+static bool
+is_snapshot_kind(const char *text)
+{
+    return strcmp(text, "disks") == 0 || strcmp(text, "memory") == 0;
+}
+
 #define PATH "an absolute path"
 #define FLAG "yes or no"
 
@@ -143,6 +149,7 @@ static const struct key {
     { "tag", is_name, "one tag" },
     { "zone", is_name, "the name of a zone" },
     { "all", is_flag, FLAG },
+    { "snapshot", is_snapshot_kind, "disks or memory" },
     { "to" },
     { "credentials", is_path, PATH },
     { "key-file", is_path, PATH },
@@ -191,6 +198,28 @@ job_setting_check(const char *name, const char *text, struct target_error *why)
     return 0;
 }
 
+bool
+job_takes_snapshots(const json_t *settings)
+{
+    return job_text(settings, "snapshot") != NULL;
+}
+
+static int
+check_snapshot_job(const json_t *settings, struct target_error *why)
+{
+    static const char *const of_backups[] = { "to",        "credentials", "key-file",
+                                              "session",   "full",        "cluster-config",
+                                              "bwlimit",   "retry-for",   "lock-for",
+                                              "max-age" };
+    for (size_t i = 0; i < ARRAY_SIZE(of_backups); i++)
+        if (json_object_get(settings, of_backups[i]))
+            return target_fail(why, BOT_ECONFIG, "%s is for backups, but this job takes snapshots",
+                               of_backups[i]);
+    if (!job_text(settings, "keep"))
+        return target_fail(why, BOT_ECONFIG, "a snapshot job needs a retention, such as keep=24");
+    return 0;
+}
+
 int
 job_settings_check(const json_t *settings, struct target_error *why)
 {
@@ -207,6 +236,8 @@ job_settings_check(const json_t *settings, struct target_error *why)
     if (!job_text(settings, "schedule"))
         return target_fail(why, BOT_ECONFIG,
                            "a job needs a schedule, such as schedule=\"daily 02:00\"");
+    if (job_takes_snapshots(settings))
+        return check_snapshot_job(settings, why);
     if (!job_text(settings, "to"))
         return target_fail(why, BOT_ECONFIG, "a job needs a target: to=TARGET");
     if (job_flag(settings, "cluster-config") && !job_text(settings, "key-file"))
@@ -274,7 +305,7 @@ job_schedule(const json_t *settings)
 static int64_t
 age_limit_ms(const json_t *settings, int64_t grace_s)
 {
-    if (job_text(settings, "max-age"))
+    if (job_text(settings, "max-age") || job_takes_snapshots(settings))
         return job_duration_ms(settings, "max-age");
     struct schedule schedule = job_schedule(settings);
     int64_t gap = schedule.every_s, time = gap ? 0 : schedule_next(&schedule, REFERENCE_TIME);

@@ -24,6 +24,8 @@ int64_t job_duration_ms(const json_t *settings, const char *key);
 json_t *job_words(const char *text);
 bool job_has_word(const char *text, const char *word);
 
+/* Whether it takes snapshots instead of backups. */
+bool job_takes_snapshots(const json_t *settings);
 struct schedule job_schedule(const json_t *settings);
 /* The age at which a guest's last good backup raises an alarm; 0: never. */
 int64_t job_max_age_ms(const json_t *settings);

@@ -7,6 +7,7 @@
 #include "backup/jobs/mail.h"
 #include "backup/jobs/report.h"
 #include "backup/jobs/settings.h"
+#include "backup/jobs/snapshots.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -67,7 +68,7 @@ claim(struct backup_job *job)
 {
     struct target *target = NULL;
     int64_t slot_ms = json_number(job->result, "slot_ms");
-    if (!slot_ms)
+    if (!slot_ms || job_takes_snapshots(settings_of(job)))
         return 0;
     int error = open_target(job, job_text(settings_of(job), "retry-for"), &target);
     if (!error)
@@ -182,7 +183,7 @@ run_job(struct backup_job *job)
     if (!error)
         error = run_hook(job, "pre-hook");
     if (!error)
-        error = run_backup(job);
+        error = job_takes_snapshots(settings_of(job)) ? job_take_snapshots(job) : run_backup(job);
     set_text(job, "state", "ok");
     note_failure(job, error);
     note_failure(job, run_hook(job, "post-hook"));
@@ -193,12 +194,11 @@ run_job(struct backup_job *job)
 }
 
 static int
-test_job(struct backup_job *job)
+test_target(struct backup_job *job)
 {
-    const char *name = json_text(job->args, "job"), *to = job_text(settings_of(job), "mail-to");
+    const char *name = json_text(job->args, "job");
     const struct backup_path path = backup_path("@jobs/@test.%s", backup_job_host(job));
     struct target *target = NULL;
-    char text[300];
     int error = open_target(job, "0", &target);
     if (!error && job_text(settings_of(job), "lock-for") && !target_can_retain(target))
         error = backup_fail(&job->why, BOT_ECONFIG, "lock-for needs an S3 bucket with Object Lock");
@@ -209,6 +209,15 @@ test_job(struct backup_job *job)
     if (!error)
         error = target_remove(target, path.text, &job->why);
     target_close(target);
+    return error;
+}
+
+static int
+test_job(struct backup_job *job)
+{
+    const char *name = json_text(job->args, "job"), *to = job_text(settings_of(job), "mail-to");
+    char text[300];
+    int error = job_takes_snapshots(settings_of(job)) ? 0 : test_target(job);
     set_text(job, "host", backup_job_host(job));
     if (error || !to)
         return error;
@@ -223,5 +232,7 @@ job_work(struct backup_job *job)
 {
     set_text(job, "job", json_text(job->args, "job"));
     set_text(job, "target", json_text(settings_of(job), "to"));
+    if (job_takes_snapshots(settings_of(job)))
+        json_object_set_new(job->result, "snapshots", json_true());
     return json_object_get(job->args, "run") ? run_job(job) : test_job(job);
 }

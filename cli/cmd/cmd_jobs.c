@@ -41,7 +41,8 @@ show_list(const json_t *result)
         table_row(table, "%s|%s|%s|%s|%s|%s", json_text(job, "job"),
                   json_text(settings, "schedule"), next_run_of(job, next),
                   date_or(run, "started_ms", "never", last), json_text(run, "state"),
-                  json_text(settings, "to"));
+                  json_object_get(settings, "snapshot") ? "(snapshots)"
+                                                        : json_text(settings, "to"));
     }
     table_print(table);
 }
@@ -56,9 +57,9 @@ show_texts(const char *label, const json_t *texts)
 }
 
 static void
-show_guests(const json_t *guests)
+show_guests(const json_t *guests, bool are_snapshots)
 {
-    struct table *table = table_new("GUEST|LAST GOOD BACKUP|");
+    struct table *table = table_new(are_snapshots ? "GUEST|LAST SNAPSHOT|" : "GUEST|LAST GOOD BACKUP|");
     char date[FIELDS_DATE_SIZE];
     const json_t *guest;
     size_t i;
@@ -96,7 +97,8 @@ show_job(const json_t *job)
         printf("%s = %s\n", key, json_is_string(value) ? json_string_value(value) : "");
     printf("\n");
     if (json_number(job, "guests_total"))
-        show_guests(json_object_get(job, "guests"));
+        show_guests(json_object_get(job, "guests"),
+                    json_object_get(json_object_get(job, "settings"), "snapshot"));
     else
         printf("No guest matches this job at present.\n");
     json_array_foreach(json_object_get(job, "deleted"), i, guest)
@@ -138,7 +140,11 @@ show_run(const json_t *outcome)
 static void
 show_test(const json_t *result)
 {
-    printf("Host %s can write to %s.\n", json_text(result, "host"), json_text(result, "target"));
+    if (json_object_get(result, "snapshots"))
+        printf("A snapshot job has no target to test.\n");
+    else
+        printf("Host %s can write to %s.\n", json_text(result, "host"),
+               json_text(result, "target"));
     if (rpc_args_text(result, "mail_to"))
         printf("A test e-mail was sent to %s.\n", json_text(result, "mail_to"));
 }
@@ -146,7 +152,7 @@ show_test(const json_t *result)
 static void
 show_deleted(const json_t *result)
 {
-    printf("Job %s deleted; its restore points are kept.\n", json_text(result, "job"));
+    printf("Job %s deleted; its restore points or snapshots are kept.\n", json_text(result, "job"));
 }
 
 static void

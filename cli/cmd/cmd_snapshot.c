@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Snapshots and clones of guests, for which daemon/guests/part_snapshots.c answers, and of files. */
 #include "cli/cmd/cmd.h"
+#include "cli/interrupt.h"
 #include "cli/run.h"
 #include "cli/cmd/file_snapshots.h"
 #include "base/table.h"
@@ -42,11 +43,59 @@ cmd_snapshot(struct command *command)
     return code ? code : run_report(command, result);
 }
 
+static int
+create_with_memory(struct command *command)
+{
+    json_t *args, *result;
+    if (command_has(command, "partial"))
+        return command_fail(command, -EINVAL, "--memory needs all disks, so it excludes --partial");
+    int code = run_args(command, &args);
+    if (code)
+        return code;
+    interrupt_cancels_task(command);
+    code = command_call(command, "snapshot.create_memory", args, &result);
+    interrupt_restore(command);
+    return code ? code : run_report(command, result);
+}
+
+int
+cmd_snapshot_create(struct command *command)
+{
+    json_t *result;
+    if (!command_has(command, "memory") && !command_has(command, "description"))
+        return cmd_snapshot(command);
+    if (file_is_meant(command))
+        return command_fail(command, -EINVAL, "--memory and --description are for guests, not for files");
+    if (command_has(command, "memory"))
+        return create_with_memory(command);
+    int code = run_request(command, &result);
+    if (!code && !json_object_get(result, "description"))
+        fprintf(stderr, "botella: warning: host %s runs an older botellad, which has not stored the description\n", json_text(result, "host"));
+    return code ? code : run_report(command, result);
+}
+
+static void
+show_warning(const json_t *result)
+{
+    if (rpc_args_text(result, "warning"))
+        fprintf(stderr, "botella: warning: %s\n", json_text(result, "warning"));
+}
+
 /* --- taking, deleting ---------------------------------------------------------------------------------------------------------- */
 
 void
 show_snapshot_created(const json_t *result)
 {
+    char size[32];
+    if (json_is_true(json_object_get(result, "memory"))) {
+        printf("%s: snapshot %s of %zu files and %s of memory", subject(result), json_text(result, "snapshot"),
+               json_array_size(json_object_get(result, "files")), text_format_size((uint64_t)json_number(result, "memory_bytes"), size, sizeof size));
+        if (json_object_get(result, "pause_ms"))
+            printf("; it was paused for %.1f ms", json_number_value(json_object_get(result, "pause_ms")));
+        printf("\n");
+        show_warning(result);
+        return;
+    }
     printf("%s: snapshot %s of %zu files; writes were paused for %.1f ms\n", subject(result), json_text(result, "snapshot"),
            json_array_size(json_object_get(result, "files")), (double)json_number(result, "held_ns") / 1e6);
     if (json_is_true(json_object_get(result, "quiesced")))
@@ -60,31 +109,96 @@ show_snapshot_deleted(const json_t *result)
 {
     printf("%s: snapshot %s %s\n", subject(result), json_text(result, "snapshot"),
            json_object_get(result, "dry_run") ? "would be deleted" : "deleted");
+    show_warning(result);
+}
+
+void
+show_suspended(const json_t *result)
+{
+    char size[32];
+    printf("%s: suspended; its memory takes %s on its volume\n", subject(result),
+           text_format_size((uint64_t)json_number(result, "memory_bytes"), size, sizeof size));
 }
 
 /* --- listing --------------------------------------------------------------------------------------------------------------------- */
 
+static bool
+has_snapshot(const json_t *snapshots, const char *name)
+{
+    for (size_t i = 0; name && i < json_array_size(snapshots); i++)
+        if (!strcmp(json_text(json_array_get(snapshots, i), "snapshot"), name))
+            return true;
+    return false;
+}
+
+/* A snapshot whose parent is not on this page is a root. */
+static bool
+is_child(const json_t *snapshots, const json_t *snapshot, const char *of)
+{
+    const char *parent = rpc_args_text(snapshot, "parent");
+    return of ? parent && !strcmp(parent, of) : !has_snapshot(snapshots, parent);
+}
+
+static const char *
+size_of(const json_t *snapshot, const char *key, char to[32])
+{
+    return json_object_get(snapshot, key) ? text_format_size((uint64_t)json_number(snapshot, key), to, 32) : "-";
+}
+
+static void
+add_snapshot(struct table *table, const json_t *snapshot, const char *prefix)
+{
+    const json_t *files = json_object_get(snapshot, "files"), *file;
+    const char *kind = json_text(snapshot, "kind"), *description = rpc_args_text(snapshot, "description");
+    CLEANUP_FREE char *shown = strdup(description ? description : "");
+    time_t seconds = (time_t)(json_number(snapshot, "created_ns") / 1000000000);
+    char taken[32], size[32], used[32], frees[32], note[100] = "";
+    long long clones = 0;
+    uint64_t bytes = 0;
+    struct tm local;
+    size_t n;
+    json_array_foreach(files, n, file) {
+        bytes += (uint64_t)json_number(file, "size_bytes");
+        clones = MAX_OF(clones, json_number(file, "clones"));
+    }
+    if (!strcmp(kind, "job"))
+        snprintf(note, sizeof note, "[job %.64s]", json_text(snapshot, "job"));
+    else if (!strcmp(kind, "backup") || !strcmp(kind, "suspend"))
+        snprintf(note, sizeof note, "[%s]", *kind == 'b' ? "base of the next backup" : "the suspended guest");
+    for (char *bar = shown; bar && (bar = strchr(bar, '|'));)
+        *bar = '/';                     /* it would end the column */
+    strftime(taken, sizeof taken, "%Y-%m-%d %H:%M:%S", localtime_r(&seconds, &local));
+    table_row(table, "%s%s%s|%s|%zu|%s|%lld|%s|%s|%s|%s%s%s", prefix, json_text(snapshot, "snapshot"),
+              json_is_true(json_object_get(snapshot, "current")) ? " *" : "", taken, json_array_size(files),
+              text_format_size(bytes, size, sizeof size), clones, size_of(snapshot, "used_bytes", used), size_of(snapshot, "freed_bytes", frees),
+              json_is_true(json_object_get(snapshot, "memory")) ? "yes" : "no", note,
+              *note && description ? " " : "", shown ? shown : "");
+}
+
+/* Only a fork indents, so that a long line of snapshots stays a list.  'depth' ends a cycle. */
+static void
+add_children(struct table *table, const json_t *snapshots, const char *parent, int indent, size_t depth)
+{
+    const json_t *snapshot;
+    size_t i, count = 0;
+    char prefix[64];
+    json_array_foreach(snapshots, i, snapshot)
+        count += is_child(snapshots, snapshot, parent);
+    bool forks = count > 1 && rpc_args_text(json_array_get(snapshots, 0), "kind");
+    snprintf(prefix, sizeof prefix, "%*s%s", MIN_OF(indent, 60), "", forks ? "+ " : "");
+    json_array_foreach(snapshots, i, snapshot) {
+        if (!is_child(snapshots, snapshot, parent) || depth > json_array_size(snapshots))
+            continue;
+        add_snapshot(table, snapshot, prefix);
+        add_children(table, snapshots, json_text(snapshot, "snapshot"), indent + 2 * forks, depth + 1);
+    }
+}
+
 void
 show_snapshot_list(const json_t *snapshots)
 {
-    struct table *table = table_new("SNAPSHOT|TAKEN|>FILES|>SIZE|>CLONES");
-    const json_t *snapshot, *file;
-    size_t i, n;
-    json_array_foreach(snapshots, i, snapshot) {
-        const json_t *files = json_object_get(snapshot, "files");
-        uint64_t bytes = 0;
-        long long clones = 0;
-        char taken[32], size[32];
-        time_t seconds = (time_t)(json_number(snapshot, "created_ns") / 1000000000);
-        struct tm local;
-        json_array_foreach(files, n, file) {
-            bytes += (uint64_t)json_number(file, "size_bytes");
-            clones = MAX_OF(clones, json_number(file, "clones"));
-        }
-        strftime(taken, sizeof taken, "%Y-%m-%d %H:%M:%S", localtime_r(&seconds, &local));
-        table_row(table, "%s|%s|%zu|%s|%lld", json_text(snapshot, "snapshot"), taken, json_array_size(files),
-                  text_format_size(bytes, size, sizeof size), clones);
-    }
+    struct table *table = table_new("SNAPSHOT|TAKEN|>FILES|>DISKS|>CLONES|>USED|>FREES|MEMORY|DESCRIPTION");
+    add_children(table, snapshots, NULL, 0, 0);
     table_print(table);
 }
 
@@ -193,6 +307,11 @@ show_rolled_back(const json_t *result)
            json_object_get(result, "dry_run") ? "would be" : is_guest ? "are" : "is", is_guest ? "they were" : "it was",
            json_text(result, "snapshot"));
     show_rollback_effects(result);
+    if (rpc_args_text(result, "resumed_on"))
+        printf("%s: running on %s with the snapshot's memory\n", subject(result), json_text(result, "resumed_on"));
+    else if (json_is_true(json_object_get(result, "memory")))
+        printf("%s: it would continue with the snapshot's memory\n", subject(result));
+    show_warning(result);
 }
 
 void

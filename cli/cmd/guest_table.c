@@ -57,7 +57,9 @@ add_row(struct table *table, const json_t *guest)
              json_is_true(json_object_get(guest, "template")) ? ", template" : "",
              is_down(guest) ? ", desired state: running" : "", first_error(guest) ? ", errors" : "",
              is_stale(guest) ? ", stale" : "");
-    table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(guest, "name"), json_text(guest, "state"),
+    table_row(table, "%s|%s|%s|%s|%s|%s|%s", json_text(guest, "name"),
+              json_is_true(json_object_get(guest, "suspended")) ? "suspended"
+                                                                : json_text(guest, "state"),
               json_text(guest, "host"), count, memory, json_text(guest, "volume_label"),
               notes[0] ? notes + 2 : "");
 }

@@ -57,6 +57,19 @@ check_duration(const char *key, const char *text, struct target_error *why)
     return target_fail(why, BOT_ECONFIG, "%s must be a duration from 1s to 1h", key);
 }
 
+static int
+check_limit(const char *key, const char *text, struct target_error *why)
+{
+    bool is_age = strcmp(key, "snapshot-age") == 0;
+    uint64_t value = 0;
+    bool has_unit = text[strspn(text, "0123456789. ")];
+    if (strcmp(text, "off") == 0 ||
+        (has_unit && !(is_age ? text_time(text, &value) : text_size(text, &value)) && value))
+        return 0;
+    return target_fail(why, BOT_ECONFIG, "%s must be %s, or off", key,
+                       is_age ? "a duration such as 14d" : "a size such as 100G");
+}
+
 static const struct form_field fields[] = {
     { "syslog", check_syslog },
     { "mail-to", job_setting_check },
@@ -67,6 +80,8 @@ static const struct form_field fields[] = {
     { "hook-timeout", check_duration, "30s" },
     { "delay", check_duration, "10s" },
     { "hosts", job_setting_check },
+    { "snapshot-age", check_limit, "30d" },
+    { "snapshot-size", check_limit, "100G" },
     { 0 },
 };
 

@@ -135,6 +135,9 @@ need_of(const struct api_verb *verb, json_t *args)
         need = (struct need){ 3, "this command" };
     if (strcmp(verb->call, "balance.set") == 0 && strcmp(json_text(args, "mode"), "off") != 0)
         need = (struct need){ 3, "load balancing" };
+    if (strcmp(verb->call, "guest.suspend") == 0 ||
+        strcmp(verb->call, "snapshot.create_memory") == 0)
+        need = (struct need){ 3, "saving a guest's memory" };
     if (strcmp(verb->call, "disk.add") == 0)
         need_key(&need, "disk.0.serial", rpc_args_text(args, "serial"));
     if (strcmp(verb->call, "guest.create") == 0 || strcmp(verb->call, "guest.set") == 0 ||

@@ -113,6 +113,10 @@ is_starting(const struct inventory_table *table, const struct inventory_entry *e
     return host && host->reachable;
 }
 
+static const char *chosen_host(const struct routing *routing);
+static void send_to_chosen(struct routing *routing, const struct inventory_table *table,
+                           const char *name);
+
 static void
 on_record(void *data, const struct rpc_answer *answer)
 {
@@ -132,6 +136,8 @@ on_record(void *data, const struct rpc_answer *answer)
     else if (unknown && !(routing->verb->flags & API_ANY_HOST))
         refuse(routing, answer->error, "cannot tell where guest %s runs: %s", routing->route.guest,
                answer->message);
+    else if (chosen_host(routing) && !routing->hops)
+        send_to_chosen(routing, table, chosen_host(routing));
     else
         send_to(routing, NULL);
 }
@@ -149,6 +155,8 @@ find_owner(struct routing *routing, const struct inventory_table *table)
     } else if (!routing->hops && owner && inventory_holds(table, entry, owner) &&
                inventory_table_host(table, owner)->reachable) {
         send_to(routing, owner);
+    } else if ((!volume || volume->read_only) && chosen_host(routing) && !routing->hops) {
+        send_to_chosen(routing, table, chosen_host(routing));
     } else if (!volume || volume->read_only) {
         send_to_volume(routing);
     } else {
@@ -176,8 +184,7 @@ chosen_host(const struct routing *routing)
 {
     const struct api_param *on = api_verb_param(routing->verb, "on");
     bool is_host = on && on->value && strcmp(on->value, "HOST") == 0;
-    return is_host && routing->verb->route == API_ROUTE_GUEST ? rpc_args_text(routing->args, "on")
-                                                              : NULL;
+    return is_host ? rpc_args_text(routing->args, "on") : NULL;
 }
 
 static void

@@ -45,7 +45,7 @@ complete_guest(struct agent *agent, struct call *call)
 {
     static const char *const always[] = { "host",  "volume_label", "volume_uuid",
                                           "stale", "stale_why",    "template" };
-    static const char *const running[] = { "state", "wanted", "paused_by" };
+    static const char *const running[] = { "state", "wanted", "paused_by", "suspended" };
     static const char *const relative[] = { "held", "volume" };
     json_t *view = cached(agent, &call->route), *result = call->result;
     add_stored(call);

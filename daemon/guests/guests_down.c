@@ -7,6 +7,7 @@
 
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/snapshots/snapshots.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 struct down {
     struct guests *guests;
     struct rpc_request *request;
+    json_t *args; /* the request's */
     char guest[GUEST_NAME_SIZE], volume[37];
 };
 
@@ -110,6 +112,8 @@ on_record(void *data, const struct rpc_answer *answer)
     } else if (stops && strcmp(json_text(answer->result, "wanted"), "running") == 0) {
         set_unwanted(down);
         return;
+    } else if (strcmp(verb, "guest.resume") == 0) {
+        snapshots_resume(down->guests->agent, down->request, down->args, down->volume);
     } else {
         rpc_request_error(down->request, BOT_ENOTRUNNING, "guest %s is not running", down->guest);
     }
@@ -128,7 +132,7 @@ guests_not_running(void *context, struct rpc_request *request, json_t *args)
         rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running", name);
         return;
     }
-    *down = (struct down){ .guests = guests, .request = request };
+    *down = (struct down){ .guests = guests, .request = request, .args = args };
     text_copy(down->guest, guest_name(guest));
     text_copy(down->volume, volume->uuid);
     int error = call_volume(down, "guest.show", json_pack("{s:s}", "name", name), on_record);

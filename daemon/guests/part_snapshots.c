@@ -7,6 +7,8 @@
  * All but list and diff hold the guest's lock (guest_lock.h), so its disks and its definition change together.
  * A guest with an agent has its file systems frozen around snapshot.create.
  *
+ * What spans several of these calls (notes, memory, the tree) is in daemon/snapshots/, which gets the verbs first.
+ *
  * The volume's daemon decides, by its locks; what is said here before is for people.
  */
 #include "daemon/parts.h"
@@ -21,12 +23,15 @@
 #include "daemon/guests/snapshot_call.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/monitor/monitor.h"
+#include "daemon/snapshots/snapshots.h"
 #include "hypervisor/change/move_records.h"
 #include "hypervisor/conf/guest_clone.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
 #include "hypervisor/guest_agent.h"
+#include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_snapshot.h"
+#include "hypervisor/snapshot_tree.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -40,11 +45,6 @@ static const char *const verbs[] = {
     "snapshot.create", "snapshot.list", "snapshot.delete", "snapshot.diff", "snapshot.rollback", "snapshot.clone",
 };
 
-struct snapshots {
-    struct agent *agent;
-    struct runner runner;
-};
-
 struct ask {
     struct snapshots *part;             /* not after an error: it may be closed */
     struct agent *agent;
@@ -55,6 +55,7 @@ struct ask {
     unsigned next;                      /* volume to be looked at */
     char asked[37];                     /* the one that is */
     char label[64], uuid[37], mount_point[VOLUME_PATH_SIZE];    /* the guest's volume; "" until it is found */
+    char folder[VOLUME_PATH_SIZE + 72];
     json_t *list;                       /* its snapshots */
     char *text;                         /* clone, rollback: the definition to write; NULL: none */
     int error;                          /* of the worker */
@@ -66,8 +67,9 @@ struct ask {
     struct freeze freeze;
     enum guest_freeze freeze_mode;      /* of the guest if it runs here with an agent; else GUEST_FREEZE_AUTO */
     void (*work)(void *data), (*worked)(void *data);    /* waits for the lock, reads or writes definitions */
-    bool asked_lock;
+    bool asked_lock, is_lent;           /* the lock is the loan's */
     struct guest_lock *lock;
+    struct snapshot_loan *loan;         /* NULL: the call is not part of another one */
     json_t *effects;                    /* rollback: see guest_snapshot_load() */
 };
 
@@ -76,7 +78,7 @@ ask_free(void *data)
 {
     struct ask *ask = data;
     freeze_abandon(&ask->freeze);
-    guest_unlock_soon(ask->lock);
+    guest_unlock_soon(ask->is_lent ? NULL : ask->lock);
     json_decref(ask->effects);
     json_decref(ask->args);
     json_decref(ask->list);
@@ -143,7 +145,7 @@ tell(const struct ask *ask)
     };
     const char *what = is(ask, "snapshot.clone") ? rpc_args_text(ask->args, "to") : ask->snapshot;
     for (size_t i = 0; i < ARRAY_SIZE(events); i++)
-        if (is(ask, events[i].verb))
+        if (is(ask, events[i].verb) && (!ask->is_lent || is(ask, "snapshot.rollback") || strcmp(what, GUEST_SUSPENDED)))
             agent_event(ask->agent, events[i].event,
                         notice_values("guest", ask->guest, "volume", ask->label, "what", what));
 }
@@ -177,6 +179,8 @@ finish(struct ask *ask)
         json_object_set_new(result, "definition", json_boolean(ask->has_definition));
     if (is(ask, "snapshot.create"))
         add_consistency(ask, result);
+    if (is(ask, "snapshot.delete") && snapshot_delete_cost(ask->snapshot))
+        json_object_set_new(result, "warning", json_string(snapshot_delete_cost(ask->snapshot)));
     json_object_update(result, ask->effects);
     tell(ask);
     rpc_request_result(ask->request, result);
@@ -217,9 +221,11 @@ define(void *data)
             ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
     } else if (is(ask, "snapshot.delete")) {
         guest_snapshot_forget(&snapshot);
+        snapshot_tree_forget(ask->folder, ask->snapshot);
     } else if (is(ask, "snapshot.create")) {
         int error = guest_snapshot_save(&snapshot, json_object_get(ask->result, "files"));
         ask->has_definition = !error;
+        ask->was_active = ask->was_active || guest_memory_is_suspended(ask->folder) > 0;
         if (error)
             log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s", ask->guest, ask->snapshot,
                      bot_strerror(error));
@@ -231,7 +237,7 @@ define(void *data)
             snprintf(ask->why, sizeof ask->why, "guest %s: its disks were rolled back, but not its guest.conf: %s; repeat the rollback",
                      ask->guest, why);
     }
-    if (ask->lock)
+    if (ask->lock && !ask->is_lent)
         guest_lock_allow_starts(ask->lock);
 }
 
@@ -269,6 +275,8 @@ done(void *data, const struct rpc_answer *answer)
     struct ask *ask = data;
     if (answer->error)
         freeze_abandon(&ask->freeze);
+    else if (ask->loan && ask->loan->taken)
+        ask->loan->taken(ask->loan);
     struct volume *volume = answer->error == BOT_ELOCKED ? volumes_find(ask->agent->volumes, ask->uuid) : NULL;
     const struct rpc_callback callback = { .done = owner_shown, .data = ask };
     if (volume && !volume_call(volume, "guest.show", json_pack("{s:s}", "name", ask->guest), LIST_MS, &callback))
@@ -302,7 +310,7 @@ act(struct ask *ask)
 {
     struct volume *volume = volumes_find(ask->agent->volumes, ask->uuid);
     const struct rpc_callback callback = { .done = done, .data = ask };
-    json_object_del(ask->args, "is_held");
+    json_object_set_new(ask->args, "is_held", json_boolean(ask->loan && ask->loan->is_held));
     json_object_set_new(ask->args, "definition", json_string(ask->text ? ask->text : ""));
     int error = volume ? snapshot_call(ask->agent, volume, ask->verb, json_copy(ask->args), &callback) : -ENODEV;
     if (error)
@@ -319,6 +327,15 @@ frozen(void *data)
         act(data);
 }
 
+void
+snapshots_go(struct ask *ask, bool takes)
+{
+    if (!takes)
+        REFUSE(ask, -ECANCELED, "cancelled");
+    else
+        frozen(ask);
+}
+
 /* A snapshot is taken even if the freeze fails; its result says so. */
 static void
 freeze_and_act(struct ask *ask)
@@ -326,6 +343,10 @@ freeze_and_act(struct ask *ask)
     struct guest *guest = monitor_find_guest(ask->agent, ask->guest, ask->uuid);
     long long seconds = json_number(ask->args, "freeze_timeout");
     ask->was_active = guest != NULL;
+    if (ask->loan && ask->loan->ready) {
+        ask->loan->ready(ask->loan, ask, ask->snapshot);
+        return;
+    }
     ask->wants_freeze = guest && guest_has_agent(guest) && ask->freeze_mode != GUEST_FREEZE_NO &&
                         !json_is_true(json_object_get(ask->args, "no_quiesce"));
     ask->freeze = (struct freeze){ (uint32_t)(seconds ? seconds : FREEZE_TIMEOUT_S) * 1000, frozen, .arg = ask };
@@ -381,6 +402,8 @@ act_or_tell(struct ask *ask)
     }
     json_t *result = json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot", ask->snapshot,
                                "dry_run", true);
+    if (is(ask, "snapshot.delete") && snapshot_delete_cost(ask->snapshot))
+        json_object_set_new(result, "warning", json_string(snapshot_delete_cost(ask->snapshot)));
     json_object_update(result, ask->effects);
     rpc_request_result(ask->request, result);
     ask_free(ask);
@@ -498,6 +521,11 @@ looked(void *data, const struct rpc_answer *answer)
         text_copy(ask->label, volume->label);
         text_copy(ask->uuid, volume->uuid);
         text_copy(ask->mount_point, volume->mount_point);
+        snprintf(ask->folder, sizeof ask->folder, "%s/vms/%s", volume->mount_point, ask->guest);
+        if (ask->loan) {
+            text_copy(ask->loan->volume, volume->uuid);
+            text_copy(ask->loan->mount_point, volume->mount_point);
+        }
         ask->list = json_incref(answer->result);
     }
     look(ask);
@@ -519,7 +547,8 @@ static void
 take_lock(void *data)
 {
     struct ask *ask = data;
-    ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why, sizeof ask->why);
+    if (!ask->is_lent)
+        ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why, sizeof ask->why);
     if (ask->error == -ENOSPC && is(ask, "snapshot.delete"))
         ask->error = 0;
     else if (!ask->error)
@@ -569,13 +598,14 @@ look(struct ask *ask)
 {
     const char *only = rpc_args_text(ask->args, "volume");
     const struct rpc_callback callback = { .done = looked, .data = ask };
+    bool measures = ask->loan && ask->loan->measures;
     struct volume *volume = volumes_first(ask->agent->volumes);
     for (unsigned n = 0; volume; volume = volume->next, n++) {
         if (n < ask->next || !volume->known || volume->lost || (only && volumes_find(ask->agent->volumes, only) != volume))
             continue;
         ask->next = n + 1;
         text_copy(ask->asked, volume->uuid);
-        json_t *args = json_pack("{s:s}", "guest", ask->guest);
+        json_t *args = json_pack("{s:s, s:b}", "guest", ask->guest, "space", measures);
         int error = ask->asked_lock || is(ask, "snapshot.list") || is(ask, "snapshot.diff")
                         ? snapshot_call(ask->agent, volume, "snapshot.list", args, &callback)
                         : volume_call(volume, "snapshot.list", args, LIST_MS, &callback);     /* it only finds the guest */
@@ -604,17 +634,18 @@ check(const char *verb, const json_t *args)
     return NULL;
 }
 
-static void
-on_call(struct rpc_request *request, json_t *args, void *data)
+void
+snapshots_call(struct snapshots *part, struct rpc_request *request, json_t *args, struct snapshot_loan *loan)
 {
-    struct snapshots *part = data;
     const char *wrong = check(rpc_request_verb(request), args), *snapshot = rpc_args_text(args, "snapshot");
     struct ask *ask = wrong ? NULL : calloc(1, sizeof *ask);
     if (!ask) {
         rpc_request_error(request, wrong ? -EINVAL : -ENOMEM, "%s", wrong ? wrong : "out of memory");
         return;
     }
-    *ask = (struct ask){ .part = part, .agent = part->agent, .request = request, .args = json_copy(args) };
+    *ask = (struct ask){ .part = part, .agent = part->agent, .request = request, .args = json_copy(args), .loan = loan };
+    ask->lock = loan ? loan->lock : NULL;
+    ask->is_lent = ask->lock != NULL;
     for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
         if (strcmp(verbs[i], rpc_request_verb(request)) == 0)
             ask->verb = verbs[i];
@@ -630,6 +661,7 @@ close_part(void *self)
 {
     struct snapshots *part = self;
     runner_stop(&part->runner);
+    snapshot_watch_close(part->watch);
     free(part);
 }
 
@@ -640,9 +672,7 @@ open_part(struct agent *agent, void **ret_self)
     if (!part)
         return -ENOMEM;
     *part = (struct snapshots){ agent, { agent->loop } };
-    int error = 0;
-    for (size_t i = 0; !error && i < ARRAY_SIZE(verbs); i++)
-        error = rpc_verbs_add(agent->verbs, verbs[i], on_call, part);
+    int error = snapshots_add_verbs(part);
     if (error) {
         close_part(part);
         return error;
@@ -651,4 +681,6 @@ open_part(struct agent *agent, void **ret_self)
     return 0;
 }
 
-const struct agent_part part_snapshots = { .name = "snapshots", .open = open_part, .close = close_part };
+const struct agent_part part_snapshots = {
+    .name = "snapshots", .open = open_part, .close = close_part, .status = snapshot_watch_status, .inventory = snapshot_watch_tick,
+};

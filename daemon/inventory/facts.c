@@ -84,6 +84,8 @@ inventory_facts(const char *name, const json_t *described)
         return NULL;
     json_t *facts = json_pack("{s:b, s:o}", "defined", hex || read_error, "record",
                               record_facts(json_object_get(described, "record")));
+    if (json_is_true(json_object_get(described, "suspended")))
+        json_object_set_new(facts, "suspended", json_true());
     if (facts && (hex || read_error))
         add_definition(facts, name, hex, read_error);
     return facts;

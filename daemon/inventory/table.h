@@ -14,7 +14,7 @@
  * mounted may read and publish them.
  *
  *      { defined, uuid, memory_bytes, cpus, tags, owner, errors, placement (placing_policy()),
- *        record: { phase, owner, alive, wanted } or { error } }
+ *        suspended, record: { phase, owner, alive, wanted } or { error } }
  *
  * Facts carry a version that grows with each published change; the highest (version, origin) wins.
  * Versions do not prove which read was later, so a host that sees two copies disagree reads the

@@ -228,6 +228,8 @@ inventory_view(const struct inventory_table *table, const struct inventory_entry
     copy(view, "tags", facts, NULL, json_string(""));
     copy(view, "owner", facts, NULL, NULL);
     copy(view, "template", facts, NULL, NULL);
+    if (!place.host)
+        copy(view, "suspended", facts, NULL, NULL);
     copy(view, "why", place.told, NULL, NULL);
     copy(view, "errors", facts, NULL, NULL);
     json_object_set_new(view, "record", view_record(entry, held));

@@ -19,6 +19,7 @@
 #define SETTINGS_BYTES_MAX 8192 /* without the guests */
 #define S3_PROTOCOL 3
 #define RETRIES_PROTOCOL 3
+#define SNAPSHOTS_PROTOCOL 3
 
 struct creation {
     struct jobs *jobs;
@@ -70,6 +71,11 @@ check(const struct jobs *jobs, const json_t *settings, const json_t *changes,
                            "retry-for, retries and retry-delay need protocol version %d on every "
                            "host: upgrade the others first",
                            RETRIES_PROTOCOL);
+    if (job_takes_snapshots(settings) && protocol_of_cluster(jobs->agent) < SNAPSHOTS_PROTOCOL)
+        return target_fail(why, BOT_ECONFIG,
+                           "snapshot jobs need protocol version %d on every host: upgrade the "
+                           "others first",
+                           SNAPSHOTS_PROTOCOL);
     if ((json_string_length(json_object_get(changes, "lock-for")) ||
          json_string_length(json_object_get(changes, "cluster-config")) ||
          strncasecmp(json_text(changes, "to"), "s3", 2) == 0) &&
@@ -169,6 +175,12 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
     }
     if (check(jobs, settings, changes, &why)) {
         rpc_request_error(request, -EINVAL, "%s", why.text);
+        return false;
+    }
+    /* Its snapshots would count as good backups. */
+    if (old && job_takes_snapshots(before) != job_takes_snapshots(settings)) {
+        rpc_request_error(request, -EINVAL,
+                          "a job cannot change between backups and snapshots; create another one");
         return false;
     }
     if (!may_change(jobs, request))

@@ -88,6 +88,8 @@ record_end(const struct job_run *run, const struct rpc_answer *answer)
         return;
     json_t *body = json_copy(record);
     json_object_set_new(body, "job", json_string(run->name));
+    if (job_takes_snapshots(json_object_get(ledger_job(&run->jobs->ledger, run->name), "settings")))
+        json_object_set_new(body, "snapshots", json_true());
     agent_event(run->jobs->agent, run_is(record, "ok") ? EVENT_JOB_DONE : EVENT_JOB_FAILED, body);
 }
 

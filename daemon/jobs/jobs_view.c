@@ -252,11 +252,13 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
     json_auto_t *coverage = coverage_of(jobs, name, view);
     const json_t *guests = json_object_get(coverage, "guests");
     json_auto_t *run = last_run(jobs, name, true);
+    bool snapshots = job_takes_snapshots(json_object_get(job, "settings"));
     if (run_is(run, "failed") || run_is(run, "interrupted"))
         alarm_raise(alarms, ALARM_JOB_FAILED, subject_job(name, jobs_zone(job)), "job", name,
-                    "interrupted", run_is(run, "interrupted"));
+                    "interrupted", run_is(run, "interrupted"), "snapshots", snapshots);
     else if (json_array_size(json_object_get(run, "warnings")))
-        alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name);
+        alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name,
+                    "snapshots", snapshots);
     int64_t max_age_ms = age_limit_ms(jobs, name);
     add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms);
     add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms);

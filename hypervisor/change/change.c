@@ -189,13 +189,35 @@ change_target_volume(struct change *change, const char *name, const json_t **ret
 /* --- beginning and end ------------------------------------------------------------------------ */
 
 static void
-change_free(void *arg)
+change_clear(struct change *change)
 {
-    struct change *change = arg;
     json_decref(change->args);
     json_decref(change->result);
     json_decref(change->volumes);
+}
+
+static void
+change_free(void *change)
+{
+    change_clear(change);
     free(change);
+}
+
+static void
+unlink_change(struct change *change)
+{
+    struct change **link = &change->changes->first;
+    while (*link != change)
+        link = &(*link)->next;
+    *link = change->next;
+}
+
+void
+change_delist(struct change *change)
+{
+    if (!change->abandoned)
+        unlink_change(change);
+    change_clear(change);
 }
 
 static void
@@ -203,13 +225,10 @@ answer(void *arg, const struct rpc_answer *outcome)
 {
     struct change *change = arg;
     struct changes *changes = change->changes;
-    struct change **link = &changes->first;
     const char *why = outcome->message[0] ? outcome->message
                       : change->why[0]    ? change->why
                                           : bot_strerror(outcome->error);
-    while (*link != change)
-        link = &(*link)->next;
-    *link = change->next;
+    unlink_change(change);
     if (!outcome->error && json_object_get(change->result, "applied"))
         changes->ops->tell(changes->context,
                            json_object_get(change->result, "to") ? "guest.moved" : "guest.changed",
@@ -242,13 +261,11 @@ cancel(void *arg)
 }
 
 int
-change_begin(struct changes *changes, const struct change_kind *kind, struct rpc_request *request,
-             const json_t *args)
+change_enlist(struct change *change, struct changes *changes, const struct change_kind *kind,
+              struct rpc_request *request, const json_t *args)
 {
-    struct change *change = calloc(1, sizeof *change);
-    if (!change)
-        return -ENOMEM;
     change->changes = changes;
+    change->host = changes->host;
     change->kind = kind;
     change->request = request;
     snprintf(change->name, sizeof change->name, "%s", json_text(args, "guest"));
@@ -256,11 +273,23 @@ change_begin(struct changes *changes, const struct change_kind *kind, struct rpc
     change->result = json_pack("{s:s}", "guest", change->name);
     change->volumes = changes->ops->volumes(changes->context);
     if (!change->args || !change->result || !change->volumes) {
-        change_free(change);
+        change_clear(change);
         return -ENOMEM;
     }
     change->next = changes->first;
     changes->first = change;
+    return 0;
+}
+
+int
+change_begin(struct changes *changes, const struct change_kind *kind, struct rpc_request *request,
+             const json_t *args)
+{
+    struct change *change = calloc(1, sizeof *change);
+    if (!change || change_enlist(change, changes, kind, request, args)) {
+        free(change);
+        return -ENOMEM;
+    }
     const struct run_config config = {
         .arg = change,
         .done = answer,

@@ -48,7 +48,8 @@ acquire_running(struct change *change, struct guest *guest)
         return change_fail(change, BOT_EREFUSED, "its configuration is unknown: stop and start it");
     if (change->request && !change->kind->is_snapshot && guest->machine.asleep)
         return change_fail(change, BOT_EREFUSED,
-                           "it has been paused since it was migrated here: resume it first");
+                           "it has been paused since it was migrated here or saved: resume it "
+                           "first");
     if (change->request && strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0)
         return change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
     if (change->request && guest->change[0] && !change->pid)

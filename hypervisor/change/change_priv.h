@@ -56,6 +56,7 @@ struct changes {
 struct change {
     struct change *next;
     struct changes *changes;
+    struct guest_host *host; /* only to be passed to steps on the loop */
     const struct change_kind *kind;
     struct rpc_request *request; /* NULL: nobody has asked */
     json_t *args, *result;
@@ -90,6 +91,10 @@ struct change {
  */
 int change_begin(struct changes *changes, const struct change_kind *kind,
                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
+/* The same for a zeroed 'change' whose caller has a runner's thread already; and its end. */
+int change_enlist(struct change *change, struct changes *changes, const struct change_kind *kind,
+                  struct rpc_request *request, const json_t *args) BOT_CHECK_RESULT;
+void change_delist(struct change *change);
 /* Runs 'step' on the loop and returns its result; -ESHUTDOWN once botellad is stopping. */
 int change_call(struct change *change, change_step *step, void *arg);
 void change_reply(struct change *change, int result);
@@ -252,6 +257,8 @@ int change_nic_set(struct change *change);
 /* Removes the backend of NIC 'n', whose device is gone. */
 void change_nic_forget(struct change *change, unsigned n);
 int change_resize(struct change *change);
+/* Settles an interrupted memory_save.h of the acquired guest. */
+int change_recover_memory(struct change *change);
 /* Looks at a live restore once; the guest keeps its mark until QEMU uses all its files. */
 int change_follow_restore(struct change *change);
 

@@ -13,6 +13,7 @@
 #include "base/table.h"
 #include "hypervisor/change/move.h"
 #include "hypervisor/conf/guest_update.h"
+#include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_restore.h"
 #include "hypervisor/qemu/qemu_device.h"
 
@@ -159,6 +160,9 @@ change_open(struct change *change)
         error = change_read(change);
     if (!error && guest_restore_disks(change->folder, &change->conf))
         error = change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
+    if (!error && !change->live && !change->kind->is_move &&
+        guest_memory_is_suspended(change->folder) > 0)
+        error = change_fail(change, BOT_EREFUSED, "it is suspended: resume it first");
     return error;
 }
 

@@ -12,6 +12,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/change/spread.h"
+#include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_restore.h"
 
 #include <dirent.h>
@@ -174,6 +175,14 @@ recover(struct change *change)
     return change_call(change, note_outcome_step, &error);
 }
 
+static int
+recover_memory(struct change *change)
+{
+    int error = change_acquire(change);
+    return error ? error : change_recover_memory(change);
+}
+
+static const struct change_kind settling_memory = { .run = recover_memory };
 static const struct change_kind checking = { .run = check, .is_check = true };
 static const struct change_kind restoring = { .run = change_follow_restore };
 static const struct change_kind recovering = { .run = recover };
@@ -206,7 +215,9 @@ watch_guest(void *arg, struct guest *guest)
     if (!is_ready(guest))
         return;
     bool restores = strcmp(guest->change, GUEST_RESTORE_CHANGE) == 0;
-    if (guest->change[0] && changes->watch->ticks % RETRY_TICKS == 0)
+    if (strcmp(guest->change, GUEST_MEMORY_CHANGE) == 0)
+        begin(changes, &settling_memory, guest->name, NULL);
+    else if (guest->change[0] && changes->watch->ticks % RETRY_TICKS == 0)
         begin(changes, restores ? &restoring : &recovering, guest->name, NULL);
     else if (!guest->change[0] && guest->devices_changed)
         begin(changes, &checking, guest->name, NULL);

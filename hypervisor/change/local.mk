@@ -18,6 +18,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/change_restore.c \
 	hypervisor/change/change_sync.c \
 	hypervisor/change/change_watch.c \
+	hypervisor/change/memory_save.c hypervisor/change/memory_save.h \
 	hypervisor/change/move.c hypervisor/change/move.h \
 	hypervisor/change/move_clean.c \
 	hypervisor/change/move_copy.c \
@@ -38,4 +39,4 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/change/spread_settle.c \
 	hypervisor/snapshot_identity.c hypervisor/snapshot_identity.h \
 	hypervisor/snapshot_journal.c hypervisor/snapshot_journal.h
-dist_doc_DATA += docs/guide/devices.md docs/guide/tiers.md
+dist_doc_DATA += docs/guide/devices.md docs/guide/snapshots.md docs/guide/tiers.md

@@ -17,7 +17,7 @@
 int
 spread_pass(struct change *change)
 {
-    static const char *const keys[] = { "guest", "snapshot", "to", "file", "offset" };
+    static const char *const keys[] = { "guest", "snapshot", "to", "file", "offset", "space" };
     json_t *args = json_object(), *result = NULL;
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set(args, keys[i], json_object_get(change->args, keys[i]));

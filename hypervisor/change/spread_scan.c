@@ -149,6 +149,13 @@ add_parts(struct spread *spread, const json_t *snapshots, const char *label)
     return 0;
 }
 
+static json_t *
+list_args(const struct change *change, const char *guest)
+{
+    return json_pack("{s:s*, s:O*}", "guest", guest, "space",
+                     json_object_get(change->args, "space"));
+}
+
 struct place {
     struct spread *spread;
     const char *label;
@@ -165,7 +172,8 @@ scan_file(void *arg, int folder, const struct dirent *entry)
     (void)folder;
     if (entry->d_name[0] == '.' || !file)
         return 0;
-    int error = spread_call_part(change, file, "snapshot.list", json_object(), &snapshots);
+    int error = spread_call_part(change, file, "snapshot.list", list_args(change, NULL),
+                                 &snapshots);
     if (error != -ENOENT && error != -ESTALE)
         return error ? error : add_parts(place->spread, snapshots, place->label);
     change->why[0] = '\0';
@@ -240,7 +248,7 @@ spread_scan(struct spread *spread)
         error = note_unfinished(change, unfinished);
     if (!error)
         error = change_volume_call(change, change->volume, "snapshot.list",
-                                   json_pack("{s:s}", "guest", change->name), &own);
+                                   list_args(change, change->name), &own);
     if (!error)
         error = add_parts(spread, own, NULL);
     for (size_t i = 0; !error && i < json_array_size(labels); i++)

@@ -51,6 +51,22 @@ qmp_migration_capabilities(bool source)
 }
 
 struct qmp_command
+qmp_migration_save_capabilities(void)
+{
+    json_t *list = json_pack("[{s:s, s:b}]", "capability", "return-path", "state", false);
+    enable(list, "events");
+    enable(list, "pause-before-switchover");
+    enable(list, "auto-converge");
+    return qmp_command("migrate-set-capabilities", json_pack("{s:o}", "capabilities", list));
+}
+
+struct qmp_command
+qmp_migration_load(const char *fd_name)
+{
+    return qmp_command("migrate-incoming", json_pack("{s:s+}", "uri", "fd:", fd_name));
+}
+
+struct qmp_command
 qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms)
 {
     uint64_t bandwidth = bytes_per_s ? bytes_per_s : DEFAULT_BYTES_PER_S;
@@ -198,4 +214,11 @@ qmp_migration_is_finishing(const json_t *reply)
 {
     const char *status = json_string_value(json_object_get(reply, "status"));
     return status && strcmp(status, "finish-migrate") == 0;
+}
+
+bool
+qmp_migration_is_sent(const json_t *reply)
+{
+    const char *status = string_member(reply, "status");
+    return status && strcmp(status, "postmigrate") == 0;
 }

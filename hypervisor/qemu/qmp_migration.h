@@ -10,6 +10,9 @@
 #define QMP_PSK_USER "botella"
 
 struct qmp_command qmp_migration_capabilities(bool source);
+/* For a copy into a local descriptor, from which nothing comes back. */
+struct qmp_command qmp_migration_save_capabilities(void);
+struct qmp_command qmp_migration_load(const char *fd_name);
 /* 0 selects the default. */
 struct qmp_command qmp_migration_limits(uint64_t bytes_per_s, uint64_t downtime_ms);
 /* The GnuTLS priority string of a host whose CPU has AES instructions, or has none. */
@@ -17,7 +20,7 @@ const char *qmp_migration_priority(bool aes);
 /* Adds the TLS credentials 'object', whose key file is in 'directory'. */
 struct qmp_command qmp_migration_credentials(const char *object, const char *directory,
                                              bool listens);
-/* Selects those credentials. */
+/* Selects those credentials; "": none. */
 struct qmp_command qmp_migration_tls(const char *object);
 struct qmp_command qmp_migration_listen(const char *uri, unsigned last_port);
 struct qmp_command qmp_migration_start(const char *fd_name);
@@ -33,6 +36,8 @@ struct qmp_command qmp_migration_yank(void);
 struct transfer_status qmp_migration_status(const json_t *reply);
 /* By the reply to qmp_query_status(): whether a transfer still keeps the CPUs stopped. */
 bool qmp_migration_is_finishing(const json_t *reply);
+/* Likewise: whether the CPUs have not run since the end of a transfer. */
+bool qmp_migration_is_sent(const json_t *reply);
 /* Returns 0, -EAGAIN while QEMU is sampling, or -ENODATA. */
 int qmp_dirty_rate(const json_t *reply, int64_t *ret_bytes_per_s);
 

@@ -6,6 +6,7 @@ import ops_backup
 import ops_bin
 import ops_disk
 import ops_guest
+import ops_memory
 import ops_site
 import ops_snapshot
 import ops_tiers
@@ -37,6 +38,8 @@ OPERATIONS = {
     "snapshot": Operation(4, ops_snapshot.Snapshot),
     "snapshot-delete": Operation(3, ops_snapshot.SnapshotDelete),
     "rollback": Operation(4, ops_snapshot.Rollback),
+    "suspend": Operation(2, scenario=ops_memory.suspend),
+    "snapshot-memory": Operation(2, scenario=ops_memory.memory_snapshot),
     "clone": Operation(2, ops_snapshot.Clone),
     "disk-add": Operation(3, ops_disk.DiskAdd),
     "disk-grow": Operation(2, ops_disk.DiskGrow),

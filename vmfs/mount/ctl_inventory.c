@@ -18,6 +18,7 @@
 #define GUESTS_DIR "vms"
 #define STALE_TRIES 16
 #define CONF_NAME "guest.conf"
+#define SUSPENDED_NAME ".snapshot-botella-suspended.memory" /* hypervisor/guest_memory.h */
 #define CONF_BYTES_MAX (256 * 1024)
 #define NAMES_MAX 4096
 #define STAMP_SIZE 80
@@ -191,6 +192,18 @@ add_conf(struct vmfs_inode *dir, json_t *result)
 }
 
 static int
+add_suspended(struct vmfs_inode *dir, json_t *result)
+{
+    struct vmfs_inode *file;
+    int err = vmfs_lookup(dir, SUSPENDED_NAME, &file);
+    if (!err) {
+        vmfs_inode_put(file);
+        json_object_set_new(result, "suspended", json_true());
+    }
+    return is_lasting(err) || is_absent(err) ? 0 : err;
+}
+
+static int
 add_record(struct vmfs_volume *vol, const char *name, json_t *result)
 {
     struct vmfs_guest_info info = { 0 };
@@ -219,7 +232,9 @@ vmfs_ctl_guest_describe(struct vmfs_volume *vol, const json_t *args, json_t **re
     bool exists = !err;
     *ret_result = json_pack("{s:b}", "exists", exists);
     if (exists) {
-        err = add_conf(dir, *ret_result);
+        err = add_suspended(dir, *ret_result);
+        if (!err)
+            err = add_conf(dir, *ret_result);
         vmfs_inode_put(dir);
         if (!err)
             err = add_record(vol, name, *ret_result);

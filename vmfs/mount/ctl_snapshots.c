@@ -11,6 +11,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "vmfs/snapshot/snapset.h"
+#include "vmfs/snapshot/snapspace.h"
 #include "vmfs/snapshot/unused.h"
 
 #include <errno.h>
@@ -159,6 +160,8 @@ vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **r
 struct entry {
     struct vmfs_snapshot_info info;
     const char *file;
+    bool is_measured;
+    struct vmfs_snapshot_space space;
 };
 
 static int
@@ -172,7 +175,7 @@ compare(const void *a, const void *b)
 }
 
 static int
-gather(const struct vmfs_files *files, struct entry **ret_entries, size_t *ret_count)
+gather(const struct vmfs_files *files, bool measures, struct entry **ret_entries, size_t *ret_count)
 {
     struct entry *entries = NULL;
     size_t count = 0;
@@ -186,9 +189,10 @@ gather(const struct vmfs_files *files, struct entry **ret_entries, size_t *ret_c
             return err ? err : -ENOMEM;
         }
         entries = bigger;
+        CLEANUP_FREE struct vmfs_snapshot_space *spaces = measures ? vmfs_snapshot_spaces(files->inodes[i], infos, more) : NULL;
         for (unsigned n = 0; n < more; n++)
             if (infos[n].name[0] != '.')            /* a clone is being made of it */
-                entries[count++] = (struct entry){ infos[n], files->names[i] };
+                entries[count++] = (struct entry){ infos[n], files->names[i], spaces, spaces ? spaces[n] : (struct vmfs_snapshot_space){ 0 } };
     }
     *ret_entries = entries;
     *ret_count = count;
@@ -214,6 +218,10 @@ group(struct entry *entries, size_t count, bool with_epochs)
                                                      (json_int_t)info->size, "clones", (json_int_t)info->clones));
         if (with_epochs)
             (void)json_object_set_new(json_array_get(files, json_array_size(files) - 1), "epoch", json_integer(info->epoch));
+        if (entries[i].is_measured)
+            (void)json_object_update_new(json_array_get(files, json_array_size(files) - 1),
+                                         json_pack("{s:I, s:I, s:b}", "held_bytes", (json_int_t)entries[i].space.held_bytes, "exclusive_bytes",
+                                                   (json_int_t)entries[i].space.exclusive_bytes, "estimated", entries[i].space.is_estimate));
     }
     return list;
 }
@@ -227,7 +235,7 @@ vmfs_ctl_snapshot_list(struct vmfs_volume *vol, const json_t *args, json_t **ret
     int err = files_of(vol, args, &files);
     if (err)
         return err;
-    err = gather(&files, &entries, &count);
+    err = gather(&files, json_is_true(json_object_get(args, "space")), &entries, &count);
     if (!err)
         *ret_result = group(entries, count, json_is_true(json_object_get(args, "epochs")));
     vmfs_files_put(&files);

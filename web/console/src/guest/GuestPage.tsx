@@ -76,7 +76,11 @@ export function GuestPage({ guest, inventory }: { guest: Guest; inventory: Inven
             label: t('Hardware'),
             content: <Hardware guest={guest} inventory={inventory} />,
           },
-          { id: 'snapshots', label: t('Snapshots'), content: <Snapshots guest={guest} /> },
+          {
+            id: 'snapshots',
+            label: t('Snapshots'),
+            content: <Snapshots guest={guest} inventory={inventory} />,
+          },
           { id: 'backups', label: t('Backups'), content: backups },
           { id: 'events', label: t('Events'), content: <Events of={{ guest: guest.name }} /> },
         ]}

@@ -1,67 +1,92 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-import { Camera, Copy, FolderOpen, History, Trash2 } from 'lucide-react';
-import { startTask } from '../api/actions';
-import { guestArgs, isOff } from '../api/inventory';
+import { Badge, Group } from '@mantine/core';
+import { CalendarClock, Camera, Copy, FolderOpen, History, Pencil, Trash2 } from 'lucide-react';
+import { guestArgs, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
-import { mayOnGuest } from '../api/rights';
+import { isAdministrator, mayOnGuest } from '../api/rights';
 import type { Guest, Snapshot } from '../api/types';
 import { t } from '../i18n';
-import { number, sum } from '../lib/format';
+import { asTree } from '../lib/tree';
 import { DataTable } from '../ui/DataTable';
-import { confirm } from '../ui/dialogs';
 import { Card, IconTool, Tool } from '../ui/parts';
 import { Empty, Loaded } from '../ui/states';
+import { openSnapshotJob } from '../wizards/backup';
 import { openSnapshotFiles } from '../wizards/files';
-import { clone, takeSnapshot } from './actions';
-import { send } from './devices';
+import { clone } from './actions';
+import { deleteSnapshot, editSnapshot, revert, takeSnapshot } from './snapshotDialogs';
 
-export function Snapshots({ guest }: { guest: Guest }) {
+function origin({ kind, job }: Snapshot) {
+  if (kind === 'backup') return t('Base of the next backup');
+  if (kind === 'suspend') return t('Suspended');
+  return job && t('Job {name}', { name: job });
+}
+
+function Name({ row: { item, depth, forks } }: { row: ReturnType<typeof asTree<Snapshot>>[0] }) {
+  const marks = [item.memory && t('Memory'), origin(item)];
+  return (
+    <Group gap={6} pl={16 * depth}>
+      {forks && <span aria-hidden>└</span>}
+      <span>{item.snapshot}</span>
+      {marks.map(
+        (mark) =>
+          mark && (
+            <Badge key={mark} variant="default" tt="none">
+              {mark}
+            </Badge>
+          ),
+      )}
+      {item.current && <Badge tt="none">{t('You are here')}</Badge>}
+    </Group>
+  );
+}
+
+function Tools({ guest, snapshot: one }: { guest: Guest; snapshot: Snapshot }) {
+  return (
+    <>
+      <IconTool icon={History} label={t('Revert')} onClick={() => revert(guest, one)} />
+      <IconTool icon={Pencil} label={t('Edit')} onClick={() => editSnapshot(guest, one)} />
+      <IconTool
+        icon={FolderOpen}
+        label={t('Browse files')}
+        onClick={() => openSnapshotFiles(guest, one.snapshot)}
+      />
+      <IconTool icon={Copy} label={t('Clone')} onClick={() => clone(guest, one.snapshot)} />
+      <IconTool icon={Trash2} label={t('Delete')} onClick={() => deleteSnapshot(guest, one)} />
+    </>
+  );
+}
+
+export function Snapshots({ guest, inventory }: { guest: Guest; inventory: Inventory }) {
   const query = useCall('snapshot.list', guestArgs(guest));
   const owner = mayOnGuest(guest, 'owner');
-  const tools = ({ snapshot }: Snapshot) => {
-    const revert = () =>
-      confirm(
-        t('Revert'),
-        t('Revert to {name}? The current contents of the disks are lost.', { name: snapshot }),
-        () => startTask('snapshot.rollback', { ...guestArgs(guest), snapshot }),
-      );
-    const remove = () =>
-      confirm(t('Delete'), t('Delete the snapshot {name}?', { name: snapshot }), () =>
-        send(guest, 'snapshot.delete', { snapshot }),
-      );
-    return (
-      <>
-        <IconTool
-          icon={History}
-          label={isOff(guest) ? t('Revert') : t('Stop the guest to revert it')}
-          disabled={!isOff(guest)}
-          onClick={revert}
-        />
-        <IconTool
-          icon={FolderOpen}
-          label={t('Browse files')}
-          onClick={() => openSnapshotFiles(guest, snapshot)}
-        />
-        <IconTool icon={Copy} label={t('Clone')} onClick={() => clone(guest, snapshot)} />
-        <IconTool icon={Trash2} label={t('Delete')} onClick={remove} />
-      </>
-    );
-  };
   return (
     <Card
       title={t('Snapshots')}
       actions={
-        owner && (
-          <Tool icon={Camera} label={t('Take snapshot')} onClick={() => takeSnapshot([guest])} />
-        )
+        <>
+          {isAdministrator() && (
+            <Tool
+              icon={CalendarClock}
+              label={t('Schedule snapshots')}
+              onClick={() => openSnapshotJob(inventory, guest)}
+            />
+          )}
+          {owner && (
+            <Tool icon={Camera} label={t('Take snapshot')} onClick={() => takeSnapshot([guest])} />
+          )}
+        </>
       }
     >
       <Loaded from={query}>
         {(snapshots) => (
           <DataTable
-            rows={snapshots}
-            rowKey={(one) => one.snapshot}
-            rowTools={owner ? tools : undefined}
+            rows={asTree(
+              snapshots,
+              (one) => one.snapshot,
+              (one) => one.parent,
+            )}
+            rowKey={({ item }) => item.snapshot}
+            rowTools={owner ? ({ item }) => <Tools guest={guest} snapshot={item} /> : undefined}
             empty={
               <Empty
                 icon={Camera}
@@ -72,10 +97,14 @@ export function Snapshots({ guest }: { guest: Guest }) {
               />
             }
             columns={(column) => [
-              column.text(t('Name'), (one) => one.snapshot),
-              column.time(t('Created'), (one) => one.created_ns / 1e6),
-              column.number(t('Files'), (one) => one.files.length, number),
-              column.number(t('Size'), (one) => sum(one.files, (file) => file.size_bytes)),
+              column.text(
+                t('Name'),
+                ({ item }) => item.snapshot,
+                (row) => <Name row={row} />,
+              ),
+              column.text(t('Description'), ({ item }) => item.description),
+              column.time(t('Created'), ({ item }) => item.created_ns / 1e6),
+              column.number(t('Used'), ({ item }) => item.used_bytes),
             ]}
           />
         )}

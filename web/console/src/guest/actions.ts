@@ -7,6 +7,7 @@ import {
   DatabaseBackup,
   FileBox,
   FolderInput,
+  Moon,
   Pause,
   Pencil,
   Play,
@@ -38,6 +39,7 @@ import { checkName } from '../ui/Fields';
 import { openBackUp } from '../wizards/backup';
 import { openDeploy } from '../wizards/deploy';
 import { openMigrate } from '../wizards/migrate';
+import { takeSnapshot } from './snapshotDialogs';
 
 interface Action {
   id: string;
@@ -55,6 +57,7 @@ interface Action {
 
 const needs = (role: Role) => (guest: Guest) => mayOnGuest(guest, role);
 const isRunning = (guest: Guest) => guest.state === 'running';
+const isSuspended = (guest: Guest) => guest.suspended === true;
 const canStart = (guest: Guest) => isOff(guest) && !guest.template;
 const isTemplate = (guest: Guest) => guest.template === true;
 
@@ -97,7 +100,7 @@ function powerActions(): Action[] {
   ): Action => ({ id, icon, label, applies, run, group: 'power', allowed: needs('operator') });
   /** Makes the call `guest.ID`; with a warning, after asking. */
   const verb = (
-    id: 'start' | 'shutdown' | 'stop' | 'reboot' | 'pause' | 'resume' | 'reset',
+    id: 'start' | 'shutdown' | 'stop' | 'reboot' | 'pause' | 'suspend' | 'resume' | 'reset',
     icon: LucideIcon,
     label: string,
     applies: Action['applies'],
@@ -120,35 +123,16 @@ function powerActions(): Action[] {
     verb('shutdown', Power, t('Shut down'), isRunning, shutdown),
     verb('reboot', RotateCw, t('Reboot'), isRunning, reboot),
     verb('pause', Pause, t('Pause'), isRunning),
-    verb('resume', Play, t('Resume'), (guest) => guest.state === 'paused'),
+    verb('suspend', Moon, t('Suspend'), (guest) => isRunning(guest) || guest.state === 'paused'),
+    verb('resume', Play, t('Resume'), (guest) => guest.state === 'paused' || isSuspended(guest)),
+    power('discard', Play, t('Discard memory and start'), isSuspended, (guests) =>
+      confirm(t('Discard memory and start'), `${namesOf(guests)}\n\n${unsaved}`, () =>
+        eachTask(guests, 'guest.start', { discard_memory: true }),
+      ),
+    ),
     verb('reset', RotateCcw, t('Reset'), isOn, unsaved),
     verb('stop', PowerOff, t('Power off'), (guest) => guest.state !== 'stopped', unsaved),
   ];
-}
-
-export function takeSnapshot(guests: Guest[]) {
-  openForm(t('Take snapshot'), {
-    action: t('Take snapshot'),
-    text: namesOf(guests),
-    fields: [
-      {
-        key: 'snapshot',
-        label: t('Name'),
-        placeholder: t('Default: the current time'),
-        check: checkName,
-      },
-      {
-        key: 'quiesce',
-        label: t('Freeze the file systems through the guest agent'),
-        kind: 'switch',
-        initial: 'yes',
-      },
-    ],
-    submit: ({ snapshot, quiesce }) =>
-      each(guests, 'snapshot.create', { snapshot, no_quiesce: !quiesce }).then(() =>
-        notifyDone(t('Snapshot taken')),
-      ),
-  });
 }
 
 export function clone(guest: Guest, snapshot?: string) {

@@ -139,7 +139,7 @@ function Jobs({ inventory }: { inventory: Inventory }) {
                 ),
               ),
               column.text(t('Guests'), selection),
-              column.text(t('Backup target'), (job) => job.settings.to),
+              column.text(t('Backup target'), (job) => job.settings.to ?? t('Snapshots')),
               column.text(t('Schedule'), (job) =>
                 job.enabled ? job.settings.schedule : t('Disabled'),
               ),

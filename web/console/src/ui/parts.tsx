@@ -19,7 +19,8 @@ export function State({ state }: { state: string }) {
   );
 }
 
-export const guestState = (guest: Guest) => (guest.template ? 'template' : guest.state);
+export const guestState = (guest: Guest) =>
+  guest.template ? 'template' : guest.suspended ? 'suspended' : guest.state;
 export const GuestLink = ({ guest }: { guest: Guest }) => (
   <Link href={guestPath(guest)}>{guest.name}</Link>
 );

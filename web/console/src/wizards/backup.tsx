@@ -22,7 +22,8 @@ export interface Target {
 
 /** The targets that the jobs write to, each once. */
 export function targetsOf(jobs: Job[]): Target[] {
-  const targets = jobs.map(({ settings }): Target => ({
+  const backups = jobs.filter(({ settings }) => settings.to);
+  const targets = backups.map(({ settings }): Target => ({
     url: settings.to ?? '',
     credentials: settings.credentials,
     key_file: settings['key-file'],
@@ -176,15 +177,27 @@ function selectionFields(inventory: Inventory, by: string): Field[] {
   ];
 }
 
-function jobSteps(inventory: Inventory, job: Job | undefined, typed: Values): Step[] {
-  const settings = job?.settings ?? { schedule: 'daily 02:00', keep: '7' };
+const snapshotFields = (): Field[] => [
+  {
+    key: 'snapshot',
+    label: t('Content'),
+    choices: [
+      { value: 'disks', label: t('Disks') },
+      { value: 'memory', label: t('Disks and memory') },
+    ],
+  },
+  { key: 'keep', label: t('Snapshots to keep'), help: '24 · last=24,daily=7', required: true },
+];
+
+function jobSteps(inventory: Inventory, job: Job | undefined, typed: Values, preset: Values) {
+  const settings: Values = job?.settings ?? { schedule: 'daily 02:00', keep: '7', ...preset };
   const by = typed.by ?? SELECTORS.find((key) => settings[key]) ?? 'all';
   const step = (title: string, fields: Field[]) => ({
     title,
     fields: fields.map((field) => ({ initial: settings[field.key], ...field })),
   });
   const path = { help: t('A path on the host'), half: true };
-  return [
+  const steps: Step[] = [
     step(t('Guests'), [
       { key: 'job', label: t('Name'), required: true, check: checkName, hidden: Boolean(job) },
       ...selectionFields(inventory, by),
@@ -228,11 +241,16 @@ function jobSteps(inventory: Inventory, job: Job | undefined, typed: Values): St
       { key: 'mail-server', label: t('Mail server'), placeholder: 'smtp://localhost', half: true },
     ]),
   ];
+  if (settings.snapshot) steps[1] = step(t('Snapshots'), snapshotFields());
+  return steps;
 }
 
-export function openJob(inventory: Inventory, job?: Job) {
+export const openSnapshotJob = (inventory: Inventory, guest: Guest) =>
+  openJob(inventory, undefined, { snapshot: 'disks', guests: guest.name });
+
+export function openJob(inventory: Inventory, job?: Job, preset: Values = {}) {
   const submit = async ({ job: name = job?.job, by, ...values }: Values) => {
-    const keys = jobSteps(inventory, job, {}).flatMap((step) =>
+    const keys = jobSteps(inventory, job, {}, preset).flatMap((step) =>
       step.fields.map((field) => field.key),
     );
     // An empty value removes a setting that the job had.
@@ -248,7 +266,7 @@ export function openJob(inventory: Inventory, job?: Job) {
   openDialog(
     job ? t('Edit {name}', { name: job.job }) : t('New job'),
     <Wizard
-      steps={(typed) => jobSteps(inventory, job, typed)}
+      steps={(typed) => jobSteps(inventory, job, typed, preset)}
       action={t('Save')}
       submit={submit}
     />,

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * A snapshot is named after its job and its scheduled time, so two hosts that both run a slot take
+ * one snapshot.  What belongs to the job is decided by botellad's notes, never by a name.
+ */
+#include "backup/jobs/snapshots.h"
+
+#include "api/args.h"
+#include "backup/jobs/settings.h"
+#include "backup/retention.h"
+#include "backup/worker/select.h"
+#include "base/scope.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+struct taking {
+    struct backup_job *job;
+    const json_t *guest; /* as selected */
+    const char *name;
+    json_t *report;
+};
+
+static const json_t *
+settings_of(const struct backup_job *job)
+{
+    return json_object_get(job->args, "settings");
+}
+
+static void
+warn(const struct taking *it, const char *what)
+{
+    struct target_error text;
+    backup_fail(&text, 0, "%s: %s", what, it->job->why.text);
+    json_array_append_new(json_object_get(it->report, "warnings"), rpc_json_text(text.text));
+    json_array_append_new(json_object_get(it->job->result, "warnings"), rpc_json_text(text.text));
+}
+
+static int
+call(const struct taking *it, const char *verb, const char *snapshot, json_t **ret_result)
+{
+    json_t *args = json_pack("{s:s, s:s, s:s*, s:s*}", "guest", json_text(it->guest, "name"),
+                             "volume", json_text(it->guest, "volume_uuid"), "snapshot", snapshot,
+                             "job", snapshot ? json_text(it->job->args, "job") : NULL);
+    return backup_job_insist(it->job, verb, args, ret_result);
+}
+
+/* A snapshot of the disks is better than none. */
+static int
+create(const struct taking *it)
+{
+    bool wants_memory = strcmp(job_text(settings_of(it->job), "snapshot"), "memory") == 0;
+    json_auto_t *result = NULL;
+    int error = wants_memory ? call(it, "snapshot.create_memory", it->name, &result)
+                             : BOT_ENOTRUNNING;
+    if (error == BOT_EREFUSED)
+        warn(it, "the snapshot has no memory");
+    if (error == BOT_EREFUSED || error == BOT_ENOTRUNNING)
+        error = call(it, "snapshot.create", it->name, &result);
+    json_object_set(it->report, "consistency", json_object_get(result, "consistency"));
+    json_object_set_new(it->report, "kind",
+                        json_string(json_object_get(result, "memory") ? "memory" : "disks"));
+    return error == -EEXIST ? 0 : error;
+}
+
+/* Returns this job's snapshots, newest first; NULL if the new one is not among them. */
+static json_t *
+own_snapshots(const struct taking *it, const json_t *list)
+{
+    json_auto_t *own = json_array();
+    bool has_new = false;
+    for (size_t i = json_array_size(list); i-- > 0;) {
+        json_t *snapshot = json_array_get(list, i);
+        if (!json_equal(json_object_get(snapshot, "job"), json_object_get(it->job->args, "job")))
+            continue;
+        bool is_new = strcmp(json_text(snapshot, "snapshot"), it->name) == 0;
+        has_new = has_new || is_new;
+        json_array_append(own, snapshot);
+    }
+    return has_new ? json_incref(own) : NULL;
+}
+
+static int
+prune(const struct taking *it)
+{
+    struct backup_job *job = it->job;
+    json_auto_t *list = NULL;
+    struct backup_keep keep;
+    int error = backup_keep_parse(job_text(settings_of(job), "keep"), &keep, job->why.text,
+                                  sizeof job->why.text);
+    if (!error)
+        error = call(it, "snapshot.list", NULL, &list);
+    if (error)
+        return error;
+    json_auto_t *own = own_snapshots(it, list);
+    if (!own)
+        return backup_fail(&job->why, -EEXIST, "its snapshot %s is not this job's", it->name);
+    size_t count = json_array_size(own);
+    CLEANUP_FREE int64_t *times_ms = calloc(count, sizeof *times_ms);
+    CLEANUP_FREE bool *kept = calloc(count, sizeof *kept);
+    if (!times_ms || !kept)
+        return backup_fail(&job->why, -ENOMEM, "out of memory");
+    for (size_t i = 0; i < count; i++)
+        times_ms[i] = json_number(json_array_get(own, i), "created_ns") / 1000000;
+    backup_keep_select(&keep, times_ms, count, kept);
+    for (size_t i = 0; i < count && !backup_job_cancelled(); i++) {
+        const char *name = json_text(json_array_get(own, i), "snapshot");
+        if (kept[i] || strcmp(name, it->name) == 0)
+            continue;
+        error = call(it, "snapshot.delete", name, NULL);
+        if (!error)
+            json_array_append_new(json_object_get(it->report, "pruned"), json_string(name));
+        else if (error != -ENOENT)
+            warn(it, "an expired snapshot was not deleted");
+    }
+    return 0;
+}
+
+static json_t *
+take(struct backup_job *job, const json_t *guest, const char *name)
+{
+    int64_t began_ms = backup_wall_ms();
+    const struct taking it = {
+        job, guest, name,
+        json_pack("{s:s, s:s*, s:s*, s:s, s:[], s:[], s:[], s:s}", "guest",
+                  json_text(guest, "name"), "uuid", rpc_args_text(guest, "uuid"), "volume",
+                  rpc_args_text(guest, "volume_label"), "point", name, "left_out", "pruned",
+                  "warnings", "host", backup_job_host(job))
+    };
+    backup_job_activity(job, "%s: taking a snapshot", json_text(guest, "name"));
+    int error = backup_selected_error(job, guest);
+    if (!error)
+        error = create(&it);
+    if (!error)
+        error = prune(&it);
+    json_object_set_new(it.report, "duration_ms", json_integer(backup_wall_ms() - began_ms));
+    backup_job_outcome(job, it.report, error);
+    return it.report;
+}
+
+int
+job_take_snapshots(struct backup_job *job)
+{
+    json_auto_t *selector = json_pack("{s:s}", "for_job", json_text(job->args, "job"));
+    json_auto_t *selection = NULL;
+    json_int_t slot_ms = json_number(job->result, "slot_ms");
+    time_t time_s = (slot_ms ? slot_ms : json_number(job->result, "started_ms")) / 1000;
+    const char *message;
+    const json_t *guest;
+    char name[64], stamp[19];
+    struct tm utc;
+    size_t i;
+    strftime(stamp, sizeof stamp, "%Y-%m-%dT%H%M%SZ", gmtime_r(&time_s, &utc));
+    snprintf(name, sizeof name, "%.44s-%s", json_text(job->args, "job"), stamp);
+    int error = backup_select(job, selector, &selection);
+    if (error)
+        return error;
+    if (!job_text(settings_of(job), "guests") && !json_number(selection, "matched") &&
+        !json_array_size(json_object_get(selection, "guests")))
+        return backup_fail(&job->why, -ENOENT, "no guest matches, so no snapshot was taken");
+    json_t *reports = json_array();
+    json_array_foreach(json_object_get(selection, "guests"), i, guest)
+        if (!backup_job_cancelled())
+            json_array_append_new(reports, take(job, guest, name));
+    json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
+    backup_job_summarize(job, "guests", reports, "snapshots have failed");
+    error = api_incomplete(job->result, &message);
+    return error ? backup_fail(&job->why, error, "%s", message) : 0;
+}

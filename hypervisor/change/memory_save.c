@@ -1,0 +1,559 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * The copy is a pre-copy migration with auto-converge, so the pause does not grow with the memory.
+ * QEMU's background-snapshot is not used: it needs userfaultfd, which an unprivileged QEMU lacks,
+ * and it write-protects only QEMU's own mapping, while mount.botella writes to the guest's memory
+ * through another one.
+ */
+#include "hypervisor/change/memory_save.h"
+
+#include "base/array_time.h"
+#include "base/clock.h"
+#include "base/crc32c.h"
+#include "base/debug_stop.h"
+#include "base/log.h"
+#include "base/recycle.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "hypervisor/change/change_priv.h"
+#include "hypervisor/guest_agent.h"
+#include "hypervisor/guest_memory.h"
+#include "hypervisor/guest_transfer.h"
+#include "hypervisor/qemu/qmp_migration.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/socket.h>
+#include <sys/statvfs.h>
+
+#define MIB ((size_t)1 << 20)
+#define WRITE_BYTES MIB
+#define BUFFER_BYTES (64 * MIB) /* what arrives in the pause is written afterwards */
+#define DOWNTIME_MS 10          /* QEMU's aim for the last pass */
+#define TICK_MS 250
+#define SETTLE_MS 60000
+#define SPARE_BYTES_MAX ((uint64_t)1 << 30)
+
+/* Copies from QEMU's socket to the file, on a thread of its own. */
+struct pump {
+    int socket, file;
+    char *buffer;
+    size_t used;
+    uint64_t written, limit;
+    uint32_t crc;
+    atomic_bool holds; /* the guest is paused: the volume is left to the snapshot */
+    atomic_int error;
+    pthread_t thread;
+    bool is_running;
+};
+
+struct memory_save {
+    struct change change;
+    bool stops, has_begun, is_settled, was_forced;
+    int events; /* an eventfd: the transfer has changed its phase */
+    struct pump pump;
+    int64_t pause_us;
+    char run_directory[RUN_DIRECTORY_SIZE];
+};
+
+static const struct change_kind saving = { .call = GUEST_MEMORY_CHANGE };
+
+/* --- the file --------------------------------------------------------------------------------- */
+
+static int
+write_at(int fd, const char *data, size_t size, uint64_t offset)
+{
+    ssize_t written = pwrite(fd, data, size, (off_t)offset);
+    return written < 0 ? -errno : (size_t)written < size ? -ENOSPC : 0;
+}
+
+/* Writes the first 'size' bytes of the buffer. */
+static int
+pump_write(struct pump *pump, size_t size)
+{
+    size_t padded = ROUND_UP(size, GUEST_MEMORY_ALIGN);
+    if (pump->written + size > pump->limit)
+        return -EFBIG;
+    memset(pump->buffer + size, 0, padded - size);
+    int error = write_at(pump->file, pump->buffer, padded, GUEST_MEMORY_OFFSET + pump->written);
+    pump->crc = crc32c_add(pump->crc, pump->buffer, size);
+    pump->written += size;
+    pump->used -= size;
+    memmove(pump->buffer, pump->buffer + size, pump->used);
+    return error;
+}
+
+static void *
+pump_main(void *arg)
+{
+    struct pump *pump = arg;
+    ssize_t got = 1;
+    while (got && !pump->error) {
+        got = read(pump->socket, pump->buffer + pump->used, BUFFER_BYTES - pump->used);
+        if (got < 0 && errno != EINTR)
+            pump->error = -errno;
+        pump->used += (size_t)MAX_OF(got, 0);
+        if (pump->used >= (pump->holds ? BUFFER_BYTES : WRITE_BYTES))
+            pump->error = pump_write(pump, pump->used / WRITE_BYTES * WRITE_BYTES);
+    }
+    (void)shutdown(pump->socket, SHUT_RDWR); /* after an error, QEMU must not wait for us */
+    return NULL;
+}
+
+/* Reads what QEMU has sent by now, and no more. */
+static void
+pump_join(struct pump *pump)
+{
+    if (!pump->is_running)
+        return;
+    (void)shutdown(pump->socket, SHUT_RD);
+    pthread_join(pump->thread, NULL);
+    pump->is_running = false;
+}
+
+static int
+fail_file(struct memory_save *save, int error)
+{
+    return change_fail(&save->change, error, "its memory cannot be written to the volume: %s",
+                       bot_strerror(error));
+}
+
+static int
+open_file(struct memory_save *save)
+{
+    struct pump *pump = &save->pump;
+    char path[GUEST_FOLDER_PATH_SIZE];
+    int error = guest_memory_remove(save->change.folder, GUEST_MEMORY_UNNAMED);
+    if (error)
+        return error;
+    pump->limit = 4 * save->change.running.conf.memory_bytes + 512 * MIB;
+    pump->buffer = aligned_alloc(GUEST_MEMORY_ALIGN, BUFFER_BYTES);
+    pump->file = open(guest_memory_path(save->change.folder, GUEST_MEMORY_UNNAMED, path),
+                      O_WRONLY | O_CREAT | O_EXCL | O_DIRECT | O_CLOEXEC, 0600);
+    return pump->file < 0 ? -errno : pump->buffer ? 0 : -ENOMEM;
+}
+
+static int
+complete_file(struct memory_save *save)
+{
+    struct pump *pump = &save->pump;
+    CLEANUP_FREE struct guest_memory *memory = malloc(sizeof *memory);
+    pump_join(pump);
+    int error = pump->error ? pump->error : memory ? pump_write(pump, pump->used) : -ENOMEM;
+    if (error)
+        return error;
+    *memory = (struct guest_memory){ pump->written, pump->crc, save->change.running };
+    CLEANUP_FREE char *header = guest_memory_format(memory);
+    size_t length = header ? strlen(header) : 0, size = ROUND_UP(length + 1, GUEST_MEMORY_ALIGN);
+    if (!header || size > GUEST_MEMORY_OFFSET)
+        return -ENOMEM;
+    memset(pump->buffer, 0, size);
+    memcpy(pump->buffer, header, length);
+    error = write_at(pump->file, pump->buffer, size, 0);
+    return error ? error : fsync(pump->file) ? -errno : 0;
+}
+
+/* A full volume would pause all of its guests, so 1 % of it is left. */
+static int
+check_space(struct change *change, uint64_t needed)
+{
+    char has[32], needs[32];
+    struct statvfs volume;
+    uint64_t available = 0;
+    int error = statvfs(change->volume, &volume)
+                    ? -errno
+                    : recycle_available_bytes(change->volume, &available);
+    if (error)
+        return change_fail(change, error, "%s: %s", change->volume, bot_strerror(error));
+    needed += MIN_OF(volume.f_blocks * volume.f_frsize / 100, SPARE_BYTES_MAX);
+    if (available >= needed)
+        return 0;
+    return change_fail(change, BOT_EREFUSED, "its volume has %s free, but its memory needs %s",
+                       text_format_size(available, has, sizeof has),
+                       text_format_size(needed, needs, sizeof needs));
+}
+
+/* --- steps on the loop ------------------------------------------------------------------------ */
+
+static int
+gone(struct change *change)
+{
+    return change_fail(change, BOT_ENOTRUNNING, "it has stopped meanwhile");
+}
+
+/* QEMU aborts if it saves a pvscsi controller with a failed request. */
+static int
+check_step(struct change *change, void *resident)
+{
+    const struct guest *guest = change_guest(change);
+    if (!guest)
+        return gone(change);
+    unsigned reasons = guest->machine.paused_by | guest->machine.pending_reasons;
+    if (resident)
+        *(uint64_t *)resident = guest_transfer_resident_bytes(guest);
+    if (reasons & (GUEST_PAUSED_SPACE | GUEST_PAUSED_ERROR | GUEST_PAUSED_STORAGE) ||
+        (resident && reasons & GUEST_PAUSED_OTHER))
+        return change_fail(change, BOT_EREFUSED, "it is paused by an error; see botella show %s",
+                           change->name);
+    if (guest_thaw_is_overdue(guest))
+        return change_fail(change, BOT_EREFUSED, "its file systems may be frozen");
+    return 0;
+}
+
+static void
+on_done(void *arg, int error, const char *why)
+{
+    change_reply(arg, error ? change_fail(arg, BOT_EQEMU, "QEMU: %s", why) : 0);
+}
+
+static int
+attach_step(struct change *change, void *arg)
+{
+    const int *fds = arg; /* socket, events */
+    struct guest *guest = change_guest(change);
+    if (!guest)
+        return gone(change);
+    guest_watch_transfer(guest, fds[1]);
+    guest->switching = true;
+    guest->stopped_us = guest->resumed_us = 0;
+    int error = guest_save(guest);
+    if (!error)
+        error = guest_transfer_attach(guest, fds[0], on_done, change);
+    return error ? error : CHANGE_LATER;
+}
+
+static int
+send_step(struct change *change, void *arg)
+{
+    (void)arg;
+    int error = guest_transfer_send(change_guest(change), on_done, change);
+    return error ? gone(change) : CHANGE_LATER;
+}
+
+/* Returns -EALREADY if an administrator has paused it. */
+static int
+is_held_step(struct change *change, void *is_saved)
+{
+    struct guest *guest = change_guest(change);
+    if (!guest || !(guest->machine.paused_by & GUEST_PAUSED_ADMIN))
+        return guest ? 0 : BOT_ENOTRUNNING;
+    guest->machine.asleep = *(const bool *)is_saved;
+    return -EALREADY;
+}
+
+static int
+measure_step(struct change *change, void *pause_us)
+{
+    struct guest *guest = change_guest(change);
+    if (guest && guest->stopped_us && guest->resumed_us > guest->stopped_us)
+        *(int64_t *)pause_us = guest->resumed_us - guest->stopped_us;
+    if (guest)
+        guest_watch_transfer(guest, -1);
+    return 0;
+}
+
+static void
+on_stopped(void *arg, int error, const char *why)
+{
+    change_reply(arg, error ? change_fail(arg, error, "%s", why) : 0);
+}
+
+static int
+stop_step(struct change *change, void *arg)
+{
+    struct guest *guest = guest_find(change->changes->host, change->name);
+    (void)arg;
+    if (!guest || guest_is_down(guest))
+        return 0;
+    if (!change_guest(change) && guest->machine.wanted == GUEST_WANT_RUNNING)
+        return change_fail(change, BOT_ERUNNING, "its QEMU has crashed, and was restarted");
+    int error = guest_wish_by(guest, GUEST_EV_STOP, "botella suspend", on_stopped, change,
+                              change->why, sizeof change->why);
+    return error ? error : CHANGE_LATER;
+}
+
+/* --- the pause -------------------------------------------------------------------------------- */
+
+/* Waits until QEMU has ended the transfer.  '*ret_status' is of qmp_query_status(). */
+static int
+await_end(struct change *change, enum transfer_phase *ret_phase, json_t **ret_status)
+{
+    for (uint64_t until_ms = array_time_ms() + SETTLE_MS; array_time_ms() < until_ms;) {
+        json_auto_t *reply = NULL, *status = NULL;
+        int error = change_qmp(change, qmp_query_migrate(), &reply);
+        *ret_phase = qmp_migration_status(reply).phase;
+        bool is_over = *ret_phase != TRANSFER_ACTIVE && *ret_phase != TRANSFER_SWITCHOVER;
+        if (!error && is_over)
+            error = change_qmp(change, qmp_query_status(), &status);
+        if (error || (is_over && !qmp_migration_is_finishing(status))) {
+            *ret_status = json_incref(status);
+            return error;
+        }
+        clock_sleep_ms(1);
+    }
+    return change_fail(change, -ETIMEDOUT, "QEMU does not complete the transfer of its memory");
+}
+
+static int
+end_pause(struct change *change, const json_t *status)
+{
+    bool is_saved = qmp_migration_is_sent(status);
+    if (qmp_state(status) == QMP_STATE_RUNNING || qmp_state(status) == QMP_STATE_OFF)
+        return 0;
+    int error = change_call(change, is_held_step, &is_saved);
+    return error == -EALREADY ? 0 : error ? error : change_qmp(change, qmp_cont(), NULL);
+}
+
+/* Leaves the guest running, or suspended if its memory has got that name. */
+static int
+settle(struct change *change)
+{
+    json_auto_t *status = NULL;
+    enum transfer_phase phase;
+    int suspended = guest_memory_is_suspended(change->folder);
+    if (suspended)
+        return suspended < 0 ? suspended : change_call(change, stop_step, NULL);
+    int error = change_qmp(change, qmp_migration_cancel(), NULL);
+    if (!error)
+        error = await_end(change, &phase, &status);
+    return error ? error : end_pause(change, status);
+}
+
+int
+change_recover_memory(struct change *change)
+{
+    int error = settle(change);
+    change->unfinished = error && error != BOT_ENOTRUNNING;
+    if (error)
+        return error;
+    if (guest_memory_is_suspended(change->folder) == 0)
+        guest_resume_drop_snapshot(change->host, change->volume, change->name,
+                                   &change->running.conf);
+    return guest_memory_remove(change->folder, GUEST_MEMORY_UNNAMED);
+}
+
+/* --- the copy --------------------------------------------------------------------------------- */
+
+static int
+begin_copy(struct memory_save *save)
+{
+    struct change *change = &save->change;
+    int ends[2], error = open_file(save);
+    if (error)
+        return fail_file(save, error);
+    save->events = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (save->events < 0 || socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
+        return change_fail_errno(change, "a socket for its memory");
+    save->pump.socket = ends[0];
+    CLEANUP_CLOSE int theirs = ends[1];
+    error = -pthread_create(&save->pump.thread, NULL, pump_main, &save->pump);
+    save->pump.is_running = save->has_begun = !error;
+    if (!error)
+        error = change_call(change, attach_step, (int[]){ theirs, save->events });
+    if (!error)
+        error = change_qmp(change, qmp_migration_save_capabilities(), NULL);
+    if (!error)
+        error = change_qmp(change, qmp_migration_tls(""), NULL);
+    if (!error)
+        error = change_qmp(change, qmp_migration_limits(0, DOWNTIME_MS), NULL);
+    if (!error && save->stops)
+        error = change_qmp(change, qmp_stop(), NULL);
+    return error ? error : change_call(change, send_step, NULL);
+}
+
+/* Once a tick.  A guest that writes too fast even when it is throttled is paused for the rest. */
+static int
+steer(struct memory_save *save, const struct transfer_status *status)
+{
+    struct change *change = &save->change;
+    uint64_t patience = 2 * change->running.conf.memory_bytes + 64 * MIB;
+    if (change->cancelled)
+        return change_fail(change, -ECANCELED, "cancelled");
+    change_progress(change, json_pack("{s:s, s:I, s:I}", "text", "saving its memory", "done_bytes",
+                                      (json_int_t)(status->total_bytes - status->remaining_bytes),
+                                      "total_bytes", (json_int_t)status->total_bytes));
+    int error = check_space(change, 0);
+    if (error || save->was_forced || (uint64_t)status->transferred_bytes < patience)
+        return error;
+    save->was_forced = true;
+    return change_qmp(change, qmp_stop(), NULL);
+}
+
+int
+memory_save_copy(struct memory_save *save)
+{
+    struct change *change = &save->change;
+    int error = begin_copy(save);
+    while (!error) {
+        json_auto_t *reply = NULL;
+        eventfd_t count;
+        bool is_tick = poll(&(struct pollfd){ save->events, POLLIN, 0 }, 1, TICK_MS) == 0;
+        (void)eventfd_read(save->events, &count);
+        error = change_qmp(change, qmp_query_migrate(), &reply);
+        const struct transfer_status status = qmp_migration_status(reply);
+        if (error || status.phase == TRANSFER_SWITCHOVER)
+            break;
+        if (save->pump.error)
+            error = fail_file(save, save->pump.error);
+        else if (status.phase != TRANSFER_ACTIVE)
+            error = change_fail(change, BOT_EQEMU, "QEMU cannot save its memory: %s",
+                                status.failure ? status.failure : "the transfer was cancelled");
+        else if (is_tick)
+            error = steer(save, &status);
+    }
+    save->pump.holds = true;
+    if (!error)
+        error = change_call(change, check_step, NULL);
+    if (!error)
+        debug_stop_here(save->run_directory, "memory.paused");
+    return error ? error : change_qmp(change, qmp_migration_continue(), NULL);
+}
+
+/* A disk that is a symbolic link, or in a subfolder, is not part of a snapshot. */
+static int
+check_snapshot(struct change *change, const char *snapshot)
+{
+    const struct guest_conf *conf = &change->running.conf;
+    char path[CHANGE_PATH_SIZE], then[GUEST_MEMORY_THEN_SIZE];
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        int error = conf->disks[n].present ? change_disk_path(change, conf, n, path) : 0;
+        if (error)
+            return error;
+        if (conf->disks[n].present && access(guest_memory_then(path, snapshot, then), F_OK))
+            return change_fail(change, BOT_EREFUSED, "disk.%u is not part of the snapshot", n);
+    }
+    return 0;
+}
+
+int
+memory_save_finish(struct memory_save *save, const char *snapshot, json_t *result)
+{
+    struct change *change = &save->change;
+    json_auto_t *status = NULL;
+    enum transfer_phase phase = TRANSFER_NONE;
+    int error = await_end(change, &phase, &status);
+    if (!error && save->pump.error)
+        error = fail_file(save, save->pump.error);
+    /* `cont` and a reset leave this state for good, so it proves that the disks match. */
+    if (!error && (phase != TRANSFER_COMPLETED || !qmp_migration_is_sent(status)))
+        error = change_fail(change, BOT_EQEMU, "it did not stay paused for the snapshot");
+    if (!error && !save->stops) {
+        error = end_pause(change, status);
+        save->is_settled = !error;
+    }
+    if (error)
+        return error;
+    (void)change_call(change, measure_step, &save->pause_us);
+    error = complete_file(save);
+    json_object_set_new(result, "memory_bytes", json_integer((json_int_t)save->pump.written));
+    if (save->pause_us)
+        json_object_set_new(result, "pause_ms", json_real((double)save->pause_us / 1000));
+    if (save->was_forced && !save->stops)
+        json_object_set_new(result, "warning",
+                            json_string("it wrote to its memory faster than the volume could "
+                                        "store it, so it was paused for the last pass"));
+    return error ? fail_file(save, error) : check_snapshot(change, snapshot);
+}
+
+/* --- beginning and end ------------------------------------------------------------------------ */
+
+int
+memory_save_acquire(struct memory_save *save, struct guest_lock **ret_lock)
+{
+    struct change *change = &save->change;
+    CLEANUP_FREE struct qemu_config *adapted = malloc(sizeof *adapted);
+    char why[GUEST_WHY_SIZE];
+    uint64_t resident = 0;
+    int error = adapted ? change_open(change) : -ENOMEM;
+    if (error)
+        return error;
+    if (!change->live)
+        return change_fail(change, BOT_ENOTRUNNING, "it is not running");
+    *ret_lock = change->lock;
+    *adapted = change->running;
+    error = guest_memory_check(adapted, change->why, sizeof change->why);
+    if (!error && guest_memory_adapt(adapted, &change->conf, why, sizeof why))
+        error = change_fail(change, BOT_EREFUSED, "%s: undo that change, or stop and start it",
+                            why);
+    if (!error)
+        error = change_call(change, check_step, &resident);
+    return error ? error : check_space(change, resident);
+}
+
+int
+memory_save_stop(struct memory_save *save)
+{
+    debug_stop_here(save->run_directory, "memory.suspended");
+    int error = change_call(&save->change, stop_step, NULL);
+    if (error == BOT_ERUNNING && guest_memory_remove(save->change.folder, GUEST_SUSPENDED))
+        log_warn("guest %s: its outdated memory stays on the volume", save->change.name);
+    save->is_settled = !error;
+    return error;
+}
+
+void
+memory_save_abort(struct memory_save *save)
+{
+    struct change *change = &save->change;
+    if (!save->has_begun || save->is_settled)
+        return;
+    int error = settle(change);
+    change->unfinished = error && error != BOT_ENOTRUNNING; /* change_watch.c tries again */
+    save->is_settled = true;
+    (void)change_call(change, measure_step, &save->pause_us);
+}
+
+void
+memory_save_release(struct memory_save *save)
+{
+    struct change *change = &save->change;
+    struct pump *pump = &save->pump;
+    memory_save_abort(save);
+    pump_join(pump);
+    free(pump->buffer);
+    scope_close(&pump->socket);
+    scope_close(&save->events);
+    if (pump->file >= 0 &&
+        (close(pump->file) || guest_memory_remove(change->folder, GUEST_MEMORY_UNNAMED)))
+        log_warn("guest %s: an unfinished file of its memory may be left", change->name);
+    change_release(change);
+}
+
+const char *
+memory_save_why(const struct memory_save *save)
+{
+    return save->change.why;
+}
+
+void
+memory_save_cancel(struct memory_save *save)
+{
+    save->change.cancelled = true;
+}
+
+struct memory_save *
+memory_save_new(struct changes *changes, struct rpc_request *request, const json_t *args,
+                bool stops)
+{
+    struct memory_save *save = calloc(1, sizeof *save);
+    if (!save || change_enlist(&save->change, changes, &saving, request, args)) {
+        free(save);
+        return NULL;
+    }
+    save->stops = stops;
+    save->events = save->pump.socket = save->pump.file = -1;
+    text_copy(save->run_directory, changes->host->run_directory);
+    return save;
+}
+
+void
+memory_save_free(struct memory_save *save)
+{
+    if (save)
+        change_delist(&save->change);
+    free(save);
+}

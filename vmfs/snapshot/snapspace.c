@@ -1,0 +1,116 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * What a snapshot was the last to have is on the dead list of its successor (vmfs/tree/snap.c).
+ * Writers may wait while a list is read, so only its first blocks are; the rest is extrapolated,
+ * and corrected by the file's total.
+ */
+#include "vmfs/snapshot/snapspace.h"
+
+#include "base/scope.h"
+#include "vmfs/inode/inode.h"
+#include "vmfs/tree/dead.h"
+#include "vmfs/tree/snaptable.h"
+
+#include <endian.h>
+#include <errno.h>
+
+#define SAMPLE_BLOCKS 32
+
+struct measure {
+    uint32_t epoch;
+    uint64_t total_bytes; /* of all snapshots */
+    struct vmfs_snapshot_space space;
+};
+
+/* 'before' is the epoch of the snapshot's predecessor. */
+static int
+sum_list(const struct vmfs_list *list, uint32_t before, struct vmfs_snapshot_space *ret_space)
+{
+    uint64_t held = 0, exclusive = 0, seen = 0, entries = le64toh(vmfs_list_ref(list)->entries);
+    struct vmfs_buf *block = NULL, *next;
+    int err = 0;
+    for (unsigned n = 0; n < SAMPLE_BLOCKS; n++) {
+        err = vmfs_list_next(list, block, &next);
+        if (err || !next)
+            break;
+        if (block)
+            vmfs_buf_put(list->vol, block);
+        block = next;
+        for (uint32_t i = le32toh(block->list->first); i < le32toh(block->list->count); i++) {
+            const struct vmfs_disk_run *run = &block->list->run[i];
+            uint64_t count = run->kind == htole32(VMFS_RUN_CLUSTERS) ? le32toh(run->count) : 0;
+            held += count;
+            exclusive += le32toh(run->birth) > before ? count : 0;
+            seen++;
+        }
+    }
+    if (block)
+        vmfs_buf_put(list->vol, block);
+    double factor = seen && seen < entries ? (double)entries / (double)seen : 1;
+    unsigned shift = list->vol->super.cluster_shift;
+    *ret_space = (struct vmfs_snapshot_space){ (uint64_t)((double)held * factor) << shift,
+                                               (uint64_t)((double)exclusive * factor) << shift,
+                                               seen < entries };
+    return err;
+}
+
+static int
+measure_one(const struct vmfs_tree *tree, void *arg)
+{
+    struct measure *measure = arg;
+    const struct vmfs_disk_inode *inode = tree->inode->inode;
+    uint32_t before = le32toh(inode->origin_epoch);
+    struct vmfs_snap_place place;
+    int err = vmfs_snaptable_begin(tree, &place);
+    while (!err && place.buf && le32toh(vmfs_snap_entry(&place)->epoch) != measure->epoch) {
+        before = le32toh(vmfs_snap_entry(&place)->epoch);
+        err = vmfs_snaptable_advance(tree, &place);
+    }
+    if (err || !place.buf)
+        return err ? err : -ENOENT;
+    bool has_clones = vmfs_snap_entry(&place)->clones != 0;
+    err = vmfs_snaptable_advance(tree, &place);
+    if (err)
+        return err;
+    const struct vmfs_list dead = place.buf ? vmfs_snaptable_dead(tree, &place)
+                                            : vmfs_dead_list(tree);
+    err = sum_list(&dead, before, &measure->space);
+    vmfs_snaptable_put(tree, &place);
+    if (has_clones)
+        measure->space.exclusive_bytes = 0;
+    measure->total_bytes = le64toh(inode->dead_clusters) << tree->vol->super.cluster_shift;
+    return err;
+}
+
+static void
+correct(struct vmfs_snapshot_space *spaces, unsigned count, uint64_t total_bytes)
+{
+    uint64_t exact = 0, estimated = 0;
+    for (unsigned i = 0; i < count; i++)
+        *(spaces[i].is_estimate ? &estimated : &exact) += spaces[i].held_bytes;
+    for (unsigned i = 0; estimated && total_bytes > exact && i < count; i++) {
+        double factor = spaces[i].is_estimate ? (double)(total_bytes - exact) / (double)estimated
+                                              : 1;
+        spaces[i].held_bytes = (uint64_t)((double)spaces[i].held_bytes * factor);
+        spaces[i].exclusive_bytes = (uint64_t)((double)spaces[i].exclusive_bytes * factor);
+    }
+}
+
+struct vmfs_snapshot_space *
+vmfs_snapshot_spaces(struct vmfs_inode *inode, const struct vmfs_snapshot_info *infos,
+                     unsigned count)
+{
+    struct vmfs_snapshot_space *spaces = count ? calloc(count, sizeof *spaces) : NULL;
+    struct measure measure = { 0 };
+    for (unsigned i = 0; spaces && i < count; i++) {
+        measure.epoch = infos[i].epoch;
+        if (vmfs_inode_read(inode, measure_one, &measure)) {
+            free(spaces);
+            return NULL;
+        }
+        spaces[i] = measure.space;
+    }
+    if (spaces)
+        correct(spaces, count, measure.total_bytes);
+    return spaces;
+}
