@@ -251,15 +251,15 @@ parse_number(char *text, uint64_t *ret_number, bool *ret_and_later)
 }
 
 static int
-make_delay(const struct words *w, struct lun *lower, struct lun **ret_lun)
+make_delay(const struct words *w, uint64_t unit_us, struct lun *lower, struct lun **ret_lun)
 {
-    uint64_t ms;
+    uint64_t units;
     unsigned ops = FILTER_ALL;
-    if (w->count < 2 || w->count > 3 || text_u64(w->word[1], &ms) < 0 || (w->count == 3 && parse_op(w->word[2], &ops) < 0))
+    if (w->count < 2 || w->count > 3 || text_u64(w->word[1], &units) < 0 || (w->count == 3 && parse_op(w->word[2], &ops) < 0))
         return -EINVAL;
     int error = filter_delay_open(lower, ret_lun);
     if (error == 0)
-        filter_delay_set(*ret_lun, ops, ms);
+        filter_delay_set_us(*ret_lun, ops, units * unit_us);
     return error;
 }
 
@@ -332,7 +332,9 @@ make(const struct words *w, const char *host, struct lun *lower, struct lun **re
     if (w->count == 2 && strcmp(w->word[0], "trace") == 0)
         return filter_trace_open(lower, w->word[1], host, ret_lun);
     if (strcmp(w->word[0], "delay") == 0)
-        return make_delay(w, lower, ret_lun);
+        return make_delay(w, 1000, lower, ret_lun);
+    if (strcmp(w->word[0], "delay-us") == 0)
+        return make_delay(w, 1, lower, ret_lun);
     if (strcmp(w->word[0], "fail") == 0)
         return make_fail(w, lower, ret_lun);
     if (strcmp(w->word[0], "lose") == 0)
@@ -386,8 +388,8 @@ filter_open(const char *spec, const char *host, struct lun *lower, struct lun **
         if (error < 0) {
             unstack(top, lower);
             return lun_why(why, why_size, error, "filter \"%s\": %s", name, error == -EINVAL ?
-                           "use record:FILE, delay:MS[:OP], fail:OP:N[+], lose:OP:N, tear:N:BLOCKS, drop:PREFIX:N or "
-                           "repeat:PREFIX:N" : bot_strerror(error));
+                           "use record:FILE, delay:MS[:OP], delay-us:N[:OP], fail:OP:N[+], lose:OP:N, tear:N:BLOCKS, "
+                           "drop:PREFIX:N or repeat:PREFIX:N" : bot_strerror(error));
         }
     }
     *ret_lun = top;

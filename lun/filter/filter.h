@@ -29,7 +29,7 @@
 /*
  * Stacks the filters of 'spec' on 'lower', the first one named lowest:  NAME[:ARGUMENT...][,NAME...]
  *      record:FILE          delay:MS[:OP]          fail:OP:N[+]          lose:OP:N          tear:N:BLOCKS
- *      drop:PREFIX:N        repeat:PREFIX:N        trace:FILE
+ *      drop:PREFIX:N        repeat:PREFIX:N        trace:FILE             delay-us:MICROSECONDS[:OP]
  * OP is the name of an operation (lun_op_name()) or "any"; N counts from 1, "+" means: and all later ones.  PREFIX is text that
  * the data of a write begins with.
  * 'host' names this host in records.  On success '*ret_lun' owns 'lower'; on failure the caller still does.
@@ -57,6 +57,7 @@ void filter_tear_arm(struct lun *tear, uint64_t number, uint64_t blocks);
 /* Matching operations wait 'delay_ms' before they go down; 0: none. */
 int filter_delay_open(struct lun *lower, struct lun **ret_lun) BOT_CHECK_RESULT;
 void filter_delay_set(struct lun *delay, unsigned ops, uint64_t delay_ms);
+void filter_delay_set_us(struct lun *delay, unsigned ops, uint64_t delay_us);
 
 /* Acknowledges the 'number'-th write (1 is the next; 0: none) whose data begins with the text 'prefix', and does not carry it out.
  * Returns 0 or -EINVAL: 'prefix' is empty or longer than FILTER_PREFIX_MAX. */

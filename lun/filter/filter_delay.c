@@ -115,10 +115,16 @@ filter_delay_open(struct lun *lower, struct lun **ret_lun)
 }
 
 void
-filter_delay_set(struct lun *lun, unsigned ops, uint64_t delay_ms)
+filter_delay_set_us(struct lun *lun, unsigned ops, uint64_t delay_us)
 {
     struct delay *delay = (struct delay *)lun;
     SCOPED_LOCK(&delay->filter.mutex);
     delay->ops = ops;
-    delay->delay_ns = delay_ms * NS_PER_MS;
+    delay->delay_ns = delay_us * 1000;
+}
+
+void
+filter_delay_set(struct lun *lun, unsigned ops, uint64_t delay_ms)
+{
+    filter_delay_set_us(lun, ops, delay_ms * 1000);
 }

@@ -258,7 +258,7 @@ stacked_by_text(void **state)
     (void)state;
     char path[] = "/tmp/botella-test-filter.XXXXXX", spec[128], why[200] = "";
     close(mkstemp(path));
-    snprintf(spec, sizeof spec, "record:%s,delay:1:write,lose:write:2,fail:caw:1+", path);
+    snprintf(spec, sizeof spec, "record:%s,delay:1:write,delay-us:500,lose:write:2,fail:caw:1+", path);
     struct lun *lun;
     assert_int_equal(filter_open(spec, "h7", another(), &lun, why, sizeof why), 0);
     struct lun_queue *queue = queue_on(lun);
