@@ -235,6 +235,106 @@ test_the_copy_comes_later(void **state)
     world_free(w);
 }
 
+static unsigned
+changes_since(struct world *w, unsigned n)
+{
+    struct vmfs_range_bytes range;
+    unsigned count = 0;
+    uint64_t next;
+    assert_int_equal(vmfs_snapshot_diff(w->file, w->epochs[n], 0, 0, &range, 1, &count, &next), 0);
+    return count;
+}
+
+/* Replication takes its next snapshot before the copy is due. */
+static void
+test_a_shared_cluster_is_folded(void **state)
+{
+    struct world *w = world_new(1);
+    struct stat st;
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    w->seed++;
+    put(w, 5 * UNIT, UNIT);
+    toggle_snapshot(w, 1);
+    fold(w, 0);
+    assert_int_equal(bases(w), 0);
+    expect(w->file, 0, w->now);
+    assert_int_equal(changes_since(w, 0), 1);
+    assert_int_equal(changes_since(w, 1), 0);
+    assert_int_equal(vmfs_fallocate(w->file, FALLOC_FL_PUNCH_HOLE, 0, UNIT), 0);
+    memset(w->now, 0, UNIT);
+    assert_int_equal(changes_since(w, 1), 1);
+    toggle_snapshot(w, 0);
+    toggle_snapshot(w, 1);
+    assert_int_equal(vmfs_stat(w->file, &st), 0);
+    assert_int_equal(st.st_blocks * 512, USED);
+    expect(w->file, 0, w->now);
+    world_free(w);
+}
+
+#ifndef __SANITIZE_THREAD__ /* which would need shadow memory for every copy of the LUN */
+static void
+expect_after_cut(const struct world *w, struct ram_lun *image)
+{
+    struct mount_host host;
+    mount_up(&host, image, 0);
+    struct vmfs_inode *file = mount_walk(&host, "disk");
+    expect(file, 0, w->now);
+    expect(file, w->epochs[0], w->then[0]);
+    expect(file, w->epochs[1], w->then[1]);
+    vmfs_inode_put(file);
+    mount_down(&host);
+    mount_lun_check_and_free(image);
+}
+
+static void
+test_power_fails_while_shared_clusters_are_folded(void **state)
+{
+    struct world *w = world_new(1);
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    w->seed++;
+    put(w, 5 * UNIT, UNIT);
+    put(w, CLUSTER, 2 * UNIT);
+    toggle_snapshot(w, 1);
+    assert_int_equal(vmfs_sync_all(w->host.vol), 0);
+    struct ram_lun *before = ram_lun_record_copy(w->ram);
+    for (uint64_t cluster = 0; cluster < 2; cluster++) {
+        fold(w, cluster);
+        assert_int_equal(vmfs_fsync(w->file, true), 0);
+    }
+    struct ram_lun *log = ram_lun_take_log(w->ram);
+    assert_true(log->log_count >= 7);
+    for (size_t cut = 0; cut <= log->log_count; cut += test_brief(3)) {
+        struct ram_lun *image = ram_lun_copy(before);
+        ram_lun_cut(log, cut, cut + 1, false, image->image);
+        expect_after_cut(w, image);
+    }
+    ram_lun_free(log);
+    ram_lun_free(before);
+    world_free(w);
+}
+#endif
+
+static void
+test_a_clone_folds_nothing_of_its_origin(void **state)
+{
+    struct world *w = world_new(1);
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    put(w, 5 * UNIT, UNIT);
+    struct vmfs_inode *origin = w->file, *to = mount_make(w->host.root, "copy", S_IFREG | 0600);
+    assert_int_equal(copy(w, to, false), USED);
+    w->file = to;
+    fold(w, 0);
+    assert_int_equal(bases(w), 1);
+    vmfs_inode_put(origin);
+    world_free(w);
+}
+
 static void
 test_only_a_whole_copy_is_shared(void **state)
 {
@@ -319,6 +419,11 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_copy_comes_later),
+        cmocka_unit_test(test_a_shared_cluster_is_folded),
+#ifndef __SANITIZE_THREAD__
+        cmocka_unit_test(test_power_fails_while_shared_clusters_are_folded),
+#endif
+        cmocka_unit_test(test_a_clone_folds_nothing_of_its_origin),
         cmocka_unit_test(test_only_a_whole_copy_is_shared),
         cmocka_unit_test(test_random_steps),
         cmocka_unit_test(test_the_hot_map_follows_the_tree),

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "vmfs/data/data.h"
 #include "vmfs/format/partial.h"
+#include "vmfs/space/metamap.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -31,25 +32,29 @@ struct vmfs_folds {
 
 /* --- one cluster ------------------------------------------------------------------------------ */
 
+/* '*ret_own': the cluster is not one of a clone's origin, so this file may write to it. */
 static int
-look(struct vmfs_inode *inode, uint64_t cluster, struct vmfs_extent *ret_extent)
+look(struct vmfs_inode *inode, uint64_t cluster, struct vmfs_extent *ret_extent, bool *ret_own)
 {
     struct vmfs_access access;
     int err = vmfs_access_map(&access, inode, false);
     if (err)
         return err;
     err = vmfs_extents_lookup(&access.tree, cluster, 1, ret_extent);
+    *ret_own = !err && ret_extent->birth > le32toh(access.tree.inode->inode->origin_epoch);
+    if (*ret_own && ret_extent->base)
+        err = vmfs_metamap_check(&access.tree, ret_extent->physical, 1);
     vmfs_access_unmap(&access);
     return err;
 }
 
-/* Others may be writing the extent's own units in place. */
+/* Others may be writing the extent's own units in place.  A snapshot that shares the cluster has
+ * the same mask, and so reads none of the gaps. */
 static int
 fill_gaps(struct vmfs_inode *inode, const struct vmfs_extent *extent)
 {
     struct vmfs_volume *vol = inode->vol;
     unsigned shift = vol->super.cluster_shift, units = vmfs_cluster_bytes(vol) / UNIT;
-    uint64_t begin = extent->logical << shift;
     CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, vmfs_cluster_bytes(vol));
     int err = data ? lun_read(vol->queue, vmfs_base_cluster(extent->base) << shift, data,
                               vmfs_cluster_bytes(vol))
@@ -58,8 +63,8 @@ fill_gaps(struct vmfs_inode *inode, const struct vmfs_extent *extent)
         for (to = from; to < units && !(extent->mask >> to & 1);)
             to++;
         if (to > from)
-            err = vmfs_data_write_mapped(inode, begin + from * UNIT, begin + to * UNIT,
-                                         data + from * UNIT);
+            err = lun_write(vol->queue, (extent->physical << shift) + from * UNIT,
+                            data + from * UNIT, (to - from) * UNIT, false);
     }
     inode->unflushed.written = true;
     /* A write in doubt could land over the guest's next one, which waits for the range. */
@@ -71,7 +76,7 @@ fill_gaps(struct vmfs_inode *inode, const struct vmfs_extent *extent)
 static int
 mark_full(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *cluster)
 {
-    return vmfs_extents_written(tx, tree, *(uint64_t *)cluster, 1, vmfs_mask_full(tree->vol));
+    return vmfs_extents_folded(tx, tree, *(uint64_t *)cluster);
 }
 
 static int
@@ -79,13 +84,14 @@ fold_in_range(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
 {
     struct vmfs_extent extent;
     uint64_t at = cluster;
-    int err = look(inode, cluster, &extent);
+    bool own = false;
+    int err = look(inode, cluster, &extent, &own);
     if (!err && extent.base && !extent.in_place && unshare) {
         err = vmfs_data_allocate(inode, &at, cluster + 1, true);
         if (!err)
-            err = look(inode, cluster, &extent);
+            err = look(inode, cluster, &extent, &own);
     }
-    if (err || !extent.base || !extent.in_place)
+    if (err || !extent.base || !own)
         return err;
     err = fill_gaps(inode, &extent);
     return err ? err : vmfs_inode_change_begun(inode, mark_full, &cluster);

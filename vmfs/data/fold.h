@@ -20,8 +20,9 @@ void vmfs_folds_close(struct vmfs_volume *vol);
 bool vmfs_folds_have_room(struct vmfs_volume *vol);
 void vmfs_fold_later(const struct vmfs_inode *inode, uint64_t cluster);
 
-/* Folds a cluster of the file, if it has a base; a shared one only with 'unshare'.  The gate is
- * entered or closed, and the lock begun for writing. */
+/* Folds a cluster of the file, if it has a base; one of a clone's origin only with 'unshare', which
+ * first moves any shared cluster.  The gate is entered or closed, and the lock begun for writing.
+ */
 int vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare) BOT_CHECK_RESULT;
 
 #endif

@@ -7,11 +7,12 @@
  * and are skipped at once, with all that is below.  (A node's range of keys may differ between the trees: its
  * neighbours may be gone in one.)  Elsewhere extents are compared: one that is at the same clusters with the same mask
  * holds the same data, because clusters that the older one has are never written nor freed while it is there.  What
- * reads as zero in both does not differ.
+ * reads as zero in both does not differ, nor does a cluster that was only folded since (vmfs/data/fold.h).
  */
 #include "vmfs/tree/leaf.h"
 
 #include "base/scope.h"
+#include "vmfs/format/partial.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -49,6 +50,7 @@ diff_leaf(const struct diff *diff, const struct vmfs_disk_root *root, const stru
     *ret_end = end;
     ret_extent->mask = le64toh(extent->mask);
     ret_extent->physical = ret_extent->mask ? le64toh(extent->physical) + (at - begin) : 0;
+    ret_extent->base = vmfs_base_of(&diff->tree->vol->super, extent);
 }
 
 /* Whether the subtree where 'new' ends, born up to the older one's epoch, is at the same place in the older tree. */
@@ -94,7 +96,8 @@ diff_compare(const struct diff *diff, const struct vmfs_path *old, uint64_t at, 
     diff_leaf(diff, diff->new_root, &new, at, &new_extent, &new_end);
     vmfs_path_put(diff->tree, &new);
     ret_piece->end = MIN_OF(old_end, new_end);
-    ret_piece->differs = old_extent.physical != new_extent.physical || old_extent.mask != new_extent.mask;
+    bool folded = old_extent.base && new_extent.mask == vmfs_mask_full(diff->tree->vol);
+    ret_piece->differs = old_extent.physical != new_extent.physical || (old_extent.mask != new_extent.mask && !folded);
     return 0;
 }
 
