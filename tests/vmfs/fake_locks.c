@@ -2,6 +2,7 @@
 #include "tests/vmfs/fake_locks.h"
 
 #include "base/scope.h"
+#include "vmfs/meta/journal.h"
 #include "vmfs/space/group.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/inode/name.h"
@@ -128,6 +129,13 @@ vmfs_is_durable(struct vmfs_volume *vol, uint64_t lsn)
 {
     (void)vol;
     return lsn == 0;
+}
+
+uint64_t
+vmfs_journal_last_lsn(struct vmfs_volume *vol)
+{
+    (void)vol;
+    return 1;
 }
 
 int

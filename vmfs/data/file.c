@@ -13,6 +13,7 @@
 #include "vmfs/data/fold.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/meta/flush.h"
+#include "vmfs/meta/journal.h"
 #include "vmfs/meta/vlock.h"
 
 #include <assert.h>
@@ -277,6 +278,16 @@ unflushed_of(struct vmfs_inode *inode)
     return &inode->unflushed;
 }
 
+/* If the last change of 'inode' is not known, it is none of those to come: their commits need not be waited for. */
+static uint64_t
+last_change_of(struct vmfs_inode *inode)
+{
+    uint64_t unknown = UINT64_MAX;
+    if (inode->lsn == unknown)
+        atomic_compare_exchange_strong(&inode->lsn, &unknown, vmfs_journal_last_lsn(inode->vol));
+    return inode->lsn;
+}
+
 int
 vmfs_fsync(struct vmfs_inode *inode, bool data_only)
 {
@@ -292,9 +303,9 @@ vmfs_fsync(struct vmfs_inode *inode, bool data_only)
     bool flushes = vol->lun->info.volatile_cache && vmfs_lock_is_held(vol, inode->lock);
     if (flushes)
         vmfs_flush_note(vol, unflushed_of(inode));
-    uint64_t lsn = inode->lsn;
+    uint64_t lsn = last_change_of(inode);
     if (!err && lsn != 0)
-        err = vmfs_sync(vol, lsn == UINT64_MAX ? 0 : lsn);
+        err = vmfs_sync(vol, lsn);
     /* What is not ours was flushed when it was given away: nothing is sent to the LUN for it any more. */
     if (!err && flushes && vmfs_lock_is_held(vol, inode->lock))
         err = vmfs_flush_run(vol, &inode->unflushed);
@@ -306,10 +317,12 @@ vmfs_fsync_try(struct vmfs_flush *flush)
 {
     struct vmfs_inode *inode = flush->inode;
     struct vmfs_volume *vol = inode->vol;
-    if (vmfs_check(vol) || vol->read_only || !vol->lun->info.volatile_cache || !vmfs_is_durable(vol, inode->lsn) ||
-        !vmfs_lock_is_held(vol, inode->lock))
+    if (vmfs_check(vol) || vol->read_only || !vmfs_is_durable(vol, inode->lsn) || !vmfs_lock_is_held(vol, inode->lock))
         return false;
-    vmfs_flush_submit(vol, unflushed_of(inode), flush);
+    if (vol->lun->info.volatile_cache)
+        vmfs_flush_submit(vol, unflushed_of(inode), flush);
+    else
+        flush->done(flush, 0);
     return true;
 }
 
