@@ -99,6 +99,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/meta/journal.c vmfs/meta/journal.h \
 	vmfs/meta/journal_flush.c \
 	vmfs/meta/journal_format.c vmfs/meta/journal_format.h \
+	vmfs/meta/journal_merge.c vmfs/meta/journal_merge.h \
 	vmfs/meta/journal_private.h \
 	vmfs/meta/journal_relay.c vmfs/meta/journal_relay.h \
 	vmfs/meta/journal_scan.c vmfs/meta/journal_scan.h \

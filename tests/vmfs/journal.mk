@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Cache, locks, transactions, journal.
-vmfs_journal_tests = tests/vmfs/test-journal tests/vmfs/test-journal-crash tests/vmfs/test-replay \
+vmfs_journal_tests = tests/vmfs/test-journal tests/vmfs/test-journal-crash tests/vmfs/test-journal-merge tests/vmfs/test-replay \
 	tests/vmfs/test-tx tests/vmfs/test-vlock tests/vmfs/test-vlock-readers
 check_PROGRAMS += $(vmfs_journal_tests)
 TESTS += $(vmfs_journal_tests)
@@ -8,6 +8,7 @@ TESTS += $(vmfs_journal_tests)
 THREAD_TESTS += $(filter-out %-crash,$(vmfs_journal_tests))
 tests_vmfs_test_journal_crash_SOURCES = tests/vmfs/test-journal-crash.c $(vmfs_volume_fixture)
 tests_vmfs_test_journal_crash_LDADD = $(VMFS_TEST_LIBS)
+tests_vmfs_test_journal_merge_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_tx_SOURCES = tests/vmfs/test-tx.c $(vmfs_volume_fixture)
 tests_vmfs_test_tx_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_vlock_SOURCES = tests/vmfs/test-vlock.c tests/vmfs/vlock_fixture.h $(vmfs_volume_fixture)

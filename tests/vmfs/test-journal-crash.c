@@ -18,11 +18,12 @@
 
 #include "lock/slot.h"
 #include "vmfs/meta/buf.h"
-#include "vmfs/meta/journal_format.h"
+#include "vmfs/meta/journal_private.h"
 #include "vmfs/meta/tx.h"
 #include "vmfs/meta/writeback.h"
 
 #include <endian.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -68,7 +69,9 @@ struct crash {
     struct done *tx;
     unsigned tx_count, tx_room;
     unsigned synced[HOSTS];         /* transactions up to here are durable */
-    uint64_t changes, wraps;
+    uint64_t changes, wraps, merges;
+    bool bursts;                    /* now and then a host changes a few blocks over and over, and nobody waits */
+    unsigned hot_first, hot_count;  /* the nodes that may be chosen */
     uint8_t *base;                  /* image when recording began, moving on with what is flushed */
 };
 
@@ -146,7 +149,7 @@ choose_changes(struct crash *c, struct done *done, unsigned first, unsigned seco
     unsigned want = 1 + (unsigned)pick(c, TX_NODES);
 
     for (unsigned tries = 0; tries < 60 && done->count < want; tries++) {
-        unsigned n = (unsigned)pick(c, NODES), lock = pick(c, 3) ? first : second;
+        unsigned n = c->hot_first + (unsigned)pick(c, c->hot_count), lock = pick(c, 3) ? first : second;
         struct change *change = &done->change[done->count];
         bool twice = false;
 
@@ -263,6 +266,30 @@ run_hand_over(struct crash *c, unsigned h)
     vmfs_lock_put(&c->host[h].vol, from);
 }
 
+/* Returns once the flusher has merged or committed, unless it had no reason to. */
+static void
+let_flusher_run(struct vmfs_journal *journal)
+{
+    for (bool due = true; due; sched_yield()) {
+        pthread_mutex_lock(&journal->mutex);
+        due = journal->fill.bytes >= journal_fill_mark(journal);
+        pthread_mutex_unlock(&journal->mutex);
+    }
+}
+
+static void
+run_burst(struct crash *c, unsigned h)
+{
+    c->hot_count = 3;
+    c->hot_first = (unsigned)pick(c, NODES - c->hot_count);
+    for (unsigned i = 0; i < 40; i++) {
+        run_tx(c, h);
+        let_flusher_run(c->host[h].vol.journal);
+    }
+    c->hot_first = 0;
+    c->hot_count = NODES;
+}
+
 static void
 run_step(struct crash *c)
 {
@@ -298,15 +325,20 @@ run_step(struct crash *c)
         }
         break;
     default:
-        run_tx(c, h);
+        if (c->bursts && pick(c, 4) == 0)
+            run_burst(c, h);
+        else
+            run_tx(c, h);
         break;
     }
 }
 
 static void
-crash_up(struct crash *c, uint64_t seed, bool volatile_cache, bool background)
+crash_up(struct crash *c, uint64_t seed, bool volatile_cache, bool background, bool bursts)
 {
     memset(c, 0, sizeof(*c));
+    c->bursts = bursts;
+    c->hot_count = NODES;
     c->seed = seed;
     volume_array_up(&c->array, ARRAY_BYTES, JOURNAL, volatile_cache);
     for (unsigned h = 0; h < HOSTS; h++) {
@@ -328,6 +360,7 @@ crash_up(struct crash *c, uint64_t seed, bool volatile_cache, bool background)
 
         vmfs_journal_stats(&c->host[h].vol, &stats);
         c->wraps += stats.bytes / stats.size_bytes;
+        c->merges += stats.merges;
     }
     ram_lun_record(c->array.ram, false);        /* (keeps the log) */
     for (unsigned h = 0; h < HOSTS; h++)
@@ -551,21 +584,21 @@ cut_once(struct crash *c, struct scratch *s, size_t base_at, size_t cut, bool ke
 }
 
 static void
-cut_everywhere(uint64_t seed, bool volatile_cache, bool background, unsigned interrupt_every)
+cut_everywhere(uint64_t seed, bool volatile_cache, bool background, bool bursts, unsigned interrupt_every)
 {
     static struct crash c;
     struct scratch s;
     size_t base_at = 0;
 
-    crash_up(&c, seed, volatile_cache, background);
-    print_message("# seed %llu: %u transactions, %llu changes, %zu writes, %llu turns of the journals\n",
+    crash_up(&c, seed, volatile_cache, background, bursts);
+    print_message("# seed %llu: %u transactions, %llu changes, %zu writes, %llu turns of the journals, %llu merges\n",
                   (unsigned long long)seed, c.tx_count, (unsigned long long)c.changes, c.array.ram->log_count,
-                  (unsigned long long)c.wraps);
+                  (unsigned long long)c.wraps, (unsigned long long)c.merges);
     size_t writes = 0;
     for (size_t i = 0; i < c.array.ram->log_count; i++)
         writes += !c.array.ram->log[i].flush;
     assert_true(c.changes >= 2000 && writes >= 2000);
-    assert_true(c.wraps >= 4);
+    assert_true(c.wraps >= 4 && (!bursts || c.merges >= 50));
     s.ram = ram_lun_new(ARRAY_BYTES, volatile_cache);
     s.ram->direct = true;
     make_equal(s.ram->image, c.base);
@@ -587,14 +620,21 @@ static void
 test_cut_everywhere_with_volatile_cache(void **state)
 {
     (void)state;
-    cut_everywhere(1, true, true, 400);
+    cut_everywhere(1, true, true, false, 400);
 }
 
 static void
 test_cut_everywhere_without_cache(void **state)
 {
     (void)state;
-    cut_everywhere(2, false, false, 400);
+    cut_everywhere(2, false, false, false, 400);
+}
+
+static void
+test_cut_everywhere_with_merged_records(void **state)
+{
+    (void)state;
+    cut_everywhere(3, true, false, true, 2000);
 }
 
 int
@@ -603,6 +643,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_cut_everywhere_with_volatile_cache),
         cmocka_unit_test(test_cut_everywhere_without_cache),
+        cmocka_unit_test(test_cut_everywhere_with_merged_records),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

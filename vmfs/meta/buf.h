@@ -52,6 +52,9 @@ struct vmfs_cached {
     uint64_t copy_lsn;                  /* ... with changes up to here ... */
     uint64_t next_first_lsn;            /* ... and a full image since is here; 0 = none */
     uint32_t clean_crc;                 /* of a clean block's content, to catch changes outside of transactions */
+    /* the journal's, under its mutex */
+    uint64_t fill_lsn;                  /* the first LSN of the last commit that has records of it ... */
+    uint32_t fill_bytes;                /* ... and their size there, until one is a full image: then UINT32_MAX */
     /* the open transaction */
     bool in_tx;
     bool tx_fresh;                      /* made in it */

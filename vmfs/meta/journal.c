@@ -269,12 +269,28 @@ vmfs_journal_leave(struct vmfs_volume *vol)
     pthread_cond_broadcast(&journal->changed);
 }
 
+/* A block whose records in this commit have outgrown it gets a full image, into which they can be merged (journal_merge.h). */
+static bool
+journal_takes_image(const struct vmfs_journal *journal, struct vmfs_cached *cached, bool needed)
+{
+    if (cached->fill_lsn != journal->fill.first_lsn) {
+        cached->fill_lsn = journal->fill.first_lsn;
+        cached->fill_bytes = 0;
+    }
+    if (cached->fill_bytes == UINT32_MAX)
+        return needed;
+    cached->fill_bytes += (uint32_t)journal_record_bytes(cached->tx_lines);
+    if (needed || cached->fill_bytes > 2 * RECORD_BYTES_MAX)
+        cached->fill_bytes = UINT32_MAX;
+    return cached->fill_bytes == UINT32_MAX;
+}
+
 /* Appends one record; with the mutex held. */
 static void
 journal_append_one(struct vmfs_journal *journal, struct vmfs_cached *cached, uint64_t lsn)
 {
     const struct vmfs_disk_header *header = cached->buf.header;
-    bool full = vmfs_cache_needs_full(journal->vol, cached);
+    bool full = journal_takes_image(journal, cached, vmfs_cache_needs_full(journal->vol, cached));
     struct journal_record record = {
         .lsn = lsn,
         .block = cached->buf.block,
@@ -314,7 +330,7 @@ vmfs_journal_append(struct vmfs_volume *vol, struct vmfs_cached **blocks, unsign
     if (journal->relay)
         journal_relay_mark(journal->relay, &journal->fill);
     journal->stats.transactions++;
-    if (journal->fill.bytes >= journal->fill_room / 2)
+    if (journal->fill.bytes >= journal_fill_mark(journal))
         pthread_cond_signal(&journal->flush_work);
     if (journal_used(journal) > journal_ring_bytes(&journal->place) / 2 || vmfs_cache_is_crowded(vol))
         pthread_cond_signal(&journal->write_work);

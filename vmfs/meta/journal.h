@@ -37,7 +37,7 @@ unsigned vmfs_journal_tx_blocks_max(const struct vmfs_volume *vol);
 void vmfs_volume_fail(struct vmfs_volume *vol, int error);
 
 struct vmfs_journal_stats {
-    uint64_t commits, transactions, bytes, tail_commits;
+    uint64_t commits, transactions, bytes, tail_commits, merges;
     uint64_t lsn_last, lsn_durable, lsn_tail;
     uint64_t used_bytes, size_bytes;
 };

@@ -6,6 +6,9 @@
  * more share a commit.  With a volatile cache in the array: flush (whatever data the transactions point to is durable before
  * them, as it was written before they were committed), then the commit with FUA.
  *
+ * That flush stalls a guest that writes into thin space.  So when only the buffer is filling up, and nobody waits for a commit,
+ * the flusher first merges the records of each block (journal_merge.h); if that makes room, the commit waits for its time.
+ *
  * The writer brings blocks home: what is older than two of its periods, so that replay stays short; and when the ring or the
  * cache fills, until there is room again.
  */
@@ -15,7 +18,9 @@
 #include "base/scope.h"
 #include "vmfs/meta/buf.h"
 #include "vmfs/meta/flush.h"
+#include "vmfs/meta/journal_merge.h"
 #include "vmfs/meta/journal_private.h"
+#include "vmfs/meta/journal_relay.h"
 #include "vmfs/pool.h"
 #include "vmfs/meta/writeback.h"
 
@@ -153,6 +158,7 @@ journal_flush_one(struct vmfs_journal *journal)
     journal->head_position += bytes;
     journal->previous_position = commit.position;
     journal->publish_wanted = false;
+    journal->due_ms = 0;
     pthread_mutex_unlock(&journal->mutex);
     journal_commit_encode(&journal->place, &commit, taken.stream, journal->commit_data);
     r = journal_write(journal, commit.position, bytes);
@@ -173,16 +179,54 @@ cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, uint32_t ms)
 }
 
 static bool
+flusher_is_awaited(const struct vmfs_journal *journal)
+{
+    return journal->publish_wanted || journal->lsn_wanted > journal->lsn_durable;
+}
+
+static bool
 flusher_has_work(const struct vmfs_journal *journal)
 {
-    return journal->publish_wanted || journal->lsn_wanted > journal->lsn_durable ||
-           (journal->fill.bytes > 0 && (journal->space_waiters > 0 || journal->fill.bytes >= journal->fill_room / 2));
+    return flusher_is_awaited(journal) ||
+           (journal->fill.bytes > 0 && (journal->space_waiters > 0 || journal->fill.bytes >= journal_fill_mark(journal)));
+}
+
+/* How long the records that wait may still do so; counted from the first time that this is asked. */
+static uint32_t
+flusher_left_ms(struct vmfs_journal *journal)
+{
+    uint64_t now = clock_now_ms();
+
+    if (!journal->due_ms || journal->options.no_background)
+        journal->due_ms = now + journal->options.commit_ms;
+    return journal->due_ms > now ? (uint32_t)(journal->due_ms - now) : 0;
+}
+
+/* Merges what waits into the other stream, whose commit is durable.  True: that has made room, and no commit is needed yet. */
+static bool
+flusher_merge(struct vmfs_journal *journal)
+{
+    struct journal_fill merged = { .stream = journal->flushing.stream };
+
+    if (flusher_is_awaited(journal) || journal->fill.bytes < journal_fill_mark(journal) || !flusher_left_ms(journal) ||
+        journal_merge(&journal->fill, &merged) < 0)
+        return false;
+    journal->flushing = (struct journal_fill){ .stream = journal->fill.stream };
+    journal->fill = merged;
+    if (journal->relay) {           /* in between, both have the same transactions, and the next daemon writes one of them */
+        journal_relay_mark(journal->relay, &journal->fill);
+        journal_relay_mark(journal->relay, &journal->flushing);
+    }
+    journal->stats.merges++;
+    pthread_cond_broadcast(&journal->changed);
+    return merged.bytes <= journal_fill_mark(journal) / 4 * 3;
 }
 
 static void *
 flusher_thread(void *arg)
 {
     struct vmfs_journal *journal = arg;
+    bool merged = false;
 
     pthread_mutex_lock(&journal->mutex);
     while (!journal->stopping) {
@@ -192,15 +236,19 @@ flusher_thread(void *arg)
             pthread_cond_wait(&journal->flush_work, &journal->mutex);
             continue;
         }
-        if (!flusher_has_work(journal)) {
+        if (merged || !flusher_has_work(journal)) {         /* who still lacks room after a merge signals again */
+            merged = false;
             if (journal->options.no_background || journal->fill.bytes == 0)
                 pthread_cond_wait(&journal->flush_work, &journal->mutex);
             else
-                cond_wait_ms(&journal->flush_work, &journal->mutex, journal->options.commit_ms);
+                cond_wait_ms(&journal->flush_work, &journal->mutex, flusher_left_ms(journal));
             if (journal->stopping || atomic_load(&journal->vol->failed) ||
                 (!flusher_has_work(journal) && (journal->options.no_background || journal->fill.bytes == 0)))
                 continue;
         }
+        merged = flusher_merge(journal);
+        if (merged)
+            continue;
         r = journal_flush_one(journal);
         if (r < 0) {
             pthread_mutex_unlock(&journal->mutex);

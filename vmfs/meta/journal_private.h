@@ -21,6 +21,7 @@
 
 #define JOURNAL_RESERVE_BYTES (4u * VMFS_BLOCK_BYTES)
 #define JOURNAL_FILL_MAX      (4u << 20)
+#define JOURNAL_FILL_REST     (3u << 19)
 
 /* Records of transactions that wait for the flusher. */
 struct journal_fill {
@@ -52,6 +53,7 @@ struct vmfs_journal {
     bool tx_brief;                      /* by vmfs_journal_try(): for a few microseconds */
     struct journal_fill fill, flushing;
     uint32_t fill_room;                 /* bytes of each stream */
+    uint64_t due_ms;                    /* when 'fill' is committed at the latest; 0: not set yet */
     unsigned tx_blocks_max;
     uint8_t *commit_data;               /* the blocks of the commit being written */
 
@@ -77,6 +79,15 @@ static inline uint64_t
 journal_used(const struct vmfs_journal *journal)
 {
     return journal->head_position - journal->published_position;
+}
+
+/* With so many bytes waiting, the flusher merges or commits them.  The rest is room for the transactions that come meanwhile. */
+static inline uint32_t
+journal_fill_mark(const struct vmfs_journal *journal)
+{
+    uint32_t rest = journal->fill_room / 8 * 5;
+
+    return journal->fill_room - (rest < JOURNAL_FILL_REST ? rest : JOURNAL_FILL_REST);
 }
 
 int journal_threads_start(struct vmfs_journal *journal) BOT_CHECK_RESULT;
