@@ -12,4 +12,4 @@ QUICK_SYSTEM_TESTS += tests/pve/test-plugin.sh
 EXTRA_DIST += $(pve_tests) integrations/pve/packages .perlcriticrc \
 	debian/botella-pve.install debian/botella-pve.triggers \
 	tests/pve/call.pl tests/pve/nodes.sh tests/pve/cluster/PVE/Cluster.pm \
-	tests/pve/stand-in/PVE/Storage.pm tests/pve/stand-in/PVE/Storage/DirPlugin.pm
+	tests/pve/stand-in/PVE/Tools.pm tests/pve/stand-in/PVE/Storage.pm tests/pve/stand-in/PVE/Storage/DirPlugin.pm

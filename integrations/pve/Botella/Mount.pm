@@ -60,6 +60,8 @@ sub new ($class, $path) {
     return bless { path => $canonical }, $class;
 }
 
+sub path ($self) { return $self->{path} }
+
 sub is_mounted ($self) {
     my $mounts = IO::File->new('/proc/self/mounts', 'r') or die "/proc/self/mounts: $!\n";
     local $/ = "\n";

@@ -15,6 +15,7 @@ use List::Util qw(any min none);
 
 use Botella::Mount;
 use Botella::RawStream;
+use PVE::Tools ();
 
 use parent 'PVE::Storage::DirPlugin';
 
@@ -186,9 +187,19 @@ sub filesystem_path ($class, $scfg, $volname, $snapshot = undef, @) {
     return wantarray ? ($path, @owner_and_type) : $path;
 }
 
-# Looks only at the disks that are asked for, as that briefly takes a disk's lock from its node.
+# In a read batch, the volume asks the LUN about each directory and file once, not in every path
+# lookup.  The list has all changes that any node had made when this was called.
 sub list_images ($class, $storeid, $scfg, $vmid = undef, $volids = undef, @) {
-    _mount($scfg);
+    my $root = _mount($scfg)->path;
+    PVE::Tools::getxattr($root, 'trusted.botella.batch-begin');
+    my $disks = eval { _list_disks($storeid, $scfg, $vmid, $volids) };
+    chomp(my $error = $@);
+    PVE::Tools::getxattr($root, 'trusted.botella.batch-end');
+    return $disks // die "$error\n";
+}
+
+# Looks only at the disks that are asked for, as that briefly takes a disk's lock from its node.
+sub _list_disks ($storeid, $scfg, $vmid, $volids) {
     my @disks;
     for my $owner (_names("$scfg->{path}/images", qr/\d+/a)) {
         next if !$volids && defined $vmid && $owner ne $vmid;
