@@ -20,6 +20,56 @@ function licences(inputs) {
   return [...new Set(folders.filter(Boolean))].sort().map(describe).join('\n\n');
 }
 
+/** esbuild puts all that a package's index names into the first chunk that imports the index.  The
+ * result rewrites our imports from such packages to the files that have the names. */
+function directImports(indexes) {
+  const files = new Map();
+  for (const [name, index] of Object.entries(indexes)) {
+    const text = fs.readFileSync(index, 'utf8');
+    for (const [, list, file] of text.matchAll(/^export \{(.*)\} from '(.*)';$/gm))
+      for (const item of list.split(',')) {
+        const [inner, outer = inner] = item.trim().split(' as ');
+        files.set(`${name} ${outer}`, [
+          inner,
+          path.resolve(path.dirname(fs.realpathSync(index)), file),
+        ]);
+      }
+  }
+  const rewrite = (statement, list, name) => {
+    const items = list.split(',').map((item) => item.trim());
+    const values = items.filter((item) => item && !item.startsWith('type '));
+    const imports = values.map((item) => {
+      const [outer, local = outer] = item.split(' as ');
+      const [inner, file] = files.get(`${name} ${outer}`) ?? [outer, name];
+      return `import { ${inner} as ${local} } from ${JSON.stringify(file)};`;
+    });
+    return name in indexes ? imports.join('') + statement.replace(/[^\n]/g, '') : statement;
+  };
+  return (text) => text.replace(/^import \{([^}]*)\} from '([^']*)';/gm, rewrite);
+}
+
+/** esbuild makes a chunk for each set of entry points that share code.  If all that is loaded later
+ * imports the frame, the first page needs two scripts instead of ten. */
+function fewChunks(plugin) {
+  const later = new Set();
+  const direct = directImports(INDEXES);
+  plugin.onResolve({ filter: /^\./ }, ({ kind, resolveDir, path: file }) => {
+    if (kind === 'dynamic-import') later.add(path.resolve(resolveDir, file));
+  });
+  plugin.onLoad({ filter: /\.tsx?$/ }, ({ path: file }) => {
+    if (!file.startsWith(path.resolve('src') + path.sep)) return undefined;
+    const frame = JSON.stringify(path.resolve('src/shell/Shell.tsx'));
+    const first = later.has(file.replace(/\.tsx?$/, '')) ? `import ${frame};` : '';
+    const contents = first + direct(fs.readFileSync(file, 'utf8'));
+    return { contents, loader: path.extname(file).slice(1) };
+  });
+}
+
+const INDEXES = {
+  '@mantine/core': 'node_modules/@mantine/core/esm/index.mjs',
+  'lucide-react': 'node_modules/lucide-react/dist/esm/lucide-react.js',
+};
+
 fs.rmSync(out, { recursive: true, force: true });
 const { metafile } = await build({
   entryPoints: ['src/main.tsx'],
@@ -28,6 +78,7 @@ const { metafile } = await build({
   chunkNames: '[name]-[hash]',
   bundle: true,
   splitting: true,
+  plugins: [{ name: 'few-chunks', setup: fewChunks }],
   minify: true,
   format: 'esm',
   target: 'es2022',

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Keys of a running guest's definition that take effect at its next start.
-import { Badge } from '@mantine/core';
 import type { ReactNode } from 'react';
 import type { GuestDetails } from '../api/types';
 import { t } from '../i18n';
@@ -30,9 +29,9 @@ export function WithPending({
   return (
     <div className="row">
       {children}
-      <Badge variant="default" tt="none" fw={500} radius="sm" className="pending">
+      <span className="tag pending">
         {t('At the next start: {value}', { value: value || t('None') })}
-      </Badge>
+      </span>
     </div>
   );
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-// A table with sorting and pages, and optionally a filter, selection and CSV export.
-import { Checkbox, Pagination, Table, Text, TextInput, UnstyledButton } from '@mantine/core';
+// A table with sorting and pages, and optionally a filter, selection and CSV export.  Its cells
+// are plain elements: Mantine's take most of the time that the guest list needs to render.
+import { Pagination, Text, TextInput } from '@mantine/core';
 import { ArrowDown, ArrowUp, Download, Search, SearchX } from 'lucide-react';
 import { useState, type ReactNode } from 'react';
 import { t } from '../i18n';
@@ -102,65 +103,71 @@ interface GridProps<Row> {
 function Head<Row>({ columns, order, onOrder, selection, rowTools }: GridProps<Row>) {
   const count = selection?.all.filter((key) => selection.keys.has(key)).length ?? 0;
   return (
-    <Table.Tr>
+    <tr>
       {selection && (
-        <Table.Th w={30}>
-          <Checkbox
-            size="xs"
+        <th className="check">
+          <input
+            type="checkbox"
             aria-label={t('Select all')}
             checked={count > 0}
-            indeterminate={count > 0 && count < selection.all.length}
+            ref={(box) => box && (box.indeterminate = count > 0 && count < selection.all.length)}
             onChange={() => selection.set(count > 0 ? [] : selection.all)}
           />
-        </Table.Th>
+        </th>
       )}
       {columns.map(({ title, numeric }, index) => {
         const sign = order?.index === index ? order.sign : undefined;
         const Arrow = sign === 1 ? ArrowUp : ArrowDown;
         return (
-          <Table.Th
+          <th
             key={title}
             data-numeric={numeric}
             aria-sort={sign ? (sign === 1 ? 'ascending' : 'descending') : undefined}
           >
-            <UnstyledButton onClick={() => onOrder({ index, sign: sign === 1 ? -1 : 1 })}>
+            <button type="button" onClick={() => onOrder({ index, sign: sign === 1 ? -1 : 1 })}>
               {title} {sign && <Arrow size={11} />}
-            </UnstyledButton>
-          </Table.Th>
+            </button>
+          </th>
         );
       })}
-      {rowTools && <Table.Th aria-label={t('Actions')} />}
-    </Table.Tr>
+      {rowTools && (
+        <th>
+          <span className="unseen">{t('Actions')}</span>
+        </th>
+      )}
+    </tr>
   );
 }
+
+const orNone = (cell: Cell) => (cell === '' ? NONE : (cell ?? NONE));
 
 function Body<Row>({ rows, columns, selection, rowTools }: GridProps<Row>) {
   return rows.map(({ row, key }) => {
     const checked = selection?.keys.has(key);
     const others = () => [...(selection?.keys ?? [])].filter((one) => one !== key);
     return (
-      <Table.Tr key={key} data-selected={checked || undefined}>
+      <tr key={key} data-selected={checked || undefined}>
         {selection && (
-          <Table.Td>
-            <Checkbox
-              size="xs"
+          <td>
+            <input
+              type="checkbox"
               aria-label={t('Select {name}', { name: columns[0]?.value(row) ?? '' })}
               checked={checked}
               onChange={() => selection.set(checked ? others() : [...others(), key])}
             />
-          </Table.Td>
+          </td>
         )}
         {columns.map(({ title, numeric, render, value }) => (
-          <Table.Td key={title} data-numeric={numeric}>
-            {render ? render(row) : (value(row) ?? NONE)}
-          </Table.Td>
+          <td key={title} data-numeric={numeric}>
+            {render ? render(row) : orNone(value(row))}
+          </td>
         ))}
         {rowTools && (
-          <Table.Td className="row-tools">
+          <td className="row-tools">
             <div>{rowTools(row)}</div>
-          </Table.Td>
+          </td>
         )}
-      </Table.Tr>
+      </tr>
     );
   });
 }
@@ -172,14 +179,14 @@ function Grid<Row>(props: GridProps<Row>) {
   return (
     <>
       <div className="table">
-        <Table highlightOnHover verticalSpacing={6}>
-          <Table.Thead>
+        <table>
+          <thead>
             <Head {...props} />
-          </Table.Thead>
-          <Table.Tbody>
+          </thead>
+          <tbody>
             <Body {...props} rows={props.rows.slice((page - 1) * PAGE_ROWS, page * PAGE_ROWS)} />
-          </Table.Tbody>
-        </Table>
+          </tbody>
+        </table>
       </div>
       {pages === 0 && <Empty icon={SearchX} title={t('Nothing matches')} />}
       {pages > 1 && (

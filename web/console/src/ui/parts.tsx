@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Small pieces that many pages share.
-import { ActionIcon, Badge, Button, Progress, Tabs, Text, Title } from '@mantine/core';
+import { ActionIcon, Button, Progress, Tabs, Text, Title } from '@mantine/core';
 import { useDocumentTitle } from '@mantine/hooks';
 import type { LucideIcon } from 'lucide-react';
 import type { ReactNode } from 'react';
@@ -31,9 +31,9 @@ export function Tags({ guest }: { guest: Guest }) {
   return (
     <span className="row tight">
       {tagsOf(guest).map((tag) => (
-        <Badge key={tag} variant="default" tt="none" fw={500} radius="sm">
+        <span key={tag} className="tag">
           {tag}
-        </Badge>
+        </span>
       ))}
     </span>
   );
