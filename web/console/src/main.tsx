@@ -20,6 +20,9 @@ import { Failure } from './ui/states';
 /** For so long the first frame waits for its data, which saves rendering it twice. */
 const INVENTORY_WAIT_MS = 1000;
 
+/** A menu may contain only its items. */
+const THEME = { components: { Menu: { defaultProps: { withInitialFocusPlaceholder: false } } } };
+
 function App() {
   const current = language.useValue();
   const { session } = sessionStore.useValue();
@@ -52,7 +55,12 @@ async function prepare() {
 // For the same reason, Mantine's Grid, Flex, AppShell and responsive props cannot be used.
 void prepare().then(() =>
   createRoot(document.getElementById('root') ?? document.body).render(
-    <MantineProvider defaultColorScheme="auto" withCssVariables={false} withGlobalClasses={false}>
+    <MantineProvider
+      theme={THEME}
+      defaultColorScheme="auto"
+      withCssVariables={false}
+      withGlobalClasses={false}
+    >
       <QueryClientProvider client={queryClient}>
         <App />
       </QueryClientProvider>

@@ -15,7 +15,9 @@ const PARALLEL = 3;
 const awaited = new Set<string>();
 
 const notify = (data: NotificationData) =>
-  void loadRest().then((rest) => rest?.notifications.show(data));
+  void loadRest().then((rest) =>
+    rest?.notifications.show({ ...data, closeButtonProps: { 'aria-label': t('Close') } }),
+  );
 
 /** For a network, group or host that was stored although nobody knows it. */
 function notifyWarnings(result: unknown) {

@@ -190,7 +190,7 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
                   ],
                   [t('Operating system'), conf && defined(details, 'os')],
                   [t('Firmware'), conf && defined(details, 'firmware')],
-                  [t('CPU model'), details.process?.cpu_model],
+                  [t('CPU model'), details.process?.cpu_model.replaceAll(',', ', ')],
                   [
                     t('Machine type'),
                     details.process && `${details.process.machine} (${details.process.accel})`,

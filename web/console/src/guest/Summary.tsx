@@ -41,8 +41,8 @@ function Preview({ guest }: { guest: Guest }) {
     : stateLabel(guest.state);
   return (
     <Card title={t('Screen')}>
-      <Link href={guestPath(guest, 'screen')} className="preview" aria-label={t('Open the screen')}>
-        {isOn(guest) && data ? <img src={data} alt="" /> : placeholder}
+      <Link href={guestPath(guest, 'screen')} className="preview" title={t('Open the screen')}>
+        {isOn(guest) && data ? <img src={data} alt={t('Open the screen')} /> : placeholder}
       </Link>
     </Card>
   );

@@ -19,7 +19,7 @@ import {
   type LucideIcon,
 } from 'lucide-react';
 import { navigate } from 'wouter/use-browser-location';
-import { attempt, change, forEach, notifyDone, startTask } from '../api/actions';
+import { attempt, change, forEach, notifyDone, notifyFailed, startTask } from '../api/actions';
 import {
   hostState,
   isOff,
@@ -176,12 +176,11 @@ export function moveStorage(guest: Guest, inventory: Inventory, disk?: number) {
       (volume) => volume.zone === zone && (disk !== undefined || volume.uuid !== guest.volume_uuid),
     )
     .map((volume) => volume.label);
+  if (choices.length === 0)
+    return notifyFailed(t('Move to volume'), t('Its zone has no other volume.'));
   openForm(t('Move to volume'), {
     action: t('Move'),
-    text:
-      choices.length > 0
-        ? t('A running guest pauses briefly at the end.')
-        : t('Its zone has no other volume.'),
+    text: t('A running guest pauses briefly at the end.'),
     fields: [{ key: 'to', label: t('Volume'), choices, required: true }],
     submit: ({ to = '' }) =>
       disk === undefined

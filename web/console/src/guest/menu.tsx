@@ -34,7 +34,7 @@ export function GuestMenuItems(props: Props) {
       <Menu.Item
         py={5}
         leftSection={<Icon size={15} />}
-        color={group === 'danger' ? 'red' : undefined}
+        c={group === 'danger' ? 'var(--mantine-color-error)' : undefined}
         onClick={onClick}
       >
         {label}

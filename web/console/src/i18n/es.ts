@@ -161,6 +161,8 @@ export const es = {
   'Connected to {host}': 'Conectado a {host}',
   'Connecting…': 'Conectando…',
   'Connection lost.': 'Se ha perdido la conexión.',
+  'Crash-consistent': 'Como tras un corte',
+  Quiesced: 'Congelada',
   Consistency: 'Coherencia',
   'Continue in background': 'Continuar en segundo plano',
   'Convert to guest': 'Convertir en máquina',
@@ -423,7 +425,7 @@ export const es = {
   'Path on host {host}': 'Ruta en el host {host}',
   Pause: 'Pausar',
   Paused: 'En pausa',
-  'At the next start: {value}': 'En el próximo arranque: {value}',
+  'At the next start: {value}': 'En el próximo inicio: {value}',
   'No host has a network or bridge of this name.':
     'Ningún host tiene una red o un puente con este nombre.',
   'Its bridge is missing on {hosts}.': 'Su puente falta en {hosts}.',

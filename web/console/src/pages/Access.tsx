@@ -9,7 +9,7 @@ import { ROLES } from '../api/rights';
 import type { Grant } from '../api/types';
 import { t } from '../i18n';
 import { wordLabel } from '../i18n/labels';
-import { list, yesNo } from '../lib/format';
+import { compare, list, yesNo } from '../lib/format';
 import { toPieces } from '../lib/text';
 import { DataTable } from '../ui/DataTable';
 import { closeDialog, confirm, Form, openDialog, openForm, type FormProps } from '../ui/dialogs';
@@ -26,7 +26,7 @@ const scopeLabel = ({ scope, name }: Grant) =>
 
 function useGroups() {
   const { data } = useCall('grant.groups', {}, { costly: true });
-  const suggestions = data?.map(({ group }) => group) ?? [];
+  const suggestions = data?.map(({ group }) => group).sort(compare) ?? [];
   const isKnown = (group: string) =>
     suggestions.includes(group.includes('@') ? group.toLowerCase() : group);
   const warn = (list: string) => {

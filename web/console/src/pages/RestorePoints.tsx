@@ -50,7 +50,7 @@ function Points({ target, inventory, guest }: Props & { target: Target }) {
             column.text(t('Guest'), (one) => one.guest),
             column.time(t('Time'), (one) => one.time_ms),
             column.text(t('Type'), (one) => one.kind && wordLabel(one.kind)),
-            column.text(t('Consistency'), (one) => one.consistency),
+            column.text(t('Consistency'), (one) => wordLabel(one.consistency ?? '')),
             column.text(
               t('State'),
               (one) => stateLabel(one.state ?? 'damaged'),

@@ -146,7 +146,9 @@ export function VolumeTable({
         ),
         column.number(
           t('Guests'),
-          (volume) => inventory.guests.filter((guest) => guest.volume_uuid === volume.uuid).length,
+          (volume) =>
+            inventory.guests.filter((guest) => guest.volume_uuid === volume.uuid && !guest.template)
+              .length,
           number,
         ),
       ]}

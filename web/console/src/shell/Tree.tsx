@@ -65,6 +65,7 @@ function Item({
 }: ItemProps) {
   const Icon = ICONS[node.kind];
   const Chevron = open ? ChevronDown : ChevronRight;
+  const count = open === false && node.children?.length;
   const state = node.state && stateLabel(node.state);
   return (
     <div
@@ -73,7 +74,7 @@ function Item({
       aria-level={level}
       aria-expanded={open}
       aria-selected={current}
-      aria-label={state ? `${node.label}, ${state}` : node.label}
+      aria-label={[node.label, count, state].filter(Boolean).join(', ')}
       data-focused={focused || undefined}
       style={{ top: index * ROW_HEIGHT, height: ROW_HEIGHT, paddingLeft: level * 14 - 12 }}
       onClick={onOpen}
@@ -94,7 +95,7 @@ function Item({
       </span>
       <Icon size={15} className="dimmed" />
       <span className="label">{node.label}</span>
-      {open === false && <span className="dimmed">{node.children?.length}</span>}
+      {count && <span className="dimmed">{count}</span>}
       {node.state && <span className="state" data-tone={stateTone(node.state)} title={state} />}
     </div>
   );

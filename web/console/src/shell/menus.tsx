@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The menus of the header.
 import { Kbd, Menu } from '@mantine/core';
-import { Copy, Import, Keyboard, LogOut, Monitor, Upload } from 'lucide-react';
+import { Copy, Import, Keyboard, LogOut, Monitor, Scale, Upload } from 'lucide-react';
 import { attempt } from '../api/actions';
 import { cookie, sessionStore } from '../api/client';
 import type { Inventory } from '../api/inventory';
@@ -90,12 +90,16 @@ export function UserMenu({ session, version }: { session: Session; version?: str
           {t('Log out')}
         </Menu.Item>
         <Menu.Divider />
-        <Menu.Label>
-          Botella {version} ·{' '}
-          <a href="/licenses.txt" target="_blank" rel="noreferrer">
-            {t('Licenses')}
-          </a>
-        </Menu.Label>
+        <Menu.Label>Botella {version}</Menu.Label>
+        <Menu.Item
+          component="a"
+          href="/licenses.txt"
+          target="_blank"
+          rel="noreferrer"
+          leftSection={<Scale size={15} />}
+        >
+          {t('Licenses')}
+        </Menu.Item>
       </Menu.Dropdown>
     </Menu>
   );

@@ -116,6 +116,7 @@ function Input({ field, value, error, first, onChange }: InputProps) {
         placeholder={placeholder}
         data={[...new Set(field.suggestions)]}
         limit={50}
+        openOnFocus={false}
         onChange={onChange}
       />
     );

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // One modal dialog at a time, which any code can open.
 import { Button, Modal, Text } from '@mantine/core';
-import { useState, type FormEvent, type ReactNode } from 'react';
+import { useEffect, useState, type FormEvent, type ReactNode } from 'react';
 import { messageOf } from '../api/client';
 import { t } from '../i18n';
 import { createStore } from '../lib/store';
@@ -34,6 +34,20 @@ export function closeDialog() {
 
 export function DialogHost() {
   const dialog = current.useValue();
+  useEffect(() => {
+    if (!dialog) return undefined;
+    // The menu that has opened it returns the focus to its button a moment later.
+    const keep = ({ target, relatedTarget }: FocusEvent) => {
+      if (
+        current.get() === dialog &&
+        target === dialog.opener &&
+        relatedTarget instanceof HTMLElement
+      )
+        relatedTarget.focus();
+    };
+    document.addEventListener('focusin', keep);
+    return () => document.removeEventListener('focusin', keep);
+  }, [dialog]);
   if (!dialog) return null;
   return (
     // lockScroll would add a style element, which the content security policy forbids.
@@ -43,6 +57,7 @@ export function DialogHost() {
       onClose={closeDialog}
       title={dialog.title}
       size={dialog.wide ? 720 : 500}
+      attributes={{ header: { role: 'none' } }}
       lockScroll={false}
       returnFocus={false}
       closeOnClickOutside={false}
