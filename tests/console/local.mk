@@ -4,6 +4,8 @@ console_tests = tests/console/test-console.sh tests/console/test-pages.sh \
 	tests/console/test-story.sh tests/console/test-files.sh tests/console/test-site-page.sh
 console_tests += tests/console/test-storage-page.sh
 EXTRA_DIST += tests/console/storage.mjs tests/console/storage-steps.mjs
+console_tests += tests/console/test-walk.sh
+EXTRA_DIST += tests/console/walk.mjs
 SYSTEM_TESTS += $(console_tests)
 QUICK_SYSTEM_TESTS += tests/console/test-console.sh
 EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh hosts.sh echo.s \
