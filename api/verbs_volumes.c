@@ -91,6 +91,7 @@ const struct api_verb api_volumes_verbs[] = {
             OPTION("zone", "ZONE", "its zone; default: the only one"),
             OPTION("profile", "PROFILE", "safe (default) or fast; see mkfs.botella(8)"),
             SWITCH("quick", "look for data only in samples, instead of reading the whole LUN"),
+            SWITCH("no_probe", "trust what the LUN reports; for a block device with one path"),
             MOUNT_OPTIONS,
         },
         .result = &shape_added,

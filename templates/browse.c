@@ -70,7 +70,8 @@ has_definition(int parent, const char *name)
 {
     CLEANUP_CLOSE int fd = openat(parent, name, FOLDER_FLAGS);
     struct stat st;
-    return fd >= 0 && !fstatat(fd, GUEST_CONF_NAME, &st, AT_SYMLINK_NOFOLLOW) && S_ISREG(st.st_mode);
+    return fd >= 0 && !fstatat(fd, GUEST_CONF_NAME, &st, AT_SYMLINK_NOFOLLOW) &&
+           S_ISREG(st.st_mode);
 }
 
 /* Returns NULL if it has gone. */
@@ -80,9 +81,9 @@ describe(int folder, const char *name)
     char target[256] = "";
     struct stat st;
     if (fstatat(folder, name, &st, AT_SYMLINK_NOFOLLOW))
-        return errno == ENOENT ? NULL
-                               : json_pack("{s:o, s:s}", "name", rpc_json_text(name), "type",
-                                           "unreadable");
+        return errno == ENOENT
+                   ? NULL
+                   : json_pack("{s:o, s:s}", "name", rpc_json_text(name), "type", "unreadable");
     const char *type = S_ISDIR(st.st_mode)   ? "directory"
                        : S_ISREG(st.st_mode) ? "file"
                        : S_ISLNK(st.st_mode) ? "link"

@@ -64,8 +64,8 @@ check_file(const struct found *found, const char *name)
     struct stat st;
     int error = fstatat(found->fd, name, &st, AT_SYMLINK_NOFOLLOW) ? -errno : 0;
     if (error || !S_ISREG(st.st_mode))
-        return work_fail(found->work, error ? error : BOT_EREFUSED, "%.400s/%.400s: %s", found->path,
-                         name, error ? bot_strerror(error) : "it is not a plain file");
+        return work_fail(found->work, error ? error : BOT_EREFUSED, "%.400s/%.400s: %s",
+                         found->path, name, error ? bot_strerror(error) : "it is not a plain file");
     return 0;
 }
 
@@ -155,7 +155,8 @@ publish(struct found *found, const struct guest_lock *lock)
     struct work *work = found->work;
     const char *to = guest_lock_folder(lock);
     CLEANUP_CLOSE int parent = openat(found->fd, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if ((found->renews || !found->in_place) && unlinkat(found->fd, RUN_RECORD, 0) && errno != ENOENT)
+    if ((found->renews || !found->in_place) && unlinkat(found->fd, RUN_RECORD, 0) &&
+        errno != ENOENT)
         return work_fail_at(work, -errno, RUN_RECORD);
     if (!found->in_place && renameat2(parent, found->base, AT_FDCWD, to, RENAME_NOREPLACE))
         return work_fail_at(work, -errno, to);

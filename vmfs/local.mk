@@ -154,6 +154,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/vhost/vhost_ring.c vmfs/vhost/vhost_ring.h \
 	vmfs/vhost/vhost_session.c vmfs/vhost/vhost_session.h \
 	vmfs/volume/fence_mark.c vmfs/volume/fence_mark.h \
+	vmfs/volume/claim.c vmfs/volume/claim.h \
 	vmfs/volume/find.c vmfs/volume/find.h \
 	vmfs/volume/follow.c \
 	vmfs/volume/grow.c vmfs/volume/grow.h \

@@ -3,7 +3,8 @@
  * botella volume probe: finds out by trying what a LUN can do.
  *
  * It writes to the scratch area that every Botella volume keeps free for this (vmfs/format/format.h), so it harms no volume;
- * anything else that may be on the LUN would be harmed, so it is looked for first.
+ * anything else that may be on the LUN would be harmed, so it is looked for first.  Afterwards the area has its old content,
+ * so that an empty LUN stays empty.
  */
 #include "cli/cmd/cmd.h"
 #include "cli/cmd/volumes_here.h"
@@ -12,6 +13,7 @@
 #include "base/scope.h"
 #include "lun/probe/probe.h"
 #include "vmfs/format/format.h"
+#include "vmfs/volume/claim.h"
 #include "vmfs/volume/inuse.h"
 
 #include <errno.h>
@@ -45,27 +47,65 @@ judge_findings(struct command *command, const struct vmfs_findings *findings)
     return 0;
 }
 
-/* Looks at the LUN before anything is written. */
+struct saved {
+    struct vmfs_claim claim;
+    _Alignas(VMFS_BLOCK_BYTES) uint8_t scratch[LUN_PROBE_SCRATCH_MIN];
+};
+
 static int
-look_first(struct command *command, const char *source, const struct lun_options *options)
+save(struct command *command, struct lun_queue *queue, struct saved *saved)
+{
+    char why[WHY_SIZE] = "";
+    if (queue->lun->info.size_bytes < VMFS_GROUPS_OFFSET)
+        return command_fail(command, -EINVAL, "the LUN is too small: the scratch area does not fit");
+    int error = vmfs_claim_take(queue, false, &saved->claim, why, sizeof why);
+    if (error == BOT_ERESERVED)
+        return command_fail(command, BOT_EREFUSED, "the LUN is reserved: it is in use, or was left by a host that died");
+    if (!error && (error = lun_read(queue, VMFS_SCRATCH_OFFSET, saved->scratch, sizeof saved->scratch)))
+        (void)vmfs_claim_release(queue, &saved->claim, false);
+    return error ? command_fail(command, error, "the LUN cannot be probed: %s", *why ? why : bot_strerror(error)) : 0;
+}
+
+static void
+restore(const char *source, const struct lun_options *options, struct saved *saved)
+{
+    struct lun *lun = NULL;
+    struct lun_queue *queue = NULL;
+    int error = lun_open(source, options, &lun, NULL, 0);
+    if (!error)
+        error = lun_queue_open(lun, &(struct lun_queue_options){ .role = "tool" }, &queue);
+    if (!error)
+        error = lun_write(queue, VMFS_SCRATCH_OFFSET, saved->scratch, sizeof saved->scratch, true);
+    if (!error)
+        error = vmfs_claim_release(queue, &saved->claim, false);
+    if (error)
+        fprintf(stderr, "botella: warning: the scratch area cannot be restored: %s\n", bot_strerror(error));
+    lun_queue_close(queue);
+    lun_close(lun);
+}
+
+/* Looks at the LUN before anything is written, and claims it. */
+static int
+look_first(struct command *command, const char *source, const struct lun_options *options, struct saved *saved)
 {
     const struct lun_queue_options queue_options = { .role = "tool" };
     struct vmfs_findings findings = { 0 };
     struct lun *lun;
-    struct lun_queue *queue;
+    struct lun_queue *queue = NULL;
     char why[WHY_SIZE] = "";
     int error = lun_open(source, options, &lun, why, sizeof why);
     if (error)
         return command_fail(command, error, "%s: %s", source, *why ? why : bot_strerror(error));
     error = lun_queue_open(lun, &queue_options, &queue);
-    if (!error) {
+    if (!error)
         error = vmfs_inuse_look(lun, queue, &findings);
-        lun_queue_close(queue);
-    }
+    int code = error ? command_fail(command, error, "the LUN cannot be inspected: %s", bot_strerror(error))
+                     : judge_findings(command, &findings);
+    if (!code)
+        code = save(command, queue, saved);
+    lun_queue_close(queue);
     lun_close(lun);
-    if (error)
-        return command_fail(command, error, "the LUN cannot be inspected: %s", bot_strerror(error));
-    return judge_findings(command, &findings);
+    return code;
 }
 
 static const char *
@@ -123,10 +163,12 @@ cmd_volume_probe(struct command *command)
                                              .progress = show_step };
     struct lun_verdict verdict;
     char why[WHY_SIZE] = "";
-    code = look_first(command, source, &options);
+    CLEANUP_FREE struct saved *saved = aligned_alloc(VMFS_BLOCK_BYTES, sizeof *saved);
+    code = saved ? look_first(command, source, &options, saved) : command_fail(command, -ENOMEM, "out of memory");
     if (code)
         return code;
     int error = lun_probe(source, &options, &probe, &verdict, why, sizeof why);
+    restore(source, &options, saved);
     if (error)
         return command_fail(command, error, "the probe has failed: %s", *why ? why : bot_strerror(error));
     code = command_show(command, verdict_json(source, &verdict), show_verdict);

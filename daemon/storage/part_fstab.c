@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Mounts the volumes that this host should have, each as soon as that succeeds: those in fstab whose
- * array was not up at boot, and those of its zones (zone_mounts.h).
+ * Mounts the volumes that this host should have, each as soon as that succeeds: those in fstab
+ * whose array was not up at boot, and those of its zones (zone_mounts.h).
  *
  * A volume that has been mounted since the boot is left alone, so that an unmount lasts.  Those
  * are noted in the run directory, which survives a restart of botellad but not a reboot.
@@ -26,7 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define RETRY_MS 5000 /* also before the first try: the boot's own mount may be under way */
+#define RETRY_MS 5000  /* also before the first try: the boot's own mount may be under way */
 #define GOSSIP_MS 2000 /* after a start, for the settings that this host has missed */
 #define STAMP_SIZE 64
 #define FROM_FSTAB "botella"

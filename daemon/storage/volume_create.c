@@ -93,7 +93,8 @@ check_label(struct volume_job *job)
                                "\"%.64s\" cannot be a label: use 1 to 63 of A-Z a-z 0-9 . _ -",
                                label);
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume)
-        if (strcmp(json_text(volume, "label"), label) == 0 && strcmp(uuid, common(job, "uuid")) != 0)
+        if (strcmp(json_text(volume, "label"), label) == 0 &&
+            strcmp(uuid, common(job, "uuid")) != 0)
             return volume_job_fail(job, -EEXIST, "the cluster already has a volume %s (%s)", label,
                                    uuid);
     return 0;
@@ -127,8 +128,8 @@ check_hosts(struct volume_job *job, bool empty)
         error = volume_job_steps(job, up, "check", json_pack("{s:b}", "empty", empty), &calls);
     json_array_foreach(calls, i, item)
         json_array_append_new(hosts,
-                              json_pack("{s:s, s:s, s:s*}", "host", json_text(item, "host"), "state",
-                                        "ready", "source",
+                              json_pack("{s:s, s:s, s:s*}", "host", json_text(item, "host"),
+                                        "state", "ready", "source",
                                         rpc_args_text(json_object_get(item, "result"), "source")));
     json_array_foreach(down, i, item)
         json_array_append_new(hosts, json_pack("{s:O, s:s}", "host", item, "state", "down"));
@@ -253,8 +254,8 @@ store(struct run *run, void *arg)
     json_auto_t *entry = json_pack("{s:I}", "since_ms",
                                    (json_int_t)(clock_wall_ns() / (int64_t)NS_PER_MS));
     copy_members(entry, job->common,
-                 (const char *const[]){ "label", "uuid", "zone", "source", "id", "initiator", "chap",
-                                        "watchdog", NULL });
+                 (const char *const[]){ "label", "uuid", "zone", "source", "id", "initiator",
+                                        "chap", "watchdog", NULL });
     /* The catalog first, so that `volume forget` finds every entry. */
     int error = settings_set(agent->settings, CATALOG_SECTION, common(job, "uuid"),
                              json_pack("{s:s, s:s}", "zone", common(job, "zone"), "label", label));
@@ -328,7 +329,7 @@ int
 volume_create(struct volume_job *job)
 {
     copy_members(job->common, job->args, lun_keys);
-    copy_members(job->common, job->args, (const char *const[]){ "label", NULL });
+    copy_members(job->common, job->args, (const char *const[]){ "label", "no_probe", NULL });
     int error = volume_job_look(job);
     if (!error)
         error = check_label(job);

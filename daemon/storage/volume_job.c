@@ -57,8 +57,8 @@ view_hosts(const struct agent *agent)
         json_t *zones = json_object();
         for (unsigned i = 0; i < host->zones.count; i++)
             json_object_set_new(zones, host->zones.names[i], json_true());
-        json_array_append_new(hosts, json_pack("{s:s, s:o, s:b}", "name", host->name, "zones", zones,
-                                               "up", is_up(agent, host->name)));
+        json_array_append_new(hosts, json_pack("{s:s, s:o, s:b}", "name", host->name, "zones",
+                                               zones, "up", is_up(agent, host->name)));
     }
     return hosts;
 }

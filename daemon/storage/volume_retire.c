@@ -34,10 +34,9 @@ find_volume(struct volume_job *job)
         if (the_volume(job))
             return volume_job_fail(job, BOT_EREFUSED, "it is ambiguous: use its UUID, %s or %s",
                                    uuid, json_text(job->common, "uuid"));
-        json_object_update_new(job->common,
-                               json_pack("{s:s, s:s, s:b}", "uuid", uuid, "label",
-                                         json_text(volume, "label"), "keep_files",
-                                         volume_job_has(job, "keep_files")));
+        json_object_update_new(job->common, json_pack("{s:s, s:s, s:b}", "uuid", uuid, "label",
+                                                      json_text(volume, "label"), "keep_files",
+                                                      volume_job_has(job, "keep_files")));
     }
     return the_volume(job) ? 0 : volume_job_fail(job, -ENOENT, "the cluster knows no such volume");
 }
@@ -79,7 +78,8 @@ check_slots(struct volume_job *job)
     const json_t *slot;
     size_t i;
     int error = volume_job_verb(job, "volume.show",
-                                json_pack("{s:s}", "volume", json_text(job->common, "uuid")), &shown);
+                                json_pack("{s:s}", "volume", json_text(job->common, "uuid")),
+                                &shown);
     json_array_foreach(json_object_get(shown, "slots"), i, slot)
         if (strcmp(json_text(slot, "state"), "free") != 0 && !is_ours(job, json_text(slot, "host")))
             return volume_job_fail(job, BOT_EREFUSED,
@@ -123,7 +123,8 @@ check_settings(struct volume_job *job, const json_t *calls, const char *kind, co
             return error;
         json_array_foreach(json_object_get(page, list), i, item)
             json_object_foreach(json_object_get(item, "settings"), key, value)
-                if (json_is_string(value) && names_volume(job, calls, key, json_string_value(value)))
+                if (json_is_string(value) &&
+                    names_volume(job, calls, key, json_string_value(value)))
                     return volume_job_fail(job, BOT_EREFUSED, "%s %s uses it (%s = %s)", kind,
                                            json_text(item, kind), key, json_string_value(value));
         const json_t *items = json_object_get(page, list);
@@ -141,8 +142,8 @@ prove(struct volume_job *job, json_t **ret_calls)
     if (!error)
         error = check_hosts(job);
     if (!error)
-        error = volume_job_steps(job, json_object_get(the_volume(job), "hosts"), "check-needs", NULL,
-                                 ret_calls);
+        error = volume_job_steps(job, json_object_get(the_volume(job), "hosts"), "check-needs",
+                                 NULL, ret_calls);
     if (!error)
         error = check_slots(job);
     if (!error)

@@ -25,9 +25,9 @@ int
 zone_mounts_remove(struct agent *agent, const char *uuid)
 {
     json_auto_t *entry = json_incref(zone_mounts_find(agent, uuid));
-    return entry ? settings_set(agent->settings, ZONE_MOUNTS_SECTION, json_text(entry, "label"),
-                                NULL)
-                 : 0;
+    return entry
+               ? settings_set(agent->settings, ZONE_MOUNTS_SECTION, json_text(entry, "label"), NULL)
+               : 0;
 }
 
 /* The length of --root in front of the configuration directory. */
@@ -51,11 +51,10 @@ list_mounted(const struct agent *agent)
     const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
     for (; volume; volume = volume->next)
         if (volume->known && !volume->lost && !volume->suspended_ns)
-            json_array_append_new(list,
-                                  json_pack("{s:s, s:s, s:s, s:s, s:s}", "label", volume->label,
-                                            "uuid", volume->uuid, "zone", volume->zone,
-                                            "mount_point", volume->mount_point, "socket",
-                                            volume->path));
+            json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s}", "label",
+                                                  volume->label, "uuid", volume->uuid, "zone",
+                                                  volume->zone, "mount_point", volume->mount_point,
+                                                  "socket", volume->path));
     return list;
 }
 
@@ -65,11 +64,11 @@ zone_mounts_run(struct agent *agent, struct runner *runner, const char *step, js
 {
     const struct host *host = &agent->host;
     char dir[PATH_MAX];
-    json_auto_t *input = json_pack(
-        "{s:s, s:s, s:s, s:s, s:s#, s:s, s:o}", "step", step, "host", host->name, "host_uuid",
-        host->uuid, "run_dir", host->run_dir, "root", host->conf_dir, root_length(host),
-        "mount_point", zone_mounts_dir(agent, json_text(args, "label"), dir), "volumes",
-        list_mounted(agent));
+    json_auto_t *input = json_pack("{s:s, s:s, s:s, s:s, s:s#, s:s, s:o}", "step", step, "host",
+                                   host->name, "host_uuid", host->uuid, "run_dir", host->run_dir,
+                                   "root", host->conf_dir, root_length(host), "mount_point",
+                                   zone_mounts_dir(agent, json_text(args, "label"), dir), "volumes",
+                                   list_mounted(agent));
     json_object_update_missing(input, args);
     config.idle_ms = ZONE_MOUNTS_STEP_MS;
     config.process.helper = HELPER_LUN;

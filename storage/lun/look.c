@@ -99,7 +99,8 @@ step_find_volume(struct step *step, struct vmfs_super *ret_super)
 {
     uint64_t size = step->lun->info.size_bytes, until_ms = clock_now_ms() + RESERVED_MS;
     int error;
-    while ((error = vmfs_super_find(step->queue, size, ret_super, NULL, NULL, 0)) == BOT_ERESERVED &&
+    while ((error = vmfs_super_find(step->queue, size, ret_super, NULL, NULL, 0)) ==
+               BOT_ERESERVED &&
            clock_now_ms() < until_ms)
         clock_sleep_ms(POLL_MS);
     return error;

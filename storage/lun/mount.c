@@ -118,6 +118,8 @@ run_mkfs(struct step *step, bool names_initiator)
         *next++ = "--secret-file";
         *next++ = step->options.secret_file;
     }
+    if (step_flag(step, "no_probe"))
+        *next++ = "--no-probe";
     *next = step->source;
     CLEANUP_FREE char *text = run(argv, MKFS_MS, &failed);
     const char *start = text ? strstr(text, "{ ") : NULL; /* after any warnings */
@@ -146,7 +148,8 @@ step_format(struct step *step)
     if (told)
         step_note(step, strcmp(json_text(told, "error"), "BOT_EREFUSED") == 0 ? "refused" : "error",
                   "mkfs.botella: %s%s%s",
-                  json_text(told, json_string_length(json_object_get(told, "why")) ? "why" : "error"),
+                  json_text(told,
+                            json_string_length(json_object_get(told, "why")) ? "why" : "error"),
                   probe ? "; the probe has found:\n" : "", probe ? probe : "");
     return false;
 }
@@ -225,8 +228,8 @@ step_unmount(struct step *step)
     }
     int error = exit_file < 0 ? 0 : exit_file_wait(exit_file);
     (void)unlink(secret_path(step, path));
-    return !error || step_error(step, "%s is unmounted, but not cleanly: %s", dir,
-                                bot_strerror(error));
+    return !error ||
+           step_error(step, "%s is unmounted, but not cleanly: %s", dir, bot_strerror(error));
 }
 
 static bool
@@ -254,7 +257,8 @@ step_unlist(struct step *step)
     tree_path(path, "%s" BOTELLA_SYSCONFDIR "/../fstab",
               json_string_value(json_object_get(step->args, "root")));
     CLEANUP_FREE char *real = realpath(path, NULL);
-    int error = real && !stat(real, &st) ? file_read(real, FSTAB_BYTES_MAX, &old, &old_size) : -errno;
+    int error = real && !stat(real, &st) ? file_read(real, FSTAB_BYTES_MAX, &old, &old_size)
+                                         : -errno;
     FILE *to = error ? NULL : open_memstream(&new, &new_size);
     if (!to)
         return error == -ENOENT ||

@@ -58,15 +58,15 @@ bool step_describe(struct step *step); /* -> lun */
 bool step_read(struct step *step);     /* offset -> offset, up to which it has only zeros */
 
 /* users.c */
-bool step_check_guests(struct step *step); /* uuids: no guest on these volumes has the LUN */
-bool step_check_needs(struct step *step);  /* uuid, label, keep_files -> files, directory */
+bool step_check_guests(struct step *step);   /* uuids: no guest on these volumes has the LUN */
+bool step_check_needs(struct step *step);    /* uuid, label, keep_files -> files, directory */
 bool step_check_contents(struct step *step); /* the same, without reading other volumes */
 
 /* mount.c */
-bool step_check(struct step *step);    /* empty -> source: this host could format or mount it */
-bool step_format(struct step *step);   /* label, zone, slots, profile? -> volume, probe? */
-bool step_mount(struct step *step);    /* uuid, zone, watchdog? */
-bool step_unmount(struct step *step);  /* as step_check_contents() */
-bool step_unlist(struct step *step);   /* directory? -> changed: disables its line in fstab */
+bool step_check(struct step *step);   /* empty -> source: this host could format or mount it */
+bool step_format(struct step *step);  /* label, zone, slots, profile?, no_probe -> volume, probe? */
+bool step_mount(struct step *step);   /* uuid, zone, watchdog? */
+bool step_unmount(struct step *step); /* as step_check_contents() */
+bool step_unlist(struct step *step);  /* directory? -> changed: disables its line in fstab */
 
 #endif

@@ -98,7 +98,8 @@ is_the_lun(struct step *step, const char *name)
     if (!strchr(name, '/') && id[0] == '0' && strcasecmp(name, id + 1) == 0)
         return true;
     char path[PATH_MAX];
-    const char *source = strchr(name, '/') ? name : tree_path(path, "/dev/disk/by-id/scsi-%s", name);
+    const char *source = strchr(name, '/') ? name
+                                           : tree_path(path, "/dev/disk/by-id/scsi-%s", name);
     if (step_open(step, source) == 0)
         return strcasecmp(step->id, id) == 0;
     return strcmp(name, json_text(step->args, "source")) == 0;

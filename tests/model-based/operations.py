@@ -9,6 +9,7 @@ import ops_guest
 import ops_memory
 import ops_site
 import ops_snapshot
+import ops_storage
 import ops_tiers
 import scenarios
 from command import Command
@@ -65,6 +66,9 @@ OPERATIONS = {
     "write-running": Operation(6, scenario=scenarios.write_running),
     "foreign-writer": Operation(2, scenario=scenarios.foreign_writer),
     "copy": Operation(1, scenario=scenarios.copy_directory),
+    "register": Operation(1, scenario=ops_storage.register),
+    "retire-needed": Operation(1, scenario=ops_storage.retire_needed),
+    "spare-volume": Operation(1, scenario=ops_storage.spare_volume),
     "damage": Operation(2, scenario=scenarios.damage),
     "verify": Operation(1, scenario=scenarios.verify),
     "salvage": Operation(1, scenario=scenarios.salvage),

@@ -9,5 +9,6 @@ for program in python3 tgtd qemu-io; do
     command -v $program >/dev/null || test_skip "needs $program"
 done
 # Without the operations whose outcome depends on timing, so that each run takes the same course.
+# Those on volumes are slow, and have tests of their own.
 exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
-    --without race,crash,site,file,cluster-config
+    --without race,crash,site,file,cluster-config,register,retire-needed,spare-volume

@@ -1,4 +1,9 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-volume_tests = tests/storage/test-browse.sh tests/storage/test-volumes.sh
+volume_tests = tests/storage/test-browse.sh tests/storage/test-mkfs-race.sh \
+	tests/storage/test-volumes.sh
 SYSTEM_TESTS += $(volume_tests)
 EXTRA_DIST += $(volume_tests) tests/storage/rig.sh
+
+check_PROGRAMS += tests/storage/test-luns
+TESTS += tests/storage/test-luns
+tests_storage_test_luns_LDADD = $(HYPERVISOR_LIBS) $(VMFS_TEST_LIBS) $(BLKID_LIBS)

@@ -67,7 +67,7 @@ wait_until has_hosts fast 2
 add_host 3 dmz
 expect 2 "several zones" on h1 volume create new "$dir/file1"
 expect 3 "manages only its own zone" on h3 volume create new "$dir/file1" --zone dmz
-expect 0 "" on h1 volume create outer "$dir/file4" --zone dmz --json
+expect 0 "" on h1 volume create outer "$dir/file4" --zone dmz --no-probe --json
 holds '[.hosts[] | .host, .state] == ["h3", "mounted"]'
 expect 1 "not mounted on any reachable host" on h3 volume files fast
 [[ ! -e $dir/h3/vmfs/fast && ! -e $dir/h1/vmfs/outer ]] || fail "a mount has crossed zones"
@@ -141,7 +141,7 @@ needed "guest web uses" --keep-files
 expect 0 "" on h1 cdrom eject web
 expect 0 "" on h1 job create nightly schedule='daily 02:00' guests=web "to=$slow/backup"
 needed "job nightly uses it" --keep-files
-expect 0 "" on h1 job delete nightly
+expect 0 "" on h1 job delete nightly --yes
 exec 7<"$dir/h2/vmfs/slow/notes.iso"
 needed "a program uses" --keep-files
 exec 7<&-

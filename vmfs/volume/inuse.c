@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "lock/slot.h"
 #include "vmfs/format/super.h"
+#include "vmfs/volume/claim.h"
 
 #include <blkid.h>
 #include <errno.h>
@@ -376,6 +377,16 @@ look_on_this_machine(const char *source, struct vmfs_findings *findings)
     return 0;
 }
 
+static int
+look_for_claim(struct lun_queue *queue, struct vmfs_findings *findings)
+{
+    char why[200];
+    int held = vmfs_claim_look(queue, why, sizeof why);
+    if (held > 0)
+        found(findings, VMFS_FOUND_LIVE, "%s", why);
+    return held < 0 ? held : 0;
+}
+
 int
 vmfs_inuse_look(struct lun *lun, struct lun_queue *queue, struct vmfs_findings *ret_findings)
 {
@@ -385,6 +396,8 @@ vmfs_inuse_look(struct lun *lun, struct lun_queue *queue, struct vmfs_findings *
         err = look_for_signatures(lun, queue, &findings);
     if (!err)
         err = look_for_registrations(queue, &findings);
+    if (!err)
+        err = look_for_claim(queue, &findings);     /* before the volume, which is complete when the claim ends */
     if (!err)
         err = look_for_volume(lun, queue, &findings);
     if (!err)

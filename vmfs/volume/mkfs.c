@@ -10,6 +10,7 @@
  * Until the first copy of the superblock is durable nobody takes what is there for a volume.
  */
 #include "vmfs/volume/mkfs.h"
+#include "vmfs/volume/claim.h"
 
 #include "base/clock.h"
 #include "base/scope.h"
@@ -436,15 +437,17 @@ wipe(struct lun_queue *queue, uint64_t from, uint64_t to)
     return err;
 }
 
-int
-vmfs_mkfs_write(struct lun *lun, struct lun_queue *queue, struct vmfs_super *super)
+static int
+write_volume(struct lun *lun, struct lun_queue *queue, struct vmfs_super *super, bool is_claimed)
 {
     CLEANUP_FREE uint8_t *block = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
     struct mkfs m = { .queue = queue, .super = super, .block = block };
     if (!block)
         return -ENOMEM;
     uint64_t end = ROUND_DOWN(lun->info.size_bytes, (uint64_t)lun->info.block_bytes);
-    int err = wipe(queue, 0, MKFS_WIPE_BYTES);
+    int err = wipe(queue, 0, is_claimed ? VMFS_CLAIM_OFFSET : MKFS_WIPE_BYTES);
+    if (!err && is_claimed)
+        err = wipe(queue, VMFS_CLAIM_OFFSET + VMFS_CLAIM_BYTES, MKFS_WIPE_BYTES);
     if (!err)
         err = wipe(queue, super->super2_offset, super->size_bytes);
     if (!err)
@@ -461,4 +464,16 @@ vmfs_mkfs_write(struct lun *lun, struct lun_queue *queue, struct vmfs_super *sup
     if (!m.err)
         m.err = lun_flush(queue);
     return m.err ? m.err : vmfs_super_write(queue, super);
+}
+
+int
+vmfs_mkfs_write(struct lun *lun, struct lun_queue *queue, struct vmfs_super *super)
+{
+    return write_volume(lun, queue, super, false);
+}
+
+int
+vmfs_mkfs_write_claimed(struct lun *lun, struct lun_queue *queue, struct vmfs_super *super)
+{
+    return write_volume(lun, queue, super, true);
 }

@@ -57,6 +57,8 @@ int vmfs_mkfs_plan(const struct vmfs_mkfs_options *options, const struct lun_inf
  * '*super' gets its sequence.
  */
 int vmfs_mkfs_write(struct lun *lun, struct lun_queue *queue, struct vmfs_super *super) BOT_CHECK_RESULT;
+/* The same, but leaves the blocks of claim.h alone. */
+int vmfs_mkfs_write_claimed(struct lun *lun, struct lun_queue *queue, struct vmfs_super *super) BOT_CHECK_RESULT;
 
 /* Chooses group_clusters so that there are at least four groups a slot where that is possible, each of at least 16 MiB
  * and of whole MiB, and little is left over.  Returns 0 if not even one fits. */

@@ -2,16 +2,17 @@
 /*
  * mkfs.botella: makes a Botella volume on a shared LUN.
  *
- *      open -> look who uses it -> are the arguments sound -> probe (what can the LUN really do) -> plan -> write
+ *      open -> look who uses it -> are the arguments sound -> claim -> probe (what can the LUN really do) -> plan -> write
  *
- * Nothing is written before all that can refuse has been asked, but for the probe's scratch area, whose content is put back
- * if the probe's verdict is the reason to refuse.  A dry run does not probe.
+ * Nothing is written before all that can refuse has been asked, but for the claim (claim.h) and the probe's scratch area,
+ * whose content is put back if mkfs refuses.  A dry run does not probe.
  */
 #include "base/conf.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/lun.h"
 #include "lun/probe/probe.h"
+#include "vmfs/volume/claim.h"
 #include "vmfs/volume/inuse.h"
 #include "vmfs/volume/find.h"
 #include "vmfs/volume/mkfs.h"
@@ -49,6 +50,7 @@ struct mkfs_outcome {
     struct vmfs_findings findings;
     struct vmfs_mkfs_verdict verdict;
     struct vmfs_super super;
+    struct vmfs_claim claim;
     bool planned;
     char reasons[1500];     /* of the probe */
     char why[512];
@@ -410,6 +412,28 @@ shall_probe(const struct mkfs_arguments *a)
     return stat(a->source, &st) || !S_ISREG(st.st_mode);
 }
 
+/* Another mkfs may have begun, or finished, since the LUN was looked at.  Its reservations must not be cleared. */
+static int
+claim(struct mkfs_outcome *outcome, const struct session *session)
+{
+    unsigned force = outcome->arguments->force;
+    char why[200] = "";
+    int err = vmfs_claim_take(session->queue, force > 1, &outcome->claim, why, sizeof why);
+    if (err && err != BOT_EREFUSED && (force > 1 || (force && vmfs_claim_look(session->queue, why, sizeof why) == 0))) {
+        err = vmfs_inuse_clear(session->queue);
+        if (!err)
+            err = vmfs_claim_take(session->queue, force > 1, &outcome->claim, why, sizeof why);
+    }
+    if (err && why[0])
+        snprintf(outcome->why, sizeof outcome->why, "refused: %s", why);
+    if (err)
+        return err;
+    if (force)
+        return vmfs_inuse_clear(session->queue);
+    err = vmfs_inuse_look(session->lun, session->queue, &outcome->findings);
+    return err ? err : refuse_if_used(outcome);
+}
+
 /* What is in the way: users of the LUN, wrong arguments.  Fills in findings and claims; clears reservations if told to. */
 static int
 look(struct mkfs_outcome *outcome)
@@ -432,8 +456,10 @@ look(struct mkfs_outcome *outcome)
         err = vmfs_mkfs_plan(&a->options, &session.lun->info, &outcome->verdict, &outcome->super, outcome->why,
                              sizeof outcome->why);
     outcome->planned = err == 0;
-    if (!err && !a->dry_run && a->force)
-        err = vmfs_inuse_clear(session.queue);
+    if (!err && !a->dry_run)
+        err = claim(outcome, &session);
+    if (err == BOT_ERESERVED && !outcome->why[0])
+        snprintf(outcome->why, sizeof outcome->why, "refused: another host has it reserved: it is in use, or being probed or formatted");
     session_close(&session);
     return err;
 }
@@ -484,10 +510,13 @@ probe_and_plan(struct mkfs_outcome *outcome)
     if (!before)
         return -ENOMEM;
     int err = scratch(a, before, false);
-    if (!err)
-        err = lun_probe(a->source, &a->lun, &options, &found, outcome->why, sizeof outcome->why);
     if (err)
         return err;
+    err = lun_probe(a->source, &a->lun, &options, &found, outcome->why, sizeof outcome->why);
+    if (err) {
+        (void)!scratch(a, before, true);
+        return err;
+    }
     take_verdict(outcome, &found);
     outcome->planned = false;
     err = session_open(a, false, &session, outcome->why, sizeof outcome->why);
@@ -518,12 +547,23 @@ run(struct mkfs_outcome *outcome)
     if (outcome->verdict.probed)
         err = vmfs_inuse_clear(session.queue);
     if (!err)
-        err = vmfs_mkfs_write(session.lun, session.queue, &outcome->super);
+        err = vmfs_mkfs_write_claimed(session.lun, session.queue, &outcome->super);
     if (err)
         snprintf(outcome->why, sizeof outcome->why, "writing failed half-way, there is no volume on it now: %s",
                  bot_strerror(err));
+    (void)vmfs_claim_release(session.queue, &outcome->claim, true);     /* else it expires */
     session_close(&session);
     return err;
+}
+
+static void
+give_up_claim(struct mkfs_outcome *outcome)
+{
+    struct session session;
+    if (!outcome->claim.held || session_open(outcome->arguments, false, &session, NULL, 0))
+        return;
+    (void)vmfs_claim_release(session.queue, &outcome->claim, false);
+    session_close(&session);
 }
 
 int
@@ -539,6 +579,7 @@ main(int argc, char **argv)
     if (err < 0)
         return EXIT_FAILED;
     err = run(&outcome);
+    give_up_claim(&outcome);
     if (arguments.json)
         print_json(&outcome, err);
     else if (err)

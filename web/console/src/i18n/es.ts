@@ -610,6 +610,9 @@ export const es = {
   'Look for data only in samples': 'Buscar datos solo en muestras',
   'Otherwise the whole LUN is read first, which can take hours.':
     'Si no, antes se lee toda la LUN, lo que puede tardar horas.',
+  'Do not probe the LUN': 'No probar la LUN',
+  'The probe needs two paths to a block device.':
+    'La prueba necesita dos rutas a un dispositivo de bloques.',
   'New volume': 'Nuevo volumen',
   'Format and mount': 'Formatear y montar',
   'The volume is ready': 'El volumen está listo',

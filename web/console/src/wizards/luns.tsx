@@ -83,13 +83,14 @@ const watchdogField = (): Field => ({
 
 function openCreate(inventory: Inventory, lun: Lun, login: Login) {
   const zones = inventory.hosts.find(({ name }) => name === login.host)?.zones ?? inventory.zones;
-  const toArgs = ({ label = '', quick, ...rest }: Values) => ({
+  const toArgs = ({ label = '', quick, trust, ...rest }: Values) => ({
     ...rest,
     ...login,
     label,
     source: lun.source,
     id: lun.id,
     quick: Boolean(quick),
+    no_probe: Boolean(trust),
   });
   const steps = (): Step[] => [
     {
@@ -103,6 +104,13 @@ function openCreate(inventory: Inventory, lun: Lun, login: Login) {
           label: t('Look for data only in samples'),
           help: t('Otherwise the whole LUN is read first, which can take hours.'),
           kind: 'switch',
+        },
+        {
+          key: 'trust',
+          label: t('Do not probe the LUN'),
+          help: t('The probe needs two paths to a block device.'),
+          kind: 'switch',
+          hidden: lun.paths > 1 || !lun.source.startsWith('/dev/'),
         },
       ],
     },
