@@ -73,6 +73,7 @@ include daemon/migration/local.mk
 include access/local.mk
 include daemon/settings/local.mk
 include daemon/zones/local.mk
+include daemon/interfaces/local.mk
 include daemon/alarms/local.mk
 include daemon/operations/local.mk
 include debian/local.mk

@@ -16,6 +16,7 @@ api_libapi_a_SOURCES = \
 	api/verbs_sites.c \
 	api/verbs_migration.c \
 	api/verbs_zones.c \
+	api/verbs_interfaces.c \
 	api/verbs_alarms.c \
 	api/verbs_access.c \
 	api/verbs_history.c \

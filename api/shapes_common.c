@@ -63,7 +63,7 @@ const struct api_shape shape_progress = TYPE("Progress", "how far a task has com
     OPT("total_bytes", "bytes in all", INTEGER),
     OPT("eta_ms", "estimated time left", NULLABLE(INTEGER)),
     OPT("wait_ms", "the time limit of a step that reports no progress", INTEGER),
-    OPT("state", "phase of a migration", STRING),
+    OPT("state", "phase of a migration or of a network change", STRING),
     OPT("transferred", "bytes of memory sent", INTEGER),
     OPT("remaining", "bytes of memory still to send", INTEGER),
     OPT("total", "bytes of memory in all", INTEGER),

@@ -82,6 +82,7 @@ const struct api_shape shape_mounted_volume = TYPE("MountedVolume",
     KEY("lease_ms", "length of a lease", INTEGER),
     KEY("suspect_ms", "silence after which a host is suspect", INTEGER),
     OPT("suspended", "all paths to its LUN are down", BOOLEAN),
+    OPT("paths_down", "the paths that are down, numbered from 0", ARRAY(INTEGER)),
     KEY("space", "its space", NULLABLE(OBJECT(
         KEY("total_bytes", "capacity", INTEGER),
         KEY("free_bytes", "free space", INTEGER),

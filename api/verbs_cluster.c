@@ -36,11 +36,11 @@ const struct api_verb api_cluster_verbs[] = {
         .call = "host.invite",
         .summary = "join a cluster; with --token, create a token for a new host",
         .help = "On the host that holds the CA, `botella join --token` prints a token.  On\n"
-                "the new host, run `botella join TOKEN`.  A token works once and expires.\n"
-                "With TOKEN -, it is read from standard input.",
+                "the new host, run `botella join -` and enter the token, which keeps it off\n"
+                "the command line.  A token works once and expires.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,
-        .route = API_ROUTE_LOCAL,
+        .route = API_ROUTE_HOST,
         .flags = API_MUTATES,
         .params = {
             { "secret", API_TEXT, API_ARG | API_CLIENT | API_PRIVATE, "TOKEN", "the token" },
@@ -56,6 +56,7 @@ const struct api_verb api_cluster_verbs[] = {
                           "numeric address (default: the one that reaches the cluster)"),
             CLIENT_OPTION("address2", "ADDRESS", "address on a second network"),
             CLIENT_OPTION("listen", "ADDRESS", "listen on this address only (default: on all)"),
+            { "host", API_TEXT, .help = "the host that holds the CA (default: this one)" },
         },
         .result = &shape_invitation,
         .prints = ONE_OF(

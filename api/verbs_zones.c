@@ -107,7 +107,7 @@ const struct api_verb api_zones_verbs[] = {
         .name = "add",
         .call = "network.add",
         .summary = "name a bridge or VLAN, and give it to a zone",
-        .help = "Bridges, bonds and addresses come from each host's own network configuration;\n"
+        .help = "Each host of the zone needs the bridge: see `botella interface add`.\n"
                 "`botella zone check` shows what is missing.  Run this on a manager.",
         .right = API_RIGHT_ADMIN,
         .object = API_OBJECT_CLUSTER,

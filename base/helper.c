@@ -21,6 +21,7 @@ static const struct {
     [HELPER_LOGIN] = { "botella-login", "../access" },
     [HELPER_LUN] = { "botella-lun", "../storage" },
     [HELPER_NBD_PLUGIN] = { "nbdkit-botella-plugin.so", "../backup/jobs" },
+    [HELPER_NETWORK] = { "botella-network", "../daemon/interfaces" },
     [HELPER_NOTIFY] = { "botella-notify", "../daemon/alarms" },
     [HELPER_QUALIFY] = { "botella-qualify", "../qualify" },
     [HELPER_REPORT] = { "report.sh", "../cli" },

@@ -5,9 +5,11 @@
 #include "base/scope.h"
 
 #include <errno.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <termios.h>
 #include <unistd.h>
 
 #define TOKEN_BYTES_MAX 4096
@@ -63,4 +65,32 @@ credentials_are_limited(const struct host *host)
     char path[HOST_PATH_SIZE + 32];
     host_path(host->run_dir, "botellad.sock", path, sizeof path);
     return token || (access(path, W_OK) && errno == EACCES);
+}
+
+static struct termios terminal;
+
+static void
+restore_terminal(int number)
+{
+    tcsetattr(STDIN_FILENO, TCSANOW, &terminal);
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
+}
+
+void
+credentials_ask(const char *prompt, char *to, int size)
+{
+    bool asks = tcgetattr(STDIN_FILENO, &terminal) == 0;
+    if (asks) {
+        struct termios silent = terminal;
+        silent.c_lflag = (silent.c_lflag & ~(tcflag_t)ECHO) | ECHONL;
+        (void)signal(SIGINT, restore_terminal);
+        tcsetattr(STDIN_FILENO, TCSANOW, &silent);
+        fprintf(stderr, "%s: ", prompt);
+    }
+    if (!fgets(to, size, stdin))
+        to[0] = '\0';
+    if (asks)
+        tcsetattr(STDIN_FILENO, TCSANOW, &terminal);
+    to[strcspn(to, "\r\n")] = '\0';
 }

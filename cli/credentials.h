@@ -16,5 +16,8 @@ int credentials_connect(const struct host *host, struct rpc_client **ret_client)
 bool credentials_are_limited(const struct host *host);
 /* Writes the path of the stored session: ~/.botella/session-HOST.  False: this user has none. */
 bool credentials_path(const struct host *host, char to[PATH_MAX]);
+/* Reads a secret: one line of standard input, "" at its end.  A terminal gets a prompt, and no
+ * echo. */
+void credentials_ask(const char *prompt, char *to, int size);
 
 #endif

@@ -48,6 +48,7 @@ extern const struct verb_code history_codes[];
 extern const struct verb_code access_codes[];
 extern const struct verb_code alarms_codes[];
 extern const struct verb_code zones_codes[];
+extern const struct verb_code interfaces_codes[];
 extern const struct verb_code migration_codes[];
 extern const struct verb_code plan_codes[];
 extern const struct verb_code balance_codes[];

@@ -8,6 +8,8 @@ const struct agent_part *const agent_parts[] = {
     &part_zones,
     &part_roster,
     &part_hosts,
+    &part_facts,
+    &part_interfaces,
     &part_guests,
     &part_outage,
     &part_fstab,

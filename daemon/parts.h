@@ -8,6 +8,8 @@
 extern const struct agent_part part_settings;
 extern const struct agent_part part_roster;
 extern const struct agent_part part_hosts;
+extern const struct agent_part part_facts;
+extern const struct agent_part part_interfaces;
 extern const struct agent_part part_guests;
 extern const struct agent_part part_outage;
 extern const struct agent_part part_fstab;

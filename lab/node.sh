@@ -76,6 +76,8 @@ node_host_start() {
         mount --bind "$dir/etc-corosync" /etc/corosync
         mount --bind "$dir/var-lib-corosync" /var/lib/corosync
         mount --bind "$dir/var-lib-botella" /var/lib/botella
+        # `botella interface add` must not find the configuration of this machine.
+        [[ ! -d /etc/network ]] || mount -t tmpfs -o mode=755 tmpfs /etc/network
         # A /dev of its own, for /dev/log: what mount.botella has to say goes to syslog.
         mount -t overlay -o "lowerdir=/dev,upperdir=$dir/dev-upper,workdir=$dir/dev-work" overlay /mnt
         mount --rbind /dev/pts /mnt/pts

@@ -13,7 +13,7 @@ lock_liblock_a_SOURCES = \
 	lock/netlease.c lock/netlease.h \
 	lock/lockspace.c lock/lockspace.h lock/lockspace_private.h \
 	lock/outage.c \
-	lock/paths.c \
+	lock/paths.c lock/paths.h \
 	lock/power.c \
 	lock/proof.c \
 	lock/reach.c \

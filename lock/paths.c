@@ -29,6 +29,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "lock/paths.h"
 #include "lock/timeouts.h"
 
 #include <errno.h>
@@ -263,6 +264,12 @@ ls_path_event(struct lockspace *ls, unsigned which, enum lun_event event, unsign
     atomic_fetch_and(&ls->paths_back[which], ~bit);
     atomic_fetch_and(&ls->paths_due[which], ~bit);
     atomic_fetch_or(event == LUN_EVENT_PATH_LOST ? &ls->paths_down[which] : &ls->paths_removed[which], bit);
+}
+
+uint32_t
+lockspace_paths_down(const struct lockspace *ls)
+{
+    return ls->paths_down[0] | ls->paths_down[1];
 }
 
 /* Those that will not come back are not down any more.  What is registered over them may stay at the array or not. */

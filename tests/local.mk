@@ -16,6 +16,7 @@ include tests/vmfs/local.mk
 include tests/cluster/local.mk
 include tests/hypervisor/local.mk
 include tests/zones/local.mk
+include tests/interfaces/local.mk
 include tests/migrate/local.mk
 include tests/api/local.mk
 include tests/daemon/local.mk

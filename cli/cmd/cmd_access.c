@@ -10,10 +10,8 @@
 #include "cli/syntax.h"
 
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <termios.h>
 
 #define CA_BYTES_MAX (256u << 10)
 #define CELL_SIZE 200
@@ -169,34 +167,13 @@ show_revoked(const json_t *result)
     fields_warn_unreachable(result, "sessions");
 }
 
-static struct termios terminal;
-
-static void
-restore_terminal(int number)
-{
-    tcsetattr(STDIN_FILENO, TCSANOW, &terminal);
-    signal(number, SIG_DFL);
-    raise(number);
-}
-
 /* Returns NULL if it is not valid UTF-8. */
 static json_t *
 read_password(void)
 {
     char line[API_TEXT_MAX + 2];
-    bool asks = tcgetattr(STDIN_FILENO, &terminal) == 0;
-    if (asks) {
-        struct termios silent = terminal;
-        silent.c_lflag = (silent.c_lflag & ~(tcflag_t)ECHO) | ECHONL;
-        signal(SIGINT, restore_terminal);
-        tcsetattr(STDIN_FILENO, TCSANOW, &silent);
-        fprintf(stderr, "Password: ");
-    }
-    if (!fgets(line, sizeof line, stdin))
-        line[0] = '\0';
-    if (asks)
-        tcsetattr(STDIN_FILENO, TCSANOW, &terminal);
-    json_t *password = json_stringn(line, strcspn(line, "\r\n"));
+    credentials_ask("Password", line, sizeof line);
+    json_t *password = json_string(line);
     explicit_bzero(line, sizeof line);
     return password;
 }

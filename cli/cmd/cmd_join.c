@@ -9,6 +9,7 @@
 #include "cli/cmd/cmd_join.h"
 #include "cli/cmd/cmd_operations.h"
 #include "cli/command.h"
+#include "cli/credentials.h"
 
 #include "base/clock.h"
 #include "base/file.h"
@@ -386,9 +387,10 @@ read_token(struct command *command, struct token *token)
     if (!command->arg_count)
         return command_fail(command, -EINVAL, "a token is required (create one with `botella join --token` on the first host)");
     if (!strcmp(from, "-")) {
-        if (!fgets(text, sizeof text, stdin))
+        credentials_ask("Token", text, sizeof text);
+        text_tidy(text);
+        if (!text[0])
             return command_fail(command, -EINVAL, "no token on standard input");
-        text[strcspn(text, "\n")] = '\0';
         from = text;
     }
     if (token_parse(from, token))

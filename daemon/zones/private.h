@@ -8,7 +8,6 @@
 #include "zones/reach.h"
 
 #define ZONES_MANAGERS "managers" /* settings: { HOST UUID: true } */
-#define ZONES_NETWORKS "networks" /* settings: as in zones/network.h */
 #define ZONES_WHY_SIZE 600
 
 struct zones {

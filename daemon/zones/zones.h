@@ -9,6 +9,8 @@
 #include "daemon/agent.h"
 #include "hypervisor/net/tap.h"
 
+#define ZONES_NETWORKS "networks" /* settings: as in zones/network.h */
+
 struct api_verb;
 struct guest_conf;
 struct guest_confinement;

@@ -2,16 +2,29 @@
 #include "hypervisor/host/sysfs.h"
 
 #include "base/scope.h"
+#include "base/text.h"
 
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
+
+char *
+sysfs_text(const char *directory, const char *file, char *to, size_t size)
+{
+    char path[PATH_MAX];
+    snprintf(path, sizeof path, "%s/%s", directory, file);
+    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t length = fd < 0 ? 0 : read(fd, to, size - 1);
+    to[MAX_OF(length, 0)] = '\0';
+    to[strcspn(to, "\n")] = '\0';
+    text_tidy(to);
+    return to;
+}
 
 uint64_t
 sysfs_number(const char *directory, const char *file)
 {
-    char path[PATH_MAX], text[32] = "";
-    snprintf(path, sizeof path, "%s/%s", directory, file);
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && read(fd, text, sizeof text - 1) > 0 ? strtoull(text, NULL, 10) : 0;
+    char text[32];
+    return strtoull(sysfs_text(directory, file, text, sizeof text), NULL, 10);
 }

@@ -3,9 +3,12 @@
 #ifndef BOTELLA_HYPERVISOR_HOST_SYSFS_H
 #define BOTELLA_HYPERVISOR_HOST_SYSFS_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 /* The number in 'directory'/'file'; 0 if it cannot be read. */
 uint64_t sysfs_number(const char *directory, const char *file);
+/* Its first line, without blanks at the ends; "" if it cannot be read.  Returns 'to'. */
+char *sysfs_text(const char *directory, const char *file, char *to, size_t size);
 
 #endif

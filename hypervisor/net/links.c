@@ -11,6 +11,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/if_bridge.h>
+#include <net/if_arp.h>
 #include <string.h>
 
 #define DUMP_TRIES 3 /* a dump is interrupted when links change meanwhile */
@@ -30,6 +31,8 @@ static const struct number numbers[] = {
     { "bridge", false, IFLA_BR_VLAN_DEFAULT_PVID, 1, "default_vlan" },
     { "bond", false, IFLA_BOND_MIIMON, 1, "miimon" },
     { "bond", false, IFLA_BOND_ARP_INTERVAL, 1, "arp_interval" },
+    { "bond", false, IFLA_BOND_MODE, 1, "bond_mode" },
+    { "vlan", false, IFLA_VLAN_ID, 1, "vlan" },
     { "bond", true, IFLA_BOND_SLAVE_MII_STATUS, 1, "bond_state" },
 };
 
@@ -83,6 +86,27 @@ add_details(json_t *link, const struct nlattr *info)
     }
 }
 
+static void
+add_layer2(json_t *link, const struct nlmsghdr *header)
+{
+    const struct ifinfomsg *info = mnl_nlmsg_get_payload(header);
+    const struct nlattr *mac = find_after(header, sizeof *info, IFLA_ADDRESS);
+    const struct nlattr *mtu = find_after(header, sizeof *info, IFLA_MTU);
+    const struct nlattr *parent = find_after(header, sizeof *info, IFLA_LINK);
+    if (mac && info->ifi_type == ARPHRD_ETHER && mnl_attr_get_payload_len(mac) == ETH_ALEN) {
+        const uint8_t *at = mnl_attr_get_payload(mac);
+        json_object_set_new(link, "mac",
+                            json_sprintf("%02x:%02x:%02x:%02x:%02x:%02x", at[0], at[1], at[2],
+                                         at[3], at[4], at[5]));
+    }
+    if (mtu)
+        json_object_set_new(link, "mtu", json_integer(number_of(mtu)));
+    /* For a veth that is its peer. */
+    if (parent && strcmp(json_text(link, "kind"), "veth") != 0 &&
+        !find_after(header, sizeof *info, IFLA_LINK_NETNSID))
+        json_object_set_new(link, "parent", json_integer(number_of(parent)));
+}
+
 static int
 on_link(const struct nlmsghdr *header, void *links)
 {
@@ -91,11 +115,13 @@ on_link(const struct nlmsghdr *header, void *links)
     const struct nlattr *master = find_after(header, sizeof *info, IFLA_MASTER);
     if (!name)
         return MNL_CB_OK;
-    json_t *link = json_pack("{s:i, s:b, s:[]}", "index", info->ifi_index, "carrier",
-                             (info->ifi_flags & IFF_RUNNING) != 0, "addresses");
+    json_t *link = json_pack("{s:i, s:b, s:b, s:[], s:[]}", "index", info->ifi_index, "up",
+                             (info->ifi_flags & IFF_UP) != 0, "carrier",
+                             (info->ifi_flags & IFF_RUNNING) != 0, "addresses", "subnets");
     if (master)
         json_object_set_new(link, "master", json_integer(number_of(master)));
     add_details(link, find_after(header, sizeof *info, IFLA_LINKINFO));
+    add_layer2(link, header);
     json_object_set_new(links, mnl_attr_get_str(name), link);
     return MNL_CB_OK;
 }
@@ -118,9 +144,13 @@ on_address(const struct nlmsghdr *header, void *links)
     const struct nlattr *address = find_after(header, sizeof *info, IFA_LOCAL);
     char text[INET6_ADDRSTRLEN];
     address = address ? address : find_after(header, sizeof *info, IFA_ADDRESS);
-    if (address && inet_ntop(info->ifa_family, mnl_attr_get_payload(address), text, sizeof text))
-        json_array_append_new(json_object_get(by_index(links, info->ifa_index), "addresses"),
-                              json_string(text));
+    if (!address || !inet_ntop(info->ifa_family, mnl_attr_get_payload(address), text, sizeof text))
+        return MNL_CB_OK;
+    const json_t *link = by_index(links, info->ifa_index);
+    json_array_append_new(json_object_get(link, "addresses"), json_string(text));
+    if (info->ifa_scope == RT_SCOPE_UNIVERSE)
+        json_array_append_new(json_object_get(link, "subnets"),
+                              json_sprintf("%s/%u", text, info->ifa_prefixlen));
     return MNL_CB_OK;
 }
 

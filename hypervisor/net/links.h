@@ -3,8 +3,10 @@
  * This host's network interfaces, from netlink.  For any thread.  A link is
  *
  *      { index, kind?, master?: INDEX, carrier, addresses: [TEXT], vlans?: [[FIRST, LAST]],
+ *        up, mtu, mac?, subnets: ["ADDRESS/BITS"]                  the global addresses
+ *        parent: INDEX, vlan                                       of a VLAN
  *        stp, forward_delay_ms, vlan_filtering, default_vlan       of a bridge
- *        miimon, arp_interval                                      of a bond
+ *        miimon, arp_interval, bond_mode                           of a bond
  *        bond_state }                                              of a bond's port; 0: up
  */
 #ifndef BOTELLA_HYPERVISOR_NET_LINKS_H

@@ -107,7 +107,7 @@ read_paths(const char *node, dev_t device, struct multipath *map, char *why, siz
 
 /* In the status line each path is followed by A (active) or F (failed). */
 static unsigned
-count_failed(dev_t device)
+count_failed(dev_t device, struct multipath *map)
 {
     struct dm_task *task = dm_ask(DM_DEVICE_STATUS, device);
     uint64_t start, length;
@@ -116,6 +116,11 @@ count_failed(dev_t device)
         return 0;
     (void)dm_get_next_target(task, NULL, &start, &length, &type, &status);
     unsigned count = status ? count_word(status, "F") : 0;
+    for (unsigned i = 0; status && i < map->path_count; i++) {
+        char failed[32];
+        snprintf(failed, sizeof failed, " %u:%u F ", major(map->paths[i]), minor(map->paths[i]));
+        map->failed[i] = strstr(status, failed) != NULL;
+    }
     dm_task_destroy(task);
     return count;
 }
@@ -163,7 +168,7 @@ multipath_read(const char *node, struct multipath *ret_map, char *why, size_t wh
         error = read_paths(node, st.st_rdev, &map, why, why_size);
     if (error)
         return error;
-    unsigned failed = count_failed(st.st_rdev);
+    unsigned failed = count_failed(st.st_rdev, &map);
     map.failed_count = MIN_OF(failed, map.path_count);
     find_key_file(&map);
     *ret_map = map;

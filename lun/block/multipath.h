@@ -26,6 +26,7 @@ struct multipath {
     char key_file[256]; /* a configuration file with a reservation_key, for whichever LUN */
     unsigned path_count, failed_count;
     dev_t paths[MULTIPATH_PATHS_MAX];
+    bool failed[MULTIPATH_PATHS_MAX];
 };
 
 /* The longest of all paths; 0 if their transport has none. */

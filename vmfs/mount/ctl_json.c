@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "lock/paths.h"
 #include "vmfs/core.h"
 
 #include <errno.h>
@@ -176,6 +177,10 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
                                                     "generation", (json_int_t)self.generation,
                                                     "incarnation", (json_int_t)lockspace_incarnation(ls)));
         json_object_set_new(json, "slots", json_slots(ls));
+        json_t *down = json_array();
+        for (uint32_t bits = lockspace_paths_down(ls); bits; bits &= bits - 1)
+            json_array_append_new(down, json_integer(__builtin_ctz(bits)));
+        json_object_set_new(json, "paths_down", down);
     }
     return json;
 }

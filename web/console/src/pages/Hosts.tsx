@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
-import { Server, Shield, ShieldCheck, Wrench } from 'lucide-react';
+import { Plus, Server, Shield, ShieldCheck, Wrench } from 'lucide-react';
 import { useState } from 'react';
 import { attempt, change, startTask } from '../api/actions';
 import { useHasHistory } from '../api/history';
 import { guestsOn, hostState, type Inventory } from '../api/inventory';
 import { useCall, useOnce } from '../api/queries';
-import { mayOnZone } from '../api/rights';
+import { isAdministrator, mayOnZone } from '../api/rights';
 import type { Host } from '../api/types';
 import { t } from '../i18n';
 import { bytes, list, sum, yesNo } from '../lib/format';
@@ -17,8 +17,11 @@ import { Events } from '../ui/history';
 import { Card, Facts, Page, PageTabs, Tool } from '../ui/parts';
 import { Loaded, Notice } from '../ui/states';
 import { FollowTask } from '../ui/tasks';
+import { addHost } from '../wizards/addHost';
 import { Plan } from './Failover';
 import { GuestTable } from './Guests';
+import { HostHardware } from './HostFacts';
+import { HostNetwork } from './HostNetwork';
 import { cpuMeter, HostTable, memoryMeter, useUsage, VolumeTable } from './tables';
 
 interface Props {
@@ -28,7 +31,15 @@ interface Props {
 
 export function HostsPage({ inventory }: { inventory: Inventory }) {
   return (
-    <Page icon={Server} title={t('Hosts')}>
+    <Page
+      icon={Server}
+      title={t('Hosts')}
+      actions={
+        isAdministrator() && (
+          <Tool primary icon={Plus} label={t('Add host')} onClick={() => addHost(inventory)} />
+        )
+      }
+    >
       <Card>
         <HostTable hosts={inventory.hosts} inventory={inventory} />
       </Card>
@@ -181,6 +192,8 @@ export function HostPage({ host: listed, inventory }: Props) {
             label: t('Guests'),
             content: <GuestTable guests={guestsOn(inventory, host.name)} inventory={inventory} />,
           },
+          { id: 'hardware', label: t('Hardware'), content: <HostHardware host={host.name} /> },
+          { id: 'network', label: t('Network'), content: <HostNetwork host={host.name} /> },
           {
             id: 'charts',
             hidden: !hasHistory,

@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The verbs for a host's hardware and its network interfaces. */
+#include "api/verbs.h"
+
+/* clang-format off */
+#define OWN_HOST_ARG OPTIONAL_ARG("host", "HOST", "name or UUID of the host (default: this one)")
+#define NAME_ARG ARG("name", "INTERFACE", "name of the interface")
+#define TRIAL_OPTIONS \
+    SWITCH("confirm", "also revert unless `botella interface confirm` arrives in time"), \
+    { "timeout", API_INT, API_OPTION, "SECONDS", "revert after so long (default: 60)", \
+      .min = 3, .max = 600 }, \
+    DRY_RUN_SWITCH, NO_WAIT_SWITCH
+
+static const struct api_shape shape_interface = TYPE("Interface", "a network interface of a host",
+    KEY("name", "its name", STRING),
+    KEY("kind", "nic, bridge, bond, vlan, or another of the kernel's kinds", STRING),
+    KEY("link", "it is up and has a carrier", BOOLEAN),
+    OPT("mac", "its MAC address; absent if it is configured but does not exist", STRING),
+    OPT("mtu", "its MTU", INTEGER),
+    OPT("speed_mbit", "of a NIC: its speed in Mbit/s", INTEGER),
+    OPT("driver", "of a NIC: its driver", STRING),
+    KEY("addresses", "its global addresses, with their prefix lengths", ARRAY(STRING)),
+    OPT("master", "the bridge or bond that it is a port of", STRING),
+    KEY("ports", "its ports, without those of guests", ARRAY(STRING)),
+    KEY("guest_ports", "the number of guests' NICs on it", INTEGER),
+    OPT("parent", "of a VLAN: the interface that carries it", STRING),
+    OPT("vlan", "of a VLAN: its ID", INTEGER),
+    OPT("vlan_filtering", "of a bridge: it keeps VLANs apart", BOOLEAN),
+    OPT("mode", "of a bond: its mode", STRING),
+    KEY("removable", "Botella has created it", BOOLEAN),
+    INCLUDE(shape_paged));
+
+static const struct api_shape shape_interface_change = TYPE("InterfaceChange",
+    "a change of a host's network",
+    KEY("name", "name of the interface", STRING),
+    KEY("kind", "bridge, bond or vlan", STRING),
+    KEY("stanzas", "its lines in /etc/network/interfaces", ARRAY(STRING)),
+    KEY("disruptive", "it can interrupt the host's traffic", BOOLEAN),
+    KEY("witnesses", "how many host addresses and iSCSI portals must stay reachable", INTEGER),
+    KEY("dry_run", "nothing was changed", BOOLEAN),
+    INCLUDE(shape_tasked));
+
+static const struct api_shape shape_host_facts = TYPE("HostFacts", "what a host is made of",
+    KEY("host", "its name", STRING),
+    KEY("hardware", "its hardware; what the machine does not report is absent", OBJECT(
+        OPT("vendor", "the manufacturer", STRING),
+        OPT("model", "the product", STRING),
+        OPT("serial", "the serial number", STRING),
+        OPT("firmware", "version of the BIOS or UEFI", STRING),
+        OPT("cpu", "the processor", STRING),
+        OPT("sockets", "number of processors", INTEGER),
+        OPT("cores", "cores of all processors", INTEGER),
+        OPT("threads", "logical CPUs", INTEGER),
+        OPT("memory_bytes", "usable memory", INTEGER),
+        OPT("uptime_s", "time since its boot", INTEGER))),
+    KEY("versions", "its software", OBJECT(
+        KEY("botella", "of the running botellad", STRING),
+        KEY("protocol", "its protocol version", INTEGER),
+        OPT("system", "the operating system", STRING),
+        OPT("kernel", "the running kernel", STRING),
+        OPT("qemu", "the installed QEMU", STRING),
+        OPT("accelerator", "kvm or tcg", STRING),
+        OPT("corosync", "the installed corosync", STRING))),
+    KEY("certificate_expires_s", "when its certificate expires", NULLABLE(INTEGER)),
+    KEY("luns", "the LUNs of its mounted volumes", ARRAY(OBJECT(
+        KEY("volume", "label of the volume", STRING),
+        KEY("volume_uuid", "its UUID", STRING),
+        KEY("source", "the LUN", STRING),
+        KEY("transport", "how it is reached", ENUM("iscsi", "multipath", "block", "file")),
+        KEY("paths", "the paths to it", ARRAY(OBJECT(
+            KEY("path", "a portal, device or file", STRING),
+            KEY("state", "its state", ENUM("up", "down", "unknown")))))))));
+
+const struct api_verb api_interfaces_verbs[] = {
+    {
+        .noun = "host",
+        .name = "facts",
+        .call = "host.facts",
+        .summary = "show hardware, versions, certificate and LUN paths of a host",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .params = { OWN_HOST_ARG },
+        .result = &shape_host_facts,
+    },
+    {
+        .noun = "interface",
+        .name = "ls",
+        .call = "interface.list",
+        .summary = "list the NICs, bridges, bonds and VLANs of a host",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_HOST,
+        .params = { OWN_HOST_ARG, PAGE_OPTIONS },
+        .result = OBJECT(
+            KEY("host", "name of the host", STRING),
+            KEY("manager", "what configures its network, such as ifupdown", STRING),
+            OPT("read_only", "why Botella cannot change it", STRING),
+            KEY("interfaces", "its interfaces", ARRAY(&shape_interface))),
+        .list = LIST("interfaces", { "name" }),
+    },
+    {
+        .noun = "interface",
+        .name = "add",
+        .call = "interface.add",
+        .summary = "create a bridge, bond or VLAN on a host",
+        .help = "It is brought up with ifupdown, and written to /etc/network/interfaces only\n"
+                "if the host still reaches the other hosts and its iSCSI portals.  Otherwise\n"
+                "the change is reverted.",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            HOST_ARG,
+            ARG("kind", "bridge|bond|vlan", "what to create"),
+            NAME_ARG,
+            OPTION("ports", "PORT[,PORT]", "the NICs of a bond; or the one port of a bridge"),
+            OPTION("mode", "MODE", "of a bond: active-backup (default), 802.3ad or balance-xor"),
+            OPTION("vlans", "IDS", "a bridge filters VLANs, and passes these: 10-20,30"),
+            OPTION("parent", "INTERFACE", "of a VLAN: the interface that carries it"),
+            { "vlan", API_INT, API_OPTION, "ID", "of a VLAN: its ID", .min = 1, .max = 4094 },
+            OPTION("address", "ADDRESS/BITS", "an address for the host on it"),
+            SWITCH("move_addresses", "take over the addresses and the gateway of a port"),
+            { "mtu", API_INT, API_OPTION, "BYTES", "its MTU", .min = 1280, .max = 9216 },
+            TRIAL_OPTIONS,
+        },
+        .result = &shape_interface_change,
+    },
+    {
+        .noun = "interface",
+        .name = "remove",
+        .call = "interface.remove",
+        .summary = "remove a bridge, bond or VLAN that Botella has created",
+        .help = "Addresses that it took over go back to their port.  The change is reverted\n"
+                "if the host loses contact.",
+        .confirm = "Remove this interface from the host?",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES | API_TASK,
+        .params = {
+            HOST_ARG,
+            NAME_ARG,
+            SWITCH("force", "even if a named network uses it"),
+            YES_SWITCH,
+            TRIAL_OPTIONS,
+        },
+        .result = &shape_interface_change,
+    },
+    {
+        .noun = "interface",
+        .name = "confirm",
+        .call = "interface.confirm",
+        .summary = "keep a network change that is waiting for confirmation",
+        .right = API_RIGHT_ADMIN,
+        .object = API_OBJECT_CLUSTER,
+        .route = API_ROUTE_HOST,
+        .flags = API_MUTATES,
+        .params = { HOST_ARG, NAME_ARG },
+        .result = OBJECT(
+            KEY("name", "name of the interface", STRING)),
+    },
+    { 0 },
+};
+/* clang-format on */

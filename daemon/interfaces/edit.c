@@ -1,0 +1,221 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/interfaces/edit.h"
+
+#include "daemon/interfaces/stanzas.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+const char *
+interface_kind_name(enum interface_kind kind)
+{
+    return kind == INTERFACE_BRIDGE ? "bridge" : kind == INTERFACE_BOND ? "bond" : "vlan";
+}
+
+static void
+copy_line(FILE *to, const struct stanza_line *line)
+{
+    fprintf(to, "%.*s%s", (int)line->size, line->raw,
+            line->raw[line->size - 1] == '\n' ? "" : "\n");
+}
+
+static bool
+gives_address(const struct stanza_line *line, const char *iface)
+{
+    return stanza_is_of(line, iface) && strcmp(line->method, "manual") != 0;
+}
+
+/* Writes the line as one of the interface 'name'. */
+static void
+copy_renamed(FILE *to, const struct stanza_line *line, const char *name)
+{
+    char family[STANZA_WORD_SIZE];
+    if (strcmp(line->key, "iface") == 0)
+        fprintf(to, "iface %s %s %s\n", name, stanza_word(line, 2, family), line->method);
+    else
+        copy_line(to, line);
+}
+
+static char *
+finish(FILE *to, char **text)
+{
+    if (fclose(to) == 0)
+        return *text;
+    free(*text);
+    return NULL;
+}
+
+/* --- adding ----------------------------------------------------------------------------------- */
+
+static void
+write_bridge(FILE *to, const struct interface_wish *wish)
+{
+    const char *port = wish->ports[0];
+    fprintf(to, "ip link add name %s type bridge stp_state 0 forward_delay 0%s\n", wish->name,
+            wish->range_count ? " vlan_filtering 1" : "");
+    if (!wish->port_count)
+        return;
+    /* Otherwise its MAC address would change as guests come and go. */
+    fprintf(to, "    pre-up ip link set dev %s address $(cat /sys/class/net/%s/address)\n",
+            wish->name, port);
+    if (wish->mtu)
+        fprintf(to, "    pre-up ip link set dev %s mtu %u\n", port, wish->mtu);
+    fprintf(to, "    pre-up ip link set dev %s master %s up\n", port, wish->name);
+    for (unsigned i = 0; i < wish->range_count; i++) {
+        fprintf(to, "    pre-up bridge vlan add dev %s vid %u", port, wish->ranges[i][0]);
+        if (wish->ranges[i][1] != wish->ranges[i][0])
+            fprintf(to, "-%u", wish->ranges[i][1]);
+        fprintf(to, "\n");
+    }
+}
+
+static void
+write_bond(FILE *to, const struct interface_wish *wish)
+{
+    fprintf(to, "ip link add name %s type bond mode %s miimon 100\n", wish->name, wish->mode);
+    /* A NIC that is missing at boot must not keep the bond down. */
+    for (unsigned i = 0; i < wish->port_count; i++)
+        fprintf(to, "    pre-up ip link set dev %s down master %s || true\n", wish->ports[i],
+                wish->name);
+}
+
+static void
+write_vlan(FILE *to, const struct interface_wish *wish)
+{
+    fprintf(to, "ip link add link %s name %s type vlan id %u\n", wish->parent, wish->name,
+            wish->vlan);
+    fprintf(to, "    pre-up ip link set dev %s up\n", wish->parent);
+    if (!wish->parent_is_bridge)
+        return;
+    fprintf(to, "    pre-up bridge vlan add dev %s vid %u self\n", wish->parent, wish->vlan);
+    fprintf(to, "    post-down bridge vlan del dev %s vid %u self || true\n", wish->parent,
+            wish->vlan);
+}
+
+static void
+write_link(FILE *to, const struct interface_wish *wish)
+{
+    const char *name = wish->name;
+    fprintf(to, "auto %s\niface %s inet manual\n    " STANZA_KIND " %s\n", name, name,
+            interface_kind_name(wish->kind));
+    if (wish->moves_addresses)
+        fprintf(to, "    " STANZA_ADDRESSES_FROM " %s\n", wish->ports[0]);
+    fprintf(to, "    pre-up test -d /sys/class/net/%s || ", name);
+    if (wish->kind == INTERFACE_BRIDGE)
+        write_bridge(to, wish);
+    else if (wish->kind == INTERFACE_BOND)
+        write_bond(to, wish);
+    else
+        write_vlan(to, wish);
+    if (wish->mtu)
+        fprintf(to, "    pre-up ip link set dev %s mtu %u\n", name, wish->mtu);
+    /* Otherwise its guests would reach the host, by its other addresses or a link-local one. */
+    bool closes = wish->kind == INTERFACE_BRIDGE && !wish->moves_addresses;
+    if (closes && !wish->address[0])
+        fprintf(to, "    pre-up echo 1 >/proc/sys/net/ipv4/conf/%s/rp_filter\n", name);
+    if (closes && !strchr(wish->address, ':'))
+        fprintf(to,
+                "    pre-up test ! -d /proc/sys/net/ipv6 || "
+                "echo 1 >/proc/sys/net/ipv6/conf/%s/disable_ipv6\n",
+                name);
+    fprintf(to, "    post-down test ! -d /sys/class/net/%s || ip link del dev %s\n", name, name);
+}
+
+char *
+interfaces_with(const char *text, const struct interface_wish *wish)
+{
+    const char *source = wish->moves_addresses ? wish->ports[0] : "";
+    bool source_stays = false;
+    char *result = NULL;
+    size_t size;
+    FILE *to = open_memstream(&result, &size);
+    if (!to)
+        return NULL;
+    for (struct stanza_line line = { text }; stanza_next(&line);) {
+        if (gives_address(&line, source))
+            continue;
+        source_stays |= stanza_is_of(&line, source);
+        copy_line(to, &line);
+    }
+    fprintf(to, "\n");
+    /* Its "auto" or "allow-hotplug" line needs a stanza. */
+    if (wish->moves_addresses && !source_stays)
+        fprintf(to, "iface %s inet manual\n    " STANZA_PORT_OF " %s\n", source, wish->name);
+    write_link(to, wish);
+    for (struct stanza_line line = { text }; stanza_next(&line);)
+        if (gives_address(&line, source))
+            copy_renamed(to, &line, wish->name);
+    if (wish->address[0])
+        fprintf(to, "iface %s %s static\n    address %s\n", wish->name,
+                strchr(wish->address, ':') ? "inet6" : "inet", wish->address);
+    return finish(to, &result);
+}
+
+/* --- removing --------------------------------------------------------------------------------- */
+
+/* Whether the line is the head of the stanza that only stands in for a port of 'name'. */
+static bool
+begins_stand_in(const struct stanza_line *line, const char *name)
+{
+    struct stanza_line next = *line;
+    return strcmp(line->key, "iface") == 0 && stanza_next(&next) &&
+           strcmp(next.key, STANZA_PORT_OF) == 0 && stanza_has_word(&next, name, "");
+}
+
+static bool
+lists(const struct stanza_line *line, const char *name)
+{
+    return (strcmp(line->key, "auto") == 0 || strncmp(line->key, "allow-", 6) == 0) &&
+           stanza_has_word(line, name, "");
+}
+
+/* Writes an "auto" or "allow-" line without 'name', unless nothing would be left. */
+static void
+copy_list(FILE *to, const struct stanza_line *line, const char *name)
+{
+    char word[STANZA_WORD_SIZE];
+    unsigned kept = 0;
+    for (unsigned i = 1; stanza_word(line, i, word)[0]; i++)
+        if (strcmp(word, name) != 0)
+            fprintf(to, "%s %s", kept++ ? "" : line->key, word);
+    if (kept)
+        fprintf(to, "\n");
+}
+
+/* Whether this is the empty line that was written before the stanzas of 'name'. */
+static bool
+is_separator(const struct stanza_line *line, const char *name)
+{
+    struct stanza_line next = *line;
+    return line->size == 1 && *line->raw == '\n' && stanza_next(&next) &&
+           (begins_stand_in(&next, name) || lists(&next, name));
+}
+
+char *
+interfaces_without(const char *text, const char *name)
+{
+    char source[STANZA_WORD_SIZE], *result = NULL;
+    size_t size;
+    FILE *to = open_memstream(&result, &size);
+    if (!to)
+        return NULL;
+    stanzas_option(text, name, STANZA_ADDRESSES_FROM, source);
+    for (struct stanza_line line = { text }; stanza_next(&line);) {
+        struct stanza_line after = line;
+        if (begins_stand_in(&line, name) && stanza_next(&after) && stanza_next(&after) &&
+            stanza_is_of(&after, line.iface) && strcmp(after.key, "iface") != 0) {
+            copy_line(to, &line); /* somebody has added options to it */
+            (void)stanza_next(&line);
+        } else if (begins_stand_in(&line, name)) {
+            (void)stanza_next(&line);
+        } else if (lists(&line, name)) {
+            copy_list(to, &line, name);
+        } else if (source[0] && gives_address(&line, name)) {
+            copy_renamed(to, &line, source);
+        } else if (!stanza_is_of(&line, name) && !is_separator(&line, name)) {
+            copy_line(to, &line);
+        }
+    }
+    return finish(to, &result);
+}

@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
+dist_doc_DATA += docs/guide/host-networks.md
+
+noinst_LIBRARIES += daemon/interfaces/libinterfaces.a
+daemon_interfaces_libinterfaces_a_SOURCES = \
+	daemon/interfaces/edit.c daemon/interfaces/edit.h \
+	daemon/interfaces/ifupdown.c daemon/interfaces/ifupdown.h \
+	daemon/interfaces/plan.c daemon/interfaces/plan.h \
+	daemon/interfaces/stanzas.c daemon/interfaces/stanzas.h \
+	daemon/interfaces/wish.c daemon/interfaces/wish.h
+INTERFACES_LIBS = daemon/interfaces/libinterfaces.a $(HYPERVISOR_LIBS) $(BASE_LIBS)
+
+daemon_botellad_SOURCES += daemon/interfaces/part_interfaces.c \
+	daemon/hosts/machine.c daemon/hosts/machine.h daemon/hosts/part_facts.c
+daemon_botellad_LDADD += $(INTERFACES_LIBS)
+cli_botella_SOURCES += cli/cmd/cmd_interfaces.c
+
+pkglibexec_PROGRAMS += daemon/interfaces/botella-network
+daemon_interfaces_botella_network_SOURCES = \
+	daemon/interfaces/contact.c daemon/interfaces/contact.h \
+	daemon/interfaces/trial.c daemon/interfaces/trial.h
+daemon_interfaces_botella_network_LDADD = $(INTERFACES_LIBS)

@@ -1,0 +1,620 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/*
+ * Zones rest on bridges being separate segments.  So a bridge gets one port, and that port is
+ * neither used by anything else nor a way into another bridge.
+ */
+#include "daemon/interfaces/plan.h"
+
+#include "base/rpc.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/interfaces/stanzas.h"
+#include "daemon/interfaces/wish.h"
+#include "hypervisor/conf/subnet.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+/* --- links ------------------------------------------------------------------------------------ */
+
+static bool
+has(const json_t *object, const char *key, const char *text)
+{
+    const char *value = rpc_args_text(object, key);
+    return value && strcmp(value, text) == 0;
+}
+
+static const char *
+text_at(const json_t *list, size_t index)
+{
+    const char *text = json_string_value(json_array_get(list, index));
+    return text ? text : "";
+}
+
+static bool
+is_nic(const json_t *link)
+{
+    return json_object_get(link, "mac") &&
+           (!json_object_get(link, "kind") || has(link, "kind", "veth"));
+}
+
+/* Returns the name of a link whose number 'key' is 'value', or NULL. */
+static const char *
+link_with(const json_t *links, const char *key, long long value)
+{
+    const char *name;
+    json_t *link;
+    json_object_foreach((json_t *)links, name, link)
+        if (value && json_number(link, key) == value)
+            return name;
+    return NULL;
+}
+
+/* The link's "master" or "parent". */
+static const char *
+related(const json_t *links, const json_t *link, const char *key)
+{
+    return link_with(links, "index", json_number(link, key));
+}
+
+static void
+plain_address(const char *with_length, char to[STANZA_WORD_SIZE])
+{
+    snprintf(to, STANZA_WORD_SIZE, "%.*s", (int)strcspn(with_length, "/"), with_length);
+}
+
+static bool
+overlap(const char *one, const char *other)
+{
+    char first[STANZA_WORD_SIZE], second[STANZA_WORD_SIZE];
+    plain_address(one, first);
+    plain_address(other, second);
+    return subnet_contains(one, second) || subnet_contains(other, first);
+}
+
+static bool
+has_address(const json_t *link, const char *address)
+{
+    const json_t *list = json_object_get(link, "addresses");
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (subnet_contains(address, text_at(list, i)))
+            return true;
+    return false;
+}
+
+static bool
+any_has_address(const json_t *links, const char *address)
+{
+    const char *name;
+    json_t *link;
+    json_object_foreach((json_t *)links, name, link)
+        if (has_address(link, address))
+            return true;
+    return false;
+}
+
+static bool
+has_witness(const struct interface_host *host, const char *subnet)
+{
+    for (size_t i = 0; i < json_array_size(host->witnesses); i++)
+        if (subnet_contains(subnet, json_text(json_array_get(host->witnesses, i), "address")))
+            return true;
+    return false;
+}
+
+/* --- steps ------------------------------------------------------------------------------------ */
+
+static void
+append(struct interface_plan *plan, const char *key, const char *text)
+{
+    json_array_append_new(json_object_get(plan->steps, key), json_string(text));
+}
+
+static void
+begin_steps(const struct interface_host *host, const char *name, const char *kind, bool adds,
+            struct interface_plan *plan)
+{
+    plan->steps = json_pack("{s:s, s:s, s:b, s:[], s:[], s:[], s:[], s:{}, s:b}", "name", name,
+                            "kind", kind, "adds", adds, "down", "up", "ports", "addresses", "lower",
+                            "disruptive", false);
+    for (size_t i = 0; i < json_array_size(host->addresses); i++)
+        if (any_has_address(host->links, text_at(host->addresses, i)))
+            append(plan, "addresses", text_at(host->addresses, i));
+}
+
+/* IPv6 addresses may be automatic, and change. */
+static void
+expect_addresses_of(const json_t *link, struct interface_plan *plan)
+{
+    const json_t *subnets = json_object_get(link, "subnets");
+    char address[STANZA_WORD_SIZE];
+    for (size_t i = 0; i < json_array_size(subnets); i++) {
+        plain_address(text_at(subnets, i), address);
+        if (!strchr(address, ':'))
+            append(plan, "addresses", address);
+    }
+}
+
+static void
+remember_lower(const struct interface_host *host, const char *name, struct interface_plan *plan)
+{
+    const json_t *link = json_object_get(host->links, name);
+    json_object_set_new(json_object_get(plan->steps, "lower"), name,
+                        json_pack("{s:I, s:b}", "mtu", (json_int_t)json_number(link, "mtu"), "up",
+                                  json_is_true(json_object_get(link, "up"))));
+}
+
+static int
+check_disruption(const struct interface_host *host, const json_t *args, struct interface_plan *plan)
+{
+    json_object_set_new(plan->steps, "disruptive", json_true());
+    if (!host->idle)
+        return interface_refuse(plan, BOT_EREFUSED,
+                                "this change can interrupt the host's cluster or storage traffic: "
+                                "evacuate it first, and leave it in maintenance");
+    if (!json_array_size(host->witnesses) && !json_is_true(json_object_get(args, "confirm")))
+        return interface_refuse(plan, BOT_EREFUSED,
+                                "this change can cut the host off, and it reaches no other host or "
+                                "iSCSI portal that could show that: use --confirm");
+    return 0;
+}
+
+/* --- adding ----------------------------------------------------------------------------------- */
+
+static int
+check_unused(const struct interface_host *host, const char *name, struct interface_plan *plan)
+{
+    const json_t *link = json_object_get(host->links, name);
+    const char *master = related(host->links, link, "master");
+    const char *upper = link_with(host->links, "parent", json_number(link, "index"));
+    char user[STANZA_WORD_SIZE];
+    if (master)
+        return interface_refuse(plan, BOT_EREFUSED, "%s is a port of %s", name, master);
+    if (upper)
+        return interface_refuse(plan, BOT_EREFUSED, "%s carries the interface %s", name, upper);
+    if (stanzas_find_user(host->text, name, user) || stanzas_find_user(host->included, name, user))
+        return interface_refuse(plan, BOT_EREFUSED, "the configuration of %.64s uses %s", user,
+                                name);
+    return 0;
+}
+
+static bool
+is_movable(const struct stanza_line *line)
+{
+    static const char *const keys[] = { "address",  "netmask", "broadcast", "gateway",
+                                        "metric",   "mtu",     "hostname",  "accept_ra",
+                                        "autoconf", "privext", "scope",     "dad-attempts" };
+    char word[STANZA_WORD_SIZE];
+    if (strcmp(line->key, "iface") == 0)
+        return !stanza_word(line, 4, word)[0] &&
+               (!strcmp(line->method, "static") || !strcmp(line->method, "dhcp") ||
+                !strcmp(line->method, "auto"));
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (strcmp(line->key, keys[i]) == 0)
+            return true;
+    return strncmp(line->key, "dns-", strlen("dns-")) == 0;
+}
+
+/* Whether the file would give 'address' to the interface again, so that a revert brings it back. */
+static bool
+configures(const char *text, const char *name, const char *address)
+{
+    for (struct stanza_line line = { text }; stanza_next(&line);)
+        if (stanza_is_of(&line, name) &&
+            (strchr(address, ':') || !strcmp(line.method, "dhcp") ||
+             (!strcmp(line.key, "address") && stanza_has_word(&line, address, "/"))))
+            return true;
+    return false;
+}
+
+/* Returns 1 if the file gives addresses to the interface, and all can move; 0 if it has none. */
+static int
+check_addresses(const struct interface_host *host, const char *name, struct interface_plan *plan)
+{
+    const json_t *subnets = json_object_get(json_object_get(host->links, name), "subnets");
+    char address[STANZA_WORD_SIZE];
+    int found = 0;
+    for (struct stanza_line line = { host->included }; stanza_next(&line);)
+        if (stanza_is_of(&line, name) && strcmp(line.method, "manual") != 0)
+            return interface_refuse(plan, BOT_EREFUSED,
+                                    "the addresses of %s are in an included file: move its stanzas "
+                                    "to " INTERFACES_PATH " first",
+                                    name);
+    for (struct stanza_line line = { host->text }; stanza_next(&line);) {
+        if (!stanza_is_of(&line, name) || !strcmp(line.method, "manual"))
+            continue;
+        if (!is_movable(&line))
+            return interface_refuse(plan, BOT_EREFUSED,
+                                    "the \"%.64s\" line of %s cannot go to another "
+                                    "interface: edit " INTERFACES_PATH " instead",
+                                    line.key, name);
+        found = 1;
+    }
+    for (size_t i = 0; i < json_array_size(subnets); i++) {
+        plain_address(text_at(subnets, i), address);
+        if (found ? !configures(host->text, name, address) : !strchr(address, ':'))
+            return interface_refuse(plan, BOT_EREFUSED,
+                                    "%s has the address %s, which is not in " INTERFACES_PATH
+                                    " and would be lost",
+                                    name, address);
+    }
+    return found;
+}
+
+static int
+check_port(const struct interface_host *host, const struct interface_wish *wish, const char *name,
+           struct interface_plan *plan)
+{
+    const json_t *link = json_object_get(host->links, name);
+    const char *parent = related(host->links, link, "parent");
+    const json_t *below = parent ? json_object_get(host->links, parent) : NULL;
+    bool for_bridge = wish->kind == INTERFACE_BRIDGE;
+    if (!link)
+        return interface_refuse(plan, -ENOENT, "there is no interface %s", name);
+    if (!is_nic(link) && !(for_bridge && (has(link, "kind", "bond") || has(link, "kind", "vlan"))))
+        return interface_refuse(plan, -EINVAL, "%s cannot be a port: it must be a NIC%s", name,
+                                for_bridge ? ", a bond or a VLAN" : "");
+    if (has(below, "kind", "bridge") || json_object_get(below, "master"))
+        return interface_refuse(plan, BOT_EZONE,
+                                "%s is a VLAN of %s, so this would join two bridges: use botella "
+                                "network add --vlan instead",
+                                name, parent);
+    if (!is_nic(link) && !stanzas_define(host->text, name) && !stanzas_define(host->included, name))
+        return interface_refuse(plan, BOT_EREFUSED,
+                                "%s is not in " INTERFACES_PATH ", and would be missing after a "
+                                "reboot",
+                                name);
+    return check_unused(host, name, plan);
+}
+
+/* The port with addresses comes first, and so gives its MAC address. */
+static int
+check_ports(const struct interface_host *host, const json_t *args, struct interface_wish *wish,
+            struct interface_plan *plan)
+{
+    char first[IFNAMSIZ];
+    for (unsigned i = 0; i < wish->port_count; i++) {
+        int error = check_port(host, wish, wish->ports[i], plan);
+        int addressed = error ? error : check_addresses(host, wish->ports[i], plan);
+        if (addressed < 0)
+            return addressed;
+        if (!addressed)
+            continue;
+        if (wish->moves_addresses)
+            return interface_refuse(plan, BOT_EREFUSED, "both %s and %s have addresses",
+                                    wish->ports[0], wish->ports[i]);
+        if (!json_is_true(json_object_get(args, "move_addresses")))
+            return interface_refuse(plan, BOT_EREFUSED,
+                                    "%s has addresses, which a port cannot keep: use "
+                                    "--move-addresses to give them to %s",
+                                    wish->ports[i], wish->name);
+        wish->moves_addresses = true;
+        memcpy(first, wish->ports[i], IFNAMSIZ);
+        memmove(wish->ports[i], wish->ports[0], IFNAMSIZ);
+        memcpy(wish->ports[0], first, IFNAMSIZ);
+    }
+    return 0;
+}
+
+static int
+check_parent(const struct interface_host *host, struct interface_wish *wish,
+             struct interface_plan *plan)
+{
+    const json_t *link = json_object_get(host->links, wish->parent), *item;
+    const char *master = related(host->links, link, "master"), *name;
+    size_t i;
+    wish->parent_is_bridge = has(link, "kind", "bridge");
+    if (!link)
+        return interface_refuse(plan, -ENOENT, "there is no interface %s", wish->parent);
+    if (master)
+        return interface_refuse(plan, BOT_EREFUSED, "%s is a port of %s: put the VLAN on that",
+                                wish->parent, master);
+    if (!is_nic(link) && !has(link, "kind", "bond") &&
+        !(wish->parent_is_bridge && json_number(link, "vlan_filtering")))
+        return interface_refuse(plan, -EINVAL,
+                                "the parent must be a NIC, a bond, or a bridge that filters VLANs");
+    if (!is_nic(link) && !stanzas_define(host->text, wish->parent) &&
+        !stanzas_define(host->included, wish->parent))
+        return interface_refuse(plan, BOT_EREFUSED,
+                                "%s is not in " INTERFACES_PATH ", and would be missing after a "
+                                "reboot",
+                                wish->parent);
+    if (wish->parent_is_bridge && wish->vlan == json_number(link, "default_vlan"))
+        return interface_refuse(plan, -EINVAL, "VLAN %u is the untagged one of %s", wish->vlan,
+                                wish->parent);
+    json_object_foreach((json_t *)host->links, name, item)
+        if (json_number(item, "parent") == json_number(link, "index") &&
+            json_number(item, "vlan") == wish->vlan)
+            return interface_refuse(plan, -EEXIST, "%s is that VLAN already", name);
+    json_array_foreach(host->networks, i, item)
+        if (has(item, "role", "guests") && has(item, "bridge", wish->parent) &&
+            json_number(item, "vlan") == wish->vlan)
+            return interface_refuse(plan, BOT_EZONE,
+                                    "this would put the host on the guests' network %s of zone %s",
+                                    json_text(item, "name"), json_text(item, "zone"));
+    return 0;
+}
+
+static int
+check_new_address(const struct interface_host *host, const struct interface_wish *wish,
+                  struct interface_plan *plan)
+{
+    char address[STANZA_WORD_SIZE];
+    const char *name;
+    json_t *link;
+    if (wish->moves_addresses)
+        return interface_refuse(plan, -EINVAL, "give either --address or --move-addresses");
+    json_object_foreach((json_t *)host->links, name, link) {
+        const json_t *subnets = json_object_get(link, "subnets");
+        for (size_t i = 0; i < json_array_size(subnets); i++)
+            if (overlap(wish->address, text_at(subnets, i)))
+                return interface_refuse(plan, BOT_EREFUSED, "%s overlaps %s of %s", wish->address,
+                                        text_at(subnets, i), name);
+    }
+    plain_address(wish->address, address);
+    if (has_witness(host, address))
+        return interface_refuse(plan, BOT_EREFUSED,
+                                "%s is the address of another host or of an iSCSI portal", address);
+    append(plan, "addresses", address);
+    return 0;
+}
+
+/* Guests may attach to any bridge that no named network closes to them. */
+static int
+check_bridge_address(const struct interface_host *host, const char *bridge, const char *address,
+                     struct interface_plan *plan)
+{
+    const json_t *network;
+    size_t i;
+    json_array_foreach(host->networks, i, network) {
+        bool for_guests = has(network, "role", "guests"), is_its = has(network, "bridge", bridge);
+        if (for_guests && is_its && host->several_zones && !json_number(network, "vlan"))
+            return interface_refuse(plan, BOT_EZONE,
+                                    "this would put a host of several zones on the guests' network "
+                                    "%s of zone %s",
+                                    json_text(network, "name"), json_text(network, "zone"));
+        if (!for_guests && (!is_its || json_number(network, "vlan")) &&
+            overlap(address, json_text(network, "subnet")))
+            return interface_refuse(plan, BOT_EZONE,
+                                    "this would open the %s network %s of zone %s to guests: add "
+                                    "that network with --bridge %s first",
+                                    json_text(network, "role"), json_text(network, "name"),
+                                    json_text(network, "zone"), bridge);
+    }
+    return 0;
+}
+
+static int
+check_bridge(const struct interface_host *host, const struct interface_wish *wish,
+             struct interface_plan *plan)
+{
+    const json_t *port = wish->port_count ? json_object_get(host->links, wish->ports[0]) : NULL;
+    const json_t *subnets = json_object_get(port, "subnets");
+    int error = wish->address[0] ? check_bridge_address(host, wish->name, wish->address, plan) : 0;
+    for (size_t i = 0; !error && i < json_array_size(subnets); i++)
+        error = check_bridge_address(host, wish->name, text_at(subnets, i), plan);
+    return error;
+}
+
+static void
+add_steps(const struct interface_host *host, struct interface_wish *wish,
+          struct interface_plan *plan)
+{
+    char word[STANZA_WORD_SIZE];
+    uint64_t mtu;
+    if (wish->moves_addresses) {
+        append(plan, "down", wish->ports[0]);
+        append(plan, "up", wish->ports[0]);
+        expect_addresses_of(json_object_get(host->links, wish->ports[0]), plan);
+        if (!wish->mtu && !text_u64(stanzas_option(host->text, wish->ports[0], "mtu", word), &mtu))
+            wish->mtu = (unsigned)mtu;
+    }
+    append(plan, "up", wish->name);
+    for (unsigned i = 0; i < wish->port_count; i++) {
+        append(plan, "ports", wish->ports[i]);
+        remember_lower(host, wish->ports[i], plan);
+    }
+    if (wish->parent[0])
+        remember_lower(host, wish->parent, plan);
+}
+
+int
+interface_plan_add(const struct interface_host *host, const json_t *args,
+                   struct interface_plan *plan)
+{
+    struct interface_wish wish;
+    *plan = (struct interface_plan){ 0 };
+    int error = interface_wish_read(args, &wish, plan);
+    if (error)
+        return error;
+    if (json_object_get(host->links, wish.name) || stanzas_define(host->text, wish.name) ||
+        stanzas_define(host->included, wish.name))
+        return interface_refuse(plan, -EEXIST, "there is an interface %s already", wish.name);
+    begin_steps(host, wish.name, interface_kind_name(wish.kind), true, plan);
+    error = wish.kind == INTERFACE_VLAN ? check_parent(host, &wish, plan)
+                                        : check_ports(host, args, &wish, plan);
+    if (!error && wish.address[0])
+        error = check_new_address(host, &wish, plan);
+    if (!error && wish.kind == INTERFACE_BRIDGE)
+        error = check_bridge(host, &wish, plan);
+    if (!error && (wish.moves_addresses || has_witness(host, wish.address)))
+        error = check_disruption(host, args, plan);
+    if (error)
+        return error;
+    add_steps(host, &wish, plan);
+    plan->text = interfaces_with(host->text, &wish);
+    return plan->text && plan->steps ? 0 : interface_refuse(plan, -ENOMEM, "out of memory");
+}
+
+/* --- removing --------------------------------------------------------------------------------- */
+
+static int
+check_no_guests(const struct interface_host *host, const json_t *args, const char *name,
+                struct interface_plan *plan)
+{
+    const json_t *link = json_object_get(host->links, name), *item;
+    const char *port;
+    size_t i;
+    json_object_foreach((json_t *)host->links, port, item)
+        if (link && has(item, "kind", "tun") &&
+            json_number(item, "master") == json_number(link, "index"))
+            return interface_refuse(plan, BOT_EREFUSED,
+                                    "a guest is attached to %s (port %s): migrate or stop it first",
+                                    name, port);
+    json_array_foreach(host->networks, i, item)
+        if (has(item, "bridge", name) && !json_is_true(json_object_get(args, "force")))
+            return interface_refuse(plan, BOT_EREFUSED,
+                                    "network %s of zone %s uses %s, so its guests could not run on "
+                                    "this host; use --force",
+                                    json_text(item, "name"), json_text(item, "zone"), name);
+    return 0;
+}
+
+/* Its addresses go away with it. */
+static int
+check_loss(const struct interface_host *host, const json_t *args, const char *name,
+           struct interface_plan *plan)
+{
+    const json_t *link = json_object_get(host->links, name);
+    const json_t *subnets = json_object_get(link, "subnets");
+    char gateway[STANZA_WORD_SIZE];
+    bool disruptive = stanzas_option(host->text, name, "gateway", gateway)[0];
+    for (size_t i = 0; i < json_array_size(host->addresses); i++)
+        if (has_address(link, text_at(host->addresses, i)))
+            return interface_refuse(plan, BOT_EREFUSED, "%s has the host's cluster address %s",
+                                    name, text_at(host->addresses, i));
+    for (size_t i = 0; i < json_array_size(subnets); i++)
+        disruptive |= has_witness(host, text_at(subnets, i));
+    return disruptive ? check_disruption(host, args, plan) : 0;
+}
+
+int
+interface_plan_remove(const struct interface_host *host, const json_t *args,
+                      struct interface_plan *plan)
+{
+    const char *name = json_text(args, "name");
+    char kind[STANZA_WORD_SIZE], source[STANZA_WORD_SIZE];
+    *plan = (struct interface_plan){ 0 };
+    if (!interface_name_is_good(name) ||
+        (!json_object_get(host->links, name) && !stanzas_define(host->text, name)))
+        return interface_refuse(plan, -ENOENT, "there is no interface %.64s", name);
+    stanzas_option(host->text, name, STANZA_ADDRESSES_FROM, source);
+    if (!interface_name_is_good(stanzas_option(host->text, name, STANZA_KIND, kind)) ||
+        (source[0] && !interface_name_is_good(source)) || stanzas_define(host->included, name))
+        return interface_refuse(plan, BOT_EREFUSED,
+                                "%s was not created by botella interface add: edit the host's "
+                                "network configuration instead",
+                                name);
+    begin_steps(host, name, kind, false, plan);
+    int error = check_unused(host, name, plan);
+    if (!error)
+        error = check_no_guests(host, args, name, plan);
+    if (!error && source[0])
+        error = MIN_OF(check_addresses(host, name, plan), 0);
+    if (!error)
+        error = source[0] ? check_disruption(host, args, plan) : check_loss(host, args, name, plan);
+    if (error)
+        return error;
+    append(plan, "down", name);
+    if (source[0]) {
+        append(plan, "down", source);
+        append(plan, "up", source);
+        expect_addresses_of(json_object_get(host->links, name), plan);
+    }
+    plan->text = interfaces_without(host->text, name);
+    return plan->text && plan->steps ? 0 : interface_refuse(plan, -ENOMEM, "out of memory");
+}
+
+void
+interface_plan_clear(struct interface_plan *plan)
+{
+    free(plan->text);
+    json_decref(plan->steps);
+    plan->text = NULL;
+    plan->steps = NULL;
+}
+
+/* --- looking ---------------------------------------------------------------------------------- */
+
+bool
+interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE])
+{
+    const char *name = json_text(steps, "name");
+    const json_t *link = json_object_get(links, name), *ports = json_object_get(steps, "ports");
+    const json_t *addresses = json_object_get(steps, "addresses");
+    bool adds = json_is_true(json_object_get(steps, "adds"));
+    snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "did not come up" : "still exists");
+    if (!links || (adds ? !has(link, "kind", json_text(steps, "kind")) ||
+                              !json_is_true(json_object_get(link, "up"))
+                        : link != NULL))
+        return false;
+    for (size_t i = 0; i < json_array_size(ports); i++) {
+        snprintf(why, INTERFACE_WHY_SIZE, "%s did not become a port of %s", text_at(ports, i),
+                 name);
+        if (json_number(json_object_get(links, text_at(ports, i)), "master") !=
+            json_number(link, "index"))
+            return false;
+    }
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        snprintf(why, INTERFACE_WHY_SIZE, "the host lacks the address %s", text_at(addresses, i));
+        if (!any_has_address(links, text_at(addresses, i)))
+            return false;
+    }
+    why[0] = '\0';
+    return true;
+}
+
+static json_t *
+describe(const json_t *links, const char *name, const json_t *link, const char *text)
+{
+    static const char *const modes[] = { "balance-rr", "active-backup", "balance-xor", "broadcast",
+                                         "802.3ad",    "balance-tlb",   "balance-alb" };
+    char kind[STANZA_WORD_SIZE];
+    json_t *ports = json_array(), *other;
+    json_int_t taps = 0;
+    const char *port;
+    json_object_foreach((json_t *)links, port, other) {
+        if (json_number(other, "master") != json_number(link, "index"))
+            continue;
+        if (has(other, "kind", "tun"))
+            taps++;
+        else
+            json_array_append_new(ports, rpc_json_text(port));
+    }
+    json_t *item =
+        json_pack("{s:o, s:s, s:b, s:O*, s:O*, s:O*, s:s*, s:s*, s:O*, s:o, s:I, s:b}", "name",
+                  rpc_json_text(name), "kind", is_nic(link) ? "nic" : json_text(link, "kind"),
+                  "link", json_is_true(json_object_get(link, "carrier")), "mac",
+                  json_object_get(link, "mac"), "mtu", json_object_get(link, "mtu"), "addresses",
+                  json_object_get(link, "subnets"), "master", related(links, link, "master"),
+                  "parent", related(links, link, "parent"), "vlan", json_object_get(link, "vlan"),
+                  "ports", ports, "guest_ports", taps, "removable",
+                  stanzas_option(text, name, STANZA_KIND, kind)[0] != '\0');
+    if (has(link, "kind", "bridge"))
+        json_object_set_new(item, "vlan_filtering",
+                            json_boolean(json_number(link, "vlan_filtering")));
+    if (has(link, "kind", "bond") && (size_t)json_number(link, "bond_mode") < ARRAY_SIZE(modes))
+        json_object_set_new(item, "mode", json_string(modes[json_number(link, "bond_mode")]));
+    return item;
+}
+
+json_t *
+interfaces_describe(const json_t *links, const char *text)
+{
+    char kind[STANZA_WORD_SIZE];
+    json_t *list = json_array(), *link;
+    const char *name;
+    json_object_foreach((json_t *)links, name, link)
+        if (json_object_get(link, "mac") && !has(link, "kind", "tun") && !has(link, "kind", "ifb"))
+            json_array_append_new(list, describe(links, name, link, text));
+    /* What did not come up must still be removable. */
+    for (struct stanza_line line = { text }; stanza_next(&line);)
+        if (!strcmp(line.key, STANZA_KIND) && !json_object_get(links, line.iface))
+            json_array_append_new(list, json_pack("{s:s, s:s, s:b, s:[], s:[], s:i, s:b}", "name",
+                                                  line.iface, "kind", stanza_word(&line, 1, kind),
+                                                  "link", false, "addresses", "ports",
+                                                  "guest_ports", 0, "removable", true));
+    return list;
+}

@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/interfaces/trial.h"
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/helper.h"
+#include "base/log.h"
+#include "base/rpc.h"
+#include "base/rpc_message.h"
+#include "base/scope.h"
+#include "base/table.h"
+#include "base/text.h"
+#include "daemon/interfaces/contact.h"
+#include "daemon/interfaces/ifupdown.h"
+#include "daemon/interfaces/stanzas.h"
+#include "hypervisor/net/links.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/socket.h>
+
+#define ANSWER_MS 300 /* for the ID of the task to reach the caller */
+#define ROUND_MS 1000
+#define GOOD_ROUNDS 2 /* a link may drop a moment after it was changed */
+#define REVERT_TRIES 3
+
+struct trial {
+    const json_t *call, *args;
+    json_int_t id, confirm_id; /* 0: nobody has confirmed */
+    char journal[PATH_MAX];
+    bool orphaned; /* botellad is gone */
+    bool journal_stays;
+    json_t *witnesses;
+    struct ifupdown files;
+    struct interface_plan plan;
+    char why[2 * INTERFACE_WHY_SIZE + 200];
+};
+
+/* --- botellad --------------------------------------------------------------------------------- */
+
+static void
+send_line(enum rpc_kind kind, json_int_t id, json_t *body)
+{
+    CLEANUP_FREE char *line = NULL;
+    size_t size;
+    if (rpc_message_line(kind, id, NULL, body, &line, &size) == 0)
+        (void)!send(HELPER_FD, line, size, MSG_NOSIGNAL);
+}
+
+static void
+report(const struct trial *trial, const char *state, const char *text)
+{
+    send_line(RPC_PROGRESS, trial->id,
+              json_pack("{s:s, s:o}", "state", state, "text", rpc_json_text(text)));
+}
+
+/* Returns NULL at the end. */
+static json_t *
+receive(void)
+{
+    char newline;
+    json_t *message = json_loadfd(HELPER_FD, JSON_DISABLE_EOF_CHECK, NULL);
+    (void)!read(HELPER_FD, &newline, 1);
+    return message;
+}
+
+/* Listens for up to 'ms'.  Returns 0, or an error if the change must be reverted. */
+static int
+listen_for(struct trial *trial, int ms, char why[INTERFACE_WHY_SIZE])
+{
+    while (poll(&(struct pollfd){ .fd = HELPER_FD, .events = POLLIN }, 1, ms) > 0) {
+        json_auto_t *message = receive();
+        trial->orphaned = !message;
+        if (!message || strcmp(json_text(message, "event"), "cancel") == 0) {
+            snprintf(why, INTERFACE_WHY_SIZE, message ? "cancelled" : "botellad has stopped");
+            return -ECANCELED;
+        }
+        if (strcmp(json_text(message, "call"), "confirm") == 0)
+            trial->confirm_id = json_number(message, "id");
+        ms = 0;
+    }
+    return 0;
+}
+
+/* --- the trial -------------------------------------------------------------------------------- */
+
+static int
+write_journal(const struct trial *trial, const json_t *steps, char why[INTERFACE_WHY_SIZE])
+{
+    CLEANUP_FREE char *text = json_dumps(steps, 0);
+    int error = text ? file_replace(trial->journal, text, strlen(text), 0600) : -ENOMEM;
+    if (error)
+        snprintf(why, INTERFACE_WHY_SIZE, "cannot write %.400s: %s", trial->journal,
+                 bot_strerror(error));
+    return error;
+}
+
+static bool
+is_in_order(const struct trial *trial, char why[INTERFACE_WHY_SIZE])
+{
+    json_auto_t *links = links_list();
+    if (!interface_plan_is_met(trial->plan.steps, links, why))
+        return false;
+    const json_t *lost = contact_lost(trial->witnesses);
+    if (lost)
+        snprintf(why, INTERFACE_WHY_SIZE, "the host lost contact with %s at %s",
+                 json_text(lost, "name"), json_text(lost, "address"));
+    return !lost;
+}
+
+/* Returns 0 once the change may be kept. */
+static int
+judge(struct trial *trial, uint64_t limit_ms, char why[INTERFACE_WHY_SIZE])
+{
+    bool needs_confirmation = json_is_true(json_object_get(trial->args, "confirm"));
+    uint64_t until_ms = clock_now_ms() + limit_ms;
+    report(trial, TRIAL_CHECKING, "checking contact with the other hosts and the array");
+    for (unsigned good = 0;;) {
+        good = is_in_order(trial, why) ? good + 1 : 0;
+        int error = listen_for(trial, 0, why);
+        if (error || (good >= GOOD_ROUNDS && (!needs_confirmation || trial->confirm_id)))
+            return error;
+        if (clock_now_ms() >= until_ms && good != 1) {
+            if (good)
+                snprintf(why, INTERFACE_WHY_SIZE, "it was not confirmed within %u s",
+                         (unsigned)(limit_ms / 1000));
+            return -ETIMEDOUT;
+        }
+        if (good == GOOD_ROUNDS)
+            report(trial, TRIAL_UNCONFIRMED, "waiting for botella interface confirm");
+        if ((error = listen_for(trial, ROUND_MS, why)))
+            return error;
+    }
+}
+
+/* Sets trial->why.  If botellad cannot be told, the journal stays for the next one. */
+static void
+revert(struct trial *trial, json_t *steps, const char *reason)
+{
+    char why[INTERFACE_WHY_SIZE];
+    int error = ifupdown_revert(steps, why);
+    for (unsigned tries = 1; error && tries < REVERT_TRIES; tries++)
+        error = ifupdown_revert(steps, why);
+    if (error)
+        snprintf(trial->why, sizeof trial->why,
+                 "%s; reverting failed, too (%s): " INTERFACES_PATH " is unchanged, so a reboot "
+                 "restores the network",
+                 reason, why);
+    else
+        snprintf(trial->why, sizeof trial->why, "%s; the change was reverted", reason);
+    log_warn("%s: %s", json_text(steps, "name"), trial->why);
+    json_object_set_new(steps, "why", rpc_json_text(trial->why));
+    (void)listen_for(trial, 0, why);
+    trial->journal_stays = trial->orphaned && !write_journal(trial, steps, why);
+    if (!trial->journal_stays)
+        (void)unlink(trial->journal);
+    (void)unlink(IFUPDOWN_TRIAL_PATH);
+}
+
+static int
+try_change(struct trial *trial, json_t *result)
+{
+    long long seconds = json_number(trial->args, "timeout");
+    uint32_t limit_ms = (uint32_t)(seconds ? seconds : TRIAL_DEFAULT_S) * 1000;
+    char why[INTERFACE_WHY_SIZE];
+    send_line(RPC_PROGRESS, trial->id, json_pack("{s:O}", "begun", result));
+    int error = listen_for(trial, ANSWER_MS, trial->why);
+    if (!error)
+        error = ifupdown_begin_trial(trial->plan.text, trial->why);
+    if (!error)
+        error = write_journal(trial, trial->plan.steps, trial->why);
+    if (error) {
+        (void)unlink(IFUPDOWN_TRIAL_PATH);
+        return error;
+    }
+    report(trial, TRIAL_APPLYING, "applying the change");
+    error = ifupdown_apply(trial->plan.steps, MAX_OF(limit_ms, TRIAL_DEFAULT_S * 1000U), why);
+    if (!error)
+        error = judge(trial, limit_ms, why);
+    if (!error)
+        error = ifupdown_keep(trial->files.text, why);
+    if (error && access(IFUPDOWN_TRIAL_PATH, F_OK) == 0) {
+        report(trial, TRIAL_REVERTING, why);
+        revert(trial, trial->plan.steps, why);
+        return error;
+    }
+    (void)unlink(trial->journal);
+    if (error)
+        snprintf(trial->why, sizeof trial->why, "the change is in effect, but may not last: %s",
+                 why);
+    return error;
+}
+
+static json_t *
+stanzas_of(const char *text, const char *name)
+{
+    json_t *lines = json_array();
+    for (struct stanza_line line = { text }; stanza_next(&line);) {
+        CLEANUP_FREE char *copy = strndup(line.raw, line.size - (line.raw[line.size - 1] == '\n'));
+        if (copy && stanza_is_of(&line, name))
+            json_array_append_new(lines, rpc_json_text(copy));
+    }
+    return lines;
+}
+
+static int
+change(struct trial *trial, bool adds, json_t **ret_result)
+{
+    int error = ifupdown_read(&trial->files, trial->why);
+    if (error)
+        return error;
+    trial->witnesses = contact_find(json_object_get(trial->call, "candidates"));
+    json_auto_t *links = links_list();
+    const struct interface_host host = {
+        .links = links,
+        .text = trial->files.text,
+        .included = trial->files.included,
+        .networks = json_object_get(trial->call, "networks"),
+        .addresses = json_object_get(trial->call, "addresses"),
+        .witnesses = trial->witnesses,
+        .several_zones = json_is_true(json_object_get(trial->call, "several_zones")),
+        .idle = json_is_true(json_object_get(trial->call, "idle")),
+    };
+    text_copy(trial->plan.why, "cannot list the host's interfaces");
+    error = !links ? -EIO
+            : adds ? interface_plan_add(&host, trial->args, &trial->plan)
+                   : interface_plan_remove(&host, trial->args, &trial->plan);
+    if (error) {
+        text_copy(trial->why, trial->plan.why);
+        return error;
+    }
+    bool dry_run = json_is_true(json_object_get(trial->args, "dry_run"));
+    const json_t *steps = trial->plan.steps;
+    *ret_result = json_pack(
+        "{s:s, s:s, s:O, s:I, s:b, s:o}", "name", json_text(steps, "name"), "kind",
+        json_text(steps, "kind"), "disruptive", json_object_get(steps, "disruptive"), "witnesses",
+        (json_int_t)json_array_size(trial->witnesses), "dry_run", dry_run, "stanzas",
+        stanzas_of(adds ? trial->plan.text : trial->files.text, json_text(steps, "name")));
+    return dry_run ? 0 : try_change(trial, *ret_result);
+}
+
+/* Without the trial's file, the change was kept, or reverted already. */
+static json_t *
+recover(struct trial *trial)
+{
+    json_auto_t *steps = json_load_file(trial->journal, 0, NULL);
+    if (steps && !json_object_get(steps, "why") && access(IFUPDOWN_TRIAL_PATH, F_OK) == 0)
+        revert(trial, steps, "botella-network was interrupted");
+    if (!trial->journal_stays)
+        (void)unlink(trial->journal);
+    if (!json_object_get(steps, "why"))
+        return json_object();
+    return json_pack("{s:s, s:s}", "name", json_text(steps, "name"), "why",
+                     json_text(steps, "why"));
+}
+
+static int
+serve(struct trial *trial, const char *verb, json_t **ret_result)
+{
+    const char *folder = json_text(trial->call, "folder");
+    bool recovers = strcmp(verb, "recover") == 0;
+    char path[PATH_MAX];
+    snprintf(trial->journal, sizeof trial->journal, "%s/" TRIAL_JOURNAL, folder);
+    snprintf(path, sizeof path, "%s/" TRIAL_LOCK, folder);
+    CLEANUP_CLOSE int lock = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (lock < 0 || flock(lock, LOCK_EX)) {
+        int error = -errno;
+        snprintf(trial->why, sizeof trial->why, "cannot lock %.400s: %s", path,
+                 bot_strerror(error));
+        return error;
+    }
+    json_t *recovered = recover(trial);
+    if (recovers) {
+        *ret_result = recovered;
+        return 0;
+    }
+    json_decref(recovered);
+    return change(trial, strcmp(verb, "add") == 0, ret_result);
+}
+
+int
+main(void)
+{
+    static struct trial trial;
+    json_auto_t *first = fcntl(HELPER_FD, F_SETFD, FD_CLOEXEC) ? NULL : receive();
+    json_auto_t *result = NULL;
+    if (!rpc_args_text(first, "call")) {
+        fprintf(stderr, "botella-network is started by botellad, not by hand\n");
+        return 2;
+    }
+    signal(SIGPIPE, SIG_IGN);
+    log_open("botella-network", true, false);
+    trial.id = json_number(first, "id");
+    trial.call = json_object_get(first, "args");
+    trial.args = json_object_get(trial.call, "args");
+    int error = serve(&trial, json_text(first, "call"), &result);
+    const json_int_t ids[] = { trial.confirm_id, trial.id };
+    for (size_t i = !trial.confirm_id; i < ARRAY_SIZE(ids); i++)
+        send_line(error ? RPC_ERROR : RPC_RESULT, ids[i],
+                  error ? rpc_error_body(error, trial.why) : json_incref(result));
+    /* botellad closes first, so that a late message of its own cannot make it lose the answer. */
+    for (char rest[256]; read(HELPER_FD, rest, sizeof rest) > 0;)
+        continue;
+    json_decref(trial.witnesses);
+    interface_plan_clear(&trial.plan);
+    ifupdown_clear(&trial.files);
+    log_close();
+    return 0;
+}

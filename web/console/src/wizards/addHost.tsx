@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: GPL-2.0-or-later
+// Adding a host: a token, the command that asks for it, and the host's arrival.
+import { Button, Code, CopyButton, Loader, Text } from '@mantine/core';
+import { change } from '../api/actions';
+import { call } from '../api/client';
+import type { Inventory } from '../api/inventory';
+import { useCall } from '../api/queries';
+import type { Invitation } from '../api/types';
+import { t } from '../i18n';
+import { dateTime } from '../lib/format';
+import { closeDialog, openDialog, openForm } from '../ui/dialogs';
+import { checkCount, checkName } from '../ui/Fields';
+import { State } from '../ui/parts';
+
+/** With the dash it asks for the token, which so stays out of the process list and the history. */
+const JOIN = 'botella join -';
+
+function Copyable({ label, text, copy }: { label: string; text: string; copy: string }) {
+  return (
+    <div className="column" role="group" aria-label={label}>
+      <Code className="message" p="xs">
+        {text}
+      </Code>
+      <div className="row end">
+        <CopyButton value={text}>
+          {(clipboard) => (
+            <Button size="xs" variant="default" onClick={clipboard.copy}>
+              {clipboard.copied ? t('Copied') : copy}
+            </Button>
+          )}
+        </CopyButton>
+      </div>
+    </div>
+  );
+}
+
+function Arrival({ invitation, known }: { invitation: Invitation; known: string[] }) {
+  const hosts = useCall('host.list', {}, { every: 1000 }).data ?? [];
+  const arrived = hosts.filter((host) => !known.includes(host.uuid));
+  return (
+    <div className="column">
+      <Text size="sm">{t('Install Botella on the new host, and run this there as root:')}</Text>
+      <Copyable label={t('Command')} text={JOIN} copy={t('Copy the command')} />
+      <Text size="sm">
+        {t('It asks for this token, which works once, until {time}. It is not shown again.', {
+          time: dateTime(invitation.expires_s * 1000),
+        })}
+      </Text>
+      <Copyable label={t('Token')} text={invitation.token} copy={t('Copy the token')} />
+      <div className="column" role="status">
+        {arrived.length === 0 && (
+          <div className="row">
+            <Loader size="xs" />
+            <Text size="sm">{t('Waiting for the host to join')}</Text>
+          </div>
+        )}
+        {arrived.map(({ name, address, channel }) => (
+          <div className="row" key={name}>
+            <Text size="sm">{t('{host} has joined from {address}', { host: name, address })}</Text>
+            <State state={channel === 'up' ? 'alive' : 'starting'} />
+          </div>
+        ))}
+      </div>
+      <div className="row end spaced">
+        <Button onClick={closeDialog}>{t('Close')}</Button>
+      </div>
+    </div>
+  );
+}
+
+const zonesOf = (text = '') => text.split(/[\s,]+/).filter(Boolean);
+
+export function addHost({ zones }: Inventory) {
+  openForm(t('Add host'), {
+    action: t('Create token'),
+    stay: true,
+    fields: [
+      {
+        key: 'zones',
+        label: t('Zone'),
+        help: t('A standby may be in several, separated by commas.'),
+        initial: zones[0],
+        suggestions: zones,
+        required: true,
+        check: (value) => zonesOf(value).map(checkName).find(Boolean),
+        half: true,
+      },
+      {
+        key: 'hours',
+        label: t('Valid for (hours)'),
+        initial: '2',
+        required: true,
+        check: checkCount,
+        half: true,
+      },
+      { key: 'standby', label: t('It is a standby, kept free for failover'), kind: 'switch' },
+    ],
+    submit: async (values) => {
+      const { ca_host: host, hosts = [] } = await call('status', {});
+      const invitation = await change('host.invite', {
+        host,
+        zones: zonesOf(values.zones).join(','),
+        hours: Number(values.hours),
+        standby: Boolean(values.standby),
+      });
+      openDialog(
+        t('Add host'),
+        <Arrival invitation={invitation} known={hosts.map((one) => one.uuid)} />,
+      );
+    },
+  });
+}
