@@ -32,7 +32,8 @@ is_down() { ! is_up "$1"; }
 
 # has_hosts VOLUME COUNT
 has_hosts() {
-    on h1 status --json | jq -e "[.cluster_volumes[] | select(.label == \"$1\").hosts[]] | length == $2"
+    on h1 status --json |
+        jq -e "[.cluster_volumes[] | select(.label == \"$1\").hosts[]] | length == $2"
 }
 
 first_host() {
