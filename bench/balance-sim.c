@@ -150,7 +150,7 @@ change_load(struct world *world, int now_s)
         for (int n = 0; n < SAMPLES; n++)
             sum += life->samples[n];
         int age_s = now_s - life->moved_s;
-        guest->load[BALANCE_CPUS] = sum / SAMPLES;
+        guest->load[BALANCE_CPUS] = sum * STEP_S * 1000 / BALANCE_WINDOW_MS;
         guest->load[BALANCE_BYTES] = life->resident * (double)guest->place.memory_bytes;
         guest->measured = now_s >= WINDOW_S && age_s >= WINDOW_S;
         guest->held = age_s < BALANCE_HOLD_WINDOWS * WINDOW_S;

@@ -77,8 +77,8 @@ static bool
 is_open(const struct planner *planner, const struct party *party, int host)
 {
     size_t room = BALANCE_MOVES_MAX - (planner->plan ? planner->plan->move_count : 0);
-    return board_fits(&planner->board, party, host) && !(party->tried & PLACE_BIT(host)) &&
-           (size_t)party->count <= room;
+    return host >= 0 && board_fits(&planner->board, party, host) &&
+           !(party->tried & PLACE_BIT(host)) && (size_t)party->count <= room;
 }
 
 typedef bool host_filter(const struct planner *planner, const struct goal *goal,

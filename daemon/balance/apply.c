@@ -313,6 +313,8 @@ apply_on_call(struct rpc_request *request, json_t *args, void *data)
 void
 apply_close(struct balancer *balancer)
 {
-    while (balancer->applyings)
-        refuse(balancer->applyings, -ECANCELED, "botellad is stopping");
+    for (struct applying *applying = balancer->applyings, *next; applying; applying = next) {
+        next = applying->next;
+        refuse(applying, -ECANCELED, "botellad is stopping");
+    }
 }

@@ -15,8 +15,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#define STARTING_MS 5000 /* until the chosen host reports the guest, unless the start has failed \
-                          */
+#define STARTING_MS                                                              \
+    5000 /* until the chosen host reports the guest, unless the start has failed \
+          */
 
 struct placement {
     struct agent *agent; /* its balancer may close meanwhile */
@@ -43,6 +44,15 @@ has_host(const struct inventory_table *table, const char *volume, const char *na
     return host && host->reachable;
 }
 
+/* It changes with the run record, so also if the guest has been stopped again. */
+static json_int_t
+version_of(const struct inventory_table *table, const json_t *spec)
+{
+    const struct inventory_entry *entry = inventory_table_find(table, placing_text(spec, "volume"),
+                                                               placing_text(spec, "guest"));
+    return entry ? (json_int_t)entry->version : 0;
+}
+
 /* Guests that were placed a moment ago count, so that a burst of starts is spread. */
 static json_t *
 list_starting(struct balancer *balancer, const struct placement *placement)
@@ -54,6 +64,7 @@ list_starting(struct balancer *balancer, const struct placement *placement)
     json_object_foreach_safe(balancer->starting, next, key, spec) {
         if (clock_now_ms() - (uint64_t)json_number(spec, "at_ms") > STARTING_MS ||
             placing_is_same(spec, placement->spec) ||
+            version_of(table, spec) != json_number(spec, "version") ||
             has_host(table, placing_text(spec, "volume"), placing_text(spec, "guest")))
             json_object_del(balancer->starting, key);
         else
@@ -87,9 +98,12 @@ on_answers(void *arg, json_t *answers)
     int index = survey ? choose(survey, json_object_get(answers, placement->name)) : -1;
     const char *host = index >= 0 ? survey->hosts[index].place.name : NULL;
     if (host && balancer) {
+        json_int_t version = version_of(inventory_known(balancer->agent->inventory),
+                                        placement->spec);
         snprintf(key, sizeof key, "%s/%s", placement->volume, placement->name);
         json_object_update_new(placement->spec, json_pack("{s:s, s:I}", "host", host, "at_ms",
                                                           (json_int_t)clock_now_ms()));
+        json_object_set_new(placement->spec, "version", json_integer(version));
         json_object_set(balancer->starting, key, placement->spec);
     }
     finish(placement, host);

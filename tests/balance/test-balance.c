@@ -322,7 +322,7 @@ static unsigned short dice[3];
 static int
 roll(size_t sides)
 {
-    return (int)(nrand48(dice) % (long)sides);
+    return (int)(erand48(dice) * (double)sides);
 }
 
 static void

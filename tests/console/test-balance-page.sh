@@ -12,6 +12,7 @@ on h1 set web1 migrate=off
 on h1 start web1
 on h1 start web2
 on h1 set web2 apart=web1
+# shellcheck disable=SC2154 # start_cluster sets dir
 wait_until cat "$dir"/h2/volume/vms/*/guest.conf
 
 in_browser balance
