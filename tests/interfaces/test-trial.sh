@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Bridges through the real ifupdown: they last, and every way of failing leaves the host as it was.
+# shellcheck disable=SC2016 # scripts for the hosts are in single quotes
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 set -euo pipefail
 # shellcheck source=tests/interfaces/hosts.sh
