@@ -6,6 +6,7 @@ import ops_backup
 import ops_bin
 import ops_disk
 import ops_guest
+import ops_hosts
 import ops_memory
 import ops_site
 import ops_snapshot
@@ -74,6 +75,7 @@ OPERATIONS = {
     "salvage": Operation(1, scenario=scenarios.salvage),
     "job-typo": Operation(1, scenario=scenarios.job_with_typo),
     "job-unmounted": Operation(1, scenario=scenarios.job_without_volume),
+    "host-facts": Operation(1, scenario=ops_hosts.facts),
     "site-sync": Operation(7, ops_site.Sync),
     "site-test": Operation(1, scenario=ops_site.rehearse),
     "site-switchover": Operation(2, scenario=ops_site.switch_over),

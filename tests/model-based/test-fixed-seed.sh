@@ -11,4 +11,4 @@ done
 # Without the operations whose outcome depends on timing, so that each run takes the same course.
 # Those on volumes are slow, and have tests of their own.
 exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
-    --without race,crash,site,file,cluster-config,register,retire-needed,spare-volume
+    --without race,crash,site,file,cluster-config,host-facts,register,retire-needed,spare-volume
