@@ -85,7 +85,9 @@ expect 0 "" a migrate store a
 
 echo "# a hold ends by itself, and says so"
 hold='{"id": 1, "call": "snapshot.hold", "args": {"paths": ["vms/log/disk0.img"], "snapshot": "s"}}'
-(echo "$hold" && sleep 5) | socat - UNIX-CONNECT:a/run/botella/volume-slow.sock >hold.log
+has_answered() { grep -q '"result"\|"error"' hold.log; }
+(echo "$hold" && wait_until has_answered) |
+    socat - UNIX-CONNECT:a/run/botella/volume-slow.sock >hold.log
 grep -q '"released": *false' hold.log || fail "the hold has answered: $(<hold.log)"
 expect 0 "" a delete log --all --yes
 expect 0 "" a stop front
