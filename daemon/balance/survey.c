@@ -15,7 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define UNKNOWN_BUSY 0.5 /* the part of its CPUs that a guest is assumed to use until measured */
+#define UNKNOWN_BUSY 0.5 /* the part of its CPUs that a starting guest is assumed to use */
 #define FAILURES_MAX 3   /* of different guests, after which a host gets none for a while */
 
 static const struct {
@@ -263,8 +263,10 @@ set_load(const struct taking *taking, const json_t *told, struct balance_guest *
     guest->load[BALANCE_CPUS] = (double)MAX_OF(json_number(load, "millicpus"), 0LL) / 1000;
     guest->load[BALANCE_BYTES] = (double)MAX_OF(json_number(load, "bytes"), 0LL);
     bool may_grow = taking->purpose == SURVEY_START && !guest->measured;
-    if (may_grow || !json_object_get(load, "millicpus"))
+    if (may_grow)
         guest->load[BALANCE_CPUS] = MAX_OF(guest->load[BALANCE_CPUS], guest->cpus * UNKNOWN_BUSY);
+    else if (!json_object_get(load, "millicpus"))
+        guest->load[BALANCE_CPUS] = guest->cpus; /* lest its new host seem to have room for more */
     if (may_grow || !load)
         guest->load[BALANCE_BYTES] = MAX_OF(guest->load[BALANCE_BYTES],
                                             (double)guest->place.memory_bytes);

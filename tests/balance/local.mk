@@ -5,7 +5,7 @@ tests_balance_test_balance_LDADD = $(MIGRATE_LIBS) $(BASE_LIBS) $(TEST_LIBS)
 tests_balance_test_demand_SOURCES = tests/balance/test-demand.c daemon/balance/demand.c
 tests_balance_test_demand_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 
-balance_system_tests = tests/balance/test-modes.sh
+balance_system_tests = tests/balance/test-busy.sh tests/balance/test-modes.sh
 SYSTEM_TESTS += $(balance_system_tests)
 dist_check_SCRIPTS += $(balance_system_tests)
 EXTRA_DIST += tests/balance/common.sh
