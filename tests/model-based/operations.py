@@ -3,6 +3,7 @@
 from typing import Callable, NamedTuple
 
 import ops_backup
+import ops_balance
 import ops_bin
 import ops_disk
 import ops_guest
@@ -37,6 +38,8 @@ OPERATIONS = {
     "start": Operation(5, ops_guest.Start),
     "stop": Operation(4, ops_guest.Stop),
     "migrate": Operation(3, ops_guest.Migrate),
+    "balance-repair": Operation(1, scenario=ops_balance.repair),
+    "balance-start": Operation(1, scenario=ops_balance.place),
     "snapshot": Operation(4, ops_snapshot.Snapshot),
     "snapshot-delete": Operation(3, ops_snapshot.SnapshotDelete),
     "rollback": Operation(4, ops_snapshot.Rollback),
