@@ -17,8 +17,8 @@
 #include <string.h>
 
 #define RECORD_BYTES_MAX (16U << 20)
-#define NOTE_PREFIX GUEST_SNAPSHOT_PREFIX "." /* of files about all snapshots, such as the index \
-                                               */
+/* Of files about all snapshots, such as the index. */
+#define NOTE_PREFIX GUEST_SNAPSHOT_PREFIX "."
 
 static bool
 allows(const struct move *move, const char *verb, bool is_base)

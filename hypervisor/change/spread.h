@@ -72,7 +72,7 @@ int spread_begin(struct spread *spread, const char *action, const char *snapshot
                  const json_t *parts) BOT_CHECK_RESULT;
 int spread_write_journal(struct spread *spread) BOT_CHECK_RESULT;
 int spread_remove_journal(struct spread *spread) BOT_CHECK_RESULT;
-/* Deletes all parts of that snapshot, and its record. */
+/* Deletes all parts of that snapshot, its record, its memory and its notes. */
 int spread_delete(struct spread *spread, const char *snapshot) BOT_CHECK_RESULT;
 /* Ends spread->journal as after a crash.  A rollback needs change->lock. */
 int spread_settle(struct spread *spread) BOT_CHECK_RESULT;

@@ -2,14 +2,19 @@
 /* Rolls back a guest's files on several volumes.  guest_snapshot_restore() ends the journal. */
 #include "hypervisor/change/spread.h"
 
+#include "base/clock.h"
 #include "base/file_use.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
+#include "hypervisor/guest_memory.h"
+#include "hypervisor/snapshot_tree.h"
 
 #include <errno.h>
+#include <string.h>
 
 static int
 check_unused(struct change *change, const json_t *files)
@@ -90,6 +95,24 @@ spread_call_rollback(struct change *change)
                        why);
 }
 
+/* What the command does after the disks, as with --disks-only. */
+static int
+follow_disks(struct spread *spread, const char *name)
+{
+    struct change *change = spread->change;
+    CLEANUP_JSON json_t *stored = NULL;
+    int error = snapshot_tree_read(change->folder, &stored);
+    CLEANUP_JSON json_t *tree = snapshot_tree_update(stored, spread->list, clock_wall_ns());
+    if (error || json_object_set_new(tree, "current", json_string(name)) ||
+        snapshot_tree_write(change->folder, tree))
+        log_warn("guest %s: its place in the tree of snapshots was not stored", change->name);
+    if (strcmp(name, GUEST_SUSPENDED) == 0 ||
+        !change_find(spread->list, "snapshot", GUEST_SUSPENDED))
+        return 0;
+    error = guest_memory_remove(change->folder, GUEST_SUSPENDED);
+    return error ? error : spread_delete(spread, GUEST_SUSPENDED);
+}
+
 int
 spread_complete_rollback(struct spread *spread)
 {
@@ -108,6 +131,8 @@ spread_complete_rollback(struct spread *spread)
     error = guest_snapshot_load(&saved, files, &text, effects, why, sizeof why);
     if (!error)
         error = roll_back(change, name, files, &count);
+    if (!error)
+        error = follow_disks(spread, name);
     if (!error)
         error = guest_snapshot_restore(change->lock, text, why, sizeof why);
     return error ? change_fail(change, error, "%s", why) : 0;

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "hypervisor/change/move.h"
 #include "hypervisor/guest_folder.h"
+#include "hypervisor/snapshot_tree.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -129,9 +130,11 @@ spread_delete(struct spread *spread, const char *snapshot)
         move_reached(change, "snapshot.deleting");
         error = delete_part(change, part);
     }
-    if (!error)
-        guest_snapshot_forget(&saved);
-    return error;
+    if (error)
+        return error;
+    guest_snapshot_forget(&saved);
+    snapshot_tree_forget(change->folder, snapshot);
+    return 0;
 }
 
 /* A volume that had hung may have taken its part after the undo. */

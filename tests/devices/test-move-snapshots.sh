@@ -17,7 +17,8 @@ beside() { [[ $(image 0) == "$dir/b-one/"* ]] && echo two || echo one; }
 state() {
     local name
     for name in "" $(listed); do cksum <"$(image 0 "$name")"; done
-    get '.[] | [.snapshot, .created_ns, ([.files[] | [.file, .size_bytes]] | sort)]' b snapshot ls "$g"
+    get '.[] | [.snapshot, .created_ns, ([.files[] | [.file, .size_bytes]] | sort)]' \
+        b snapshot ls "$g"
     parts 0
 }
 # 16 MiB, and then 1 MiB more for each state; it grows, shrinks and gets a hole.
@@ -47,8 +48,8 @@ moves() {
 }
 # backs_up CHANGED: the backup reads that many units, and is right.
 backs_up() {
-    is "[\"incremental\",$1]" \
-        "$(get '.guests[0] | [.kind, (.read_bytes / 65536 | floor)]' a backup run "$g" --to "$dir/nas")"
+    local summary='.guests[0] | [.kind, (.read_bytes / 65536 | floor)]'
+    is "[\"incremental\",$1]" "$(get "$summary" a backup run "$g" --to "$dir/nas")"
     expect 0 "" a restore "$g" --from "$dir/nas" --as check --volume one
     cmp "$(image 0)" "$(g=check image 0)" || fail "the backup differs from the disk"
     expect 0 "" a delete check --all --purge --yes

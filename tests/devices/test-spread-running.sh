@@ -78,7 +78,7 @@ done
 for place in copy paused committed pivot; do
     echo "# botellad is killed at $place of a move"
     [[ $(image 0) == "$dir/b-one/"* ]] && to=two || to=one
-    stop_at "move.$place" disk move web 0 $to
+    stop_at "move.$place" disk move web 0 "$to"
     crash daemon
     come_back daemon
     wait_until is_settled

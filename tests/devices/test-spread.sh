@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Snapshots, rollbacks and clones of a stopped guest with disks on two volumes, with botellad and
 # the host killed at each step.  CASES selects some cases, and KILL is "daemon", "host" or both.
-# shellcheck disable=SC2154,SC2317 # common.sh sets dir; the cases are called by name
+# shellcheck disable=SC2154,SC2034,SC2317 # common.sh has dir and running; cases run by name
 # shellcheck source=/dev/null
 source "$(dirname "$0")/tiers.sh"
 begin_cluster spread a b
@@ -15,7 +15,7 @@ fill() {
         printf %s "$1" | dd of="$(image $n)" conv=notrunc,fsync status=none
     done
 }
-holds() { is "$1$1$1" "$(head -qc 3 "$(image 0 "${2:-}")" "$(image 1 "${2:-}")" "$(image 2 "${2:-}")")"; }
+holds() { is "$1$1$1" "$(for n in 0 1 2; do head -c 3 "$(image "$n" "${2:-}")"; done)"; }
 all_parts() { is "$1|$1|$1" "$(parts 0)|$(parts 1)|$(parts 2)"; }
 memory() { sed -n 's/^memory = //p' "$dir/b-one/vms/$g/guest.conf"; }
 new() {
@@ -122,9 +122,11 @@ case_late_part() {
     crash daemon
     come_back daemon
     wait_until is_settled
-    printf '{"id":1,"call":"snapshot.create","args":{"path":"%s","snapshot":"s1","created_ns":%s}}\n' \
-        "$(image 1 | sed 's|.*/b-two/||')" "$created" |
-        socat -t 10 - "UNIX:$dir/b/run/botella/volume-two.sock,shut-none" | head -n 1 >/dev/null || :
+    local args socket=$dir/b/run/botella/volume-two.sock
+    printf -v args '{"path":"%s","snapshot":"s1","created_ns":%s}' \
+        "$(image 1 | sed 's|.*/b-two/||')" "$created"
+    echo "{\"id\":1,\"call\":\"snapshot.create\",\"args\":$args}" |
+        socat -t 10 - "UNIX:$socket,shut-none" >/dev/null
     is s1 "$(parts 1)"
     is "" "$(listed)"
     expect 0 "" a snapshot create "$g" s1
@@ -206,6 +208,25 @@ case_crash_after_rollback() {
     wait_until is_settled
     holds old
     is 32M "$(memory)"
+}
+
+case_crash_with_memory() {
+    new
+    expect 0 "" a start "$g" --on a
+    expect 0 "" a snapshot create "$g" s1 --memory
+    expect 0 "" a snapshot create "$g" s2
+    expect 0 "" a suspend "$g"
+    stop_at rollback.file rollback "$g" s1 --yes
+    crash daemon
+    come_back daemon
+    wait_until is_settled
+    all_parts "s1 s2"
+    is s1 "$(get '.[] | select(.current).snapshot' b snapshot ls "$g")"
+    stop_at snapshot.deleting snapshot delete "$g" s1
+    crash daemon
+    come_back daemon
+    wait_until is_settled
+    is "" "$(find "$dir/b-one/vms/$g" -name '*.memory')"
 }
 
 has_alarm() { [[ $(get '.alarms[]' a status) == *"guest $g has an unfinished snapshot"*"$1"* ]]; }

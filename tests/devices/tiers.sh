@@ -7,7 +7,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 get() { "${@:2}" --json | jq -cr "$1"; }
 is_stopped() { grep -q '^State:.T' "/proc/${running[a]}/status"; }
 is_settled() { ! compgen -G "$dir/b-*/.moves/*.json"; }
-listed() { get '[.[].snapshot | select(startswith("backup-") | not)] | join(" ")' b snapshot ls "$g"; }
+listed() {
+    get '[.[].snapshot | select(startswith("backup-") | not)] | join(" ")' b snapshot ls "$g"
+}
 
 # image N [SNAPSHOT]: the only file of disk N of the guest, as host b sees it.
 image() {
@@ -19,8 +21,10 @@ image() {
     echo "${found%/*}${2:+/.snapshots/$2}/disk$1.img"
 }
 # parts N: all snapshots that the file of disk N has.
-parts() { (cd "$(dirname "$(image "$1")")/.snapshots" && compgen -G "*/disk$1.img" || :) |
-    cut -d/ -f1 | sort | xargs; }
+parts() {
+    { compgen -G "$(dirname "$(image "$1")")/.snapshots/*/disk$1.img" || :; } |
+        awk -F/ '{ print $(NF - 1) }' | sort | xargs
+}
 
 # stop_at PLACE COMMAND...: botellad of host a stands still there.
 stop_at() {

@@ -76,7 +76,7 @@ class Rollback(SnapshotCommand):
         guest, then = self.guest(model), self.source(model).copy()
         present = {image.file: image for image in guest.machine.disks.values()}
         for number, image in list(then.disks.items()):
-            if image not in then.images:  # left out of the snapshot: it may have been moved or deleted
+            if image not in then.images:  # left out: it may have been moved or deleted
                 then.disks[number] = present.get(image.file, image)
                 if then.disks[number] not in guest.machine.images:
                     del then.disks[number]
