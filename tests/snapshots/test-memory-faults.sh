@@ -30,6 +30,28 @@ crash_at() {
     start_host a
 }
 
+case_two_volumes() {
+    local far
+    expect 0 "" a create wide memory=32M --disk 4M --volume here
+    expect 0 "" a disk add wide 4M --on cold
+    expect 0 "" a start wide --on alpha
+    expect 0 "it was paused for" b snapshot create wide s1 --memory
+    cat "$dir/last.out"
+    is "$(listed wide '.[].files | map(select(has("held_bytes"))) | length')" 2 "measured files"
+    expect 0 "" a suspend wide
+    echo "# resume on the other host"
+    expect 0 "" a resume wide --on beta
+    is "$(listed wide '.[].snapshot')" s1 "the snapshots after a resume"
+    expect 0 "" a suspend wide
+    far=$(echo "$dir"/a/cold/disks/*/disk1.img)
+    write "$far" 1
+    expect 3 "disk1.img has changed" a resume wide
+    echo "# rollback"
+    expect 0 "running on alpha with the snapshot's memory" b rollback wide s1 --yes --on alpha
+    expect 0 "" a stop wide
+    cmp -n 1048576 "$far" /dev/zero || fail "the disk on the other volume was not rolled back"
+}
+
 case_changed_disk() {
     new_suspended written
     write "$(folder written)/disk0.img" 1
