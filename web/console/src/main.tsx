@@ -20,8 +20,13 @@ import { Failure } from './ui/states';
 /** For so long the first frame waits for its data, which saves rendering it twice. */
 const INVENTORY_WAIT_MS = 1000;
 
-/** A menu may contain only its items. */
-const THEME = { components: { Menu: { defaultProps: { withInitialFocusPlaceholder: false } } } };
+/** For screen readers: a menu contains only its items, and a dialog's header is not a banner. */
+const THEME = {
+  components: {
+    Menu: { defaultProps: { withInitialFocusPlaceholder: false } },
+    Modal: { defaultProps: { attributes: { header: { role: 'none' } } } },
+  },
+};
 
 function App() {
   const current = language.useValue();

@@ -57,7 +57,6 @@ export function DialogHost() {
       onClose={closeDialog}
       title={dialog.title}
       size={dialog.wide ? 720 : 500}
-      attributes={{ header: { role: 'none' } }}
       lockScroll={false}
       returnFocus={false}
       closeOnClickOutside={false}
