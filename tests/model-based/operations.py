@@ -10,6 +10,7 @@ import ops_guest
 import ops_hosts
 import ops_memory
 import ops_site
+import ops_provision
 import ops_snapshot
 import ops_storage
 import ops_tiers
@@ -30,6 +31,7 @@ class Operation(NamedTuple):
 
 OPERATIONS = {
     "create": Operation(3, ops_guest.Create),
+    "provision": Operation(1, ops_provision.Provision, concurrent=False),
     "set": Operation(6, ops_guest.Set),
     "rule": Operation(3, ops_guest.SetRule, concurrent=False),
     "rename": Operation(4, ops_guest.Rename),

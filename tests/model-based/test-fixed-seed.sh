@@ -10,7 +10,7 @@ for program in python3 tgtd qemu-io; do
 done
 # Without the operations whose outcome depends on timing, so that each run takes the same course.
 # Those on volumes are slow, and have tests of their own.
-without=race,crash,site,file,cluster-config,host-facts,register,retire-needed,spare-volume
+without=race,crash,provision,site,file,cluster-config,host-facts,register,retire-needed,spare-volume
 without+=,balance-repair,balance-start
 exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 1 --steps 125 \
     --without "$without"
