@@ -28,6 +28,7 @@
 
 #define RETRY_MS 5000  /* also before the first try: the boot's own mount may be under way */
 #define GOSSIP_MS 2000 /* after a start, for the settings that this host has missed */
+#define UNSEEN_MS 60000
 #define STAMP_SIZE 64
 #define FROM_FSTAB "botella"
 
@@ -47,6 +48,7 @@ struct entry {
     char stamp[STAMP_SIZE];      /* tells a setting from earlier ones for the same directory */
     char dir[PATH_MAX], why[400];
     bool busy, done;
+    bool unseen; /* it was mounted, but botellad has not found it yet */
     uint64_t at_ms;
 };
 
@@ -84,6 +86,7 @@ note_mounted(struct entry *entry)
     if (file)
         endmntent(file);
     entry->done = true;
+    entry->unseen = false;
 }
 
 static void
@@ -168,7 +171,8 @@ on_mounted(void *arg, const struct rpc_answer *outcome)
 {
     struct entry *entry = arg;
     entry->busy = false;
-    entry->at_ms = clock_now_ms() + RETRY_MS;
+    entry->unseen = !outcome->error;
+    entry->at_ms = clock_now_ms() + (entry->unseen ? UNSEEN_MS : RETRY_MS);
     if (outcome->error && strncmp(entry->why, outcome->message, sizeof entry->why - 1) != 0)
         log_warn("%s cannot be mounted yet: %s; retrying", entry->dir, outcome->message);
     snprintf(entry->why, sizeof entry->why, "%s", outcome->error ? outcome->message : "");
@@ -250,7 +254,8 @@ fstab_mount_now(struct agent *agent, const char *uuid, struct rpc_request *reque
     answer(entry, BOT_ESTALE, "another command is mounting the volume");
     entry->request = request;
     entry->done = false;
-    entry->at_ms = 0;
+    if (!entry->unseen)
+        entry->at_ms = 0;
     if (!entry->busy)
         follow_setting(entry);
 }
