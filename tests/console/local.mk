@@ -6,11 +6,13 @@ console_tests += tests/console/test-storage-page.sh
 EXTRA_DIST += tests/console/storage.mjs tests/console/storage-steps.mjs
 console_tests += tests/console/test-walk.sh
 EXTRA_DIST += tests/console/walk.mjs
+console_tests += tests/console/test-first-day.sh
 SYSTEM_TESTS += $(console_tests)
 QUICK_SYSTEM_TESTS += tests/console/test-console.sh
 EXTRA_DIST += $(console_tests) $(addprefix tests/console/,bench.sh common.sh hosts.sh echo.s \
 	balance.mjs \
 	bench.mjs browser.mjs console.mjs files.mjs pages.mjs sites.mjs story.mjs units.mjs)
+EXTRA_DIST += tests/console/first-day.mjs
 
 # ./setup check --web
 WEB_TESTS = $(filter tests/access/% tests/web/% tests/console/%,$(TESTS))
