@@ -252,7 +252,7 @@ step_unlist(struct step *step)
     const char *dir = rpc_args_text(step->args, "directory");
     CLEANUP_FREE char *old = NULL, *new = NULL;
     char path[PATH_MAX];
-    size_t old_size, new_size = 0;
+    size_t old_size = 0, new_size = 0;
     struct stat st;
     tree_path(path, "%s" BOTELLA_SYSCONFDIR "/../fstab",
               json_string_value(json_object_get(step->args, "root")));

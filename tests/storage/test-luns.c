@@ -127,7 +127,8 @@ test_a_claim_lasts_as_long_as_its_process(void **state)
     char why[200], byte = 0;
     int taken[2], leave[2];
     uint64_t at;
-    assert_int_equal(pipe(taken) || pipe(leave), 0);
+    assert_int_equal(pipe(taken), 0);
+    assert_int_equal(pipe(leave), 0);
     pid_t child = fork();
     if (child == 0) {
         close(leave[1]);
