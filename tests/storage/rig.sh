@@ -25,7 +25,7 @@ power_off() {
     rm -r "${dir:?}/$1/run"
 }
 
-daemons() { pgrep -f "run-dir=$dir/${1:-}"; }
+daemons() { pgrep -f "(run-dir=|^botella-keeper )$dir/${1:-}"; }
 no_daemon() { ! daemons "$1/"; }
 is_up() { on h1 status --json | jq -e ".hosts[] | select(.name == \"$1\").channel == \"up\""; }
 is_down() { ! is_up "$1"; }
