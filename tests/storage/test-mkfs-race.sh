@@ -51,7 +51,9 @@ echo "# the claim of a living process holds against --force"
 add_lun $((++n))
 "$builddir/mkfs.botella" -q -L first "$(lun $n)" &
 running["mkfs"]=$!
-is_claimed() { dd if="$dir/lun$n" bs=4096 skip=1666 count=1 status=none | grep -q "botella claim"; }
+is_claimed() {
+    dd if="$dir/lun$n" bs=4096 skip=1666 count=1 status=none | grep "botella claim" >/dev/null
+}
 until is_claimed; do kill -0 "${running[mkfs]}" || fail "no claim was seen"; done
 kill -STOP "${running[mkfs]}"
 expect 1 "refused: " "$builddir/mkfs.botella" -f "$(lun $n)"
