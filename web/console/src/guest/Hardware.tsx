@@ -140,6 +140,15 @@ function Drive({ guest, conf }: { guest: Guest; conf: Record<string, string> }) 
   );
 }
 
+function SystemActions({ guest }: { guest: Guest & GuestDetails }) {
+  return (
+    <>
+      <Tool icon={Pencil} label={t('CPU and memory')} onClick={() => resize(guest)} />
+      <Tool icon={FileText} label="guest.conf" onClick={() => editDefinition(guest)} />
+    </>
+  );
+}
+
 export function Hardware({ guest, inventory }: { guest: Guest; inventory: Inventory }) {
   const owner = mayOnGuest(guest, 'owner');
   const definition = useCall(
@@ -157,16 +166,7 @@ export function Hardware({ guest, inventory }: { guest: Guest; inventory: Invent
     );
   };
   const actions = (details: GuestDetails) =>
-    owner && (
-      <>
-        <Tool
-          icon={Pencil}
-          label={t('CPU and memory')}
-          onClick={() => resize({ ...guest, ...details })}
-        />
-        <Tool icon={FileText} label="guest.conf" onClick={() => editDefinition(guest)} />
-      </>
-    );
+    owner && <SystemActions guest={{ ...guest, ...details }} />;
   return (
     <Loaded from={useCall('guest.show', guestArgs(guest))}>
       {(details) => (

@@ -48,6 +48,14 @@ function Preview({ guest }: { guest: Guest }) {
   );
 }
 
+const space = (part: number, total: number) => (
+  <Meter
+    value={part}
+    of={total}
+    label={t('{part} of {total}', { part: bytes(part), total: bytes(total) })}
+  />
+);
+
 function Resources({ guest }: { guest: Guest & GuestDetails }) {
   const latest = useCall(
     'history.latest',
@@ -65,13 +73,6 @@ function Resources({ guest }: { guest: Guest & GuestDetails }) {
     sum(guest.disks ?? [], (disk) => disk.size_bytes),
   ];
   const vcpus = t('1 vCPU|{count} vCPUs', { count: cpus });
-  const space = (part: number, total: number) => (
-    <Meter
-      value={part}
-      of={total}
-      label={t('{part} of {total}', { part: bytes(part), total: bytes(total) })}
-    />
-  );
   return (
     <Card title={t('Resources')}>
       <Facts

@@ -45,6 +45,16 @@ function Review({ fields, values }: { fields: Field[]; values: Values }) {
   return <Facts rows={fields.map(row)} />;
 }
 
+function Steps({ steps, index, go }: { steps: Step[]; index: number; go: (to: number) => void }) {
+  return (
+    <Stepper active={index} size="xs" onStepClick={go} allowNextStepsSelect={false}>
+      {[...steps.map((one) => one.title), t('Review')].map((title) => (
+        <Stepper.Step key={title} label={title} />
+      ))}
+    </Stepper>
+  );
+}
+
 export function Wizard(props: Props) {
   const { action, review, submit, success = '', after, onDone } = props;
   const [typed, setTyped] = useState<Values>({});
@@ -85,11 +95,7 @@ export function Wizard(props: Props) {
   };
   return (
     <form className="column" noValidate onSubmit={onSubmit}>
-      <Stepper active={index} size="xs" onStepClick={go} allowNextStepsSelect={false}>
-        {[...steps.map((one) => one.title), t('Review')].map((title) => (
-          <Stepper.Step key={title} label={title} />
-        ))}
-      </Stepper>
+      <Steps steps={steps} index={index} go={go} />
       <div className="column wizard">
         {step && (
           <Fields
