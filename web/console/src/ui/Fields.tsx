@@ -95,6 +95,7 @@ function Input({ field, value, error, first, onChange }: InputProps) {
     return (
       <Switch
         {...common}
+        aria-label={field.label} // its label element also has the description
         checked={value !== ''}
         onChange={(event) => onChange(event.target.checked ? 'yes' : '')}
       />
