@@ -231,9 +231,10 @@ must(struct side *side, enum guest_event event)
     guests_must(loop, web(side), event);
 }
 
-/* What the guest boots: waits for a key, then powers off by ACPI ... */
-static const uint8_t waits[] = { 0x31, 0xc0, 0xcd, 0x16, 0xba, 0x04, 0x06, 0xb8, 0x00, 0x20, 0xef, 0xf4, 0xeb, 0xfd };
-/* ... or says that it runs (LIVES at LIVES_AT), and counts for ever in each page from 128 to 512 KiB. */
+/* What the guest boots: says that it runs (LIVES at LIVES_AT), waits for a key, then powers off by ACPI ... */
+static const uint8_t waits[] = { 0x2e, 0xc6, 0x06, 0xfd, 0x7d, 0x77,
+                                 0x31, 0xc0, 0xcd, 0x16, 0xba, 0x04, 0x06, 0xb8, 0x00, 0x20, 0xef, 0xf4, 0xeb, 0xfd };
+/* ... or says so, and counts for ever in each page from 128 to 512 KiB. */
 #define LIVES    "0x77"
 #define LIVES_AT "0x7dfd"
 static const uint8_t writes[] = { 0x2e, 0xc6, 0x06, 0xfd, 0x7d, 0x77,
@@ -583,7 +584,10 @@ a_guest_that_powers_off_on_the_way_stays_off(void **state)
 {
     struct answer moved;
     (void)state;
-    begin_slow_migration(&moved);
+    start("migrate.bandwidth = 100\n");
+    wait_until_it_lives(); /* no key must arrive while the BIOS resets the keyboard */
+    ask("migrate", &moved);
+    assert_true(wait_until(loop, is_at, copying, WAIT_MS));
     assert_true(wait_until(loop, press_until_over, &moved, WAIT_MS));
     assert_int_equal(moved.error, BOT_ENOTRUNNING);
     assert_string_equal(moved.message, "guest web was not migrated to h2: it has powered off");
