@@ -73,6 +73,22 @@ spread_disks(const struct spread *spread)
     return disks;
 }
 
+int
+spread_check_disks(const struct spread *spread, const json_t *disks, const char *advice)
+{
+    struct change *change = spread->change;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &change->conf.disks[n];
+        if (disk->present && disk->volume[0] && change_find(disks, "volume", disk->volume) &&
+            !spread_mount(change, disk->volume))
+            return change_fail(change, BOT_EREFUSED,
+                               "disk.%u is on volume %s, which is not mounted for writing on this "
+                               "host, or is in another zone%s",
+                               n, disk->volume, advice);
+    }
+    return 0;
+}
+
 /* A snapshot knows its files by their names, which a move keeps. */
 static int
 check_names(struct change *change, const json_t *disks)
@@ -227,7 +243,9 @@ call_create(struct change *change)
     CLEANUP_JSON json_t *disks = spread_disks(&spread), *taken = json_array();
     if (!json_array_size(disks))
         return disks ? spread_pass(change) : -ENOMEM;
-    error = spread_begin(&spread, "create", name, disks);
+    error = spread_check_disks(&spread, disks, "; --partial leaves out other volumes");
+    if (!error)
+        error = spread_begin(&spread, "create", name, disks);
     if (!error)
         error = check_names(change, disks);
     if (!error)

@@ -89,6 +89,9 @@ int spread_recover(struct change *change, const char *home,
 int spread_pass(struct change *change) BOT_CHECK_RESULT;
 /* Returns the guest's disks on other volumes, as parts. */
 json_t *spread_disks(const struct spread *spread);
+/* Refuses those 'disks' if the volume of one is not mounted here; the message ends in 'advice'. */
+int spread_check_disks(const struct spread *spread, const json_t *disks,
+                       const char *advice) BOT_CHECK_RESULT;
 /* Writes spread->journal and takes its snapshot of the guest's folder and of 'disks', at one
  * instant.  Appends the parts to 'taken'. */
 int spread_take(struct spread *spread, const json_t *disks, json_t *taken) BOT_CHECK_RESULT;
