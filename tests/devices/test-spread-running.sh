@@ -10,7 +10,14 @@ begin_cluster spread-running a b
 g=web
 
 count() {
-    od -An -v -w4096 -tu8 "$1" | awk '$1 == 0 || $2 != NR - 1 { exit } { n++ } END { print n + 0 }'
+    perl -e 'my $n = 0;
+        READ: while (sysread STDIN, my $data, 1 << 20) {
+            for (my $at = 0; $at < length $data; $at += 4096, $n++) {
+                my ($magic, $number) = unpack "\@$at Q< Q<", $data;
+                last READ if !$magic || $number != $n;
+            }
+        }
+        print "$n\n"' <"$1"
 } 2>/dev/null
 last_record() { console | awk '$1 == "record" && NF == 4 { n = $2 } END { print n + 0 }'; }
 passed() { (($(last_record) >= $1)); }
@@ -22,12 +29,14 @@ is_instant() {
     ((second >= $1 && (first == second || first == second + 1))) ||
         fail "$g ${2:-}: the disks have $first and $second records; $1 were acknowledged"
 }
+# On the guest's own host: another one sees a running guest's disk as of its last write-back.
 is_complete() {
-    local n least
+    local n least file
     writes
     least=$(last_record)
     for n in 0 1; do
-        (($(count "$(image $n)" || :) >= least)) || fail "disk $n has lost records"
+        file=$(image $n)
+        (($(count "$dir/a-${file#"$dir"/b-}" || :) >= least)) || fail "disk $n has lost records"
     done
 }
 
@@ -66,7 +75,8 @@ for place in journal paused part taken resumed end; do
 done
 
 echo "# moves with the snapshots, by both backends"
-sums() { cksum <"$(image 0 s3)" && cksum <"$(image 1 s3)" && parts 0 && parts 1; }
+sum_of() { dd if="$(image "$1" s3)" iflag=direct bs=4M status=none | cksum; }
+sums() { sum_of 0 && sum_of 1 && parts 0 && parts 1; }
 before=$(sums)
 for words in "disk move web 0 two" "disk move web 1 one" "move web two" "disk move web 1 one"; do
     # shellcheck disable=SC2086 # several words
