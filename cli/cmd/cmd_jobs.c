@@ -152,7 +152,7 @@ show_test(const json_t *result)
 static void
 show_deleted(const json_t *result)
 {
-    printf("Job %s deleted; its restore points or snapshots are kept.\n", json_text(result, "job"));
+    printf("Job %s deleted; its snapshots or restore points are kept.\n", json_text(result, "job"));
 }
 
 static void
