@@ -207,10 +207,9 @@ job_takes_snapshots(const json_t *settings)
 static int
 check_snapshot_job(const json_t *settings, struct target_error *why)
 {
-    static const char *const of_backups[] = { "to",        "credentials", "key-file",
-                                              "session",   "full",        "cluster-config",
-                                              "bwlimit",   "retry-for",   "lock-for",
-                                              "max-age" };
+    static const char *const of_backups[] = { "to",       "credentials",    "key-file", "session",
+                                              "full",     "cluster-config", "bwlimit",  "retry-for",
+                                              "lock-for", "max-age" };
     for (size_t i = 0; i < ARRAY_SIZE(of_backups); i++)
         if (json_object_get(settings, of_backups[i]))
             return target_fail(why, BOT_ECONFIG, "%s is for backups, but this job takes snapshots",

@@ -59,7 +59,8 @@ show_texts(const char *label, const json_t *texts)
 static void
 show_guests(const json_t *guests, bool are_snapshots)
 {
-    struct table *table = table_new(are_snapshots ? "GUEST|LAST SNAPSHOT|" : "GUEST|LAST GOOD BACKUP|");
+    struct table *table = table_new(are_snapshots ? "GUEST|LAST SNAPSHOT|"
+                                                  : "GUEST|LAST GOOD BACKUP|");
     char date[FIELDS_DATE_SIZE];
     const json_t *guest;
     size_t i;
