@@ -189,7 +189,7 @@ check_file(struct resuming *it, char *path, const char *file)
 {
     char then_path[GUEST_MEMORY_THEN_SIZE];
     const char *inside;
-    struct stat now, then;
+    struct stat now = { 0 }, then = { 0 };
     json_auto_t *diff = NULL;
     guest_memory_then(path, GUEST_SUSPENDED, then_path);
     int error = stat(path, &now) || stat(then_path, &then) ? -errno : 0;

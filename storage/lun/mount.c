@@ -253,7 +253,7 @@ step_unlist(struct step *step)
     CLEANUP_FREE char *old = NULL, *new = NULL;
     char path[PATH_MAX];
     size_t old_size = 0, new_size = 0;
-    struct stat st;
+    struct stat st = { 0 };
     tree_path(path, "%s" BOTELLA_SYSCONFDIR "/../fstab",
               json_string_value(json_object_get(step->args, "root")));
     CLEANUP_FREE char *real = realpath(path, NULL);

@@ -6,12 +6,8 @@
 
 /* With "x" there, these calls would change the cluster for the next ones. */
 static const char *const spoiled[][2] = {
-    { "guest.create", "guest" },
-    { "guest.provision", "guest" },
-    { "host.fence", "host" },
-    { "host.remove", "host" },
-    { "failover.rehearse", "zone" },
-    { NULL },
+    { "guest.create", "guest" }, { "guest.provision", "guest" },  { "host.fence", "host" },
+    { "host.remove", "host" },   { "failover.rehearse", "zone" }, { NULL },
 };
 
 int

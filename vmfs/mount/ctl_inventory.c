@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The calls guest.list, guest.names and guest.describe, from which botellad builds its inventory. */
+/* The calls guest.list, guest.names and guest.describe, for botellad's inventory. */
 #include "vmfs/mount/ctl.h"
 
 #include "base/recycle.h"
