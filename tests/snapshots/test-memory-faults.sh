@@ -142,6 +142,8 @@ case_paused() {
     expect 0 "" a stop paused
 }
 
+has_room() { (($(df --output=avail -BM "$dir/a/here" | tail -1 | tr -d M) > 256)); }
+
 case_refusals() {
     new plain
     expect 2 reserved a snapshot create plain botella-suspended
@@ -152,6 +154,7 @@ case_refusals() {
     fallocate -l $(($(df --output=avail -B1 "$dir/a/here" | tail -1) - (24 << 20))) "$dir/a/here/f"
     expect 3 "but its memory needs" a suspend plain
     rm "$dir/a/here/f"
+    wait_until has_room # the space is freed in the background
     is "$(state_of plain)" "running alpha" "after the refusals"
     expect 0 "" a stop plain
     expect 3 "not running" a suspend plain
