@@ -69,6 +69,9 @@ test_in_use_is_not_given(void **state)
     assert_true(vmfs_lock_is_held(&f->a.vol, a));
     end(&f->a, a, VMFS_LOCK_WRITE);
     begin(&f->b, b, VMFS_LOCK_READ);
+    /* Host b can read the released record before host a has the reply to its write. */
+    for (uint64_t until_ms = clock_now_ms() + LONG_MS; vmfs_lock_is_held(&f->a.vol, a) && clock_now_ms() < until_ms;)
+        clock_sleep_ms(1);
     assert_false(vmfs_lock_is_held(&f->a.vol, a));
     assert_int_equal(see_byte(f, &f->b, b, 0), 7);
     end(&f->b, b, VMFS_LOCK_READ);
