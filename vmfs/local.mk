@@ -197,6 +197,8 @@ mount_botella_SOURCES = \
 	vmfs/mount/fuse_view.c vmfs/mount/fuse_view.h \
 	vmfs/mount/fuse_batch.c vmfs/mount/fuse_batch.h \
 	vmfs/mount/fuse_copy.c \
+	vmfs/mount/fuse_instant.c \
+	vmfs/mount/fuse_scan.c vmfs/mount/fuse_scan.h \
 	vmfs/mount/fuse_xattr.c \
 	vmfs/mount/harden.c vmfs/mount/harden.h \
 	vmfs/mount/mount.c \

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# A read batch checks each directory once, and only its own thread sees older names.
+# A read batch checks each directory once, and only its own thread sees older names.  A scan of a
+# directory checks each file once.
 # shellcheck disable=SC2317 # try calls the functions
 : "${builddir:?}"
 
@@ -57,6 +58,35 @@ os.rename(a + "next", a + "file")
 assert open(b + "file").read() == "new"'
 }
 
+# A busy machine makes the scan pause, so it is repeated until one was undisturbed.
+a_scan_saves_round_trips() {
+    on_b '
+for n in range(200): open(a + "file%d" % n, "w").close()
+subprocess.run(["umount", sys.argv[1] + "/a"], check=True)
+def cost(names):
+    before = commands()
+    for name in names: os.stat(b + name)
+    return commands() - before
+cost(os.listdir(b))
+assert cost(sorted(os.listdir(b))) >= 400
+assert any(cost(os.listdir(b)) < 300 for _ in range(300))'
+}
+
+a_scan_sees_earlier_changes() {
+    on_b '
+import time
+for n in range(100): open(a + "file%d" % n, "w").close()
+subprocess.run(["umount", sys.argv[1] + "/a"], check=True)
+subprocess.run(["mount", "-t", "botella", sys.argv[1] + "/lun", sys.argv[1] + "/a", "-o",
+    "host=a,hostid=0000000a-0000-4000-8000-000000000000,run-dir=%s/run" % sys.argv[1]], check=True)
+names = os.listdir(b)
+for round, (changed, pause) in enumerate([(41, 0.005), (39, 0)], 1):
+    for name in names[:41]: os.stat(b + name)
+    os.utime(a + names[changed], (round, round))
+    time.sleep(pause)
+    assert os.stat(b + names[changed]).st_mtime == round'
+}
+
 any_file_tells_a_slow_arrays_latency() {
     up a debug-filter=delay:12:any
     timeout 60 python3 - "$work/a/file" <<'PYTHON'
@@ -71,6 +101,8 @@ all_tests() {
     try a_batch_saves_round_trips
     try only_the_batch_is_behind
     try a_replaced_file_is_found
+    try a_scan_saves_round_trips
+    try a_scan_sees_earlier_changes
 }
 
 # shellcheck source=tests/vmfs/mounts.sh

@@ -2,6 +2,7 @@
 /* See read_ahead.h.  Each inode gets an ordinary read access, on a thread of its own. */
 #include "vmfs/inode/read_ahead.h"
 
+#include "base/scope.h"
 #include "vmfs/as_of.h"
 #include "vmfs/inode/name.h"
 #include "vmfs/meta/vlock.h"
@@ -30,6 +31,7 @@ struct prediction {
     const char *name; /* the next component */
     size_t length;
     bool hidden;
+    uint64_t cookie; /* of the last entry that add_entries() has added */
 };
 
 static int
@@ -64,6 +66,17 @@ add_files(const struct vmfs_tree *tree, struct prediction *all)
         if (!err && entry.type == DT_REG && (all->hidden || entry.name[0] != '.'))
             err = add(all, tree->vol, &entry, 0);
     }
+    return err;
+}
+
+static int
+add_entries(const struct vmfs_tree *tree, struct prediction *all)
+{
+    struct vmfs_dirent entry;
+    int err;
+    while (!(err = vmfs_dir_next(tree, all->cookie, &entry)) &&
+           !(err = add(all, tree->vol, &entry, 0)))
+        all->cookie = entry.cookie;
     return err;
 }
 
@@ -119,29 +132,47 @@ validate(void *arg)
     return NULL;
 }
 
+static void
+validate_all(struct prediction *all, struct vmfs_volume *vol, bool with_content)
+{
+    pthread_attr_t attr;
+    pthread_attr_init(&attr);
+    pthread_attr_setstacksize(&attr, STACK_BYTES);
+    for (struct item *item = all->items; item < all->items + all->count; item++) {
+        item->as_of_ns = vmfs_as_of();
+        item->with_content = with_content;
+        item->started = !vmfs_lock_is_held(vol, item->inode->lock) &&
+                        !pthread_create(&item->thread, &attr, validate, item);
+    }
+    pthread_attr_destroy(&attr);
+    for (struct item *item = all->items; item < all->items + all->count; item++) {
+        if (item->started)
+            pthread_join(item->thread, NULL);
+        vmfs_inode_put(item->inode);
+    }
+}
+
 void
 vmfs_read_ahead(struct vmfs_volume *vol, const char *path, enum vmfs_read_ahead what)
 {
     struct prediction all = { .name = path, .hidden = what == VMFS_AHEAD_ALL_FILES };
     uint64_t as_of_ns = vmfs_as_of();
-    pthread_attr_t attr;
     if (!as_of_ns || vol->read_only) /* the walk would not use the result */
         return;
     vmfs_set_as_of(VMFS_ANY_TIME);
     predict(&all, vol, what);
     vmfs_set_as_of(as_of_ns);
-    pthread_attr_init(&attr);
-    pthread_attr_setstacksize(&attr, STACK_BYTES);
-    for (struct item *item = all.items; item < all.items + all.count; item++) {
-        item->as_of_ns = as_of_ns;
-        item->with_content = what == VMFS_AHEAD_FILES;
-        item->started = !vmfs_lock_is_held(vol, item->inode->lock) &&
-                        !pthread_create(&item->thread, &attr, validate, item);
-    }
-    pthread_attr_destroy(&attr);
-    for (struct item *item = all.items; item < all.items + all.count; item++) {
-        if (item->started)
-            pthread_join(item->thread, NULL);
-        vmfs_inode_put(item->inode);
-    }
+    validate_all(&all, vol, what == VMFS_AHEAD_FILES);
+}
+
+uint64_t
+vmfs_read_ahead_entries(struct vmfs_inode *dir, uint64_t cookie)
+{
+    struct prediction all = { .cookie = cookie - 1 };
+    const struct vmfs_dirent self = { .inode = dir->number, .generation = dir->generation };
+    if (dir->vol->read_only || add(&all, dir->vol, &self, PATH_WAIT_MS))
+        return UINT64_MAX;
+    (void)extend(&all, add_entries);
+    validate_all(&all, dir->vol, false);
+    return MAX_OF(all.cookie, cookie);
 }

@@ -17,5 +17,7 @@ enum vmfs_read_ahead {
 
 /* Errors, and locks that other hosts hold, are left to the walk. */
 void vmfs_read_ahead(struct vmfs_volume *vol, const char *path, enum vmfs_read_ahead what);
+/* The same for some entries of 'dir', from 'cookie' on.  Returns the cookie of the last one. */
+uint64_t vmfs_read_ahead_entries(struct vmfs_inode *dir, uint64_t cookie);
 
 #endif

@@ -425,6 +425,13 @@ vlock_begin_validated(struct vmfs_vlock *vlock)
     return true;
 }
 
+/* Begins to read 'vlock', which is not held, if that needs neither I/O nor waiting. */
+static bool
+vlock_begin_cached(struct vmfs_vlock *vlock, enum vmfs_lock_want want)
+{
+    return (!vlock->busy || vlock->viewing) && !vlock->moved && !vlock_must_take(vlock, want) && vlock_begin_validated(vlock);
+}
+
 /* One step towards reading 'vlock', which is not held. */
 static int
 vlock_begin_read(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lock_want want, uint64_t until_ms, bool *ret_begun)
@@ -458,7 +465,7 @@ vlock_begin(struct vmfs_locks *locks, struct vmfs_vlock *vlock, enum vmfs_lock_w
             !vmfs_vlock_root_of(vlock)->lock.held)
             vmfs_vlock_link(locks, vlock, NULL);
         /* A validation changes nothing before it ends, so this is the same as beginning just before it. */
-        if (vlock->viewing && !vlock->moved && !vlock_must_take(vlock, want) && vlock_begin_validated(vlock))
+        if (vlock->viewing && vlock_begin_cached(vlock, want))
             return 0;
         if (vlock->busy || vmfs_vlock_root_of(vlock)->busy) {
             r = vmfs_vlock_wait(locks, vlock, until_ms);
@@ -505,8 +512,11 @@ vmfs_lock_begin(struct vmfs_volume *vol, struct vmfs_lock *lock, enum vmfs_lock_
 
     SCOPED_LOCK(&vol->locks->mutex);
     assert(vlock->refs > 0);
-    if (vmfs_in_hurry() && !vlock->special)
-        return vlock_begin_now(vol->locks, vlock, want);
+    if (vmfs_in_hurry() && !vlock->special) {
+        int r = vlock_begin_now(vol->locks, vlock, want);
+
+        return r == -EAGAIN && vlock_begin_cached(vlock, want) ? 0 : r;
+    }
     if (vlock->special) {
         int r = vmfs_locks_rights(vol);
 

@@ -319,6 +319,10 @@ vmfs_vlock_verify(struct vmfs_locks *locks, struct vmfs_vlock *vlock)
         vlock->unheld--;                /* all was cached when it began: nothing was read since */
         return 0;
     }
+    if (vmfs_in_hurry()) {
+        vlock->unheld--;
+        return -EAGAIN;
+    }
     /* With every user at its end, no load is in flight: this read follows all that were counted. */
     bool covers_all = ++vlock->verifying == vlock->users;
     pthread_mutex_unlock(&locks->mutex);

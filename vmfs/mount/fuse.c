@@ -15,10 +15,7 @@
 #include "vmfs/mount/fuse_data.h"
 
 #include "base/clock.h"
-#include "base/read_batch.h"
 #include "base/scope.h"
-#include "vmfs/as_of.h"
-#include "vmfs/guest/guest_find.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -127,6 +124,7 @@ write_device(int fd, struct iovec *iov, int count, void *arg)
         if (fuse->mute)
             return ((const struct fuse_out_header *)iov->iov_base)->len;
     }
+    fuse_instant_answered(&fuse->nodes);
     return fuse_data_reply(&fuse->requests, iov, count);
 }
 
@@ -198,30 +196,6 @@ must_wait(const struct vmfs_fuse *fuse, const struct fuse_request *request)
     return opcode != FUSE_STATFS && opcode != FUSE_INTERRUPT && !(looks && header->nodeid == FUSE_ROOT_ID);
 }
 
-static bool
-is_qemu_reaching_disk(struct vmfs_fuse *fuse, const struct fuse_in_header *header)
-{
-    uint64_t number = header->nodeid == FUSE_ROOT_ID ? vmfs_root(fuse->vol) : header->nodeid;
-    return (header->uid == READ_BATCH_QEMU_UID || header->uid - READ_BATCH_ZONE_UID_FIRST < READ_BATCH_ZONE_UIDS) &&
-           vmfs_guest_is_on_path(fuse->vol, number, vmfs_fuse_generation(&fuse->nodes, number),
-                                 header->opcode == FUSE_LOOKUP ? (const char *)(header + 1) : NULL);
-}
-
-/* The requests of a path walk may share the validations of others (as_of.h); else 0. */
-static uint64_t
-as_of(struct vmfs_fuse *fuse, const struct fuse_request *request)
-{
-    const struct fuse_in_header *header = fuse_request_header(request);
-    uint32_t opcode = header->opcode;
-    if (opcode == FUSE_OPEN || opcode == FUSE_OPENDIR || opcode == FUSE_READ)
-        return fuse_batch_files_as_of(&fuse->nodes.batches, header->pid, clock_now_ns());
-    if (opcode != FUSE_LOOKUP && opcode != FUSE_GETATTR && opcode != FUSE_GETXATTR && !fuse_statx_is(request))
-        return 0;
-    if (is_qemu_reaching_disk(fuse, header))
-        return VMFS_ANY_TIME;
-    return fuse_batch_as_of(&fuse->nodes.batches, header->pid, clock_now_ns());
-}
-
 static void *
 worker(void *arg)
 {
@@ -232,8 +206,9 @@ worker(void *arg)
         pthread_mutex_unlock(&fuse->mutex);
         if (must_wait(fuse, request))
             lockspace_wait_resumed(vmfs_lockspace(fuse->vol));
-        vmfs_set_as_of(as_of(fuse, request));
+        fuse_instant_begin(&fuse->nodes, request, true);
         fuse_data_serve(fuse->session, request);
+        fuse_instant_end();
         pthread_mutex_lock(&fuse->mutex);
         fuse->idle_threads++;
     }
@@ -341,6 +316,15 @@ finish(struct vmfs_fuse *fuse)
 }
 
 static bool
+answer_at_once(struct vmfs_fuse *fuse, struct fuse_request *request)
+{
+    fuse_instant_begin(&fuse->nodes, request, false);
+    bool answered = fuse_data_answer(fuse->session, request);
+    fuse_instant_end();
+    return answered;
+}
+
+static bool
 on_request(struct lun_watch *watch)
 {
     struct vmfs_fuse *fuse = watch->arg;
@@ -360,7 +344,7 @@ on_request(struct lun_watch *watch)
         }
         bytes += request->size;
         keep_greeting(fuse, request);
-        if (fuse->options.debug || must_wait(fuse, request) || (!fuse_data_try(fuse->vol, request) && !fuse_data_answer(fuse->session, request)))
+        if (fuse->options.debug || must_wait(fuse, request) || (!fuse_data_try(fuse->vol, request) && !answer_at_once(fuse, request)))
             hand_over(fuse, request);
     }
     return true;
@@ -455,6 +439,7 @@ vmfs_fuse_new(struct vmfs_volume *vol, const struct vmfs_fuse_options *options, 
     fuse_requests_open(&fuse->requests, options->relay);
     int err = vmfs_fuse_nodes_init(&fuse->nodes, vol, options->relay);
     pthread_mutex_init(&fuse->nodes.batches.mutex, NULL);
+    pthread_mutex_init(&fuse->nodes.scans.mutex, NULL);
     fuse->nodes.exit_file = options->exit_file;
     fuse->nodes.keeps_spans = options->keeps_spans;
     fuse->nodes.baselines = fuse->requests.baselines = vmfs_baselines_new();
@@ -516,6 +501,7 @@ vmfs_fuse_close(struct vmfs_fuse *fuse)
     vmfs_baselines_free(fuse->nodes.baselines);
     vmfs_fuse_nodes_free(&fuse->nodes);
     pthread_mutex_destroy(&fuse->nodes.batches.mutex);
+    pthread_mutex_destroy(&fuse->nodes.scans.mutex);
     pthread_mutex_destroy(&fuse->mutex);
     pthread_cond_destroy(&fuse->work);
     free(fuse);

@@ -164,7 +164,7 @@ look_up(fuse_req_t req, struct vmfs_inode *dir, const char *name, struct fuse_en
     int err = -ESTALE;
     for (unsigned i = 0; err == -ESTALE && i < LOOKUPS_MAX; i++) {
         struct vmfs_inode *inode;
-        err = vmfs_lookup(dir, name, &inode);
+        err = i ? vmfs_lookup(dir, name, &inode) : fuse_instant_lookup(vmfs_fuse_nodes(req), dir, name, &inode);
         if (err)
             return err;
         err = fill_entry(req, inode, ret_entry);

@@ -7,6 +7,7 @@
 
 #include "vmfs/mount/fuse.h"
 #include "vmfs/mount/fuse_batch.h"
+#include "vmfs/mount/fuse_scan.h"
 
 #include <fuse_lowlevel.h>
 #include <pthread.h>
@@ -24,10 +25,12 @@ struct fuse_nodes {
     const char *exit_file;              /* as in vmfs_fuse_options */
     struct stat root;                   /* as last answered; with the mutex */
     struct fuse_batches batches;
+    struct fuse_scans scans;
     bool keeps_spans;                   /* F_SETLK of fcntl(2) comes to us */
 };
 
 struct fuse_left;
+struct fuse_request;
 
 extern const struct fuse_lowlevel_ops vmfs_fuse_ops;
 
@@ -76,6 +79,14 @@ bool vmfs_fuse_asks_birth(void);
 void vmfs_fuse_read(fuse_req_t req, fuse_ino_t node, size_t size, off_t offset, struct fuse_file_info *fi);
 void vmfs_fuse_write(fuse_req_t req, fuse_ino_t node, const char *data, size_t size, off_t offset,
                      struct fuse_file_info *fi);
+
+/* In fuse_instant.c: sets this thread's instant (vmfs/as_of.h) for a request, notes its answer, and clears the instant. */
+void fuse_instant_begin(struct fuse_nodes *nodes, const struct fuse_request *request, bool may_wait);
+void fuse_instant_answered(struct fuse_nodes *nodes);
+void fuse_instant_end(void);
+/* vmfs_lookup(), which also follows the requester's scan (fuse_scan.h). */
+int fuse_instant_lookup(struct fuse_nodes *nodes, struct vmfs_inode *dir, const char *name, struct vmfs_inode **ret_inode)
+    BOT_CHECK_RESULT;
 
 /* In fuse_copy.c. */
 void vmfs_fuse_copy(fuse_req_t req, fuse_ino_t from_node, off_t from_offset, struct fuse_file_info *from_fi, fuse_ino_t to_node,
