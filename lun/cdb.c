@@ -91,6 +91,14 @@ cdb_unmap(void)
 }
 
 struct cdb
+cdb_extended_copy(void)
+{
+    struct cdb c = command(0x83, 16, CDB_OUT, CDB_COPY_BYTES);
+    put32(c.bytes + 10, CDB_COPY_BYTES);
+    return c;
+}
+
+struct cdb
 cdb_inquiry(int page, uint16_t allocation)
 {
     struct cdb c = command(0x12, 6, CDB_IN, allocation);
@@ -172,6 +180,39 @@ cdb_unmap_parameters(uint64_t lba, uint32_t blocks, uint8_t to[CDB_UNMAP_BYTES])
     put16(to + 2, CDB_UNMAP_BYTES - 8);
     put64(to + 8, lba);
     put32(to + 16, blocks);
+}
+
+/* The array finds both ends of a copy by that name, so it must be unique: NAA 6 with a company ID. */
+bool
+cdb_can_copy(const uint8_t *inquiry, size_t size, const struct lun_info *info)
+{
+    return size > 5 && inquiry[5] & 0x08 && info->id[0] == 3 && info->id_length == 17 && info->id[1] >> 4 == 6 &&
+           (get32(info->id + 1) >> 4 & 0xffffff) != 0;
+}
+
+/* A header, two identification descriptors (E4h), and one segment from block device to block device (02h). */
+void
+cdb_copy_parameters(const struct lun_info *info, uint64_t from_lba, uint64_t to_lba, uint16_t blocks, uint8_t to[CDB_COPY_BYTES])
+{
+    uint8_t *segment = to + 80;
+    memset(to, 0, CDB_COPY_BYTES);
+    to[1] = 3 << 3;             /* no list identifier */
+    put16(to + 2, 64);
+    put32(to + 8, 28);
+    for (uint8_t *unit = to + 16; unit < segment; unit += 32) {
+        unit[0] = 0xe4;
+        unit[4] = 1;            /* binary */
+        unit[5] = 3;            /* NAA */
+        unit[7] = 16;
+        memcpy(unit + 8, info->id + 1, 16);
+        put32(unit + 28, info->block_bytes);
+    }
+    segment[0] = 0x02;
+    put16(segment + 2, 24);
+    put16(segment + 6, 1);
+    put16(segment + 10, blocks);
+    put64(segment + 12, from_lba);
+    put64(segment + 20, to_lba);
 }
 
 void

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * SCSI commands and their parameters as bytes.  Pure; shared by the backends that speak SCSI (libiscsi, SG_IO).
- * Sources: SPC-4 (INQUIRY, MODE SENSE, PERSISTENT RESERVE, TEST UNIT READY), SBC-3 (the rest), SPC-2 (RESERVE(6)).
+ * Sources: SPC-4 (EXTENDED COPY, INQUIRY, MODE SENSE, PERSISTENT RESERVE, TEST UNIT READY), SBC-3 (the rest), SPC-2 (RESERVE(6)).
  * Multi-byte fields are big-endian.
  */
 #ifndef BOTELLA_LUN_CDB_H
@@ -11,6 +11,7 @@
 
 #define CDB_PR_OUT_BYTES   24
 #define CDB_UNMAP_BYTES    24
+#define CDB_COPY_BYTES     108
 #define CDB_PR_IN_BYTES    (8 + 8 * LUN_PR_KEYS_MAX)
 #define CDB_SENSE_BYTES    96
 
@@ -34,6 +35,7 @@ struct cdb cdb_synchronize_cache10(void);
 /* COMPARE AND WRITE of one block: the data are the expected and the new block. */
 struct cdb cdb_compare_and_write(uint64_t lba, uint32_t block_bytes, bool fua);
 struct cdb cdb_unmap(void);
+struct cdb cdb_extended_copy(void);
 struct cdb cdb_reserve6(void);
 struct cdb cdb_release6(void);
 /* 'page' of the vital product data, or -1 for the standard data. */
@@ -52,6 +54,10 @@ struct cdb cdb_pr_out(enum lun_op op, const struct lun_pr *pr);
 
 /* The parameter list of cdb_unmap() for one range. */
 void cdb_unmap_parameters(uint64_t lba, uint32_t blocks, uint8_t to[CDB_UNMAP_BYTES]);
+/* Whether the standard INQUIRY data claim EXTENDED COPY, and the identity in 'info' can name the unit in it. */
+bool cdb_can_copy(const uint8_t *inquiry, size_t size, const struct lun_info *info);
+/* The parameter list of cdb_extended_copy() for one range within such a unit. */
+void cdb_copy_parameters(const struct lun_info *info, uint64_t from_lba, uint64_t to_lba, uint16_t blocks, uint8_t to[CDB_COPY_BYTES]);
 void cdb_pr_out_parameters(enum lun_op op, const struct lun_pr *pr, uint8_t to[CDB_PR_OUT_BYTES]);
 
 /* --- parameters that come in; 'size' is what was transferred.  Errors: BOT_EPROTO --------------------------------------------------- */

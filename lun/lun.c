@@ -115,15 +115,31 @@ changes_something(enum lun_op op)
     }
 }
 
+static int
+check_copy(const struct lun *lun, const struct lun_io *io)
+{
+    uint64_t distance = io->offset > io->copy_from ? io->offset - io->copy_from : io->copy_from - io->offset;
+    if (!lun->info.can_copy)
+        return -EOPNOTSUPP;
+    if (io->op != LUN_WRITE || io->iovcnt || io->fua || io->length > LUN_COPY_MAX || io->length > distance ||
+        io->copy_from % lun->info.block_bytes != 0)
+        return -EINVAL;
+    return io->copy_from > lun_size(lun) || io->length > lun_size(lun) - io->copy_from ? -ERANGE : 0;
+}
+
 int
 lun_io_check(const struct lun *lun, struct lun_io *io)
 {
     const struct lun_info *info = &lun->info;
     if (lun->read_only && changes_something(io->op))
         return -EROFS;
+    int error = io->copy_from ? check_copy(lun, io) : 0;
+    if (error < 0)
+        return error;
     switch (io->op) {
     case LUN_READ: case LUN_WRITE:
-        io->length = iov_size(io->iov, io->iovcnt);
+        if (!io->copy_from)
+            io->length = iov_size(io->iov, io->iovcnt);
         break;
     case LUN_CAW:
         if (io->iovcnt != 2 || io->iov[0].iov_len != info->block_bytes || io->iov[1].iov_len != info->block_bytes)
@@ -291,6 +307,13 @@ lun_write(struct lun_queue *queue, uint64_t offset, const void *data, size_t siz
 {
     struct iovec iov = { (void *)(uintptr_t)data, size };
     return run_all(queue, &(struct lun_io){ .op = LUN_WRITE, .fua = fua, .offset = offset, .iov = &iov, .iovcnt = 1 });
+}
+
+int
+lun_copy(struct lun_queue *queue, uint64_t offset, uint64_t from, size_t size)
+{
+    assert(from != 0);
+    return run_all(queue, &(struct lun_io){ .op = LUN_WRITE, .offset = offset, .length = size, .copy_from = from });
 }
 
 int

@@ -47,7 +47,7 @@
 
 enum lun_op {
     LUN_READ,               /* iov, offset */
-    LUN_WRITE,              /* iov, offset, fua */
+    LUN_WRITE,              /* iov, offset, fua; or copy_from, offset, length */
     LUN_FLUSH,              /* SYNCHRONIZE CACHE, whole LUN */
     LUN_UNMAP,              /* offset, length; afterwards reads of it are undefined, zero where lbprz */
     LUN_CAW,                /* COMPARE AND WRITE of one block: iov[0] = expected, iov[1] = new, offset.  On a LUN that is
@@ -100,6 +100,8 @@ struct lun_pr {
     uint64_t *keys;         /* in: room for LUN_PR_KEYS_MAX keys, caller's */
 };
 
+#define LUN_COPY_MAX (1u << 20)
+
 struct lun_io {
     enum lun_op op;
     bool fua;               /* WRITE: on stable storage when done */
@@ -108,6 +110,7 @@ struct lun_io {
     uint32_t timeout_ms;    /* 0: the queue's default; afterwards BOT_EUNKNOWN */
     uint64_t offset;        /* bytes, a multiple of the block size */
     uint64_t length;        /* UNMAP: bytes; READ/WRITE: sum of iov, filled in by lun_submit() */
+    uint64_t copy_from;     /* WRITE, unless 0: the array takes 'length' bytes, at most LUN_COPY_MAX, from this offset; no iov, no fua */
     struct iovec *iov;      /* buffers aligned to 4096 take the fast path; must stay until done() */
     int iovcnt;
     struct lun_pr *pr;      /* for the PR operations; caller's, must stay until done() */
@@ -146,6 +149,7 @@ struct lun_info {
     bool fua_works;                 /* a WRITE with 'fua' is one command; else it is one and a flush behind it, of which only the end is told */
     bool can_caw;                   /* claimed; lun_probe() proves it */
     bool can_unmap;
+    bool can_copy;                  /* EXTENDED COPY is claimed, and the backend can send it: 'copy_from' */
     bool reads_zero_after_unmap;    /* LBPRZ */
     uint64_t unmap_granule_bytes;   /* 0: not stated */
     uint64_t unmap_alignment_bytes;
@@ -312,6 +316,7 @@ int lun_run(struct lun_queue *queue, struct lun_io *io) BOT_CHECK_RESULT;
 /* Reads or writes all of 'size' bytes.  Return 0 or a negative error. */
 int lun_read(struct lun_queue *queue, uint64_t offset, void *data, size_t size) BOT_CHECK_RESULT;
 int lun_write(struct lun_queue *queue, uint64_t offset, const void *data, size_t size, bool fua) BOT_CHECK_RESULT;
+int lun_copy(struct lun_queue *queue, uint64_t offset, uint64_t from, size_t size) BOT_CHECK_RESULT;
 int lun_flush(struct lun_queue *queue) BOT_CHECK_RESULT;
 int lun_unmap(struct lun_queue *queue, uint64_t offset, uint64_t length) BOT_CHECK_RESULT;
 /* Compares the lun's block at 'offset' with 'expected' and writes 'desired' if equal; both info.block_bytes long. */

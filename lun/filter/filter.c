@@ -208,6 +208,7 @@ filter_init(struct filter *filter, const struct filter_ops *ops, struct lun *low
 {
     filter->lun = *lower;
     filter->lun.ops = &lun_filter_ops;
+    filter->lun.info.can_copy = false;      /* filters need the data of a write */
     filter->filter_ops = ops;
     filter->lower = lower;
     pthread_mutex_init(&filter->mutex, NULL);

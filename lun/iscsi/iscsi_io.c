@@ -218,7 +218,7 @@ done_result(struct iscsi_part *part, const struct scsi_outcome *o)
     enum lun_op op = part->command.op;
     if (op == LUN_PR_REGISTER)
         remember_key(i->queue, &i->queue->paths[part->path], i->io->pr);
-    if ((op == LUN_READ || op == LUN_WRITE) && o->transferred != part->length)
+    if ((op == LUN_READ || op == LUN_WRITE) && !i->io->copy_from && o->transferred != part->length)
         return -EIO;
     if (op >= LUN_PR_READ_KEYS && op <= LUN_PR_CAPABILITIES)
         return cdb_decode_pr_in(op, i->data, o->transferred, i->io->pr);
@@ -552,6 +552,8 @@ count_parts(struct iscsi_queue *q, const struct lun_io *io, uint64_t *ret_step)
                     ROUND_DOWN(info->transfer_max_bytes, info->block_bytes);
     if (io->op == LUN_UNMAP)
         step = MIN_OF(step, (uint64_t)1 << 30);
+    if (io->copy_from)
+        step = LUN_COPY_MAX;
     *ret_step = step;
     if (io->op == LUN_READ || io->op == LUN_WRITE || io->op == LUN_UNMAP)
         return (uint32_t)((io->length + step - 1) / step);
@@ -591,17 +593,26 @@ use_parameters(struct iscsi_part *part)
     part->command.iovcnt = 1;
 }
 
+/* For parameters that are too long for the part. */
 static int
-prepare_pr_in(struct iscsi_io *i, struct iscsi_part *part)
+use_data(struct iscsi_io *i, struct iscsi_part *part, struct cdb cdb)
 {
-    i->data = calloc(1, CDB_PR_IN_BYTES);
-    if (!i->data)
-        return -ENOMEM;
-    part->command.cdb = cdb_pr_in(i->io->op, CDB_PR_IN_BYTES);
-    part->parameters_iov = (struct iovec){ i->data, CDB_PR_IN_BYTES };
-    part->command.iov = &part->parameters_iov;
-    part->command.iovcnt = 1;
-    return 0;
+    i->data = calloc(1, cdb.transfer_bytes);
+    part->command.cdb = cdb;
+    use_parameters(part);
+    part->parameters_iov.iov_base = i->data;
+    return i->data ? 0 : -ENOMEM;
+}
+
+static int
+prepare_copy(struct iscsi_io *i, struct iscsi_part *part)
+{
+    const struct lun_info *info = &i->queue->queue.lun->info;
+    uint32_t block = info->block_bytes;
+    int error = use_data(i, part, cdb_extended_copy());
+    if (error == 0)
+        cdb_copy_parameters(info, i->io->copy_from / block, part->offset / block, (uint16_t)(part->length / block), i->data);
+    return error;
 }
 
 static int
@@ -614,7 +625,7 @@ prepare(struct iscsi_io *i, struct iscsi_part *part)
     c->done = on_outcome;
     switch (io->op) {
     case LUN_READ: case LUN_WRITE:
-        return prepare_data(i, part);
+        return io->copy_from ? prepare_copy(i, part) : prepare_data(i, part);
     case LUN_UNMAP:
         c->cdb = cdb_unmap();
         cdb_unmap_parameters(part->offset / info->block_bytes, (uint32_t)(part->length / info->block_bytes), part->parameters);
@@ -635,7 +646,7 @@ prepare(struct iscsi_io *i, struct iscsi_part *part)
         c->cdb = cdb_release6();
         return 0;
     case LUN_PR_READ_KEYS: case LUN_PR_READ_RESERVATION: case LUN_PR_CAPABILITIES:
-        return prepare_pr_in(i, part);
+        return use_data(i, part, cdb_pr_in(io->op, CDB_PR_IN_BYTES));
     case LUN_RESET:
         return 0;
     default:

@@ -137,6 +137,8 @@ ask_limits(struct look *look, unsigned path, struct iscsi_lun *lun, bool thin, s
     info->unmap_granule_bytes = (uint64_t)limits.unmap_granule_blocks * info->block_bytes;
     info->unmap_alignment_bytes = (uint64_t)limits.unmap_alignment_blocks * info->block_bytes;
     lun->unmap_max_blocks = limits.unmap_max_blocks;
+    if (n >= 0 && (n = ask(look, path, cdb_inquiry(-1, 36), data)) >= 0)
+        info->can_copy = cdb_can_copy(data, (size_t)n, info);
     return n == -ECONNABORTED || n == -ETIMEDOUT ? n : 0;
 }
 

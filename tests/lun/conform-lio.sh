@@ -35,7 +35,7 @@ try() {
 
 targets_begin
 target_lio 64M
-features=(caw pr5 pr7 types abort keep reserve6 unmap reset)
+features=(caw pr5 pr7 types abort keep reserve6 unmap reset copy)
 echo 1..3
 try "one path" "" source_one conform "${features[@]}"
 try "two paths" "" source conform "${features[@]}"

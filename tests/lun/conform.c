@@ -2,7 +2,7 @@
 /*
  * What every backend must do, tried on a scratch LUN: conform SOURCE [+others SOURCE] [FEATURE...], where FEATURE says what the LUN behind
  * SOURCE is expected to have: caw, pr5, pr7 (reservations of that type), types (those that Botella does not use, too), abort (PREEMPT AND
- * ABORT), keep (a registration outlives its session), reserve6, unmap, reset.
+ * ABORT), keep (a registration outlives its session), reserve6, unmap, reset, copy (EXTENDED COPY).
  * SOURCE may be memory:SIZE.  DESTROYS what is on the LUN.  Three hosts: A, B and C, each with queues of its own; B and C
  * reach the LUN by the other source, if there is one (a block device is one host, however often it is opened).
  */
@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 static const char *source, *others;
-static bool has_caw, has_pr5, has_pr7, has_types, has_abort, has_keep, has_reserve6, has_unmap, has_reset;
+static bool has_caw, has_pr5, has_pr7, has_types, has_abort, has_keep, has_reserve6, has_unmap, has_reset, has_copy;
 static struct host a, b, c;
 
 #define KIB 1024u
@@ -274,6 +274,25 @@ unmap(void **state)
         assert_int_equal(data[i], 0);
 }
 
+static void
+copy(void **state)
+{
+    (void)state;
+    CLEANUP_FREE uint8_t *want = malloc(MIB), *got = malloc(MIB);
+    for (size_t i = 0; i < MIB; i++)
+        want[i] = (uint8_t)(i + i / 4096);
+    assert_int_equal(lun_write(a.data, 24 * MIB, want, MIB, false), 0);
+    int error = lun_copy(a.data, 24 * MIB + 69632, 24 * MIB + 4096, 61440);
+    assert_int_equal(error, has_copy ? 0 : -EOPNOTSUPP);
+    if (!has_copy)
+        return;
+    memcpy(want + 69632, want + 4096, 61440);
+    assert_int_equal(lun_read(b.data, 24 * MIB, got, MIB), 0);
+    assert_memory_equal(got, want, MIB);
+    assert_int_equal(lun_copy(a.data, 24 * MIB, 24 * MIB + 4096, 8192), -EINVAL);
+    assert_int_equal(lun_copy(a.data, 24 * MIB, a.lun->info.size_bytes - 4096, 8192), -ERANGE);
+}
+
 /* --- compare and write --------------------------------------------------------------------------------------------------- */
 
 static void
@@ -434,6 +453,8 @@ fence(enum lun_pr_type type)
     assert_int_equal(keys_named(c.data, 0xb1), 0);
     assert_int_equal(keys_named(c.data, 0xa1), keys_of(&a));
     assert_int_equal(write_of_fenced(&b, b.data), BOT_ERESERVED);
+    if (has_copy)
+        assert_int_equal(lun_copy(b.data, 0, MIB, 4096), BOT_ERESERVED);
     assert_true(host_saw(&b, LUN_EVENT_REGISTRATIONS_LOST));
     assert_int_equal(lun_write(a.data, 0, block, 4096, false), 0);
     assert_int_equal(lun_write(a.beat, 0, block, 4096, false), 0);
@@ -624,6 +645,7 @@ expect_feature(const char *word)
     static const struct { const char *word; bool *flag; } features[] = {
         { "caw", &has_caw }, { "pr5", &has_pr5 }, { "pr7", &has_pr7 }, { "types", &has_types },
         { "abort", &has_abort }, { "keep", &has_keep }, { "reserve6", &has_reserve6 }, { "unmap", &has_unmap }, { "reset", &has_reset },
+        { "copy", &has_copy },
     };
     for (size_t i = 0; i < ARRAY_SIZE(features); i++)
         if (strcmp(word, features[i].word) == 0) {
@@ -638,7 +660,7 @@ int
 main(int argc, char **argv)
 {
     if (argc < 2) {
-        fprintf(stderr, "usage: conform SOURCE [+others SOURCE] [caw] [pr5] [pr7] [types] [abort] [keep] [reserve6] [unmap] [reset]\n");
+        fprintf(stderr, "usage: conform SOURCE [+others SOURCE] [caw] [pr5] [pr7] [types] [abort] [keep] [reserve6] [unmap] [reset] [copy]\n");
         return 2;
     }
     source = others = argv[1];
@@ -652,7 +674,7 @@ main(int argc, char **argv)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(round_trip), cmocka_unit_test(pieces), cmocka_unit_test(bad_requests),
         cmocka_unit_test(many_at_once), cmocka_unit_test(watch), cmocka_unit_test(identity), cmocka_unit_test(read_only), cmocka_unit_test(unmap),
-        cmocka_unit_test(caw), cmocka_unit_test(caw_is_atomic), cmocka_unit_test(fence_type5),
+        cmocka_unit_test(copy), cmocka_unit_test(caw), cmocka_unit_test(caw_is_atomic), cmocka_unit_test(fence_type5),
         cmocka_unit_test(fence_type7), cmocka_unit_test(other_types), cmocka_unit_test(preempt_nobody), cmocka_unit_test(attention_once),
         cmocka_unit_test(reserve6), cmocka_unit_test(same_nexus_again),
     };

@@ -40,6 +40,28 @@ data_commands(void **state)
 }
 
 static void
+extended_copy(void **state)
+{
+    (void)state;
+    struct lun_info info = { .block_bytes = 512, .id_length = 17, .id = { 3, 0x60, 0x01, 0x40, 0x5a, [16] = 0x77 } };
+    uint8_t inquiry[36] = { [5] = 0x08 }, p[CDB_COPY_BYTES];
+    struct cdb c = cdb_extended_copy();
+    CHECK_BYTES(c, 0x83, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 108, 0, 0);
+    cdb_copy_parameters(&info, 0x1122, 0x3344, 120, p);
+    static const uint8_t header[16] = { 0, 0x18, 0, 64, [11] = 28 };
+    static const uint8_t unit[32] = { 0xe4, [4] = 1, 3, 0, 16, 0x60, 0x01, 0x40, 0x5a, [23] = 0x77, [30] = 2 };
+    static const uint8_t segment[28] = { 2, 0, 0, 24, 0, 0, 0, 1, 0, 0, 0, 120, [18] = 0x11, 0x22, [26] = 0x33, 0x44 };
+    assert_memory_equal(p, header, 16);
+    assert_memory_equal(p + 16, unit, 32);
+    assert_memory_equal(p + 48, unit, 32);
+    assert_memory_equal(p + 80, segment, 28);
+    assert_true(cdb_can_copy(inquiry, sizeof inquiry, &info));
+    assert_false(cdb_can_copy(header, sizeof header, &info));
+    memcpy(info.id + 1, "\x60\x00\x00\x0a", 4);         /* no company ID */
+    assert_false(cdb_can_copy(inquiry, sizeof inquiry, &info));
+}
+
+static void
 other_commands(void **state)
 {
     (void)state;
@@ -315,7 +337,7 @@ int
 main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(data_commands), cmocka_unit_test(other_commands), cmocka_unit_test(reserve_out),
+        cmocka_unit_test(data_commands), cmocka_unit_test(extended_copy), cmocka_unit_test(other_commands), cmocka_unit_test(reserve_out),
         cmocka_unit_test(reserve_in), cmocka_unit_test(identities), cmocka_unit_test(geometry),
         cmocka_unit_test(outcomes), cmocka_unit_test(senses), cmocka_unit_test(garbage),
     };
