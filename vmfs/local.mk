@@ -22,6 +22,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/data/merge.c \
 	vmfs/data/blocking.c \
 	vmfs/inode/hot_map.c vmfs/inode/hot_map.h \
+	vmfs/data/copy.c vmfs/data/copy.h \
 	vmfs/data/fold.c vmfs/data/fold.h \
 	vmfs/format/partial.h \
 	vmfs/snapshot/share.c \

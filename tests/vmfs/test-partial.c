@@ -8,6 +8,7 @@
 #include "vmfs/data/fold.h"
 #include "vmfs/inode/inode.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
 #include <string.h>
@@ -235,6 +236,29 @@ test_the_copy_comes_later(void **state)
     world_free(w);
 }
 
+static void
+test_a_lost_queue_is_made_up_for(void **state)
+{
+    struct world *w = world_new(1);
+    struct stat st;
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    w->seed++;
+    for (uint64_t at = UNIT; at < USED; at += 2 * CLUSTER)
+        put(w, at, UNIT);
+    toggle_snapshot(w, 0);
+    crash(w);
+    assert_int_equal(bases(w), USED / CLUSTER / 2);
+    put(w, CLUSTER, UNIT);
+    for (unsigned turn = 0; bases(w) && turn < 1200; turn++)
+        clock_sleep_ms(100);
+    assert_int_equal(vmfs_stat(w->file, &st), 0);
+    assert_int_equal(st.st_blocks * 512, USED);
+    expect(w->file, 0, w->now);
+    world_free(w);
+}
+
 static unsigned
 changes_since(struct world *w, unsigned n)
 {
@@ -270,6 +294,54 @@ test_a_shared_cluster_is_folded(void **state)
     assert_int_equal(vmfs_stat(w->file, &st), 0);
     assert_int_equal(st.st_blocks * 512, USED);
     expect(w->file, 0, w->now);
+    world_free(w);
+}
+
+/* Each cluster has two gaps.  Returns how many copies the array was asked for. */
+static uint64_t
+fold_two(struct world *w, uint64_t first)
+{
+    uint64_t before = w->ram->copies;
+    w->seed++;
+    for (uint64_t cluster = first; cluster < first + 2; cluster++) {
+        put(w, cluster * CLUSTER + 5 * UNIT, UNIT);
+        assert_int_equal(bases(w), 1);
+        fold(w, cluster);
+    }
+    assert_int_equal(bases(w), 0);
+    expect(w->file, 0, w->now);
+    expect(w->file, w->epochs[0], w->then[0]);
+    return w->ram->copies - before;
+}
+
+static struct world *
+world_with_offload(void)
+{
+    struct world *w = world_new(1);
+    vmfs_folds_stop(w->host.vol);
+    w->ram->lun.info.can_copy = true;
+    toggle_snapshot(w, 0);
+    return w;
+}
+
+static void
+test_the_array_copies_until_it_fails(void **state)
+{
+    struct world *w = world_with_offload();
+    (void)state;
+    assert_int_equal(fold_two(w, 0), 4);
+    w->ram->copy_error = -EIO;
+    assert_int_equal(fold_two(w, 2), 1);
+    world_free(w);
+}
+
+static void
+test_a_wrong_copy_is_noticed(void **state)
+{
+    struct world *w = world_with_offload();
+    (void)state;
+    w->ram->skips_copies = true;
+    assert_int_equal(fold_two(w, 0), 1);
     world_free(w);
 }
 
@@ -419,7 +491,10 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_copy_comes_later),
+        cmocka_unit_test(test_a_lost_queue_is_made_up_for),
         cmocka_unit_test(test_a_shared_cluster_is_folded),
+        cmocka_unit_test(test_the_array_copies_until_it_fails),
+        cmocka_unit_test(test_a_wrong_copy_is_noticed),
 #ifndef __SANITIZE_THREAD__
         cmocka_unit_test(test_power_fails_while_shared_clusters_are_folded),
 #endif

@@ -33,6 +33,7 @@
 #include "base/scope.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/flow.h"
+#include "vmfs/data/fold.h"
 #include "vmfs/data/unheld.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/space/metamap.h"
@@ -393,6 +394,7 @@ plan_write(struct vmfs_io *io, const struct vmfs_tree *tree)
     else
         err = plan(io, tree, io->offset, io->offset + io->size, io->iov ? io->iov : &(struct iovec){ io->data, io->size });
     io->length = io->size;
+    vmfs_fold_sweep_once(io->inode, tree);
     int lost = err < 0 ? 0 : vmfs_rights_are_lost(tree, io->flags & VMFS_IO_DROP_SET_ID);
     return lost < 0 ? lost : lost ? 2 : err;
 }

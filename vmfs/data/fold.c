@@ -3,18 +3,33 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/data/copy.h"
 #include "vmfs/data/data.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/space/metamap.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <signal.h>
+#include <sys/queue.h>
 
-#define UNIT VMFS_UNIT_BYTES
 #define QUEUE_MAX 65536  /* 4 GiB of clusters */
 #define QUEUE_SPARE 4096 /* for writes that are under way */
 #define DELAY_MS 2000    /* the guest may write more of the cluster, and has the LUN first */
+#define SWEEP_DELAY_MS 10000
+#define SWEEP_EXTENTS 256 /* in one step; writers wait meanwhile */
 #define LANDED_POLL_MS 100
+
+struct fold {
+    uint64_t inode, cluster, due_ms;
+    uint32_t generation;
+};
+
+/* A search of a file's map for bases, from 'at.cluster' on. */
+struct sweep {
+    struct fold at;
+    STAILQ_ENTRY(sweep) link;
+};
 
 struct vmfs_folds {
     struct vmfs_volume *vol;
@@ -22,12 +37,11 @@ struct vmfs_folds {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     bool quit;
+    _Atomic enum vmfs_offload offload;
     unsigned first;
     _Atomic unsigned count;
-    struct fold {
-        uint64_t inode, cluster, due_ms;
-        uint32_t generation;
-    } queue[QUEUE_MAX];
+    STAILQ_HEAD(, sweep) sweeps;
+    struct fold queue[QUEUE_MAX];
 };
 
 /* --- one cluster ------------------------------------------------------------------------------ */
@@ -54,18 +68,8 @@ static int
 fill_gaps(struct vmfs_inode *inode, const struct vmfs_extent *extent)
 {
     struct vmfs_volume *vol = inode->vol;
-    unsigned shift = vol->super.cluster_shift, units = vmfs_cluster_bytes(vol) / UNIT;
-    CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, vmfs_cluster_bytes(vol));
-    int err = data ? lun_read(vol->queue, vmfs_base_cluster(extent->base) << shift, data,
-                              vmfs_cluster_bytes(vol))
-                   : -ENOMEM;
-    for (uint64_t from = 0, to; !err && from < units; from = to + 1) {
-        for (to = from; to < units && !(extent->mask >> to & 1);)
-            to++;
-        if (to > from)
-            err = lun_write(vol->queue, (extent->physical << shift) + from * UNIT,
-                            data + from * UNIT, (to - from) * UNIT, false);
-    }
+    int err = vmfs_copy_units(vol, &vol->folds->offload, extent->physical,
+                              vmfs_base_cluster(extent->base), vmfs_mask_full(vol) & ~extent->mask);
     inode->unflushed.written = true;
     /* A write in doubt could land over the guest's next one, which waits for the range. */
     while (err == BOT_EUNKNOWN && !vmfs_check(vol) && !lockspace_has_landed(vol->ls))
@@ -103,7 +107,7 @@ vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
     unsigned shift = inode->vol->super.cluster_shift, tries = 0;
     struct vmfs_range range = { .leads = false };
     int err;
-    if (!vmfs_has_partial_cow(&inode->vol->super))
+    if (!inode->vol->folds)
         return 0;
     vmfs_ranges_lock(&inode->ranges, &range, cluster << shift, (cluster + 1) << shift);
     do
@@ -113,39 +117,130 @@ vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
     return err;
 }
 
+/* --- sweeping --------------------------------------------------------------------------------- */
+
+/* Moves '*cluster' on towards the next base, or to UINT64_MAX behind the file's end. */
+static int
+seek_base(struct vmfs_inode *inode, uint64_t *cluster, bool *ret_found)
+{
+    struct vmfs_access access;
+    int err = vmfs_access_map(&access, inode, false);
+    if (err)
+        return err;
+    const struct vmfs_disk_inode *disk = access.tree.inode->inode;
+    uint64_t end = (le64toh(disk->size) >> inode->vol->super.cluster_shift) + 1;
+    for (unsigned i = 0; i < SWEEP_EXTENTS && *cluster < end && !*ret_found; i++) {
+        struct vmfs_extent extent;
+        err = vmfs_extents_lookup(&access.tree, *cluster, end - *cluster, &extent);
+        if (err)
+            break;
+        *ret_found = extent.base && extent.birth > le32toh(disk->origin_epoch);
+        *cluster += *ret_found ? 0 : extent.length;
+    }
+    if (*cluster >= end)
+        *cluster = UINT64_MAX;
+    vmfs_access_unmap(&access);
+    return err;
+}
+
+static int
+sweep_step(struct vmfs_inode *inode, uint64_t *cluster)
+{
+    bool found = false;
+    int err = seek_base(inode, cluster, &found);
+    return err || !found ? err : vmfs_fold(inode, (*cluster)++, false);
+}
+
+/* A file has one sweep at most, which covers the earlier of the two starting points. */
+static void
+add_sweep(struct vmfs_folds *folds, const struct fold *at)
+{
+    struct sweep *sweep;
+    SCOPED_LOCK(&folds->mutex);
+    STAILQ_FOREACH(sweep, &folds->sweeps, link)
+        if (sweep->at.inode == at->inode && sweep->at.generation == at->generation) {
+            sweep->at.cluster = MIN_OF(sweep->at.cluster, at->cluster);
+            return;
+        }
+    sweep = malloc(sizeof *sweep);
+    if (!sweep)
+        return;
+    sweep->at = *at;
+    if (at->due_ms <= clock_now_ms())
+        STAILQ_INSERT_HEAD(&folds->sweeps, sweep, link);
+    else
+        STAILQ_INSERT_TAIL(&folds->sweeps, sweep, link);
+    pthread_cond_signal(&folds->changed);
+}
+
+void
+vmfs_fold_sweep_once(struct vmfs_inode *inode, const struct vmfs_tree *tree)
+{
+    struct vmfs_folds *folds = inode->vol->folds;
+    if (folds && !inode->is_swept && le32toh(tree->inode->inode->epoch) > 1 &&
+        !atomic_exchange(&inode->is_swept, true))
+        add_sweep(folds, &(struct fold){ inode->number, 0, clock_now_ms() + SWEEP_DELAY_MS,
+                                         inode->generation });
+}
+
 /* --- the thread ------------------------------------------------------------------------------- */
 
-/* A file that is gone, or another host's, is left as it is. */
+/* A file that is gone is left as it is, and so is one that another host has, unless it is still
+ * open here.  After an error, the file's next write starts a sweep. */
 static void
-fold_queued(struct vmfs_volume *vol, const struct fold *fold)
+work(struct vmfs_folds *folds, struct fold *fold, bool sweeps)
 {
+    struct vmfs_volume *vol = folds->vol;
     struct vmfs_inode *inode;
     if (vmfs_inode_get(vol, fold->inode, fold->generation, &inode))
         return;
     if (vmfs_lock_begin_held(vol, inode->lock, VMFS_LOCK_WRITE) == 0) {
         vmfs_gate_enter(&inode->gate);
-        (void)!vmfs_fold(inode, fold->cluster, false);
+        int err = sweeps ? sweep_step(inode, &fold->cluster)
+                         : vmfs_fold(inode, fold->cluster, false);
         vmfs_gate_leave(&inode->gate);
         vmfs_lock_close(vol, inode->lock, VMFS_LOCK_WRITE);
+        if (err)
+            inode->is_swept = false;
+        else if (sweeps && fold->cluster != UINT64_MAX)
+            add_sweep(folds, fold);
+    } else if (vmfs_inode_is_open(inode)) {
+        fold->due_ms = clock_now_ms() + SWEEP_DELAY_MS;
+        if (sweeps)
+            add_sweep(folds, fold);
+        else
+            vmfs_fold_later(inode, fold->cluster);
     }
     vmfs_inode_put(inode);
 }
 
+/* The queue comes before the sweeps. */
 static bool
-await_next(struct vmfs_folds *folds, struct fold *ret_fold)
+await_next(struct vmfs_folds *folds, struct fold *ret_fold, bool *ret_sweeps)
 {
     SCOPED_LOCK(&folds->mutex);
     while (!folds->quit) {
+        struct sweep *sweep = STAILQ_FIRST(&folds->sweeps);
         uint64_t now_ms = clock_now_ms();
-        *ret_fold = folds->queue[folds->first];
-        if (!folds->count) {
-            pthread_cond_wait(&folds->changed, &folds->mutex);
-        } else if (ret_fold->due_ms > now_ms) {
-            struct timespec until = clock_monotonic_after_ms(ret_fold->due_ms - now_ms);
-            pthread_cond_timedwait(&folds->changed, &folds->mutex, &until);
-        } else {
+        uint64_t fold_ms = folds->count ? folds->queue[folds->first].due_ms : UINT64_MAX;
+        uint64_t due_ms = MIN_OF(fold_ms, sweep ? sweep->at.due_ms : UINT64_MAX);
+        *ret_sweeps = fold_ms > now_ms;
+        if (fold_ms <= now_ms) {
+            *ret_fold = folds->queue[folds->first];
             folds->first = --folds->count ? (folds->first + 1) % QUEUE_MAX : 0;
             return true;
+        }
+        if (sweep && due_ms <= now_ms) {
+            *ret_fold = sweep->at;
+            STAILQ_REMOVE_HEAD(&folds->sweeps, link);
+            free(sweep);
+            return true;
+        }
+        if (due_ms == UINT64_MAX) {
+            pthread_cond_wait(&folds->changed, &folds->mutex);
+        } else {
+            struct timespec until = clock_monotonic_after_ms(due_ms - now_ms);
+            pthread_cond_timedwait(&folds->changed, &folds->mutex, &until);
         }
     }
     return false;
@@ -154,9 +249,9 @@ await_next(struct vmfs_folds *folds, struct fold *ret_fold)
 static void *
 run(void *arg)
 {
-    struct vmfs_folds *folds = arg;
-    for (struct fold fold; await_next(folds, &fold);)
-        fold_queued(folds->vol, &fold);
+    struct fold fold;
+    for (bool sweeps; await_next(arg, &fold, &sweeps);)
+        work(arg, &fold, sweeps);
     return NULL;
 }
 
@@ -167,12 +262,14 @@ vmfs_folds_have_room(struct vmfs_volume *vol)
 }
 
 void
-vmfs_fold_later(const struct vmfs_inode *inode, uint64_t cluster)
+vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster)
 {
     struct vmfs_folds *folds = inode->vol->folds;
     SCOPED_LOCK(&folds->mutex);
-    if (folds->count == QUEUE_MAX)
+    if (folds->count == QUEUE_MAX) {
+        inode->is_swept = false;
         return;
+    }
     folds->queue[(folds->first + folds->count) % QUEUE_MAX] =
         (struct fold){ inode->number, cluster, clock_now_ms() + DELAY_MS, inode->generation };
     if (folds->count++ == 0)
@@ -190,6 +287,7 @@ vmfs_folds_open(struct vmfs_volume *vol)
     if (!folds)
         return -ENOMEM;
     folds->vol = vol;
+    STAILQ_INIT(&folds->sweeps);
     pthread_mutex_init(&folds->mutex, NULL);
     pthread_condattr_init(&attr);
     pthread_condattr_setclock(&attr, CLOCK_MONOTONIC);
@@ -222,6 +320,10 @@ vmfs_folds_close(struct vmfs_volume *vol)
 {
     if (!vol->folds)
         return;
+    for (struct sweep *sweep; (sweep = STAILQ_FIRST(&vol->folds->sweeps));) {
+        STAILQ_REMOVE_HEAD(&vol->folds->sweeps, link);
+        free(sweep);
+    }
     pthread_cond_destroy(&vol->folds->changed);
     pthread_mutex_destroy(&vol->folds->mutex);
     free(vol->folds);

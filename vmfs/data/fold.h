@@ -3,13 +3,15 @@
  * Folding: the copy that a partial copy-on-write (format/partial.h) has put off.  It frees the base
  * once no snapshot has it, and makes the cluster one piece on the LUN again.
  *
- * A thread folds one cluster at a time.  Its queue is in memory: what is left in it at an unmount,
- * crash or migration keeps its base until it is overwritten, or written after the next snapshot.
+ * A thread folds one cluster at a time, from a queue in memory.  What was left in a queue at an
+ * unmount, crash or migration is found by a sweep of the file's map, after its next write.
  */
 #ifndef BOTELLA_VMFS_DATA_FOLD_H
 #define BOTELLA_VMFS_DATA_FOLD_H
 
 #include "vmfs/vmfs.h"
+
+struct vmfs_tree;
 
 /* Leaves vol->folds NULL on a volume without the feature. */
 int vmfs_folds_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
@@ -18,7 +20,9 @@ void vmfs_folds_stop(struct vmfs_volume *vol);
 void vmfs_folds_close(struct vmfs_volume *vol);
 /* Whether another copy may be put off.  Neither waits for I/O. */
 bool vmfs_folds_have_room(struct vmfs_volume *vol);
-void vmfs_fold_later(const struct vmfs_inode *inode, uint64_t cluster);
+void vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster);
+/* At a write: schedules a sweep, once while the file is open, if it has ever had a snapshot. */
+void vmfs_fold_sweep_once(struct vmfs_inode *inode, const struct vmfs_tree *tree);
 
 /* Folds a cluster of the file, if it has a base; one of a clone's origin only with 'unshare', which
  * first moves any shared cluster.  The gate is entered or closed, and the lock begun for writing.

@@ -580,7 +580,7 @@ vmfs_close(struct vmfs_inode *inode)
     inode->opens--;
     bool destroy = inode->unlinked && !is_wanted(inode);
     if (!inode->opens)
-        inode->has_writer = false;
+        inode->has_writer = inode->is_swept = false;
     bool was_recorded = !inode->opens && atomic_exchange(&inode->is_recorded, false);
     pthread_mutex_unlock(&inodes->mutex);
     if (was_recorded)

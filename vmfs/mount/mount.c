@@ -270,6 +270,8 @@ open_lun(struct daemon *d, char *why, size_t why_size)
     struct lun_options options = { .read_only = o->read_only, .host_id = o->host_id, .initiator = o->initiator,
                                    .secret_file = o->secret_file, .timeout_ms = o->timeout_ms };
     int err = lun_open(o->source, &options, &d->lun, why, why_size);
+    if (!err && o->no_xcopy)
+        d->lun->info.can_copy = false;
     return err || !o->filter ? err : add_filter(d, why, why_size);
 }
 
