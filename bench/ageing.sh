@@ -58,7 +58,7 @@ bench_ageing() {
     for format in "${ageing_formats[@]}"; do
         say "ageing: $format, $ageing_cycles cycles"
         features=()
-        [[ $format == copy ]] || features=(--enable "$format")
+        [[ $format != copy ]] || features=(--disable partial-cow)
         rm -f "$work/ageing.img"*
         truncate -s 32G "$work/ageing.img"
         "$BENCH_BUILD/mkfs.botella" -q -L ageing --slots 4 "${features[@]}" "$work/ageing.img"

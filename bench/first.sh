@@ -68,7 +68,7 @@ first_botella() {
     local source=$work/first.img options=nosuid features=() shape
     [[ $1 != iscsi ]] || source=$target/0
     [[ $1 != delay ]] || options="debug-filter=delay-us:500;trace:$work/trace"
-    [[ $2 == copy ]] || features=(--enable "$2")
+    [[ $2 != copy ]] || features=(--disable partial-cow)
     "$BENCH_BUILD/mkfs.botella" -q -f -L first --slots 4 "${features[@]}" "$source"
     volume_up first "$source" "$options"
     first_pid=$volume_pid

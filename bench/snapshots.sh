@@ -174,7 +174,6 @@ bench_snapshots() {
         snapshots_huge "$round"
     done
     snapshots_deep botella
-    snapshots_deep partial-cow --enable partial-cow
     jq -s add <(summary huge - us) <(summary snapshots =0 iops) >"$work/snapshots.json"
 }
 

@@ -137,6 +137,7 @@ make_volume(struct step *step, const struct lun_verdict *found)
     const struct vmfs_mkfs_verdict verdict = vmfs_mkfs_probed(found);
     struct vmfs_mkfs_options options = {
         .label = QUALIFY_NAME,
+        .partial_cow = true,
         .slots = (unsigned)MIN_OF(json_number(step->args, "count") + 2, (long long)VMFS_SLOTS_MAX),
         .profile = step_flag(step, "fast") ? LOCK_PROFILE_FAST : LOCK_PROFILE_SAFE,
         .size_bytes = MIN_OF(step->lun->info.size_bytes, VOLUME_BYTES_MAX),

@@ -75,7 +75,8 @@ make_hosts() {
     begin "$1"
     chmod 755 "$dir" # QEMU is not root
     truncate -s "${lun_size:-2G}" "$dir/lun"
-    "${build_of[h1]:-$builddir}/mkfs.botella" -q -L here --zone here "$dir/lun"
+    # The oldest release among the hosts has made the volume.
+    "${build_of[h1]:-${build_of[h2]:-$builddir}}/mkfs.botella" -q -L here --zone here "$dir/lun"
     on h1 init bottle --name h1 --address "$(address h1)" --listen "$(address h1)" \
         --zone here >/dev/null
     start_daemon h1

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# cp within a volume makes a clone; partial copy-on-write is turned on only on request.
+# cp within a volume makes a clone; fsck turns partial copy-on-write on for an older volume.
 # shellcheck disable=SC2317 # try calls the functions
 : "${builddir:?}"
 
@@ -44,6 +44,7 @@ cp_makes_a_clone() {
 incompat() { od -An -tu8 -j $((1048576 + 224)) -N 8 "$lun"; }
 
 fsck_enables_partial_cow() {
+    "$builddir/mkfs.botella" -qf --slots 2 --profile fast --disable partial-cow "$lun"
     up a
     image "$work/a/one"
     fails "$builddir/fsck.botella" -p --enable partial-cow "$lun"

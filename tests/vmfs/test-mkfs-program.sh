@@ -35,6 +35,12 @@ refused() {
 truncate -s 300M "$dir/lun"
 refused "$dir/lun" "cluster size" -c 5000 "$dir/lun"
 refused "$dir/lun" "cluster size" -c 1M "$dir/lun"
+refused "$dir/lun" "at most 64K" -c 128K --enable partial-cow "$dir/lun"
+refused "$dir/lun" "not partial-cow" --disable other "$dir/lun"
+"$mkfs" -n --json "$dir/lun" | grep -q '"partial_cow": true' || fail "partial-cow is not the default"
+for option in --cluster=128K --disable=partial-cow; do
+    "$mkfs" -n --json "$option" "$dir/lun" | grep -q '"partial_cow": false' || fail "$option"
+done
 refused "$dir/lun" "1 to 64" -s 65 "$dir/lun"
 refused "$dir/lun" "cannot be a name" -L a/b "$dir/lun"
 refused "$dir/lun" "not caw or reserve6" --lockop scsi "$dir/lun"

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "lun/lun.h"
 #include "lun/probe/probe.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/volume/claim.h"
 #include "vmfs/volume/inuse.h"
 #include "vmfs/volume/find.h"
@@ -35,6 +36,7 @@ struct mkfs_arguments {
     const char *source;
     unsigned force;         /* how often it was given */
     bool dry_run, json, quiet;
+    bool names_feature;     /* --enable or --disable was given */
     int probe;              /* 1 --probe, -1 --no-probe, 0: unless it is a plain file */
 };
 
@@ -63,7 +65,8 @@ static const char usage[] =
     "  -L, --label NAME        name of the volume\n"
     "  -z, --zone NAME         zone it belongs to; hosts of other zones cannot mount it\n"
     "  -c, --cluster SIZE      unit of allocation and copy-on-write, 16K to 256K (64K)\n"
-    "      --enable partial-cow   faster first writes after a snapshot; older releases cannot mount the volume\n"
+    "      --enable partial-cow   fast first writes after a snapshot (the default with clusters of at most 64K)\n"
+    "      --disable partial-cow  make a volume that release 0.1.0 can mount\n"
     "  -s, --slots N           how many hosts may have it mounted at once, 1 to 64 (16)\n"
     "      --lockop caw|reserve6   how locks change (what the LUN can do best)\n"
     "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
@@ -84,7 +87,8 @@ static const char usage[] =
 
 /* --- arguments ------------------------------------------------------------------------------------------------------------ */
 
-enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_LEASE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE, OPT_ENABLE };
+enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_LEASE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE, OPT_ENABLE,
+       OPT_DISABLE };
 
 static const struct option long_options[] = {
     { "label", required_argument, NULL, 'L' }, { "zone", required_argument, NULL, 'z' },
@@ -92,6 +96,7 @@ static const struct option long_options[] = {
     { "lockop", required_argument, NULL, OPT_LOCKOP }, { "fence", required_argument, NULL, OPT_FENCE },
     { "profile", required_argument, NULL, OPT_PROFILE }, { "uuid", required_argument, NULL, 'U' },
     { "lease", required_argument, NULL, OPT_LEASE }, { "enable", required_argument, NULL, OPT_ENABLE },
+    { "disable", required_argument, NULL, OPT_DISABLE },
     { "force", no_argument, NULL, 'f' }, { "dry-run", no_argument, NULL, 'n' }, { "json", no_argument, NULL, OPT_JSON },
     { "quiet", no_argument, NULL, 'q' }, { "initiator", required_argument, NULL, OPT_INITIATOR },
     { "secret-file", required_argument, NULL, OPT_SECRET }, { "probe", no_argument, NULL, OPT_PROBE },
@@ -144,12 +149,13 @@ read_lease(const char *value, uint32_t *ret_ms)
 }
 
 static int
-read_feature(const char *value, struct vmfs_mkfs_options *options)
+read_feature(const char *value, bool enable, struct mkfs_arguments *a)
 {
-    options->partial_cow = strcmp(value, "partial-cow") == 0;
-    if (!options->partial_cow)
-        fprintf(stderr, "mkfs.botella: --enable: '%s' is not partial-cow\n", value);
-    return options->partial_cow ? 0 : -EINVAL;
+    a->options.partial_cow = enable;
+    a->names_feature = strcmp(value, "partial-cow") == 0;
+    if (!a->names_feature)
+        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow\n", enable ? "--enable" : "--disable", value);
+    return a->names_feature ? 0 : -EINVAL;
 }
 
 static int
@@ -182,8 +188,8 @@ read_option(int option, const char *value, struct mkfs_arguments *a)
             return 0;
         fprintf(stderr, "mkfs.botella: --profile: '%s' is not safe or fast\n", value);
         return -EINVAL;
-    case OPT_ENABLE:
-        return read_feature(value, &a->options);
+    case OPT_ENABLE: case OPT_DISABLE:
+        return read_feature(value, option == OPT_ENABLE, a);
     case OPT_LEASE:
         return read_lease(value, &a->options.lease_ms);
     case 'U':
@@ -225,6 +231,8 @@ read_arguments(int argc, char **argv, struct mkfs_arguments *a)
         return -EINVAL;
     }
     a->source = argv[optind];
+    if (!a->names_feature)
+        a->options.partial_cow = a->options.cluster_bytes <= 1u << VMFS_PARTIAL_SHIFT_MAX;
     return 0;
 }
 
@@ -264,8 +272,10 @@ put_plan(json_t *root, const struct mkfs_outcome *outcome)
         "fence_wait_ms", (int)super->fence_wait_ms, "profile", lock_profile_name(outcome->arguments->options.profile),
         "beat_interval_ms", (int)super->beat_interval_ms, "suspect_ms", (int)super->suspect_ms,
         "lease_ms", (int)super->lease_ms, "probed", outcome->verdict.probed);
-    if (plan)
-        json_object_set_new(root, "volume", plan);
+    if (!plan)
+        return;
+    json_object_set_new(plan, "partial_cow", json_boolean(vmfs_has_partial_cow(super)));
+    json_object_set_new(root, "volume", plan);
 }
 
 static void
