@@ -53,11 +53,17 @@ on_done(void *data, const struct rpc_answer *answer)
     free(work);
 }
 
+/* Turns the member 'key' of a worker's progress into an event, and into text for the task. */
 static void
-tell(struct agent *agent, enum event_kind kind, const json_t *values)
+tell(struct agent *agent, json_t *progress, const char *key, enum event_kind kind)
 {
+    const json_t *values = json_object_get(progress, key);
+    if (!values)
+        return;
     inventory_refresh(agent->inventory, json_text(values, "volume"), json_text(values, "guest"));
     agent_event(agent, kind, json_deep_copy(values));
+    json_object_set_new(progress, "text", json_sprintf("%s: %s", json_text(values, "guest"), key));
+    json_object_del(progress, key);
 }
 
 static void
@@ -65,10 +71,8 @@ on_progress(void *data, json_t *progress)
 {
     struct site_work *work = data;
     json_int_t total = json_number(progress, "total_bytes");
-    if (json_object_get(progress, "activated"))
-        tell(work->sites->agent, EVENT_SITE_ACTIVATED, json_object_get(progress, "activated"));
-    if (json_object_get(progress, "demoted"))
-        tell(work->sites->agent, EVENT_SITE_DEMOTED, json_object_get(progress, "demoted"));
+    tell(work->sites->agent, progress, "activated", EVENT_SITE_ACTIVATED);
+    tell(work->sites->agent, progress, "demoted", EVENT_SITE_DEMOTED);
     if (json_object_get(progress, "listening")) {
         json_object_del(work->state, "failures");
         json_object_set_new(work->state, "listening", json_true());
