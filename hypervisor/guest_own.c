@@ -15,6 +15,7 @@
 #include "base/read_batch.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_key.h"
 #include "hypervisor/conf/guest_lock.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_confine.h"
@@ -195,13 +196,33 @@ own_files(struct owning *owning)
         guest_folder_mark_disks(owning->directory, &owning->conf);
 }
 
+struct comparison {
+    const struct guest_conf *read, *now;
+    bool same;
+};
+
+/* The start itself ejects a missing CD image, and an earlier one may just have pinned the machine version. */
+static void
+compare_key(void *arg, const struct guest_key_ref *ref)
+{
+    struct comparison *both = arg;
+    char read[GUEST_TEXT_SIZE], now[GUEST_TEXT_SIZE];
+    if (ref->key->at_once || ref->key->kind == GUEST_KEY_UNSUPPORTED || ref->key->kind == GUEST_KEY_VERSION ||
+        ref->group == GUEST_KEYS_CDROM)
+        return;
+    guest_key_value(both->read, ref, read);
+    guest_key_value(both->now, ref, now);
+    both->same = both->same && !strcmp(read, now);
+}
+
 static bool
 is_same_disk(const struct guest_disk *a, const struct guest_disk *b)
 {
     return a->present == b->present && !strcmp(a->file, b->file) && !strcmp(a->volume, b->volume) && !strcmp(a->lun, b->lun);
 }
 
-/* Before the run record was taken, another host may have replaced or renamed the guest, made it a template or changed its disks. */
+/* Before the run record was taken, another host may have replaced or renamed the guest, made it a template, changed its disks or
+ * rolled it back to other hardware. */
 static int
 confirm_definition(struct owning *owning)
 {
@@ -216,7 +237,9 @@ confirm_definition(struct owning *owning)
     bool same = !barred && !now->is_template && !strcmp(now->name, owning->conf.name) && !strcmp(now->uuid, owning->conf.uuid);
     for (unsigned n = 0; same && n < GUEST_DISKS_MAX; n++)
         same = is_same_disk(&now->disks[n], &owning->conf.disks[n]);
-    if (same)
+    struct comparison both = { &owning->conf, now, same };
+    guest_key_walk(compare_key, &both);
+    if (both.same)
         return 0;
     snprintf(owning->why, sizeof owning->why, "another command changed its definition during the start; start it again");
     return -EBUSY;

@@ -95,6 +95,7 @@ start_after() {
 case_start() {
     start_after gold template gold
     same '"stopped"' .state a show gold
+    start_after larger set larger memory=48M # as a rollback does
     start_after late disk add late 1M
     expect 0 "" a start late
     expect 0 "" a stop late
