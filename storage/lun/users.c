@@ -156,6 +156,7 @@ check_top(void *arg, int folder, const struct dirent *entry)
         const char *name, *holds; /* NULL: nothing of value */
     } known[] = {
         { ".locks", NULL },
+        { ".backup-locks", NULL },
         { ".reservations", NULL },
         { RECYCLE_FOLDER, NULL },
         { "disks", "disks of guests on other volumes: move them with botella disk move" },

@@ -134,6 +134,8 @@ expect 0 "" on h1 bin purge --all --yes --volume slow
 expect 0 "" on h1 disk move web 0 slow
 needed "disks of guests on other volumes"
 expect 0 "" on h1 disk move web 0 fast
+mkdir -p "$slow/.backup-locks" # as a backup of one of its guests leaves it
+touch "$slow/.backup-locks/0123"
 echo kept >"$slow/notes.iso"
 needed "other files (notes.iso)"
 expect 0 "" on h1 set web "cdrom.0.file=$slow/notes.iso"
