@@ -118,6 +118,19 @@ test_one_byte_anywhere_is_data(void **state)
     }
 }
 
+/* A rival that loses may write OWNER after the winner has. */
+static void
+win_against_a_late_rival(struct rig *rig)
+{
+    static struct vmfs_claim claim;
+    _Alignas(4096) uint8_t owner[4096];
+    char why[200];
+    assert_int_equal(lun_read(rig->queue, VMFS_CLAIM_OFFSET + 4096, owner, sizeof owner), 0);
+    assert_int_equal(vmfs_claim_take(rig->queue, true, &claim, why, sizeof why), 0);
+    assert_int_equal(lun_write(rig->queue, VMFS_CLAIM_OFFSET + 4096, owner, sizeof owner, true), 0);
+    assert_int_equal(vmfs_claim_look(rig->queue, why, sizeof why), 0);
+}
+
 /* The child is forked before this process has threads. */
 static void
 test_a_claim_lasts_as_long_as_its_process(void **state)
@@ -141,6 +154,7 @@ test_a_claim_lasts_as_long_as_its_process(void **state)
     assert_true(byte && open_lun(rig));
     assert_int_equal(vmfs_claim_look(rig->queue, why, sizeof why), 1);
     assert_int_equal(vmfs_claim_take(rig->queue, false, &claim, why, sizeof why), BOT_EREFUSED);
+    win_against_a_late_rival(rig);
     close(leave[1]);
     assert_int_equal(waitpid(child, NULL, 0), child);
     assert_int_equal(vmfs_claim_take(rig->queue, false, &claim, why, sizeof why), 0);

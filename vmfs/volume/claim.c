@@ -54,6 +54,14 @@ is_record(const void *block)
 }
 
 static bool
+is_same_process(const union record *record, const union record *self)
+{
+    return record->pid == self->pid && record->pid_namespace == self->pid_namespace &&
+           memcmp(record->boot_id, self->boot_id, sizeof self->boot_id) == 0 &&
+           memcmp(record->host, self->host, sizeof self->host) == 0;
+}
+
+static bool
 is_held(const union record *record, const union record *self)
 {
     uint64_t then = le64toh(record->seconds), now = le64toh(self->seconds);
@@ -113,7 +121,9 @@ vmfs_claim_look(struct lun_queue *queue, char *why, size_t why_size)
         return 0;
     describe_self(&self);
     int error = get(queue, now);
-    return error ? error : check_free(now, &self, why, why_size) != 0;
+    if (error || is_same_process(&now[WINNER], &self)) /* OWNER may name a rival that has lost */
+        return error;
+    return check_free(now, &self, why, why_size) != 0;
 }
 
 /* After a rival was seen.  The winner may be probing, and so have the LUN reserved. */
