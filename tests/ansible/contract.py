@@ -39,19 +39,24 @@ PARAMETERS = {
                            "unattend=",
     },
     "guest_power": {"guest.start": "on=host", "guest.shutdown": "", "guest.stop": "",
-                    "guest.pause": "", "guest.resume": "", "guest.reboot": "", "guest.reset": ""},
+                    "guest.pause": "", "guest.resume": "on=", "guest.suspend": "",
+                    "guest.reboot": "", "guest.reset": ""},
     "guest_disk": {"disk.add": "on=disk_volume", "disk.grow": "disk=", "disk.remove": "disk=",
                    "disk.move": "disk= to=disk_volume bandwidth="},
     "guest_nic": {"nic.add": "", "nic.set": "nic=", "nic.remove": "nic="},
-    "guest_snapshot": {"snapshot.create": "snapshot=name no_quiesce=quiesce",
-                       "snapshot.delete": "snapshot=name", "snapshot.rollback": "snapshot=name"},
+    "guest_snapshot": {
+        "snapshot.create": "snapshot=name no_quiesce=quiesce job= skip_luns= for_backup=",
+        "snapshot.create_memory": "snapshot=name job=",
+        "snapshot.delete": "snapshot=name job=",
+        "snapshot.rollback": "snapshot=name on=host",
+    },
     "guest_migration": {"guest.migrate": "from=away_from cancel="},
     "host_maintenance": {"host.evacuate": "", "host.maintenance": "on="},
     "network": {"network.add": "", "network.remove": ""},
     "grant": {"grant.add": "", "grant.remove": ""},
     "backup_job": {"job.create": "job=name", "job.set": "job=name", "job.delete": "job=name"},
     "guest_info": {"guest.list": "refresh= offset= limit= cursor="},
-    "cluster_info": {"status": ""},
+    "cluster_info": {"status": "no_guests="},
 }
 
 

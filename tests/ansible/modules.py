@@ -219,6 +219,23 @@ class Devices(Case):
         self.converges(**snapshot, state="absent")
         self.assertEqual(botella("snapshot", "ls", "snap"), [])
 
+    def test_memory(self) -> None:
+        self.guest("mind")
+        snapshot: Any = dict(module="guest_snapshot", guest="mind", name="first")
+        self.refuses("not running", "guest_power", guest="mind", state="suspended")
+        botella("start", "mind")
+        self.converges(**snapshot, memory=True, description="warm")
+        self.assertEqual(botella("snapshot", "ls", "mind")[0]["description"], "warm")
+        self.converges("guest_power", guest="mind", state="suspended")
+        self.assertTrue(botella("show", "mind")["suspended"])
+        self.converges("guest_power", guest="mind", state="running", discard_memory=True)
+        botella("stop", "mind")
+        self.acts(**snapshot, state="reverted", disks_only=True)
+        self.assertEqual(botella("show", "mind")["state"], "stopped")
+        self.acts(**snapshot, state="reverted", host="b")
+        self.assertEqual(botella("show", "mind")["host"], "b")
+        botella("stop", "mind")
+
 
 class Hosts(Case):
     def test_migration_and_maintenance(self) -> None:

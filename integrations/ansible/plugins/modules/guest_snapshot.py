@@ -20,6 +20,20 @@ options:
     type: str
     choices: [present, absent, reverted]
     default: present
+  description:
+    description: Stored with a new snapshot.
+    type: str
+  memory:
+    description: Include the memory of the running guest. It is not quiesced then.
+    type: bool
+    default: false
+  disks_only:
+    description: With I(state=reverted), do not resume the guest from the snapshot's memory.
+    type: bool
+    default: false
+  host:
+    description: With I(state=reverted), where to resume it.
+    type: str
   quiesce:
     description: Freeze the guest's filesystems, if it has an agent.
     type: bool
@@ -55,6 +69,10 @@ OPTIONS = dict(
     guests.GUEST_OPTIONS,
     name=dict(type="str", required=True),
     state=dict(type="str", choices=["present", "absent", "reverted"], default="present"),
+    description=dict(type="str"),
+    memory=dict(type="bool", default=False),
+    disks_only=dict(type="bool", default=False),
+    host=dict(type="str"),
     quiesce=dict(type="bool", default=True),
     freeze_timeout=dict(type="int"),
     partial=dict(type="bool", default=False),
@@ -67,14 +85,19 @@ def decide(api: Api, params: Json) -> Plan:
     plan = Plan({"snapshots": names}, {"snapshots": list(names)})
     if params["state"] == "reverted":
         plan.after["reverted_to"] = name
-        plan.add("snapshot.rollback", snapshot=name, **guest.address)
+        plan.add("snapshot.rollback", snapshot=name, on=params["host"],
+                 disks_only=params["disks_only"] or None, **guest.address)
     elif params["state"] == "absent" and name in names:
         plan.after["snapshots"].remove(name)
         plan.add("snapshot.delete", snapshot=name, **guest.address)
     elif params["state"] == "present" and name not in names:
         plan.after["snapshots"].append(name)
-        plan.add("snapshot.create", snapshot=name, no_quiesce=not params["quiesce"],
-                 **guest.address, **pick(params, "freeze_timeout", "partial"))
+        args = dict(guest.address, snapshot=name, **pick(params, "description"))
+        if params["memory"]:
+            plan.add("snapshot.create_memory", **args)
+        else:
+            plan.add("snapshot.create", no_quiesce=not params["quiesce"], **args,
+                     **pick(params, "freeze_timeout", "partial"))
     return plan
 
 
