@@ -163,13 +163,6 @@ begins_stand_in(const struct stanza_line *line, const char *name)
            strcmp(next.key, STANZA_PORT_OF) == 0 && stanza_has_word(&next, name, "");
 }
 
-static bool
-lists(const struct stanza_line *line, const char *name)
-{
-    return (strcmp(line->key, "auto") == 0 || strncmp(line->key, "allow-", 6) == 0) &&
-           stanza_has_word(line, name, "");
-}
-
 /* Writes an "auto" or "allow-" line without 'name', unless nothing would be left. */
 static void
 copy_list(FILE *to, const struct stanza_line *line, const char *name)
@@ -189,7 +182,7 @@ is_separator(const struct stanza_line *line, const char *name)
 {
     struct stanza_line next = *line;
     return line->size == 1 && *line->raw == '\n' && stanza_next(&next) &&
-           (begins_stand_in(&next, name) || lists(&next, name));
+           (begins_stand_in(&next, name) || stanza_starts(&next, name));
 }
 
 char *
@@ -209,7 +202,7 @@ interfaces_without(const char *text, const char *name)
             (void)stanza_next(&line);
         } else if (begins_stand_in(&line, name)) {
             (void)stanza_next(&line);
-        } else if (lists(&line, name)) {
+        } else if (stanza_starts(&line, name)) {
             copy_list(to, &line, name);
         } else if (source[0] && gives_address(&line, name)) {
             copy_renamed(to, &line, source);

@@ -170,9 +170,15 @@ ifupdown_keep(const char *old_text, char why[INTERFACE_WHY_SIZE])
         snprintf(why, INTERFACE_WHY_SIZE, INTERFACES_PATH " was edited meanwhile");
         return BOT_ESTALE;
     }
-    if (rename(IFUPDOWN_TRIAL_PATH, INTERFACES_PATH))
-        return fail(-errno, "replace", INTERFACES_PATH, why);
-    error = file_sync_folder_of(INTERFACES_PATH);
+    return rename(IFUPDOWN_TRIAL_PATH, INTERFACES_PATH)
+               ? fail(-errno, "replace", INTERFACES_PATH, why)
+               : 0;
+}
+
+int
+ifupdown_sync(char why[INTERFACE_WHY_SIZE])
+{
+    int error = file_sync_folder_of(INTERFACES_PATH);
     return error ? fail(error, "sync", INTERFACES_PATH, why) : 0;
 }
 

@@ -30,5 +30,7 @@ int ifupdown_apply(const json_t *steps, uint32_t limit_ms,
 int ifupdown_revert(const json_t *steps, char why[INTERFACE_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Makes the trial's file the real one, unless that is no longer 'old_text'. */
 int ifupdown_keep(const char *old_text, char why[INTERFACE_WHY_SIZE]) BOT_CHECK_RESULT;
+/* Makes that durable. */
+int ifupdown_sync(char why[INTERFACE_WHY_SIZE]) BOT_CHECK_RESULT;
 
 #endif

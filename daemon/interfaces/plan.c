@@ -104,6 +104,26 @@ has_witness(const struct interface_host *host, const char *subnet)
     return false;
 }
 
+/* Whether another machine in one of 'subnets' would show by its silence that they are cut off. */
+static bool
+is_witnessed(const struct interface_host *host, const json_t *subnets)
+{
+    const json_t *witness;
+    size_t i;
+    json_array_foreach(host->witnesses, i, witness)
+        for (size_t n = 0; n < json_array_size(subnets); n++)
+            if (subnet_contains(text_at(subnets, n), json_text(witness, "address")) &&
+                !any_has_address(host->links, json_text(witness, "address")))
+                return true;
+    return false;
+}
+
+static const json_t *
+subnets_of(const struct interface_host *host, const char *name)
+{
+    return json_object_get(json_object_get(host->links, name), "subnets");
+}
+
 /* --- steps ------------------------------------------------------------------------------------ */
 
 static void
@@ -116,24 +136,27 @@ static void
 begin_steps(const struct interface_host *host, const char *name, const char *kind, bool adds,
             struct interface_plan *plan)
 {
-    plan->steps = json_pack("{s:s, s:s, s:b, s:[], s:[], s:[], s:[], s:{}, s:b}", "name", name,
-                            "kind", kind, "adds", adds, "down", "up", "ports", "addresses", "lower",
-                            "disruptive", false);
-    for (size_t i = 0; i < json_array_size(host->addresses); i++)
-        if (any_has_address(host->links, text_at(host->addresses, i)))
-            append(plan, "addresses", text_at(host->addresses, i));
+    plan->steps = json_pack("{s:s, s:s, s:b, s:b, s:[], s:[], s:[], s:[], s:[], s:{}, s:b}", "name",
+                            name, "kind", kind, "adds", adds, "existed",
+                            json_object_get(host->links, name) != NULL, "down", "up", "ports",
+                            "addresses", "old_addresses", "lower", "disruptive", false);
+    for (size_t i = 0; i < json_array_size(host->addresses); i++) {
+        if (!any_has_address(host->links, text_at(host->addresses, i)))
+            continue;
+        append(plan, "addresses", text_at(host->addresses, i));
+        append(plan, "old_addresses", text_at(host->addresses, i));
+    }
 }
 
 /* IPv6 addresses may be automatic, and change. */
 static void
-expect_addresses_of(const json_t *link, struct interface_plan *plan)
+expect_addresses(const json_t *subnets, const char *key, struct interface_plan *plan)
 {
-    const json_t *subnets = json_object_get(link, "subnets");
     char address[STANZA_WORD_SIZE];
     for (size_t i = 0; i < json_array_size(subnets); i++) {
         plain_address(text_at(subnets, i), address);
         if (!strchr(address, ':'))
-            append(plan, "addresses", address);
+            append(plan, key, address);
     }
 }
 
@@ -146,18 +169,20 @@ remember_lower(const struct interface_host *host, const char *name, struct inter
                                   json_is_true(json_object_get(link, "up"))));
 }
 
+/* For a change that can cut the host off from 'subnets'. */
 static int
-check_disruption(const struct interface_host *host, const json_t *args, struct interface_plan *plan)
+check_disruption(const struct interface_host *host, const json_t *args, const json_t *subnets,
+                 struct interface_plan *plan)
 {
     json_object_set_new(plan->steps, "disruptive", json_true());
     if (!host->idle)
         return interface_refuse(plan, BOT_EREFUSED,
                                 "this change can interrupt the host's cluster or storage traffic: "
                                 "evacuate it first, and leave it in maintenance");
-    if (!json_array_size(host->witnesses) && !json_is_true(json_object_get(args, "confirm")))
+    if (!is_witnessed(host, subnets) && !json_is_true(json_object_get(args, "confirm")))
         return interface_refuse(plan, BOT_EREFUSED,
-                                "this change can cut the host off, and it reaches no other host or "
-                                "iSCSI portal that could show that: use --confirm");
+                                "this change can cut the host off, and no other host or iSCSI "
+                                "portal in that subnet could show it: use --confirm");
     return 0;
 }
 
@@ -201,19 +226,36 @@ is_movable(const struct stanza_line *line)
 static bool
 configures(const char *text, const char *name, const char *address)
 {
-    for (struct stanza_line line = { text }; stanza_next(&line);)
-        if (stanza_is_of(&line, name) &&
-            (strchr(address, ':') || !strcmp(line.method, "dhcp") ||
-             (!strcmp(line.key, "address") && stanza_has_word(&line, address, "/"))))
+    char word[STANZA_WORD_SIZE], given[STANZA_WORD_SIZE];
+    const char *family = strchr(address, ':') ? "inet6" : "inet";
+    for (struct stanza_line line = { text }; stanza_next(&line);) {
+        if (!stanza_is_of(&line, name) || !strcmp(line.method, "manual"))
+            continue;
+        if (!strcmp(line.key, "iface") && strcmp(line.method, "static") != 0 &&
+            !strcmp(stanza_word(&line, 2, word), family))
             return true;
+        plain_address(stanza_word(&line, 1, word), given);
+        if (!strcmp(line.key, "address") && subnet_contains(given, address))
+            return true;
+    }
     return false;
+}
+
+/* An IPv6 address may be one that the kernel has made by itself, and that nothing uses. */
+static bool
+is_needed(const struct interface_host *host, const char *subnet)
+{
+    for (size_t i = 0; i < json_array_size(host->addresses); i++)
+        if (subnet_contains(subnet, text_at(host->addresses, i)))
+            return true;
+    return !strchr(subnet, ':') || has_witness(host, subnet);
 }
 
 /* Returns 1 if the file gives addresses to the interface, and all can move; 0 if it has none. */
 static int
 check_addresses(const struct interface_host *host, const char *name, struct interface_plan *plan)
 {
-    const json_t *subnets = json_object_get(json_object_get(host->links, name), "subnets");
+    const json_t *subnets = subnets_of(host, name);
     char address[STANZA_WORD_SIZE];
     int found = 0;
     for (struct stanza_line line = { host->included }; stanza_next(&line);)
@@ -234,13 +276,26 @@ check_addresses(const struct interface_host *host, const char *name, struct inte
     }
     for (size_t i = 0; i < json_array_size(subnets); i++) {
         plain_address(text_at(subnets, i), address);
-        if (found ? !configures(host->text, name, address) : !strchr(address, ':'))
+        if (is_needed(host, text_at(subnets, i)) && !configures(host->text, name, address))
             return interface_refuse(plan, BOT_EREFUSED,
                                     "%s has the address %s, which is not in " INTERFACES_PATH
                                     " and would be lost",
                                     name, address);
     }
     return found;
+}
+
+static int
+check_lasting(const struct interface_host *host, const char *name, struct interface_plan *plan)
+{
+    if (is_nic(json_object_get(host->links, name)) ||
+        ((stanzas_define(host->text, name) || stanzas_define(host->included, name)) &&
+         (stanzas_start(host->text, name) || stanzas_start(host->included, name))))
+        return 0;
+    return interface_refuse(plan, BOT_EREFUSED,
+                            "%s needs a stanza and an \"auto\" line in " INTERFACES_PATH
+                            ", or it would be missing after a reboot",
+                            name);
 }
 
 static int
@@ -261,11 +316,8 @@ check_port(const struct interface_host *host, const struct interface_wish *wish,
                                 "%s is a VLAN of %s, so this would join two bridges: use botella "
                                 "network add --vlan instead",
                                 name, parent);
-    if (!is_nic(link) && !stanzas_define(host->text, name) && !stanzas_define(host->included, name))
-        return interface_refuse(plan, BOT_EREFUSED,
-                                "%s is not in " INTERFACES_PATH ", and would be missing after a "
-                                "reboot",
-                                name);
+    if (check_lasting(host, name, plan))
+        return BOT_EREFUSED;
     return check_unused(host, name, plan);
 }
 
@@ -315,12 +367,8 @@ check_parent(const struct interface_host *host, struct interface_wish *wish,
         !(wish->parent_is_bridge && json_number(link, "vlan_filtering")))
         return interface_refuse(plan, -EINVAL,
                                 "the parent must be a NIC, a bond, or a bridge that filters VLANs");
-    if (!is_nic(link) && !stanzas_define(host->text, wish->parent) &&
-        !stanzas_define(host->included, wish->parent))
-        return interface_refuse(plan, BOT_EREFUSED,
-                                "%s is not in " INTERFACES_PATH ", and would be missing after a "
-                                "reboot",
-                                wish->parent);
+    if (check_lasting(host, wish->parent, plan))
+        return BOT_EREFUSED;
     if (wish->parent_is_bridge && wish->vlan == json_number(link, "default_vlan"))
         return interface_refuse(plan, -EINVAL, "VLAN %u is the untagged one of %s", wish->vlan,
                                 wish->parent);
@@ -407,7 +455,8 @@ add_steps(const struct interface_host *host, struct interface_wish *wish,
     if (wish->moves_addresses) {
         append(plan, "down", wish->ports[0]);
         append(plan, "up", wish->ports[0]);
-        expect_addresses_of(json_object_get(host->links, wish->ports[0]), plan);
+        expect_addresses(subnets_of(host, wish->ports[0]), "addresses", plan);
+        expect_addresses(subnets_of(host, wish->ports[0]), "old_addresses", plan);
         if (!wish->mtu && !text_u64(stanzas_option(host->text, wish->ports[0], "mtu", word), &mtu))
             wish->mtu = (unsigned)mtu;
     }
@@ -439,8 +488,11 @@ interface_plan_add(const struct interface_host *host, const json_t *args,
         error = check_new_address(host, &wish, plan);
     if (!error && wish.kind == INTERFACE_BRIDGE)
         error = check_bridge(host, &wish, plan);
-    if (!error && (wish.moves_addresses || has_witness(host, wish.address)))
-        error = check_disruption(host, args, plan);
+    json_auto_t *new_subnets = json_pack("[s]", wish.address);
+    if (!error && wish.moves_addresses)
+        error = check_disruption(host, args, subnets_of(host, wish.ports[0]), plan);
+    else if (!error && has_witness(host, wish.address))
+        error = check_disruption(host, args, new_subnets, plan);
     if (error)
         return error;
     add_steps(host, &wish, plan);
@@ -450,6 +502,16 @@ interface_plan_add(const struct interface_host *host, const json_t *args,
 
 /* --- removing --------------------------------------------------------------------------------- */
 
+static bool
+is_own_port(const char *text, const char *name, const char *port)
+{
+    for (struct stanza_line line = { text }; stanza_next(&line);)
+        if (stanza_is_of(&line, name) && stanza_has_word(&line, port, ""))
+            return true;
+    return false;
+}
+
+/* Neither the removal nor its revert would attach a Xen guest or a container again. */
 static int
 check_no_guests(const struct interface_host *host, const json_t *args, const char *name,
                 struct interface_plan *plan)
@@ -458,11 +520,14 @@ check_no_guests(const struct interface_host *host, const json_t *args, const cha
     const char *port;
     size_t i;
     json_object_foreach((json_t *)host->links, port, item)
-        if (link && has(item, "kind", "tun") &&
-            json_number(item, "master") == json_number(link, "index"))
-            return interface_refuse(plan, BOT_EREFUSED,
-                                    "a guest is attached to %s (port %s): migrate or stop it first",
-                                    name, port);
+        if (link && json_number(item, "master") == json_number(link, "index") &&
+            !is_own_port(host->text, name, port))
+            return interface_refuse(
+                plan, BOT_EREFUSED,
+                has(item, "kind", "tun")
+                    ? "a guest is attached to %s (port %s): migrate or stop it first"
+                    : "%s has the port %s, which is not in its configuration: detach it first",
+                name, port);
     json_array_foreach(host->networks, i, item)
         if (has(item, "bridge", name) && !json_is_true(json_object_get(args, "force")))
             return interface_refuse(plan, BOT_EREFUSED,
@@ -487,7 +552,7 @@ check_loss(const struct interface_host *host, const json_t *args, const char *na
                                     name, text_at(host->addresses, i));
     for (size_t i = 0; i < json_array_size(subnets); i++)
         disruptive |= has_witness(host, text_at(subnets, i));
-    return disruptive ? check_disruption(host, args, plan) : 0;
+    return disruptive ? check_disruption(host, args, subnets, plan) : 0;
 }
 
 int
@@ -514,14 +579,16 @@ interface_plan_remove(const struct interface_host *host, const json_t *args,
     if (!error && source[0])
         error = MIN_OF(check_addresses(host, name, plan), 0);
     if (!error)
-        error = source[0] ? check_disruption(host, args, plan) : check_loss(host, args, name, plan);
+        error = source[0] ? check_disruption(host, args, subnets_of(host, name), plan)
+                          : check_loss(host, args, name, plan);
     if (error)
         return error;
     append(plan, "down", name);
+    expect_addresses(subnets_of(host, name), "old_addresses", plan);
     if (source[0]) {
         append(plan, "down", source);
         append(plan, "up", source);
-        expect_addresses_of(json_object_get(host->links, name), plan);
+        expect_addresses(subnets_of(host, name), "addresses", plan);
     }
     plan->text = interfaces_without(host->text, name);
     return plan->text && plan->steps ? 0 : interface_refuse(plan, -ENOMEM, "out of memory");
@@ -538,12 +605,23 @@ interface_plan_clear(struct interface_plan *plan)
 
 /* --- looking ---------------------------------------------------------------------------------- */
 
+static bool
+has_addresses(const json_t *links, const json_t *addresses, char why[INTERFACE_WHY_SIZE])
+{
+    for (size_t i = 0; i < json_array_size(addresses); i++) {
+        snprintf(why, INTERFACE_WHY_SIZE, "the host lacks the address %s", text_at(addresses, i));
+        if (!any_has_address(links, text_at(addresses, i)))
+            return false;
+    }
+    why[0] = '\0';
+    return true;
+}
+
 bool
 interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE])
 {
     const char *name = json_text(steps, "name");
     const json_t *link = json_object_get(links, name), *ports = json_object_get(steps, "ports");
-    const json_t *addresses = json_object_get(steps, "addresses");
     bool adds = json_is_true(json_object_get(steps, "adds"));
     snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "did not come up" : "still exists");
     if (!links || (adds ? !has(link, "kind", json_text(steps, "kind")) ||
@@ -557,13 +635,18 @@ interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFA
             json_number(link, "index"))
             return false;
     }
-    for (size_t i = 0; i < json_array_size(addresses); i++) {
-        snprintf(why, INTERFACE_WHY_SIZE, "the host lacks the address %s", text_at(addresses, i));
-        if (!any_has_address(links, text_at(addresses, i)))
-            return false;
-    }
-    why[0] = '\0';
-    return true;
+    return has_addresses(links, json_object_get(steps, "addresses"), why);
+}
+
+bool
+interface_plan_is_undone(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE])
+{
+    const char *name = json_text(steps, "name");
+    bool adds = json_is_true(json_object_get(steps, "adds")), exists = json_object_get(links, name);
+    snprintf(why, INTERFACE_WHY_SIZE, "%s %s", name, adds ? "still exists" : "did not come back");
+    if (!links || (adds ? exists : !exists && json_is_true(json_object_get(steps, "existed"))))
+        return false;
+    return has_addresses(links, json_object_get(steps, "old_addresses"), why);
 }
 
 static json_t *

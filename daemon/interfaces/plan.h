@@ -4,11 +4,12 @@
  *
  * The plan is a new text for /etc/network/interfaces and the steps
  *
- *      { name, kind, adds,
+ *      { name, kind, adds, existed,
  *        down: [NAME]        taken down with the old file, in this order
  *        up: [NAME]          then brought up with the new one
  *        ports: [NAME]       must then belong to it
  *        addresses: [TEXT]   must then exist on the host
+ *        old_addresses: [TEXT]   must exist again after a revert
  *        lower: { NAME: { mtu, up } }    the ports or the parent as they were
  *        disruptive }        the host may lose contact meanwhile
  */
@@ -52,6 +53,9 @@ void interface_plan_clear(struct interface_plan *plan);
 
 /* Whether 'links' are as the steps intend.  If not, 'why' says what is missing. */
 bool interface_plan_is_met(const json_t *steps, const json_t *links, char why[INTERFACE_WHY_SIZE]);
+/* Likewise, whether they are as before the steps. */
+bool interface_plan_is_undone(const json_t *steps, const json_t *links,
+                              char why[INTERFACE_WHY_SIZE]);
 
 /* Returns the items of interface.list: all links but loopback and the guests' taps. */
 json_t *interfaces_describe(const json_t *links, const char *text);

@@ -98,6 +98,22 @@ stanza_is_of(const struct stanza_line *line, const char *iface)
 }
 
 bool
+stanza_starts(const struct stanza_line *line, const char *iface)
+{
+    return (strcmp(line->key, "auto") == 0 || strncmp(line->key, "allow-", 6) == 0) &&
+           stanza_has_word(line, iface, "");
+}
+
+bool
+stanzas_start(const char *text, const char *iface)
+{
+    for (struct stanza_line line = { text }; stanza_next(&line);)
+        if (stanza_starts(&line, iface))
+            return true;
+    return false;
+}
+
+bool
 stanzas_define(const char *text, const char *iface)
 {
     for (struct stanza_line line = { text }; stanza_next(&line);)

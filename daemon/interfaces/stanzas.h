@@ -32,8 +32,11 @@ char *stanza_word(const struct stanza_line *line, unsigned index, char to[STANZA
 bool stanza_has_word(const struct stanza_line *line, const char *word, const char *ends);
 /* Whether the line is the head or an option of a stanza of 'iface'. */
 bool stanza_is_of(const struct stanza_line *line, const char *iface);
+/* Whether it is an "auto" or "allow-" line that names 'iface'. */
+bool stanza_starts(const struct stanza_line *line, const char *iface);
 
 bool stanzas_define(const char *text, const char *iface);
+bool stanzas_start(const char *text, const char *iface);
 /* Copies the first word of an option's value; "" if 'iface' does not have it.  Returns 'to'. */
 char *stanzas_option(const char *text, const char *iface, const char *option,
                      char to[STANZA_WORD_SIZE]);

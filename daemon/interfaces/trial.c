@@ -28,6 +28,7 @@
 #define ROUND_MS 1000
 #define GOOD_ROUNDS 2 /* a link may drop a moment after it was changed */
 #define REVERT_TRIES 3
+#define REVERT_ROUNDS 5 /* an automatic address takes a moment */
 
 struct trial {
     const json_t *call, *args;
@@ -138,14 +139,28 @@ judge(struct trial *trial, uint64_t limit_ms, char why[INTERFACE_WHY_SIZE])
     }
 }
 
+/* A hook of ifup may succeed without doing its job. */
+static int
+revert_once(const json_t *steps, char why[INTERFACE_WHY_SIZE])
+{
+    int error = ifupdown_revert(steps, why);
+    for (unsigned round = 0; !error && round < REVERT_ROUNDS; round++) {
+        json_auto_t *links = links_list();
+        if (interface_plan_is_undone(steps, links, why))
+            return 0;
+        clock_sleep_ms(ROUND_MS);
+    }
+    return error ? error : -EIO;
+}
+
 /* Sets trial->why.  If botellad cannot be told, the journal stays for the next one. */
 static void
 revert(struct trial *trial, json_t *steps, const char *reason)
 {
     char why[INTERFACE_WHY_SIZE];
-    int error = ifupdown_revert(steps, why);
+    int error = revert_once(steps, why);
     for (unsigned tries = 1; error && tries < REVERT_TRIES; tries++)
-        error = ifupdown_revert(steps, why);
+        error = revert_once(steps, why);
     if (error)
         snprintf(trial->why, sizeof trial->why,
                  "%s; reverting failed, too (%s): " INTERFACES_PATH " is unchanged, so a reboot "
@@ -184,13 +199,13 @@ try_change(struct trial *trial, json_t *result)
         error = judge(trial, limit_ms, why);
     if (!error)
         error = ifupdown_keep(trial->files.text, why);
-    if (error && access(IFUPDOWN_TRIAL_PATH, F_OK) == 0) {
+    if (error) {
         report(trial, TRIAL_REVERTING, why);
         revert(trial, trial->plan.steps, why);
         return error;
     }
     (void)unlink(trial->journal);
-    if (error)
+    if ((error = ifupdown_sync(why)))
         snprintf(trial->why, sizeof trial->why, "the change is in effect, but may not last: %s",
                  why);
     return error;

@@ -18,8 +18,8 @@ ifupdown_fetch() (
 # ifupdown_mount FOLDER COMMAND...: the command enters a mount and network namespace, which then
 # has ifupdown, its own /sys, and an overlay on /etc.  What is written there goes to FOLDER.
 ifupdown_mount() {
-    mkdir -p "$1"/{upper,work,network}
-    cp -Rn "$ifupdown_cache/etc/network/." "$1/network/" || true
+    mkdir -p "$1"/{upper,work}
+    [[ -d $1/network ]] || cp -R "$ifupdown_cache/etc/network" "$1/network" || return
     # shellcheck disable=SC2016 # expanded in there
     "${@:2}" sh -euc '
         mount -t overlay -o "lowerdir=/etc,upperdir=$2/upper,workdir=$2/work" overlay /etc

@@ -224,7 +224,8 @@ static void
 zones_stay_apart(void **state)
 {
     (void)state;
-    f.host.text = INSTALLED "iface trunk inet manual\niface trunk.5 inet manual\n";
+    f.host.text = INSTALLED
+        "auto trunk trunk.5\niface trunk inet manual\niface trunk.5 inet manual\n";
     link_is("trunk", "{'index': 4, 'kind': 'bridge', 'vlan_filtering': 1, 'default_vlan': 1}");
     link_is("trunk.5", "{'index': 5, 'kind': 'vlan', 'parent': 4, 'vlan': 5}");
     link_is("eno4", "{'index': 6, 'master': 4}");
@@ -275,6 +276,92 @@ only_what_is_ours_and_unused_is_removed(void **state)
     removing("{'name': 'br0', 'force': true}", BOT_EREFUSED, "a guest is attached");
 }
 
+static void
+a_witness_is_another_machine_in_the_subnet(void **state)
+{
+    json_t *witness = json_array_get(f.witnesses, 0);
+    (void)state;
+    adding(MOVING, 0, "");
+    json_object_set_new(witness, "address", json_string("10.9.0.7"));
+    adding(MOVING, BOT_EREFUSED, "--confirm");
+    json_object_set_new(witness, "address", json_string("10.0.0.2"));
+    adding(MOVING, BOT_EREFUSED, "--confirm");
+    f.host.text = "iface br0 inet manual\n botella-kind bridge\n"
+                  "iface br0 inet static\n address 10.5.0.2/24\n gateway 10.5.0.1\n";
+    link_is("br0", "{'index': 4, 'kind': 'bridge', 'subnets': ['10.5.0.2/24']}");
+    removing("{'name': 'br0'}", BOT_EREFUSED, "--confirm");
+    removing("{'name': 'br0', 'confirm': true}", 0, "");
+}
+
+static void
+ipv6_addresses_in_use_are_not_lost(void **state)
+{
+    (void)state;
+    link_is("eno1", "{'index': 1, 'subnets': ['10.0.0.2/24', '2001:db8::2/64']}");
+    link_is("eno2", "{'index': 2, 'subnets': ['2001:db8:9::2/64']}");
+    adding(MOVING, 0, "");
+    adding(BOND("'ports': 'eno2'"), 0, "");
+    json_array_append_new(f.witnesses, parse("{'address': '2001:db8:9::1'}"));
+    adding(BOND("'ports': 'eno2'"), BOT_EREFUSED, "2001:db8:9::2, which is not in");
+    json_array_append_new(f.addresses, json_string("2001:db8::2"));
+    adding(MOVING, BOT_EREFUSED, "2001:db8::2, which is not in");
+    f.host.text = "iface eno1 inet dhcp\n";
+    adding(MOVING, BOT_EREFUSED, "2001:db8::2, which is not in");
+    f.host.text = INSTALLED "iface eno1 inet6 static\n address 2001:DB8:0::2/64\n";
+    adding(MOVING, 0, "iface br0 inet6 static");
+    f.host.text = INSTALLED "iface eno1 inet6 auto\n";
+    adding(MOVING, 0, "iface br0 inet6 auto");
+}
+
+static void
+what_is_below_starts_at_boot(void **state)
+{
+    (void)state;
+    link_is("bond0", "{'index': 4, 'kind': 'bond'}");
+    f.host.text = INSTALLED "iface bond0 inet manual\n";
+    adding(BRIDGE("'ports': 'bond0'"), BOT_EREFUSED, "after a reboot");
+    adding(VLAN("'parent': 'bond0'"), BOT_EREFUSED, "after a reboot");
+    f.host.included = "auto bond0\n";
+    adding(BRIDGE("'ports': 'bond0'"), 0, "");
+    adding(VLAN("'parent': 'bond0'"), 0, "");
+}
+
+static void
+foreign_ports_keep_a_bridge(void **state)
+{
+    (void)state;
+    adding(BRIDGE("'ports': 'eno2'"), 0, "");
+    CLEANUP_FREE char *changed = strdup(f.plan.text);
+    f.host.text = changed;
+    link_is("br0", "{'index': 4, 'kind': 'bridge'}");
+    link_is("eno2", "{'index': 2, 'master': 4}");
+    removing("{'name': 'br0'}", 0, "");
+    link_is("vif1.0", "{'index': 5, 'master': 4}");
+    removing("{'name': 'br0', 'force': true}", BOT_EREFUSED, "the port vif1.0");
+}
+
+static void
+a_revert_is_checked(void **state)
+{
+    char why[INTERFACE_WHY_SIZE];
+    (void)state;
+    adding(BRIDGE("'address': '10.5.0.2/24'"), 0, "");
+    CLEANUP_FREE char *changed = strdup(f.plan.text);
+    assert_true(interface_plan_is_undone(f.plan.steps, f.links, why));
+    link_is("br0", "{'index': 4, 'kind': 'bridge', 'subnets': ['10.5.0.2/24']}");
+    assert_false(interface_plan_is_undone(f.plan.steps, f.links, why));
+    assert_string_equal(why, "br0 still exists");
+    f.host.text = changed;
+    removing("{'name': 'br0'}", 0, "");
+    assert_false(interface_plan_is_undone(f.plan.steps, f.links, why));
+    assert_string_equal(why, "the host lacks the address 10.5.0.2");
+    link_is("br0", "{'index': 4, 'kind': 'bridge', 'addresses': ['10.5.0.2']}");
+    assert_true(interface_plan_is_undone(f.plan.steps, f.links, why));
+    json_object_del(f.links, "br0");
+    assert_false(interface_plan_is_undone(f.plan.steps, f.links, why));
+    assert_string_equal(why, "br0 did not come back");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int
@@ -288,6 +375,11 @@ main(void)
         TEST(traffic_is_not_interrupted_under_guests),
         TEST(zones_stay_apart),
         TEST(only_what_is_ours_and_unused_is_removed),
+        TEST(a_witness_is_another_machine_in_the_subnet),
+        TEST(ipv6_addresses_in_use_are_not_lost),
+        TEST(what_is_below_starts_at_boot),
+        TEST(foreign_ports_keep_a_bridge),
+        TEST(a_revert_is_checked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

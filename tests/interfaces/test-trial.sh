@@ -132,6 +132,28 @@ start_botellad h2
 wait_until has_reverts 8
 unchanged h2
 
+echo "# botellad is stopped"
+begin_trial
+signal TERM botellad
+wait_until is_unchanged h2
+start_botellad h2
+wait_until has_reverts 9
+
+echo "# the trial's file is deleted"
+begin_trial
+inside h2 rm /etc/network/.interfaces.botella
+answers 1 "the change was reverted" on h2 interface confirm h2 br0
+unchanged h2
+
+echo "# ifup succeeds in the revert, but the address is not back"
+inside h2 sh -c 'printf "#!/bin/sh\ntest \$IFACE != br0 && ip address flush \$IFACE\n" \
+    >/etc/network/if-up.d/fault; chmod +x /etc/network/if-up.d/fault'
+answers 1 "reverting failed, too (the host lacks the address 10.0.0.2)" \
+    on h2 interface add h2 bridge br0 --ports eno1 --move-addresses
+inside h2 rm /etc/network/if-up.d/fault
+reboot_host h2
+unchanged h2
+
 echo "# the host reboots"
 begin_trial
 reboot_host h2
