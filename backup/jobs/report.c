@@ -80,15 +80,13 @@ report_subject(const json_t *outcome, char *to, size_t size)
     const char *state = run_is(outcome, "ok")       ? "OK"
                         : run_is(outcome, "failed") ? "FAILED"
                                                     : json_text(outcome, "state");
-    if (json_object_get(outcome, "snapshots"))
-        snprintf(to, size, "Snapshot job %s: %s, %lld of %lld snapshots taken",
-                 json_text(outcome, "job"), state, ok, total);
-    else if (total)
-        snprintf(to, size, "Backup job %s: %s, %lld of %lld guests backed up",
-                 json_text(outcome, "job"), state, ok, total);
-    else
-        snprintf(to, size, "Backup job %s: %s, no guests backed up", json_text(outcome, "job"),
-                 state);
+    bool are_snapshots = json_object_get(outcome, "snapshots");
+    char count[48] = "no";
+    if (total)
+        snprintf(count, sizeof count, "%lld of %lld", ok, total);
+    snprintf(to, size, "%s job %s: %s, %s %s%s %s", are_snapshots ? "Snapshot" : "Backup",
+             json_text(outcome, "job"), state, count, are_snapshots ? "snapshot" : "guest",
+             total == 1 ? "" : "s", are_snapshots ? "taken" : "backed up");
 }
 
 void
@@ -119,7 +117,7 @@ report_write(FILE *out, const json_t *outcome)
     if (json_number(outcome, "attempt") > 1)
         fprintf(out, "Attempt:  %lld; %s\n", json_number(outcome, "attempt"),
                 json_is_true(json_object_get(outcome, "retry"))
-                    ? "only the guests that were not backed up before"
+                    ? "only the guests that had failed before"
                     : "the one before was interrupted");
     write_line(out, "Duration: ", text_duration(ms > 0 ? (uint64_t)ms : 0, text, sizeof text));
     if (!are_snapshots)

@@ -165,7 +165,7 @@ job_take_snapshots(struct backup_job *job)
         if (!backup_job_cancelled())
             json_array_append_new(reports, take(job, guest, name));
     json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
-    backup_job_summarize(job, "guests", reports, "snapshots have failed");
+    backup_job_summarize(job, "guests", reports, "snapshots failed");
     error = api_incomplete(job->result, &message);
     return error ? backup_fail(&job->why, error, "%s", message) : 0;
 }

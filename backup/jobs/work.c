@@ -222,7 +222,9 @@ test_job(struct backup_job *job)
     if (error || !to)
         return error;
     set_text(job, "mail_to", to);
-    snprintf(text, sizeof text, "Backup job %s: test from host %s", name, backup_job_host(job));
+    snprintf(text, sizeof text, "%s job %s: test from host %s",
+             job_takes_snapshots(settings_of(job)) ? "Snapshot" : "Backup", name,
+             backup_job_host(job));
     return mail_send(settings_of(job), backup_job_host(job), text,
                      "The reports of this job will be sent to this address.\n", NULL, &job->why);
 }

@@ -230,10 +230,13 @@ backup_job_summarize(struct backup_job *job, const char *key, json_t *reports, c
     json_object_set_new(job->result, "ok", json_integer((json_int_t)(count - failed)));
     json_object_set_new(job->result, "failed", json_integer((json_int_t)failed));
     if (first && what) {
+        char share[120] = "";
         /* A refusal of one among several is no refusal of the whole. */
         int error = count == 1 ? (int)json_number(first, "error_number") : -EIO;
-        backup_fail(&message, error, "%zu of %zu %s; %s: %s", failed, count, what,
-                    json_text(first, "guest"), json_text(first, "error"));
+        if (count > 1)
+            snprintf(share, sizeof share, "%zu of %zu %s; ", failed, count, what);
+        backup_fail(&message, error, "%s%s: %s", share, json_text(first, "guest"),
+                    json_text(first, "error"));
         api_set_incomplete(job->result, error, message.text);
     }
     if (backup_job_cancelled())

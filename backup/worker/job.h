@@ -77,7 +77,7 @@ void backup_job_wait(struct backup_job *job, uint64_t limit_ms);
 /* Sets "ok" of 'report', and "error" and "error_number" from 'error' and job->why. */
 void backup_job_outcome(const struct backup_job *job, json_t *report, int error);
 /* Puts 'reports' (taken over) into the result as 'key', with the counts "ok" and "failed".  If any
- * has failed, the result is incomplete: "2 of 5 'what': the first error". */
+ * has failed, the result is incomplete: "2 of 5 'what'; the first error", or the only one. */
 void backup_job_summarize(struct backup_job *job, const char *key, json_t *reports,
                           const char *what);
 

@@ -30,7 +30,7 @@ show_list(const json_t *result)
     const json_t *jobs = json_object_get(result, "jobs"), *job;
     size_t i;
     if (!json_array_size(jobs)) {
-        printf("No backup jobs; see botella job create --help.\n");
+        printf("No jobs; see botella job create --help.\n");
         return;
     }
     struct table *table = table_new("JOB|SCHEDULE|NEXT RUN|LAST RUN|RESULT|TARGET");
@@ -122,8 +122,8 @@ show_log(const json_t *result)
                json_text(run, "state"), json_number(run, "slot_ms") ? "scheduled" : "manual",
                json_text(run, "host"));
         if (total && ms >= 0)
-            printf(", session %s: %lld of %lld guests in %s", json_text(run, "session"), ok, total,
-                   text_duration((uint64_t)ms, duration, sizeof duration));
+            printf(", session %s: %lld of %lld guest%s in %s", json_text(run, "session"), ok, total,
+                   total == 1 ? "" : "s", text_duration((uint64_t)ms, duration, sizeof duration));
         printf("\n");
         if (rpc_args_text(run, "message"))
             printf("    %s\n", json_text(run, "message"));

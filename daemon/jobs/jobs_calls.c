@@ -106,11 +106,13 @@ may_change(struct jobs *jobs, struct rpc_request *request)
 }
 
 static bool
-commit(struct jobs *jobs, struct rpc_request *request, const char *name, enum event_kind kind)
+commit(struct jobs *jobs, struct rpc_request *request, const char *name, enum event_kind kind,
+       bool snapshots)
 {
     int error = jobs_commit(jobs);
     agent_event(jobs->agent, kind,
-                notice_values("job", name, "zone", jobs_zone(ledger_job(&jobs->ledger, name))));
+                notice_values("job", name, "zone", jobs_zone(ledger_job(&jobs->ledger, name)),
+                              "snapshots", snapshots));
     if (error)
         rpc_request_error(request, error, "the change is in effect, but cannot be stored in %s: %s",
                           jobs->path, bot_strerror(error));
@@ -188,7 +190,7 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
     json_auto_t *fields = fields_of(jobs, old, settings, changes);
     if (old) {
         replica_change(&jobs->ledger.map, name, fields, now_ms);
-        return commit(jobs, request, name, EVENT_JOB_CHANGED);
+        return commit(jobs, request, name, EVENT_JOB_CHANGED, job_takes_snapshots(settings));
     }
     if (job_text(settings, "guests"))
         json_object_set(settings, "guests", json_object_get(fields, "settings/guests"));
@@ -197,7 +199,7 @@ change(struct jobs *jobs, struct rpc_request *request, const json_t *args, const
                              json_object_get(fields, "places"), "created_ms", now_ms, "created_on",
                              jobs->agent->host.name, "since_ms", now_ms),
                    now_ms);
-    return commit(jobs, request, name, EVENT_JOB_CREATED);
+    return commit(jobs, request, name, EVENT_JOB_CREATED, job_takes_snapshots(settings));
 }
 
 static void
@@ -262,10 +264,12 @@ on_delete(struct rpc_request *request, json_t *args, void *data)
 {
     struct jobs *jobs = data;
     const char *name = json_text(args, "job");
-    if (!jobs_find(jobs, request, args) || !may_change(jobs, request))
+    const json_t *job = jobs_find(jobs, request, args);
+    if (!job || !may_change(jobs, request))
         return;
+    bool snapshots = job_takes_snapshots(json_object_get(job, "settings"));
     ledger_set_job(&jobs->ledger, name, NULL, jobs_now_ms());
-    if (commit(jobs, request, name, EVENT_JOB_DELETED))
+    if (commit(jobs, request, name, EVENT_JOB_DELETED, snapshots))
         rpc_request_result(request, json_pack("{s:s}", "job", name));
 }
 

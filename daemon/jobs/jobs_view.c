@@ -219,7 +219,7 @@ jobs_describe(const struct jobs *jobs, const char *name, const json_t *view, boo
 /* Names the guests that have 'flag', a few in each alarm. */
 static void
 add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const char *flag,
-                 enum alarm_kind kind, int64_t max_age_ms)
+                 enum alarm_kind kind, int64_t max_age_ms, bool snapshots)
 {
     json_auto_t *flagged = json_array();
     json_t *guest;
@@ -241,7 +241,7 @@ add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const c
                                                           json_text(guest, "guest")));
         }
         alarm_raise(alarms, kind, subjects, "job", name, "guests", names, "max_age_ms", max_age_ms,
-                    "more", made == ALARMS_MAX ? count - at : 0);
+                    "more", made == ALARMS_MAX ? count - at : 0, "snapshots", snapshots);
     }
 }
 
@@ -260,6 +260,6 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
         alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name,
                     "snapshots", snapshots);
     int64_t max_age_ms = age_limit_ms(jobs, name);
-    add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms);
-    add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms);
+    add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms, snapshots);
+    add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms, snapshots);
 }

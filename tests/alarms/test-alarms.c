@@ -344,6 +344,29 @@ test_messages(void **state)
     assert_string_equal(text, "1.5 KiB 1.5 s ?");
 }
 
+static void
+test_plurals(void **state)
+{
+    static const struct {
+        int ok;
+        bool snapshots;
+        const char *text;
+    } cases[] = {
+        { 1, false, "backup job j: 1 guest backed up" },
+        { 2, false, "backup job j: 2 guests backed up" },
+        { 1, true, "snapshot job j: 1 snapshot taken" },
+        { 0, true, "snapshot job j: 0 snapshots taken" },
+    };
+    char text[100];
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        json_auto_t *values = notice_values("job", "j", "ok", cases[i].ok, "snapshots",
+                                            cases[i].snapshots);
+        message_render(event_kinds[EVENT_JOB_DONE].message, values, text, sizeof text);
+        assert_string_equal(text, cases[i].text);
+    }
+}
+
 int
 main(void)
 {
@@ -354,6 +377,7 @@ main(void)
         cmocka_unit_test(test_older_text_never_gets_subjects),
         cmocka_unit_test(test_upgrade_neither_repeats_nor_clears),
         cmocka_unit_test(test_messages),
+        cmocka_unit_test(test_plurals),
         cmocka_unit_test(test_syslog_url),
         cmocka_unit_test(test_random_alarms_outages_and_handovers),
         cmocka_unit_test(test_delay_and_absent_host),

@@ -56,9 +56,9 @@ write_hook post <<HOOK
 echo "\$BOTELLA_STATE \$(jq -r '[.guests[]?.guest] | join(",")')" >"$dir/post.out"
 HOOK
 a job set nightly "pre-hook=$dir/pre" "post-hook=$dir/post" >/dev/null
-expect 0 "OK, 1 of 1 guests" a job run nightly
+expect 0 "OK, 1 of 1 guest " a job run nightly
 is "ok web" "$(<"$dir/post.out")"
-mail_has "Subject: Backup job nightly: OK, 1 of 1 guests backed up" "Guest web" "pre nightly a" \
+mail_has "Subject: Backup job nightly: OK, 1 of 1 guest backed up" "Guest web" "pre nightly a" \
     "  Bcc: x@example.org" "größe=41 %s"
 grep -q "Guest web" "$dir/a/var/lib/botella/jobs/nightly.log" || fail "no log"
 a job set nightly mail-on=failure >/dev/null

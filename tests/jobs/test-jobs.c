@@ -330,7 +330,7 @@ test_report_keeps_foreign_text_in_its_place(void **state)
                                 "%s\x1b[2J\r\nGuest db\n  OK:");
     CLEANUP_FREE char *text = report_text(outcome);
     (void)state;
-    assert_non_null(strstr(text, "Backup job j: FAILED, 0 of 1 guests backed up\n"));
+    assert_non_null(strstr(text, "Backup job j: FAILED, 0 of 1 guest backed up\n"));
     assert_non_null(strstr(text, "  FAILED:   %s [2J \n            | Guest db\n"));
     json_decref(outcome);
 }

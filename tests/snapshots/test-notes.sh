@@ -68,7 +68,9 @@ case_job() {
     expect 0 "" a job create other snapshot=disks schedule=manual guests=j keep=1
     expect 2 "cannot change" a job set other snapshot= "to=$dir"
     expect 0 "" a snapshot create j hourly-2020-01-01T000000Z
-    expect 0 "" a job run other
+    expect 0 "OK, 1 of 1 snapshot taken" a job run other
+    expect 0 "snapshot job other created" a events --limit 1000
+    expect 0 "snapshot job other: 1 snapshot taken" a events --limit 1000
     expect 0 "2 of 2 snapshots taken" a job run hourly
     kept=$(listed j '.[] | select(.job == "hourly") | .snapshot')
     expect 0 "" a snapshot set j "$kept" --keep
@@ -85,6 +87,7 @@ case_job() {
     expect 0 "" a job create often snapshot=disks "schedule=every 5s" guests=timed keep=1
     wait_until has_run often
     expect 0 "" a job delete often --yes
+    expect 0 "snapshot job often deleted" a events --limit 1000
     is "$(listed timed '.[0].job')" often "its snapshot"
 }
 
