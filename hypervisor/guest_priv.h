@@ -27,6 +27,7 @@ struct guest_waiter {
     enum guest_goal goal;
     guest_done *done;
     void *arg;
+    struct rpc_request *request;        /* gets the progress, and is answered by 'done'; may be NULL */
 };
 
 /* An operation on a run record: outlives the guest's interest in it. */

@@ -14,6 +14,7 @@
 #include "base/crc32c.h"
 #include "base/debug_stop.h"
 #include "base/log.h"
+#include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -35,6 +36,7 @@
 #define CALL_MS 60000
 #define CHUNK_BYTES ((size_t)4 << 20)
 #define POLL_MS 5
+#define PROGRESS_MS 500
 
 struct resuming {
     struct guest_host *host;
@@ -45,6 +47,7 @@ struct resuming {
     bool discards, is_loaded;
     struct guest_conf conf;
     struct guest_memory memory;
+    uint64_t sent_bytes, told_ms;
     int ends[2]; /* ours and QEMU's */
     char why[GUEST_WHY_SIZE];
 };
@@ -120,13 +123,25 @@ guest_of(const struct resuming *it)
 
 /* Each sign of progress renews the time limit of the launch. */
 static int
-alive_step(struct run *run, void *arg)
+progress_step(struct run *run, void *arg)
 {
-    struct guest *guest = guest_of(arg);
+    struct resuming *it = arg;
+    struct guest *guest = guest_of(it);
+    uint64_t now_ms = clock_now_ms();
     (void)run;
-    if (guest)
-        guest->machine.entered_ms = clock_now_ms();
-    return guest ? 0 : BOT_ENOTRUNNING;
+    if (!guest)
+        return BOT_ENOTRUNNING;
+    guest->machine.entered_ms = now_ms;
+    if (now_ms - it->told_ms < PROGRESS_MS)
+        return 0;
+    it->told_ms = now_ms;
+    for (const struct guest_waiter *waiter = guest->waiters; waiter; waiter = waiter->next)
+        if (waiter->request)
+            rpc_request_progress(waiter->request,
+                                 json_pack("{s:s, s:I, s:I}", "text", "loading its memory",
+                                           "done_bytes", (json_int_t)it->sent_bytes, "total_bytes",
+                                           (json_int_t)it->memory.bytes));
+    return 0;
 }
 
 static int
@@ -409,8 +424,9 @@ send_stream(struct resuming *it)
         if (at + size == it->memory.bytes && crc != it->memory.crc)
             return fail(it, BOT_ECHECKSUM, "its saved memory is damaged (wrong checksum)");
         error = send_all(it->ends[0], data, size);
+        it->sent_bytes = at + size;
         if (!error)
-            error = run_on_loop(alive_step, it);
+            error = run_on_loop(progress_step, it);
     }
     return error ? fail(it, error, "%s: %s", path, bot_strerror(error)) : 0;
 }

@@ -141,6 +141,9 @@ wish(struct rpc_request *request, json_t *args, struct guest_host *host, enum gu
         rpc_request_result(request, state_of(host, guest_name(guest)));
     } else if (!answered) {
         waiting->answered = NULL;
+        for (struct guest_waiter *waiter = guest->waiters; waiter; waiter = waiter->next)
+            if (waiter->arg == waiting)
+                waiter->request = request;
         rpc_request_progress(request, json_pack("{s:o}", "begun", state_of(host, guest_name(guest))));
     }
 }

@@ -69,7 +69,9 @@ static void
 on_progress(void *data, json_t *progress)
 {
     const struct snapshot_work *work = data;
-    if (work->is_own && work->part->agent->volumes)
+    /* The start's own task is not the caller's. */
+    bool is_news = work->is_own || (work->is_outer && rpc_args_text(progress, "text"));
+    if (is_news && work->part->agent->volumes)
         rpc_request_progress(work->request, json_incref(progress));
 }
 
