@@ -115,6 +115,7 @@ spread_open(struct spread *spread)
     snprintf(change->volume, sizeof change->volume, "%s", json_text(change->args, "volume"));
     snprintf(change->folder, sizeof change->folder, "%s/vms/%s", change->volume, change->name);
     read_batch_begin(change->volume);
+    read_batch_guest(change->volume, change->name);
     int error = snapshot_index_read(change->folder, &spread->index);
     read_batch_end(change->volume);
     if (!error || error == -ENOENT || error == -ENOTDIR)
