@@ -41,7 +41,8 @@ record_make(void *to, uint64_t number, const char *boot)
     memset(record, 0, sizeof *record);
     record->magic = htole64(RECORD_MAGIC);
     record->number = htole64(number);
-    memcpy(record->boot, boot, strnlen(boot, sizeof record->boot - 1));
+    for (size_t i = 0; i < sizeof record->boot - 1 && boot[i]; i++)
+        record->boot[i] = boot[i];
     uint64_t x = number * 0x9e3779b97f4a7c15ull + 1;
     for (size_t i = 0; i < sizeof record->pattern / sizeof record->pattern[0]; i++) {
         x ^= x << 13;

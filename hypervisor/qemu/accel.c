@@ -128,7 +128,7 @@ last_line(int messages, char *to, size_t size)
     for (char *end = text + strlen(text); end > text && end[-1] == '\n';)
         *--end = '\0';
     char *line = strrchr(text, '\n');
-    snprintf(to, size, "%s", line ? line + 1 : text);
+    snprintf(to, size, "%.*s", (int)size - 1, line ? line + 1 : text);
 }
 
 static void __attribute__((format(printf, 2, 3)))

@@ -242,7 +242,7 @@ start(int index, uint16_t port, const uint8_t *with_key)
     for (int i = 0; i < NODES; i++) {
         struct roster_host host = { .zones = { .names = { "z" }, .count = 1 } };
         snprintf(host.name, sizeof host.name, "h%d", i + 1);
-        snprintf(host.uuid, sizeof host.uuid, "%d1111111-1111-4111-8111-111111111111", i);
+        snprintf(host.uuid, sizeof host.uuid, "%c1111111-1111-4111-8111-111111111111", '0' + i);
         snprintf(host.address[0], sizeof host.address[0], "127.0.78.%d", i + 1);
         assert_int_equal(roster_add(roster, &host), 0);
     }
