@@ -101,6 +101,16 @@ struct agent {
     int exit_code;
 };
 
+/* What the 'open' of 'part' has returned; NULL if it is not open. */
+static inline void *
+agent_part_self(const struct agent *agent, const struct agent_part *part)
+{
+    for (unsigned i = 0; i < agent->part_count; i++)
+        if (agent->parts[i].part == part)
+            return agent->parts[i].self;
+    return NULL;
+}
+
 /* Starts everything for 'root' (NULL: $BOTELLA_ROOT).  Returns 0; -ENOENT if this host belongs to no cluster,
  * -EADDRINUSE if a botellad runs already, or another error, with '*why'. */
 int agent_open(qb_loop_t *loop, const char *root, struct agent **ret_agent, struct conf_error *why) BOT_CHECK_RESULT;

@@ -39,6 +39,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests/part_provision.c \
 	daemon/hosts/part_hosts.c \
 	daemon/storage/fanout.c daemon/storage/fanout.h \
+	daemon/storage/fanout_part.c daemon/storage/fanout_part.h \
 	daemon/storage/part_fstab.c daemon/storage/part_fstab.h \
 	daemon/storage/part_volumes.c \
 	daemon/storage/volume_create.c daemon/storage/volume_retire.c \
@@ -66,6 +67,7 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/caller.c daemon/dispatch/caller.h \
 	daemon/dispatch/dispatch.c daemon/dispatch/dispatch.h \
 	daemon/dispatch/gather.c daemon/dispatch/gather.h \
+	daemon/dispatch/conf_args.c daemon/dispatch/conf_args.h \
 	daemon/dispatch/protocol.c daemon/dispatch/protocol.h \
 	daemon/dispatch/names.c \
 	daemon/dispatch/route.c daemon/dispatch/route.h \

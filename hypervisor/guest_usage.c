@@ -6,6 +6,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/guest_export.h"
+#include "hypervisor/host/sysfs.h"
 #include "hypervisor/qemu/qmp_reply.h"
 
 #include <errno.h>
@@ -42,16 +43,6 @@ struct query {
     uint64_t sums[QMP_IO_COUNT];
 };
 
-static uint64_t
-field(const char *text, unsigned n)
-{
-    for (text += strspn(text, " "); n > 0; n--) {
-        text += strcspn(text, " ");
-        text += strspn(text, " ");
-    }
-    return strtoull(text, NULL, 10);
-}
-
 static void
 count(json_t *counters, const char *rate, uint64_t value)
 {
@@ -85,8 +76,8 @@ count_network(const struct guest *guest, const json_t *interfaces, json_t *count
     uint64_t received = 0, sent = 0;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++) {
         const char *line = json_string_value(json_object_get(interfaces, guest->taps[n]));
-        received += line ? field(line, NET_SENT) : 0;
-        sent += line ? field(line, NET_RECEIVED) : 0;
+        received += line ? sysfs_field(line, NET_SENT) : 0;
+        sent += line ? sysfs_field(line, NET_RECEIVED) : 0;
     }
     count(counters, "net_rx_bytes_per_s", received);
     count(counters, "net_tx_bytes_per_s", sent);
@@ -105,8 +96,8 @@ count_process(pid_t pid, json_t *gauges, json_t *counters)
     (void)fclose(file);
     if (!name_end)
         return;
-    uint64_t ticks = field(name_end + 1, STAT_UTIME) + field(name_end + 1, STAT_STIME);
-    uint64_t resident = field(name_end + 1, STAT_RSS) * (uint64_t)sysconf(_SC_PAGESIZE);
+    uint64_t ticks = sysfs_field(name_end + 1, STAT_UTIME) + sysfs_field(name_end + 1, STAT_STIME);
+    uint64_t resident = sysfs_field(name_end + 1, STAT_RSS) * (uint64_t)sysconf(_SC_PAGESIZE);
     count(counters, "cpu_percent", ticks * 100 / (uint64_t)sysconf(_SC_CLK_TCK));
     json_object_set_new(gauges, "resident_bytes", json_integer((json_int_t)resident));
 }

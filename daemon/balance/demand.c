@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "hypervisor/host/sysfs.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -26,16 +27,6 @@ read_text(int folder, const char *name, char *text, size_t size)
 }
 
 static uint64_t
-field(const char *text, unsigned n)
-{
-    for (text += strspn(text, " "); n > 0; n--) {
-        text += strcspn(text, " ");
-        text += strspn(text, " ");
-    }
-    return strtoull(text, NULL, 10);
-}
-
-static uint64_t
 status_bytes(const char *status, const char *key)
 {
     const char *at = strstr(status, key);
@@ -54,11 +45,13 @@ demand_read(pid_t pid, uint64_t now_ms, struct demand_sample *ret_sample)
     for (const struct dirent *thread; (thread = readdir(threads));) {
         snprintf(name, sizeof name, "%s/schedstat", thread->d_name);
         if (thread->d_name[0] != '.' && read_text(dirfd(threads), name, text, sizeof text))
-            wait_ns += field(text, 1);
+            wait_ns += sysfs_field(text, 1);
     }
     const char *stat = read_text(dirfd(threads), "../stat", text, sizeof text) ? strrchr(text, ')')
                                                                                : NULL;
-    uint64_t ticks = stat ? field(stat + 1, STAT_UTIME) + field(stat + 1, STAT_UTIME + 1) : 0;
+    uint64_t ticks = stat
+                         ? sysfs_field(stat + 1, STAT_UTIME) + sysfs_field(stat + 1, STAT_UTIME + 1)
+                         : 0;
     bool alive = stat && read_text(dirfd(threads), "../status", text, sizeof text);
     closedir(threads);
     if (alive)

@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/protocol.h"
 
-#include "base/conf.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/writer.h"
+#include "daemon/dispatch/conf_args.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_protocol.h"
@@ -85,39 +85,20 @@ protocol_of_cluster(struct agent *agent)
 }
 
 static void
-need_key(struct need *need, const char *key, const char *value)
+need_key(void *arg, const char *key, const char *value)
 {
-    unsigned version = key && value && *value ? guest_protocol_of(key, value) : 1;
+    struct need *need = arg;
+    unsigned version = value && *value ? guest_protocol_of(key, value) : 1;
     if (version <= need->version)
         return;
     need->version = version;
     snprintf(need->what, sizeof need->what, "this value of %.64s", key);
 }
 
-static void
-need_text(struct need *need, const json_t *pieces)
-{
-    CLEANUP_FREE char *text = NULL;
-    struct conf *conf = NULL;
-    struct conf_error why;
-    size_t size = 0;
-    FILE *to = open_memstream(&text, &size);
-    for (size_t i = 0; to && i < json_array_size(pieces); i++)
-        if (json_is_string(json_array_get(pieces, i)))
-            (void)fputs(json_string_value(json_array_get(pieces, i)), to);
-    if (!to || fclose(to) || conf_parse("", text, size, &conf, &why))
-        return;
-    for (size_t i = 0; i < conf->count; i++)
-        need_key(need, conf->entries[i].key, conf->entries[i].value);
-    conf_free(conf);
-}
-
 static struct need
 need_of(const struct api_verb *verb, json_t *args)
 {
     struct need need = { 1, "" };
-    const char *key;
-    json_t *value;
     for (size_t i = 0; i < ARRAY_SIZE(second_calls); i++)
         if (strcmp(verb->call, second_calls[i]) == 0)
             need = (struct need){ 2, "this command" };
@@ -140,14 +121,7 @@ need_of(const struct api_verb *verb, json_t *args)
         need = (struct need){ 3, "saving a guest's memory" };
     if (strcmp(verb->call, "disk.add") == 0)
         need_key(&need, "disk.0.serial", rpc_args_text(args, "serial"));
-    if (strcmp(verb->call, "guest.create") == 0 || strcmp(verb->call, "guest.set") == 0 ||
-        strcmp(verb->call, "template.deploy") == 0)
-        json_object_foreach(json_object_get(args, "conf"), key, value)
-            need_key(&need, key, json_string_value(value));
-    if (strcmp(verb->call, "guest.set") == 0)
-        need_key(&need, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
-    if (strcmp(verb->call, "guest.edit") == 0)
-        need_text(&need, json_object_get(args, "text"));
+    conf_args_each(verb->call, args, need_key, &need);
     return need;
 }
 

@@ -5,15 +5,14 @@
  */
 #include "daemon/dispatch/call.h"
 
-#include "base/conf.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "daemon/access/groups.h"
+#include "daemon/dispatch/conf_args.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/zones/bridges.h"
 
 #include <fnmatch.h>
-#include <stdio.h>
 #include <string.h>
 
 struct review {
@@ -66,10 +65,9 @@ check_each(const struct review *review, const char *list,
 }
 
 static void
-check_key(const struct review *review, const char *key, const char *value)
+check_key(void *arg, const char *key, const char *value)
 {
-    if (!key || !value || !*value)
-        return;
+    const struct review *review = arg;
     if (fnmatch("nic.*.network", key, 0) == 0)
         check_network(review, value);
     else if (strcmp(key, "owner") == 0)
@@ -81,30 +79,7 @@ check_key(const struct review *review, const char *key, const char *value)
 static void
 check_settings(const struct review *review, const json_t *args)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(json_object_get(args, "conf"), key, value)
-        check_key(review, key, json_string_value(value));
-    check_key(review, rpc_args_text(args, "key"), rpc_args_text(args, "value"));
-}
-
-static void
-check_text(const struct review *review, const json_t *args)
-{
-    const json_t *pieces = json_object_get(args, "text");
-    CLEANUP_FREE char *text = NULL;
-    struct conf *conf = NULL;
-    struct conf_error why;
-    size_t size = 0;
-    FILE *to = open_memstream(&text, &size);
-    for (size_t i = 0; to && i < json_array_size(pieces); i++)
-        if (json_is_string(json_array_get(pieces, i)))
-            (void)fputs(json_string_value(json_array_get(pieces, i)), to);
-    if (!to || fclose(to) || conf_parse("", text, size, &conf, &why))
-        return;
-    for (size_t i = 0; i < conf->count; i++)
-        check_key(review, conf->entries[i].key, conf->entries[i].value);
-    conf_free(conf);
+    conf_args_each(review->call->verb->call, args, check_key, (void *)review);
 }
 
 static void
@@ -139,7 +114,7 @@ typos_warn(struct agent *agent, struct call *call)
         { "guest.create", check_settings },
         { "guest.set", check_settings },
         { "template.deploy", check_settings },
-        { "guest.edit", check_text },
+        { "guest.edit", check_settings },
         { "nic.add", check_nic },
         { "nic.set", check_nic },
         { "network.add", check_bridge },

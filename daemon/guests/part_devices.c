@@ -91,22 +91,16 @@ snapshot_call(struct agent *agent, const struct volume *volume, const char *verb
     json_auto_t *taken = args;
     if (json_object_set_new(taken, "volume", json_string(volume->mount_point)))
         return -ENOMEM;
-    for (unsigned i = 0; i < agent->part_count; i++)
-        if (agent->parts[i].part == &part_devices && agent->parts[i].self)
-            return changes_snapshot(agent->parts[i].self, verb, taken, callback);
-    return -ESHUTDOWN;
+    struct changes *changes = agent_part_self(agent, &part_devices);
+    return changes ? changes_snapshot(changes, verb, taken, callback) : -ESHUTDOWN;
 }
 
 static int
 open_part(struct agent *agent, void **ret_self)
 {
     struct changes *changes = NULL;
-    int error = -ENODEV;
-    for (unsigned i = 0; i < agent->part_count; i++) {
-        const struct guests *guests = agent->parts[i].self;
-        if (agent->parts[i].part == &part_guests)
-            error = changes_open(guests->host, agent->verbs, &ops, agent, &changes);
-    }
+    const struct guests *guests = agent_part_self(agent, &part_guests);
+    int error = guests ? changes_open(guests->host, agent->verbs, &ops, agent, &changes) : -ENODEV;
     *ret_self = changes;
     return error;
 }

@@ -13,10 +13,8 @@
 static struct guest_host *
 guest_host(const struct agent *agent)
 {
-    for (unsigned i = 0; i < agent->part_count; i++)
-        if (agent->parts[i].part == &part_guests)
-            return ((struct guests *)agent->parts[i].self)->host;
-    return NULL;
+    const struct guests *guests = agent_part_self(agent, &part_guests);
+    return guests ? guests->host : NULL;
 }
 
 struct guest *

@@ -109,15 +109,6 @@ set(struct snapshot_work *work)
 
 /* --- on the loop ------------------------------------------------------------------------------ */
 
-static void *
-self_of(const struct agent *agent, const struct agent_part *part)
-{
-    for (unsigned i = 0; i < agent->part_count; i++)
-        if (agent->parts[i].part == part)
-            return agent->parts[i].self;
-    return NULL;
-}
-
 static bool
 has_control(const char *text)
 {
@@ -152,7 +143,7 @@ check(const char *verb, const json_t *args)
 static void
 start_saving(struct snapshots *part, struct rpc_request *request, const json_t *args, bool stops)
 {
-    struct changes *changes = self_of(part->agent, &part_devices);
+    struct changes *changes = agent_part_self(part->agent, &part_devices);
     struct memory_save *save = changes ? memory_save_new(changes, request, args, stops) : NULL;
     if (save)
         snapwork_start(part, request, args, stops ? snapwork_suspend : snapwork_create_memory,
@@ -189,7 +180,7 @@ on_call(struct rpc_request *request, json_t *args, void *part)
 void
 snapshots_resume(struct agent *agent, struct rpc_request *request, json_t *args, const char *volume)
 {
-    struct snapshots *part = agent->volumes ? self_of(agent, &part_snapshots) : NULL;
+    struct snapshots *part = agent->volumes ? agent_part_self(agent, &part_snapshots) : NULL;
     json_auto_t *own = json_copy(args);
     json_object_set_new(own, "volume", json_string(volume));
     if (part)

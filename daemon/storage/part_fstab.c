@@ -243,10 +243,8 @@ follow_setting(struct entry *entry)
 void
 fstab_mount_now(struct agent *agent, const char *uuid, struct rpc_request *request)
 {
-    struct entry *entry = NULL;
-    for (unsigned i = 0; i < agent->part_count; i++)
-        if (agent->parts[i].part == &part_fstab)
-            entry = entry_of(agent->parts[i].self, zone_mounts_find(agent, uuid));
+    void *self = agent_part_self(agent, &part_fstab);
+    struct entry *entry = self ? entry_of(self, zone_mounts_find(agent, uuid)) : NULL;
     if (!entry) {
         rpc_request_error(request, -EAGAIN, "it has not received the cluster settings yet");
         return;

@@ -107,13 +107,11 @@ add_status(void *self, json_t *status)
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    for (unsigned i = 0; i < agent->part_count; i++)
-        if (agent->parts[i].part == &part_guests) {
-            *ret_self = agent->parts[i].self;
-            volumes_on_suspension(agent->volumes, on_change, *ret_self);
-            return 0;
-        }
-    return -ENOENT;
+    *ret_self = agent_part_self(agent, &part_guests);
+    if (!*ret_self)
+        return -ENOENT;
+    volumes_on_suspension(agent->volumes, on_change, *ret_self);
+    return 0;
 }
 
 const struct agent_part part_outage = {

@@ -2,10 +2,9 @@
 /* The task volume.qualify, and the steps that it gives to the hosts; see qualify/qualify.h. */
 #include "daemon/parts.h"
 
-#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "daemon/storage/fanout.h"
+#include "daemon/storage/fanout_part.h"
 #include "daemon/zones/zones.h"
 #include "qualify/qualify.h"
 
@@ -17,14 +16,10 @@
 #define GRACE_MS 5000
 #define STEPS_MAX 4
 
-struct part {
-    struct agent *agent;
-    struct runner tasks, steps;
-};
-
 struct job {
     struct qualify qualify;
     struct fanout fanout;
+    struct fanout_task run;
 };
 
 /* --- a step on this host ---------------------------------------------------------------------- */
@@ -32,7 +27,7 @@ struct job {
 static void
 on_step(struct rpc_request *request, json_t *args, void *data)
 {
-    struct part *part = data;
+    struct fanout_part *part = data;
     const struct host *host = &part->agent->host;
     json_auto_t *input = json_pack("{s:s, s:s, s:s, s:b}", "host", host->name, "host_uuid",
                                    host->uuid, "run_dir", host->run_dir, "fast",
@@ -64,12 +59,6 @@ work(void *qualify)
 }
 
 static void
-cancel(void *arg)
-{
-    ((struct job *)arg)->qualify.cancelled = true;
-}
-
-static void
 drop(void *arg)
 {
     struct job *job = arg;
@@ -77,16 +66,6 @@ drop(void *arg)
     json_decref(job->qualify.hosts);
     json_decref(job->qualify.report);
     free(job);
-}
-
-static void
-on_done(void *arg, const struct rpc_answer *outcome)
-{
-    struct job *job = arg;
-    const char *why = *outcome->message ? outcome->message : job->qualify.why;
-    fanout_answer(job->fanout.request,
-                  &(struct rpc_answer){ outcome->error, why, job->qualify.report });
-    drop(job);
 }
 
 static bool
@@ -126,7 +105,7 @@ choose_hosts(const struct agent *agent, struct rpc_request *request, const json_
 static void
 on_qualify(struct rpc_request *request, json_t *args, void *data)
 {
-    struct part *part = data;
+    struct fanout_part *part = data;
     const char *source = json_text(args, "source");
     char why[400];
     if (*source != '/' && (strncmp(source, "iscsi://", 8) != 0 || strchr(source, '@'))) {
@@ -147,44 +126,26 @@ on_qualify(struct rpc_request *request, json_t *args, void *data)
     *job = (struct job){
         { json_deep_copy(args), json_deep_copy(hosts), call_from_thread, run_progress },
         { part->agent, request, STEP_CALL, STEP_MS + 4 * GRACE_MS },
+        { job, work, drop, request, &job->qualify.cancelled, job->qualify.why,
+          &job->qualify.report },
     };
-    const struct run_config config = {
-        job, on_done, request, .cancellable = true, .thread = { work, cancel, .drop = drop },
-    };
-    if (run_start(&part->tasks, &config))
-        rpc_request_progress(request, json_pack("{s:{}}", "begun"));
-}
-
-static void
-close_part(void *self)
-{
-    struct part *part = self;
-    runner_stop(&part->tasks);
-    runner_stop(&part->steps);
-    free(part);
+    fanout_part_start(part, &job->run);
 }
 
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    struct part *part = malloc(sizeof *part);
-    if (!part)
-        return -ENOMEM;
-    *part = (struct part){ agent,
-                           { agent->loop, 1, "qualifications" },
-                           { agent->loop, STEPS_MAX, "qualification steps" } };
-    int error = rpc_verbs_add(agent->verbs, STEP_CALL, on_step, part);
-    if (!error)
-        error = rpc_verbs_add(agent->peer_verbs, STEP_CALL, on_step, part);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "volume.qualify", on_qualify, part);
-    if (error)
-        free(part);
-    else
-        *ret_self = part;
-    return error;
+    static const struct fanout_verb verbs[] = {
+        { STEP_CALL, on_step, .for_peers = true },
+        { "volume.qualify", on_qualify },
+        { 0 },
+    };
+    const struct fanout_part model = { agent,
+                                       { agent->loop, 1, "qualifications" },
+                                       { agent->loop, STEPS_MAX, "qualification steps" } };
+    return fanout_part_open(&model, verbs, ret_self);
 }
 
 const struct agent_part part_qualify = { .name = "qualify",
                                          .open = open_part,
-                                         .close = close_part };
+                                         .close = fanout_part_close };

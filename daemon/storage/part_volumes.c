@@ -5,6 +5,7 @@
 #include "api/args.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "daemon/storage/fanout_part.h"
 #include "daemon/storage/part_fstab.h"
 #include "daemon/storage/volume_job.h"
 #include "daemon/storage/zone_mounts.h"
@@ -16,11 +17,6 @@
 #define TASKS_MAX 8
 #define STEPS_MAX 16
 #define ANSWER_MS (ZONE_MOUNTS_STEP_MS + 30000)
-
-struct part {
-    struct agent *agent;
-    struct runner tasks, steps;
-};
 
 static const struct task_kind {
     const char *call;
@@ -34,6 +30,7 @@ static const struct task_kind {
 struct task {
     struct volume_job job;
     const struct task_kind *kind;
+    struct fanout_task run;
 };
 
 /* --- arguments -------------------------------------------------------------------------------- */
@@ -75,7 +72,7 @@ objection(const json_t *args)
 
 /* A step that changes something is never cut short. */
 static void
-run_step(struct part *part, struct rpc_request *request, const char *step, json_t *args)
+run_step(struct fanout_part *part, struct rpc_request *request, const char *step, json_t *args)
 {
     const struct run_config config = { request, fanout_answer, request,
                                        .cancellable = strcmp(step, "list") == 0 };
@@ -85,7 +82,7 @@ run_step(struct part *part, struct rpc_request *request, const char *step, json_
 static void
 on_step(struct rpc_request *request, json_t *args, void *data)
 {
-    struct part *part = data;
+    struct fanout_part *part = data;
     if (strcmp(json_text(args, "step"), "mount") == 0)
         fstab_mount_now(part->agent, json_text(args, "uuid"), request);
     else
@@ -111,12 +108,6 @@ work(void *arg)
 }
 
 static void
-cancel(void *arg)
-{
-    ((struct task *)arg)->job.cancelled = true;
-}
-
-static void
 drop(void *arg)
 {
     struct task *task = arg;
@@ -128,18 +119,9 @@ drop(void *arg)
 }
 
 static void
-on_done(void *arg, const struct rpc_answer *outcome)
-{
-    const struct volume_job *job = arg;
-    const char *why = *outcome->message ? outcome->message : job->why;
-    fanout_answer(job->fanout.request, &(struct rpc_answer){ outcome->error, why, job->result });
-    drop(arg);
-}
-
-static void
 on_task(struct rpc_request *request, json_t *args, void *data)
 {
-    struct part *part = data;
+    struct fanout_part *part = data;
     const struct task_kind *kind = kinds;
     char why[400];
     while (strcmp(kind->call, rpc_request_verb(request)) != 0)
@@ -163,48 +145,30 @@ on_task(struct rpc_request *request, json_t *args, void *data)
           json_object(),
           .result = json_object() },
         kind,
+        { task, work, drop, request, &task->job.cancelled, task->job.why, &task->job.result },
     };
-    const struct run_config config = {
-        task, on_done, request, .cancellable = true, .thread = { work, cancel, .drop = drop },
-    };
-    if (run_start(&part->tasks, &config))
-        rpc_request_progress(request, json_pack("{s:{}}", "begun"));
+    fanout_part_start(part, &task->run);
 }
 
 /* --- the part --------------------------------------------------------------------------------- */
 
-static void
-close_part(void *self)
-{
-    struct part *part = self;
-    runner_stop(&part->tasks);
-    runner_stop(&part->steps);
-    free(part);
-}
-
 static int
 open_part(struct agent *agent, void **ret_self)
 {
-    struct part *part = malloc(sizeof *part);
-    if (!part)
-        return -ENOMEM;
-    *part = (struct part){ agent,
-                           { agent->loop, TASKS_MAX, "tasks on volumes" },
-                           { agent->loop, STEPS_MAX, "steps on LUNs" } };
-    int error = rpc_verbs_add(agent->verbs, VOLUME_STEP_CALL, on_step, part);
-    if (!error)
-        error = rpc_verbs_add(agent->peer_verbs, VOLUME_STEP_CALL, on_step, part);
-    if (!error)
-        error = rpc_verbs_add(agent->verbs, "lun.list", on_list, part);
-    for (size_t i = 0; !error && i < ARRAY_SIZE(kinds); i++)
-        error = rpc_verbs_add(agent->verbs, kinds[i].call, on_task, part);
-    if (error)
-        free(part);
-    else
-        *ret_self = part;
-    return error;
+    static const struct fanout_verb verbs[] = {
+        { VOLUME_STEP_CALL, on_step, .for_peers = true },
+        { "lun.list", on_list },
+        { "volume.create", on_task },
+        { "volume.mount", on_task },
+        { "volume.retire", on_task },
+        { 0 },
+    };
+    const struct fanout_part model = { agent,
+                                       { agent->loop, TASKS_MAX, "tasks on volumes" },
+                                       { agent->loop, STEPS_MAX, "steps on LUNs" } };
+    return fanout_part_open(&model, verbs, ret_self);
 }
 
 const struct agent_part part_volumes = { .name = "volumes",
                                          .open = open_part,
-                                         .close = close_part };
+                                         .close = fanout_part_close };

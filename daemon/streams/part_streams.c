@@ -12,12 +12,9 @@
 int
 streams_open_upload(struct agent *agent, char ret_id[STREAM_ID_SIZE], int *ret_fd)
 {
-    struct streams *streams = NULL;
+    struct streams *streams = agent_part_self(agent, &part_streams);
     struct stream *stream;
     int fds[2];
-    for (unsigned i = 0; i < agent->part_count; i++)
-        if (agent->parts[i].part == &part_streams)
-            streams = agent->parts[i].self;
     if (!streams)
         return -ENOSYS;
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, fds))

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 char *
@@ -27,4 +28,14 @@ sysfs_number(const char *directory, const char *file)
 {
     char text[32];
     return strtoull(sysfs_text(directory, file, text, sizeof text), NULL, 10);
+}
+
+uint64_t
+sysfs_field(const char *text, unsigned n)
+{
+    for (text += strspn(text, " "); n > 0; n--) {
+        text += strcspn(text, " ");
+        text += strspn(text, " ");
+    }
+    return strtoull(text, NULL, 10);
 }

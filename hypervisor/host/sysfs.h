@@ -10,5 +10,7 @@
 uint64_t sysfs_number(const char *directory, const char *file);
 /* Its first line, without blanks at the ends; "" if it cannot be read.  Returns 'to'. */
 char *sysfs_text(const char *directory, const char *file, char *to, size_t size);
+/* The number that is word 'n' of 'text', counted from 0; 0 if there is none. */
+uint64_t sysfs_field(const char *text, unsigned n);
 
 #endif

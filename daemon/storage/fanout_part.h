@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* A part of botellad whose tasks run on threads and give steps to the hosts (fanout.h). */
+#ifndef BOTELLA_DAEMON_STORAGE_FANOUT_PART_H
+#define BOTELLA_DAEMON_STORAGE_FANOUT_PART_H
+
+#include "base/runner.h"
+#include "daemon/storage/fanout.h"
+
+#include <stdatomic.h>
+
+struct fanout_part {
+    struct agent *agent;
+    struct runner tasks, steps;
+};
+
+/* Its handler gets the part as its data. */
+struct fanout_verb {
+    const char *call;
+    rpc_handler *handler;
+    bool for_peers;
+};
+
+/* A member of 'job', into which its pointers lead. */
+struct fanout_task {
+    void *job;
+    int (*work)(void *job);
+    void (*drop)(void *job);
+    struct rpc_request *request;
+    atomic_bool *cancelled;
+    const char *why; /* of an error of 'work' */
+    json_t *const *result;
+};
+
+/* The hooks of an agent_part.  The part is a copy of 'model'; 'verbs' ends with an empty entry. */
+int fanout_part_open(const struct fanout_part *model, const struct fanout_verb *verbs,
+                     void **ret_self) BOT_CHECK_RESULT;
+void fanout_part_close(void *self);
+
+/* Runs the task, answers its request, and drops its job. */
+void fanout_part_start(struct fanout_part *part, struct fanout_task *task);
+
+#endif
