@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 
-static int disk = -1, last_errno;
+static int disk = -1, last_errno, drives;
 
 static const char *
 local(const char *path, const char *name)
@@ -184,12 +184,14 @@ EXPORT(create, void *, &disk)
 EXPORT(set_error_handler, int, 0)
 EXPORT(last_error, const char *, "failed")
 EXPORT(last_errno, int, last_errno)
-EXPORT(add_drive_opts, int, 0)
+EXPORT(add_drive_opts, int, (drives++, 0))
 EXPORT(launch, int, launch())
 EXPORT(is_config, int, 0)
-EXPORT(list_devices, void *, strings((const char *[]){ "/dev/sda", NULL }))
+EXPORT(list_devices, void *, strings((const char *[]){
+    "/dev/sda", drives > 1 ? "/dev/sdb" : NULL, NULL }))
 EXPORT(list_filesystems, void *, strings((const char *[]){
-    "/dev/sda1", "ext4", "/dev/sda2", "crypto_LUKS", "/dev/vg/swap", "swap", NULL }))
+    "/dev/sda1", "ext4", "/dev/sda2", "crypto_LUKS", "/dev/vg/swap", "swap",
+    drives > 1 ? "/dev/sdb1" : NULL, "ext4", NULL }))
 EXPORT(vfs_label, void *, strdup(strcmp(a, "/dev/sda1") ? "" : "<b>\033[2J"))
 EXPORT(blockdev_getsize64, int64_t, 1 << 20)
 EXPORT(mount_options, int, 0)

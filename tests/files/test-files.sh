@@ -87,6 +87,19 @@ jq -se --arg path $fs/etc/hostname 'any(.call == "files.open" and .args.path == 
     (.args.view | startswith("web@monday:")))' b/var/lib/botella/audit.jsonl >/dev/null ||
     fail "the download is not in the audit log"
 
+echo "# a guest with disks on two volumes"
+add_volume far y b
+expect 0 "" on a disk move other 0 far
+expect 0 "" on a disk add other 4M
+expect 0 "" on a snapshot create other both
+dd if=tuesday.img of="$(echo b-far/disks/*/disk0.img)" conv=notrunc,fsync status=none
+for name in monday both; do
+    expect 0 hostname on a file ls other $fs/etc --snapshot $name
+    on a file get other $fs/disk --snapshot $name --to - | cmp - monday.img
+done
+assert a '[.entries[].name | select(endswith(":1"))] == ["disk0.img:1", "disk1.img:1"]' \
+    file ls other --snapshot both
+
 echo "# backups"
 expect 3 "zone y, which host a does not serve" on a file ls web --from backups
 first=$(on a backup ls --from backups --json | jq -r '.points[0].point')

@@ -43,15 +43,16 @@ start_daemon() {
 
 mount_options() { :; } # a test may print more, each after a comma
 
+# mount_volume HOST [LABEL]: "here", or the volume on $dir/LABEL.lun.
 mount_volume() {
-    local root=$dir/$1 uuid
+    local root=$dir/$1 label=${2:-here} uuid
     uuid=$(sed -n 's/^uuid = //p' "$root/etc/botella/botella.conf")
-    mkdir -p "$root/here"
-    "${build_of[$1]:-$builddir}/mount.botella" "$dir/lun" "$root/here" -F \
+    mkdir -p "$root/$label"
+    "${build_of[$1]:-$builddir}/mount.botella" "$dir/${2:+$2.}lun" "$root/$label" -F \
         -o "host=$1,hostid=$uuid,zone=here,run-dir=$root/run/botella$(mount_options)" \
         2>>"$dir/$1-mount.log" &
-    running[$1-mount]=$!
-    wait_until mountpoint -q "$root/here"
+    running[$1-mount${2:+-$2}]=$!
+    wait_until mountpoint -q "$root/$label"
 }
 
 # is_ready HOST COUNT: it has the volume, and channels to the other hosts.
@@ -102,6 +103,19 @@ make_guest() {
 # runs_on HOST GUEST: by that host's own record of its QEMU.
 runs_on() { jq -e '.state == "running"' "$dir/$1/run/botella/guests/$2/state.json" &>/dev/null; }
 must_run_on() { runs_on "$@" || fail "guest $2 does not run on $1"; }
+
+# power_cut HOST: its botellad, its mount and its guests die at once.
+power_cut() {
+    local host=$1 qemus
+    mapfile -t qemus < <(jq '.pid | select(. > 0)' "$dir/$host"/run/botella/guests/*/state.json)
+    # shellcheck disable=SC2046 # a list of process IDs
+    kill -9 "${running[$host]}" "${running[$host-mount]}" "${qemus[@]}" \
+        $(ps -o pid= --ppid "${running[$host-mount]}")
+    kill_hard "$host"
+    kill_hard "$host-mount"
+    umount -l "$dir/$host/here"
+    rm -rf "$dir/$host/run/botella/guests"
+} 2>/dev/null
 
 # block HOST drop|reject: its migration ports.
 block() {

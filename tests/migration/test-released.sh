@@ -47,6 +47,21 @@ moves h1 h2 early
 moves h2 h1 early
 expect 3 "needs protocol version 3" on h1 migrate early h2 --timeout 1min
 
+if ((release_protocol > 1)); then
+    echo "a snapshot across volumes, of which the release would see only a part"
+    truncate -s 1G "$dir/far.lun"
+    "$builddir/mkfs.botella" -q -L far --zone here "$dir/far.lun"
+    mount_volume h1 far
+    wait_until on h1 volume show far
+    expect 0 "" on h1 create wide memory=32M --disk 4M --volume here
+    expect 0 "" on h1 disk add wide 4M --on far
+    expect 3 "needs release 0.3.0 on every host" on h1 snapshot create wide s1
+    expect 3 "needs release 0.3.0 on every host" on h1 clone wide twin
+    ! compgen -G "$dir/h1/*/*/*/.snapshots/s1" || fail "a part of the snapshot is left"
+    expect 0 "" on h1 snapshot create wide s1 --partial
+    expect 3 "needs release 0.3.0 on every host" on h1 disk move wide 0 far
+fi
+
 if ((release_protocol == 1)); then
     echo "the release listens on a random port, which the documented firewall blocks"
     nft -f - <<RULES

@@ -4,7 +4,8 @@ TESTS += tests/snapshots/test-tree tests/snapshots/test-memory-file
 tests_snapshots_test_tree_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_snapshots_test_memory_file_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 snapshot_tests = tests/snapshots/test-memory.sh tests/snapshots/test-memory-faults.sh \
-	tests/snapshots/test-notes.sh
+	tests/snapshots/test-notes.sh tests/snapshots/test-quiesce-volumes.sh \
+	tests/snapshots/test-suspended.sh
 dist_check_SCRIPTS += $(snapshot_tests)
 SYSTEM_TESTS += $(snapshot_tests)
 EXTRA_DIST += tests/snapshots/common.sh

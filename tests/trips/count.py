@@ -13,7 +13,8 @@ from typing import NamedTuple
 
 MIB = 1 << 20
 BLOCK = 4096
-STATES, BEATS, SCRATCH = 2 * MIB, 3 * MIB, 5 * MIB  # vmfs/format/format.h
+# vmfs/format/format.h
+SUPER0, STATES, BEATS, SCRATCH, SUPER1 = 1 * MIB, 2 * MIB, 3 * MIB, 5 * MIB, 6 * MIB
 GROUP_HEAD = 3 * BLOCK
 
 
@@ -45,6 +46,12 @@ def foreground(commands: list[Command]) -> list[Command]:
     return rest
 
 
+def without_superblocks(commands: list[Command]) -> list[Command]:
+    """A mount reads the three copies every 5 s.  The third is at the end of the LUN."""
+    copies = (SUPER0, SUPER1, max((c.offset for c in commands), default=0))
+    return [c for c in commands if (c.op, c.length) != ("read", BLOCK) or c.offset not in copies]
+
+
 def read_trace(path: Path) -> list[Command]:
     rows = (line.split() for line in path.read_text().split("\n")[:-1])
     return foreground(
@@ -73,7 +80,8 @@ def main() -> None:
     trace = read_trace(args.trace)
     for number, line in enumerate(sys.stdin):
         name, begin, end, hosts = line.split()
-        commands = [c for c in trace
+        recovers = name.startswith("failover")  # which reads the superblock itself
+        commands = [c for c in (trace if recovers else without_superblocks(trace))
                     if int(begin) < c.end <= int(end) and c.host in hosts.split(",")]
         chain = longest_chain(commands)
         print(json.dumps({"what": name, "commands": len(commands), "chain": len(chain),

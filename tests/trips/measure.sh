@@ -12,7 +12,7 @@ set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
 # shellcheck source=tests/migration/hosts.sh
 source "$here/../migration/hosts.sh"
-need python3
+need python3 socat
 rounds=${TRIPS_ROUNDS:-3}
 host=h1 other=h2 # the guests run on $host
 
@@ -26,14 +26,20 @@ now_ns() { echo $((${EPOCHREALTIME//[.,]/} * 1000 - boot_ns)); }
 # window NAME BEGIN_NS END_NS HOSTS
 window() { echo "$*" >>"$dir/windows"; }
 
+commit() {
+    socat -t 60 - "UNIX:$dir/$host/run/botella/volume-here.sock" \
+        <<<'{"id":1,"call":"volume.sync"}' | jq -se 'any(.id == 1 and has("result"))'
+}
+
 # Lets the work that the previous command has left in the background end.  The longest is taking
-# the locks of free inodes in advance.
+# the locks of free inodes in advance, which a timer would commit half a second later.
 settle() {
     local before=-1 caws tries=100
     while caws=$(grep -c ' caw ' "$dir/trace") && ((caws != before && tries-- > 0)); do
         before=$caws
         sleep 0.3
     done
+    wait_until commit >&2
     now_ns
 }
 
@@ -128,18 +134,6 @@ is_planned() {
         jq -e --arg to "$other" "[.. | objects | select(.to == \$to)] | length == $1"
 }
 
-kill_host() {
-    local qemus
-    mapfile -t qemus < <(jq '.pid | select(. > 0)' "$dir/$host"/run/botella/guests/*/state.json)
-    # shellcheck disable=SC2046 # a list of process IDs
-    kill -9 "${running[$host]}" "${running[$host-mount]}" "${qemus[@]}" \
-        $(ps -o pid= --ppid "${running[$host-mount]}")
-    kill_hard "$host"
-    kill_hard "$host-mount"
-    umount -l "$dir/$host/here"
-    rm -rf "$dir/$host/run/botella/guests"
-} 2>/dev/null
-
 revive_other() {
     [[ -z ${running[$other]:-} ]] || return 0
     start_daemon "$other"
@@ -154,7 +148,7 @@ failover() {
     share
     wait_until is_planned "$1"
     begin=$(settle)
-    kill_host
+    power_cut "$host"
     swap_hosts
     wait_until last_event "$begin" "$1" '.event == "guest.state" and .state == "running"'
     begin=$(on "$host" failover history --json | jq -e 'map(.times.fence_begin) | max')

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Parallel commands count once in a chain; heartbeats, other hosts and other times do not count.
+# Parallel commands count once in a chain; periodic reads, other hosts and times do not count.
 set -euo pipefail
 got=$(python3 -S "$(dirname "$0")/count.py" /dev/fd/3 <<<"op 100 200 a" 3<<'TRACE'
 10 20 a read 9000000 512 0 ok
@@ -13,6 +13,9 @@ got=$(python3 -S "$(dirname "$0")/count.py" /dev/fd/3 <<<"op 100 200 a" 3<<'TRAC
 153 160 a pr-read-keys 0 0 0 ok
 154 160 a pr-read-reservation 0 0 0 ok
 161 170 a pr-read-keys 0 0 0 ok
+171 175 a read 1048576 4096 0 ok
+176 180 a read 6291456 4096 0 ok
+181 185 a read 99614720 4096 0 ok
 195 205 a flush 0 0 0 ok
 TRACE
 )
