@@ -30,11 +30,24 @@ post 201 guests/web/disks '{"size": "4M"}'
 post 200 guests/web/disks/1 '{"size": "8M"}' -X PATCH
 http 200 '/api/v1/guests/web/disks/1?delete' -X DELETE
 post 201 guests/web/snapshots '{"snapshot": "first"}'
+post 200 guests/web/snapshots/first '{"description": "Before"}' -X PATCH
+http 200 /api/v1/guests/web/snapshots
+is "$(field '.[].description')" Before "a snapshot's description"
 post 200 guests/web/snapshots/first/rollback '{}'
 http 200 /api/v1/guests/web/snapshots/first -X DELETE
 http 200 /api/v1/guests/web/snapshots
 is "$(field length)" 0 "snapshots"
 http 404 '/api/v1/isos/none.iso?volume=fast' -X DELETE
+
+echo "# hosts and volumes"
+http 200 /api/v1/hosts/a/facts
+is "$(field .hardware.threads)" "$(getconf _NPROCESSORS_ONLN)" "the host's CPUs"
+http 200 /api/v1/hosts/a/interfaces
+http 200 '/api/v1/volumes/fast/files?path=vms'
+is "$(field '.entries[].name')" "db web" "a folder of the volume"
+post 409 volumes/fast/retire '{}'
+post 409 guests/web/suspend '{}'
+post 409 guests/web/memory-snapshots '{}'
 
 echo "# every collection"
 http 200 /api/v1/openapi.json
@@ -61,6 +74,9 @@ post 400 guests/web '{"guest": "db", "conf": {"tags": "x"}}' -X PATCH
 http 403 /api/v1/guests/web -X DELETE -H 'Origin: https://other.example'
 http 200 '/api/v1/guests/web?dry_run' -X DELETE
 http 404 /api/v1/guests/none
+for name in '' .; do # a name that is missing must not select the guest instead
+    http 404 "/api/v1/guests/web/snapshots/$name" -X DELETE --path-as-is
+done
 is "$(a list --json | jq -r '.[].name' | xargs)" "db web" "the guests"
 
 echo "# rights"
