@@ -31,6 +31,8 @@ lab up --hosts 3 --array uml --size 1G --no-cluster
 for host in h1 h2 h3; do
     ifupdown_lab_host $host
     node_link $host lan1 btl-lan # for guests, and not configured
+    # If it were up, it would answer ARP requests for the address of br0, which is on the same LAN.
+    lab_net_on $host ip link set lan1 down
 done
 on h1 60 botella init office --address "$(cluster_address h1)" --zone intranet
 pam_account "$LAB_DIR/h1/etc-botella" admin secret
