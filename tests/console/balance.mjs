@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The steps of test-balance-page.sh.
 import assert from 'node:assert/strict';
+import { audit } from './audit.mjs';
 import {
   botella,
   button,
@@ -12,7 +13,6 @@ import {
   row,
   runSteps,
   sees,
-  shot,
   submit,
   tab,
 } from './browser.mjs';
@@ -26,7 +26,7 @@ await runSteps({
     await open(page, 'intranet');
     await tab(page, 'Load balancing');
     await sees(row(main(page), 'web2'), 'It must be apart from web1.');
-    await shot(page, 'balance-plan');
+    await audit(page, 'balance-plan');
   },
 
   async 'a viewer sees it in Spanish, and can change nothing'() {
@@ -37,7 +37,7 @@ await runSteps({
     await sees(row(main(other), 'web2'), 'Debe estar separada de web1.');
     for (const name of ['Cambiar el modo', 'Aplicar el plan'])
       assert.equal(await button(other, name).count(), 0);
-    await shot(other, 'balance-viewer');
+    await audit(other, 'balance-viewer');
     await other.close();
   },
 
@@ -47,7 +47,7 @@ await runSteps({
     await button(dialog(page), 'Save').click();
     await sees(dialog(page), 'from 10s to 1h');
     await submit(page, 'Save', { 'Load is averaged over': '2min' });
-    await sees(main(page), 'An alarm stands while migrations are recommended.');
+    await sees(main(page), 'An alarm is raised while migrations are recommended.');
     const { mode, window_ms: window } = await plan();
     assert.deepEqual([mode, window], ['advise', 120_000]);
   },
@@ -57,7 +57,7 @@ await runSteps({
     await button(dialog(page), 'Apply').click();
     await sees(dialog(page), 'The plan was applied');
     await sees(row(dialog(page), 'web2'), 'h2');
-    await shot(page, 'balance-applied');
+    await audit(page, 'balance-applied');
     await submit(page, 'Close');
     await sees(main(page), 'No migration is recommended');
     assert.equal((await botella('show', 'web2')).host, 'h2');

@@ -2,6 +2,7 @@
 // The steps of test-files.sh in the browser.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import { audit } from './audit.mjs';
 import {
   button,
   dialog,
@@ -11,7 +12,6 @@ import {
   run,
   runSteps,
   sees,
-  shot,
   tab,
   until,
 } from './browser.mjs';
@@ -43,7 +43,7 @@ await runSteps({
     await choose('odd');
     await sees(dialog(page), '<img src=x onerror=alert(1)>');
     await sees(dialog(page), 'two\\x0alines');
-    await shot(page, 'files');
+    await audit(page, 'files');
   },
 
   async 'closing the dialog closes the view'() {

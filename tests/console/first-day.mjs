@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
+import { audit } from './audit.mjs';
 import {
   button,
   dialog,
@@ -16,7 +17,6 @@ import {
   runSteps,
   section,
   sees,
-  shot,
   stateIs,
   submit,
   tab,
@@ -72,7 +72,7 @@ async function addHost(host) {
   await join(host, command, token);
   await sees(dialog(page), `${host} has joined`);
   await sees(dialog(page).getByRole('status'), 'Online');
-  await shot(page, 'first-day-add-host');
+  await audit(page, 'first-day-add-host');
   await submit(page, 'Close');
 }
 
@@ -83,10 +83,10 @@ async function addBridge(host) {
   await next(page, { Name: 'br1', Port: 'lan1' });
   await next(page);
   await sees(dialog(page), 'master br1');
-  await shot(page, 'first-day-bridge');
+  await audit(page, 'first-day-bridge');
   await finishTask(page, 'Create', 'The interface was created');
   await sees(row(main(page), 'br1'), 'lan1');
-  await shot(page, 'first-day-network');
+  await audit(page, 'first-day-network');
 }
 
 async function createGuest(name) {
@@ -111,7 +111,7 @@ async function answersOn(host, name) {
 await runSteps({
   async 'one host, and no volume'() {
     page = await loggedIn('admin');
-    await shot(page, 'first-day-empty');
+    await audit(page, 'first-day-empty');
     await open(page, 'h1');
     await tab(page, 'Hardware');
     await sees(region('Software'), 'Certificate expires');
@@ -151,7 +151,7 @@ await runSteps({
       await addBridge(host);
       await tab(page, 'Hardware');
       await sees(row(region('Storage paths'), CONSOLE_PORTAL), 'Up');
-      await shot(page, 'first-day-hardware');
+      await audit(page, 'first-day-hardware');
     }
   },
 
@@ -164,7 +164,7 @@ await runSteps({
     await open(page, 'intranet');
     await tab(page, 'Load balancing');
     await sees(region('Recommended migrations'), 'It must be apart');
-    await shot(page, 'first-day-plan');
+    await audit(page, 'first-day-plan');
     await button(page, 'Change mode').click();
     await submit(page, 'Save', { Mode: 'automatic', 'Load is averaged over': '10s' });
     await section(page, 'Guests');
@@ -197,7 +197,7 @@ await runSteps({
     for (const host of ['h1', 'h2', 'h3']) await sees(row(main(page), host), 'Online');
     await section(page, 'Overview');
     await sees(region('Alarms'), 'No alarms');
-    await shot(page, 'first-day-done');
+    await audit(page, 'first-day-done');
   },
 
   'no log, record or history has a token'() {

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The steps of test-site-page.sh in the browser.
+import assert from 'node:assert/strict';
+import { audit } from './audit.mjs';
 import {
   botella,
   button,
@@ -12,7 +14,6 @@ import {
   runSteps,
   section,
   sees,
-  shot,
   submit,
   tab,
   until,
@@ -20,10 +21,20 @@ import {
 
 const far = (...args) => botella(...args, '--root', `${process.env.CONSOLE_DATA}/far`);
 const has = async (site) => (await site('list')).some((guest) => guest.name === 'shop');
+const settings = async () => (await botella('site', 'ls')).sites[0].settings;
+const TAKEOVER = 'Give up a guest here when that site has failed it over';
 let page;
+
+const audited = new Set();
+async function auditOnce(tool) {
+  await dialog(page).waitFor();
+  if (!audited.has(tool)) await audit(page, `site-${tool.toLowerCase().replaceAll(' ', '-')}`);
+  audited.add(tool);
+}
 
 async function act(tool, action, values) {
   await button(main(page), tool).click();
+  await auditOnce(tool);
   await submit(page, action, values);
 }
 
@@ -34,6 +45,7 @@ async function report(text) {
 }
 async function recover(tool, values, text = 'Completed') {
   await button(main(page), tool).click();
+  await auditOnce(tool);
   await fill(page, values);
   await button(dialog(page), tool).click();
   await report(text);
@@ -49,10 +61,21 @@ await runSteps({
     const { token } = await far('site', 'invite', 'main');
     await act('Pair with a site', 'Pair', { 'Name of the other site': 'far', Token: token });
     await button(main(page), 'Edit').click();
-    await submit(page, 'Save', { keep: '48h' });
-    await until('the setting', async () => {
-      return (await botella('site', 'ls')).sites[0].settings.keep === '48h';
-    });
+    await audit(page, 'site-settings');
+    await submit(page, 'Save', { 'Keep earlier points for': '48h', [TAKEOVER]: false });
+    const before = await settings();
+    assert.deepEqual([before.keep, before.takeover], ['48h', 'no']);
+    assert.notEqual(before.switchover, 'yes');
+  },
+
+  async 'a switch shows any spelling of its setting'() {
+    await botella('site', 'set', 'far', 'takeover=on');
+    const before = await settings();
+    await page.reload();
+    await button(main(page), 'Edit').click();
+    assert.ok(await field(page, TAKEOVER).isChecked());
+    await submit(page, 'Save');
+    assert.deepEqual(await settings(), before);
   },
 
   async 'a guest is protected'() {
@@ -71,7 +94,8 @@ await runSteps({
     await button(row(page, 'fast'), 'Points').click();
     await sees(dialog(page), /^\d{4}-.*Z-[0-9a-f]{6}$/);
     await button(dialog(page), 'Close').click();
-    await shot(page, 'sites');
+    await sees(main(page), 'Guest shop');
+    await audit(page, 'sites');
   },
 
   async 'a test that fails has a report, which can be opened again'() {
@@ -79,7 +103,7 @@ await runSteps({
     await recover('Test', values, 'shop-test');
     await button(row(page, 'Failed'), 'Report').click();
     await sees(dialog(page), 'did not boot');
-    await shot(page, 'site-report');
+    await audit(page, 'site-report');
     await report('shop-test');
   },
 
@@ -114,5 +138,7 @@ await runSteps({
     await fill(page, { 'Name of the other site': 'third' });
     await button(dialog(page), 'Create').click();
     await sees(dialog(page), 'botella-site1/');
+    await button(dialog(page), 'Copy the token').waitFor();
+    await audit(page, 'site-token');
   },
 });

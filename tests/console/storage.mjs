@@ -2,10 +2,13 @@
 // The steps of test-storage-page.sh.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import { audit } from './audit.mjs';
 import {
   botella,
   button,
   dialog,
+  field,
+  fill,
   loggedIn,
   main,
   next,
@@ -14,7 +17,6 @@ import {
   run,
   runSteps,
   sees,
-  shot,
   submit,
   tab,
 } from './browser.mjs';
@@ -34,8 +36,25 @@ await runSteps({
     await findLuns(page, { 'iSCSI portals': portal, ...chap });
     await sees(row(dialog(page), 'array/2'), 'it holds ext4');
     assert.equal(await row(dialog(page), 'array/2').getByRole('button').count(), 0);
-    await shot(page, 'luns');
+    await audit(page, 'luns');
     await button(dialog(page), 'Cancel').click();
+  },
+
+  async 'neither Enter nor a double click skips the review, which says what is at risk'() {
+    await findLuns(page, { 'iSCSI portals': portal, ...chap });
+    await button(row(dialog(page), 'array/3'), 'Format').click();
+    await fill(page, { Name: 'new', 'Look for data only in samples': true });
+    await audit(page, 'volume-new');
+    await field(dialog(page), 'Name').press('Enter');
+    await sees(dialog(page), 'Formatting destroys any data outside them.');
+    await sees(dialog(page), 'Sees the LUN');
+    await audit(page, 'volume-review');
+    await page.keyboard.press('Enter');
+    await button(dialog(page), 'Next').click();
+    await sees(dialog(page), 'Sees the LUN');
+    await button(dialog(page), 'Format and mount').dispatchEvent('click', { detail: 2 });
+    await submit(page, 'Cancel');
+    assert.deepEqual((await botella('tasks')).tasks, []);
   },
 
   async 'data that the samples miss stops the task'() {
@@ -56,6 +75,8 @@ await runSteps({
   async 'a volume grows'() {
     fs.truncateSync(`${data}/file`, 2 ** 31);
     await open(page, 'slow');
+    await sees(main(page), 'SCSI COMPARE AND WRITE (ATS)');
+    await sees(main(page), 'SCSI-3 persistent reservations');
     await button(main(page), 'Grow volume').click();
     await sees(dialog(page), /^2(\.0)? GiB$/);
     await submit(page, 'Grow volume');
@@ -80,7 +101,28 @@ await runSteps({
     assert.equal(await button(main(page), 'Register').count(), 0);
     await button(main(page), 'copy').click();
     await sees(row(main(page), 'disk0.img'), /^16(\.0)? MiB$/);
-    await shot(page, 'volume-files');
+    await audit(page, 'volume-files');
+  },
+
+  async 'a disk is added on another volume, and can be moved only to a different one'() {
+    await open(page, 'web');
+    await tab(page, 'Hardware');
+    await button(page, 'Add disk').click();
+    await submit(page, 'Add', { Size: '4M', Volume: 'fast' });
+    await sees(row(main(page), 'disk1.img'), 'fast');
+    for (const [disk, other] of [
+      ['disk0.img', 'fast'],
+      ['disk1.img', 'slow'],
+    ]) {
+      await button(row(main(page), disk), 'Move disk').click();
+      await sees(dialog(page), disk);
+      assert.deepEqual(await dialog(page).getByRole('option').allInnerTexts(), [other]);
+      await submit(page, 'Cancel');
+    }
+    await button(row(main(page), 'disk1.img'), 'Remove disk').click();
+    await sees(dialog(page), 'This cannot be undone.');
+    await submit(page, 'Remove', { 'Also delete its file': true });
+    await open(page, 'slow');
   },
 
   async 'a volume is retired only when nothing needs it'() {
@@ -92,6 +134,7 @@ await runSteps({
     await button(main(page), 'Retire volume').click();
     await next(page);
     await sees(dialog(page), 'Nothing needs this volume');
+    await audit(page, 'volume-retire');
     await finishTask(page, 'Retire volume', 'The volume is retired');
     assert.equal(await hostsOf('slow'), undefined);
   },
@@ -107,11 +150,14 @@ await runSteps({
   async 'two of three guests are imported from a VMFS LUN'() {
     await findLuns(page, { 'iSCSI portals': `${data}/vmfs.img` }, 'Import from VMFS');
     await button(row(dialog(page), 'VMware datastore'), 'Import guests').click();
-    await dialog(page).getByRole('switch', { name: /^mail/ }).setChecked(false, { force: true });
-    await shot(page, 'datastore');
+    await next(page, { erp: false, mail: false, shop: false });
+    await sees(dialog(page), 'Select at least one guest.');
+    await fill(page, { erp: true, shop: true });
+    await audit(page, 'datastore');
     await next(page);
     await next(page, { Volume: 'slow (intranet)', 'Network for VM Network': 'br0' });
     await sees(dialog(page), 'nic.0.network=br0');
+    await audit(page, 'datastore-review');
     await finishTask(page, 'Import', 'Imported');
     assert.deepEqual(await names(), ['erp', 'shop']);
     await run('cmp', `${data}/tree/shop/shop-flat.vmdk`, `${top}/vms/shop/disk0.img`);

@@ -7,7 +7,7 @@ set -euo pipefail
 . "$(dirname "$0")/hosts.sh"
 
 start_cluster 1
-on h1 create web --from echo tags=web
+on h1 create web --from echo tags=web agent=yes # which does not answer
 on h1 snapshot create web installed
 on h1 start web
 in_browser snapshots

@@ -19,6 +19,7 @@ fill_cluster() {
     on h1 start web1 --on h2
     on h1 migrate web1 h1
     on h1 set web1 memory=64M
+    cp "$dir/echo.img" "$dir/walk.img" # for the import wizard
     mkdir "$dir/backups"
     on h1 job create nightly schedule=manual tag=web "to=$dir/backups"
     on h1 job run nightly

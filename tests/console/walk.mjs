@@ -5,11 +5,11 @@
 // CONSOLE_WALK_PATHS selects the pages that are inspected.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
+import { faultsOf, hasLoaded } from './audit.mjs';
 import { botella, dialog, main, newPage, runSteps, until } from './browser.mjs';
 
-const { CONSOLE_WORK, CONSOLE_SHOTS, CONSOLE_WALK = '', CONSOLE_WALK_PATHS = '' } = process.env;
+const { CONSOLE_WORK, CONSOLE_DATA, CONSOLE_WALK = '', CONSOLE_WALK_PATHS = '' } = process.env;
 const read = (file) => fs.readFileSync(`${CONSOLE_WORK}/${file}`, 'utf8');
-const AXE = read('node_modules/axe-core/axe.min.js');
 const BUTTONS = 'button:enabled:visible:not([role=tab], th *, a *)';
 const REFUSAL = 'not during the walk';
 const FIRST_BUNDLE_MAX = 180_000;
@@ -20,49 +20,13 @@ function found(what, where) {
   findings.set(what, (findings.get(what) ?? 0) + 1);
 }
 
-/** Runs in the page.  The frame is the same everywhere, so it is examined with the overview. */
-async function examine(options) {
-  const page =
-    location.pathname === '/' ? document.documentElement : document.querySelector('main');
-  const root = document.querySelector('[role=dialog], [role=menu]') ?? page;
-  const include = [root, ...document.querySelectorAll('.mantine-Notification-root')];
-  const { violations } = await window.axe.run(include, { resultTypes: ['violations'], ...options });
-  const wide = [document.documentElement, ...document.querySelectorAll('main, header nav')];
-  return [
-    ...violations.flatMap(({ id, nodes }) =>
-      nodes.slice(0, 3).map(({ html, any }) => {
-        const element = html.replace(/ (class|style|id|aria-(labelledby|controls))="[^"]*"/g, '');
-        return `${id}: ${element.slice(0, 110)} ${any[0]?.message.slice(0, 130) ?? ''}`;
-      }),
-    ),
-    ...(root.role === 'dialog' && !root.contains(document.activeElement) ? ['no focus'] : []),
-    ...wide
-      .filter((one) => one.scrollWidth > one.clientWidth + 1)
-      .map((one) => `${one.tagName} scrolls sideways`),
-  ];
-}
-
-const hasLoaded = (page, name) =>
-  until(`${name} has loaded`, async () => (await page.locator('[aria-busy]').count()) === 0);
-
-/** Only the colors differ between the themes. */
 async function inspect({ page, name: walk }, what) {
   const name = `${walk}-${what.toLowerCase().replace(/[^\p{L}\d]+/gu, '-')}`.replace(/-+/g, '-');
   await hasLoaded(page, name);
-  await page.mouse.move(0, 0);
   const failure = /could not be loaded|No se ha podido cargar|No permission|Sin permiso/;
   const refused = await page.getByText(REFUSAL).count();
   if (!refused && (await page.getByText(failure).count())) found('an error is shown', name);
-  for (const [colorScheme, options] of [
-    ['dark', { runOnly: ['color-contrast', 'link-in-text-block'] }],
-    ['light', {}],
-  ]) {
-    await page.emulateMedia({ colorScheme });
-    await page.locator(`html[data-mantine-color-scheme=${colorScheme}]`).waitFor();
-    const path = `${CONSOLE_SHOTS}/walk/${name}-${colorScheme}.png`;
-    await page.screenshot({ path, animations: 'disabled' });
-    for (const one of await page.evaluate(examine, options)) found(one, `${name}-${colorScheme}`);
-  }
+  for (const one of await faultsOf(page, `walk/${name}`)) found(one, name);
 }
 
 async function closePopups(page) {
@@ -88,12 +52,29 @@ const labelsOf = (controls) =>
 const isNew = ({ pressed }, place, label) =>
   !pressed.has(`${place} ${label}`) && !/^(CSV|\d*|Log out|Cerrar sesión|Licen[sc].*)$/.test(label);
 
+/** Goes on to the review, if the dialog is a wizard. */
+async function stepThrough(walk, name) {
+  const within = dialog(walk.page);
+  const next = within.getByRole('button', { name: /^(Next|Siguiente)$/ });
+  for (let step = 2; await next.count(); step++) {
+    for (const input of await within.locator('input[required]').all())
+      if (!(await input.inputValue())) await input.fill('walk');
+    for (const path of await within.getByLabel(/^(Path on|Ruta en el) host/).all())
+      await path.fill(`${CONSOLE_DATA}/walk.img`);
+    await next.click();
+    await frames(walk.page);
+    assert.equal(await within.locator('[aria-invalid=true]').count(), 0, `${name} is stuck`);
+    await inspect(walk, `${name} ${step}`);
+  }
+}
+
 async function press(walk, control, place, label) {
   const { page, pressed } = walk;
   pressed.add(`${place} ${label}`);
   await control.click();
   await frames(page);
   if (await dialog(page).count()) await inspect(walk, `dialog ${place} ${label}`);
+  await stepThrough(walk, `dialog ${place} ${label}`);
   await closePopups(page);
 }
 
@@ -181,7 +162,6 @@ async function walkAs(user, language) {
   const guests = await botella('list');
   const [seen, withTabs, visited] = [new Set(), new Set(), []];
   await page.goto('/');
-  await page.evaluate(AXE);
   await page.locator('[autocomplete=username]').fill(user);
   await page.locator('[type=password]').fill('secret');
   await inspect(walk, 'login');

@@ -6,7 +6,7 @@ import { callLabel } from '../i18n/labels';
 import { loadRest } from '../lib/later';
 import { call, messageOf } from './client';
 import { refresh } from './queries';
-import type { Arguments, Call, Task, TaskCall } from './types';
+import type { Arguments, Call, DeviceChange, SnapshotChange, Task, TaskCall } from './types';
 
 /** Browsers open six connections to a server; the lists need some of them. */
 const PARALLEL = 3;
@@ -19,10 +19,15 @@ const notify = (data: NotificationData) =>
     rest?.notifications.show({ ...data, closeButtonProps: { 'aria-label': t('Close') } }),
   );
 
-/** For a network, group or host that was stored although nobody knows it. */
-function notifyWarnings(result: unknown) {
-  for (const message of (result as { name_warnings?: string[] } | null)?.name_warnings ?? [])
-    notify({ title: t('Warning'), message, color: 'yellow', autoClose: 20_000 });
+/** What a call that has succeeded did not do, or did with a name that nobody knows. */
+export function notifyWarnings(result: unknown) {
+  const found = (result ?? {}) as Partial<DeviceChange & SnapshotChange>;
+  const warn = (title: string, message: string | undefined) =>
+    message && notify({ title, message, color: 'yellow', autoClose: 20_000 });
+  for (const message of [...(found.name_warnings ?? []), found.warning])
+    warn(t('Warning'), message);
+  warn(t('The file systems were not frozen'), found.quiesce_error);
+  if (found.applied === 'pending') warn(t('Pending until the next start'), found.reason);
 }
 
 export const notifyDone = (message: string) => notify({ message, color: 'teal', role: 'status' });
@@ -50,7 +55,7 @@ export async function startTask<Name extends TaskCall>(name: Name, args: Argumen
   return task;
 }
 
-/** For a task whose outcome is on the screen already. */
+/** For a task whose outcome is on the screen already.  Returns whether it was not yet reported. */
 export const forgetTask = (id: string) => awaited.delete(id);
 
 export function reportEnded(tasks: Task[]) {
@@ -58,6 +63,12 @@ export function reportEnded(tasks: Task[]) {
   for (const task of ended) {
     if (task.state === 'failed')
       notifyFailed(`${callLabel(task.call)}: ${task.target}`, task.error?.message ?? '');
+    // The list of tasks has no results.
+    else if (task.state === 'done')
+      call('task.show', { task: task.id }).then(
+        ({ result }) => notifyWarnings(result),
+        () => undefined,
+      );
   }
   if (ended.length > 0) refresh('all');
 }

@@ -91,6 +91,21 @@ export const guestsOn = ({ guests }: Inventory, host: string) =>
 export const volumeOf = ({ volumes }: Inventory, guest: Guest) =>
   volumes.find((volume) => volume.uuid === guest.volume_uuid);
 
+/** The hosts on which all these guests can be started. */
+export const hostsFor = (inventory: Inventory, guests: Guest[]) =>
+  inventory.hosts
+    .filter((host) => hostState(host) === 'alive')
+    .map((host) => host.name)
+    .filter((host) => guests.every((guest) => volumeOf(inventory, guest)?.hosts.includes(host)));
+
+/** The labels of the volumes in the guest's zone, but for `except`, a label or UUID. */
+export function otherVolumes(inventory: Inventory, guest: Guest, except = guest.volume_uuid) {
+  const own = volumeOf(inventory, guest)?.zone;
+  return inventory.volumes
+    .filter(({ zone, label, uuid }) => zone === own && label !== except && uuid !== except)
+    .map((volume) => volume.label);
+}
+
 /** A host that shares no volume with the one that answers is judged by the network alone. */
 export function hostState(host: Host) {
   const failed = !host.self && host.state && !['alive', 'gone'].includes(host.state);

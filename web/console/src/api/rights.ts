@@ -21,6 +21,14 @@ export function mayOnZone(zone: string, needed: Role) {
   );
 }
 
+/** On at least one object. */
+export const maySomewhere = (needed: Role) =>
+  mayOnCluster(needed) ||
+  (sessionStore.get().session?.grants ?? []).some(({ role }) => atLeast(role, needed));
+
 export const isAdministrator = () => mayOnCluster('administrator');
 
 export const mayCreate = () => sessionStore.get().session?.can_create ?? false;
+
+/** A clone is a new guest, which a grant on its source alone does not allow. */
+export const mayClone = (guest: Guest) => mayOnGuest(guest, 'owner') && mayCreate();

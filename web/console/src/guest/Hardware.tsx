@@ -49,7 +49,7 @@ function Disks({ guest, inventory, owner }: Props) {
       <IconTool
         icon={FolderInput}
         label={t('Move disk')}
-        onClick={() => moveStorage(guest, inventory, disk.number)}
+        onClick={() => moveStorage(guest, inventory, disk)}
       />
       <IconTool icon={Trash2} label={t('Remove disk')} onClick={() => removeDisk(guest, disk)} />
     </>
@@ -57,7 +57,11 @@ function Disks({ guest, inventory, owner }: Props) {
   return (
     <Card
       title={t('Disks')}
-      actions={owner && <Tool icon={Plus} label={t('Add disk')} onClick={() => addDisk(guest)} />}
+      actions={
+        owner && (
+          <Tool icon={Plus} label={t('Add disk')} onClick={() => addDisk(guest, inventory)} />
+        )
+      }
     >
       <DataTable
         rows={guest.disks ?? []}

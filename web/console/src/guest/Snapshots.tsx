@@ -3,7 +3,7 @@ import { Badge, Group } from '@mantine/core';
 import { CalendarClock, Camera, Copy, FolderOpen, History, Pencil, Trash2 } from 'lucide-react';
 import { guestArgs, type Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
-import { isAdministrator, mayOnGuest } from '../api/rights';
+import { isAdministrator, mayClone, mayOnGuest } from '../api/rights';
 import type { Guest, Snapshot } from '../api/types';
 import { t } from '../i18n';
 import { asTree } from '../lib/tree';
@@ -40,23 +40,30 @@ function Name({ row: { item, depth, forks } }: { row: ReturnType<typeof asTree<S
   );
 }
 
-function Tools({ guest, snapshot: one }: { guest: Guest; snapshot: Snapshot }) {
+interface Props {
+  guest: Guest;
+  inventory: Inventory;
+}
+
+function Tools({ guest, inventory, snapshot: one }: Props & { snapshot: Snapshot }) {
   return (
     <>
-      <IconTool icon={History} label={t('Revert')} onClick={() => revert(guest, one)} />
+      <IconTool icon={History} label={t('Revert')} onClick={() => revert(guest, one, inventory)} />
       <IconTool icon={Pencil} label={t('Edit')} onClick={() => editSnapshot(guest, one)} />
       <IconTool
         icon={FolderOpen}
         label={t('Browse files')}
         onClick={() => openSnapshotFiles(guest, one.snapshot)}
       />
-      <IconTool icon={Copy} label={t('Clone')} onClick={() => clone(guest, one.snapshot)} />
+      {mayClone(guest) && (
+        <IconTool icon={Copy} label={t('Clone')} onClick={() => clone(guest, one.snapshot)} />
+      )}
       <IconTool icon={Trash2} label={t('Delete')} onClick={() => deleteSnapshot(guest, one)} />
     </>
   );
 }
 
-export function Snapshots({ guest, inventory }: { guest: Guest; inventory: Inventory }) {
+export function Snapshots({ guest, inventory }: Props) {
   const query = useCall('snapshot.list', guestArgs(guest));
   const owner = mayOnGuest(guest, 'owner');
   return (
@@ -86,7 +93,9 @@ export function Snapshots({ guest, inventory }: { guest: Guest; inventory: Inven
               (one) => one.parent,
             )}
             rowKey={({ item }) => item.snapshot}
-            rowTools={owner ? ({ item }) => <Tools guest={guest} snapshot={item} /> : undefined}
+            rowTools={
+              owner ? ({ item }) => <Tools {...{ guest, inventory }} snapshot={item} /> : undefined
+            }
             empty={
               <Empty
                 icon={Camera}

@@ -8,7 +8,7 @@ import { useCall } from '../api/queries';
 import { mayOnGuest, mayOnZone } from '../api/rights';
 import type { Guest, GuestDetails } from '../api/types';
 import { t } from '../i18n';
-import { stateLabel } from '../i18n/labels';
+import { pauseLabel, stateLabel } from '../i18n/labels';
 import { bytes, list, NONE, percent, rate, sum, yesNo } from '../lib/format';
 import { guestPath, volumePath } from '../lib/paths';
 import { Card, Facts, guestState, HostLink, Meter, Tags, Tool } from '../ui/parts';
@@ -138,7 +138,10 @@ function General({ guest, inventory }: { guest: Guest & GuestDetails; inventory:
     >
       <Facts
         rows={[
-          [t('State'), [stateLabel(guestState(guest)), ...(guest.paused_by ?? [])].join(' · ')],
+          [
+            t('State'),
+            [stateLabel(guestState(guest)), ...(guest.paused_by ?? []).map(pauseLabel)].join(' · '),
+          ],
           [t('Host'), linked ? <HostLink name={host} /> : (host ?? NONE)],
           [
             t('Volume'),

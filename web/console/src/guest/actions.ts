@@ -21,17 +21,17 @@ import {
 import { navigate } from 'wouter/use-browser-location';
 import { attempt, change, forEach, notifyDone, notifyFailed, startTask } from '../api/actions';
 import {
-  hostState,
+  hostsFor,
   isOff,
   isOn,
-  volumeOf,
+  otherVolumes,
   withGuest,
   type Inventory,
   type OtherArgs,
 } from '../api/inventory';
 import { refreshGuests } from '../api/queries';
-import { isAdministrator, mayCreate, mayOnGuest } from '../api/rights';
-import type { Call, Guest, Role, TaskCall } from '../api/types';
+import { isAdministrator, mayClone, mayCreate, mayOnGuest } from '../api/rights';
+import type { Call, Disk, Guest, Role, TaskCall } from '../api/types';
 import { t } from '../i18n';
 import { guestPath } from '../lib/paths';
 import { confirm, openForm } from '../ui/dialogs';
@@ -77,11 +77,7 @@ function namesOf(guests: Guest[]) {
 }
 
 function startOn(guests: [Guest, ...Guest[]], inventory: Inventory) {
-  const fits = (host: string) =>
-    guests.every((guest) => volumeOf(inventory, guest)?.hosts.includes(host));
-  const choices = inventory.hosts
-    .filter((host) => hostState(host) === 'alive' && fits(host.name))
-    .map((host) => host.name);
+  const choices = hostsFor(inventory, guests);
   openForm(t('Start on host'), {
     action: t('Start'),
     text: namesOf(guests),
@@ -136,7 +132,7 @@ function powerActions(): Action[] {
 }
 
 export function clone(guest: Guest, snapshot?: string) {
-  openForm(t('Clone {name}', { name: guest.name }), {
+  openForm(t('Clone {name}', { name: snapshot ? `${guest.name} · ${snapshot}` : guest.name }), {
     action: t('Clone'),
     text: t('The clone is ready at once, and uses space only for its changes.'),
     fields: [
@@ -169,23 +165,18 @@ function rename([guest]: [Guest, ...Guest[]]) {
 }
 
 /** Moves the whole guest, or one of its disks, to another volume of its zone. */
-export function moveStorage(guest: Guest, inventory: Inventory, disk?: number) {
-  const zone = volumeOf(inventory, guest)?.zone;
-  const choices = inventory.volumes
-    .filter(
-      (volume) => volume.zone === zone && (disk !== undefined || volume.uuid !== guest.volume_uuid),
-    )
-    .map((volume) => volume.label);
+export function moveStorage(guest: Guest, inventory: Inventory, disk?: Disk) {
+  const choices = otherVolumes(inventory, guest, disk?.volume);
   if (choices.length === 0)
     return notifyFailed(t('Move to volume'), t('Its zone has no other volume.'));
   openForm(t('Move to volume'), {
     action: t('Move'),
-    text: t('A running guest pauses briefly at the end.'),
+    text: `${disk?.file ?? guest.name}\n\n${t('A running guest pauses briefly at the end.')}`,
     fields: [{ key: 'to', label: t('Volume'), choices, required: true }],
     submit: ({ to = '' }) =>
       disk === undefined
         ? eachTask([guest], 'guest.move', { to })
-        : eachTask([guest], 'disk.move', { to, disk: String(disk) }),
+        : eachTask([guest], 'disk.move', { to, disk: String(disk.number) }),
   });
 }
 
@@ -248,7 +239,7 @@ export function guestActions(): Action[] {
     own('move', FolderInput, t('Move to volume'), move, { single: true }),
     own('snapshot', Camera, t('Take snapshot'), takeSnapshot),
     own('backup', DatabaseBackup, t('Back up'), openBackUp, { allowed: isAdministrator }),
-    own('clone', Copy, t('Clone'), ([guest]) => clone(guest), { single: true }),
+    own('clone', Copy, t('Clone'), ([guest]) => clone(guest), { allowed: mayClone, single: true }),
     own('rename', Pencil, t('Rename'), rename, { applies: isOff, single: true }),
     convert(t('Convert to template'), false),
     convert(t('Convert to guest'), true),

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Dialogs that add, change and remove a guest's devices.
 import { change } from '../api/actions';
-import { withGuest, type OtherArgs } from '../api/inventory';
+import { otherVolumes, withGuest, type Inventory, type OtherArgs } from '../api/inventory';
 import { useCall } from '../api/queries';
 import type { Call, Disk, Guest, GuestDetails, Nic } from '../api/types';
 import { t } from '../i18n';
@@ -68,7 +68,8 @@ export function resize(guest: Guest & GuestDetails) {
   });
 }
 
-export function addDisk(guest: Guest) {
+export function addDisk(guest: Guest, inventory: Inventory) {
+  const others = otherVolumes(inventory, guest);
   openForm(t('Add disk'), {
     action: t('Add'),
     fields: [
@@ -85,6 +86,12 @@ export function addDisk(guest: Guest) {
         label: t('Bus'),
         choices: withDefault(['virtio-blk', 'scsi', 'sata', 'ide', 'pvscsi', 'lsi-sas']),
         half: true,
+      },
+      {
+        key: 'on',
+        label: t('Volume'),
+        choices: [{ value: '', label: guest.volume_label }, ...others],
+        hidden: others.length === 0,
       },
     ],
     submit: (values) => send(guest, 'disk.add', values),
@@ -113,7 +120,15 @@ export function removeDisk(guest: Guest, disk: Disk) {
     action: t('Remove'),
     danger: true,
     text: t('Unmount {name} in the guest first.', { name: disk.lun ?? disk.file }),
-    fields: [{ key: 'delete', label: t('Also delete its file'), kind: 'switch' }],
+    fields: [
+      {
+        key: 'delete',
+        label: t('Also delete its file'),
+        help: t('It does not go to the recycle bin. This cannot be undone.'),
+        kind: 'switch',
+        hidden: Boolean(disk.lun),
+      },
+    ],
     submit: (values) =>
       send(guest, 'disk.remove', { disk: String(disk.number), delete: Boolean(values.delete) }),
   });

@@ -46,8 +46,10 @@ export function GuestMenuItems(props: Props) {
 export function GuestTools(props: Props) {
   const actions = available(props);
   if (actions.length === 0) return null;
+  // For a suspended guest, starting and resuming are the same.
+  const start = props.guests.every((guest) => guest.suspended) ? 'resume' : 'start';
   const buttons = actions.filter(({ id }) =>
-    ['start', 'resume', 'shutdown', 'migrate', 'deploy'].includes(id),
+    [start, 'resume', 'shutdown', 'migrate', 'deploy'].includes(id),
   );
   return (
     <>

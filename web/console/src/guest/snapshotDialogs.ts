@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The dialogs that take, describe, revert to and delete snapshots.
 import { change, forEach, notifyDone, startTask } from '../api/actions';
-import { guestArgs, isOff, isOn } from '../api/inventory';
+import { call } from '../api/client';
+import { guestArgs, hostsFor, isOff, isOn, type Inventory } from '../api/inventory';
 import type { Guest, Snapshot } from '../api/types';
 import { t } from '../i18n';
 import { bytes } from '../lib/format';
@@ -54,7 +55,12 @@ export function editSnapshot(guest: Guest, { snapshot, description, job }: Snaps
     action: t('Save'),
     fields: [
       { key: 'description', label: t('Description'), initial: description },
-      { key: 'keep', label: t('Its job shall never delete it'), kind: 'switch', hidden: !job },
+      {
+        key: 'keep',
+        label: t('Exempt it from the retention of its job'),
+        kind: 'switch',
+        hidden: !job,
+      },
     ],
     submit: (values) =>
       change('snapshot.set', {
@@ -66,16 +72,29 @@ export function editSnapshot(guest: Guest, { snapshot, description, job }: Snaps
   });
 }
 
-export function revert(guest: Guest, { snapshot, memory }: Snapshot) {
+/** A rollback can be checked only once the guest is off, so at least its snapshot must exist. */
+async function powerOffFor(guest: Guest, name: string) {
+  const snapshots = await call('snapshot.list', guestArgs(guest));
+  if (!snapshots.some(({ snapshot }) => snapshot === name))
+    throw new Error(t('The snapshot {name} no longer exists.', { name }));
+  const { state } = await call('guest.show', guestArgs(guest));
+  if (!isOff({ ...guest, state })) await change('guest.stop', guestArgs(guest));
+}
+
+export function revert(guest: Guest, { snapshot, memory }: Snapshot, inventory: Inventory) {
   openForm(t('Revert'), {
     action: t('Revert'),
     danger: true,
     text: paragraphs(
-      t('Revert to {name}? The current contents of the disks are lost.', { name: snapshot }),
-      !isOff(guest) && t('The guest is powered off first.'),
+      t('Revert {guest} to {name}? The current contents of its disks are lost.', {
+        guest: guest.name,
+        name: snapshot,
+      }),
+      t('Its hardware is reverted, too. Disks that were added since are detached, and kept.'),
+      !isOff(guest) && t('The guest is powered off first, without a shutdown.'),
       guest.suspended && t('The memory of the suspended guest is lost.'),
     ),
-    fields: [
+    fields: (typed) => [
       {
         key: 'memory',
         label: t('Continue with the memory of the snapshot'),
@@ -84,10 +103,17 @@ export function revert(guest: Guest, { snapshot, memory }: Snapshot) {
         initial: 'yes',
         hidden: !memory,
       },
+      {
+        key: 'on',
+        label: t('Host'),
+        choices: [{ value: '', label: t('Default') }, ...hostsFor(inventory, [guest])],
+        initial: isOff(guest) ? '' : (guest.host ?? ''),
+        hidden: !memory || typed.memory === '',
+      },
     ],
     submit: async (values) => {
-      const args = { ...guestArgs(guest), snapshot, disks_only: !values.memory };
-      if (!isOff(guest)) await change('guest.stop', guestArgs(guest));
+      const args = { ...guestArgs(guest), snapshot, disks_only: !values.memory, on: values.on };
+      if (!isOff(guest)) await powerOffFor(guest, snapshot);
       await startTask('snapshot.rollback', args);
     },
   });

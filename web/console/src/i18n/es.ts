@@ -65,7 +65,6 @@ export const es = {
   'Back up': 'Hacer copia',
   'Backed up': 'Copia realizada',
   Backup: 'Copia de seguridad',
-  'Backup job': 'Trabajo de copia',
   'Backup target': 'Destino de las copias',
   Backups: 'Copias',
   'Bandwidth limit': 'Límite de ancho de banda',
@@ -77,7 +76,6 @@ export const es = {
   Down: 'Caído',
   Download: 'Descargar',
   'Earlier point': 'Punto anterior',
-  'End all replication to and from {site}?': '¿Terminar toda la replicación con {site}?',
   'Enter this token at the other site. It works once.':
     'Introduzca este token en el otro sitio. Sirve una sola vez.',
   'Fail back': 'Devolver',
@@ -517,8 +515,6 @@ export const es = {
   Result: 'Resultado',
   Resume: 'Reanudar',
   Revert: 'Revertir',
-  'Revert to {name}? The current contents of the disks are lost.':
-    '¿Revertir a {name}? Se pierde el contenido actual de los discos.',
   Review: 'Revisión',
   Revoke: 'Revocar',
   Rights: 'Permisos',
@@ -570,12 +566,10 @@ export const es = {
   'Discard memory and start': 'Descartar la memoria y arrancar',
   'Disks and memory': 'Discos y memoria',
   'Include the memory': 'Incluir la memoria',
-  'Its job shall never delete it': 'Su trabajo no debe eliminarla nunca',
   'Job {name}': 'Trabajo {name}',
   'Reverting then returns to the running guest.': 'Al revertir se vuelve a la máquina en marcha.',
   Suspend: 'Suspender',
   Suspended: 'Suspendida',
-  'The guest is powered off first.': 'Antes se apaga la máquina.',
   'The memory of the suspended guest is lost.': 'Se pierde la memoria de la máquina suspendida.',
   'The next backup or replication then reads the whole disks.':
     'La próxima copia o réplica leerá entonces los discos enteros.',
@@ -650,7 +644,6 @@ export const es = {
     'Un administrador puede añadir uno en Almacenamiento.',
   'Import from VMFS': 'Importar de VMFS',
   'Retire volume': 'Retirar volumen',
-  Empty: 'Vacía',
   'Volume {label}': 'Volumen {label}',
   'VMware datastore': 'Almacén de datos de VMware',
   'Other data': 'Otros datos',
@@ -697,11 +690,6 @@ export const es = {
   '{name} is registered': 'Se ha registrado {name}',
   'Continue at {name}': 'Continuar en {name}',
   'New size': 'Nuevo tamaño',
-  'Nothing needs this volume. Nothing on its LUN is erased.':
-    'Nada necesita este volumen. No se borra nada de su LUN.',
-  'Leave other files on the LUN': 'Dejar los demás archivos en la LUN',
-  'Such as ISO images. Guests and their disks must be moved first.':
-    'Por ejemplo, imágenes ISO. Antes hay que mover las máquinas y sus discos.',
   'The volume is retired': 'Se ha retirado el volumen',
   'Network for {name}': 'Red para {name}',
   'Ignore the locks of a crashed ESXi host': 'Ignorar los bloqueos de un host ESXi caído',
@@ -770,8 +758,6 @@ export const es = {
   Apply: 'Aplicar',
   'Guests are migrated as needed, and start on the host with the least load.':
     'Las máquinas se migran cuando hace falta, y arrancan en el host con menos carga.',
-  'An alarm stands while migrations are recommended.':
-    'Hay una alarma mientras se recomienden migraciones.',
   'Guests are migrated only when you apply the plan.':
     'Las máquinas solo se migran cuando usted aplica el plan.',
   'It must be apart from {other}.': 'Debe estar separada de {other}.',
@@ -819,6 +805,72 @@ export const es = {
   'Guests migrated recently': 'Máquinas migradas hace poco',
   'Recommended migrations': 'Migraciones recomendadas',
   'Load of the hosts': 'Carga de los hosts',
+  'Back up the cluster configuration': 'Copiar la configuración del clúster',
+  'Copy restore points': 'Copiar puntos de restauración',
+  'Delete old restore points': 'Eliminar puntos de restauración antiguos',
+  'Rolling maintenance': 'Mantenimiento por turnos',
+  'Restore a zone': 'Restaurar una zona',
+  'SCSI COMPARE AND WRITE (ATS)': 'SCSI COMPARE AND WRITE (ATS)',
+  'SCSI-2 reservations': 'Reservas SCSI-2',
+  'SCSI-3 persistent reservations': 'Reservas persistentes SCSI-3',
+  'Lease expiry and host watchdog': 'Caducidad de la concesión y watchdog del host',
+  'It does not go to the recycle bin. This cannot be undone.':
+    'No pasa a la papelera. No se puede deshacer.',
+  'Exempt it from the retention of its job': 'Excluirla de la retención de su trabajo',
+  'The snapshot {name} no longer exists.': 'La instantánea {name} ya no existe.',
+  'Revert {guest} to {name}? The current contents of its disks are lost.':
+    '¿Revertir {guest} a {name}? Se pierde el contenido actual de sus discos.',
+  'Its hardware is reverted, too. Disks that were added since are detached, and kept.':
+    'También se revierte su hardware. Los discos añadidos después se desconectan y se conservan.',
+  'The guest is powered off first, without a shutdown.':
+    'Antes se fuerza el apagado de la máquina.',
+  'Select at least one guest.': 'Seleccione al menos una máquina.',
+  'Only samples of the LUN are read. Formatting destroys any data outside them.':
+    'Solo se leen muestras de la LUN. El formateo destruye los datos que queden fuera de ellas.',
+  'The whole LUN is read first. It is formatted only if it is empty.':
+    'Antes se lee toda la LUN. Solo se formatea si está vacía.',
+  'Retire it even if it holds files that no guest uses':
+    'Retirarlo aunque contenga archivos que ninguna máquina usa',
+  'Such as ISO images. They stay on the LUN. Guests must be moved first.':
+    'Por ejemplo, imágenes ISO. Permanecen en la LUN. Antes hay que mover las máquinas.',
+  'Nothing needs this volume. All hosts unmount it; nothing on its LUN is erased.':
+    'Nada necesita este volumen. Todos los hosts lo desmontan; no se borra nada de su LUN.',
+  'This is added to /etc/network/interfaces:': 'Se añade esto a /etc/network/interfaces:',
+  'This is removed from /etc/network/interfaces:': 'Se quita esto de /etc/network/interfaces:',
+  'An alarm is raised while migrations are recommended.':
+    'Hay una alarma mientras se recomienden migraciones.',
+  'This is the average load of the guests alone, including their waits for a CPU.':
+    'Es la carga media solo de las máquinas, incluidas sus esperas de CPU.',
+  'Delete the job {name}? Its snapshots are kept.':
+    '¿Eliminar el trabajo {name}? Sus instantáneas se conservan.',
+  'Its token has expired. Unpair the site, and invite it again.':
+    'Su token ha caducado. Desempareje el sitio y vuelva a invitarlo.',
+  'Default: the newest': 'Predeterminado: el más reciente',
+  'The recovery point objective (RPO): how old a replica may be':
+    'El objetivo de punto de recuperación (RPO): la antigüedad máxima de una réplica',
+  'Without one, the other site cannot replicate its guests to this one.':
+    'Si no se indica, el otro sitio no puede replicar sus máquinas a este.',
+  'Keep earlier points for': 'Conservar puntos anteriores durante',
+  'Network mapping': 'Asignación de redes',
+  'THEIRS:OURS, separated by commas': 'SUYA:NUESTRA, separadas por comas',
+  'Network mapping for tests': 'Asignación de redes para pruebas',
+  'These networks must be isolated.': 'Estas redes deben estar aisladas.',
+  'Addresses of its hosts': 'Direcciones de sus hosts',
+  'It may switch guests over to this site': 'Puede traspasar máquinas a este sitio',
+  'Give up a guest here when that site has failed it over':
+    'Ceder una máquina cuando ese sitio la haya conmutado',
+  'Otherwise only an alarm is raised.': 'Si no, solo se genera una alarma.',
+  'The file systems were not frozen': 'No se han congelado los sistemas de archivos',
+  'on request': 'a petición',
+  'its volume is full': 'su volumen está lleno',
+  'after an I/O error': 'tras un error de E/S',
+  'its storage does not respond': 'su almacenamiento no responde',
+  'by QEMU': 'por QEMU',
+  'Run job': 'Ejecutar trabajo',
+  'Kernel and ISO folders': 'Carpetas de kernels e ISO',
+  'Appears empty': 'Parece vacía',
+  'End all replication to and from {site}? The replicas are kept.':
+    '¿Terminar toda la replicación con {site}? Las réplicas se conservan.',
   'Zone report': 'Informe de zonas',
   Zones: 'Zonas',
   '{count} rows': '{count} filas',

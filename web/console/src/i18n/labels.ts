@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Names for botellad's keywords.  One that is unknown here is shown as it is.
 import { t, type Text } from '.';
+import type { TaskCall } from '../api/types';
 
 export type Tone = 'good' | 'busy' | 'warning' | 'bad' | 'off';
 
@@ -54,6 +55,9 @@ const STATES: Record<string, [Text, Tone]> = {
 };
 
 const CALLS: Record<string, Text> = {
+  'backup.cluster': 'Back up the cluster configuration',
+  'backup.copy': 'Copy restore points',
+  'backup.prune': 'Delete old restore points',
   'backup.guest': 'Back up',
   'backup.run': 'Back up',
   'backup.restore': 'Restore',
@@ -73,12 +77,13 @@ const CALLS: Record<string, Text> = {
   'guest.stop': 'Power off',
   'guest.suspend': 'Suspend',
   'host.evacuate': 'Evacuate',
+  'host.rolling': 'Rolling maintenance',
   'interface.add': 'Add interface',
   'interface.remove': 'Remove interface',
   'iso.add': 'Upload ISO image',
   'iso.upload': 'Upload ISO image',
   'iso.verify': 'Verify',
-  'job.run': 'Backup job',
+  'job.run': 'Run job',
   'job.test': 'Test',
   'migrate.many': 'Migrate',
   'site.demote': 'Demote',
@@ -95,7 +100,8 @@ const CALLS: Record<string, Text> = {
   'volume.mount': 'Mount on all hosts',
   'volume.retire': 'Retire volume',
   'volume.scrub': 'Check metadata',
-};
+  'zone.restore': 'Restore a zone',
+} satisfies Record<TaskCall, Text>;
 
 const WORDS: Record<string, Text> = {
   viewer: 'Viewer',
@@ -119,6 +125,18 @@ const WORDS: Record<string, Text> = {
   management: 'Management',
   migration: 'Migration',
   backup: 'Backup',
+  caw: 'SCSI COMPARE AND WRITE (ATS)',
+  reserve6: 'SCSI-2 reservations',
+  pr: 'SCSI-3 persistent reservations',
+  time: 'Lease expiry and host watchdog',
+};
+
+const PAUSES: Record<string, Text> = {
+  admin: 'on request',
+  'no-space': 'its volume is full',
+  'io-error': 'after an I/O error',
+  storage: 'its storage does not respond',
+  other: 'by QEMU',
 };
 
 export function stateLabel(state: string) {
@@ -127,4 +145,5 @@ export function stateLabel(state: string) {
 }
 export const stateTone = (state: string) => STATES[state]?.[1] ?? 'warning';
 export const callLabel = (call: string) => (CALLS[call] ? t(CALLS[call]) : call);
+export const pauseLabel = (cause: string) => (PAUSES[cause] ? t(PAUSES[cause]) : cause);
 export const wordLabel = (word: string) => (WORDS[word] ? t(WORDS[word]) : word);

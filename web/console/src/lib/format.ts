@@ -40,7 +40,8 @@ export function duration(ms: Maybe) {
   if (ms == null) return NONE;
   if (ms < 1000) return `${Math.round(ms)} ms`;
   if (ms < 120_000) return `${number(ms / 1000)} s`;
-  return ms < 7_200_000 ? `${number(ms / 60_000)} min` : `${number(ms / 3_600_000)} h`;
+  if (ms < 7_200_000) return `${number(ms / 60_000)} min`;
+  return ms < 259_200_000 ? `${number(ms / 3_600_000)} h` : `${number(ms / 86_400_000)} d`;
 }
 
 export const sum = <T>(items: T[], value: (item: T) => Maybe) =>

@@ -88,7 +88,9 @@ function JobTools({ job: one, inventory }: { job: Job; inventory: Inventory }) {
         onClick={() =>
           confirm(
             t('Delete'),
-            t('Delete the job {name}? Its restore points are kept.', { name: job }),
+            one.settings.snapshot
+              ? t('Delete the job {name}? Its snapshots are kept.', { name: job })
+              : t('Delete the job {name}? Its restore points are kept.', { name: job }),
             () => change('job.delete', { job }),
           )
         }
@@ -170,7 +172,7 @@ export function BackupsPage({ inventory }: { inventory: Inventory }) {
             hidden: !isAdministrator(),
             content: <RestorePoints inventory={inventory} />,
           },
-          { id: 'sites', label: t('Second site'), content: <Sites /> },
+          { id: 'sites', label: t('Second site'), content: <Sites inventory={inventory} /> },
         ]}
       />
     </Page>

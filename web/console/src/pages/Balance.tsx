@@ -22,7 +22,7 @@ function modeHelp(mode: string) {
   if (mode === 'automatic')
     return t('Guests are migrated as needed, and start on the host with the least load.');
   return mode === 'advise'
-    ? t('An alarm stands while migrations are recommended.')
+    ? t('An alarm is raised while migrations are recommended.')
     : t('Guests are migrated only when you apply the plan.');
 }
 
@@ -201,6 +201,9 @@ function Plan({ plan }: { plan: BalancePlan }) {
       </Card>
       <Card title={t('Load of the hosts')}>
         <Hosts hosts={plan.hosts} />
+        <Text size="sm" c="dimmed">
+          {t('This is the average load of the guests alone, including their waits for a CPU.')}
+        </Text>
       </Card>
     </>
   );

@@ -36,12 +36,19 @@ async function confirmOnContact(host: string, name: string, id: string) {
   }
 }
 
-function Preview({ plan }: { plan: { data?: InterfaceChange; error: Error | null } }) {
+function Preview({
+  title,
+  plan,
+}: {
+  title: string;
+  plan: { data?: InterfaceChange; error: Error | null };
+}) {
   if (plan.error) return <Notice>{messageOf(plan.error)}</Notice>;
   if (!plan.data) return <Loading />;
   return (
     <>
-      <Code block className="message">
+      <Text size="sm">{title}</Text>
+      <Code block className="listing">
         {plan.data.stanzas.join('\n')}
       </Code>
       {plan.data.disruptive && (
@@ -122,7 +129,8 @@ function argsOf(host: string, values: Values): Arguments['interface.add'] {
 }
 
 function AddPreview({ args }: { args: Arguments['interface.add'] }) {
-  return <Preview plan={useOnce('interface.add', { ...args, dry_run: true })} />;
+  const plan = useOnce('interface.add', { ...args, dry_run: true });
+  return <Preview title={t('This is added to /etc/network/interfaces:')} plan={plan} />;
 }
 
 function AddInterface({ host, interfaces }: { host: string; interfaces: Interface[] }) {
@@ -193,7 +201,7 @@ function RemoveInterface({ host, name }: { host: string; name: string }) {
       submit={submit}
       fields={[{ key: 'force', label: t('Even if a named network uses it'), kind: 'switch' }]}
     >
-      <Preview plan={plan} />
+      <Preview title={t('This is removed from /etc/network/interfaces:')} plan={plan} />
     </Form>
   );
 }

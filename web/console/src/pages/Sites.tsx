@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // The paired sites: what is replicated to each, its replicas here, and the recovery commands.
-import { Code, Text } from '@mantine/core';
+import { Text } from '@mantine/core';
 import {
   Archive,
   ArrowRightLeft,
@@ -17,6 +17,7 @@ import {
 } from 'lucide-react';
 import { attempt, change, startTask } from '../api/actions';
 import { call } from '../api/client';
+import type { Inventory } from '../api/inventory';
 import { useCall } from '../api/queries';
 import { isAdministrator } from '../api/rights';
 import type { Arguments, Site } from '../api/types';
@@ -25,73 +26,16 @@ import { stateLabel } from '../i18n/labels';
 import { duration, number } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
 import { confirm, openDialog, openForm } from '../ui/dialogs';
-import { checkName, type Field, type Values } from '../ui/Fields';
+import type { Field, Values } from '../ui/Fields';
 import { Card, IconTool, State, Tool } from '../ui/parts';
 import { Empty, Loaded, Notice } from '../ui/states';
+import { editSite, invite, pair } from '../wizards/pairing';
 import { Reports, showReport } from './SiteReports';
-
-const SETTINGS = [
-  'volume',
-  'keep',
-  'switchover',
-  'takeover',
-  'networks',
-  'test-networks',
-  'paths',
-  'bwlimit',
-  'addresses',
-];
-
-const ourSide = (): Field[] => [
-  { key: 'site', label: t('Name of the other site'), required: true, check: checkName },
-  { key: 'volume', label: t('Volume for its replicas') },
-];
-
-function invite() {
-  openForm(t('Invite a site'), {
-    action: t('Create'),
-    stay: true,
-    fields: [...ourSide(), { key: 'zone', label: t('Zone') }],
-    submit: async ({ site = '', volume, zone }) => {
-      const { token } = await change('site.invite', { site, volume, zone });
-      openDialog(
-        t('Invite a site'),
-        <div className="column">
-          <Text size="sm">{t('Enter this token at the other site. It works once.')}</Text>
-          <Code className="message">{token}</Code>
-        </div>,
-      );
-    },
-  });
-}
-
-const pair = () =>
-  openForm(t('Pair with a site'), {
-    action: t('Pair'),
-    fields: [...ourSide(), { key: 'token', label: t('Token'), kind: 'password', required: true }],
-    submit: ({ site = '', volume, token }) => change('site.pair', { site, volume, token }),
-  });
-
-const edit = ({ site, settings }: Site) =>
-  openForm(site, {
-    action: t('Save'),
-    fields: SETTINGS.map((key) => ({ key, label: key, initial: settings[key] })),
-    submit: (values) =>
-      change('site.set', {
-        site,
-        settings: Object.fromEntries(
-          SETTINGS.filter((key) => values[key] !== settings[key]).map((key) => [
-            key,
-            values[key] ?? '',
-          ]),
-        ),
-      }),
-  });
 
 /** An empty form selects nothing: all guests must be asked for. */
 const selector = (): Field[] => [
-  { key: 'guests', label: t('Guests'), half: true },
-  { key: 'tag', label: t('Tag') },
+  { key: 'guests', label: t('Guests'), help: t('Separated by commas'), half: true },
+  { key: 'tag', label: t('Tag'), half: true },
   { key: 'all', label: t('All guests'), kind: 'switch' },
 ];
 const selected = ({ guests, tag, all }: Values) => ({
@@ -100,7 +44,7 @@ const selected = ({ guests, tag, all }: Values) => ({
   all: !!all,
 });
 const atPoint = (): Field[] => [
-  { key: 'at', label: t('Earlier point') },
+  { key: 'at', label: t('Earlier point'), placeholder: t('Default: the newest') },
   { key: 'newest', label: t('The newest point of each, even in a group'), kind: 'switch' },
 ];
 const forceStop = (): Field => ({
@@ -121,7 +65,12 @@ const protect = (site: string) =>
     fields: [
       ...selector(),
       { key: 'group', label: t('The guests with the tag share each point'), kind: 'switch' },
-      { key: 'rpo', label: t('Objective'), initial: '1min' },
+      {
+        key: 'rpo',
+        label: t('Objective'),
+        help: t('The recovery point objective (RPO): how old a replica may be'),
+        initial: '1min',
+      },
     ],
     submit: (values) =>
       change('site.protect', { site, ...selected(values), group: !!values.group, rpo: values.rpo }),
@@ -183,7 +132,7 @@ const test = (site: string) =>
       ...selector(),
       ...atPoint(),
       { key: 'expect', label: t('Text on the console'), initial: 'login:', half: true },
-      { key: 'timeout', label: t('Time limit'), initial: '10min' },
+      { key: 'timeout', label: t('Time limit'), initial: '10min', half: true },
       { key: 'keep', label: t('Leave the clones running'), kind: 'switch' },
     ],
     submit: (values) =>
@@ -230,9 +179,24 @@ const removeReplica = (site: string, uuid: string, name: string, at?: string) =>
     () => recover('site.remove', { site, guests: [uuid], at }),
   );
 
-function Rules({ site: { site, rules } }: { site: Site }) {
-  const remove = ({ kind, name = '' }: Site['rules'][number]) =>
-    confirm(t('Delete'), t('Delete this rule? The replicas are kept.'), () =>
+type Rule = Site['rules'][number];
+
+const useReplicas = (site: string) =>
+  useCall('site.replicas', { site }, { costly: true, every: 10_000 });
+
+function Rules({ site: { site, rules }, inventory }: { site: Site; inventory: Inventory }) {
+  const replicas = useReplicas(site).data?.replicas;
+  // A rule names its guest by UUID.  After a switchover, that is a replica here.
+  const guestName = (id: string) =>
+    inventory.guests.find(({ uuid }) => uuid === id)?.name ??
+    replicas?.find(({ uuid }) => uuid === id)?.guest ??
+    id;
+  const ruleLabel = ({ kind, name = '', group }: Rule) => {
+    if (kind === 'tag') return `${group ? t('Group') : t('Tag')} ${name}`;
+    return kind === 'all' ? t('All guests') : `${t('Guest')} ${guestName(name)}`;
+  };
+  const remove = ({ kind, name = '' }: Rule, label: string) =>
+    confirm(t('Delete'), `${label}\n\n${t('Delete this rule? The replicas are kept.')}`, () =>
       change('site.unprotect', {
         site,
         guests: kind === 'guest' ? [name] : undefined,
@@ -247,15 +211,18 @@ function Rules({ site: { site, rules } }: { site: Site }) {
       rowKey={(rule) => `${rule.kind}/${rule.name ?? ''}`}
       rowTools={
         isAdministrator()
-          ? (rule) => <IconTool icon={Trash2} label={t('Delete')} onClick={() => remove(rule)} />
+          ? (rule) => (
+              <IconTool
+                icon={Trash2}
+                label={t('Delete')}
+                onClick={() => remove(rule, ruleLabel(rule))}
+              />
+            )
           : undefined
       }
       empty={null}
       columns={(column) => [
-        column.text(t('Rule'), ({ kind, name = '', group }) => {
-          if (kind === 'tag') return `${group ? t('Group') : t('Tag')} ${name}`;
-          return kind === 'all' ? t('All guests') : name;
-        }),
+        column.text(t('Rule'), ruleLabel),
         column.number(t('Objective'), (rule) => rule.rpo_ms, duration),
       ]}
     />
@@ -319,7 +286,7 @@ async function showPoints(site: string, replica: string) {
 
 function Replicas({ site }: { site: string }) {
   return (
-    <Loaded from={useCall('site.replicas', { site }, { costly: true, every: 10_000 })}>
+    <Loaded from={useReplicas(site)}>
       {({ replicas }) => (
         <DataTable
           rows={replicas}
@@ -354,7 +321,7 @@ function Replicas({ site }: { site: string }) {
   );
 }
 
-function SiteTools({ one }: { one: Site }) {
+function SiteTools({ one, inventory }: { one: Site; inventory: Inventory }) {
   const { site } = one;
   return (
     <>
@@ -365,13 +332,15 @@ function SiteTools({ one }: { one: Site }) {
       <Tool icon={LifeBuoy} label={t('Fail over')} onClick={() => failOver(site)} />
       <IconTool icon={RefreshCw} label={t('Replicate')} onClick={() => sync(site)} />
       <IconTool icon={Archive} label={t('Demote')} onClick={() => demote(site)} />
-      <IconTool icon={Pencil} label={t('Edit')} onClick={() => edit(one)} />
+      <IconTool icon={Pencil} label={t('Edit')} onClick={() => editSite(inventory, one)} />
       <IconTool
         icon={Trash2}
         label={t('Unpair')}
         onClick={() =>
-          confirm(t('Unpair'), t('End all replication to and from {site}?', { site }), () =>
-            change('site.unpair', { site }),
+          confirm(
+            t('Unpair'),
+            t('End all replication to and from {site}? The replicas are kept.', { site }),
+            () => change('site.unpair', { site }),
           )
         }
       />
@@ -379,7 +348,7 @@ function SiteTools({ one }: { one: Site }) {
   );
 }
 
-export function Sites() {
+export function Sites({ inventory }: { inventory: Inventory }) {
   const admin = isAdministrator();
   return (
     <Loaded from={useCall('site.list', {})}>
@@ -387,18 +356,27 @@ export function Sites() {
         <div className="column">
           {admin && (
             <div className="row end">
-              <Tool icon={KeyRound} label={t('Invite a site')} onClick={invite} />
-              <Tool icon={Link2} label={t('Pair with a site')} onClick={pair} />
+              <Tool icon={KeyRound} label={t('Invite a site')} onClick={() => invite(inventory)} />
+              <Tool icon={Link2} label={t('Pair with a site')} onClick={() => pair(inventory)} />
             </div>
           )}
           {sites.length === 0 && <Empty icon={Link2} title={t('No site is paired')} />}
           {sites.map((one) => (
-            <Card key={one.site} title={one.site} actions={admin && <SiteTools one={one} />}>
+            <Card
+              key={one.site}
+              title={one.site}
+              actions={admin && <SiteTools one={one} inventory={inventory} />}
+            >
               {one.error && <Notice>{one.error}</Notice>}
-              {(one.state === 'invited' || one.state === 'expired') && (
+              {one.state === 'invited' && (
                 <Text size="sm">{t('The site has not used its token.')}</Text>
               )}
-              <Rules site={one} />
+              {one.state === 'expired' && (
+                <Notice color="yellow">
+                  {t('Its token has expired. Unpair the site, and invite it again.')}
+                </Notice>
+              )}
+              <Rules site={one} inventory={inventory} />
               <Outgoing site={one.site} />
               <Replicas site={one.site} />
               <Reports site={one.site} />

@@ -16,6 +16,7 @@ import { useCall } from '../api/queries';
 import { isAdministrator, mayOnZone } from '../api/rights';
 import type { Image, Results, Space, Volume } from '../api/types';
 import { t } from '../i18n';
+import { stateLabel, wordLabel } from '../i18n/labels';
 import { bytes, duration, list, number, percent } from '../lib/format';
 import { DataTable } from '../ui/DataTable';
 import { confirm } from '../ui/dialogs';
@@ -94,7 +95,7 @@ function Paths({ details: { slots = [], registrations } }: { details: Results['v
         ),
         column.text(
           t('State'),
-          (slot) => slot.state,
+          (slot) => stateLabel(slot.state),
           (slot) => <State state={slot.state} />,
         ),
         column.number(
@@ -126,8 +127,8 @@ function Summary({ volume }: { volume: Volume }) {
                   ['LUN', data.source],
                   [t('Size'), bytes(data.size_bytes)],
                   [t('Zone'), volume.zone],
-                  [t('Locking'), data.lockop],
-                  [t('Fencing method'), data.fence],
+                  [t('Locking'), wordLabel(data.lockop)],
+                  [t('Fencing method'), wordLabel(data.fence)],
                   [t('Lease'), duration(data.lease_ms)],
                   ['UUID', volume.uuid],
                 ]}
@@ -169,7 +170,7 @@ function Images({ volume }: { volume: Volume }) {
     <Card
       title={t('ISO images')}
       actions={
-        isAdministrator() && (
+        mayOnZone(volume.zone, 'administrator') && (
           <Tool icon={Upload} label={t('Upload')} onClick={() => openUpload([volume])} />
         )
       }

@@ -2,6 +2,7 @@
 import { Button, Progress, Text } from '@mantine/core';
 import { attempt, change } from '../api/actions';
 import { useInventory } from '../api/inventory';
+import { maySomewhere } from '../api/rights';
 import type { Task } from '../api/types';
 import { t } from '../i18n';
 import { callLabel, stateLabel } from '../i18n/labels';
@@ -77,7 +78,8 @@ export function TaskTable({ tasks, file }: { tasks: Task[]; file?: string }) {
         ),
       ]}
       rowTools={(task) =>
-        task.state === 'running' && (
+        task.state === 'running' &&
+        maySomewhere('operator') && (
           <Button size="compact-xs" variant="default" onClick={() => cancel(task)}>
             {t('Cancel')}
           </Button>

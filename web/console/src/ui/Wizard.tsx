@@ -12,11 +12,15 @@ import { FollowTask } from './tasks';
 export interface Step {
   title: string;
   fields: Field[];
+  /** What is wrong with its fields as a whole. */
+  complaint?: string;
 }
 
 interface Props {
   steps: (typed: Values) => Step[];
   action: string;
+  /** The action can destroy data, so Enter does not select it. */
+  danger?: boolean;
   /** Shown below the review, such as the result of a dry run. */
   review?: (values: Values) => ReactNode;
   /** Returns the id of a task to follow, or nothing when all is done. */
@@ -55,8 +59,36 @@ function Steps({ steps, index, go }: { steps: Step[]; index: number; go: (to: nu
   );
 }
 
+interface NavigationProps extends Pick<Props, 'action' | 'danger'> {
+  isLast: boolean;
+  busy: boolean;
+  onBack?: () => void;
+}
+
+function Navigation({ action, danger, isLast, busy, onBack }: NavigationProps) {
+  return (
+    <Buttons key={String(isLast)}>
+      {onBack && (
+        <Button variant="default" autoFocus={isLast && danger} onClick={onBack}>
+          {t('Back')}
+        </Button>
+      )}
+      <Button
+        type="submit"
+        color={isLast && danger ? 'red.8' : undefined}
+        autoFocus={isLast && !danger}
+        loading={busy}
+        // A double click on "Next" must not skip the review.
+        onClick={(event) => isLast && event.detail > 1 && event.preventDefault()}
+      >
+        {isLast ? action : t('Next')}
+      </Button>
+    </Buttons>
+  );
+}
+
 export function Wizard(props: Props) {
-  const { action, review, submit, success = '', after, onDone } = props;
+  const { action, danger, review, submit, success = '', after, onDone } = props;
   const [typed, setTyped] = useState<Values>({});
   const [index, setIndex] = useState(0);
   const [tried, setTried] = useState(false);
@@ -85,7 +117,7 @@ export function Wizard(props: Props) {
   };
   const onSubmit = (event: FormEvent) => {
     event.preventDefault();
-    if (step?.fields.some((field) => complaint(field, values))) setTried(true);
+    if (step?.complaint ?? step?.fields.some((field) => complaint(field, values))) setTried(true);
     else if (step) go(index + 1);
     else if (!busy) run(() => submit(values).then((id) => (id ? setTask(id) : closeDialog())));
   };
@@ -108,18 +140,14 @@ export function Wizard(props: Props) {
         )}
         {!step && <Review fields={fields} values={values} />}
         {!step && review?.(values)}
+        {tried && step?.complaint && <Notice>{step.complaint}</Notice>}
         {error && <Notice>{error}</Notice>}
       </div>
-      <Buttons>
-        {index > 0 && (
-          <Button variant="default" onClick={() => go(index - 1)}>
-            {t('Back')}
-          </Button>
-        )}
-        <Button key={step ? 'next' : 'finish'} autoFocus={!step} type="submit" loading={busy}>
-          {step ? t('Next') : action}
-        </Button>
-      </Buttons>
+      <Navigation
+        {...{ action, danger, busy }}
+        isLast={!step}
+        onBack={index > 0 ? () => go(index - 1) : undefined}
+      />
     </form>
   );
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // One modal dialog at a time, which any code can open.
 import { Button, Modal, Text } from '@mantine/core';
-import { useEffect, useState, type FormEvent, type ReactNode } from 'react';
+import { useEffect, useRef, useState, type FormEvent, type ReactNode } from 'react';
 import { messageOf } from '../api/client';
 import { t } from '../i18n';
 import { createStore } from '../lib/store';
@@ -71,7 +71,14 @@ export function DialogHost() {
 export function useSubmit() {
   const [busy, setBusy] = useState(false);
   const [error, setError] = useState('');
+  // The button is disabled while it is busy, and so loses the focus.
+  const pressed = useRef<Element | null>(null);
+  useEffect(() => {
+    if (!busy && document.activeElement === document.body && pressed.current instanceof HTMLElement)
+      pressed.current.focus();
+  }, [busy]);
   const run = (work: () => Promise<unknown>) => {
+    pressed.current = document.activeElement;
     setBusy(true);
     setError('');
     work()

@@ -3,7 +3,7 @@
 import { Button, Text } from '@mantine/core';
 import { CircleCheck } from 'lucide-react';
 import { useEffect, useState, type ReactNode } from 'react';
-import { forgetTask } from '../api/actions';
+import { forgetTask, notifyWarnings } from '../api/actions';
 import { refresh, useCall } from '../api/queries';
 import { t } from '../i18n';
 import { callLabel, stateLabel } from '../i18n/labels';
@@ -27,7 +27,7 @@ export function FollowTask({ id, success, children, onBack, onDone }: FollowProp
   useEffect(() => {
     if (state === 'running' || ended) return;
     setEnded(true);
-    forgetTask(id);
+    if (forgetTask(id)) notifyWarnings(query.data?.result);
     refresh('all');
     if (state === 'done') onDone?.(query.data?.result);
   }, [id, state, ended, onDone, query.data]);

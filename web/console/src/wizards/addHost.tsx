@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: GPL-2.0-or-later
 // Adding a host: a token, the command that asks for it, and the host's arrival.
-import { Button, Code, CopyButton, Loader, Text } from '@mantine/core';
+import { Button, Loader, Text } from '@mantine/core';
 import { change } from '../api/actions';
 import { call } from '../api/client';
 import type { Inventory } from '../api/inventory';
@@ -8,31 +8,13 @@ import { useCall } from '../api/queries';
 import type { Invitation } from '../api/types';
 import { t } from '../i18n';
 import { dateTime } from '../lib/format';
+import { Copyable } from '../ui/Copyable';
 import { closeDialog, openDialog, openForm } from '../ui/dialogs';
 import { checkCount, checkName } from '../ui/Fields';
 import { State } from '../ui/parts';
 
 /** With the dash it asks for the token, which so stays out of the process list and the history. */
 const JOIN = 'botella join -';
-
-function Copyable({ label, text, copy }: { label: string; text: string; copy: string }) {
-  return (
-    <div className="column" role="group" aria-label={label}>
-      <Code className="message" p="xs">
-        {text}
-      </Code>
-      <div className="row end">
-        <CopyButton value={text}>
-          {(clipboard) => (
-            <Button size="xs" variant="default" onClick={clipboard.copy}>
-              {clipboard.copied ? t('Copied') : copy}
-            </Button>
-          )}
-        </CopyButton>
-      </div>
-    </div>
-  );
-}
 
 function Arrival({ invitation, known }: { invitation: Invitation; known: string[] }) {
   const hosts = useCall('host.list', {}, { every: 1000 }).data ?? [];

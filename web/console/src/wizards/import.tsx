@@ -165,9 +165,11 @@ function DatastoreWizard(props: DatastoreProps & { machines: SourceMachine[] }) 
     ...new Set(machines.flatMap(({ nics }) => nics.flatMap(({ network }) => network ?? []))),
   ];
   const steps = (typed: Values): Step[] => {
-    const used = chosen(resolve(guestFields, typed)).flatMap(({ nics }) => nics);
+    const guests = chosen(resolve(guestFields, typed));
+    const used = guests.flatMap(({ nics }) => nics);
+    const complaint = guests.length > 0 ? undefined : t('Select at least one guest.');
     return [
-      { title: t('Guests'), fields: guestFields },
+      { title: t('Guests'), fields: guestFields, complaint },
       {
         title: t('Destination'),
         fields: [

@@ -14,7 +14,7 @@ import { DataTable } from '../ui/DataTable';
 import { Buttons, openDialog, useSubmit } from '../ui/dialogs';
 import { checkName, complaint, Fields, resolve, type Field, type Values } from '../ui/Fields';
 import { Facts } from '../ui/parts';
-import { Empty, Loaded, Notice } from '../ui/states';
+import { Empty, Loading, Notice } from '../ui/states';
 import { Wizard, type Step } from '../ui/Wizard';
 import { openDatastoreImport } from './import';
 
@@ -27,7 +27,7 @@ interface Login {
 
 const contentLabel = ({ content, volume }: Lun) =>
   ({
-    empty: t('Empty'),
+    empty: t('Appears empty'),
     botella: t('Volume {label}', { label: volume?.label ?? '' }),
     vmfs: t('VMware datastore'),
     data: t('Other data'),
@@ -74,6 +74,12 @@ function Outcome({ result }: { result: AddedVolume }) {
   );
 }
 
+/** A dry run that has failed is a refusal. */
+function Plan({ query: { data, error } }: { query: { data?: AddedVolume; error: Error | null } }) {
+  if (error) return <Notice>{error.message}</Notice>;
+  return data ? <Outcome result={data} /> : <Loading />;
+}
+
 const watchdogField = (): Field => ({
   key: 'watchdog',
   label: t('Host watchdog'),
@@ -117,13 +123,23 @@ function openCreate(inventory: Inventory, lun: Lun, login: Login) {
   ];
   function DryRun({ values }: { values: Values }) {
     const query = useOnce('volume.create', { ...toArgs(values), dry_run: true });
-    return <Loaded from={query}>{(result) => <Outcome result={result} />}</Loaded>;
+    return (
+      <>
+        <Notice color={values.quick ? 'red' : 'blue'}>
+          {values.quick
+            ? t('Only samples of the LUN are read. Formatting destroys any data outside them.')
+            : t('The whole LUN is read first. It is formatted only if it is empty.')}
+        </Notice>
+        <Plan query={query} />
+      </>
+    );
   }
   openDialog(
     t('New volume'),
     <Wizard
       steps={steps}
       action={t('Format and mount')}
+      danger
       review={(values) => <DryRun values={values} />}
       submit={(values) => startTask('volume.create', toArgs(values))}
       success={t('The volume is ready')}
@@ -137,7 +153,7 @@ function openMount(lun: Lun, login: Login) {
   const toArgs = (values: Values) => ({ ...values, ...login, source: lun.source, id: lun.id });
   function DryRun({ values }: { values: Values }) {
     const query = useOnce('volume.mount', { ...toArgs(values), dry_run: true });
-    return <Loaded from={query}>{(result) => <Outcome result={result} />}</Loaded>;
+    return <Plan query={query} />;
   }
   openDialog(
     t('Volume {label}', { label: lun.volume?.label ?? '' }),

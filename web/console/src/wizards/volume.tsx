@@ -48,7 +48,9 @@ function Proof({ volume, values }: { volume: Volume; values: Values }) {
     <Loaded from={query}>
       {({ hosts, files }) => (
         <>
-          <Text size="sm">{t('Nothing needs this volume. Nothing on its LUN is erased.')}</Text>
+          <Text size="sm">
+            {t('Nothing needs this volume. All hosts unmount it; nothing on its LUN is erased.')}
+          </Text>
           <Facts
             rows={[
               [t('Mounted on'), list(hosts)],
@@ -71,8 +73,8 @@ export const openRetire = (volume: Volume) =>
           fields: [
             {
               key: 'keep',
-              label: t('Leave other files on the LUN'),
-              help: t('Such as ISO images. Guests and their disks must be moved first.'),
+              label: t('Retire it even if it holds files that no guest uses'),
+              help: t('Such as ISO images. They stay on the LUN. Guests must be moved first.'),
               kind: 'switch',
             },
           ],
