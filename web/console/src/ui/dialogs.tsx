@@ -46,7 +46,16 @@ export function DialogHost() {
         relatedTarget.focus();
     };
     document.addEventListener('focusin', keep);
-    return () => document.removeEventListener('focusin', keep);
+    // The focus is lost when its element is removed, such as a folder that was entered.
+    const observer = new MutationObserver(() => {
+      if (document.activeElement === document.body)
+        document.querySelector<HTMLElement>('[role=dialog]')?.focus({ preventScroll: true });
+    });
+    observer.observe(document.body, { childList: true, subtree: true });
+    return () => {
+      document.removeEventListener('focusin', keep);
+      observer.disconnect();
+    };
   }, [dialog]);
   if (!dialog) return null;
   return (
