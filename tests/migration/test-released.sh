@@ -16,10 +16,20 @@ moves() {
     wait_until test ! -e "$dir/$1/run/botella/guests/$3/state.json"
 }
 
+is_planned() { on h1 failover plan --json | jq -e 'any(.. | objects; .to == "h2")'; }
+
+# make_early GUEST KEY=VALUE...: without the keys that a cluster of only this build would give it.
+make_early() {
+    expect 0 "" on h1 create "$@" memory=32M display=none --disk 4M
+    sed -i -E '/^(hardware|machine\.version|genid) =/d' \
+        "$dir/h1/here/vms/$1/guest.conf"
+    expect 0 "" on h1 start "$1"
+}
+
 build_of[h2]=$release_build
 make_hosts released 1
-make_guest h1 early cpu.model=qemu64 disk.0.backend=file
-make_guest h1 newer-cpu disk.0.backend=file
+make_early early cpu.model=qemu64 disk.0.backend=file
+make_early newer-cpu disk.0.backend=file
 add_host h2
 mount_volume h2
 wait_until is_ready h1 2
@@ -29,7 +39,7 @@ settle_locks
 if ((release_protocol == 1)); then
     echo "guests from before the release has joined need more than it has; they are never paused"
     expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2 --dry-run
-    expect 3 "cannot provide the guest's PCI bridges" on h1 migrate early h2
+    expect 1 "upgrade that host" on h1 migrate early h2
     expect 1 "upgrade that host" on h1 migrate newer-cpu h2
     ! grep "CPUs stopped" "$dir/h1.log" || fail "a guest was paused in vain"
 fi
@@ -78,5 +88,6 @@ RULES
 fi
 
 echo "an evacuation to the release"
+wait_until is_planned # once h1 has asked h2 for its capacity
 expect 0 "early: migrated from h1 to h2" on h1 evacuate h1
 must_run_on h2 early
