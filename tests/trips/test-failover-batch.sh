@@ -29,7 +29,8 @@ wait_until all_run
 
 [[ $(instants 'batch_ns\\":' "$dir"/h?.calls) == 4 ]] ||
     fail "the run records were not read in one batch: $(grep -h guest.show "$dir"/h?.calls)"
+# A start whose run record comes before its folder looks at that again.
 for host in h2 h3; do
-    [[ $(instants batch-join: "$dir/$host.calls") == 2 ]] ||
+    [[ $(instants batch-join: "$dir/$host.calls") == [2-4] ]] ||
         fail "$host did not read its guests' folders in one batch: $(grep batch "$dir/$host.calls")"
 done
