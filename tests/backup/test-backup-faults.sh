@@ -30,6 +30,12 @@ is_unharmed() {
     wait_until has_snapshots web 1
     restores_as web good.img --from nas
 }
+# A restore changes only the generation ID, which tells the guest that it went back in time.
+is_restored() {
+    same <(grep -v ^genid "$1") <(grep -v ^genid "$2")
+    [[ $(grep ^genid "$1") == genid*-* && $(grep ^genid "$1") != "$(grep ^genid "$2")" ]] ||
+        fail "$1 has no new generation ID"
+}
 has_new_pack() { [[ $(find nas -name '*.pack' -newer mark) ]]; }
 # Starts a backup that takes minutes, and waits until it has stored something.
 slow_backup() {
@@ -138,7 +144,7 @@ scribble "$disk" 0 64
 cp "$web/guest.conf" good.conf
 expect 0 "" a restore web --from nas --replace
 same "$disk" good.img
-same "$web/guest.conf" good.conf
+is_restored "$web/guest.conf" good.conf
 good_backup full --keep 1
 
 echo "# without the base snapshot, the next backup is a full one"
@@ -256,7 +262,10 @@ new_volume fresh dmz
 mount_volume c fresh dmz
 expect 1 "no restore point of zone lab" on c zone restore lab --from nas
 expect 0 "web: restored to volume fresh" on c zone restore dmz --from nas
-for file in {web,db}/{disk0.img,guest.conf}; do same "c/fresh/vms/$file" "a/fast/vms/$file"; done
+for guest in web db; do
+    same {c/fresh,a/fast}/vms/$guest/disk0.img
+    is_restored {c/fresh,a/fast}/vms/$guest/guest.conf
+done
 expect 0 "db: exists, skipped" on c zone restore dmz --from nas
 
 echo "# never into another zone"
