@@ -289,22 +289,11 @@ enum vmfs_io_flags {
     VMFS_IO_DIRECT = 1,         /* -EINVAL unless offset and size are multiples of the LUN's block */
     VMFS_IO_APPEND = 2,         /* write at the end, whatever 'offset' says */
     VMFS_IO_DROP_SET_ID = 4,    /* who writes may not leave a program its set-id bits */
-    VMFS_IO_FLUSH_AHEAD = 8,    /* a hint: the LUN is flushed before this write completes, so that the next fsync need not */
 };
 
 struct vmfs_segment;
 struct vmfs_first;
 struct vmfs_disk_snapshot;
-
-/* The caller fills in the first part and keeps it, and its reference of the inode, until done() has been called: once, on a thread that must
- * not be blocked, maybe before vmfs_fsync_try() returns.  'error': 0 or negative. */
-struct vmfs_flush {
-    struct vmfs_inode *inode;
-    void (*done)(struct vmfs_flush *flush, int error);
-    void *arg;
-
-    struct vmfs_flush *next;    /* flush.c's */
-};
 
 /*
  * A read or write of a file.  The caller fills in the first part and keeps it, the data and its reference of the inode until
@@ -339,7 +328,6 @@ struct vmfs_io {
     size_t flow_bytes;          /* flow.h; 0: it is not counted there */
     struct vmfs_io *next;       /* waits after it there */
     struct vmfs_first *first;   /* first.h; NULL: it is none */
-    struct vmfs_flush flush;    /* VMFS_IO_FLUSH_AHEAD */
 };
 
 /* Starts 'io'.  May block: for another host's lock, for space, and for the whole of a write of parts of blocks. */
@@ -367,11 +355,18 @@ int vmfs_fallocate(struct vmfs_inode *inode, int mode, uint64_t offset, uint64_t
 /* Everything written to this file so far is durable. 'data_only': times may be left out. */
 int vmfs_fsync(struct vmfs_inode *inode, bool data_only) BOT_CHECK_RESULT;
 
+/* The caller fills in the first part and keeps it, and its reference of the inode, until done() has been called: once, on a thread that must
+ * not be blocked, maybe before vmfs_fsync_try() returns.  'error': 0 or negative. */
+struct vmfs_flush {
+    struct vmfs_inode *inode;
+    void (*done)(struct vmfs_flush *flush, int error);
+    void *arg;
+
+    struct vmfs_flush *next;    /* flush.c's */
+};
 /* Begins what vmfs_fsync(inode, true) does, if nothing but the LUN has to be waited for.  False: nothing has happened, call that on a thread
  * that may wait.  Threads: as vmfs_io_try(). */
 bool vmfs_fsync_try(struct vmfs_flush *flush);
-/* Counts a write; true if of late at least every second one was followed by a call of that. */
-bool vmfs_fsync_follows(struct vmfs_inode *inode);
 /* SEEK_DATA, SEEK_HOLE. */
 int vmfs_seek(struct vmfs_inode *inode, uint64_t offset, int whence, uint64_t *ret_offset) BOT_CHECK_RESULT;
 

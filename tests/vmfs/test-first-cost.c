@@ -12,7 +12,6 @@
 #include "vmfs/space/freeq.h"
 #include "vmfs/volume/mkfs.h"
 
-#include <errno.h>
 #include <sched.h>
 #include <stdio.h>
 #include <string.h>
@@ -331,58 +330,27 @@ test_ageing_is_bounded(void **state)
     }
 }
 
-static void
-note_result(struct vmfs_flush *flush, int error)
-{
-    *(_Atomic int *)flush->arg = error;
-}
-
-/* Returns the LUN flushes that it took. */
 static uint64_t
-guest_flush(struct world *w)
-{
-    _Atomic int result = 1;
-    uint64_t before = w->ram->flushes;
-    struct vmfs_flush flush = { .inode = w->disk, .done = note_result, .arg = &result };
-    assert_true(vmfs_fsync_try(&flush));
-    while (result == 1)
-        sched_yield();
-    assert_int_equal(result, 0);
-    return w->ram->flushes - before;
-}
-
-/* As the mount does it.  Returns the LUN flushes that it took. */
-static uint64_t
-rewrite(struct world *w)
+flushes_of_fsync(struct world *w)
 {
     uint64_t before = w->ram->flushes;
-    struct vmfs_io io = { .write = true, .inode = w->disk, .size = UNIT, .data = buffer };
-    io.flags = vmfs_fsync_follows(w->disk) ? VMFS_IO_FLUSH_AHEAD : 0;
-    memset(buffer, w->content[0], UNIT);
-    assert_int_equal(vmfs_io_run(&io), UNIT);
+    assert_int_equal(vmfs_fsync(w->disk, true), 0);
     return w->ram->flushes - before;
 }
 
 static void
-test_writes_are_flushed_ahead_while_fsyncs_follow(void **state)
+test_a_write_in_flight_is_flushed_only_for_a_reader(void **state)
 {
     struct world *w = world_new(true, true, 1);
-    uint64_t flushes = 0;
     (void)state;
     fill(w);
-    assert_int_equal(vmfs_fsync(w->disk, true), 0);
-    for (unsigned i = 0; i < 200; i++)
-        assert_int_equal(rewrite(w) + guest_flush(w), 1);
-    assert_int_equal(rewrite(w), 1);
-    assert_int_equal(guest_flush(w), 0);
-    ram_lun_fail_at(w->ram, 2, -EIO, false);
-    rewrite(w);
-    assert_int_equal(w->ram->failed_count, 1);
-    assert_int_equal(guest_flush(w), 1);
-    for (unsigned i = 0; i < 1000; i++)
-        flushes += rewrite(w);
-    assert_in_range(flushes, 1, 64);
-    assert_int_equal(guest_flush(w), 1);
+    assert_true(flushes_of_fsync(w) > 0);
+    vmfs_gate_enter(&w->disk->gate); /* as a write does */
+    assert_int_equal(flushes_of_fsync(w), 0);
+    assert_int_equal(vmfs_read(w->disk, 0, buffer, UNIT), UNIT);
+    assert_int_equal(flushes_of_fsync(w), 1);
+    assert_int_equal(flushes_of_fsync(w), 0);
+    vmfs_gate_leave(&w->disk->gate);
     world_free(w);
 }
 
@@ -394,7 +362,7 @@ main(void)
         cmocka_unit_test(test_after_a_snapshot),
         cmocka_unit_test(test_the_next_daemon_commits_merged_records),
         cmocka_unit_test(test_a_flush_waits_for_no_other_file),
-        cmocka_unit_test(test_writes_are_flushed_ahead_while_fsyncs_follow),
+        cmocka_unit_test(test_a_write_in_flight_is_flushed_only_for_a_reader),
         cmocka_unit_test(test_ageing_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

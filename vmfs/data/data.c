@@ -194,16 +194,20 @@ io_leave(struct vmfs_io *io)
     vmfs_gate_leave(&io->inode->gate);
 }
 
-static void
-answer(struct vmfs_io *io, bool is_flushed)
+void
+vmfs_data_answer(struct vmfs_io *io)
 {
+    if (!io->write && !io->inode->unflushed.was_read)
+        io->inode->unflushed.was_read = true;
+    if (io->wait) {
+        sem_post(io->wait);
+        return;
+    }
     struct vmfs_inode *inode = io->inode;
     int error = io->error;
     if (io->bounce && !error)
         memcpy(io->data, io->bounce + io->bounce_skip, io->length);
-    if (is_flushed)
-        inode->written_ns = clock_wall_ns();
-    else if (io->write)
+    if (io->write)
         note_written(inode, error != 0);
     io_release(io);
     io_leave(io);
@@ -211,26 +215,6 @@ answer(struct vmfs_io *io, bool is_flushed)
     if (!error)
         error = end;
     io->done(io, error ? error : (ssize_t)io->length);
-}
-
-/* A flush that has failed is left to the next fsync, which repeats it and reports its error. */
-static void
-flushed_ahead(struct vmfs_flush *flush, int error)
-{
-    answer(flush->arg, error >= 0);
-}
-
-void
-vmfs_data_answer(struct vmfs_io *io)
-{
-    if (io->wait) {
-        sem_post(io->wait);
-    } else if ((io->flags & VMFS_IO_FLUSH_AHEAD) && !io->error && !io->first) {
-        io->flush = (struct vmfs_flush){ .inode = io->inode, .done = flushed_ahead, .arg = io };
-        vmfs_flush_submit(io->inode->vol, &(struct vmfs_unflushed){ .written = true }, &io->flush);
-    } else {
-        answer(io, false);
-    }
 }
 
 static void

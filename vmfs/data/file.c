@@ -24,7 +24,6 @@
 #include <string.h>
 
 #define UNIT VMFS_UNIT_BYTES
-#define FSYNC_SCORE_MAX 128u    /* an fsync adds 2, a write takes 1 */
 #define ALLOCATE_STEP 16384u        /* clusters mapped before others get the map again */
 
 /* --- taking away ---------------------------------------------------------------------------------------------------------------- */
@@ -275,7 +274,7 @@ static struct vmfs_unflushed *
 unflushed_of(struct vmfs_inode *inode)
 {
     if (vmfs_gate_is_used(&inode->gate))
-        inode->unflushed.written = true;
+        vmfs_flush_count_reads(inode->vol, &inode->unflushed);
     return &inode->unflushed;
 }
 
@@ -320,22 +319,11 @@ vmfs_fsync_try(struct vmfs_flush *flush)
     struct vmfs_volume *vol = inode->vol;
     if (vmfs_check(vol) || vol->read_only || !vmfs_is_durable(vol, inode->lsn) || !vmfs_lock_is_held(vol, inode->lock))
         return false;
-    unsigned score = atomic_load_explicit(&inode->fsync_score, memory_order_relaxed);
-    atomic_store_explicit(&inode->fsync_score, MIN_OF(score + 2, FSYNC_SCORE_MAX), memory_order_relaxed);
     if (vol->lun->info.volatile_cache)
         vmfs_flush_submit(vol, unflushed_of(inode), flush);
     else
         flush->done(flush, 0);
     return true;
-}
-
-bool
-vmfs_fsync_follows(struct vmfs_inode *inode)
-{
-    unsigned score = atomic_load_explicit(&inode->fsync_score, memory_order_relaxed);
-    if (score)
-        atomic_store_explicit(&inode->fsync_score, score - 1, memory_order_relaxed);
-    return score > FSYNC_SCORE_MAX / 2 && inode->vol->lun->info.volatile_cache;
 }
 
 /* --- holes ---------------------------------------------------------------------------------------------------------------------- */

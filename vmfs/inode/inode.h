@@ -53,7 +53,6 @@ struct vmfs_inode {
     _Atomic int64_t written_ns;     /* time of the last write, when it is not in the inode yet and counts instead of mtime there;
                                      * else 0: always so when the lock is not held */
     struct vmfs_unflushed unflushed;
-    _Atomic unsigned fsync_score;   /* vmfs_fsync_follows() */
     _Atomic bool bypassed;          /* there is a bypass for it, or will be; bypass.c */
     _Atomic uint64_t bypass_stops;
     _Atomic uint64_t bypass_confirmed;  /* lockspace_confirmed() when it was switched on; 0: it is off, and was seen to be */

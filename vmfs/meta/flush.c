@@ -113,6 +113,14 @@ vmfs_flush_submit(struct vmfs_volume *vol, struct vmfs_unflushed *data, struct v
 }
 
 void
+vmfs_flush_count_reads(struct vmfs_volume *vol, struct vmfs_unflushed *data)
+{
+    SCOPED_LOCK(&vol->flusher->mutex);      /* or a second fsync could pass between the two */
+    if (atomic_exchange(&data->was_read, false))
+        data->written = true;
+}
+
+void
 vmfs_flush_note(struct vmfs_volume *vol, struct vmfs_unflushed *data)
 {
     SCOPED_LOCK(&vol->flusher->mutex);

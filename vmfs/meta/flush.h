@@ -25,12 +25,15 @@ void vmfs_flusher_close(struct vmfs_volume *vol);                      /* nobody
 /* What the cache may still hold of a file.  All zero: not known, as others may have written it before. */
 struct vmfs_unflushed {
     _Atomic bool written;       /* set once data is at the LUN, before anybody is told so */
+    _Atomic bool was_read;      /* set when a read has its data, before anybody is told so */
     uint64_t flush;             /* this one, and each after it, covers what was written before 'written' was cleared; 0: none yet */
 };
 
 /* Has flush->done() called once all that was written to its file so far is durable, or with the LUN's error: at once, or on the thread of
  * the LUN's queue. */
 void vmfs_flush_submit(struct vmfs_volume *vol, struct vmfs_unflushed *data, struct vmfs_flush *flush);
+/* For a file with writes in flight: they count as written if a read may have seen them. */
+void vmfs_flush_count_reads(struct vmfs_volume *vol, struct vmfs_unflushed *data);
 /* Begins nothing: a flush that somebody else begins from now on is good for what was written to the file so far, too. */
 void vmfs_flush_note(struct vmfs_volume *vol, struct vmfs_unflushed *data);
 /* As vmfs_flush_submit(), waiting: returns 0 or the error. */

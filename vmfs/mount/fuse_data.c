@@ -66,9 +66,6 @@ begin(struct fuse_request *request, struct vmfs_inode *inode, uint32_t snapshot)
         io->flags |= VMFS_IO_DIRECT;
     if (io->write && (in->flags & O_APPEND))
         io->flags |= VMFS_IO_APPEND;
-    /* The kernel locks the file for each FSYNC, so its other writers stall for as long as that waits for the LUN. */
-    if (io->write && vmfs_fsync_follows(inode))
-        io->flags |= VMFS_IO_FLUSH_AHEAD;
     io->append_at = &fuse_request_left(request)->append_at;
     if (io->write && (in->write_flags & FUSE_WRITE_KILL_SUIDGID))
         io->flags |= VMFS_IO_DROP_SET_ID;
