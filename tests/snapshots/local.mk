@@ -5,7 +5,7 @@ tests_snapshots_test_tree_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_snapshots_test_memory_file_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 snapshot_tests = tests/snapshots/test-memory.sh tests/snapshots/test-memory-faults.sh \
 	tests/snapshots/test-notes.sh tests/snapshots/test-quiesce-volumes.sh \
-	tests/snapshots/test-suspended.sh
+	tests/snapshots/test-suspended.sh tests/snapshots/test-deleted.sh
 dist_check_SCRIPTS += $(snapshot_tests)
 SYSTEM_TESTS += $(snapshot_tests)
 EXTRA_DIST += tests/snapshots/common.sh

@@ -147,6 +147,8 @@ vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **r
     err = vmfs_files_with(&files, name);
     if (!err)
         err = vmfs_snapshot_delete_all(files.inodes, files.count, name);
+    for (unsigned i = 0; !err && i < files.count; i++)
+        err = vmfs_snapshot_settle(files.inodes[i]);
     if (!err)
         err = vmfs_sync_all(vol);
     if (!err)
