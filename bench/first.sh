@@ -12,10 +12,10 @@ read -r -a first_formats <<<"${FIRST_FORMATS:-copy partial-cow}"
 first_mib=$((quick ? 64 : 512))
 # The journal is a 512th of the volume, up to 64 MiB.  An array's LUN has that much.
 first_lun_gib=${FIRST_LUN_GIB:-32}
+first_used_mib=$((first_mib * 7 / 2 + 192))
 
 first_setup() {
-    dd if=/dev/zero of="$work/first.img" bs=1M count=$((first_mib * 7 / 2 + 192)) oflag=direct \
-        status=none
+    dd if=/dev/zero of="$work/first.img" bs=1M count=$first_used_mib oflag=direct status=none
     truncate -s ">${first_lun_gib}G" "$work/first.img"
     [[ " ${first_luns[*]} " != *" iscsi "* ]] || istgt_up "$work/first.img"
     # One write of 4 KiB into each 64 KiB, in random order.
@@ -70,6 +70,8 @@ first_botella() {
     [[ $1 != delay ]] || options="debug-filter=delay-us:500;trace:$work/trace"
     [[ $2 != copy ]] || features=(--disable partial-cow)
     "$BENCH_BUILD/mkfs.botella" -q -f -L first --slots 4 "${features[@]}" "$source"
+    # istgt writes into the page cache, whose pages must not be new either.
+    [[ $1 != iscsi ]] || dd if="$work/first.img" of=/dev/null bs=1M count=$first_used_mib status=none
     volume_up first "$source" "$options"
     first_pid=$volume_pid
     for shape in spread dense sequential; do

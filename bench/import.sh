@@ -3,6 +3,8 @@
 # shellcheck disable=SC2154 # the variables of bench.sh and lib.sh
 # `botella import` beside `qemu-img convert` to a plain file on the filesystem that holds the LUN.
 # An import is durable when it returns, so qemu-img is timed both with and without a final sync.
+# The LUN has been written before, so that the filesystem below allocates nothing; for the same
+# reason qemu-img is also timed on a file that it has written before.
 
 import_mib=$((quick ? 128 : 2048))
 
@@ -52,10 +54,16 @@ import_timed() {
 }
 
 import_convert() { qemu-img convert -f vmdk -O raw "$1" "$work/plain.raw"; }
+import_again_synced() {
+    qemu-img convert -n --target-is-zero -f vmdk -O raw "$1" "$work/plain.raw" &&
+        sync "$work/plain.raw"
+}
 import_convert_synced() { import_convert "$1" && sync "$work/plain.raw"; }
 
 bench_import() {
-    local round type source types=(monolithicFlat monolithicSparse streamOptimized)
+    local round type source guest types=(monolithicFlat monolithicSparse streamOptimized)
+    dd if=/dev/zero of="$work/import.img" bs=1M oflag=direct status=none \
+        count=$((rounds * ${#types[@]} * (import_mib / 2 + 16) + 256))
     import_host
     say "import: writing the source disks"
     import_sources "${types[@]}"
@@ -66,10 +74,11 @@ bench_import() {
             import_timed "$type" qemu-img "$round" import_convert "$source.vmdk"
             rm "$work/plain.raw"
             import_timed "$type" "qemu-img + sync" "$round" import_convert_synced "$source.vmdk"
-            import_timed "$type" import "$round" import_botella import "$source.vmx" --name guest
-            cmp "$work/plain.raw" "$work/import/vms/guest/disk0.img" || die "the import differs"
+            import_timed "$type" "again + sync" "$round" import_again_synced "$source.vmdk"
+            guest=${type,,}$round # not deleted, as that would unmap parts of the LUN
+            import_timed "$type" import "$round" import_botella import "$source.vmx" --name "$guest"
+            cmp "$work/plain.raw" "$work/import/vms/$guest/disk0.img" || die "the import differs"
             rm "$work/plain.raw"
-            import_botella delete guest --purge --yes >/dev/null
         done
     done
     summary import "qemu-img + sync" ms >"$work/import.json"
