@@ -116,6 +116,46 @@ test_a_reader_gets_less_time(void **state)
     vmfs_lock_put(&f->a.vol, a);
 }
 
+static void *
+checkpoint_all(void *arg)
+{
+    struct waiter *waiter = arg;
+
+    waiter->result = vmfs_checkpoint(&waiter->f->a.vol, NULL);
+    return NULL;
+}
+
+/* A transaction that creates a file may release a lock, while write-back waits for that transaction. */
+static void
+test_write_back_does_not_starve_a_transaction(void **state)
+{
+    struct fixture *f = *state;
+    struct vmfs_lock *a = get(f, &f->a, 0), *other = get(f, &f->a, 1);
+    struct waiter waiter = { .f = f };
+    uint64_t until_ms = clock_now_ms() + LONG_MS;
+    struct vmfs_buf *buf;
+    struct vmfs_tx *tx;
+    pthread_t thread;
+    unsigned done = 0;
+
+    begin(&f->a, a, VMFS_LOCK_WRITE);
+    put_byte(f, &f->a, a, 0, 1);
+    assert_int_equal(vmfs_tx_begin(&f->a.vol, 1, &tx), 0);
+    assert_int_equal(vmfs_buf_get(&f->a.vol, a, volume_node(&f->array, 0), VMFS_BLOCK_OVERFLOW, 0, &buf), 0);
+    vmfs_tx_change(tx, buf, 1000, 1);
+    assert_int_equal(pthread_create(&thread, NULL, checkpoint_all, &waiter), 0);
+    for (; done < 4000 && clock_now_ms() < until_ms && vmfs_checkpoint(&f->a.vol, other) == 0; done++)
+        nanosleep(&(struct timespec){ .tv_nsec = 50000 }, NULL);
+    vmfs_buf_put(&f->a.vol, buf);
+    vmfs_tx_commit(tx);
+    pthread_join(thread, NULL);
+    end(&f->a, a, VMFS_LOCK_WRITE);
+    vmfs_lock_put(&f->a.vol, a);
+    vmfs_lock_put(&f->a.vol, other);
+    assert_int_equal(done, 4000);
+    assert_int_equal(waiter.result, 0);
+}
+
 static int
 count_hook(void *arg, struct vmfs_lock *lock)
 {
@@ -893,6 +933,7 @@ main(void)
         cmocka_unit_test_setup_teardown(test_in_use_is_not_given, setup, teardown),
         cmocka_unit_test_setup_teardown(test_who_asked_comes_first, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_reader_gets_less_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_write_back_does_not_starve_a_transaction, setup, teardown),
         cmocka_unit_test_setup_teardown(test_release_hook, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_validation_serves_a_batch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_batch_does_not_mix_two_states, setup, teardown),

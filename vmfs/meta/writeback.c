@@ -84,9 +84,10 @@ writeback_write(struct vmfs_volume *vol, struct vmfs_writeback *wb, unsigned cou
     return r;
 }
 
-int
-vmfs_writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct vmfs_vlock *vlock, uint64_t lsn_max,
-                     bool *ret_left)
+/* '*ret_blocked': all that is left belongs to an open transaction. */
+static int
+writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct vmfs_vlock *vlock, uint64_t lsn_max, bool *ret_left,
+                bool *ret_blocked)
 {
     unsigned count, skipped;
     uint64_t lsn;
@@ -98,9 +99,7 @@ vmfs_writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct 
         return r;
     count = vmfs_cache_copy(vol, vlock, lsn_max, wb->copies, ROUND_BLOCKS, &lsn, &skipped);
     if (count == 0) {
-        if (skipped)
-            vmfs_cache_wait(vol, TX_WAIT_MS);
-        *ret_left = skipped > 0;
+        *ret_left = *ret_blocked = skipped > 0;
         return 0;
     }
     r = vmfs_sync(vol, lsn);
@@ -111,5 +110,17 @@ vmfs_writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct 
         vmfs_volume_fail(vol, r);
     else
         *ret_left = skipped > 0 || count == ROUND_BLOCKS;
+    return r;
+}
+
+int
+vmfs_writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct vmfs_vlock *vlock, uint64_t lsn_max,
+                     bool *ret_left)
+{
+    bool blocked = false;
+    int r = writeback_round(vol, wb, vlock, lsn_max, ret_left, &blocked);
+
+    if (blocked)        /* without the mutex: that transaction may need a round of its own, to release a lock */
+        vmfs_cache_wait(vol, TX_WAIT_MS);
     return r;
 }
