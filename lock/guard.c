@@ -397,6 +397,10 @@ guard_done(struct lun_io *lower, int result)
             guard_wait(io, GUARD_RETRY_MS);     /* within the lease's budget: guard_send() looks at it again */
             return;
         }
+        if (lower->copy_from) {
+            guard_finish(io, result);           /* perhaps only the array's copy manager is refused: a plain write tells */
+            return;
+        }
         ls_lose(guard->ls, BOT_EFENCED, "the array answered a write with RESERVATION CONFLICT");
         result = BOT_EFENCED;
     }

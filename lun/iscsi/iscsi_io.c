@@ -331,10 +331,10 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
         on_standby(part);
         break;
     case SCSI_ABORTED:
-        if (retry && (is_plain(op) || is_read(op)))
+        if (retry && !i->io->copy_from && (is_plain(op) || is_read(op)))
             again(part, 0);
         else
-            part_end(part, BOT_EUNKNOWN);
+            part_end(part, i->io->copy_from ? -EIO : BOT_EUNKNOWN);
         break;
     case SCSI_LOST:
         on_lost(part);

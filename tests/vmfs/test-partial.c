@@ -297,6 +297,29 @@ test_a_shared_cluster_is_folded(void **state)
     world_free(w);
 }
 
+static void
+test_a_discard_needs_no_cluster(void **state)
+{
+    struct world *w = world_new(1);
+    struct stat before, after;
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    w->seed++;
+    put(w, 5 * UNIT, UNIT);
+    toggle_snapshot(w, 1);
+    assert_int_equal(vmfs_stat(w->file, &before), 0);
+    assert_int_equal(vmfs_fallocate(w->file, FALLOC_FL_PUNCH_HOLE, 4 * UNIT, 2 * UNIT), 0);
+    memset(w->now + 4 * UNIT, 0, 2 * UNIT);
+    assert_int_equal(vmfs_stat(w->file, &after), 0);
+    assert_int_equal(after.st_blocks, before.st_blocks);
+    assert_int_equal(changes_since(w, 1), 1);
+    toggle_snapshot(w, 0);
+    toggle_snapshot(w, 1);
+    expect(w->file, 0, w->now);
+    world_free(w);
+}
+
 /* Each cluster has two gaps.  Returns how many copies the array was asked for. */
 static uint64_t
 fold_two(struct world *w, uint64_t first)
@@ -493,6 +516,7 @@ main(void)
         cmocka_unit_test(test_the_copy_comes_later),
         cmocka_unit_test(test_a_lost_queue_is_made_up_for),
         cmocka_unit_test(test_a_shared_cluster_is_folded),
+        cmocka_unit_test(test_a_discard_needs_no_cluster),
         cmocka_unit_test(test_the_array_copies_until_it_fails),
         cmocka_unit_test(test_a_wrong_copy_is_noticed),
 #ifndef __SANITIZE_THREAD__

@@ -90,7 +90,7 @@ fold_in_range(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
     uint64_t at = cluster;
     bool own = false;
     int err = look(inode, cluster, &extent, &own);
-    if (!err && extent.base && !extent.in_place && unshare) {
+    if (!err && extent.base && !own && unshare) {
         err = vmfs_data_allocate(inode, &at, cluster + 1, true);
         if (!err)
             err = look(inode, cluster, &extent, &own);
@@ -98,7 +98,7 @@ fold_in_range(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
     if (err || !extent.base || !own)
         return err;
     err = fill_gaps(inode, &extent);
-    return err ? err : vmfs_inode_change_begun(inode, mark_full, &cluster);
+    return err ? err : vmfs_inode_change_once(inode, mark_full, &cluster);
 }
 
 int
@@ -112,7 +112,7 @@ vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
     vmfs_ranges_lock(&inode->ranges, &range, cluster << shift, (cluster + 1) << shift);
     do
         err = fold_in_range(inode, cluster, unshare);
-    while (vmfs_space_again(inode->vol, err, &tries));
+    while (unshare && vmfs_space_again(inode->vol, err, &tries));
     (void)vmfs_ranges_unlock(&inode->ranges, &range);
     return err;
 }
@@ -148,7 +148,10 @@ sweep_step(struct vmfs_inode *inode, uint64_t *cluster)
 {
     bool found = false;
     int err = seek_base(inode, cluster, &found);
-    return err || !found ? err : vmfs_fold(inode, (*cluster)++, false);
+    if (err || !found)
+        return err;
+    err = vmfs_fold(inode, (*cluster)++, false);
+    return err == BOT_EMEDIUM ? 0 : err; /* it must not hold up those behind it */
 }
 
 /* A file has one sweep at most, which covers the earlier of the two starting points. */
@@ -206,10 +209,7 @@ work(struct vmfs_folds *folds, struct fold *fold, bool sweeps)
             add_sweep(folds, fold);
     } else if (vmfs_inode_is_open(inode)) {
         fold->due_ms = clock_now_ms() + SWEEP_DELAY_MS;
-        if (sweeps)
-            add_sweep(folds, fold);
-        else
-            vmfs_fold_later(inode, fold->cluster);
+        add_sweep(folds, fold);
     }
     vmfs_inode_put(inode);
 }

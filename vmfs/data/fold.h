@@ -4,7 +4,8 @@
  * once no snapshot has it, and makes the cluster one piece on the LUN again.
  *
  * A thread folds one cluster at a time, from a queue in memory.  What was left in a queue at an
- * unmount, crash or migration is found by a sweep of the file's map, after its next write.
+ * unmount, crash or migration is found by a sweep of the file's map, after its next write or
+ * deletion of a snapshot.
  */
 #ifndef BOTELLA_VMFS_DATA_FOLD_H
 #define BOTELLA_VMFS_DATA_FOLD_H
@@ -21,12 +22,12 @@ void vmfs_folds_close(struct vmfs_volume *vol);
 /* Whether another copy may be put off.  Neither waits for I/O. */
 bool vmfs_folds_have_room(struct vmfs_volume *vol);
 void vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster);
-/* At a write: schedules a sweep, once while the file is open, if it has ever had a snapshot. */
+/* Schedules a sweep, once until the file is next closed, if it has ever had a snapshot. */
 void vmfs_fold_sweep_once(struct vmfs_inode *inode, const struct vmfs_tree *tree);
 
 /* Folds a cluster of the file, if it has a base; one of a clone's origin only with 'unshare', which
- * first moves any shared cluster.  The gate is entered or closed, and the lock begun for writing.
- */
+ * first moves it.  Only then does it wait for space, or purge the recycle bin for it.  The gate is
+ * entered or closed, and the lock begun for writing. */
 int vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare) BOT_CHECK_RESULT;
 
 #endif

@@ -273,8 +273,8 @@ vmfs_space_again(struct vmfs_volume *vol, int err, unsigned *tries)
     return vmfs_space_again_for(vol, err, tries, 0);
 }
 
-static int
-change_once(struct vmfs_inode *inode, vmfs_changer *changer, void *arg)
+int
+vmfs_inode_change_once(struct vmfs_inode *inode, vmfs_changer *changer, void *arg)
 {
     struct vmfs_access access;
     struct vmfs_tx *tx;
@@ -301,7 +301,7 @@ vmfs_inode_change_begun(struct vmfs_inode *inode, vmfs_changer *changer, void *a
     unsigned tries = 0;
     int err;
     do
-        err = change_once(inode, changer, arg);
+        err = vmfs_inode_change_once(inode, changer, arg);
     while (vmfs_space_again(inode->vol, err, &tries));
     return err;
 }

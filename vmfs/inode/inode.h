@@ -160,6 +160,8 @@ int vmfs_inode_read_within(struct vmfs_inode *inode, vmfs_reader *reader, void *
 int vmfs_inode_change(struct vmfs_inode *inode, vmfs_changer *changer, void *arg) BOT_CHECK_RESULT;
 /* The same for who has begun the lock for WRITE himself. */
 int vmfs_inode_change_begun(struct vmfs_inode *inode, vmfs_changer *changer, void *arg) BOT_CHECK_RESULT;
+/* The same without waiting or making room: -ENOSPC at once. */
+int vmfs_inode_change_once(struct vmfs_inode *inode, vmfs_changer *changer, void *arg) BOT_CHECK_RESULT;
 /* Notes that 'inode' was changed by the transaction of 'lsn'. */
 void vmfs_inode_changed(struct vmfs_inode *inode, uint64_t lsn);
 /* Writes the time of the last write into the inode, if it is not there yet. */

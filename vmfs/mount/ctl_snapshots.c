@@ -147,10 +147,10 @@ vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **r
     err = vmfs_files_with(&files, name);
     if (!err)
         err = vmfs_snapshot_delete_all(files.inodes, files.count, name);
-    for (unsigned i = 0; !err && i < files.count; i++)
-        err = vmfs_snapshot_settle(files.inodes[i]);
     if (!err)
         err = vmfs_sync_all(vol);
+    for (unsigned i = 0; !err && i < files.count; i++)
+        (void)!vmfs_snapshot_settle(files.inodes[i]);       /* for other hosts' listings; it is deleted either way */
     if (!err)
         *ret_result = json_pack("{s:s, s:o}", "snapshot", name, "files", names_of(&files));
     vmfs_files_put(&files);
