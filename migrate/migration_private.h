@@ -25,6 +25,8 @@ struct outgoing {
     struct dial *dial;                  /* while it connects to 'uri' */
     int socket;                         /* connected, and shared with QEMU until the pause; else -1 */
     bool corked;
+    bool finishing;                     /* QEMU was told to send the rest */
+    bool half_closed;                   /* by outgoing_disconnect() */
     bool may_be_stuck;                  /* the guest was paused, or a disk request has failed since the start */
     uint64_t aim_ms;                    /* QEMU's downtime limit (forecast.h) */
     int64_t passes;                     /* over the memory, as last seen */
@@ -109,12 +111,15 @@ void survey_close(struct migrations *migrations);
 /* outgoing_copy.c */
 /* Connects to out->uri; PREPARED or D_REFUSED follows. */
 void outgoing_connect(struct outgoing *out);
+/* Makes QEMU's writes to the connection fail. */
+int outgoing_disconnect(struct outgoing *out, struct guest *guest) BOT_CHECK_RESULT;
 /* Closes botellad's copy of the connection. */
 void outgoing_hang_up(struct outgoing *out);
 /* SOURCE_DO_CHECKPOINT. */
 void outgoing_checkpoint(struct outgoing *out);
-/* Batches QEMU's small writes; from the end of the TLS handshake until outgoing_hang_up(). */
+/* Batches QEMU's small writes; from the end of the TLS handshake until outgoing_uncork(). */
 void outgoing_cork(struct outgoing *out);
+void outgoing_uncork(struct outgoing *out);
 /* SOURCE_DO_PAUSE. */
 void outgoing_pause(struct outgoing *out);
 /* SOURCE_DO_RESUME. */

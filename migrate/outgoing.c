@@ -221,7 +221,7 @@ sent(struct outgoing *out, int error)
 static void
 cancel_qemu(struct outgoing *out)
 {
-    int error = guest_transfer_disconnect(guest_of(out));
+    int error = outgoing_disconnect(out, guest_of(out));
     if (error)
         log_info("guest %s: migration: its connection cannot be closed immediately: %s", out->guest, bot_strerror(error));
     sent(out, guest_transfer_cancel(guest_of(out), command_sent, out));
@@ -391,7 +391,8 @@ outgoing_feed(struct outgoing *out, enum source_event event)
         unsigned actions = source_step(&out->step, next, clock_now_ns());
         if (out->step.state != before) {
             if (before == SOURCE_COPYING)
-                outgoing_hang_up(out);
+                outgoing_uncork(out);
+            out->finishing = out->finishing || out->step.state == SOURCE_FINISHING;
             outgoing_note_step(out, next, before);
             log_debug("guest %s to %s: %s: %s -> %s", out->guest, out->to, source_event_name(next), source_state_name(before),
                       source_state_name(out->step.state));

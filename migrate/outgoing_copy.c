@@ -46,16 +46,33 @@ outgoing_connect(struct outgoing *out)
 void
 outgoing_cork(struct outgoing *out)
 {
-    if (out->socket >= 0 && !out->corked)
+    if (out->socket >= 0 && !out->corked && out->step.state == SOURCE_COPYING)
         out->corked = !setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 1 }, sizeof(int));
+}
+
+void
+outgoing_uncork(struct outgoing *out)
+{
+    if (out->corked)
+        (void)setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 0 }, sizeof(int));
+    out->corked = false;
+}
+
+/* A yank also ends the return path, whose thread in QEMU 7.2 then closes the socket.  A writer that
+ * has not woken by then waits for ever, and in the last phase it holds QEMU's global lock. */
+int
+outgoing_disconnect(struct outgoing *out, struct guest *guest)
+{
+    out->half_closed = out->finishing && out->socket >= 0 && !shutdown(out->socket, SHUT_WR);
+    return out->half_closed ? 0 : guest_transfer_disconnect(guest);
 }
 
 void
 outgoing_hang_up(struct outgoing *out)
 {
-    if (out->corked)
-        (void)setsockopt(out->socket, IPPROTO_TCP, TCP_CORK, &(int){ 0 }, sizeof(int));
-    out->corked = false;
+    outgoing_uncork(out);
+    if (out->half_closed && out->socket >= 0)
+        (void)shutdown(out->socket, SHUT_RDWR);
     dial_cancel(out->dial);
     out->dial = NULL;
     scope_close(&out->socket);
