@@ -396,7 +396,8 @@ plan_write(struct vmfs_io *io, const struct vmfs_tree *tree)
     else
         err = plan(io, tree, io->offset, io->offset + io->size, io->iov ? io->iov : &(struct iovec){ io->data, io->size });
     io->length = io->size;
-    vmfs_fold_sweep_once(io->inode, tree);
+    if (le32toh(tree->inode->inode->epoch) > 1)     /* it has had a snapshot */
+        vmfs_fold_sweep_once(io->inode);
     int lost = err < 0 ? 0 : vmfs_rights_are_lost(tree, io->flags & VMFS_IO_DROP_SET_ID);
     return lost < 0 ? lost : lost ? 2 : err;
 }

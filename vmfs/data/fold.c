@@ -177,11 +177,10 @@ add_sweep(struct vmfs_folds *folds, const struct fold *at)
 }
 
 void
-vmfs_fold_sweep_once(struct vmfs_inode *inode, const struct vmfs_tree *tree)
+vmfs_fold_sweep_once(struct vmfs_inode *inode)
 {
     struct vmfs_folds *folds = inode->vol->folds;
-    if (folds && !inode->is_swept && le32toh(tree->inode->inode->epoch) > 1 &&
-        !atomic_exchange(&inode->is_swept, true))
+    if (folds && !inode->is_swept && !atomic_exchange(&inode->is_swept, true))
         add_sweep(folds, &(struct fold){ inode->number, 0, clock_now_ms() + SWEEP_DELAY_MS,
                                          inode->generation });
 }

@@ -12,8 +12,6 @@
 
 #include "vmfs/vmfs.h"
 
-struct vmfs_tree;
-
 /* Leaves vol->folds NULL on a volume without the feature. */
 int vmfs_folds_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 /* Ends the thread; the queue stays until vmfs_folds_close(). */
@@ -22,8 +20,8 @@ void vmfs_folds_close(struct vmfs_volume *vol);
 /* Whether another copy may be put off.  Neither waits for I/O. */
 bool vmfs_folds_have_room(struct vmfs_volume *vol);
 void vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster);
-/* Schedules a sweep, once until the file is next closed, if it has ever had a snapshot. */
-void vmfs_fold_sweep_once(struct vmfs_inode *inode, const struct vmfs_tree *tree);
+/* Schedules a sweep, once until the file is next closed. */
+void vmfs_fold_sweep_once(struct vmfs_inode *inode);
 
 /* Folds a cluster of the file, if it has a base; one of a clone's origin only with 'unshare', which
  * first moves it.  Only then does it wait for space, or purge the recycle bin for it.  The gate is

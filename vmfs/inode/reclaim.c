@@ -15,7 +15,6 @@
  * Failure modes: without room for a reminder the space is given back at once, by the caller.  While another host has the file (a guest
  * that has moved) nothing can be given back here: it is tried again.
  */
-#include "vmfs/data/fold.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/inode/reclaim.h"
 
@@ -156,7 +155,6 @@ delete_mapped(struct vmfs_access *access, const char *name, bool with_reminder)
         } else {
             uint64_t lsn = vmfs_tx_commit(tx);
             vmfs_inode_changed(inode, lsn);
-            vmfs_fold_sweep_once(inode, &access->tree);
             if (made.inode)
                 reminded(&made, lsn);
         }
