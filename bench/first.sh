@@ -71,7 +71,8 @@ first_botella() {
     [[ $2 != copy ]] || features=(--disable partial-cow)
     "$BENCH_BUILD/mkfs.botella" -q -f -L first --slots 4 "${features[@]}" "$source"
     # istgt writes into the page cache, whose pages must not be new either.
-    [[ $1 != iscsi ]] || dd if="$work/first.img" of=/dev/null bs=1M count=$first_used_mib status=none
+    [[ $1 != iscsi ]] ||
+        dd if="$work/first.img" of=/dev/null bs=1M count=$first_used_mib status=none
     volume_up first "$source" "$options"
     first_pid=$volume_pid
     for shape in spread dense sequential; do

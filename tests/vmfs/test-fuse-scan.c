@@ -84,7 +84,10 @@ static void
 test_anything_else_ends_it(void **state)
 {
     static const uint64_t others[][2] = {
-        { DIRECTORY, 99 }, { DIRECTORY, 0 }, { ROOT, 8 }, { DIRECTORY + 1, 101 },
+        { DIRECTORY, 99 },
+        { DIRECTORY, 0 },
+        { ROOT, 8 },
+        { DIRECTORY + 1, 101 },
     };
     for (unsigned i = 0; i < sizeof others / sizeof others[0]; i++) {
         scan(state);

@@ -161,10 +161,10 @@ add_sweep(struct vmfs_folds *folds, const struct fold *at)
     struct sweep *sweep;
     SCOPED_LOCK(&folds->mutex);
     STAILQ_FOREACH(sweep, &folds->sweeps, link)
-        if (sweep->at.inode == at->inode && sweep->at.generation == at->generation) {
-            sweep->at.cluster = MIN_OF(sweep->at.cluster, at->cluster);
-            return;
-        }
+    if (sweep->at.inode == at->inode && sweep->at.generation == at->generation) {
+        sweep->at.cluster = MIN_OF(sweep->at.cluster, at->cluster);
+        return;
+    }
     sweep = malloc(sizeof *sweep);
     if (!sweep)
         return;

@@ -86,8 +86,8 @@ def decide(api: Api, params: Json) -> Plan:
         if state == "paused":
             plan.add("guest.resume", **guest.address)
         elif state != "running":
-            plan.add("guest.start", on=params["host"], discard_memory=params["discard_memory"] or None,
-                     **guest.address)
+            plan.add("guest.start", on=params["host"], **guest.address,
+                     discard_memory=params["discard_memory"] or None)
     elif not guests.is_down(shown):
         if goal == "stopped":
             plan.add("guest.shutdown", force=params["force"], **guest.address)
