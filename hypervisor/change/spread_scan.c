@@ -13,6 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 static void
 forget_scan(struct spread *spread)
@@ -181,6 +182,17 @@ scan_file(void *arg, int folder, const struct dirent *entry)
     return 0;
 }
 
+/* A mount point is empty once its volume is unmounted, so only the volume's own word counts. */
+static bool
+lacks_folder(struct change *change, const char *mount, const char *folder)
+{
+    CLEANUP_JSON json_t *result = NULL;
+    int error = change_volume_call(change, mount, "snapshot.list",
+                                   json_pack("{s:s}", "path", folder), &result);
+    change->why[0] = '\0';
+    return error == -ENOENT;
+}
+
 static int
 scan_volume(struct spread *spread, const char *label)
 {
@@ -195,7 +207,11 @@ scan_volume(struct spread *spread, const char *label)
     text_copy(uuid, change->conf.uuid);
     text_lower(uuid);
     tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", mount, uuid);
+    size_t before = json_array_size(spread->parts);
     int error = tree_each(AT_FDCWD, path, scan_file, &(struct place){ spread, label });
+    if (!error && json_array_size(spread->parts) == before && access(path, F_OK) &&
+        !lacks_folder(change, mount, path + strlen(mount) + 1))
+        text_copy(spread->unread, label);
     return error ? change_fail(change, error, "%s: %s", path, bot_strerror(error)) : 0;
 }
 
