@@ -170,7 +170,8 @@ const struct api_verb api_moving_verbs[] = {
         .name = "cancel",
         .call = "task.cancel",
         .summary = "cancel a task",
-        .help = "Migrations, moves, backups, imports, scrubs and some other tasks can be cancelled.",
+        .help = "Migrations, moves, backups, imports, scrubs and some other tasks can be "
+                "cancelled.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_TASK,
         .route = API_ROUTE_TASK,
