@@ -32,13 +32,18 @@ commit() {
 }
 
 # Lets the work that the previous command has left in the background end.  The longest is taking
-# the locks of free inodes in advance, which a timer would commit half a second later.
-settle() {
+# the locks of free inodes in advance.
+quiet_down() {
     local before=-1 caws tries=100
     while caws=$(grep -c ' caw ' "$dir/trace") && ((caws != before && tries-- > 0)); do
         before=$caws
         sleep 0.3
     done
+}
+
+# Also commits that work, which a timer would do in the middle of the next operation.
+settle() {
+    quiet_down
     wait_until commit >&2
     now_ns
 }
@@ -147,7 +152,8 @@ failover() {
     local begin
     share
     wait_until is_planned "$1"
-    begin=$(settle)
+    quiet_down # without a commit, whose replay would be counted
+    begin=$(now_ns)
     power_cut "$host"
     swap_hosts
     wait_until last_event "$begin" "$1" '.event == "guest.state" and .state == "running"'
