@@ -559,10 +559,46 @@ test_lease_ends_while_joining(void **unused)
     hosts_close(&hosts);
 }
 
+static void
+refuse_data(struct filter *filter, struct filter_io *io)
+{
+    (void)filter;
+    if (io->lower.op == LUN_WRITE && io->lower.offset == HOSTS_DATA_AT)
+        filter_finish(io, BOT_ERESERVED);
+    else
+        filter_pass(io);
+}
+
+static struct lun *
+refusing_data(struct lun *lower)
+{
+    static const struct filter_ops ops = { .name = "refuse", .submit = refuse_data };
+    return hosts_filter(&ops, lower);
+}
+
+/* A refused EXTENDED COPY does not prove a fence; the plain write that replaces it does. */
+static void
+test_conflict_of_a_copy(void **unused)
+{
+    (void)unused;
+    struct hosts hosts;
+    hosts_open(&hosts, LOCK_BY_CAW, 1);
+    hosts.wrap = refusing_data;
+    struct host *a = host_join(&hosts, 0);
+    struct lun_queue *queue = lockspace_queue(a->ls);
+    queue->lun->info.can_copy = a->ls->data->lun->info.can_copy = true;
+    assert_int_equal(lun_copy(queue, HOSTS_DATA_AT, HOSTS_STATE_AT, 512), BOT_ERESERVED);
+    assert_int_equal(a->lost, 0);
+    assert_int_equal(host_write(a, 1), BOT_EFENCED);
+    wait_for(&a->lost, 1);
+    hosts_close(&hosts);
+}
+
 int
 main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_conflict_of_a_copy),
         cmocka_unit_test(test_an_earlier_life_lets_nobody_in),
         cmocka_unit_test(test_joining_lets_nobody_in),
         cmocka_unit_test(test_a_place_that_was_not_taken_lets_nobody_in),
