@@ -11,6 +11,7 @@
 #include "vmfs/space/freeq.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/format/super.h"
+#include "vmfs/inode/inode.h"
 #include "vmfs/volume/volume.h"
 
 #include <endian.h>
@@ -133,6 +134,7 @@ check_writes(struct ram_lun *ram, uint64_t inode, uint64_t physical)
     }
     wait_told(host.vol, &told, inode);
     assert_int_equal(vmfs_unlink(host.root, "bad"), 0);
+    vmfs_orphans_drain(host.vol);
     assert_int_equal(vmfs_freeq_drain(host.vol, 20000), 0);
     make_files(&host);
     assert_int_equal(vmfs_sync(host.vol, 0), 0);

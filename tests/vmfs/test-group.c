@@ -10,6 +10,7 @@
 #include "vmfs/format/geometry.h"
 #include "vmfs/space/group.h"
 #include "vmfs/space/group_private.h"
+#include "vmfs/reads.h"
 #include "vmfs/space/reserve.h"
 
 #include <errno.h>
@@ -416,6 +417,43 @@ queue_clusters(struct volume_host *host, const struct vmfs_group *group, unsigne
         assert_int_equal(vmfs_free_clusters(tx, start, 1), 0);
         (void)vmfs_tx_commit(tx);
     }
+}
+
+struct slow_read {
+    struct vmfs_volume *vol;
+    unsigned side;
+};
+
+static void *
+end_slow_read(void *arg)
+{
+    const struct slow_read *slow = arg;
+    clock_sleep_ms(600);
+    vmfs_reads_end(slow->vol, slow->side);
+    return NULL;
+}
+
+/* Rounds that free nothing do not end a drain before its timeout. */
+static void
+test_drain_waits_for_a_slow_read(void **state)
+{
+    (void)state;
+    struct world world;
+    struct volume_host host;
+    pthread_t thread;
+    world_up(&world, false);
+    host_up(&host, &world.array, 0, false);
+    assert_int_equal(vmfs_freeq_step(&host.vol), 0);
+    struct slow_read slow = { &host.vol, vmfs_reads_begin(&host.vol) };
+    queue_clusters(&host, TAILQ_FIRST(&host.vol.groups->owned), 1);
+    assert_int_equal(vmfs_freeq_drain(&host.vol, 10), -ETIMEDOUT);
+    assert_int_equal(pthread_create(&thread, NULL, end_slow_read, &slow), 0);
+    int err = vmfs_freeq_drain(&host.vol, 20000);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(err, 0);
+    assert_int_equal(vmfs_freeq_entries(&host.vol), 0);
+    host_down(&host);
+    world_down(&world);
 }
 
 /* What is to be freed in a damaged group keeps nobody waiting, neither who unmounts nor what is queued behind it. */
@@ -854,6 +892,7 @@ main(void)
         cmocka_unit_test(test_quarantine_of_what_was_lost),
         cmocka_unit_test(test_granules),
         cmocka_unit_test(test_array_rests),
+        cmocka_unit_test(test_drain_waits_for_a_slow_read),
         cmocka_unit_test(test_damaged_group_holds_nobody_up),
         cmocka_unit_test(test_one_mib_for_one_mib),
         cmocka_unit_test(test_promises),

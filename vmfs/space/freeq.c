@@ -359,8 +359,8 @@ int
 vmfs_freeq_drain(struct vmfs_volume *vol, uint64_t timeout_ms)
 {
     struct vmfs_freeq *freeq = vol->freeq;
-    uint64_t until_ms = clock_now_ms() + timeout_ms, before = 0, entries = 0;
-    unsigned idle = 0;
+    uint64_t until_ms = clock_now_ms() + timeout_ms, entries = 0;
+    unsigned stuck = 0;
     int err = 0;
     if (!freeq)
         return 0;
@@ -369,7 +369,7 @@ vmfs_freeq_drain(struct vmfs_volume *vol, uint64_t timeout_ms)
     pthread_mutex_unlock(&freeq->mutex);
     for (;;) {
         SCOPED_LOCK(&freeq->mutex);
-        before = freeq->popped;
+        uint64_t before = freeq->popped;
         err = move_limit(freeq);
         if (!err)
             err = push_limit(freeq);
@@ -382,10 +382,12 @@ vmfs_freeq_drain(struct vmfs_volume *vol, uint64_t timeout_ms)
             err = queue_entries(freeq, &entries);
         if (err || entries == 0)
             return err;
-        /* The first round may have used a mark made before the last entry grew.  Entries that only went round are no progress. */
-        idle = freeq->popped == before || freeq->postponed >= entries ? idle + 1 : 0;
-        if (clock_now_ms() >= until_ms || idle > 1)
+        /* A round that freed nothing proves little: its entries may be new, or wait for a read or the journal's tail. */
+        stuck = freeq->postponed >= entries || !lockspace_has_landed(vol->ls) ? stuck + 1 : 0;
+        if (clock_now_ms() >= until_ms || stuck > 1)
             return -ETIMEDOUT;
+        if (freeq->popped == before)
+            clock_sleep_ms(1);
     }
 }
 

@@ -23,8 +23,8 @@ void vmfs_freeq_close(struct vmfs_volume *vol);
 /* One round of what the thread does, for tests and tools without it. */
 int vmfs_freeq_step(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 
-/* Frees all that is queued now: writes the journal home, works through the queue.  -ETIMEDOUT: something is left: another
- * host does not give its group, or a group is damaged; for that one nobody waits. */
+/* Frees all that is queued now: writes the journal home, works through the queue.  -ETIMEDOUT: something is left after
+ * 'timeout_ms'; or at once, if a group is damaged or a lost write may still land. */
 int vmfs_freeq_drain(struct vmfs_volume *vol, uint64_t timeout_ms) BOT_CHECK_RESULT;
 
 /* How many entries wait. */
