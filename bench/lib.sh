@@ -70,7 +70,7 @@ listens() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 free_port() {
     local port
     while :; do
-        port=$((20000 + RANDOM % 20000))
+        port=$((20000 + RANDOM % 12000)) # below the ephemeral ports
         listens "$port" || listens $((port + 1)) || { echo "$port"; return; }
     done
 }

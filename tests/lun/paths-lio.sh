@@ -10,6 +10,7 @@ set -euo pipefail
 . "$(dirname "$0")/proxies.sh"
 targets_begin
 target_lio 64M
+trap target_lio_said ERR
 
 for run in 2 1 1-slow; do
     groups=${run%-slow}

@@ -37,7 +37,7 @@ targets_end() {
 free_port() {
     local port
     while :; do
-        port=$((20000 + RANDOM % 20000))
+        port=$((20000 + RANDOM % 12000)) # below the ephemeral ports
         listens "$port" || listens $((port + 1)) || { echo "$port"; return; }
     done
 }
