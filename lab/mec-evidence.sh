@@ -76,7 +76,7 @@ judge_guest() {
     zone=$(zone_of "$1")
     for host in ${HOSTS_OF[$zone]} "$STANDBY"; do
         console=$LAB_DIR/$host/var-lib-botella/log/$1.console.log
-        [[ ! -e $console ]] || arguments+=(--console "$host=$console")
+        [[ ! -s $console ]] || arguments+=(--console "$host=$console")
         arguments+=(--writes "$EVIDENCE/writes/$zone.$host")
     done
     [[ $zone != extranet ]] || arguments+=(--snapshots 1) # of the backup

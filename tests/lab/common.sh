@@ -262,8 +262,9 @@ judge() {
     on "$1" 60 dd if="$VOLUME/vms/$GUEST/disk0.img" of="$LAB_DIR/disk" bs=1M count=$(($(last_of_all) / 256 + 2)) iflag=direct \
         status=none || test_fail "reading the disk"
     for host in $(lab_hosts); do
-        arguments+=(--console "$host=$(console "$host")" --writes "$(writes_of "$host")")
-        [[ -e $(console "$host") ]] || : >"$(console "$host")"
+        # A copy, as a host removes the empty log of a prestarted guest at the unmount.
+        cp "$(console "$host")" "$LAB_DIR/$host.console" 2>/dev/null || : >"$LAB_DIR/$host.console"
+        arguments+=(--console "$host=$LAB_DIR/$host.console" --writes "$(writes_of "$host")")
         lab_alive "$host" || continue
         on "$host" 60 umount "$VOLUME" || test_fail "umount on $host"
         until_true 20 "mount.botella on $host to end" gone "$host" " $VOLUME"
