@@ -44,9 +44,8 @@ on h1 20 botella status | grep "this host is in maintenance" || test_fail "botel
 
 test_say "nor does failover start one there"
 on h2 60 botella start idle || test_fail "botella start idle on h2"
-last=$(last_of_all)
 kill_host h2
-comes_back_on h3 "$boot" "$last"
+comes_back_on h3 "$boot" "$(last_record h2)"
 idle_waits() {
     on h3 20 botella failover status --json |
         jq -e '.orphans[] | select(.guest == "idle") | .reason | test("in maintenance")' >/dev/null
