@@ -26,8 +26,16 @@ export BOTELLA_RESULT_LOG
 trap 'rm -f "$BOTELLA_RESULT_LOG"' EXIT
 chmod 622 "$BOTELLA_RESULT_LOG"
 
+# cmocka 1.1.5 prints "not ok" for a skipped case, which automake counts as a failure.
+command=("$@")
+if [[ $1 == */tap-driver.sh ]]; then
+    # shellcheck disable=SC2016 # the inner shell expands it
+    filter='"$0" | sed -uE "s/^not (ok [0-9]+ # SKIP)/\\1/"'
+    command=("${@:1:$#-1}" "$BASH" -o pipefail -c "$filter" "${!#}")
+fi
+
 begin=${EPOCHREALTIME//[!0-9]/}
-"$BASH" "$@" >/dev/null
+"$BASH" "${command[@]}" >/dev/null
 tenths=$(((${EPOCHREALTIME//[!0-9]/} - begin) / 100000))
 seconds=$((tenths / 10)).$((tenths % 10))
 if [[ -s $BOTELLA_RESULT_LOG ]]; then
