@@ -58,6 +58,19 @@ launch(const struct site *site, json_t *report, size_t turn)
         json_object_set(report, "task", json_object_get(result, "task"));
 }
 
+/* BOT_ERUNNING alone is no proof: it is also the answer for a guest that is stopping, and for
+ * another one's processes under the same name.  Keeps job->why. */
+static bool
+is_up(const struct site *site, const json_t *report)
+{
+    const struct target_error cause = site->job->why;
+    json_auto_t *shown = NULL;
+    int error = backup_job_call(site->job, "guest.show", site_guest_args(report), &shown);
+    site->job->why = cause;
+    return !error && site_list_has("taking,launching,starting,running,paused,incoming,migrating",
+                                   json_text(shown, "state"));
+}
+
 /* A start that has failed is tried on each host. */
 static void
 settle(const struct site *site, json_t *report, size_t turn)
@@ -70,10 +83,12 @@ settle(const struct site *site, json_t *report, size_t turn)
                          json_pack("{s:s}", "task", json_text(report, "task")), &task) &&
         strcmp(json_text(task, "state"), "done") == 0)
         error = 0;
-    for (size_t n = 0; error && error != BOT_ERUNNING && n < MAX_OF(hosts, (size_t)1); n++)
+    for (size_t n = 0; error && n < MAX_OF(hosts, (size_t)1); n++) {
         error = backup_job_insist(site->job, "guest.start", start_args(site, report, turn + n),
                                   NULL);
-    error = error == BOT_ERUNNING ? 0 : error;
+        if (error == BOT_ERUNNING && is_up(site, report))
+            error = 0;
+    }
     json_object_set_new(report, "started", json_boolean(!error));
     json_object_del(report, "start");
     if (error)

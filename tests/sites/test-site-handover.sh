@@ -113,6 +113,24 @@ expect 0 "running" b site failover east web --start-all --yes
 check has_ports 1 1 0
 expect 0 "" b stop web
 
+echo "# processes under a guest's name do not count as its start"
+new_guest twin 8M
+expect 0 "" a site sync west twin
+sleep 600 &
+running[squatter]=$!
+groups=()
+for root in /sys/fs/cgroup /sys/fs/cgroup/{cpu,memory,pids,unified}; do
+    [[ -e $root/cgroup.procs ]] || continue
+    groups+=("$root/${BOTELLA_CGROUP:-botella/b}/twin")
+    mkdir -p "${groups[-1]}"
+    echo "${running[squatter]}" >"${groups[-1]}/cgroup.procs"
+done
+expect 3 "processes of a guest of this name" \
+    b site failover east twin --start-all --yes
+kill_hard squatter
+rmdir "${groups[@]}"
+check state_is b twin stopped
+
 echo "# with takeover=no, a claim only raises the alarm"
 expect 0 "takeover = no" a site set west takeover=no
 expect 0 "" a site protect west web
