@@ -676,7 +676,7 @@ guest_key_value(const struct guest_conf *conf, const struct guest_key_ref *ref, 
             number /= 1024;
             unit++;
         }
-        snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64 "%.1s", number, unit < 0 ? "" : &"KMGT"[unit]);
+        snprintf(to, GUEST_TEXT_SIZE, "%" PRIu64 "%s", number, (const char *const[]){ "", "K", "M", "G", "T" }[unit + 1]);
         break;
     }
     case GUEST_KEY_TIME:
