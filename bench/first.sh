@@ -9,7 +9,7 @@
 
 read -r -a first_luns <<<"${FIRST_LUNS:-file iscsi delay qcow2}"
 read -r -a first_formats <<<"${FIRST_FORMATS:-copy partial-cow}"
-first_mib=$((quick ? 64 : 512))
+first_mib=${FIRST_MIB:-$((quick ? 64 : 512))}
 # The journal is a 512th of the volume, up to 64 MiB.  An array's LUN has that much.
 first_lun_gib=${FIRST_LUN_GIB:-32}
 first_used_mib=$((first_mib * 7 / 2 + 192))
