@@ -92,6 +92,7 @@ mount_without_freeq_thread(struct mount_host *host)
 {
     vmfs_freeq_close(host->vol);
     assert_int_equal(vmfs_freeq_open(host->vol, true), 0);
+    assert_int_equal(vmfs_freeq_step(host->vol), 0);        /* the thread may not have acquired a group yet */
 }
 
 void

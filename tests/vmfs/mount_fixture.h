@@ -30,9 +30,9 @@ uint64_t mount_lun_free(struct ram_lun *ram);
 void mount_up(struct mount_host *host, struct ram_lun *ram, unsigned number);
 /* The same, with what an earlier daemon has left in 'relay' (NULL: nothing). */
 void mount_up_with(struct mount_host *host, struct ram_lun *ram, unsigned number, struct relay *relay);
-/* Unmounts cleanly. */
 /* Ends the free-space thread, whose I/O could meet a fault meant for the test's own.  vmfs_freeq_step() still works. */
 void mount_without_freeq_thread(struct mount_host *host);
+/* Unmounts cleanly. */
 void mount_down(struct mount_host *host);
 /* The host dies; its slot stays. */
 void mount_crash(struct mount_host *host);

@@ -42,7 +42,6 @@ stop_timers(struct world *w)
     pthread_mutex_lock(&journal->mutex);
     journal->options.no_background = true;
     pthread_mutex_unlock(&journal->mutex);
-    assert_int_equal(vmfs_freeq_step(w->host.vol), 0);
     assert_int_equal(vmfs_checkpoint(w->host.vol, NULL), 0);
 }
 
