@@ -25,8 +25,8 @@ EXTRA_DIST = setup .ci/run README.md COPYING CONTRIBUTING.md SECURITY.md
 CLEANFILES =
 PODS =
 
-LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(top_srcdir)/tests/driver.sh $(top_srcdir)/build-aux/tap-driver.sh
-SH_LOG_DRIVER = $(top_srcdir)/tests/driver.sh $(top_srcdir)/build-aux/test-driver
+LOG_DRIVER = env AM_TAP_AWK='$(AWK)' $(top_srcdir)/tests/driver.sh $(test_seconds) $(top_srcdir)/build-aux/tap-driver.sh
+SH_LOG_DRIVER = $(top_srcdir)/tests/driver.sh $(test_seconds) $(top_srcdir)/build-aux/test-driver
 # Shell tests, *.sh: exit status only, 77 = skipped.
 TEST_EXTENSIONS = .sh
 AM_TESTS_ENVIRONMENT = CMOCKA_MESSAGE_OUTPUT=TAP; export CMOCKA_MESSAGE_OUTPUT; \

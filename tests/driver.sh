@@ -2,11 +2,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Wraps an automake test driver: records the duration of the test in its .trs file, and prints one
 # line per test instead of one per test case.  A test also fails if a reply during it was not as
-# the verb table declares it (api/conform.h).
+# the verb table declares it (api/conform.h), or if it has not ended after SECONDS.
 #
-#     driver.sh DRIVER --test-name NAME --trs-file FILE ...
+#     driver.sh SECONDS DRIVER --test-name NAME --trs-file FILE ...
 set -euo pipefail
 
+limit=${BOTELLA_TEST_SECONDS:-$1}
+shift
+if [[ ! $limit =~ ^[1-9][0-9]*$ ]]; then
+    echo "check: the time limit '$limit' is not a number of seconds" >&2
+    exit 2
+fi
 previous='' name='' trs='' log=''
 for argument; do
     case $previous in
@@ -23,26 +29,36 @@ export BOTELLA_ACCEL=${BOTELLA_ACCEL:-tcg} # the same on every machine, and no a
 # Tests run commands as other users too.
 BOTELLA_RESULT_LOG=$(mktemp /tmp/result-mismatches.XXXXXX)
 export BOTELLA_RESULT_LOG
-trap 'rm -f "$BOTELLA_RESULT_LOG"' EXIT
+hang=$(mktemp /tmp/test-hang.XXXXXX)
+trap 'rm -f "$BOTELLA_RESULT_LOG" "$hang"' EXIT
 chmod 622 "$BOTELLA_RESULT_LOG"
 
-# cmocka 1.1.5 prints "not ok" for a skipped case, which automake counts as a failure.
-command=("$@")
-if [[ $1 == */tap-driver.sh ]]; then
-    # shellcheck disable=SC2016 # the inner shell expands it
-    filter='"$0" | sed -uE "s/^not (ok [0-9]+ # SKIP)/\\1/"'
-    command=("${@:1:$#-1}" "$BASH" -o pipefail -c "$filter" "${!#}")
-fi
-
-begin=${EPOCHREALTIME//[!0-9]/}
-"$BASH" "${command[@]}" >/dev/null
-tenths=$(((${EPOCHREALTIME//[!0-9]/} - begin) / 100000))
-seconds=$((tenths / 10)).$((tenths % 10))
-if [[ -s $BOTELLA_RESULT_LOG ]]; then
-    sort -u "$BOTELLA_RESULT_LOG" | sed 's|^|FAILED: not as declared in api/: |' >>"$log"
+# fail_test: overrules the driver's result, and adds standard input to the log.
+fail_test() {
+    cat >>"$log"
     sed -i -E 's/^(:global-test-result:).*/\1 FAIL/
         s/^(:recheck:|:copy-in-global-log:).*/\1 yes/' "$trs"
     echo ":test-result: FAIL" >>"$trs"
+}
+
+command=("${@:1:$#-1}" env "BOTELLA_TEST_ID=$hang")
+# cmocka 1.1.5 prints "not ok" for a skipped case, which automake counts as a failure.
+if [[ $1 == */tap-driver.sh ]]; then
+    # shellcheck disable=SC2016 # the inner shell expands it
+    command+=("$BASH" -o pipefail -c '"$0" | sed -uE "s/^not (ok [0-9]+ # SKIP)/\\1/"')
 fi
+
+exec {running}> >("$(dirname "$0")/watchdog.sh" "$limit" "$hang" >"$hang" 2>&1)
+watchdog=$!
+begin=${EPOCHREALTIME//[!0-9]/}
+"$BASH" "${command[@]}" "${!#}" >/dev/null {running}>&-
+tenths=$(((${EPOCHREALTIME//[!0-9]/} - begin) / 100000))
+seconds=$((tenths / 10)).$((tenths % 10))
+exec {running}>&-
+wait $watchdog
+if [[ -s $BOTELLA_RESULT_LOG ]]; then
+    sort -u "$BOTELLA_RESULT_LOG" | sed 's|^|FAILED: not as declared in api/: |' | fail_test
+fi
+[[ ! -s $hang ]] || fail_test <"$hang"
 echo ":duration: $seconds" >>"$trs"
 printf '%-5s %7s s  %s\n' "$(sed -n 's/^:global-test-result: //p' "$trs")" "$seconds" "$name"

@@ -83,7 +83,8 @@ print_failure() {
         grep -a -m 10 -A 3 -E '^(not ok|FAILED)' "$log" || true
         grep -a -m 2 -A 40 -E '(ERROR|WARNING): [A-Za-z]*Sanitizer|runtime error: ' "$log" || true
         echo "[end of the log]"
-        tail -n 40 "$log"
+        sed '/^FAILED: timed out after /,$d' "$log" | tail -n 40
+        sed -n '/^FAILED: timed out after /,$p' "$log" | sed -n 1,200p
     } | sed 's/^/    /'
 }
 

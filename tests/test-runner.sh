@@ -24,7 +24,7 @@ make_test left.sh 'timeout 60 sh -c "echo >meeting"'
 make_test right.sh 'timeout 60 cat meeting'
 mkfifo meeting
 cat >Makefile <<'MAKEFILE'
-run = $(srcdir)/tests/driver.sh $(srcdir)/build-aux/$(1) --test-name $< --log-file $@ \
+run = $(srcdir)/tests/driver.sh 600 $(srcdir)/build-aux/$(1) --test-name $< --log-file $@ \
     --trs-file $*.trs -- ./$<
 all: ; @:
 list-TESTS: ; @echo pass.sh fail.sh skip.sh cases crash absent.sh left.sh right.sh
@@ -64,6 +64,16 @@ expect 1 'FAIL .*not as declared in api/: status: .host: missing.* 1 failed, 0 s
 make_test pass.sh 'exit 1'
 touch -d yesterday pass.sh
 expect 1 '0 passed, 1 failed, 0 skipped' "$run" pass.sh
+
+# A test that hangs fails even if it then exits with 0, and its daemons end with it.
+cp "$(command -v sleep)" daemon
+make_test pass.sh "trap 'echo cleaned up; exit 0' TERM; (setsid ./daemon 600 &); sleep 600"
+BOTELLA_TEST_SECONDS=5 expect 1 \
+    'cleaned up.*timed out after 5 s.*Backtrace of [0-9]+, [^ ]*/daemon.* 1 failed, 0 skipped' \
+    "$run" pass.sh
+[[ $(readlink /proc/[0-9]*/exe || true) != *"$(pwd -P)/daemon"* ]]
+make_test crash 'printf "1..2\nok 1\n"; sleep 600'
+BOTELLA_TEST_SECONDS=1 expect 1 'timed out after 1 s.* failed, 0 skipped' "$run" crash
 
 # parts COMMAND...: each argument is one part.
 parts() {

@@ -34,6 +34,9 @@ LONG_TIER = $(sort $(LONG_TESTS) $(filter-out $(QUICK_SYSTEM_TESTS),$(SYSTEM_TES
 QUICK_ASAN_TESTS = $(filter-out $(SLOW_UNDER_ASAN),$(QUICK_UNIT_TESTS))
 QUICK_THREAD_TESTS = $(filter-out $(LONG_TESTS) $(SLOW_UNDER_TSAN),$(THREAD_TESTS))
 
+# The time limit of the test whose log is being made.  It only ends a test that hangs.
+test_seconds = $(if $(filter $(@:.log=) $(@:.log=.sh),$(LONG_TIER)),7200,900)
+
 SERIAL_TESTS = $(filter $(ALONE) $(SYSTEM_TESTS),$(TESTS))
 PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
 # Most system tests spend their time waiting, so they run in two lanes, in two stages.  First the
