@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "lun/lun.h"
 #include "vmfs/core.h"
+#include "vmfs/space/freeq.h"
 #include "vmfs/volume/mkfs.h"
 #include "vmfs/vmfs.h"
 
@@ -84,6 +85,8 @@ test_space_goes_back(void **state)
     for (uint64_t at = 0; at < DISK; at += PIECE)
         assert_int_equal(vmfs_write(disk, at, data, PIECE), PIECE);
     assert_int_equal(vmfs_sync_all(vol), 0);
+    assert_int_equal(vmfs_freeq_step(vol), 0);      /* the metadata that the thread allocates ahead must not come later */
+    assert_int_equal(vmfs_checkpoint(vol, NULL), 0);
 
     uint64_t before = taken();
     assert_true(before >= DISK);
