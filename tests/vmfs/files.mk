@@ -4,7 +4,7 @@ vmfs_file_tests = tests/vmfs/test-bypass tests/vmfs/test-clone tests/vmfs/test-d
 	tests/vmfs/test-flock-image tests/vmfs/test-fuse-data tests/vmfs/test-unheld tests/vmfs/test-first-cost \
 	tests/vmfs/test-fuse-flock tests/vmfs/test-fuse-hurry tests/vmfs/test-fuse-relay tests/vmfs/test-grow tests/vmfs/test-guest tests/vmfs/test-io-errors \
 	tests/vmfs/test-many tests/vmfs/test-mode tests/vmfs/test-names tests/vmfs/test-places tests/vmfs/test-punch tests/vmfs/test-readcache \
-	tests/vmfs/test-orphan tests/vmfs/test-partial tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
+	tests/vmfs/test-orphan tests/vmfs/test-partial tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-unmount tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
 vmfs_mount_fixture = tests/vmfs/mount_fixture.c tests/vmfs/mount_fixture.h \
 	tests/vmfs/fake_lockspace.c tests/vmfs/fake_lockspace.h tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h
 check_PROGRAMS += $(vmfs_file_tests) tests/vmfs/exercise tests/vmfs/posix
@@ -69,6 +69,8 @@ tests_vmfs_test_io_errors_SOURCES = tests/vmfs/test-io-errors.c $(vmfs_mount_fix
 tests_vmfs_test_io_errors_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_many_SOURCES = tests/vmfs/test-many.c $(vmfs_mount_fixture)
 tests_vmfs_test_many_LDADD = $(VMFS_TEST_LIBS)
+tests_vmfs_test_unmount_SOURCES = tests/vmfs/test-unmount.c $(vmfs_mount_fixture)
+tests_vmfs_test_unmount_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_mode_SOURCES = tests/vmfs/test-mode.c $(vmfs_mount_fixture)
 tests_vmfs_test_mode_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_names_SOURCES = tests/vmfs/test-names.c $(vmfs_mount_fixture)

@@ -132,6 +132,7 @@ static const struct lockspace_ops host_ops = {
 static void
 host_free(struct volume_host *host)
 {
+    vmfs_locks_stop(&host->vol);
     vmfs_journal_close(&host->vol);
     vmfs_locks_close(&host->vol);
     vmfs_cache_close(&host->vol);

@@ -233,6 +233,7 @@ flusher_thread(void *arg)
         int r;
 
         if (atomic_load(&journal->vol->failed)) {
+            pthread_cond_broadcast(&journal->changed);      /* a failure during an unmount wakes no waiter by itself */
             pthread_cond_wait(&journal->flush_work, &journal->mutex);
             continue;
         }
@@ -318,6 +319,8 @@ writer_thread(void *arg)
             continue;
         if (journal->writer_stopping)
             break;
+        if (atomic_load(&journal->vol->failed))
+            pthread_cond_broadcast(&journal->changed);      /* as in the flusher */
         if (journal->options.no_background || atomic_load(&journal->vol->failed))
             pthread_cond_wait(&journal->write_work, &journal->mutex);
         else

@@ -662,7 +662,7 @@ vmfs_locks_close(struct vmfs_volume *vol)
 
     if (!locks)
         return;
-    vmfs_vlock_release_stop(locks);
+    vmfs_locks_stop(vol);
     pthread_mutex_lock(&locks->mutex);
     locks_free_all(locks);
     if (locks->own_slot)

@@ -13,8 +13,10 @@ struct vmfs_vlock;
 /* Opens the table of locks of 'vol' (its lockspace is joined) and starts the thread that gives back what others want. */
 int vmfs_locks_open(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 /* Gives all locks back; none may be in use.  Returns the first error.  Unmounting: vmfs_locks_release_all(),
- * vmfs_checkpoint(vol, NULL), vmfs_journal_close(), vmfs_locks_close(), vmfs_cache_close(), lockspace_leave(). */
+ * vmfs_checkpoint(vol, NULL), vmfs_locks_stop(), vmfs_journal_close(), vmfs_locks_close(), vmfs_cache_close(), lockspace_leave(). */
 int vmfs_locks_release_all(struct vmfs_volume *vol) BOT_CHECK_RESULT;
+/* Waits for the threads that release locks, and ends them.  They use the journal and, through the hook, the inodes. */
+void vmfs_locks_stop(struct vmfs_volume *vol);
 /* Stops the thread and frees.  No lock may be referenced any more.  (What is still held then dies with our slot.)  NULL is
  * fine. */
 void vmfs_locks_close(struct vmfs_volume *vol);

@@ -186,6 +186,5 @@ void vmfs_vlock_queue(struct vmfs_locks *locks, struct vmfs_vlock *vlock);
 /* Gives the held root 'vlock' back; BOT_ELOCKED if it is still in use at 'until_ms'. */
 int vmfs_vlock_give_back(struct vmfs_locks *locks, struct vmfs_vlock *vlock, uint64_t until_ms) BOT_CHECK_RESULT;
 int vmfs_vlock_release_start(struct vmfs_locks *locks) BOT_CHECK_RESULT;
-void vmfs_vlock_release_stop(struct vmfs_locks *locks);
 
 #endif

@@ -412,8 +412,12 @@ vmfs_vlock_release_start(struct vmfs_locks *locks)
 }
 
 void
-vmfs_vlock_release_stop(struct vmfs_locks *locks)
+vmfs_locks_stop(struct vmfs_volume *vol)
 {
+    struct vmfs_locks *locks = vol->locks;
+
+    if (!locks)
+        return;
     pthread_mutex_lock(&locks->mutex);
     locks->stopping = true;
     pthread_cond_broadcast(&locks->work);

@@ -544,6 +544,7 @@ vmfs_unmount(struct vmfs_volume *vol)
     vmfs_flocks_end(vol);
     if (vol->journal)
         err = leave_clean(vol, &home);
+    vmfs_locks_stop(vol);
     vmfs_inodes_close(vol);
     vmfs_journal_close(vol);
     vmfs_locks_close(vol);
