@@ -30,6 +30,7 @@ struct kernel {
     struct call next[8];        /* of the coming calls; then: 0, no time */
     unsigned first, planned;
     bool hang, closed;
+    bool holding;               /* a hold has begun, and the thread has not yet read the clock after it */
     unsigned hanging;
 };
 
@@ -50,6 +51,7 @@ called(struct kernel *k, const char *set, const char *text)
     assert_string_equal(set, SET);
     SCOPED_LOCK(&k->mutex);
     say(text);
+    k->holding = strcmp(text, "drop") != 0;
     k->calls++;
     k->hanging++;
     pthread_cond_broadcast(&k->cond);
@@ -81,6 +83,7 @@ now(void *context)
     struct kernel *k = context;
     SCOPED_LOCK(&k->mutex);
     k->looks++;
+    k->holding = false;
     return k->now_ns;
 }
 
@@ -110,7 +113,7 @@ expect(const char *text)
     uint64_t end_ms = clock_now_ms() + GUARD_MS;
     for (;;) {
         pthread_mutex_lock(&kernel.mutex);
-        bool is_so = strcmp(kernel.said, text) == 0;
+        bool is_so = strcmp(kernel.said, text) == 0 && (!kernel.holding || kernel.hang);
         bool wrong = strncmp(kernel.said, text, strlen(kernel.said)) != 0;
         if (is_so || wrong || clock_now_ms() > end_ms) {
             char said[sizeof kernel.said];
