@@ -147,15 +147,22 @@ copy_and_choose(struct world *w)
     assert_int_equal(vmfs_rename(w->host.root, "copy", w->host.root, "disk", 0), 0);
 }
 
-static void
-fold(struct world *w, uint64_t cluster)
+static int
+try_fold(struct world *w, uint64_t cluster)
 {
     struct vmfs_inode *file = w->file;
     assert_int_equal(vmfs_lock_begin(file->vol, file->lock, VMFS_LOCK_WRITE, 10000), 0);
     vmfs_gate_enter(&file->gate);
-    assert_int_equal(vmfs_fold(file, cluster, false), 0);
+    int err = vmfs_fold(file, cluster, false);
     vmfs_gate_leave(&file->gate);
     vmfs_lock_close(file->vol, file->lock, VMFS_LOCK_WRITE);
+    return err;
+}
+
+static void
+fold(struct world *w, uint64_t cluster)
+{
+    assert_int_equal(try_fold(w, cluster), 0);
 }
 
 static void
@@ -316,6 +323,59 @@ test_a_discard_needs_no_cluster(void **state)
     assert_int_equal(changes_since(w, 1), 1);
     toggle_snapshot(w, 0);
     toggle_snapshot(w, 1);
+    expect(w->file, 0, w->now);
+    world_free(w);
+}
+
+static void
+test_a_full_volume_is_folded(void **state)
+{
+    struct world *w = world_new(1);
+    struct vmfs_inode *filler = mount_make(w->host.root, "filler", S_IFREG | 0600);
+    uint64_t size = 0;
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    w->seed++;
+    for (uint64_t at = UNIT; at < USED; at += 2 * CLUSTER)
+        put(w, at, UNIT);
+    while (vmfs_fallocate(filler, 0, size, CLUSTER) == 0)
+        size += CLUSTER;
+    assert_int_equal(vmfs_write(w->file, CLUSTER, buffer, UNIT), -ENOSPC);
+    put(w, 3 * UNIT, UNIT); /* a gap has its space already */
+    fold(w, 0);
+    expect(w->file, 0, w->now);
+    toggle_snapshot(w, 0);
+    for (uint64_t cluster = 2; cluster < USED / CLUSTER; cluster += 2)
+        fold(w, cluster);
+    assert_int_equal(bases(w), 0);
+    assert_int_equal(vmfs_fallocate(filler, 0, size, 4 * CLUSTER), 0); /* the bases are free */
+    vmfs_inode_put(filler);
+    crash(w);
+    expect(w->file, 0, w->now);
+    world_free(w);
+}
+
+/* The array's thin pool fills up between the writes of a cluster's two gaps. */
+static void
+test_a_failed_copy_keeps_its_base(void **state)
+{
+    struct world *w = world_new(1);
+    (void)state;
+    vmfs_folds_stop(w->host.vol);
+    toggle_snapshot(w, 0);
+    w->seed++;
+    put(w, 5 * UNIT, UNIT);
+    toggle_snapshot(w, 0);
+    mount_without_freeq_thread(&w->host);
+    assert_int_equal(vmfs_checkpoint(w->host.vol, NULL), 0);
+    ram_lun_fail_at(w->ram, 3, -ENOSPC, true);
+    assert_int_equal(try_fold(w, 0), -ENOSPC);
+    ram_lun_fail_at(w->ram, 0, 0, false);
+    assert_int_equal(bases(w), 1);
+    expect(w->file, 0, w->now);
+    fold(w, 0);
+    assert_int_equal(bases(w), 0);
     expect(w->file, 0, w->now);
     world_free(w);
 }
@@ -517,6 +577,8 @@ main(void)
         cmocka_unit_test(test_a_lost_queue_is_made_up_for),
         cmocka_unit_test(test_a_shared_cluster_is_folded),
         cmocka_unit_test(test_a_discard_needs_no_cluster),
+        cmocka_unit_test(test_a_full_volume_is_folded),
+        cmocka_unit_test(test_a_failed_copy_keeps_its_base),
         cmocka_unit_test(test_the_array_copies_until_it_fails),
         cmocka_unit_test(test_a_wrong_copy_is_noticed),
 #ifndef __SANITIZE_THREAD__
@@ -527,5 +589,6 @@ main(void)
         cmocka_unit_test(test_random_steps),
         cmocka_unit_test(test_the_hot_map_follows_the_tree),
     };
+    cmocka_set_test_filter(getenv("VMFS_TEST_FILTER"));
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
