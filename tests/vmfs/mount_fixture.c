@@ -2,6 +2,8 @@
 #include "tests/test.h"
 #include "tests/vmfs/mount_fixture.h"
 
+#include "vmfs/data/fold.h"
+#include "vmfs/meta/journal_private.h"
 #include "vmfs/space/freeq.h"
 #include "vmfs/fsck/fsck.h"
 #include "vmfs/space/group_private.h"
@@ -93,6 +95,26 @@ mount_without_freeq_thread(struct mount_host *host)
     vmfs_freeq_close(host->vol);
     assert_int_equal(vmfs_freeq_open(host->vol, true), 0);
     assert_int_equal(vmfs_freeq_step(host->vol), 0);        /* the thread may not have acquired a group yet */
+}
+
+void
+mount_without_timers(struct mount_host *host)
+{
+    struct vmfs_journal *journal = host->vol->journal;
+    vmfs_folds_stop(host->vol);
+    mount_without_freeq_thread(host);
+    pthread_mutex_lock(&journal->mutex);
+    journal->options.no_background = true;
+    pthread_mutex_unlock(&journal->mutex);
+    assert_int_equal(vmfs_checkpoint(host->vol, NULL), 0);
+}
+
+void
+mount_settle(struct mount_host *host)
+{
+    for (unsigned n = 0; n < 8; n++)
+        assert_int_equal(vmfs_freeq_step(host->vol), 0);
+    assert_int_equal(vmfs_checkpoint(host->vol, NULL), 0);
 }
 
 void

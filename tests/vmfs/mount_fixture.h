@@ -32,6 +32,10 @@ void mount_up(struct mount_host *host, struct ram_lun *ram, unsigned number);
 void mount_up_with(struct mount_host *host, struct ram_lun *ram, unsigned number, struct relay *relay);
 /* Ends the free-space thread, whose I/O could meet a fault meant for the test's own.  vmfs_freeq_step() still works. */
 void mount_without_freeq_thread(struct mount_host *host);
+/* Also ends background copies and timed commits, so that the LUN sees only the I/O that the test asks for. */
+void mount_without_timers(struct mount_host *host);
+/* Does the pending background I/O now, so that it neither meets a fault meant for the test's own nor is counted with it. */
+void mount_settle(struct mount_host *host);
 /* Unmounts cleanly. */
 void mount_down(struct mount_host *host);
 /* The host dies; its slot stays. */

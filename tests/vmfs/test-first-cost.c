@@ -33,18 +33,6 @@ struct world {
 
 static _Alignas(4096) uint8_t buffer[CLUSTER];
 
-static void
-stop_timers(struct world *w)
-{
-    struct vmfs_journal *journal = w->host.vol->journal;
-    vmfs_folds_stop(w->host.vol);
-    mount_without_freeq_thread(&w->host);
-    pthread_mutex_lock(&journal->mutex);
-    journal->options.no_background = true;
-    pthread_mutex_unlock(&journal->mutex);
-    assert_int_equal(vmfs_checkpoint(w->host.vol, NULL), 0);
-}
-
 /* With the smallest journal, and groups so large that one is enough: no thread has to get more. */
 static struct ram_lun *
 make_lun(bool partial_cow, bool volatile_cache)
@@ -81,7 +69,7 @@ world_new(bool partial_cow, bool volatile_cache, uint64_t clusters)
     w->clusters = clusters;
     assert_int_equal(relay_create(&w->relay), 0);
     mount_up_with(&w->host, w->ram, 0, w->relay);
-    stop_timers(w);
+    mount_without_timers(&w->host);
     w->disk = mount_make(w->host.root, "disk", S_IFREG | 0600);
     assert_int_equal(vmfs_truncate(w->disk, clusters * CLUSTER), 0);
     return w;
@@ -194,7 +182,7 @@ restart_daemon(struct world *w)
     vmfs_inode_put(w->disk);
     mount_crash(&w->host);
     mount_up_with(&w->host, w->ram, 0, w->relay);
-    stop_timers(w);
+    mount_without_timers(&w->host);
     w->disk = mount_walk(&w->host, "disk");
 }
 

@@ -141,14 +141,6 @@ many_at_once(void **state)
 
 /* --- a snapshot goes ------------------------------------------------------------------------------------------------------------- */
 
-/* Has places for inodes made ahead now, so that the writes that make them do not meet a fault meant for the test's own. */
-static void
-settle(struct world *w)
-{
-    for (unsigned n = 0; n < 8; n++)
-        assert_int_equal(vmfs_freeq_step(w->host.vol), 0);
-}
-
 /* While the only cluster is copied: it is the disk's alone now, so others write where it was. */
 static void
 go_away(void *arg)
@@ -168,7 +160,7 @@ what_was_written_meanwhile_stays(void **state)
         up(&w);
         fill(w.disk, 0, CLUSTER, 'a');
         (void)take(w.disk, "one");
-        settle(&w);
+        mount_settle(&w.host);
         assert_int_equal(vmfs_sync_all(w.host.vol), 0);
         w.ram->direct = true;
         ram_lun_call_in(w.ram, n, go_away, &w);
@@ -232,7 +224,7 @@ snapshot_comes(unsigned n, uint64_t offset, bool shared, uint8_t beside)
     fill(w->disk, 8 * UNIT, UNIT, 'o');                 /* the cluster is the disk's own now */
     if (shared)
         (void)take(w->disk, "one more");                /* and is not any more */
-    settle(w);
+    mount_settle(&w->host);
     assert_int_equal(vmfs_sync_all(w->host.vol), 0);
     w->ram->direct = true;
     ram_lun_call_in(w->ram, n, begin_two, &taker);
@@ -269,7 +261,7 @@ a_copy_fails(void **state)
     up(&w);
     fill(w.disk, 0, 4 * CLUSTER, 'a');
     uint32_t one = take(w.disk, "one");
-    assert_int_equal(vmfs_sync_all(w.host.vol), 0);
+    mount_settle(&w.host);
     memset(data, 'b', sizeof data);
     w.ram->direct = true;
     for (unsigned n = 1; n <= 2; n++) {
@@ -308,7 +300,7 @@ what_is_refused_takes_no_place(void **state)
     (void)state;
     up(&w);
     assert_int_equal(vmfs_truncate(w.disk, 4 * CLUSTER), 0);
-    settle(&w);
+    mount_settle(&w.host);
     for (unsigned n = 0; n < 5; n++) {
         ram_lun_fail_at(w.ram, 1, -ENOSPC, true);
         assert_int_equal(vmfs_write(w.disk, 0, data, UNIT), -ENOSPC);
@@ -338,7 +330,7 @@ what_was_lost_in_place_is_told(void **state)
     up(&w);
     fill(w.disk, 0, CLUSTER, 'a');
     (void)take(w.disk, "one");
-    settle(&w);
+    mount_settle(&w.host);
     assert_int_equal(vmfs_sync_all(w.host.vol), 0);
     memset(data, 'b', sizeof data);
     w.ram->direct = true;
@@ -362,7 +354,7 @@ lose(struct world *w, uint64_t offset, size_t size, uint64_t bytes, uint8_t byte
     struct lockspace *ls = w->host.vol->ls;
     assert_non_null(data);
     memset(data, 'b', 4 * CLUSTER);
-    settle(w);
+    mount_settle(&w->host);
     assert_int_equal(vmfs_sync_all(w->host.vol), 0);
     ram_lun_lose(w->ram, LUN_WRITE, bytes, fake_lockspace_lost, ls);
     assert_int_equal(vmfs_write(w->disk, offset, data, size), BOT_EUNKNOWN);

@@ -53,6 +53,7 @@ set_up(void **state)
     int fds[2];
     w->ram = mount_lun(512ull << 20, true);
     mount_up(&w->host, w->ram, 0);
+    mount_without_timers(&w->host);
     w->file = mount_make(w->host.root, "disk", S_IFREG | 0600);
     for (unsigned i = 0; i < FILE_BYTES; i++)
         w->data[i] = (uint8_t)(i * 7 >> 5);

@@ -141,6 +141,8 @@ test_hand_over(void **state)
     assert_int_equal(vmfs_guest_accept(w.b.vol, "vm1"), BOT_ESTALE);
     assert_int_equal(vmfs_guest_grant(w.a.vol, "vm1", uuid), -EHOSTUNREACH);
     assert_int_equal(vmfs_guest_grant(w.a.vol, "vm1", w.uuid_b), 0);
+    mount_settle(&w.a);
+    mount_settle(&w.b);
     uint64_t writes = w.ram->writes;
     assert_int_equal(vmfs_fsync(w.disk_a, false), 0);               /* a flush succeeds, without writing */
     assert_int_equal(w.ram->writes, writes);

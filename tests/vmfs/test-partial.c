@@ -367,8 +367,7 @@ test_a_failed_copy_keeps_its_base(void **state)
     w->seed++;
     put(w, 5 * UNIT, UNIT);
     toggle_snapshot(w, 0);
-    mount_without_freeq_thread(&w->host);
-    assert_int_equal(vmfs_checkpoint(w->host.vol, NULL), 0);
+    mount_without_timers(&w->host);
     ram_lun_fail_at(w->ram, 3, -ENOSPC, true);
     assert_int_equal(try_fold(w, 0), -ENOSPC);
     ram_lun_fail_at(w->ram, 0, 0, false);

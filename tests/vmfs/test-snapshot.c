@@ -466,6 +466,8 @@ a_record_that_could_not_be_given_back_is_let_go(void **state)
     unsigned left = 0;
     (void)state;
     up(&w);
+    mount_settle(&w.a);
+    mount_settle(&w.b);
     for (unsigned n = 1; n <= 24; n++) {
         assert_int_equal(vmfs_guest_take_for(w.a.vol, "vm", true), 0);
         ram_lun_fail_at(w.ram, n, -EIO, false);

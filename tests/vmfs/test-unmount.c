@@ -73,8 +73,7 @@ test_fencing_during_an_unmount_wakes_journal_waiters(void **state)
     struct mount_host host;
     (void)state;
     mount_up(&host, ram, 0);
-    mount_without_freeq_thread(&host);
-    assert_int_equal(vmfs_checkpoint(host.vol, NULL), 0);
+    mount_without_timers(&host);
     check_waiter_is_woken(host.vol, &host.vol->journal->flush_work);
     check_waiter_is_woken(host.vol, &host.vol->journal->write_work);
     mount_crash(&host);
