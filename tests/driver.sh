@@ -41,14 +41,15 @@ fail_test() {
     echo ":test-result: FAIL" >>"$trs"
 }
 
-command=("${@:1:$#-1}" env "BOTELLA_TEST_ID=$hang")
+id=$$-$EPOCHREALTIME
+command=("${@:1:$#-1}" env "BOTELLA_TEST_ID=$id")
 # cmocka 1.1.5 prints "not ok" for a skipped case, which automake counts as a failure.
 if [[ $1 == */tap-driver.sh ]]; then
     # shellcheck disable=SC2016 # the inner shell expands it
     command+=("$BASH" -o pipefail -c '"$0" | sed -uE "s/^not (ok [0-9]+ # SKIP)/\\1/"')
 fi
 
-exec {running}> >("$(dirname "$0")/watchdog.sh" "$limit" "$hang" >"$hang" 2>&1)
+exec {running}> >("$(dirname "$0")/watchdog.sh" "$limit" "$id" >"$hang" 2>&1)
 watchdog=$!
 begin=${EPOCHREALTIME//[!0-9]/}
 "$BASH" "${command[@]}" "${!#}" >/dev/null {running}>&-

@@ -31,10 +31,11 @@ print_backtraces() {
         program=$(readlink "/proc/$pid/exe")
         [[ $program == "$(pwd -P)"/* ]] || continue
         echo "Backtrace of $pid, $program:"
-        # One line per thread, with the innermost function first.
+        # One line per thread, with the innermost function first and without libc's internals.
         timeout -s KILL 30 gdb -q -nx -batch -p "$pid" -ex 'thread apply all backtrace 25' 2>&1 |
             awk '/^Thread / { printf "%s ", n++ ? "\n" : "" }
-                /^#/ { printf " %s%s", $3 == "in" ? $4 : $2, $NF ~ /^\.\..*:/ ? "(" $NF ")" : "" }
+                /^#/ && !/ (__|start_thread |clone3 )/ {
+                    printf " %s%s", $3 == "in" ? $4 : $2, $NF ~ /^\.\..*:/ ? "(" $NF ")" : "" }
                 END { print "" }'
     done
 }
