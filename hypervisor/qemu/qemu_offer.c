@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/qemu/qemu_offer.h"
 
+#include "base/clock.h"
+#include "base/log.h"
 #include "base/process.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -19,6 +21,7 @@
 #include <sys/wait.h>
 
 #define PROBE_S 20
+#define PROBE_TRIES 3
 
 #define V2 "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt"
 #define V2_AES V2 ",+aes,+pclmulqdq"
@@ -190,8 +193,25 @@ converse(FILE *qmp, enum accel accel)
     return offer;
 }
 
-json_t *
-qemu_offer_probe(const char *program, enum accel accel)
+/* Reads the first line of what QEMU has printed to the file 'output'. */
+static void
+read_first_line(int output, char *to, size_t size)
+{
+    ssize_t got = pread(output, to, size - 1, 0);
+    to[got > 0 ? got : 0] = '\0';
+    to[strcspn(to, "\n")] = '\0';
+}
+
+static void
+log_failure(const char *program, const char *cause, int output)
+{
+    char said[300];
+    read_first_line(output, said, sizeof said);
+    log_info("the CPU query of %s failed: %s%s%s", program, cause, *said ? ": " : "", said);
+}
+
+static json_t *
+probe_once(const char *program, enum accel accel)
 {
     const char *argv[] = { program,
                            "-nodefaults",
@@ -212,14 +232,19 @@ qemu_offer_probe(const char *program, enum accel accel)
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends))
         return NULL;
+    CLEANUP_CLOSE int output = memfd_create("qemu", MFD_CLOEXEC);
     const struct process_options options = {
-        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = -1
+        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = output
     };
     int error = process_start(&options, &process);
     close(ends[1]);
     (void)setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
     FILE *qmp = error ? NULL : fdopen(ends[0], "r");
     json_t *offer = qmp ? converse(qmp, accel) : NULL;
+    if (!qmp || (!offer && ferror(qmp)))
+        log_failure(program, bot_strerror(error ? error : -errno), output);
+    else if (!offer)
+        log_failure(program, feof(qmp) ? "QEMU has exited" : "unexpected reply", output);
     if (qmp)
         fclose(qmp);
     else
@@ -229,6 +254,17 @@ qemu_offer_probe(const char *program, enum accel accel)
         (void)process_wait(&process, PROBE_S * 1000, NULL);
         process_forget(&process);
     }
+    return offer;
+}
+
+/* Without an offer the host starts no guest, so a failure other than a timeout is retried now. */
+json_t *
+qemu_offer_probe(const char *program, enum accel accel)
+{
+    uint64_t until_ms = clock_now_ms() + PROBE_S * 1000ULL / 2;
+    json_t *offer = NULL;
+    for (unsigned n = 0; !offer && n < PROBE_TRIES && clock_now_ms() < until_ms; n++)
+        offer = probe_once(program, accel);
     return offer;
 }
 
@@ -304,9 +340,7 @@ qemu_offer_try_cpu(const char *model, const char *accel, bool confined, char *wh
         return -EAGAIN;
     if (WEXITSTATUS(status) == 0)
         return 0;
-    ssize_t size = pread(output, said, sizeof said - 1, 0);
-    said[size > 0 ? size : 0] = '\0';
-    said[strcspn(said, "\n")] = '\0';
+    read_first_line(output, said, sizeof said);
     const char *colon = strstr(said, ": ");
     snprintf(why, why_size, "%s", colon ? colon + 2 : said);
     return BOT_EQEMU;

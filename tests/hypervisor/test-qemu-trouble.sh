@@ -19,6 +19,10 @@ ln -s /usr/{lib,share} "$dir"
 cat >"$dir/mock" <<MOCK
 #!/bin/bash
 for fault in "$dir"/fail-*; do [[ \$* != *"-machine \${fault##*-}"* ]] || exit 1; done
+if [[ \$* == *"-machine none"* ]] && rm "$dir/once" 2>/dev/null; then
+    echo "a passing fault" >&2
+    exit 1
+fi
 if [[ \$* == *isa-debug-exit* ]]; then
     [[ -e $dir/slow ]] && exec sleep 60
     exit 85
@@ -84,6 +88,11 @@ touch "$dir/slow"
 rm "$dir/root/run/botella/accel"
 restart ""
 rm "$dir/slow"
+
+echo "# a CPU query that fails once is repeated at once, and its cause is logged"
+touch "$dir/once"
+restart ""
+grep -q "the CPU query of .* failed: .*: a passing fault" "$dir"/*.log || fail "no cause in the log"
 
 echo "# a failed CPU query leaves the zone's model as it was"
 b set web os=rhel10
