@@ -42,6 +42,7 @@ test_a_lock_release_ends_before_the_volume_is_freed(void **state)
     struct vmfs_inode *file = mount_make(host.root, "file", S_IFREG | 0600);
     uint64_t address = vmfs_inode_number(file) << VMFS_BLOCK_SHIFT;
     vmfs_inode_put(file);
+    assert_int_equal(vmfs_sync_all(host.vol), 0);
 
     struct release release = { .vol = host.vol };
     sem_init(&release.begun, 0, 0);
@@ -51,7 +52,11 @@ test_a_lock_release_ends_before_the_volume_is_freed(void **state)
     mount_crash(&host);
     assert_true(release.parts_were_open);
     sem_destroy(&release.begun);
-    ram_lun_free(ram);
+
+    mount_up(&host, ram, 0);
+    vmfs_inode_put(mount_walk(&host, "file")); /* it was synced */
+    mount_down(&host);
+    mount_lun_free(ram);
 }
 
 /* Waits as vmfs_sync() does, and the volume fails before the thread behind 'work' wakes up. */
