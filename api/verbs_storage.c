@@ -300,6 +300,7 @@ const struct api_verb api_storage_verbs[] = {
             KEY("fence_wait_ms", "time to wait after fencing", INTEGER),
             KEY("aptpl", "registrations survive a power loss", BOOLEAN),
             KEY("registrations_end", "registrations end with their session", BOOLEAN),
+            KEY("xcopy", "EXTENDED COPY works under the reservation", BOOLEAN),
             KEY("unmap", "UNMAP works", BOOLEAN),
             KEY("zero_after_unmap", "unmapped blocks read as zeros", BOOLEAN),
             KEY("unmap_granule_bytes", "granularity of UNMAP", INTEGER),

@@ -48,6 +48,7 @@ lun_liblun_a_SOURCES = \
 	lun/iscsi/standin_step.c lun/iscsi/standin_step.h \
 	lun/probe/caw_check.c lun/probe/caw_check.h \
 	lun/probe/probe.c lun/probe/probe.h \
+	lun/probe/probe_copy.c \
 	lun/probe/probe_private.h \
 	lun/probe/probe_reserve.c
 LUN_LIBS = lun/liblun.a $(ISCSI_LIBS) $(URING_LIBS) $(DEVMAPPER_LIBS)

@@ -254,6 +254,8 @@ lun_expel(struct lun *lun, const char *host_id, const struct lun_portals *portal
 
 /* --- waiting ------------------------------------------------------------------------------------------------------------ */
 
+#define COPY_ATTENTIONS_MAX 8
+
 struct waiter {
     pthread_mutex_t mutex;
     pthread_cond_t cond;
@@ -312,8 +314,12 @@ lun_write(struct lun_queue *queue, uint64_t offset, const void *data, size_t siz
 int
 lun_copy(struct lun_queue *queue, uint64_t offset, uint64_t from, size_t size)
 {
+    int result = BOT_EATTENTION;        /* which says that it was not carried out; after anything else it is not sent again */
     assert(from != 0);
-    return run_all(queue, &(struct lun_io){ .op = LUN_WRITE, .offset = offset, .length = size, .copy_from = from });
+    for (int i = 0; i < COPY_ATTENTIONS_MAX && result == BOT_EATTENTION; i++)
+        result = run_all(queue, &(struct lun_io){ .op = LUN_WRITE, .once = true, .timeout_ms = LUN_TIMEOUT_MS_DEFAULT,
+                                                  .offset = offset, .length = size, .copy_from = from });
+    return result;
 }
 
 int

@@ -25,8 +25,10 @@ check_probe(struct qualify *q, size_t host)
     if (outcome)
         return outcome;
     snprintf(q->uuid, sizeof q->uuid, "%s", json_text(made, "uuid"));
-    return qualify_say(q, 0, "COMPARE AND WRITE, and persistent reservations of type %lld",
-                       json_number(made, "pr_type"));
+    return qualify_say(q, 0, "COMPARE AND WRITE, and persistent reservations of type %lld; %s",
+                       json_number(made, "pr_type"),
+                       json_number(made, "xcopy") ? "EXTENDED COPY works"
+                                                  : "EXTENDED COPY is not used");
 }
 
 static int

@@ -155,6 +155,7 @@ make_volume(struct step *step, const struct lun_verdict *found)
         return step_error(step, "cannot make the volume: %s", *why ? why : bot_strerror(error));
     note_uuid(step, &super);
     step_number(step, "pr_type", found->pr_type);
+    step_number(step, "xcopy", found->xcopy);
     return true;
 }
 

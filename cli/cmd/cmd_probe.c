@@ -128,6 +128,7 @@ verdict_json(const char *source, const struct lun_verdict *verdict)
                              (int)verdict->unmap_granule_bytes, "late_writes", (int)verdict->late_writes, "reasons",
                              rpc_json_text(verdict->reasons));
     json_object_update(json, more);
+    json_object_set_new(json, "xcopy", json_boolean(verdict->xcopy));
     json_decref(more);
     return json;
 }

@@ -329,7 +329,8 @@ int
 volume_create(struct volume_job *job)
 {
     copy_members(job->common, job->args, lun_keys);
-    copy_members(job->common, job->args, (const char *const[]){ "label", "no_probe", NULL });
+    copy_members(job->common, job->args,
+                 (const char *const[]){ "label", "no_probe", "no_xcopy", NULL });
     int error = volume_job_look(job);
     if (!error)
         error = check_label(job);

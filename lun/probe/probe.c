@@ -352,7 +352,7 @@ run_steps(struct probe *p)
     p->verdict.reserve6 = reserve6_works(p);
     error = probe_unmap(p);
     judge(&p->verdict);
-    return error;
+    return error < 0 ? error : probe_copy(p);
 }
 
 static int

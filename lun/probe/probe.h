@@ -12,6 +12,7 @@
  *      4  preempt and abort with the victim's writes in flight: does any land later?  Then the same with LUN RESET behind it
  *      5  RESERVE(6): shuts out others, comes back, is broken by LUN RESET
  *      6  UNMAP: what it takes, what is read afterwards
+ *      7  EXTENDED COPY under the reservation: copies in time, and not for a host that is not registered
  * A compare-and-write is never sent where it could meet a conflict (lun/iscsi/iscsi_guard.c).  Only keys made by the probe are
  * ever removed.  Takes 5 to 20 seconds; over a block device longer, if the array gives no answer to what it ends.
  */
@@ -38,11 +39,12 @@ struct lun_verdict {
     bool fence_needs_reset;         /* a LUN RESET must follow PREEMPT AND ABORT */
     uint32_t fence_wait_ms;         /* and so long must be waited; 0: not */
     bool aptpl;                     /* registrations are said to survive a loss of power */
+    bool xcopy;                     /* EXTENDED COPY may be used */
     bool unmap;                     /* works */
     bool zero_after_unmap;          /* reads gave zeros */
     uint32_t unmap_granule_bytes;   /* least that is really freed; 0: not found */
     unsigned late_writes;           /* blocks that landed after PREEMPT AND ABORT had returned */
-    char reasons[1500];             /* a line for each finding */
+    char reasons[1800];             /* a line for each finding */
 };
 
 struct lun_probe_options {
@@ -50,6 +52,7 @@ struct lun_probe_options {
     unsigned fence_rounds;          /* preempts with writes in flight for each case; 0: 6 */
     void (*progress)(void *arg, const char *step);  /* may be NULL */
     void *arg;
+    bool no_xcopy;                  /* leave step 7 out */
 };
 
 /*

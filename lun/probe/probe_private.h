@@ -36,5 +36,7 @@ int probe_write(struct probe *p, unsigned host, uint64_t offset, uint8_t value);
 int probe_reservations(struct probe *p) BOT_CHECK_RESULT;
 /* Unregisters all hosts of the probe. */
 void probe_unregister(struct probe *p);
+/* Step 7, probe_copy.c, once the verdict has its fence.  0, or an error that ends the probe. */
+int probe_copy(struct probe *p) BOT_CHECK_RESULT;
 
 #endif

@@ -120,6 +120,8 @@ run_mkfs(struct step *step, bool names_initiator)
     }
     if (step_flag(step, "no_probe"))
         *next++ = "--no-probe";
+    if (step_flag(step, "no_xcopy"))
+        *next++ = "--no-xcopy";
     *next = step->source;
     CLEANUP_FREE char *text = run(argv, MKFS_MS, &failed);
     const char *start = text ? strstr(text, "{ ") : NULL; /* after any warnings */

@@ -27,6 +27,11 @@ enum lie {
     LIE_RESERVE6,           /* RESERVE(6) says done and does nothing */
     LIE_STALLS,             /* no lie: replies to a compare-and-write get lost at times, and so does the session */
     LIE_STALLS_ALWAYS,      /* none is ever answered after the first few */
+    LIE_COPIES,             /* no lie: it has EXTENDED COPY, and so have those below */
+    LIE_COPY_CONFLICTS,     /* its copy manager is shut out by the reservation */
+    LIE_COPY_SILENT,
+    LIE_COPY_NOTHING,       /* a copy says done and does nothing */
+    LIE_COPY_UNFENCED,      /* a copy is carried out for everybody */
 };
 
 /* An array with a lie: on top of each host's lun. */
@@ -87,12 +92,43 @@ race(void *arg)
     return NULL;
 }
 
+static _Atomic enum lie copy_lie;
+
+/* As a write of what the source holds, so that it meets the reservation. */
+static void *
+copy(void *arg)
+{
+    static _Alignas(4096) uint8_t data[LUN_COPY_MAX];
+    struct filter_io *io = arg;
+    size_t size = io->lower.length;
+    int error = lun_read(judge_queue, io->lower.copy_from, data, size);
+    if (copy_lie == LIE_COPY_UNFENCED)
+        memory_store_poke(store, io->lower.offset, data, size);
+    if (copy_lie != LIE_COPIES) {
+        filter_finish(io, copy_lie == LIE_COPY_CONFLICTS ? BOT_ERESERVED : copy_lie == LIE_COPY_SILENT ? BOT_EUNKNOWN : error);
+        return NULL;
+    }
+    static struct iovec iov;
+    iov = (struct iovec){ data, size };
+    io->lower.copy_from = 0;
+    io->lower.iov = &iov;
+    io->lower.iovcnt = 1;
+    filter_pass(io);
+    return NULL;
+}
+
 static void
 liar_submit(struct filter *filter, struct filter_io *io)
 {
     struct liar *liar = (struct liar *)filter;
     enum lun_op op = io->lower.op;
-    if (liar->lie == LIE_CAW_BLIND && op == LUN_CAW) {
+    if (io->lower.copy_from) {
+        pthread_t thread;
+        copy_lie = liar->lie;
+        pthread_create(&thread, NULL, copy, io);
+        pthread_detach(thread);
+        return;
+    } else if (liar->lie == LIE_CAW_BLIND && op == LUN_CAW) {
         io->lower.op = LUN_WRITE;
         io->lower.iov++;
         io->lower.iovcnt = 1;
@@ -156,6 +192,7 @@ open_liar(enum lie lie)
     filter_init(&liar->filter, &liar_ops, lun);
     liar->lie = lie;
     liar->filter.lun.info.io_unbounded = by_kernel;
+    liar->filter.lun.info.can_copy = lie >= LIE_COPIES;
     return &liar->filter.lun;
 }
 
@@ -168,7 +205,7 @@ try_options(enum lie lie, const struct memory_options *options, struct lun_verdi
     struct lun *luns[LUN_PROBE_HOSTS] = { NULL };
     for (int i = 0; i < hosts; i++)
         luns[i] = open_liar(lie);
-    struct lun_probe_options probe = { .offset = 4 << 20, .length = LUN_PROBE_SCRATCH_MIN, .fence_rounds = 3 };
+    struct lun_probe_options probe = { .offset = 4 << 20, .length = LUN_PROBE_SCRATCH_MIN, .fence_rounds = lie >= LIE_COPIES ? 1 : 3 };
     int error = lun_probe_luns(luns, &probe, ret_verdict, why, 256);
     for (int i = 0; i < LUN_PROBE_HOSTS; i++)
         lun_close(luns[i]);
@@ -300,6 +337,19 @@ check_alone(void **state)
         lun_close(lun);
     }
     forget();
+}
+
+static void
+copies(void **state)
+{
+    static const char *const reasons[] = { "COPY: works", "reservation conflict", "no answer", "wrong data", "not refuse it to a fenced" };
+    (void)state;
+    for (unsigned i = 0; i < ARRAY_SIZE(reasons); i++) {
+        struct lun_verdict v = probe_liar(LIE_COPIES + i);
+        assert_int_equal(v.fence, LUN_FENCE_PR);
+        assert_int_equal(v.xcopy, i == 0);
+        assert_non_null(strstr(v.reasons, reasons[i]));
+    }
 }
 
 static void
@@ -437,7 +487,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(honest), cmocka_unit_test(two_paths), cmocka_unit_test(false_winners), cmocka_unit_test(blind),
         cmocka_unit_test(races), cmocka_unit_test(stalls),
-        cmocka_unit_test(check_alone), cmocka_unit_test(shifts_keys), cmocka_unit_test(reserves_nothing),
+        cmocka_unit_test(check_alone), cmocka_unit_test(copies), cmocka_unit_test(shifts_keys), cmocka_unit_test(reserves_nothing),
         cmocka_unit_test(preempts_nothing), cmocka_unit_test(late_writes), cmocka_unit_test(no_reserve6),
         cmocka_unit_test(little), cmocka_unit_test(sessions_end), cmocka_unit_test(in_use),
     };

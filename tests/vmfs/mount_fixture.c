@@ -17,7 +17,7 @@ mount_lun(uint64_t size, bool volatile_cache)
 {
     struct vmfs_mkfs_options options = { .label = "test", .zone = "red", .slots = 16, .lockop = LOCK_BY_CAW,
                                          .fence = LOCK_FENCE_PR };
-    struct vmfs_mkfs_verdict verdict = { .probed = true, .caw = true, .pr_type = 7 };
+    struct vmfs_mkfs_verdict verdict = { .probed = true, .caw = true, .pr_type = 7, .xcopy = true };
     struct ram_lun *ram = ram_lun_new(size, volatile_cache);
     struct vmfs_super super;
     struct lun_queue *queue;

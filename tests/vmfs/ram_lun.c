@@ -108,6 +108,7 @@ ram_copy(struct ram_lun *ram, const struct lun_io *io)
 {
     assert(ram->lun.info.can_copy && !ram->recording);
     ram->copies++;
+    ram->copied_to = io->offset;
     if (!ram->skips_copies && !ram->copy_error)
         memcpy(ram->image + io->offset, ram->image + io->copy_from, io->length);
     return ram->copy_error ? ram->copy_error : (int)io->length;

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "vmfs/data/fold.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/inode/inode.h"
 
 #include <errno.h>
@@ -151,6 +152,8 @@ static int
 try_fold(struct world *w, uint64_t cluster)
 {
     struct vmfs_inode *file = w->file;
+    if (w->ram->lun.info.can_copy)
+        return vmfs_fold_from_outside(file, cluster);
     assert_int_equal(vmfs_lock_begin(file->vol, file->lock, VMFS_LOCK_WRITE, 10000), 0);
     vmfs_gate_enter(&file->gate);
     int err = vmfs_fold(file, cluster, false);
@@ -173,6 +176,8 @@ crash(struct world *w)
     vmfs_inode_put(w->file);
     mount_crash(&w->host);
     mount_up(&w->host, w->ram, 0);
+    if (w->ram->lun.info.can_copy)
+        vmfs_folds_stop(w->host.vol); /* try_fold() takes the thread's place */
     w->file = mount_walk(&w->host, "disk");
 }
 
@@ -212,15 +217,20 @@ static void
 test_random_steps(void **state)
 {
     (void)state;
-    for (unsigned seed = 1; seed <= (getenv("BOTELLA_BRIEF") ? 1U : 4U); seed++) {
+    for (unsigned seed = 1; seed <= (getenv("BOTELLA_BRIEF") ? 2U : 4U); seed++) {
         struct world *w = world_new(seed);
         unsigned most = 0;
+        if (seed % 2 == 0) {
+            vmfs_folds_stop(w->host.vol);
+            w->ram->lun.info.can_copy = true;
+        }
         for (unsigned i = 0; i < STEPS; i++) {
             step(w);
             expect(w->file, 0, w->now);
             most = MAX_OF(most, bases(w));
         }
         assert_true(most >= 3);
+        assert_int_equal(w->ram->copies > 0, seed % 2 == 0);
         world_free(w);
     }
 }
@@ -411,7 +421,7 @@ test_the_array_copies_until_it_fails(void **state)
 {
     struct world *w = world_with_offload();
     (void)state;
-    assert_int_equal(fold_two(w, 0), 4);
+    assert_int_equal(fold_two(w, 0), 2);
     w->ram->copy_error = -EIO;
     assert_int_equal(fold_two(w, 2), 1);
     world_free(w);
@@ -424,6 +434,99 @@ test_a_wrong_copy_is_noticed(void **state)
     (void)state;
     w->ram->skips_copies = true;
     assert_int_equal(fold_two(w, 0), 1);
+    world_free(w);
+}
+
+static void
+test_an_array_that_was_not_probed_does_not_copy(void **state)
+{
+    struct world *w = world_with_offload();
+    (void)state;
+    w->host.vol->super.compat &= ~VMFS_COMPAT_XCOPY;
+    assert_int_equal(fold_two(w, 0), 0);
+    world_free(w);
+}
+
+/* These run while the array copies cluster 2, and would hang if the fold held anything. */
+static void
+write_meanwhile(void *w)
+{
+    ((struct world *)w)->seed++;
+    put(w, 2 * CLUSTER + 5 * UNIT, UNIT);
+    put(w, 2 * CLUSTER + 6 * UNIT, UNIT);
+    put(w, 2 * CLUSTER + 9 * UNIT + 512, 512);
+}
+
+static void
+snapshot_meanwhile(void *w)
+{
+    toggle_snapshot(w, 1);
+    write_meanwhile(w);
+}
+
+static void
+discard_meanwhile(void *arg)
+{
+    struct world *w = arg;
+    memset(w->now + 2 * CLUSTER, 0, CLUSTER);
+    assert_int_equal(vmfs_fallocate(w->file, FALLOC_FL_PUNCH_HOLE, 2 * CLUSTER, CLUSTER), 0);
+    write_meanwhile(w);
+}
+
+static void
+test_nothing_waits_for_the_array(void **state)
+{
+    void (*const cases[])(void *) = { write_meanwhile, snapshot_meanwhile, discard_meanwhile };
+    (void)state;
+    for (size_t i = 0; i < 2 * ARRAY_SIZE(cases); i++) {
+        struct world *w = world_with_offload();
+        assert_int_equal(fold_two(w, 0), 2);
+        put(w, 2 * CLUSTER + 5 * UNIT, UNIT);
+        w->ram->direct = true;
+        w->ram->copy_error = i % 2 ? BOT_EUNKNOWN : 0;
+        ram_lun_call_in(w->ram, 1, cases[i / 2], w);
+        fold(w, 2);
+        assert_int_equal(w->ram->copies, 3);
+        assert_int_equal(bases(w), 0);
+        expect(w->file, 0, w->now);
+        expect(w->file, w->epochs[0], w->then[0]);
+        world_free(w);
+    }
+}
+
+/* Else it could land in the old cluster after the fold has read that. */
+static void
+test_an_overwrite_stays_out_of_a_moving_cluster(void **state)
+{
+    struct world *w = world_with_offload();
+    struct vmfs_range range = { .leads = false };
+    struct vmfs_io io = {
+        .write = true, .inode = w->file, .offset = UNIT, .size = UNIT, .data = buffer
+    };
+    (void)state;
+    put(w, UNIT, UNIT);
+    vmfs_ranges_lock(&w->file->ranges, &range, 0, CLUSTER);
+    assert_false(vmfs_io_try(&io));
+    assert_null(vmfs_ranges_unlock(&w->file->ranges, &range));
+    world_free(w);
+}
+
+static void
+test_a_late_copy_overwrites_nothing(void **state)
+{
+    struct world *w = world_with_offload();
+    (void)state;
+    w->ram->copy_error = BOT_EUNKNOWN;
+    assert_int_equal(fold_two(w, 0), 1);
+    w->seed++;
+    put(w, 0, USED);
+    struct vmfs_tx *tx;
+    assert_int_equal(vmfs_tx_begin(w->host.vol, 0, &tx), 0);
+    assert_true(vmfs_alloc_is_promised(tx, w->ram->copied_to / CLUSTER, 1));
+    vmfs_tx_abort(tx);
+    memset(w->ram->image + w->ram->copied_to, 0xee, CLUSTER);
+    expect(w->file, 0, w->now);
+    expect(w->file, w->epochs[0], w->then[0]);
     world_free(w);
 }
 
@@ -580,6 +683,10 @@ main(void)
         cmocka_unit_test(test_a_failed_copy_keeps_its_base),
         cmocka_unit_test(test_the_array_copies_until_it_fails),
         cmocka_unit_test(test_a_wrong_copy_is_noticed),
+        cmocka_unit_test(test_an_array_that_was_not_probed_does_not_copy),
+        cmocka_unit_test(test_nothing_waits_for_the_array),
+        cmocka_unit_test(test_an_overwrite_stays_out_of_a_moving_cluster),
+        cmocka_unit_test(test_a_late_copy_overwrites_nothing),
 #ifndef __SANITIZE_THREAD__
         cmocka_unit_test(test_power_fails_while_shared_clusters_are_folded),
 #endif

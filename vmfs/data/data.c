@@ -31,6 +31,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/data/copy.h"
 #include "vmfs/data/first.h"
 #include "vmfs/data/flow.h"
 #include "vmfs/data/fold.h"
@@ -128,9 +129,10 @@ plan_pieces(struct vmfs_io *io, const struct vmfs_volume *vol, const struct vmfs
     return 0;
 }
 
-/* Plans [from, to), under the map lock; it lies in the pieces at 'iov'. */
+/* Plans [from, to), under the map lock; it lies in the pieces at 'iov'.  'may_move': a fold can move a cluster that has a base (copy.h),
+ * and this write holds no range against that. */
 static int
-plan(struct vmfs_io *io, const struct vmfs_tree *tree, uint64_t from, uint64_t to, const struct iovec *iov)
+plan(struct vmfs_io *io, const struct vmfs_tree *tree, uint64_t from, uint64_t to, const struct iovec *iov, bool may_move)
 {
     size_t skip = 0;
     unsigned shift = tree->vol->super.cluster_shift;
@@ -143,8 +145,8 @@ plan(struct vmfs_io *io, const struct vmfs_tree *tree, uint64_t from, uint64_t t
                            : vmfs_extents_lookup(tree, cluster, length, &extent);
         if (!err && io->write && extent.physical && extent.in_place)
             err = vmfs_metamap_check(tree, extent.physical, extent.length);
-        if (err)
-            return err;
+        if (err || (may_move && extent.base))
+            return err ? err : 1;
         uint64_t end = MIN_OF(to, (cluster + extent.length) << shift);
         err = plan_pieces(io, tree->vol, &extent, from, end, &iov, &skip);
         if (err)
@@ -328,7 +330,7 @@ plan_read(struct vmfs_io *io, const struct vmfs_tree *tree)
         one.iov_base = io->bounce;
         iov = &one;
     }
-    int err = plan(io, tree, from, to, iov);
+    int err = plan(io, tree, from, to, iov, false);
     assert(err <= 0);
     return err;
 }
@@ -394,7 +396,8 @@ plan_write(struct vmfs_io *io, const struct vmfs_tree *tree)
     else if (!is_aligned(tree->vol, io->offset, io->size) || io->offset + io->size > le64toh(tree->inode->inode->size))
         err = 1;
     else
-        err = plan(io, tree, io->offset, io->offset + io->size, io->iov ? io->iov : &(struct iovec){ io->data, io->size });
+        err = plan(io, tree, io->offset, io->offset + io->size, io->iov ? io->iov : &(struct iovec){ io->data, io->size },
+                   vmfs_may_offload(tree->vol));
     io->length = io->size;
     if (le32toh(tree->inode->inode->epoch) > 1)     /* it has had a snapshot */
         vmfs_fold_sweep_once(io->inode);
@@ -597,7 +600,7 @@ vmfs_data_read(struct vmfs_inode *inode, uint64_t from, uint64_t to, uint8_t *da
     int err = vmfs_access_map(&access, inode, false);
     if (err)
         return err;
-    err = plan(&io, &access.tree, from, to, &(struct iovec){ data, to - from });
+    err = plan(&io, &access.tree, from, to, &(struct iovec){ data, to - from }, false);
     vmfs_access_unmap(&access);
     if (!err)
         err = io_send_wait(&io);

@@ -19,6 +19,7 @@
 #define SWEEP_DELAY_MS 10000
 #define SWEEP_EXTENTS 256 /* in one step; writers wait meanwhile */
 #define LANDED_POLL_MS 100
+#define DOUBT_MS 120000 /* an array may retry a copy: SCST for 30 s */
 
 struct fold {
     uint64_t inode, cluster, due_ms;
@@ -37,7 +38,8 @@ struct vmfs_folds {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
     bool quit;
-    _Atomic enum vmfs_offload offload;
+    enum vmfs_offload offload;
+    uint64_t doubtful, doubt_ends_ms; /* a spare cluster in which a copy may still land; 0: none */
     unsigned first;
     _Atomic unsigned count;
     STAILQ_HEAD(, sweep) sweeps;
@@ -68,8 +70,8 @@ static int
 fill_gaps(struct vmfs_inode *inode, const struct vmfs_extent *extent)
 {
     struct vmfs_volume *vol = inode->vol;
-    int err = vmfs_copy_units(vol, &vol->folds->offload, extent->physical,
-                              vmfs_base_cluster(extent->base), vmfs_mask_full(vol) & ~extent->mask);
+    int err = vmfs_copy_units(vol, extent->physical, vmfs_base_cluster(extent->base),
+                              vmfs_mask_full(vol) & ~extent->mask);
     inode->unflushed.written = true;
     /* A write in doubt could land over the guest's next one, which waits for the range. */
     while (err == BOT_EUNKNOWN && !vmfs_check(vol) && !lockspace_has_landed(vol->ls))
@@ -83,8 +85,36 @@ mark_full(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *cluster)
     return vmfs_extents_folded(tx, tree, *(uint64_t *)cluster);
 }
 
+/* A copy of a base that the array has made. */
+struct spare {
+    uint64_t cluster, base; /* 'base' is 0 unless the copy is complete */
+    bool in_doubt;          /* a write may still land there */
+};
+
 static int
-fold_in_range(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
+map_spare(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *arg)
+{
+    const struct vmfs_extent *extent = arg;
+    int err = vmfs_alloc_promised(tx, extent->physical, 1);
+    return err ? err : vmfs_extents_replace(tx, tree, extent);
+}
+
+/* Nobody is writing the extent's own units: with the offload, that takes the range (data.c). */
+static int
+move_to_spare(struct vmfs_inode *inode, const struct vmfs_extent *extent, struct spare *spare)
+{
+    struct vmfs_extent full = { .logical = extent->logical,
+                                .length = 1,
+                                .physical = spare->cluster,
+                                .mask = vmfs_mask_full(inode->vol) };
+    int err = vmfs_copy_units(inode->vol, spare->cluster, extent->physical, extent->mask);
+    inode->unflushed.written = true;
+    spare->in_doubt = err == BOT_EUNKNOWN;
+    return err ? err : vmfs_inode_change_once(inode, map_spare, &full);
+}
+
+static int
+fold_in_range(struct vmfs_inode *inode, uint64_t cluster, bool unshare, struct spare *spare)
 {
     struct vmfs_extent extent;
     uint64_t at = cluster;
@@ -97,12 +127,14 @@ fold_in_range(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
     }
     if (err || !extent.base || !own)
         return err;
+    if (spare && spare->base == extent.base && extent.in_place)
+        return move_to_spare(inode, &extent, spare);
     err = fill_gaps(inode, &extent);
     return err ? err : vmfs_inode_change_once(inode, mark_full, &cluster);
 }
 
-int
-vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
+static int
+fold_with(struct vmfs_inode *inode, uint64_t cluster, bool unshare, struct spare *spare)
 {
     unsigned shift = inode->vol->super.cluster_shift, tries = 0;
     struct vmfs_range range = { .leads = false };
@@ -111,9 +143,74 @@ vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
         return 0;
     vmfs_ranges_lock(&inode->ranges, &range, cluster << shift, (cluster + 1) << shift);
     do
-        err = fold_in_range(inode, cluster, unshare);
+        err = fold_in_range(inode, cluster, unshare, spare);
     while (unshare && vmfs_space_again(inode->vol, err, &tries));
     (void)vmfs_ranges_unlock(&inode->ranges, &range);
+    return err;
+}
+
+int
+vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare)
+{
+    return fold_with(inode, cluster, unshare, NULL);
+}
+
+/* False: another host has the file. */
+static bool
+enter(struct vmfs_inode *inode)
+{
+    if (vmfs_lock_begin_held(inode->vol, inode->lock, VMFS_LOCK_WRITE))
+        return false;
+    vmfs_gate_enter(&inode->gate);
+    return true;
+}
+
+static void
+leave(struct vmfs_inode *inode)
+{
+    vmfs_gate_leave(&inode->gate);
+    vmfs_lock_close(inode->vol, inode->lock, VMFS_LOCK_WRITE);
+}
+
+/* A cluster that a snapshot shares is folded in place, or it would take its space twice. */
+static struct spare
+ask_array(struct vmfs_inode *inode, uint64_t cluster)
+{
+    struct vmfs_volume *vol = inode->vol;
+    struct vmfs_extent extent;
+    struct spare spare = { 0 };
+    bool own = false;
+    if (!vmfs_may_offload(vol) || vol->folds->offload == VMFS_OFFLOAD_OFF || !enter(inode))
+        return spare;
+    bool wanted = !look(inode, cluster, &extent, &own) && own && extent.base && extent.in_place;
+    leave(inode);
+    spare.cluster = wanted ? vmfs_spare_take(vol, inode->number, cluster) : 0;
+    if (!spare.cluster)
+        return spare;
+    int err = vmfs_copy_in_array(vol, &vol->folds->offload, spare.cluster,
+                                 vmfs_base_cluster(extent.base));
+    spare.base = err ? 0 : extent.base;
+    spare.in_doubt = err == BOT_EUNKNOWN;
+    return spare;
+}
+
+int
+vmfs_fold_from_outside(struct vmfs_inode *inode, uint64_t cluster)
+{
+    struct vmfs_folds *folds = inode->vol->folds;
+    struct spare spare = ask_array(inode, cluster);
+    int err = BOT_ELOCKED;
+    if (enter(inode)) {
+        err = fold_with(inode, cluster, false, &spare);
+        leave(inode);
+    }
+    if (spare.in_doubt) {
+        folds->offload = VMFS_OFFLOAD_OFF; /* so there is no second one */
+        folds->doubtful = spare.cluster;
+        folds->doubt_ends_ms = clock_now_ms() + DOUBT_MS;
+    } else {
+        vmfs_spare_release(inode->vol, spare.cluster);
+    }
     return err;
 }
 
@@ -147,10 +244,14 @@ static int
 sweep_step(struct vmfs_inode *inode, uint64_t *cluster)
 {
     bool found = false;
+    if (!enter(inode))
+        return BOT_ELOCKED;
     int err = seek_base(inode, cluster, &found);
+    leave(inode);
     if (err || !found)
         return err;
-    err = vmfs_fold(inode, (*cluster)++, false);
+    err = vmfs_fold_from_outside(inode, *cluster);
+    *cluster += err != BOT_ELOCKED;
     return err == BOT_EMEDIUM ? 0 : err; /* it must not hold up those behind it */
 }
 
@@ -196,12 +297,9 @@ work(struct vmfs_folds *folds, struct fold *fold, bool sweeps)
     struct vmfs_inode *inode;
     if (vmfs_inode_get(vol, fold->inode, fold->generation, &inode))
         return;
-    if (vmfs_lock_begin_held(vol, inode->lock, VMFS_LOCK_WRITE) == 0) {
-        vmfs_gate_enter(&inode->gate);
-        int err = sweeps ? sweep_step(inode, &fold->cluster)
-                         : vmfs_fold(inode, fold->cluster, false);
-        vmfs_gate_leave(&inode->gate);
-        vmfs_lock_close(vol, inode->lock, VMFS_LOCK_WRITE);
+    int err = sweeps ? sweep_step(inode, &fold->cluster)
+                     : vmfs_fold_from_outside(inode, fold->cluster);
+    if (err != BOT_ELOCKED) {
         if (err)
             inode->is_swept = false;
         else if (sweeps && fold->cluster != UINT64_MAX)
@@ -213,7 +311,14 @@ work(struct vmfs_folds *folds, struct fold *fold, bool sweeps)
     vmfs_inode_put(inode);
 }
 
-/* The queue comes before the sweeps. */
+static void
+end_doubt(struct vmfs_folds *folds)
+{
+    vmfs_spare_release(folds->vol, folds->doubtful);
+    folds->doubtful = 0;
+}
+
+/* The queue comes before the sweeps.  Inode 0: the doubt about a spare has ended. */
 static bool
 await_next(struct vmfs_folds *folds, struct fold *ret_fold, bool *ret_sweeps)
 {
@@ -223,6 +328,10 @@ await_next(struct vmfs_folds *folds, struct fold *ret_fold, bool *ret_sweeps)
         uint64_t now_ms = clock_now_ms();
         uint64_t fold_ms = folds->count ? folds->queue[folds->first].due_ms : UINT64_MAX;
         uint64_t due_ms = MIN_OF(fold_ms, sweep ? sweep->at.due_ms : UINT64_MAX);
+        if (folds->doubtful && folds->doubt_ends_ms <= now_ms) {
+            *ret_fold = (struct fold){ 0 };
+            return true;
+        }
         *ret_sweeps = fold_ms > now_ms;
         if (fold_ms <= now_ms) {
             *ret_fold = folds->queue[folds->first];
@@ -235,6 +344,8 @@ await_next(struct vmfs_folds *folds, struct fold *ret_fold, bool *ret_sweeps)
             free(sweep);
             return true;
         }
+        if (folds->doubtful)
+            due_ms = MIN_OF(due_ms, folds->doubt_ends_ms);
         if (due_ms == UINT64_MAX) {
             pthread_cond_wait(&folds->changed, &folds->mutex);
         } else {
@@ -249,8 +360,11 @@ static void *
 run(void *arg)
 {
     struct fold fold;
-    for (bool sweeps; await_next(arg, &fold, &sweeps);)
-        work(arg, &fold, sweeps);
+    for (bool sweeps = false; await_next(arg, &fold, &sweeps);)
+        if (fold.inode)
+            work(arg, &fold, sweeps);
+        else
+            end_doubt(arg);
     return NULL;
 }
 
@@ -305,13 +419,17 @@ void
 vmfs_folds_stop(struct vmfs_volume *vol)
 {
     struct vmfs_folds *folds = vol->folds;
-    if (!folds || folds->quit)
-        return;
-    pthread_mutex_lock(&folds->mutex);
-    folds->quit = true;
-    pthread_cond_signal(&folds->changed);
-    pthread_mutex_unlock(&folds->mutex);
-    pthread_join(folds->thread, NULL);
+    if (folds && !folds->quit) {
+        pthread_mutex_lock(&folds->mutex);
+        folds->quit = true;
+        pthread_cond_signal(&folds->changed);
+        pthread_mutex_unlock(&folds->mutex);
+        pthread_join(folds->thread, NULL);
+    }
+    if (folds && folds->doubtful) {
+        lockspace_may_land(vol->ls); /* no other host gets the spare's group meanwhile */
+        end_doubt(folds);
+    }
 }
 
 void

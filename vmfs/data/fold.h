@@ -27,5 +27,8 @@ void vmfs_fold_sweep_once(struct vmfs_inode *inode);
  * first moves it.  Only then does it wait for space, or purge the recycle bin for it.  The gate is
  * entered or closed, and the lock begun for writing. */
 int vmfs_fold(struct vmfs_inode *inode, uint64_t cluster, bool unshare) BOT_CHECK_RESULT;
+/* What the thread does, and for one caller at a time: the same with the array's help (copy.h).
+ * Nothing of the file is held.  BOT_ELOCKED: another host has it. */
+int vmfs_fold_from_outside(struct vmfs_inode *inode, uint64_t cluster) BOT_CHECK_RESULT;
 
 #endif

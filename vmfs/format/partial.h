@@ -19,6 +19,7 @@
 
 #define VMFS_PARTIAL_SHIFT_MAX 16 /* larger clusters need more bits for their units */
 #define VMFS_PARTIAL_UNITS 0xffffULL
+#define VMFS_COMPAT_XCOPY 0x1ULL /* the probe has found that the array can copy bases */
 
 static inline bool
 vmfs_has_partial_cow(const struct vmfs_super *super)

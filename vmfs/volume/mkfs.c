@@ -81,7 +81,7 @@ vmfs_mkfs_probed(const struct lun_verdict *found)
 {
     return (struct vmfs_mkfs_verdict){
         .probed = true, .caw = found->caw, .reserve6 = found->reserve6, .pr_type = found->pr_type,
-        .registrations_end = found->registrations_end,
+        .registrations_end = found->registrations_end, .xcopy = found->xcopy,
         .fence_needs_reset = found->fence_needs_reset, .fence_wait_ms = found->fence_wait_ms,
         .unmap_granule_bytes = found->unmap_granule_bytes,
     };
@@ -219,6 +219,7 @@ plan_locking(const struct vmfs_mkfs_options *options, const struct lun_info *inf
     super->pr_type = fence == LOCK_FENCE_PR ? verdict->pr_type : 0;
     super->fence_needs_reset = fence == LOCK_FENCE_PR && verdict->fence_needs_reset;
     super->fence_wait_ms = verdict->fence_wait_ms;
+    super->compat = (super->compat & ~VMFS_COMPAT_XCOPY) | (fence == LOCK_FENCE_PR && verdict->xcopy ? VMFS_COMPAT_XCOPY : 0);
     super->unmap_granule_bytes = ROUND_DOWN(verdict->unmap_granule_bytes, 512u);
     struct lock_geometry geometry;
     vmfs_super_geometry(super, &geometry);

@@ -33,6 +33,7 @@ struct vmfs_mkfs_verdict {
     uint8_t pr_type;                    /* enum lun_pr_type to use: 7 or 5; 0: persistent reservations cannot fence */
     bool registrations_end;             /* with their session: that is why they cannot */
     bool fence_needs_reset;
+    bool xcopy;                         /* never merely claimed */
     uint32_t fence_wait_ms;
     uint32_t unmap_granule_bytes;
 };

@@ -35,7 +35,7 @@ struct mkfs_arguments {
     struct lun_options lun;
     const char *source;
     unsigned force;         /* how often it was given */
-    bool dry_run, json, quiet;
+    bool dry_run, json, quiet, no_xcopy;
     bool names_feature;     /* --enable or --disable was given */
     int probe;              /* 1 --probe, -1 --no-probe, 0: unless it is a plain file */
 };
@@ -54,7 +54,7 @@ struct mkfs_outcome {
     struct vmfs_super super;
     struct vmfs_claim claim;
     bool planned;
-    char reasons[1500];     /* of the probe */
+    char reasons[1800];     /* of the probe */
     char why[512];
 };
 
@@ -73,6 +73,7 @@ static const char usage[] =
     "      --profile safe|fast how soon a silent host is declared dead (safe)\n"
     "      --lease TIME        instead of the profile's lease, up to 45s; with --fence time, the longest outage that guests survive\n"
     "      --probe, --no-probe test the LUN's features, or trust what it reports (test, unless it is a plain file)\n"
+    "      --no-xcopy          neither test nor use the array's EXTENDED COPY\n"
     "  -U, --uuid UUID         instead of a random one\n"
     "  -f, --force             overwrite what is there; twice: even if a host uses it now\n"
     "  -n, --dry-run           only show what would be done\n"
@@ -88,7 +89,7 @@ static const char usage[] =
 /* --- arguments ------------------------------------------------------------------------------------------------------------ */
 
 enum { OPT_LOCKOP = 256, OPT_FENCE, OPT_PROFILE, OPT_LEASE, OPT_JSON, OPT_INITIATOR, OPT_SECRET, OPT_PROBE, OPT_NO_PROBE, OPT_ENABLE,
-       OPT_DISABLE };
+       OPT_DISABLE, OPT_NO_XCOPY };
 
 static const struct option long_options[] = {
     { "label", required_argument, NULL, 'L' }, { "zone", required_argument, NULL, 'z' },
@@ -96,7 +97,7 @@ static const struct option long_options[] = {
     { "lockop", required_argument, NULL, OPT_LOCKOP }, { "fence", required_argument, NULL, OPT_FENCE },
     { "profile", required_argument, NULL, OPT_PROFILE }, { "uuid", required_argument, NULL, 'U' },
     { "lease", required_argument, NULL, OPT_LEASE }, { "enable", required_argument, NULL, OPT_ENABLE },
-    { "disable", required_argument, NULL, OPT_DISABLE },
+    { "disable", required_argument, NULL, OPT_DISABLE }, { "no-xcopy", no_argument, NULL, OPT_NO_XCOPY },
     { "force", no_argument, NULL, 'f' }, { "dry-run", no_argument, NULL, 'n' }, { "json", no_argument, NULL, OPT_JSON },
     { "quiet", no_argument, NULL, 'q' }, { "initiator", required_argument, NULL, OPT_INITIATOR },
     { "secret-file", required_argument, NULL, OPT_SECRET }, { "probe", no_argument, NULL, OPT_PROBE },
@@ -201,6 +202,7 @@ read_option(int option, const char *value, struct mkfs_arguments *a)
     case 'n': a->dry_run = true; return 0;
     case 'q': a->quiet = true; return 0;
     case OPT_JSON: a->json = true; return 0;
+    case OPT_NO_XCOPY: a->no_xcopy = true; return 0;
     case OPT_PROBE: a->probe = 1; return 0;
     case OPT_NO_PROBE: a->probe = -1; return 0;
     case OPT_INITIATOR: a->lun.initiator = value; return 0;
@@ -275,6 +277,7 @@ put_plan(json_t *root, const struct mkfs_outcome *outcome)
     if (!plan)
         return;
     json_object_set_new(plan, "partial_cow", json_boolean(vmfs_has_partial_cow(super)));
+    json_object_set_new(plan, "xcopy", json_boolean(super->compat & VMFS_COMPAT_XCOPY));
     json_object_set_new(root, "volume", plan);
 }
 
@@ -512,7 +515,7 @@ probe_and_plan(struct mkfs_outcome *outcome)
     const struct mkfs_arguments *a = outcome->arguments;
     const struct lun_probe_options options = {
         .offset = VMFS_SCRATCH_OFFSET, .length = LUN_PROBE_SCRATCH_MIN, .progress = tell_step,
-        .arg = (void *)(uintptr_t)a,
+        .arg = (void *)(uintptr_t)a, .no_xcopy = a->no_xcopy,
     };
     CLEANUP_FREE uint8_t *before = aligned_alloc(VMFS_BLOCK_BYTES, LUN_PROBE_SCRATCH_MIN);
     struct lun_verdict found;
