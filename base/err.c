@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "base/err.h"
 
+#include <errno.h>
 #include <stddef.h>
 #include <string.h>
 
@@ -22,6 +23,9 @@ bot_strerror(int error)
             return errors[i].text;
     if (error == 0)
         return "no error";
+    if (error == -ETOOMANYREFS)       /* only an iSCSI login ends so */
+        return "the array is starting, or at its session limit: allow multiple sessions on the target (Synology), or use a "
+               "multipath device (IBM FlashSystem)";
     if (error < 0 && error > -1000) {
         static _Thread_local char text[128];
         return strerror_r(-error, text, sizeof text);

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/deferred.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "lun/backend.h"
 #include "lun/iscsi/iscsi_address.h"
@@ -159,6 +160,9 @@ check_settled(struct iscsi_queue *q, uint64_t now)
     uint64_t until_ns = iscsi_settle_until_ns(&q->settle, paths_up(q) > 0, now);
     if (now < until_ns && !all_looked_at(q))
         return until_ns;
+    for (unsigned n = 0; n < q->path_count; n++)
+        if (q->paths[n].session.error == -ETOOMANYREFS)
+            log_warn("lun: %s", q->paths[n].session.why);
     for (unsigned n = 0; n < q->path_count && paths_up(q) > 0; n++)
         if (q->paths[n].session.state != ISCSI_UP)
             iscsi_queue_tell(q, LUN_EVENT_PATH_LOST, n);

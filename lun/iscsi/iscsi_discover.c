@@ -50,10 +50,12 @@ log_in(const struct iscsi_login *login, struct iscsi_context **ret_context, char
         }
         int redirected = iscsi_login_redirect(context, &redirect), error = iscsi_login_error(context);
         bool follow = redirected > 0 && redirects < ISCSI_REDIRECTS_MAX;
-        const char *text = redirected > 0 ? "too many redirects" : redirected < 0 ? "redirect to an invalid address" : iscsi_error_text(context);
+        char refusal[ISCSI_REFUSAL_MAX];
+        iscsi_login_refusal(context, refusal, sizeof refusal);
+        const char *text = redirected > 0 ? "too many redirects" : redirected < 0 ? "redirect to an invalid address" : refusal;
         if (!follow)
-            snprintf(why, why_size, "%s%s%s does not respond or refuses the login: %.*s", login->portal, login->target[0] ? ", " : "",
-                     login->target, (int)strcspn(text, "\n"), text);
+            snprintf(why, why_size, "%s%s%s does not respond or refuses the login: %s", login->portal, login->target[0] ? ", " : "",
+                     login->target, text);
         iscsi_destroy_context(context);
         if (!follow)
             return error;

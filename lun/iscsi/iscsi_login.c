@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <iscsi/iscsi.h>
+#include <stdio.h>
 #include <string.h>
 
 void
@@ -46,7 +47,22 @@ iscsi_login_error(struct iscsi_context *context)
     const char *text = iscsi_get_error(context);
     if (strstr(text, "uthenti") || strstr(text, "uthoriz") || strstr(text, "CHAP"))
         return -EACCES;
+    if (strstr(text, "Too many connections") || strstr(text, "Service unavailable") ||
+        strstr(text, "Out of resources"))
+        return -ETOOMANYREFS;
     return strstr(text, "not found") ? -ENODEV : -ECONNREFUSED;
+}
+
+void
+iscsi_login_refusal(struct iscsi_context *context, char *to, size_t size)
+{
+    static const char prefix[] = "Failed to log in to target. Status: ";
+    const char *text = iscsi_error_text(context);
+    bool is_limit = iscsi_login_error(context) == -ETOOMANYREFS;
+    if (strncmp(text, prefix, strlen(prefix)) == 0)
+        text += strlen(prefix);
+    snprintf(to, size, "%.*s%s%s", (int)strcspn(text, "\n"), text, is_limit ? "; " : "",
+             is_limit ? bot_strerror(-ETOOMANYREFS) : "");
 }
 
 const char *

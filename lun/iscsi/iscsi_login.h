@@ -21,8 +21,13 @@ void iscsi_login_set_chap(struct iscsi_context *context, const struct iscsi_logi
 /* After a failed login: 1 if the target redirected it, 0 if not, -EINVAL for an invalid address. */
 int iscsi_login_redirect(struct iscsi_context *context, struct iscsi_redirect *ret_redirect);
 
-/* After a failed login that was not redirected: -EACCES, -ENODEV or -ECONNREFUSED. */
+/* After a failed login that was not redirected: -EACCES, -ENODEV, -ETOOMANYREFS (the target may be
+ * at its limit of sessions) or -ECONNREFUSED. */
 int iscsi_login_error(struct iscsi_context *context);
+
+/* The same in words: the target's own reason, and what to change if it may be a limit. */
+#define ISCSI_REFUSAL_MAX 220
+void iscsi_login_refusal(struct iscsi_context *context, char *to, size_t size);
 
 /* The last error of libiscsi, which has no text for a connection that the target closed. */
 const char *iscsi_error_text(struct iscsi_context *context);

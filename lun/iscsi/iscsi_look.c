@@ -303,7 +303,7 @@ wait_last(struct look *look)
 /* Two sessions of the same names, which nobody else has, one after the other: 1 if the first has ended then, 0 if it answers
  * still, or an error. */
 static int
-login_ends(const struct iscsi_login *login)
+login_ends(const struct iscsi_login *login, char *why, size_t why_size)
 {
     struct look *look = calloc(1, sizeof *look);
     uint8_t nothing;
@@ -320,6 +320,11 @@ login_ends(const struct iscsi_login *login)
         r = look->sessions[0].error == -ETIMEDOUT ? -ETIMEDOUT : 1;     /* which of the two ended it */
     else if (r == 0 && (answer == -ETIMEDOUT || answer == -ENOMEM))
         r = answer;
+    const struct iscsi_session *last = &look->sessions[look->count - 1];
+    if (r < 0 && last->error && last->why[0])
+        lun_why(why, why_size, r, "a second session: %s", last->why);
+    else if (r < 0)
+        lun_why(why, why_size, r, "%s: a second login failed: %s", login->portal, bot_strerror(r));
     look_free(look);
     return r;
 }
@@ -330,16 +335,16 @@ login_ends(const struct iscsi_login *login)
  * password.  So that is tried only where it is needed.)
  */
 static int
-look_over(struct iscsi_lun *lun, unsigned path)
+look_over(struct iscsi_lun *lun, unsigned path, char *why, size_t why_size)
 {
     struct iscsi_login login;
     iscsi_login_to(lun, path, path, &lun->options, NULL, &login);
-    int r = login_ends(&login);
+    int r = login_ends(&login, why, why_size);
     if (r != 0 || lun->user[0])
         return r;
     text_copy(login.user, "botella");
     text_copy(login.password, "not-asked-for");
-    if (login_ends(&login) != 1)
+    if (login_ends(&login, NULL, 0) != 1)
         return 0;
     memcpy(lun->user, login.user, sizeof lun->user);
     memcpy(lun->password, login.password, sizeof lun->password);
@@ -349,11 +354,12 @@ look_over(struct iscsi_lun *lun, unsigned path)
 int
 iscsi_look_at_logins(struct iscsi_lun *lun, char *why, size_t why_size)
 {
-    int r = -ETIMEDOUT;
-    for (unsigned i = 0; i < lun->source.path_count && r < 0; i++)
-        r = look_over(lun, (lun->answers + i) % lun->source.path_count);
+    char reason[400] = "out of memory";
+    int first = look_over(lun, lun->answers, reason, sizeof reason), r = first;     /* the others may be silent, and tell less */
+    for (unsigned i = 1; i < lun->source.path_count && r < 0; i++)
+        r = look_over(lun, (lun->answers + i) % lun->source.path_count, NULL, 0);
     if (r < 0)
-        return lun_why(why, why_size, r, "%s: a second login failed: %s", lun->source.portals[0], bot_strerror(r));
+        return lun_why(why, why_size, first, "%s", reason);
     lun->logins_end = r == 1;
     if (r == 0)
         log_warn("lun: %s does not close a session when its names log in again (RFC 7143, 6.3.5): what a lost path had under way ends "

@@ -338,8 +338,10 @@ login_failed(struct iscsi_session *session, struct iscsi_context *context)
 {
     const char *portal = session->login.portal;
     int redirected = iscsi_login_redirect(context, &session->redirect);
+    char refusal[ISCSI_REFUSAL_MAX];
+    iscsi_login_refusal(context, refusal, sizeof refusal);
     if (redirected == 0)
-        doom(session, iscsi_login_error(context), "%s: login refused: %s", portal, iscsi_error_text(context));
+        doom(session, iscsi_login_error(context), "%s: login refused: %s", portal, refusal);
     else if (redirected < 0)
         doom(session, -ECONNREFUSED, "%s: the login was redirected to an invalid address", portal);
     else if (++session->redirect_count > ISCSI_REDIRECTS_MAX)

@@ -65,7 +65,7 @@ struct iscsi_session {
     bool access_changed;            /* a reply has told of another ALUA state; whoever asks for the new one clears it */
     uint64_t clean_ns;              /* when the last command that met no unit attention was sent: none was pending then */
     int error;                      /* why it went down last, and in words */
-    char why[200];
+    char why[320];
     struct lun_info info;           /* vendor, product, identity, as of the last login */
     struct lun_info expected;       /* identity that it must have; id_length 0: any */
 

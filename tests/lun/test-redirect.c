@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* iSCSI logins that the target redirects. */
+/* iSCSI logins that the target redirects or refuses. */
 #include "tests/test.h"
 
 #include "base/clock.h"
+#include "base/scope.h"
 #include "tests/lun/rig.h"
 
 #include <errno.h>
@@ -101,6 +102,50 @@ test_a_redirected_login_does_not_fence(void **unused)
                      -EACCES);
 }
 
+static _Atomic unsigned logins_left;
+
+static bool
+refuse(void *arg, struct fake_login *login)
+{
+    (void)arg;
+    if (logins_left > 0) {
+        logins_left--;
+        return false;
+    }
+    login->status = redirect_status;
+    return true;
+}
+
+/* Whichever login is the first too many, the error names the setting. */
+static void
+test_a_session_limit_is_explained(void **unused)
+{
+    static const struct {
+        uint16_t status;
+        const char *reason;
+    } limits[] = {
+        { 0x0206, "Too many connections" },
+        { 0x0301, "Service unavailable" },
+        { 0x0302, "Out of resources" },
+    };
+    (void)unused;
+    fake_target_set(rig.target, &(struct fake_array){ .login = refuse });
+    for (unsigned i = 0; i < ARRAY_SIZE(limits); i++) {
+        redirect_status = limits[i].status;
+        fake_target_source(rig.target, "127.0.0.1", "0", rig.source, sizeof rig.source);
+        logins_left = i;
+        assert_int_equal(try_open(), -ETOOMANYREFS);
+        assert_non_null(strstr(rig.why, limits[i].reason));
+        assert_non_null(strstr(rig.why, "allow multiple sessions on the target"));
+    }
+    struct lun_queue *second;
+    logins_left = 100;
+    open_lun();
+    logins_left = 0;
+    int error = lun_queue_open(rig.lun, &(struct lun_queue_options){ .role = "beat" }, &second);
+    assert_non_null(strstr(bot_strerror(error), "allow multiple sessions on the target"));
+}
+
 int
 main(void)
 {
@@ -109,6 +154,7 @@ main(void)
         RIG_TEST(test_bad_redirects),
         RIG_TEST(test_redirect_to_another_portal_group),
         RIG_TEST(test_a_redirected_login_does_not_fence),
+        RIG_TEST(test_a_session_limit_is_explained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
