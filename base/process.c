@@ -42,6 +42,7 @@
 struct handover {
     int fds[2 + PROCESS_FDS_MAX + PROCESS_CGROUPS_MAX + 1];
     size_t count;
+    pid_t parent;
     struct msghdr message;
     struct iovec data;
     char byte;
@@ -221,6 +222,14 @@ reset_oom_score(void)
     (void)syscall(SYS_close, fd);
 }
 
+/* After drop_rights(), which would undo it. */
+static IN_CHILD int
+die_with(pid_t parent)
+{
+    errno = ESRCH;
+    return syscall(SYS_prctl, PR_SET_PDEATHSIG, (long)SIGKILL, 0L, 0L, 0L) || syscall(SYS_getppid) != parent ? -1 : 0;
+}
+
 static IN_CHILD void
 default_signals(void)
 {
@@ -256,6 +265,8 @@ become_program(const struct process_options *options, const cpu_set_t *cpus, str
         (cpus && sched_setaffinity(0, sizeof *cpus, cpus)) || (options->ruleset > 0 && enter_ruleset(over->fds[over->count - 1])) ||
         place_fds(over->fds, options->fd_count) || drop_rights(options))
         return;
+    if (options->dies_with_caller && die_with(over->parent))
+        return;
     if (skips_exec_wait)
         (void)syscall(SYS_shutdown, *channel, SHUT_WR);
     (void)syscall(SYS_execve, options->argv[0], options->argv, environ);
@@ -290,7 +301,7 @@ await_setup(int channel, int pidfd)
 static pid_t
 spawn(const struct process_options *options, const cpu_set_t *cpus, int *ret_pidfd)
 {
-    struct handover over = { .count = 0 };
+    struct handover over = { .parent = getpid() };
     sigset_t all, before;
     int ends[2];
     CLEANUP_CLOSE int null = open("/dev/null", O_RDWR | O_CLOEXEC);

@@ -40,6 +40,7 @@ struct process_options {
     int ruleset;                /* of landlock(7), entered before the program runs; 0: none */
     const char *cpus;           /* "0-3,6": CPUs to run on; NULL or empty: all */
     bool keeps_oom_score;       /* else it gets 0: only what serves guests' storage shares botellad's protection */
+    bool dies_with_caller;      /* it is killed when the calling thread ends, or this process is killed */
 };
 
 /* Occupies the lowest descriptors, which the kernel copies to every child, so that process_start() cannot wait for the

@@ -20,6 +20,7 @@
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
+#include <time.h>
 
 #define FLOPPY_BYTES 1474560
 #define EXIT_GOOD (2 * 0x2a + 1)
@@ -140,6 +141,17 @@ because(struct accel_verdict *verdict, const char *format, ...)
     va_end(args);
 }
 
+/* The CPU time of all its threads; 0 if that is unknown. */
+static uint64_t
+cpu_ms(pid_t pid)
+{
+    struct timespec used;
+    clockid_t clock;
+    if (clock_getcpuclockid(pid, &clock) || clock_gettime(clock, &used))
+        return 0;
+    return (uint64_t)used.tv_sec * 1000 + (uint64_t)used.tv_nsec / NS_PER_MS;
+}
+
 static int
 run_qemu(const char *qemu, enum accel accel, uint32_t limit_ms, struct accel_verdict *verdict)
 {
@@ -157,7 +169,7 @@ run_qemu(const char *qemu, enum accel accel, uint32_t limit_ms, struct accel_ver
     uint64_t begin = clock_now_ms();
     struct process process = PROCESS_NONE;
     int error = process_start(&(struct process_options){ .argv = argv, .fds = &floppy, .fd_count = 1,
-                                                         .output = messages },
+                                                         .output = messages, .dies_with_caller = true },
                               &process);
     if (error)
         return error;
@@ -165,6 +177,7 @@ run_qemu(const char *qemu, enum accel accel, uint32_t limit_ms, struct accel_ver
     bool ended = process_wait(&process, limit_ms, &status);
     verdict->took_ms = clock_now_ms() - begin;
     if (!ended) {
+        verdict->conclusive = cpu_ms(process.pid) >= limit_ms / 5;
         (void)process_signal(&process, SIGKILL);
         (void)process_wait(&process, 5000, NULL);
     }
@@ -230,9 +243,12 @@ read_kept(const char *path, const char *now, struct accel_verdict *verdict)
     const char *depends = json_string_value(json_object_get(kept, "depends_on"));
     const char *accel = json_string_value(json_object_get(kept, "accel"));
     const char *why = json_string_value(json_object_get(kept, "why"));
-    bool good = depends && accel && why && !strcmp(depends, now) && !strcmp(accel, "kvm");
+    bool works = accel && !strcmp(accel, "kvm");
+    uint64_t age_ms = clock_now_ms() - (uint64_t)json_integer_value(json_object_get(kept, "tried_ms"));
+    bool good = depends && why && !strcmp(depends, now) && (works || (json_object_get(kept, "tried_ms") && age_ms < ACCEL_FAILURE_MS));
     if (good) {
-        verdict->accel = ACCEL_KVM;
+        verdict->accel = works ? ACCEL_KVM : ACCEL_TCG;
+        verdict->timed_out = !works;
         verdict->took_ms = 0;
         because(verdict, "%s", why);
     }
@@ -245,9 +261,9 @@ keep(const char *path, const char *now, const struct accel_verdict *verdict)
 {
     char temporary[600];
     snprintf(temporary, sizeof temporary, "%s.%d", path, (int)getpid());
-    json_t *kept = json_pack("{s:s, s:s, s:s, s:I}", "accel", accel_name(verdict->accel), "why", verdict->why,
+    json_t *kept = json_pack("{s:s, s:s, s:s, s:I, s:I}", "accel", accel_name(verdict->accel), "why", verdict->why,
                              "depends_on",
-                             now, "took_ms", (json_int_t)verdict->took_ms);
+                             now, "took_ms", (json_int_t)verdict->took_ms, "tried_ms", (json_int_t)clock_now_ms());
     /* Not kept is no harm: the next one tries again. */
     if (kept && json_dump_file(kept, temporary, JSON_INDENT(2)) == 0 && rename(temporary, path))
         (void)unlink(temporary);
@@ -265,7 +281,7 @@ accel_decide(const char *qemu, enum accel_wish wish, const char *rundir, struct 
         because(&verdict, "the configuration says %s", accel_name(verdict.accel));
     } else if (access("/dev/kvm", R_OK | W_OK)) {
         because(&verdict, "/dev/kvm cannot be opened: %s", strerror(errno));
-    } else if (!read_kept(path, now, &verdict) && !accel_try(qemu, ACCEL_KVM, ACCEL_PROBE_MS, &verdict)) {
+    } else if (!read_kept(path, now, &verdict) && (!accel_try(qemu, ACCEL_KVM, ACCEL_PROBE_MS, &verdict) || verdict.conclusive)) {
         keep(path, now, &verdict);
     }
     *ret_verdict = verdict;

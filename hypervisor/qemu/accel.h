@@ -10,7 +10,7 @@
  * counting, TCG 200 ms, an emulating KVM 20 s; whatever does not end within ACCEL_PROBE_MS is not KVM that works.
  *
  * A success is kept in RUNDIR/accel with what it depends on (kernel, boot, QEMU) and holds until that changes.  A failure
- * is not kept: the host may only have been busy.
+ * is kept for an hour if the trial had a CPU for at least a fifth of its time; otherwise the host may only have been busy.
  */
 #ifndef BOTELLA_HYPERVISOR_QEMU_ACCEL_H
 #define BOTELLA_HYPERVISOR_QEMU_ACCEL_H
@@ -22,6 +22,7 @@
 #include <stdint.h>
 
 #define ACCEL_PROBE_MS 5000
+#define ACCEL_FAILURE_MS 3600000
 
 enum accel { ACCEL_TCG, ACCEL_KVM };
 enum accel_wish { ACCEL_AUTO, ACCEL_FORCE_TCG, ACCEL_FORCE_KVM };
@@ -30,6 +31,7 @@ struct accel_verdict {
     enum accel accel;
     uint64_t took_ms;       /* of the try; 0 if nothing was tried */
     bool timed_out;
+    bool conclusive;        /* it timed out although it had a CPU */
     char why[256];          /* a sentence */
 };
 

@@ -24,7 +24,9 @@ if [[ \$* == *"-machine none"* ]] && rm "$dir/once" 2>/dev/null; then
     exit 1
 fi
 if [[ \$* == *isa-debug-exit* ]]; then
+    echo \$\$ >>$dir/trials
     [[ -e $dir/slow ]] && exec sleep 60
+    while [[ -e $dir/spins ]]; do :; done
     exit 85
 fi
 set -- "\${@/#kvm/tcg}"
@@ -62,9 +64,27 @@ expect 3 "/dev/kvm cannot be opened" b start web
 set_accel auto
 restart host.emulated
 
-echo "# a slow trial is repeated"
-touch /dev/kvm "$dir/slow"
+echo "# a trial that had a CPU and still failed is not repeated"
+touch /dev/kvm "$dir/spins"
 restart host.emulated
+wait_until test -e "$dir/root/run/botella/accel"
+rm "$dir/trials"
+restart host.emulated
+[[ ! -e $dir/trials ]] || fail "the trial was repeated"
+rm "$dir/spins"
+
+echo "# a trial ends with its botellad"
+touch "$dir/slow"
+rm "$dir/root/run/botella/accel"
+wait_until test -s "$dir/trials"
+kill_hard botellad
+is_dead() { ! grep -qs '^State:.[^Z]' "/proc/$1/status"; }
+wait_until is_dead "$(tail -n 1 "$dir/trials")"
+
+echo "# a slow trial is repeated"
+start_botellad
+wait_until has_volume
+alarms_are host.emulated || fail "no alarm: $(b status)"
 expect 0 "did not finish" b status
 starts_with tcg
 rm "$dir/slow"
