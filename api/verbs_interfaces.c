@@ -40,6 +40,12 @@ static const struct api_shape shape_interface_change = TYPE("InterfaceChange",
     KEY("dry_run", "nothing was changed", BOOLEAN),
     INCLUDE(shape_tasked));
 
+static const struct api_shape shape_initiator = TYPE("Initiator", "a name to register at the array",
+    KEY("name", "an IQN or a WWPN", STRING),
+    KEY("transport", "iscsi is for iscsi:// sources, the others are for block devices",
+        ENUM("iscsi", "open-iscsi", "fc")),
+    OPT("portal", "needed only for sources with at least this many portals", INTEGER));
+
 static const struct api_shape shape_host_facts = TYPE("HostFacts", "what a host is made of",
     KEY("host", "its name", STRING),
     KEY("hardware", "its hardware; what the machine does not report is absent", OBJECT(
@@ -62,6 +68,7 @@ static const struct api_shape shape_host_facts = TYPE("HostFacts", "what a host 
         OPT("accelerator", "kvm or tcg", STRING),
         OPT("corosync", "the installed corosync", STRING))),
     KEY("certificate_expires_s", "when its certificate expires", NULLABLE(INTEGER)),
+    OPT("initiators", "its names for LUN masking", ARRAY(&shape_initiator)),
     KEY("luns", "the LUNs of its mounted volumes", ARRAY(OBJECT(
         KEY("volume", "label of the volume", STRING),
         KEY("volume_uuid", "its UUID", STRING),
@@ -76,12 +83,26 @@ const struct api_verb api_interfaces_verbs[] = {
         .noun = "host",
         .name = "facts",
         .call = "host.facts",
-        .summary = "show hardware, versions, certificate and LUN paths of a host",
+        .summary = "show hardware, versions, initiator names and LUN paths of a host",
         .right = API_RIGHT_VIEW,
         .object = API_OBJECT_HOST,
         .route = API_ROUTE_HOST,
         .params = { OWN_HOST_ARG },
         .result = &shape_host_facts,
+    },
+    {
+        .noun = "lun",
+        .name = "initiators",
+        .summary = "print this host's initiator names, for LUN masking at the array",
+        .help = "Needs no botellad.  For another host, use botella host facts.",
+        .right = API_RIGHT_VIEW,
+        .object = API_OBJECT_HOST,
+        .route = API_ROUTE_OFFLINE,
+        .params = {
+            { "portals", API_INT, API_OPTION, "N", "portals of a LUN; default: 2", NULL, 1, 8 },
+            OPTION("initiator", "NAME", "the names that follow from this mount option"),
+        },
+        .result = ARRAY(&shape_initiator),
     },
     {
         .noun = "interface",

@@ -286,10 +286,12 @@ const struct api_verb api_storage_verbs[] = {
         .params = {
             ARG("source", "SOURCE", "iSCSI URL, block device or file"),
             SWITCH("force", "even if the LUN is not empty"),
+            SWITCH("apply", "raise the unmounted volume on it from fence = time to fence = pr"),
             ISCSI_OPTIONS,
         },
         .result = OBJECT(
             KEY("source", "the LUN", STRING),
+            OPT("applied", "with --apply: the volume's fencing was changed", BOOLEAN),
             KEY("lockop", "how a volume on it would lock", STRING),
             KEY("fence", "how it would fence", STRING),
             KEY("caw", "COMPARE AND WRITE works", BOOLEAN),

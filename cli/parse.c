@@ -139,6 +139,8 @@ parse_rest(struct command *command, int count, char **words)
     }
     command->json = common[SYNTAX_JSON] != NULL;
     command->root = common[SYNTAX_ROOT];
+    if (command->root)
+        (void)setenv("BOTELLA_ROOT", command->root, 1);     /* for the layers below, and for helpers */
     return check_words(command) ? EXIT_USAGE : -1;
 }
 

@@ -5,6 +5,7 @@ lun_liblun_a_SOURCES = \
 	lun/backend.h \
 	lun/cdb.c lun/cdb.h \
 	lun/busy_poll.h lun/engine.c lun/engine.h \
+	lun/initiator.c lun/initiator.h \
 	lun/iov.c lun/iov.h \
 	lun/lun.c lun/lun.h \
 	lun/block/block.c lun/block/block.h \

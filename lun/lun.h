@@ -225,7 +225,7 @@ struct lun_queue {
 
 struct lun_options {
     bool read_only;                 /* LUN_WRITE and everything that changes something fails with -EROFS */
-    const char *host_id;            /* text UUID of this host: goes into the ISID and the iSCSI initiator name */
+    const char *host_id;            /* text UUID of this host: goes into the ISID and the iSCSI initiator name; NULL: lun/initiator.h */
     const char *initiator;          /* iSCSI initiator name; NULL: iqn.2026-11.org.botella:HOST_ID; role "beat" logs in as
                                      * NAME:beat, and both on the second path with ":2" behind, on the third
                                      * with ":3" ...: the array must let them all in */

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/process.h"
 #include "base/scope.h"
+#include "lun/initiator.h"
 #include "qualify/load.h"
 
 #include <stdarg.h>
@@ -13,7 +14,6 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 
-#define DEFAULT_INITIATOR "iqn.2026-11.org.botella:" /* see lun/lun.h */
 #define PROGRAM_MS 300000
 
 void
@@ -102,7 +102,6 @@ static json_t *
 work(const json_t *args)
 {
     const char *pattern = rpc_args_text(args, "initiator");
-    const char *mark = pattern ? strstr(pattern, "%h") : NULL;
     struct step step = {
         args,
         json_object(),
@@ -112,12 +111,7 @@ work(const json_t *args)
                      .initiator = pattern ? step.initiator : NULL,
                      .secret_file = rpc_args_text(args, "secret_file") },
     };
-    if (mark)
-        snprintf(step.initiator, sizeof step.initiator, "%.*s%s%s", (int)(mark - pattern), pattern,
-                 step.host, mark + 2);
-    else
-        snprintf(step.initiator, sizeof step.initiator, "%s%s", pattern ? "" : DEFAULT_INITIATOR,
-                 pattern ? pattern : step.options.host_id);
+    (void)lun_initiator_of(pattern, step.host, step.options.host_id, step.initiator);
     snprintf(step.folder, sizeof step.folder, "%s/qualify", json_text(args, "run_dir"));
     snprintf(step.mount_point, sizeof step.mount_point, "%s/volume", step.folder);
     if (!dispatch(&step))

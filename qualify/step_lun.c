@@ -171,10 +171,6 @@ step_format(struct step *step)
         return false;
     step_close_lun(step);
     int error = lun_probe(step->source, &step->options, &probe, &found, why, sizeof why);
-    if (error == -EACCES && !step->options.initiator) { /* an access list refuses its own names */
-        step->options.initiator = step->initiator;
-        error = lun_probe(step->source, &step->options, &probe, &found, why, sizeof why);
-    }
     if (error)
         return step_error(step, "the probe has failed: %s", *why ? why : bot_strerror(error));
     json_object_set_new(step->result, "reasons", rpc_json_text(found.reasons));

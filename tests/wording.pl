@@ -11,9 +11,9 @@ my @folders = qw(api backup base cli cluster daemon hypervisor import lock lun m
     vmfs zones);
 
 # Files in those folders that are not checked.  base/mutate.h describes the simulator's mutations.
-# iscsi_source.c has the suffix ":beat" of an initiator name, which arrays know.
+# initiator.c has the suffix ":beat" of an initiator name, which arrays know.
 my %exempt = map { $_ => 1 } qw(
-    base/mutate.h lun/iscsi/iscsi_source.c
+    base/mutate.h lun/iscsi/iscsi_source.c lun/initiator.c
 );
 
 # Each entry: the retired phrase, and what to write instead.

@@ -164,6 +164,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/volume/mkfs.c vmfs/volume/mkfs.h \
 	vmfs/volume/recover.c vmfs/volume/recover.h \
 	vmfs/volume/request_poll.c vmfs/volume/request_poll.h \
+	vmfs/volume/refence.c vmfs/volume/refence.h \
 	vmfs/volume/resign.c vmfs/volume/resign.h \
 	vmfs/volume/volume.c vmfs/volume/volume.h
 VMFS_LIBS = vmfs/libvmfs.a $(URCU_LIBS)

@@ -5,6 +5,7 @@
 #include "base/rpc.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "lun/initiator.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -28,6 +29,39 @@ show_luns(const json_t *luns)
             table_row(table, "%s|%s|%s|%s", json_text(lun, "volume"), json_text(lun, "transport"),
                       json_text(path, "path"), json_text(path, "state"));
     table_print(table);
+}
+
+static void
+show_initiators(const json_t *initiators)
+{
+    struct table *table = table_new("INITIATOR NAME|FOR");
+    const json_t *item;
+    size_t i;
+    json_array_foreach(initiators, i, item)
+        if (json_number(item, "portal"))
+            table_row(table, "%s|iscsi://, portal %lld", json_text(item, "name"),
+                      json_number(item, "portal"));
+        else
+            table_row(table, "%s|%s", json_text(item, "name"), json_text(item, "transport"));
+    table_print(table);
+}
+
+static int
+run_initiators(struct command *command)
+{
+    const struct lun_options options = { .initiator = command_option(command, "initiator") };
+    char name[LUN_HOST_NAME_SIZE], id[LUN_HOST_ID_SIZE];
+    json_auto_t *args = NULL;
+    int code = run_args(command, &args);
+    if (code)
+        return code;
+    if (!options.initiator && lun_own_identity(name, id))
+        return command_fail(command, BOT_ECONFIG,
+                            "this host has no identity, or you cannot read it: run this as root, "
+                            "after botella init, botella join or systemd-machine-id-setup");
+    unsigned portals = (unsigned)json_number(args, "portals");
+    return command_show(command, lun_initiators_list(&options, portals ? portals : 2),
+                        show_initiators);
 }
 
 static void
@@ -62,6 +96,10 @@ show_facts(const json_t *facts)
         printf("Certificate: expires on %s\n", text);
     else
         printf("Certificate: cannot be read\n");
+    if (json_object_get(facts, "initiators")) {
+        printf("\n");
+        show_initiators(json_object_get(facts, "initiators"));
+    }
     if (json_array_size(json_object_get(facts, "luns"))) {
         printf("\n");
         show_luns(json_object_get(facts, "luns"));
@@ -148,6 +186,7 @@ show_confirmed(const json_t *result)
 
 const struct verb_code interfaces_codes[] = {
     { "host", "facts", .show = show_facts },
+    { "lun", "initiators", run_initiators },
     { "interface", "ls", .show = show_interfaces },
     { "interface", "add", .show = show_added },
     { "interface", "remove", .show = show_removed },

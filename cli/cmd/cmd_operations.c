@@ -49,15 +49,13 @@ show_report(const json_t *result)
 }
 
 static int
-write_report(struct command *command, const struct host *host, int fd)
+write_report(const struct host *host, int fd)
 {
     CLEANUP_FREE char *self = realpath("/proc/self/exe", NULL);
     char script[PATH_MAX];
     if (!self)
         return -errno;
     helper_path(HELPER_REPORT, script);
-    if (command->root && setenv("BOTELLA_ROOT", command->root, 1))
-        return -errno;
     const char *const argv[] = {
         "bash", script, self, host->conf_dir, host->state_dir, host->corosync_dir, NULL,
     };
@@ -86,7 +84,7 @@ cmd_report(struct command *command)
     CLEANUP_CLOSE int fd = open(file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0)
         return command_fail(command, -errno, "cannot create %s: %m", file);
-    int error = write_report(command, &host, fd);
+    int error = write_report(&host, fd);
     if (!error)
         return command_show(command, json_pack("{s:o}", "file", rpc_json_text(file)), show_report);
     (void)unlink(file);

@@ -15,6 +15,7 @@
 #include "vmfs/format/format.h"
 #include "vmfs/volume/claim.h"
 #include "vmfs/volume/inuse.h"
+#include "vmfs/volume/refence.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -40,7 +41,7 @@ judge_findings(struct command *command, const struct vmfs_findings *findings)
     }
     if (live)
         return command_fail(command, BOT_EREFUSED, "the LUN is in use now: probing it would disturb its users");
-    if (findings->count && !command_has(command, "force"))
+    if (findings->count && !command_has(command, "force") && !command_has(command, "apply"))
         return command_fail(command, BOT_EREFUSED, "the LUN is not empty: probing overwrites %u MiB at %u MiB; a Botella volume "
                             "keeps that place free and --force is safe for it, "
                             "but any other data is damaged", LUN_PROBE_SCRATCH_MIN >> 20, (unsigned)(VMFS_SCRATCH_OFFSET >> 20));
@@ -66,8 +67,9 @@ save(struct command *command, struct lun_queue *queue, struct saved *saved)
     return error ? command_fail(command, error, "the LUN cannot be probed: %s", *why ? why : bot_strerror(error)) : 0;
 }
 
-static void
-restore(const char *source, const struct lun_options *options, struct saved *saved)
+/* With a 'verdict' the volume gets that, too: returns as vmfs_refence(). */
+static int
+restore(const char *source, const struct lun_options *options, struct saved *saved, const struct lun_verdict *verdict, char *why)
 {
     struct lun *lun = NULL;
     struct lun_queue *queue = NULL;
@@ -80,8 +82,10 @@ restore(const char *source, const struct lun_options *options, struct saved *sav
         error = vmfs_claim_release(queue, &saved->claim, false);
     if (error)
         fprintf(stderr, "botella: warning: the scratch area cannot be restored: %s\n", bot_strerror(error));
+    int applied = !verdict ? 0 : error ? error : vmfs_refence(queue, verdict, why, WHY_SIZE);
     lun_queue_close(queue);
     lun_close(lun);
+    return applied;
 }
 
 /* Looks at the LUN before anything is written, and claims it. */
@@ -101,6 +105,9 @@ look_first(struct command *command, const char *source, const struct lun_options
         error = vmfs_inuse_look(lun, queue, &findings);
     int code = error ? command_fail(command, error, "the LUN cannot be inspected: %s", bot_strerror(error))
                      : judge_findings(command, &findings);
+    struct vmfs_super super;
+    if (!code && command_has(command, "apply") && (error = vmfs_refence_check(queue, &super, why, sizeof why)))
+        code = command_fail(command, error, "%s: %s", source, *why ? why : bot_strerror(error));
     if (!code)
         code = save(command, queue, saved);
     lun_queue_close(queue);
@@ -149,6 +156,9 @@ show_verdict(const json_t *verdict)
     if (json_number(verdict, "fence_wait_ms"))
         printf(", waiting %lld ms after it", json_number(verdict, "fence_wait_ms"));
     printf(".\n");
+    if (json_object_get(verdict, "applied"))
+        puts(json_is_true(json_object_get(verdict, "applied")) ? "The volume now fences by persistent reservations. Mount it again."
+                                                               : "The volume already fences by persistent reservations.");
 }
 
 int
@@ -169,9 +179,15 @@ cmd_volume_probe(struct command *command)
     if (code)
         return code;
     int error = lun_probe(source, &options, &probe, &verdict, why, sizeof why);
-    restore(source, &options, saved);
+    bool applies = command_has(command, "apply");
+    int applied = restore(source, &options, saved, applies && !error ? &verdict : NULL, why);
     if (error)
         return command_fail(command, error, "the probe has failed: %s", *why ? why : bot_strerror(error));
-    code = command_show(command, verdict_json(source, &verdict), show_verdict);
+    if (applied < 0)
+        return command_fail(command, applied, "%s; the probe has found:\n%s", *why ? why : bot_strerror(applied), verdict.reasons);
+    json_t *result = verdict_json(source, &verdict);
+    if (applies)
+        json_object_set_new(result, "applied", json_boolean(applied));
+    code = command_show(command, result, show_verdict);
     return code ? code : verdict.lockop == LUN_LOCKOP_NONE ? EXIT_FAILED : EXIT_DONE;
 }

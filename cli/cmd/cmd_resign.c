@@ -15,6 +15,7 @@
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/conf/guest_rules.h"
 #include "hypervisor/run_record.h"
+#include "lun/initiator.h"
 #include "vmfs/volume/inuse.h"
 #include "vmfs/volume/resign.h"
 #include "vmfs/format/super.h"
@@ -82,7 +83,9 @@ judge_copy(struct copy *copy, struct lun_queue *queue)
 static int
 open_copy(struct copy *copy)
 {
-    const struct lun_options options = { .host_id = VMFS_RESIGN_HOST_ID, .initiator = command_option(copy->command, "initiator"),
+    const struct lun_options host = { .initiator = command_option(copy->command, "initiator") };
+    char name[LUN_INITIATOR_SIZE];
+    const struct lun_options options = { .host_id = VMFS_RESIGN_HOST_ID, .initiator = lun_initiator(&host, false, 0, name),
                                          .secret_file = command_option(copy->command, "secret-file") };
     struct lun_queue *queue;
     char why[WHY_SIZE] = "";

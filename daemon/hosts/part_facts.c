@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The call host.facts: hardware, versions, certificate, and the paths to each LUN. */
+/* The call host.facts: hardware, versions, certificate, initiator names and the paths to each LUN. */
 #include "daemon/parts.h"
 
 #include "base/runner.h"
@@ -10,6 +10,7 @@
 #include "daemon/dispatch/protocol.h"
 #include "daemon/hosts/machine.h"
 #include "lun/block/multipath.h"
+#include "lun/initiator.h"
 #include "lun/iscsi/iscsi_source.h"
 
 #include <errno.h>
@@ -29,6 +30,7 @@ struct facts {
 struct survey {
     struct rpc_request *request;
     json_t *result; /* each of its "luns" has a "socket" until the work is done */
+    char host_id[LUN_HOST_ID_SIZE];
 };
 
 static json_t *
@@ -100,8 +102,16 @@ survey_work(void *arg)
     json_t *luns = json_object_get(survey->result, "luns");
     json_object_set_new(survey->result, "hardware", machine_hardware(""));
     json_object_update_new(json_object_get(survey->result, "versions"), machine_versions(""));
-    for (size_t i = 0; i < json_array_size(luns); i++)
-        survey_lun(json_array_get(luns, i));
+    size_t portals = 2; /* what most sites have, before the first volume tells */
+    for (size_t i = 0; i < json_array_size(luns); i++) {
+        json_t *lun = json_array_get(luns, i);
+        survey_lun(lun);
+        if (strcmp(json_text(lun, "transport"), "iscsi") == 0)
+            portals = MAX_OF(portals, json_array_size(json_object_get(lun, "paths")));
+    }
+    const struct lun_options host = { .host_id = survey->host_id };
+    json_object_set_new(survey->result, "initiators",
+                        lun_initiators_list(&host, (unsigned)portals));
     return 0;
 }
 
@@ -157,6 +167,7 @@ on_facts(struct rpc_request *request, json_t *args, void *data)
         return;
     }
     *survey = (struct survey){ request, known_facts(facts->agent) };
+    text_copy(survey->host_id, facts->agent->host.uuid);
     (void)run_start(&facts->runner,
                     &(struct run_config){ .arg = survey,
                                           .done = survey_done,

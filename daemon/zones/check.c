@@ -12,6 +12,7 @@
 #include "daemon/dispatch/dispatch.h"
 #include "hypervisor/net/links.h"
 #include "lun/lun.h"
+#include "lun/initiator.h"
 #include "vmfs/format/format.h"
 #include "vmfs/volume/find.h"
 #include "zones/wiring.h"
@@ -34,6 +35,7 @@ struct scan {
     struct rpc_request *waiters[WAITERS_MAX];
     unsigned waiter_count;
     qb_loop_timer_handle timer;
+    char initiator[LUN_INITIATOR_SIZE];
 };
 
 /* --- on the thread ---------------------------------------------------------------------------- */
@@ -66,7 +68,7 @@ static void
 scan_all(void *arg)
 {
     struct scan *scan = arg;
-    const struct lun_options options = { .read_only = true };
+    const struct lun_options options = { .read_only = true, .initiator = scan->initiator };
     const struct vmfs_find find = { &options, on_found, on_skipped, scan };
     char why[ZONES_WHY_SIZE];
     const char *place;
@@ -183,6 +185,7 @@ scan_start(struct zones *zones)
         return NULL;
     *scan = (struct scan){ zones, .places = list_places(zones->agent),
                            .mutex = PTHREAD_MUTEX_INITIALIZER, .findings = json_array() };
+    (void)lun_initiator_of(NULL, NULL, zones->agent->host.uuid, scan->initiator);
     if (zones->agent->host.self)
         scan->own = zones->agent->host.self->zones;
     if (!worker_submit(zones->scanner, scan_all, on_scanned, scan_free, scan))

@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "lun/backend.h"
+#include "lun/initiator.h"
 #include "lun/iscsi/iscsi_address.h"
 
 #include <assert.h>
@@ -540,6 +541,7 @@ set_up(struct iscsi_lun *lun, const char *source, const struct lun_options *opti
     lun->mutual = secret.mutual;
     explicit_bzero(&secret, sizeof secret);
     error = iscsi_look(lun, &lun->lun.info, why, why_size);
+    lun_explain_masking(source, options, error, why, why_size);
     if (error == 0 && !options->read_only)
         error = iscsi_look_at_logins(lun, why, why_size);
     lun->lun.info.io_outlives_session = !lun->logins_end;

@@ -6,6 +6,7 @@
 #include "base/siphash.h"
 #include "base/text.h"
 #include "lun/backend.h"
+#include "lun/initiator.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -213,13 +214,7 @@ iscsi_login_for(const struct iscsi_source *source, unsigned portal, unsigned pla
     text_copy(login->target, source->targets[portal]);
     login->lun = source->luns[portal];
     login->header_digest = source->header_digest;
-    const char *base = options->initiator ? options->initiator : "iqn.2026-11.org.botella:";
-    const char *host = options->initiator ? "" : options->host_id ? options->host_id : "unnamed";
-    bool beat = role && strcmp(role, "beat") == 0;
-    char number[16] = "";
-    if (role && place > 0)
-        snprintf(number, sizeof number, ":%u", place + 1);
-    snprintf(login->initiator, sizeof login->initiator, "%s%s%s%s", base, host, beat ? ":beat" : "", number);
+    (void)lun_initiator(options, role && strcmp(role, "beat") == 0, role ? place : 0, login->initiator);
     uint64_t isid = lun_nexus(NULL, NULL);
     if (options->host_id && role) {
         char name[1024];

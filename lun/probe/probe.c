@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/backend.h"
+#include "lun/initiator.h"
 #include "lun/probe/probe_private.h"
 
 #include <errno.h>
@@ -57,27 +58,47 @@ probe_session(struct probe *p, unsigned host, bool begin)
     return begin ? lun_queue_open(p->luns[host], &options, &p->queues[host]) : 0;
 }
 
+/* Returns 'result', and remembers it if it does not tell what the array supports. */
 static int
-run_attended(struct lun_queue *queue, struct lun_io *io)
+noted(struct probe *p, int result)
+{
+    bool answer = result >= 0 || result == -EOPNOTSUPP || result == -EINVAL || result == BOT_ERESERVED || result == BOT_EMISCOMPARE;
+    if (!answer && !p->trouble)
+        p->trouble = result;
+    return result;
+}
+
+int
+probe_unfinished(struct probe *p, const char *step)
+{
+    const char *advice = p->trouble == -ENOSPC ? "free space in the array's pool, or raise its limit of registrations"
+                                               : "check the paths, the load and the log of the array";
+    return lun_why(p->why, p->why_size, p->trouble == BOT_ERESERVED ? -EIO : p->trouble,
+                   "the probe could not finish (%s: %s), so it is unknown how this LUN can fence: %s, then try again", step,
+                   bot_strerror(p->trouble), advice);
+}
+
+static int
+run_attended(struct probe *p, unsigned host, struct lun_io *io)
 {
     int result = BOT_EATTENTION;
     for (int i = 0; i < ATTENTIONS_MAX && result == BOT_EATTENTION; i++)
-        result = lun_run(queue, io);
-    return result;
+        result = lun_run(p->queues[host], io);
+    return noted(p, result);
 }
 
 int
 probe_run(struct probe *p, unsigned host, enum lun_op op)
 {
     struct lun_io io = { .op = op };
-    return run_attended(p->queues[host], &io);
+    return run_attended(p, host, &io);
 }
 
 int
 probe_pr(struct probe *p, unsigned host, enum lun_op op, struct lun_pr *pr)
 {
     struct lun_io io = { .op = op, .pr = pr };
-    return run_attended(p->queues[host], &io);
+    return run_attended(p, host, &io);
 }
 
 int
@@ -85,7 +106,7 @@ probe_write(struct probe *p, unsigned host, uint64_t offset, uint8_t value)
 {
     uint8_t block[BLOCK_MAX] __attribute__((aligned(4096)));
     memset(block, value, sizeof block);
-    return lun_write(p->queues[host], p->options->offset + offset, block, p->luns[host]->info.block_bytes, false);
+    return noted(p, lun_write(p->queues[host], p->options->offset + offset, block, p->luns[host]->info.block_bytes, false));
 }
 
 /* --- 1: nobody else is there ------------------------------------------------------------------------------------------------- */
@@ -206,6 +227,15 @@ caw_is_atomic(struct probe *p)
 }
 
 static int
+caw_attended(struct probe *p, unsigned host, const void *expected, const void *desired)
+{
+    int result = BOT_EATTENTION;
+    for (int i = 0; i < ATTENTIONS_MAX && result == BOT_EATTENTION; i++)
+        result = lun_caw(p->queues[host], p->options->offset, expected, desired);
+    return noted(p, result);
+}
+
+static int
 probe_caw(struct probe *p)
 {
     uint8_t zero[BLOCK_MAX] = { 0 }, one[BLOCK_MAX], back[BLOCK_MAX];
@@ -215,16 +245,17 @@ probe_caw(struct probe *p)
     int error = probe_write(p, 0, 0, 0);
     if (error < 0)
         return error;
-    error = lun_caw(p->queues[0], p->options->offset, zero, one);
-    for (int i = 0; i < ATTENTIONS_MAX && error == BOT_EATTENTION; i++)
-        error = lun_caw(p->queues[0], p->options->offset, zero, one);
+    error = caw_attended(p, 0, zero, one);
     if (error == -EOPNOTSUPP || error == -EINVAL) {
         probe_note(p, "compare-and-write: not there");
         return 0;
     }
     if (error < 0)
         return error;
-    int second = lun_caw(p->queues[1], p->options->offset, zero, zero);
+    p->trouble = 0;
+    int second = caw_attended(p, 1, zero, zero);
+    if (p->trouble)
+        return probe_unfinished(p, "compare-and-write");
     error = lun_read(p->queues[p->hosts - 1], p->options->offset, back, block);
     if (error < 0)
         return error;
@@ -349,7 +380,10 @@ run_steps(struct probe *p)
     if (error < 0)
         return error;
     probe_step(p, "RESERVE(6)");
+    p->trouble = 0;
     p->verdict.reserve6 = reserve6_works(p);
+    if (!p->verdict.caw && !p->verdict.reserve6 && p->trouble)
+        return probe_unfinished(p, "RESERVE(6)");
     error = probe_unmap(p);
     judge(&p->verdict);
     return error < 0 ? error : probe_copy(p);
@@ -380,9 +414,13 @@ lun_probe_luns(struct lun *luns[LUN_PROBE_HOSTS], const struct lun_probe_options
         p->luns[opened] = luns[opened];
         error = probe_session(p, opened, true);
     }
+    if (error < 0 && error != -ETIMEDOUT && opened == LUN_PROBE_HOSTS) {
+        probe_note(p, "sessions: the array refuses a third one (%s)", bot_strerror(error));
+        p->hosts = LUN_PROBE_HOSTS_MIN;
+        error = 0;
+    }
     if (error < 0) {
-        opened--;
-        lun_why(why, why_size, error, "session %u of the probe: %s", opened + 1, bot_strerror(error));
+        lun_why(why, why_size, error, "session %u of the probe: %s", opened, bot_strerror(error));
     } else {
         if (why && why_size)
             why[0] = '\0';
@@ -413,14 +451,17 @@ lun_probe(const char *source, const struct lun_options *options, const struct lu
     }
     for (unsigned i = 0; i < LUN_PROBE_HOSTS && error == 0 && !luns[i]; i++) {
         struct lun_options own = options ? *options : (struct lun_options){ 0 };
-        char host[40];
+        char host[40], name[LUN_INITIATOR_SIZE];
         snprintf(host, sizeof host, "probe-%u-%08x", i, (unsigned)lun_nexus(NULL, NULL));
-        own.host_id = host;
+        own.initiator = lun_initiator(&own, false, 0, name);
+        own.host_id = host;             /* only for the ISID */
         own.read_only = false;
         error = lun_open(source, &own, &luns[i], why, why_size);
     }
-    if (error == 0)
+    if (error == 0) {
         error = lun_probe_luns(luns, probe, ret_verdict, why, why_size);
+        lun_explain_masking(source, options ? options : &(struct lun_options){ 0 }, error, why, why_size);
+    }
     for (unsigned i = 0; i < LUN_PROBE_HOSTS; i++)
         lun_close(luns[i]);
     return error;

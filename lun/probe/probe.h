@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * Finding out what a LUN really does, by doing it: what arrays claim is often not so.  Three hosts (sessions with
- * initiator names of their own) work against each other in a scratch area.  A block device has as many as it has paths: two will do, but
- * then nobody sees what a preempt does to a third.
+ * ISIDs of their own) work against each other in a scratch area.  Two will do, but then nobody sees what a preempt does to a third:
+ * on a block device with two paths, and on an array that refuses a third session or cannot tell it from the first.
  *
  *      1  nobody else is there: no registration, no reservation; else the probe refuses to go on
  *      2  compare-and-write: compares, writes, and never lets two win (hammered from all of them)
@@ -56,11 +56,10 @@ struct lun_probe_options {
 };
 
 /*
- * Probes 'source'.  'options' as for lun_open(), but for the names: the hosts of the probe are called
- * INITIATOR, INITIATOR:beat and again INITIATOR if options->initiator is given (an array that lets in known names only must
- * know these two), else they have names of their own.
+ * Probes 'source'.  'options' as for lun_open().  The hosts of the probe log in as NAME, NAME:beat and again NAME (lun/initiator.h).
  * Errors: of lun_open(); BOT_EREFUSED with the reason in 'why' if the LUN is in use; -EINVAL (scratch area); -EIO and others if
- * it breaks down under the probe.  What the LUN cannot do is no error but in the verdict.
+ * it breaks down under the probe.  What the LUN cannot do is no error but in the verdict; but only the array's answer counts as
+ * that, never a timeout or an I/O error.
  */
 int lun_probe(const char *source, const struct lun_options *options, const struct lun_probe_options *probe,
               struct lun_verdict *ret_verdict, char *why, size_t why_size) BOT_CHECK_RESULT;

@@ -15,6 +15,7 @@ struct probe {
     struct lun_queue *queues[LUN_PROBE_HOSTS];
     struct lun_verdict verdict;
     unsigned round;                 /* makes keys unique */
+    int trouble;                    /* the first result that did not tell what the array supports */
     char *why;
     size_t why_size;
 };
@@ -25,6 +26,9 @@ void probe_step(struct probe *p, const char *step);
 
 /* Ends the session of 'host' if it is there, or begins one.  0 or an error of lun_queue_open(). */
 int probe_session(struct probe *p, unsigned host, bool begin) BOT_CHECK_RESULT;
+
+/* The error that ends a probe which has had 'trouble', with advice in 'why'. */
+int probe_unfinished(struct probe *p, const char *step) BOT_CHECK_RESULT;
 
 /* Runs 'op' as 'host', fetching unit attentions; returns its result. */
 int probe_run(struct probe *p, unsigned host, enum lun_op op);

@@ -148,6 +148,29 @@ expect_members(struct probe *p, unsigned members, unsigned asker, enum lun_pr_ty
     return good;
 }
 
+/* Whether the third host can write under a reservation of 'holder'; BOT_ERESERVED if it alone cannot. */
+static int
+third_writes(struct probe *p, enum lun_pr_type type, unsigned holder)
+{
+    if (reserve(p, type, holder) < 0 || probe_write(p, 1, 0, 0) < 0)
+        return -EIO;
+    return probe_write(p, 2, 0, 0);
+}
+
+/* The first and the third host have one initiator name.  Targets that derive from LIO keep rights by name, and do not admit a
+ * second session with the name of the holder.  Mounts never have one, so the probe goes on without it. */
+static int
+drop_namesake(struct probe *p, enum lun_pr_type type)
+{
+    if (p->hosts < LUN_PROBE_HOSTS || p->luns[0]->info.reach != LUN_REACH_ISCSI || third_writes(p, type, 0) != BOT_ERESERVED ||
+        third_writes(p, type, 1) != 0)
+        return 0;
+    int error = remove_ours(p);
+    probe_note(p, "sessions: the array does not tell two of one initiator name apart");
+    p->hosts = LUN_PROBE_HOSTS_MIN;
+    return error < 0 ? error : probe_session(p, LUN_PROBE_HOSTS - 1, false);
+}
+
 /* Whether reservations of 'type' do what they should among registrants. */
 static bool
 rights_are_kept(struct probe *p, enum lun_pr_type type)
@@ -399,6 +422,7 @@ look_at_basics(struct probe *p, bool *ret_there)
     p->round++;
     int error = register_host(p, 0, true);
     p->verdict.aptpl = error == 0;
+    p->trouble = 0;                 /* LIO refuses APTPL with an I/O error */
     if (error < 0)
         error = register_host(p, 0, false);
     if (error == BOT_EUNKNOWN)
@@ -409,7 +433,9 @@ look_at_basics(struct probe *p, bool *ret_there)
     }
     error = register_host(p, 1, false);
     p->verdict.preempt_abort = true;
-    if (error == 0) {
+    if (error < 0) {
+        p->trouble = error;         /* the array has registrations, but does not take this one */
+    } else {
         error = preempt(p, 0, 1, LUN_PR_WRITE_EXCLUSIVE_REGISTRANTS_ONLY);
         p->verdict.preempt_abort = error == 0;
         if (error < 0)
@@ -427,12 +453,16 @@ probe_reservations(struct probe *p)
     bool there;
     probe_step(p, "persistent reservations");
     int error = look_at_basics(p, &there);
+    enum lun_pr_type type = 0;
+    for (size_t i = 0; i < ARRAY_SIZE(types) && type == 0 && there && error == 0; i++) {
+        error = drop_namesake(p, types[i]);
+        if (error == 0 && rights_are_kept(p, types[i]))
+            type = types[i];
+    }
+    if (error == 0 && p->trouble && p->verdict.caw && (type != types[0] || !p->verdict.preempt_abort))
+        return probe_unfinished(p, "persistent reservations");
     if (error < 0 || !there)
         return error;
-    enum lun_pr_type type = 0;
-    for (size_t i = 0; i < ARRAY_SIZE(types) && type == 0; i++)
-        if (rights_are_kept(p, types[i]))
-            type = types[i];
     if (type == 0) {
         probe_note(p, "persistent reservations: they cannot fence here");
         return 0;
@@ -440,7 +470,7 @@ probe_reservations(struct probe *p)
     probe_note(p, "persistent reservations: type %d works among %u hosts%s", (int)type, p->hosts,
                p->verdict.aptpl ? ", APTPL is accepted" : ", without APTPL");
     if (p->hosts < LUN_PROBE_HOSTS)
-        probe_note(p, "persistent reservations: not tried whether a preempt leaves a third host's access intact: that needs a third path");
+        probe_note(p, "persistent reservations: not tried whether a preempt leaves a third host's access intact: that needs a third path or session");
     if (!p->verdict.preempt_abort) {
         probe_note(p, "fencing: without PREEMPT AND ABORT writes in flight cannot be stopped");
         return 0;

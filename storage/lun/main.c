@@ -4,13 +4,12 @@
 #include "base/helper_main.h"
 #include "base/log.h"
 #include "base/scope.h"
+#include "lun/initiator.h"
 
 #include <stdarg.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
-
-#define DEFAULT_INITIATOR "iqn.2026-11.org.botella:" /* see lun/lun.h */
 
 void
 step_note(struct step *step, const char *key, const char *format, ...)
@@ -39,21 +38,6 @@ step_volume(const struct step *step, const char *uuid)
         if (strcmp(json_text(volume, "uuid"), uuid) == 0)
             return volume;
     return NULL;
-}
-
-/* Without a host ID each session gets a random ISID, and so replaces no other. */
-static void
-set_initiator(struct step *step)
-{
-    const char *pattern = rpc_args_text(step->args, "initiator");
-    const char *mark = pattern ? strstr(pattern, "%h") : NULL;
-    if (mark)
-        snprintf(step->initiator, sizeof step->initiator, "%.*s%s%s", (int)(mark - pattern),
-                 pattern, json_text(step->args, "host"), mark + 2);
-    else
-        snprintf(step->initiator, sizeof step->initiator, "%s%s", pattern ? "" : DEFAULT_INITIATOR,
-                 pattern ? pattern : json_text(step->args, "host_uuid"));
-    step->options.initiator = step->initiator;
 }
 
 /* The secret is a file in memory for as long as this process lives. */
@@ -99,7 +83,10 @@ static json_t *
 work(const json_t *args)
 {
     struct step step = { args, json_object(), { .read_only = true } };
-    set_initiator(&step);
+    /* Without a host ID each session gets a random ISID, and so replaces no other. */
+    step.options.initiator = lun_initiator_of(rpc_args_text(args, "initiator"),
+                                              json_text(args, "host"), json_text(args, "host_uuid"),
+                                              step.initiator);
     if (!(set_secret(&step) && dispatch(&step)) && !json_object_get(step.result, "refused"))
         step_note(&step, "error", "the step has failed");
     step_close(&step);

@@ -96,7 +96,7 @@ step_check(struct step *step)
 
 /* Returns what mkfs.botella has printed, or NULL. */
 static json_t *
-run_mkfs(struct step *step, bool names_initiator)
+run_mkfs(struct step *step)
 {
     const char *profile = rpc_args_text(step->args, "profile");
     char slots[24];
@@ -108,12 +108,9 @@ run_mkfs(struct step *step, bool names_initiator)
         "--zone",       json_text(step->args, "zone"),
         "--slots",      slots,
         "--profile",    profile ? profile : "safe",
+        "--initiator",  step->initiator,
     };
-    const char **next = argv + 10;
-    if (names_initiator) {
-        *next++ = "--initiator";
-        *next++ = step->initiator;
-    }
+    const char **next = argv + 12;
     if (step->options.secret_file) {
         *next++ = "--secret-file";
         *next++ = step->options.secret_file;
@@ -134,16 +131,10 @@ run_mkfs(struct step *step, bool names_initiator)
 bool
 step_format(struct step *step)
 {
-    bool is_named = rpc_args_text(step->args, "initiator");
     if (!step_locate(step) || !step_check_empty(step))
         return false;
     step_close(step);
-    json_auto_t *told = run_mkfs(step, is_named);
-    /* An access list refuses the names that the probe makes up. */
-    if (!is_named && strcmp(json_text(told, "error"), "EACCES") == 0) {
-        json_decref(told);
-        told = run_mkfs(step, true);
-    }
+    json_auto_t *told = run_mkfs(step);
     if (json_is_true(json_object_get(told, "ok")))
         return !json_object_update(step->result, told);
     const char *probe = rpc_args_text(told, "probe");

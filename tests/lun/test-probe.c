@@ -26,6 +26,7 @@ enum lie {
     LIE_LATE,               /* some writes land long after, whoever was preempted */
     LIE_RESERVE6,           /* RESERVE(6) says done and does nothing */
     LIE_STALLS,             /* no lie: replies to a compare-and-write get lost at times, and so does the session */
+    LIE_FAILS_ONCE,         /* no lie: the command 'failure' fails */
     LIE_STALLS_ALWAYS,      /* none is ever answered after the first few */
     LIE_COPIES,             /* no lie: it has EXTENDED COPY, and so have those below */
     LIE_COPY_CONFLICTS,     /* its copy manager is shut out by the reservation */
@@ -41,6 +42,13 @@ struct liar {
     atomic_uint count;
     atomic_int lost;        /* so many reads fail now */
 };
+
+static struct failure {
+    enum lun_op op;
+    int skipped;            /* so many of all hosts succeed before it */
+    int error;
+} failure;
+static atomic_int failure_countdown;
 
 static struct memory_store *store;
 static struct lun *judge;           /* a host beside those of the probe */
@@ -127,6 +135,9 @@ liar_submit(struct filter *filter, struct filter_io *io)
         copy_lie = liar->lie;
         pthread_create(&thread, NULL, copy, io);
         pthread_detach(thread);
+        return;
+    } else if (liar->lie == LIE_FAILS_ONCE && op == failure.op && failure_countdown-- == 0) {
+        filter_finish(io, failure.error);
         return;
     } else if (liar->lie == LIE_CAW_BLIND && op == LUN_CAW) {
         io->lower.op = LUN_WRITE;
@@ -319,6 +330,31 @@ stalls(void **state)
     forget();
 }
 
+/* A timeout or an I/O error does not tell what an array supports: it ends the probe, and never lowers the verdict. */
+static void
+unfinished(void **state)
+{
+    (void)state;
+    static const struct failure failures[] = {
+        { LUN_CAW, 1, -ETIMEDOUT }, { LUN_CAW, 1, BOT_EUNKNOWN }, { LUN_PR_REGISTER, 1, -ENOSPC }, { LUN_PR_REGISTER, 1, BOT_ERESERVED },
+        { LUN_PR_REGISTER, 8, -ENOSPC }, { LUN_PR_PREEMPT_ABORT, 0, -EIO }, { LUN_PR_PREEMPT_ABORT, 1, BOT_EUNKNOWN },
+        { LUN_PR_RESERVE, 0, -ETIMEDOUT }, { LUN_PR_READ_KEYS, 2, -EIO }, { LUN_WRITE, 3, -ENOSPC }, { LUN_WRITE, 5, -ENODEV },
+    };
+    unsigned ended = 0;
+    for (unsigned i = 0; i < ARRAY_SIZE(failures); i++) {
+        struct lun_verdict v;
+        char why[256] = "";
+        failure = failures[i];
+        failure_countdown = failure.skipped;
+        int error = try_options(LIE_FAILS_ONCE, &(struct memory_options){ .size_bytes = 16 << 20 }, &v, why);
+        forget();
+        if (error ? !strstr(why, "could not finish") : v.fence != LUN_FENCE_PR || v.pr_type != 7)
+            fail_msg("failure %u: %s", i, error ? why : v.reasons);
+        ended += error != 0;
+    }
+    assert_true(ended >= ARRAY_SIZE(failures) - 2);     /* later steps make up for a registration that has failed once */
+}
+
 /* The check that can be made at any time, on its own. */
 static void
 check_alone(void **state)
@@ -486,7 +522,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(honest), cmocka_unit_test(two_paths), cmocka_unit_test(false_winners), cmocka_unit_test(blind),
-        cmocka_unit_test(races), cmocka_unit_test(stalls),
+        cmocka_unit_test(races), cmocka_unit_test(stalls), cmocka_unit_test(unfinished),
         cmocka_unit_test(check_alone), cmocka_unit_test(copies), cmocka_unit_test(shifts_keys), cmocka_unit_test(reserves_nothing),
         cmocka_unit_test(preempts_nothing), cmocka_unit_test(late_writes), cmocka_unit_test(no_reserve6),
         cmocka_unit_test(little), cmocka_unit_test(sessions_end), cmocka_unit_test(in_use),

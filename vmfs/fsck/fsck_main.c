@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* fsck.botella: checks a volume, and repairs it.  Exit codes of fsck(8): 0 nothing wrong, 1 repaired, 4 errors left, 8 could not
  * check, 16 usage, 32 cancelled. */
+#include "lun/initiator.h"
 #include "vmfs/format/partial.h"
 #include "vmfs/format/super.h"
 #include "vmfs/fsck/fsck.h"
@@ -33,6 +34,7 @@ struct settings {
     const char *source;
     enum mode mode;
     const char *initiator, *secret;
+    char host_name[LUN_HOST_NAME_SIZE], host_id[LUN_HOST_ID_SIZE];
     bool json, quiet, force, verbose;
     bool partial_cow;           /* --enable */
     bool progress;              /* on a terminal */
@@ -228,10 +230,9 @@ print_error(const struct settings *settings, int error, const struct repair_resu
 static int
 open_lun(const struct settings *settings, bool writes, struct lun **ret_lun, struct lun_queue **ret_queue)
 {
-    const struct lun_options lun_options = { .read_only = !writes,
-                                             .host_id = writes ? FSCK_HOST_ID : "00000000-0000-0000-0000-000000000000",
+    const struct lun_options lun_options = { .read_only = !writes, .host_id = writes ? settings->host_id : NULL,
                                              .initiator = settings->initiator, .secret_file = settings->secret };
-    const struct lun_queue_options queue_options = { .role = "tool" };
+    const struct lun_queue_options queue_options = { .role = "fsck" };
     char why[512] = "";
     int error = lun_open(settings->source, &lun_options, ret_lun, why, sizeof why);
     if (error) {
@@ -269,7 +270,8 @@ repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue
        struct repair_result *ret_result)
 {
     struct repair_options options = { .check = *check, .change = print_change, .agree = agree };
-    struct fsck_host host = { .leave_out = settings->mode == MODE_ALL };
+    struct fsck_host host = { .name = settings->host_name[0] ? settings->host_name : NULL, .id = settings->host_id,
+                              .leave_out = settings->mode == MODE_ALL };
     int error = fsck_host_join(&host, lun, queue);
     if (*host.why)
         fprintf(stderr, "fsck.botella: %s: %s%s\n", settings->source, host.why,
@@ -314,6 +316,9 @@ run(struct settings *settings)
     struct repair_result result = { 0 };
     struct lun *lun;
     struct lun_queue *queue;
+    /* An array admits only this host's names.  With its ID, a repair also replaces the sessions that it had before a crash. */
+    if (strncmp(settings->source, "iscsi://", strlen("iscsi://")) != 0 || lun_own_identity(settings->host_name, settings->host_id))
+        snprintf(settings->host_id, sizeof settings->host_id, "%s", FSCK_HOST_ID);
     if (open_lun(settings, writes, &lun, &queue))
         return EXIT_OPERATIONAL;
     int error = writes ? repair(settings, lun, queue, &options, &result) : vmfs_fsck(lun, queue, &options, &result.before);

@@ -151,7 +151,7 @@ int
 fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue)
 {
     static const struct lockspace_ops ops = { .replay = replay, .wanted = wanted, .lost = lost, .event = event };
-    struct lockspace_options options = { .host_name = "fsck", .ops = &ops, .arg = host };
+    struct lockspace_options options = { .host_name = host->name ? host->name : "fsck", .ops = &ops, .arg = host };
     bool taken, reserved;
     uint64_t unknown;
     int error = vmfs_super_find(queue, lun->info.size_bytes, &host->super, NULL, host->why, sizeof host->why);
@@ -169,9 +169,14 @@ fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue)
     if (error || (!taken && !reserved))
         return error;
     vmfs_super_geometry(&host->super, &options.geometry);
-    if (uuid_parse(FSCK_HOST_ID, options.host_uuid))
+    if (uuid_parse(host->id ? host->id : FSCK_HOST_ID, options.host_uuid))
         return -EINVAL;
     error = lockspace_join(lun, &options, &host->ls, host->why, sizeof host->why);
+    /* This host had died: its journal is replayed now, and its locks end with that generation. */
+    if (!error && lockspace_incarnation(host->ls) > 1) {
+        fsck_host_leave(host);
+        error = lockspace_join(lun, &options, &host->ls, host->why, sizeof host->why);
+    }
     if (error)
         return error;
     error = vmfs_recover_all(host->ls, &host->super, host->why, sizeof host->why);

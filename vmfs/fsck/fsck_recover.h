@@ -7,10 +7,11 @@
 
 #include "vmfs/core.h"
 
-/* Host id that the LUN must have been opened with. */
+/* Its host ID where no iSCSI login depends on that. */
 #define FSCK_HOST_ID "00000000-0000-4000-8000-0000000066aa"
 
 struct fsck_host {
+    const char *name, *id;      /* set by the caller: the host that the LUN was opened as; NULL: "fsck" and FSCK_HOST_ID */
     struct vmfs_super super;
     struct lockspace *ls;       /* NULL: it was not necessary to join */
     bool leave_out;             /* set by the caller: journals that are damaged are left out, not an error */
@@ -21,7 +22,7 @@ struct fsck_host {
 
 /*
  * If a slot of the volume on 'lun' is not free, or the LUN is reserved: joins, fences dead hosts and replays their journals, as any
- * host that has it mounted would.  'host' is zero but for 'leave_out'.  -EBUSY: a host is alive; BOT_ECORRUPT, BOT_EMEDIUM: a journal is
+ * host that has it mounted would.  'host' is zero but for what the caller sets.  -EBUSY: a host is alive; BOT_ECORRUPT, BOT_EMEDIUM: a journal is
  * damaged. A volume without a usable superblock is left to the repair: 0.
  */
 int fsck_host_join(struct fsck_host *host, struct lun *lun, struct lun_queue *queue) BOT_CHECK_RESULT;

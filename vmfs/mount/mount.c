@@ -19,6 +19,7 @@
 #include "base/scope.h"
 #include "lock/netlease.h"
 #include "lun/filter/filter.h"
+#include "lun/initiator.h"
 #include "vmfs/core.h"
 #include "vmfs/mount/ctl.h"
 #include "vmfs/mount/exit_file.h"
@@ -351,6 +352,8 @@ mount_volume(struct daemon *d, char *why, size_t why_size)
     struct vmfs_mount_options copy = options;
     memcpy(copy.host_uuid, d->options.host_uuid, sizeof copy.host_uuid);
     int err = vmfs_mount(d->lun, &copy, &d->vol, why, why_size);
+    lun_explain_masking(d->options.source, &(struct lun_options){ .host_id = d->options.host_id, .initiator = d->options.initiator }, err,
+                        why, why_size);
     if (err == BOT_EFENCED || err == BOT_EPOWER)
         is_over(d);
     return err || !d->options.standalone ? err : request_poll_start(d->vol);

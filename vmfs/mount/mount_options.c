@@ -11,7 +11,7 @@
 #include "base/conf.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "vmfs/mount/standalone.h"
+#include "lun/initiator.h"
 #include "vmfs/vmfs.h"
 #include "vmfs/volume/find.h"
 
@@ -312,8 +312,8 @@ check_identity(struct mount_options *options, char *why, size_t why_size)
 static int
 derive_identity(struct mount_options *options)
 {
-    char name[STANDALONE_NAME_SIZE], uuid[STANDALONE_UUID_SIZE], *given;
-    if (standalone_identity(name, uuid))
+    char name[LUN_HOST_NAME_SIZE], uuid[LUN_HOST_ID_SIZE], *given;
+    if (lun_standalone_identity(name, uuid))
         return 0;
     int err = options->host_name ? 0 : set_text(&options->host_name, name);
     if (!err)
@@ -361,7 +361,9 @@ mount_options_configure(struct mount_options *options, char *why, size_t why_siz
 int
 mount_options_find(struct mount_options *options, char *why, size_t why_size)
 {
-    const struct lun_options looks = { .initiator = options->initiator, .secret_file = options->secret_file };
+    char name[LUN_INITIATOR_SIZE];      /* not the host's ID: its ISID would end the sessions of a mount that searches meanwhile */
+    const struct lun_options host = { .host_id = options->host_id, .initiator = options->initiator };
+    const struct lun_options looks = { .initiator = lun_initiator(&host, false, 0, name), .secret_file = options->secret_file };
     if (!vmfs_is_tag(options->source))
         return 0;
     int err = vmfs_find_tag(options->source, false, &looks, NULL, &options->found, why, why_size);

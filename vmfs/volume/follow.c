@@ -53,6 +53,10 @@ vmfs_follow(struct vmfs_volume *vol, char *why, size_t why_size)
     struct vmfs_super super;
     bool read_only;
     int err = vmfs_volume_read_super(vol, vol->queue, &super, &read_only, why, why_size);
+    if (!err && (super.fence != vol->super.fence || super.lockop != vol->super.lockop)) {     /* refence.c */
+        snprintf(why, why_size, "the fencing of volume %s was changed during the mount: mount it again", super.label);
+        err = BOT_ESTALE;
+    }
     if (!err)
         err = vmfs_groups_follow(vol, &super);
     return err || vol->read_only || !super.groups_closed ? err : note(vol, &super);

@@ -300,6 +300,20 @@ look_for_registrations(struct lun_queue *queue, struct vmfs_findings *findings)
     return err < 0 && err != -EOPNOTSUPP ? err : 0;
 }
 
+static int
+register_and_clear(struct lun_queue *queue)
+{
+    struct lun_pr own = { .new_key = 0x626f746d6b667301 };      /* anything: it lives until the CLEAR */
+    struct lun_io io = { .op = LUN_PR_REGISTER, .pr = &own };
+    int err = lun_run(queue, &io);
+    if (err < 0)
+        return err;
+    own.key = own.new_key;
+    io = (struct lun_io){ .op = LUN_PR_CLEAR, .pr = &own };
+    err = lun_run(queue, &io);
+    return err < 0 ? err : 0;
+}
+
 int
 vmfs_inuse_clear(struct lun_queue *queue)
 {
@@ -317,15 +331,15 @@ vmfs_inuse_clear(struct lun_queue *queue)
     }
     if (err < 0 || (pr.key_count == 0 && !held.held))
         return err < 0 ? err : 0;
-    struct lun_pr own = { .new_key = 0x626f746d6b667301 };      /* anything: it lives until the CLEAR */
-    io = (struct lun_io){ .op = LUN_PR_REGISTER, .pr = &own };
-    err = lun_run(queue, &io);
-    if (err < 0)
+    err = register_and_clear(queue);
+    /* LIO refuses a session with the name of the holder, which may be this host before a crash.  It has another name. */
+    struct lun_queue *other;
+    if (err != BOT_ERESERVED || queue->lun->info.reach != LUN_REACH_ISCSI ||
+        lun_queue_open(queue->lun, &(struct lun_queue_options){ .role = "beat" }, &other))
         return err;
-    own.key = own.new_key;
-    io = (struct lun_io){ .op = LUN_PR_CLEAR, .pr = &own };
-    err = lun_run(queue, &io);
-    return err < 0 ? err : 0;
+    err = register_and_clear(other);
+    lun_queue_close(other);
+    return err;
 }
 
 /* --- this machine ------------------------------------------------------------------------------------------------------- */

@@ -255,6 +255,24 @@ vmfs_mkfs_plan(const struct vmfs_mkfs_options *options, const struct lun_info *i
     return err;
 }
 
+int
+vmfs_mkfs_replan_fencing(const struct lun_info *info, const struct vmfs_mkfs_verdict *verdict, struct vmfs_super *super, char *why,
+                         size_t why_size)
+{
+    struct vmfs_super next = *super;
+    struct lock_geometry geometry;
+    int err = plan_locking(&(struct vmfs_mkfs_options){ .profile = LOCK_PROFILE_SAFE }, info, verdict, &next, why, why_size);
+    next.beat_interval_ms = super->beat_interval_ms;
+    next.suspect_ms = super->suspect_ms;
+    next.lease_ms = super->lease_ms;
+    vmfs_super_geometry(&next, &geometry);
+    if (!err && lock_geometry_check(&geometry, why, why_size))
+        err = -EINVAL;
+    if (!err)
+        *super = next;
+    return err;
+}
+
 /* --- writing -------------------------------------------------------------------------------------------------------------------- */
 
 /* A volume being written. */

@@ -52,6 +52,10 @@ int vmfs_mkfs_plan(const struct vmfs_mkfs_options *options, const struct lun_inf
                    const struct vmfs_mkfs_verdict *verdict, struct vmfs_super *ret_super, char *why, size_t why_size)
     BOT_CHECK_RESULT;
 
+/* Gives an existing volume's '*super' the best methods of 'verdict', and keeps its timeouts.  Pure; errors as above. */
+int vmfs_mkfs_replan_fencing(const struct lun_info *info, const struct vmfs_mkfs_verdict *verdict, struct vmfs_super *super, char *why,
+                             size_t why_size) BOT_CHECK_RESULT;
+
 /*
  * Writes the volume: what was there is wiped (the first 8 MiB, the last of the volume and of the LUN) and flushed, then come
  * the structures, then, when they are durable, the superblock's copies.  If it fails half-way there is no volume.

@@ -601,6 +601,7 @@ export const es = {
   Stopping: 'Deteniendo',
   Storage: 'Almacenamiento',
   'Storage lost': 'Sin almacenamiento',
+  'Initiator names to register at the array': 'Nombres de iniciador que registrar en la cabina',
   'Storage paths': 'Rutas de almacenamiento',
   Subnet: 'Subred',
   Succeeded: 'Correcto',

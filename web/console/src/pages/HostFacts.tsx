@@ -75,12 +75,37 @@ function Paths({ luns }: { luns: HostFacts['luns'] }) {
   );
 }
 
+function Initiators({ names }: { names: NonNullable<HostFacts['initiators']> }) {
+  return (
+    <Card title={t('Initiator names to register at the array')}>
+      <Facts
+        rows={[...new Set(names.map(usedFor))].map((use) => [
+          use,
+          names
+            .filter((one) => usedFor(one) === use)
+            .map(({ name }) => (
+              <div key={name}>
+                <code>{name}</code>
+              </div>
+            )),
+        ])}
+      />
+    </Card>
+  );
+}
+
+function usedFor({ transport, portal }: { transport: string; portal?: number }) {
+  if (portal) return `iSCSI, portal ${portal}`;
+  return transport === 'fc' ? 'Fibre Channel' : transport;
+}
+
 export function HostHardware({ host }: { host: string }) {
   return (
     <Loaded from={useCall('host.facts', { host }, { costly: true, every: 10_000 })}>
       {(facts) => (
         <>
           <Machine facts={facts} />
+          {facts.initiators && <Initiators names={facts.initiators} />}
           <Paths luns={facts.luns} />
         </>
       )}
