@@ -1,6 +1,24 @@
 #!/bin/busybox sh
 # SPDX-License-Identifier: GPL-2.0-or-later
 # Process 1 of the lab's array: every virtio disk becomes a logical unit of the Linux SCSI target, on ports 3260 and 3261.
+# With array.masked it admits only the initiator names that are sent to port 3259, in one line, and begins to listen after the first line.
+if [ "$1" = admit ]; then
+    read -r names
+    for group in /sys/kernel/config/target/iscsi/@IQN@/tpgt_?; do
+        for name in $names; do
+            [ ! -e "$group/acls/$name" ] || continue
+            for lun in "$group"/lun/*; do
+                mkdir -p "$group/acls/$name/${lun##*/}" && ln -s "$lun" "$group/acls/$name/${lun##*/}/unit" || exit
+            done
+        done
+    done
+    for tag in 1 2; do
+        group=/sys/kernel/config/target/iscsi/@IQN@/tpgt_$tag
+        [ -e "$group/np/$address:$((3259 + tag))" ] || { mkdir "$group/np/$address:$((3259 + tag))" && echo 1 >"$group/enable"; } || exit
+    done
+    echo admitted
+    exit
+fi
 /bin/busybox mkdir -p /proc /sys /dev /usr/bin /usr/sbin /sbin
 /bin/busybox --install -s
 mount -t proc proc /proc
@@ -15,6 +33,7 @@ nic=eth0 disks=/dev/vd?
 for word in $(cat /proc/cmdline); do
     case $word in
     array.ip=*) ip=${word#*=} ;;
+    array.masked) masked=yes ;;
     array.uml) nic=vec0 disks=/dev/ubd? ;;
     array.run_to_block) run_to_block=yes ;;
     esac
@@ -82,14 +101,20 @@ for tag in 1 2; do
         n=$((n + 1))
     done
     echo 0 >"$group/attrib/authentication"
-    echo 1 >"$group/attrib/generate_node_acls"
-    echo 1 >"$group/attrib/cache_dynamic_acls"
+    if [ -z "$masked" ]; then
+        echo 1 >"$group/attrib/generate_node_acls"
+        echo 1 >"$group/attrib/cache_dynamic_acls"
+    fi
     echo 0 >"$group/attrib/demo_mode_write_protect"
     echo No >"$group/param/InitialR2T"
     echo 262144 >"$group/param/MaxRecvDataSegmentLength"
-    mkdir "$group/np/${ip%/*}:$((3259 + tag))"
-    echo 1 >"$group/enable"
 done
+export address=${ip%/*}
+if [ -n "$masked" ]; then
+    nc -ll -p 3259 -e /init admit &
+else
+    echo | /init admit
+fi
 echo "LAB-ARRAY-READY $count logical unit(s)"
 
 [ $nic = eth0 ] || exec sleep inf

@@ -9,10 +9,13 @@
 #         kernel writes them down, but nothing on an ordinary Linux target reads them again.
 #   uml   the same target in User-mode Linux, which needs no emulated CPU.  For labs with many hosts, and benchmarks.
 #   tgt   the user-space target: RESERVE(6) only.
+#
+# The LUNs are masked if $LAB_DIR/array/admitted exists: the array admits only the initiator names in that file.
 
 array_start() {
-    local kind=$1 size=$2 luns=$3 n
+    local kind=$1 size=$2 luns=$3 masked=$4 n
     node_start array
+    [[ $masked == no ]] || : >"$LAB_DIR/array/admitted"
     node_link array san0 btl-san
     mkdir -p "$LAB_DATA"
     for ((n = 0; n < luns; n++)); do
@@ -30,7 +33,45 @@ array_start() {
 array_remembers() { truncate -s 16M "$LAB_DATA/state.img" && mke2fs -q -t ext3 "$LAB_DATA/state.img"; }
 array_forgets() { rm -f "$LAB_DATA/state.img"; }
 
-array_power_on() { "array_$(cat "$LAB_DIR/array/kind")_start"; }
+array_power_on() {
+    "array_$(cat "$LAB_DIR/array/kind")_start" || return
+    # shellcheck disable=SC2046 # one name a line
+    ! array_is_masked || array_send_names $(<"$LAB_DIR/array/admitted")
+}
+
+array_is_masked() { [[ -e $LAB_DIR/array/admitted ]]; }
+array_options() { ! array_is_masked || echo array.masked; }
+
+# array_admit NAME...: maps all LUNs to these initiator names, also after a restart.
+array_admit() {
+    local name
+    array_is_masked || return 0
+    for name; do
+        [[ $name =~ ^(iqn|eui|naa)\.[A-Za-z0-9.:-]+$ ]] || lab_die "$name is neither a host nor an initiator name"
+    done
+    printf '%s\n' "$@" >>"$LAB_DIR/array/admitted"
+    ! lab_alive array || array_send_names "$@"
+}
+
+# array_admit_listed <JSON: the names that `botella lun initiators --json` has printed on a host.
+array_admit_listed() {
+    local names
+    mapfile -t names < <(jq -r '.[] | select(.transport == "iscsi").name')
+    ((${#names[@]})) || lab_die "the host does not tell its initiator names"
+    array_admit "${names[@]}"
+}
+array_admit_host() { ! array_is_masked || lab_on "$1" botella lun initiators --json | array_admit_listed; }
+
+array_send_names() {
+    local name
+    if [[ $(<"$LAB_DIR/array/kind") != tgt ]]; then
+        lab_wait 60 "the array to admit $*" array_lio_admit "$*"
+        return
+    fi
+    for name; do
+        lab_on array tgtadm --lld iscsi --op bind --mode target --tid 1 --initiator-name "$name"
+    done
+}
 
 # Switches a dead array on again, on the same disk.
 array_restart() {
@@ -62,6 +103,10 @@ array_listens() { timeout 1 nsenter -t "$(lab_pid net)" -n bash -c "exec 3<>/dev
 
 # --- LIO ------------------------------------------------------------------------------------------------------------------
 
+array_lio_admit() {
+    [[ $(lab_net_on net timeout 30 bash -c 'exec 3<>"/dev/tcp/$1/3259" && echo "$2" >&3 && cat <&3' - "$ARRAY_ADDRESS" "$1" 2>/dev/null) == admitted ]]
+}
+
 array_tap() {
     if ! lab_net_on array ip link show tap0 >/dev/null 2>&1; then
         lab_net_on array ip link add br0 type bridge forward_delay 0 mcast_snooping 0
@@ -90,7 +135,7 @@ array_lio_start() {
         -smp 1,maxcpus=2 -m 256 -nodefaults -no-user-config -display none -no-reboot \
         -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$kver" -initrd "$dir/initramfs.gz" \
         -append "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 hardened_usercopy=off \
-tsc=reliable psi=0 nowatchdog preempt=none nosmp array.ip=$ARRAY_ADDRESS/24" \
+tsc=reliable psi=0 nowatchdog preempt=none nosmp array.ip=$ARRAY_ADDRESS/24 $(array_options)" \
         "${drives[@]}" \
         -netdev tap,id=n0,ifname=tap0,script=no,downscript=no -device virtio-net-pci,netdev=n0,romfile= \
         -serial "file:$dir/console.log" -serial "unix:$dir/shell.sock,server=on,wait=off" \
@@ -110,7 +155,7 @@ array_uml_start() {
     lab_on array sh -c 'mkdir -p "$1" && mount -t tmpfs tmpfs "$1"' sh "$dir/memory"
     lab_spawn array "$dir/console.log" env "TMPDIR=$dir/memory" "$LAB_CACHE/uml/usr/bin/linux.uml" mem=512M "uml_dir=$dir/memory" \
         "initrd=$dir/initramfs.gz" "${drives[@]}" vec0:transport=tap,ifname=tap0,depth=128,gro=1,mac=52:54:00:12:34:56 \
-        con=null con0=null,fd:1 ssl=null quiet panic=-1 nohz=off highres=off "array.ip=$ARRAY_ADDRESS/24" array.uml
+        con=null con0=null,fd:1 ssl=null quiet panic=-1 nohz=off highres=off "array.ip=$ARRAY_ADDRESS/24" array.uml $(array_options)
     lab_wait 90 "the array (see $dir/console.log)" grep -q LAB-ARRAY-READY "$dir/console.log"
 }
 
@@ -153,5 +198,5 @@ array_tgt_configure() {
         lab_on array tgtadm --lld iscsi --op new --mode logicalunit --tid 1 --lun $((++lun)) -b "$image"
         lab_on array tgtadm --lld iscsi --op update --mode logicalunit --tid 1 --lun $lun --params thin_provisioning=1
     done
-    lab_on array tgtadm --lld iscsi --op bind --mode target --tid 1 -I ALL
+    array_is_masked || lab_on array tgtadm --lld iscsi --op bind --mode target --tid 1 -I ALL
 }

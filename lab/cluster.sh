@@ -78,6 +78,9 @@ cluster_start_all() {
             lab_die "botella join --token failed: $(cat "$LAB_DIR/$host/log/join.log")"
         cluster_join "$host" "$token"
     done
+    for host in "${hosts[@]}"; do
+        array_admit_host "$host" || lab_die "the array does not admit $host"
+    done
     lab_wait 30 "the hosts to see each other" cluster_is_whole "${hosts[@]}"
     cluster_is_large || return 0
     lab_wait 60 "corosync's ring" cluster_ring_has "$last" ${#hosts[@]}

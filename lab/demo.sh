@@ -9,7 +9,7 @@ demo_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$demo_here/lab.sh"
 
 readonly GUEST=web VOLUME=/vmfs/fast RECORDS=200 RECORDS_COPYING=20
-keep='' profile=fast array=lio sabotage='' order=cut hosts=(h1 h2 h3)
+keep='' profile=fast array=lio sabotage='' order=cut lab_options=() hosts=(h1 h2 h3)
 . "$demo_here/demo-evidence.sh"
 . "$demo_here/demo-sabotage.sh"
 . "$demo_here/web.sh"
@@ -25,6 +25,7 @@ Runs three hosts on this machine, formats and mounts a LUN, boots a guest, migra
                         (./setup lab down ends it)
   --profile fast|safe   how soon a silent host is suspected (fast)
   --array lio|tgt       the kind of array (lio)
+  --unmasked            the array admits every initiator, not only the hosts' names
   --order cut|kill      how h2 dies: network first, or everything killed first (cut)
   --sabotage lost|double|two-writers
                         break a promise in the running system: the demo must fail
@@ -97,6 +98,7 @@ demo_options() {
     while (($#)); do
         case $1 in
         --keep) keep=yes ;;
+        --unmasked) lab_options+=(--unmasked) ;;
         --profile) profile=${2:-}; shift ;;
         --array) array=${2:-}; shift ;;
         --order) order=${2:-}; shift ;;
@@ -180,7 +182,7 @@ demo_kill() {
     say "h2 dies: $([[ $order == cut ]] && echo 'its network is cut, then everything on it is killed' ||
         echo 'everything on it is killed, then its network is cut')"
     for host in h1 h3; do
-        ! lab_runs "$host" qemu-system || demo_failed "a second guest exists on $host"
+        lab_has_no_guest "$host" || demo_failed "a second guest exists on $host"
     done
     cut_ns=$(now_ns)
     if [[ $order == cut ]]; then
@@ -272,7 +274,7 @@ demo_main() {
     trap '[[ $BASHPID != "$$" ]] || demo_failed "line $LINENO"' ERR
     set -E
     say "three hosts, an array ($array), corosync and botellad (profile $profile)"
-    lab_up --hosts 3 --array "$array" --profile "$profile"
+    lab_up --hosts 3 --array "$array" --profile "$profile" "${lab_options[@]}"
     evidence_begin
     demo_volume
     demo_guest

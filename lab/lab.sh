@@ -17,8 +17,9 @@ usage() {
 Usage: ./setup lab VERB [ARGUMENT...]
 
   up [--hosts N] [--array lio|lio-aptpl|uml|tgt] [--luns N] [--size SIZE] [--profile fast|safe]
-     [--zone HOST=ZONE[,ZONE]...]... [--no-cluster]
+     [--zone HOST=ZONE[,ZONE]...]... [--no-cluster] [--unmasked]
                       make N hosts (3), a bridge, an iSCSI array; start corosync and botellad on each
+  admit HOST|IQN...   map the LUNs to the initiator names of a host, or to these
   down                take everything away again
   status              what runs
   shell HOST          a shell on a host
@@ -33,6 +34,8 @@ Usage: ./setup lab VERB [ARGUMENT...]
   source [N]          the address of the first LUN, or of number N (from 0), for mkfs.botella and mount
 
 Hosts are h1, h2, ...; the last one is the standby if it is in the zone of h1.
+The array admits only the initiator names of the hosts, unless it is --unmasked.  With --no-cluster,
+admit each host after botella init or join.
 State is in /run/botella-lab, the array's disk in /var/tmp/botella-lab.
 HELP
 }
@@ -60,7 +63,7 @@ lab_in_use() {
 }
 
 lab_up() {
-    local hosts=3 kind=lio luns=1 size=4G profile=fast cluster=yes zones=() zone n
+    local hosts=3 kind=lio luns=1 size=4G profile=fast cluster=yes masked=yes zones=() zone n
     while (($#)); do
         case $1 in
         --hosts) hosts=$2; shift ;;
@@ -70,6 +73,7 @@ lab_up() {
         --profile) profile=$2; shift ;;
         --zone) zones+=("$2"); shift ;;
         --no-cluster) cluster=no ;;
+        --unmasked) masked=no ;;
         *) lab_die "up: what is $1? see ./setup lab --help" ;;
         esac
         shift
@@ -85,7 +89,7 @@ lab_up() {
     [[ $kind != uml ]] || uml_fetch
     node_net_start
     lab_say "array ($kind, $size)"
-    array_start "$kind" "$size" "$luns"
+    array_start "$kind" "$size" "$luns" "$masked"
     echo "$profile" >"$LAB_DIR/profile"
     for zone in "${zones[@]}"; do
         [[ $zone =~ ^h[1-9][0-9]?=[a-z0-9,-]+$ ]] || lab_die "up: --zone takes HOST=ZONE[,ZONE]..., not $zone"
@@ -146,6 +150,15 @@ lab_host_start() {
     cluster_start "$1"
 }
 
+lab_admit() {
+    local name
+    (($#)) || lab_die "admit: name a host or an initiator"
+    lab_alive net || lab_die "no lab is up"
+    for name; do
+        if lab_alive "$name"; then array_admit_host "$name"; else array_admit "$name"; fi
+    done
+}
+
 lab_check_host() { [[ -n ${1:-} ]] && lab_alive "$1" || lab_die "host ${1:-?} is not running (hosts: $(lab_hosts | tr '\n' ' '))"; }
 
 lab_main() {
@@ -165,6 +178,7 @@ lab_main() {
         ;;
     down) lab_down ;;
     status) lab_status ;;
+    admit) lab_admit "$@" ;;
     source) array_source "$@" ;;
     shell) lab_check_host "${1:-}"; lab_on "$1" env TERM="${TERM:-dumb}" PS1="$1:\\w# " bash --norc ;;
     exec) lab_check_host "${1:-}"; lab_on "$@" ;;

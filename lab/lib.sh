@@ -90,24 +90,41 @@ lab_pid() {
 
 lab_alive() { lab_pid "$1" >/dev/null; }
 
-# lab_is_prestarted PID: whether it is a standby's QEMU that waits for a failover, and so has no CPU yet.  Does not fork.
-lab_is_prestarted() {
+# lab_is_guest PID [GUEST]: whether it is the QEMU of a guest, or of that one.  botellad's trials and queries of QEMU are not, and neither
+# is a standby's QEMU that waits for a failover, and so has no CPU yet.  Does not fork.
+lab_is_guest() {
     local words=() file name
     mapfile -d '' words 2>/dev/null <"/proc/$1/cmdline" || return 1
-    [[ ${words[*]} == *id=qmp,fd=+([0-9]),server=on,wait=on* ]] || return 1
+    [[ ${words[*]} == *" -name guest=${2:+$2,}"* ]] || return 1
+    [[ ${words[*]} == *id=qmp,fd=+([0-9]),server=on,wait=on* ]] || return 0
     for file in "/proc/$1"/task/*/comm; do
-        ! read -r name 2>/dev/null <"$file" || [[ $name != *CPU* ]] || return 1
+        ! read -r name 2>/dev/null <"$file" || [[ $name != *CPU* ]] || return 0
     done
-}
-
-# lab_runs NODE TEXT: whether a process on the node has TEXT in its command line.  Prestarted QEMUs do not count.
-lab_runs() {
-    local pid
-    while read -r pid; do
-        [[ $({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) != *"$2"* ]] || lab_is_prestarted "$pid" || return 0
-    done < <(find "$(lab_cgroup_root)/$1" -name cgroup.procs -exec cat {} + 2>/dev/null)
     return 1
 }
+
+lab_processes() { find "$(lab_cgroup_root)/$1" -name cgroup.procs -exec cat {} + 2>/dev/null; }
+
+# lab_guests NODE [GUEST]: the process ids of its guests, or of that one.
+lab_guests() {
+    local pid
+    while read -r pid; do
+        ! lab_is_guest "$pid" "${2:-}" || echo "$pid"
+    done < <(lab_processes "$1")
+}
+lab_has_no_guest() { [[ -z $(lab_guests "$@") ]]; }
+
+# lab_programs NODE TEXT: the ids of its processes with TEXT in their command line, without prestarted QEMUs.  To look for guests, use
+# lab_guests.
+lab_programs() {
+    local pid line
+    while read -r pid; do
+        line=$({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) || continue
+        [[ $line == *"$2"* ]] || continue
+        [[ $line == *" -name guest="* ]] && ! lab_is_guest "$pid" || echo "$pid"
+    done < <(lab_processes "$1")
+}
+lab_runs() { [[ -n $(lab_programs "$@") ]]; }
 
 # lab_on NODE COMMAND...: runs it in the node's namespaces and cgroup; waits for it.
 lab_on() {

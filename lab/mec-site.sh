@@ -38,7 +38,7 @@ await() {
 guests_on() {
     local file pid
     for file in "$cgroups/$1"/guests/*/cgroup.procs; do
-        ! read -r pid 2>/dev/null <"$file" || lab_is_prestarted "$pid" || basename "${file%/*}"
+        ! read -r pid 2>/dev/null <"$file" || ! lab_is_guest "$pid" || basename "${file%/*}"
     done
 }
 

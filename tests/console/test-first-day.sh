@@ -22,6 +22,7 @@ start_when_joined() {
         lab_alive "$1" || return 0
         sleep 0.5
     done
+    lab admit "$1"
     cluster_start "$1"
 }
 
@@ -36,6 +37,7 @@ for host in h1 h2 h3; do
 done
 on h1 60 botella init office --address "$(cluster_address h1)" --zone intranet
 pam_account "$LAB_DIR/h1/etc-botella" admin secret
+lab admit h1
 cluster_start h1
 lab_wait 30 "corosync on h1" cluster_ring_has h1 1
 on h1 60 botella grant add user:admin administrator --cluster

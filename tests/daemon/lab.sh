@@ -31,7 +31,7 @@ qemus() {
     for file in "$cgroups"/h?/guests/*/cgroup.procs; do
         name=${file%/*} host=${file#"$cgroups"/}
         { while read -r pid; do
-            lab_is_prestarted "$pid" || [[ ! -e /proc/$pid/exe ]] || echo "${name##*/} ${host%%/*}"
+            ! lab_is_guest "$pid" || [[ ! -e /proc/$pid/exe ]] || echo "${name##*/} ${host%%/*}"
         done <"$file"; } 2>/dev/null || continue
     done | sort
 }

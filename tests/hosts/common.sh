@@ -63,6 +63,8 @@ mount_on() {
     done
 }
 
+admit() { at "$1" 'botella host facts --json' | jq .initiators | array_admit_listed; }
+
 # two_machines [OPTION...]: an array (options of `lab up`), and a cluster of m1 and m2.
 two_machines() {
     machines_prepare
@@ -76,5 +78,7 @@ two_machines() {
     guide m1 'botella init'
     token=$(guide m1 'botella join --token')
     guide m2 'botella join TOKEN'
+    admit m1
+    admit m2
 }
 sees_both() { until_true 120 "both hosts on $1" holds "$1" status '.cluster_volumes[0].hosts[1]'; }

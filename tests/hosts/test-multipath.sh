@@ -22,6 +22,8 @@ log_in() {
 attach() {
     at "$1" "echo InitiatorName=\$(iscsi-iname) >/etc/iscsi/initiatorname.iscsi &&
         modprobe -a iscsi_tcp scsi_dh_alua && systemctl start iscsid multipathd"
+    array_admit "$(at "$1" 'botella lun initiators --json' |
+        jq -r '.[] | select(.transport == "open-iscsi").name')"
     log_in "$1"
 }
 # findings NAME: what `botella check` says about multipath.

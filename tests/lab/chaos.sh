@@ -78,7 +78,7 @@ now_ms() { echo $(($("$LAB_BUILD/lab/demo-check" --now) / 1000000)); }
 qemu_host() {
     local host
     for host in $(lab_hosts); do
-        [[ -z $(pid_of "$host" "guest=$GUEST,") ]] || { echo "$host"; return; }
+        [[ -z $(lab_guests "$host" "$GUEST") ]] || { echo "$host"; return; }
     done
 }
 writes_on() { (($(last_of_all) >= $1 + 20)); }
@@ -232,7 +232,7 @@ case_cut-lan() {
 }
 case_cut-san() {
     node_cut h1 san down
-    until_true 40 "h1 to end the guest" gone h1 qemu-system
+    until_true 40 "h1 to end the guest" lab_has_no_guest h1
     sleep 10
     node_cut h1 san up
     chaos_stood_still 120
@@ -244,7 +244,7 @@ case_cut-both() {
     chaos_stood_still 120
     sleep 10
     node_cut h1 all up
-    until_true 40 "h1 to end the guest" gone h1 qemu-system
+    until_true 40 "h1 to end the guest" lab_has_no_guest h1
     fenced
     new_boot
 }

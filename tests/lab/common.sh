@@ -84,14 +84,8 @@ refused() {
 event() { jq -r "$2" "$LAB_DIR/$1/var-lib-botella/events.jsonl" 2>/dev/null || :; }
 has_event() { [[ -n $(event "$1" "$2") ]]; }
 
-# pid_of HOST NAME: the process (its id here) of that name on a host; not a prestarted QEMU.
-pid_of() {
-    local pid
-    while read -r pid; do
-        [[ $({ tr '\0' ' ' <"/proc/$pid/cmdline"; } 2>/dev/null) != *"$2"* ]] || lab_is_prestarted "$pid" || echo "$pid"
-    done < <(cat "$(lab_cgroup_root)/$1/cgroup.procs" "$(lab_cgroup_root)/$1"/*/cgroup.procs \
-        "$(lab_cgroup_root)/$1"/*/*/cgroup.procs 2>/dev/null)
-}
+# pid_of HOST NAME: the process (its id here) of that name on a host; guests are found by lab_guests.
+pid_of() { lab_programs "$@"; }
 gone() { [[ -z $(pid_of "$1" "$2") ]]; }
 
 console() { echo "$LAB_DIR/$1/var-lib-botella/log/$GUEST.console.log"; }
@@ -140,7 +134,7 @@ only_qemu() {
     local host want
     for host in $(lab_hosts); do
         [[ $host == "$1" ]] && want=1 || want=0
-        [[ $(pid_of "$host" qemu-system | wc -l) == "$want" ]] || return 1
+        [[ $(lab_guests "$host" | wc -l) == "$want" ]] || return 1
     done
 }
 

@@ -94,7 +94,7 @@ lives_on h1 "$boot"
 
 test_say "so is who starts another one: the guest is ended, that is said, and it comes back with the volume"
 kill -KILL $(pid_of h1 botella-keeper) $(pid_of h1 mount.botella)
-until_true 30 "the guest's QEMU to end" gone h1 qemu-system
+until_true 30 "the guest's QEMU to end" lab_has_no_guest h1
 last=$(last_record h1)
 until_true 10 "the event" has_event h1 'select(.event == "volume.gone") | .text'
 event h1 'select(.event == "volume.gone") | "   h1: " + .text' | tail -n 1 | grep 'guests are stopped' ||

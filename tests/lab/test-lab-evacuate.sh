@@ -26,7 +26,7 @@ until_true 30 "what h2 says of its memory" eval '[[ $(on h1 20 botella evacuate 
 
 test_say "the first host is emptied, as the third one asks for"
 on h3 240 botella evacuate h1 || test_fail "botella evacuate"
-until_true 30 "h1 without a QEMU" gone h1 qemu-system
+until_true 30 "h1 without a QEMU" lab_has_no_guest h1
 on h1 20 botella show idle --volume fast >/dev/null || test_fail "a volume is not found by its label"
 runs_on h2 idle || test_fail "guest idle does not run on h2"
 goes_on h2 60 "$(last_of_all)"

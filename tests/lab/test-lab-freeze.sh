@@ -69,7 +69,7 @@ heard() { lab_net_on net nft -j list counter bridge watch heard | jq '.nftables[
 has_ended_its_guest() {
     muted=$(lab_net_on h1 nft -j list counter bridge botella muted 2>/dev/null | jq '.nftables[] | .counter.packets // empty') || :
     dropped=${muted:-$dropped}
-    gone h1 qemu-system
+    lab_has_no_guest h1
 }
 is_heard_more() { (($(heard) > $1)); }
 

@@ -13,7 +13,7 @@ trap 'exit 1' INT TERM
 botellad_answers() { on "$1" 10 botella status --json >/dev/null 2>&1; }
 qemu_has_no_rights() {
     local user
-    user=$(stat -c %u "/proc/$(pid_of "$1" qemu-system)")
+    user=$(stat -c %u "/proc/$(lab_guests "$1")")
     [[ $user == 74210 ]] || test_fail "QEMU on $1 runs as user $user"
 }
 is_stopped() { [[ $(on h2 20 botella list --json | jq -r ".[] | select(.name == \"$GUEST\") | .state") != running ]]; }
@@ -32,7 +32,7 @@ refused 3 'h1' on h2 60 botella start $GUEST
 test_say "another zone: neither its mount nor the guest's move"
 refused 32 'zone' mount_volume h3
 refused 3 'zone' on h1 60 botella migrate $GUEST h3
-[[ -z $(pid_of h3 qemu-system) ]] || test_fail "a QEMU was left on h3"
+[[ -z $(lab_guests h3) ]] || test_fail "a QEMU was left on h3"
 goes_on h1 30
 
 test_say "a new guest moves at once; the other host knows already whose its disk is"
@@ -46,13 +46,13 @@ on h2 60 botella delete new --yes || test_fail "botella delete"
 test_say "botellad is killed and started again: the guest writes on"
 boot=$(boot_id h1)
 daemon=$(pid_of h1 botellad)
-qemu=$(pid_of h1 qemu-system)
+qemu=$(lab_guests h1)
 kill -KILL $daemon
 until_true 10 "botellad's end" gone h1 botellad
 goes_on h1 30
 cluster_start h1
 until_true 30 "botellad to see the volume" volume_seen h1
-[[ $(pid_of h1 qemu-system) == "$qemu" ]] || test_fail "it has another QEMU now"
+[[ $(lab_guests h1) == "$qemu" ]] || test_fail "it has another QEMU now"
 goes_on h1 30
 [[ $(boot_id h1) == "$boot" ]] || test_fail "the guest has booted again: $(boot_id h1), it was $boot"
 test_say "and it still moves"
@@ -66,7 +66,7 @@ test_say "mount.botella is killed, and who would start another: its guest is sto
 daemon="$(pid_of h2 botella-keeper) $(pid_of h2 mount.botella)"
 [[ $daemon == *[0-9]" "*[0-9]* ]] || test_fail "no mount.botella on h2"
 kill -KILL $daemon
-until_true 30 "the guest's QEMU to end" gone h2 qemu-system
+until_true 30 "the guest's QEMU to end" lab_has_no_guest h2
 last=$(last_record h2)
 until_true 10 "the event" has_event h2 'select(.event == "volume.lost" or .event == "volume.gone") | .text'
 event h2 'select(.event == "volume.lost" or .event == "volume.gone" or .event == "guest.state") | .text' | tail -n 3

@@ -23,6 +23,7 @@ iface san0 inet static
 CONFIG
 b init lab --address "$(cluster_address h1)"
 cluster_start h1
+lab admit h1
 source=$(array_source)
 source=${source/:3260/:3260,${ARRAY_ADDRESS:?}:3261}
 on h1 120 mkfs.botella --quiet --label fast --slots 4 "$source"

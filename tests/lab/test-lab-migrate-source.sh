@@ -56,7 +56,7 @@ h1_dies
 until_true 30 "the recovery of h1" h1_is_dead
 go_on h2
 until_true 90 "the guest to go on somewhere" goes_on_anywhere "$last"
-[[ -n $(pid_of h2 qemu-system) ]] && at=h2 || at=h3
+[[ -n $(lab_guests h2) ]] && at=h2 || at=h3
 if [[ $(boot_id "$at") == "$boot" ]]; then
     lives_on "$at" "$boot"
 else

@@ -66,8 +66,8 @@ lives_somewhere() {
     local from
     from=$(last_of_all)
     until_true 90 "the guest to go on" eval '(($(last_of_all) >= '"$from"' + 20))'
-    until_true 30 "one QEMU" eval '[[ $(pid_of h1 qemu-system; pid_of h2 qemu-system) =~ ^[0-9]+$ ]]'
-    [[ -n $(pid_of h1 qemu-system) ]] && there=h1 || there=h2
+    until_true 30 "one QEMU" eval '[[ $(lab_guests h1; lab_guests h2) =~ ^[0-9]+$ ]]'
+    [[ -n $(lab_guests h1) ]] && there=h1 || there=h2
     lives_on "$there" "$boot"
     test_say "it is on $there"
 }

@@ -26,7 +26,7 @@ before=$(last_record h1)
 lab cut h1 all
 lab kill h1
 sleep 2
-[[ -z $(pid_of h2 qemu-system) ]] || test_fail "who has started a QEMU on h2?"
+[[ -z $(lab_guests h2) ]] || test_fail "who has started a QEMU on h2?"
 cluster_start h2
 until_true 120 "the guest on h2" passed h2 $((before + 20))
 
@@ -49,17 +49,17 @@ done
 until_true 120 "the guest to run again" runs_somewhere $((before + 20))
 running=0
 for host in h1 h2; do
-    [[ -z $(pid_of "$host" qemu-system) ]] || running=$((running + 1))
+    [[ -z $(lab_guests "$host") ]] || running=$((running + 1))
 done
 ((running == 1)) || test_fail "$running QEMUs run it"
 
 test_say "an admin's stop is not undone"
 for host in h1 h2; do
-    [[ -z $(pid_of "$host" qemu-system) ]] || on "$host" 60 botella stop $GUEST || test_fail "botella stop on $host"
+    [[ -z $(lab_guests "$host") ]] || on "$host" 60 botella stop $GUEST || test_fail "botella stop on $host"
 done
 sleep 25
 for host in h1 h2; do
-    gone "$host" qemu-system || test_fail "the guest was started again on $host"
+    lab_has_no_guest "$host" || test_fail "the guest was started again on $host"
 done
 
 test_say "no guest kills host after host: with failover.limit = 1 it is started on one more, and then by a person only"
@@ -85,7 +85,7 @@ on_again h2
 until_true 60 "h2 to leave it alone" grep -q 'is not started automatically' "$LAB_DIR/h2/log/botellad.log"
 sleep 12
 for host in h1 h2; do
-    gone "$host" qemu-system || test_fail "the guest was started again on $host"
+    lab_has_no_guest "$host" || test_fail "the guest was started again on $host"
 done
 before=$(last_of_all)
 on h1 60 botella start $GUEST || test_fail "botella start, by a person"

@@ -29,9 +29,11 @@ lun() {
 
 # model_up PID: the lab belongs to that process, so the next run removes it if that is killed.
 model_up() {
-    local volume methods=()
+    local volume methods=() masking=()
     [[ $MODEL_ARRAY != tgt ]] || methods=(--lockop reserve6 --fence time)
-    "$lab_sh" up --array tgt --luns 2 --size 2G --profile safe
+    # The programs of 0.3.0 and earlier cannot work with masked LUNs.
+    "$LAB_BUILD/cli/botella" lun initiators --help >/dev/null 2>&1 || masking=(--unmasked)
+    "$lab_sh" up --array tgt --luns 2 --size 2G --profile safe "${masking[@]}"
     echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
     mkdir "$target" "$LAB_DATA/config"
     (umask 077 && head -c 24 /dev/urandom | base64 >"$LAB_DATA/backup.key")

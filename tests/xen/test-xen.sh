@@ -45,8 +45,9 @@ boots_on() {
 dom0_mount() {
     until_true 300 "the boot of $1" dom0_is_up "$1"
     # With hostid=, the mount does not poll for lock requests, which would use up an emulated CPU.
-    at "$1" "mount.botella $(array_source) $VOLUME \
-        -o zone=intranet,host=$1,hostid=0000000${1#x}-0000-4000-8000-000000000000"
+    local id=0000000${1#x}-0000-4000-8000-000000000000
+    array_admit "iqn.2026-11.org.botella:$id"{,:beat}
+    at "$1" "mount.botella $(array_source) $VOLUME -o zone=intranet,host=$1,hostid=$id"
 }
 
 export_guests() {
