@@ -3,6 +3,7 @@
 
 #include "api/conform.h"
 #include "api/message.h"
+#include "base/redact.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/siphash.h"
@@ -58,6 +59,7 @@ alarm_raise_with(json_t *status, enum alarm_kind which, json_t *subjects, json_t
 {
     const struct notice_kind *kind = &alarm_kinds[which];
     char buffer[ALARM_TEXT_SIZE];
+    values = redact_json(values);
     json_object_set(values, "guest", json_object_get(subjects, "guest"));
     conform_log_alarm(kind->name, values);
     if (!json_is_array(subjects))

@@ -16,6 +16,7 @@ base_libbase_a_SOURCES = \
 	base/mirror.c base/mirror.h \
 	base/process.c base/process.h \
 	base/read_batch.h \
+	base/redact.c base/redact.h \
 	base/rpc.c base/rpc.h base/rpc_private.h \
 	base/rpc_client.c \
 	base/rpc_local.c \

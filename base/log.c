@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/log_queue.h"
+#include "base/redact.h"
 #include "base/scope.h"
 #include "base/thread.h"
 
@@ -132,6 +133,7 @@ log_write(int priority, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
+    redact_text(text, sizeof text);
     SCOPED_LOCK(&mutex);
     if (queue.open)
         enqueue(priority, text);

@@ -5,6 +5,7 @@
 #include "api/conform.h"
 #include "api/page.h"
 #include "base/clock.h"
+#include "base/redact.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "cli/credentials.h"
@@ -77,6 +78,7 @@ command_fail(struct command *command, int error, const char *format, ...)
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
+    redact_text(text, sizeof text);
     command_end_progress(command);
     fprintf(stderr, "botella: %s\n", text);
     if (command->json && !command->failure)

@@ -8,6 +8,7 @@ cli_botella_SOURCES = \
 	cli/help.c cli/help.h \
 	cli/interrupt.c cli/interrupt.h \
 	cli/parse.c \
+	cli/redact_lines.c cli/redact_lines.h \
 	cli/run.c cli/run.h \
 	cli/syntax.c cli/syntax.h \
 	cli/verb.h \

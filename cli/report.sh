@@ -14,9 +14,8 @@ mkdir "$work/botella-report" && cd "$work/botella-report" || exit 1
 # Free text may hold a password, and so may a URL.
 scrub() {
     local keys='boot\.append|qemu\.args|description|cloud-init'
-    sed -E -e 's#(://)[^/@[:space:]"]*@#\1(omitted)@#g' \
-        -e "s/(\"($keys)\": *)\"([^\"\\\\]|\\\\.)*\"/\\1\"(omitted)\"/g" \
-        -e "s/^([[:space:]]*($keys)[[:space:]]*=).*/\\1 (omitted)/"
+    sed -E -e "s/(\"($keys)\": *)\"([^\"\\\\]|\\\\.)*\"/\\1\"(omitted)\"/g" \
+        -e "s/^([[:space:]]*($keys)[[:space:]]*=).*/\\1 (omitted)/" | "$botella" --redact
 }
 
 # take FILE COMMAND...: its output and errors, or why there are none.

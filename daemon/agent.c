@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "base/scope.h"
 #include "base/writer.h"
 #include "cluster/hint.h"
@@ -31,7 +32,7 @@ agent_event(struct agent *agent, enum event_kind kind, json_t *values)
 {
     const char *event = event_kinds[kind].name;
     char text[400];
-    json_t *full = values ? values : json_object();
+    json_t *full = values ? redact_json(values) : json_object();
     if (!full)
         return;
     const char *actor = dispatch_actor(agent->dispatcher, rpc_args_text(full, "guest"));

@@ -8,6 +8,7 @@
 #include "daemon/agent.h"
 
 #include "base/file.h"
+#include "base/redact.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -113,7 +114,7 @@ load(struct agent_events *events, const char *path, bool current)
         return 0;
     for (at = text; at < text + size; at++) {
         size_t length = strcspn(at, "\n");
-        json_t *event = json_loadb(at, length, 0, NULL);
+        json_t *event = redact_json(json_loadb(at, length, 0, NULL));
         number++;
         if (current && !json_object_get(event, "seq")) {
             json_object_set_new(event, "seq", json_integer(number));
@@ -166,10 +167,11 @@ apply(void *self, const char *from, json_t *list, bool all)
 {
     struct agent_events *events = self;
     const struct inventory_table *table = inventory_known(events->agent->inventory);
+    json_auto_t *redacted = redact_json(json_incref(list)); /* older hosts do not do that */
     json_t *event;
     size_t i;
     (void)from;
-    json_array_foreach(list, i, event) {
+    json_array_foreach(redacted, i, event) {
         /* An older host sends only the name, which is unambiguous while the event is new. */
         if (!all && !json_object_get(event, "guest_uuid") && inventory_identify(table, event))
             inventory_stamp_event(table, event, NULL);

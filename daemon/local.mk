@@ -62,7 +62,9 @@ daemon_botellad_SOURCES = \
 	daemon/preload.c daemon/preload.h \
 	daemon/sequence.c daemon/sequence.h \
 	daemon/guests/zone_hardware.c daemon/guests/zone_hardware.h \
+	daemon/dispatch/addresses.c daemon/dispatch/addresses.h \
 	daemon/dispatch/audit.c \
+	daemon/dispatch/call.c \
 	daemon/dispatch/call.h \
 	daemon/dispatch/caller.c daemon/dispatch/caller.h \
 	daemon/dispatch/dispatch.c daemon/dispatch/dispatch.h \

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/target/url.h"
 
+#include "base/redact.h"
 #include "base/scope.h"
 #include "base/text.h"
 
@@ -103,15 +104,31 @@ parse_path(const char *text, bool encoded, struct target_url *url, struct target
     return 0;
 }
 
+/* Whether 'text', which follows "://", has a login.  A password may contain slashes.  One that
+ * begins with digits and a slash cannot be told from a port and a path with "@", which is valid. */
+static bool
+has_login(const char *text, enum target_kind kind)
+{
+    const char *sign = strchr(text, '@'), *slash = strchrnul(text, '/');
+    const char *host_end = *text == '[' ? strchrnul(text, ']') : text;
+    const char *mark = host_end + strcspn(host_end, ":%/");
+    if (strcasestr(text, "password=") || (kind == TARGET_SMB && strchr(strchrnul(slash, ':'), '@')))
+        return true; /* options of mount.cifs, or DOMAIN/user:password@host */
+    if (!sign || sign < slash || mark >= slash)
+        return sign && sign < slash;
+    size_t digits = strspn(mark + 1, "0123456789");
+    return *mark == '%' || mark + 1 + digits != slash || (!digits && kind != TARGET_NFS);
+}
+
 /* Reads HOST[:PORT] and advances '*text' to the path. */
 static int
 parse_server(const char **text, struct target_url *url, struct target_error *why)
 {
     const char *at = *text;
     bool bracket = *at == '[';
-    if (memchr(at, '@', strcspn(at, "/")))
+    if (has_login(at, url->kind))
         return target_fail(why, BOT_ECONFIG,
-                           "a target URL must not contain a user name or password: "
+                           "a target URL has a host and a port, but no user name or password: "
                            "put them into a credentials file");
     at += bracket;
     size_t length = strspn(at, bracket ? "0123456789abcdefABCDEF:." : ALNUM "._-");
@@ -158,6 +175,15 @@ check_protocol(const struct target_url *url, struct target_error *why)
     return 0;
 }
 
+/* As in //user:password@host/share. */
+static bool
+is_share_with_login(const char *text)
+{
+    const char *mark = text + strspn(text, "/");
+    mark += strcspn(mark, ":%/");
+    return text[1] == '/' && *mark != '/' && strchr(mark, '@');
+}
+
 int
 target_url_parse(const char *text, struct target_url *ret_url, struct target_error *why)
 {
@@ -165,6 +191,11 @@ target_url_parse(const char *text, struct target_url *ret_url, struct target_err
     if (strlen(text) >= TARGET_URL_MAX)
         return target_fail(why, BOT_ECONFIG, "the target is longer than %d bytes",
                            TARGET_URL_MAX - 1);
+    /* Its name would be recorded with each backup. */
+    if (*text == '/' && (redact_finds(text) || is_share_with_login(text)))
+        return target_fail(why, BOT_ECONFIG,
+                           "a target must not contain a user name or password: write a share as "
+                           "smb://HOST/SHARE, and put them into a credentials file");
     if (strncmp(text, "\\\\", 2) == 0)
         return target_fail(why, BOT_ECONFIG, "write a Windows share as smb://HOST/SHARE");
     if (*text == '/')

@@ -297,7 +297,7 @@ make_absolute(json_t *args, const char *key)
         json_object_set_new(args, key, json_sprintf("%s/%s", here, path));
 }
 
-/* URLs are checked here, so that one with a password reaches no log. */
+/* Some of these commands work without botellad, so targets are checked here too. */
 int
 cmd_backup_paths(struct command *command, json_t *args)
 {

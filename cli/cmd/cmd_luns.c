@@ -151,16 +151,12 @@ add_secret(struct command *command, const char *path, json_t *args)
     return error ? command_fail(command, -EINVAL, "secret file %s is not UTF-8", path) : 0;
 }
 
-/* An address is stored in the audit log and the task, so it must hold no secret. */
 static int
 run_with_secret(struct command *command)
 {
     const char *path = command_option(command, "secret-file");
     json_auto_t *args = NULL;
     json_t *result;
-    for (unsigned i = 0; i < command->arg_count; i++)
-        if (command->args[i][0] != '/' && strchr(command->args[i], '@'))
-            return command_fail(command, -EINVAL, "give CHAP credentials with --secret-file");
     int code = run_args(command, &args);
     if (!code && path)
         code = add_secret(command, path, args);

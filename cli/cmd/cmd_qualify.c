@@ -74,8 +74,6 @@ cmd_qualify(struct command *command)
 {
     const char *path = command_option(command, "output");
     json_auto_t *report = NULL;
-    if (command->args[0][0] != '/' && strchr(command->args[0], '@'))
-        return command_fail(command, -EINVAL, "give CHAP credentials with --secret-file");
     if (path && (command_has(command, "no-wait") || command_has(command, "clean")))
         return command_fail(command, -EINVAL, "--no-wait and --clean give no report for --output");
     CLEANUP_CLOSE int fd = path ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644) : -1;

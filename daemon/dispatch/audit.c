@@ -4,6 +4,7 @@
 
 #include "api/args.h"
 #include "base/clock.h"
+#include "base/redact.h"
 #include "base/rpc_message.h"
 #include "base/scope.h"
 #include "base/writer.h"
@@ -100,6 +101,7 @@ audit_call(struct audit *audit, const struct call *call, const char *self)
     if (error)
         json_object_set_new(record, "error",
                             rpc_error_body(error, quotes_secret ? bot_strerror(error) : message));
+    record = redact_json(record);
     char *line = json_dumps(record, JSON_COMPACT);
     writer_append(audit->path, line, AUDIT_BYTES_MAX);
     free(line);

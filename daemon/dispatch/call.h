@@ -16,6 +16,7 @@ struct call {
     const struct api_verb *verb;
     struct rpc_request *request; /* NULL: it is answered, or a task was resumed */
     json_t *args;
+    char refusal[400]; /* of an address in them; "": none */
     struct rpc_peer caller;
     char actor[CALLER_TEXT_SIZE];
     struct viewer viewer;
@@ -43,6 +44,13 @@ struct call {
     char message[1024];
     json_t *result;
 };
+
+/* call.c: returns NULL without memory. */
+struct call *call_new(const struct api_verb *verb, const struct rpc_peer *caller);
+/* Sets call->args and call->refusal; see addresses_screen().  Returns false without memory. */
+bool call_take_args(struct call *call, const json_t *args);
+void call_keep_outcome(struct call *call, const struct rpc_answer *outcome);
+void call_free(struct call *call, qb_loop_t *loop);
 
 /* authorize.c: sets the caller's identity and rights.  'parent' is the call whose handler makes
  * this one, or NULL.  Returns 0, or BOT_EAUTH for an invalid token. */

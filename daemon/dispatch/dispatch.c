@@ -5,10 +5,12 @@
 #include "api/args.h"
 #include "api/conform.h"
 #include "base/clock.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/writer.h"
+#include "daemon/dispatch/addresses.h"
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
@@ -24,10 +26,10 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <uuid/uuid.h>
 
 #define CHECKS_MAX 16 /* of one call, while its guest.conf keeps changing */
 #define MERGES_MAX 48
+#define PATH_CHECKS_MAX 64
 #define RELAY_MS (24ULL * 3600 * 1000)
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
 #define RELAY_SHOW_MS 15000
@@ -41,6 +43,7 @@ struct dispatcher {
     struct sessions sessions;
     struct subscribers subscribers;
     struct worker *reader; /* of definition_read() */
+    struct runner path_checks;
     int users_socket_error;
     dispatch_observer *observer;
     void *observer_arg;
@@ -59,35 +62,14 @@ struct dispatcher {
 static struct call *
 new_call(struct dispatcher *dispatcher, const struct api_verb *verb, const struct rpc_peer *caller)
 {
-    struct call *call = calloc(1, sizeof *call);
-    uuid_t id;
+    struct call *call = call_new(verb, caller);
     if (!call)
         return NULL;
     call->dispatcher = dispatcher;
-    call->verb = verb;
-    call->caller = *caller;
     call->caller.call_id = ++dispatcher->last_call_id;
-    uuid_generate_random(id);
-    uuid_unparse_lower(id, call->id);
-    call->began_ms = clock_now_ms();
-    caller_text(caller, call->actor);
     call->next = dispatcher->calls;
     dispatcher->calls = call;
     return call;
-}
-
-static void
-free_call(struct call *call)
-{
-    if (call->yields)
-        (void)qb_loop_timer_del(call->dispatcher->agent->loop, call->timer);
-    viewer_clear(&call->viewer);
-    page_clear(&call->page);
-    json_decref(call->result);
-    json_decref(call->args);
-    json_decref(call->subject);
-    json_decref(call->checked);
-    free(call);
 }
 
 /* Returns the call whose handler has a request from 'caller', or NULL. */
@@ -138,22 +120,13 @@ answer(void *arg)
     if (!call->error && !call->hops)
         conform_log(call->verb, call->result, call->no_wait && call->request ? CONFORM_STARTED : 0);
     durable_answer(call, record, &(struct rpc_answer){ call->error, call->message, call->result });
-    free_call(call);
-}
-
-static void
-keep_outcome(struct call *call, const struct rpc_answer *outcome)
-{
-    call->error = outcome->error;
-    snprintf(call->message, sizeof call->message, "%s", outcome->message);
-    json_decref(call->result);
-    call->result = json_is_null(outcome->result) ? json_object() : json_incref(outcome->result);
+    call_free(call, dispatcher->agent->loop);
 }
 
 static void
 fail(struct call *call, int error, const char *why)
 {
-    keep_outcome(call, &(struct rpc_answer){ error, why, NULL });
+    call_keep_outcome(call, &(struct rpc_answer){ error, why, NULL });
     bool unreachable = error == -EHOSTUNREACH || error == -ENOTCONN || error == BOT_EUNKNOWN;
     if (unreachable && call->verb->flags & API_SHOWS && !(call->verb->flags & API_MUTATES))
         (void)shown_from_cache(call->dispatcher->agent, call);
@@ -174,7 +147,7 @@ deny(struct call *call, const char *reason)
 static void
 on_outcome(void *data, const struct rpc_answer *outcome)
 {
-    keep_outcome(data, outcome);
+    call_keep_outcome(data, outcome);
     answer(data);
 }
 
@@ -296,7 +269,7 @@ on_handled(void *data, const struct rpc_answer *outcome)
         check_definition(call);
         return;
     }
-    keep_outcome(call, outcome);
+    call_keep_outcome(call, outcome);
     shown_learn_guest(agent, call);
     if (call->task)
         json_object_set_new(call->result, "task", json_string(call->task_id));
@@ -364,11 +337,16 @@ run_now(struct call *call)
 }
 
 static void
-run(struct call *call)
+on_zones_checked(void *data, const struct rpc_answer *outcome)
 {
+    struct call *call = data;
     char why[400];
-    if (zones_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
-        fail(call, BOT_EZONE, why);
+    if (call->dispatcher->stopped) {
+        fail(call, -ECANCELED, "botellad is stopping");
+        return;
+    }
+    if (outcome->error) {
+        fail(call, outcome->error, outcome->message);
         return;
     }
     if (protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
@@ -386,6 +364,15 @@ run(struct call *call)
         rpc_request_progress(call->request, json_pack("{s:s}", "task", call->task_id));
     }
     rules_before_call(call->dispatcher->agent, &call->dispatcher->reader, call, run_now);
+}
+
+static void
+run(struct call *call)
+{
+    struct dispatcher *dispatcher = call->dispatcher;
+    zones_check_call(dispatcher->agent, &dispatcher->path_checks, call->verb, call->args,
+                     addresses_paths(call->verb, call->args),
+                     &(struct rpc_callback){ .done = on_zones_checked, .data = call });
 }
 
 /* --- rights ----------------------------------------------------------------------------------- */
@@ -440,7 +427,7 @@ check_definition(struct call *call)
                     &(struct rpc_callback){ .done = on_definition, .data = call });
 }
 
-/* A caller without the right does not learn why routing has failed. */
+/* A caller without the right does not learn what else is wrong with the call. */
 static void
 on_routed(void *arg, int error, const char *why, const struct route *route)
 {
@@ -449,7 +436,9 @@ on_routed(void *arg, int error, const char *why, const struct route *route)
     names_identify(call->dispatcher->agent, call);
     if (!authorize(call, NULL))
         return;
-    if (error)
+    if (call->refusal[0])
+        fail(call, -EINVAL, call->refusal);
+    else if (error)
         fail(call, error, why);
     else if (call->route.host[0])
         relay(call);
@@ -507,7 +496,7 @@ on_call(struct rpc_request *request, json_t *args, void *data)
         fail(call, BOT_EAUTH, IDENTITY_INVALID);
     } else if (api_validate(call->verb, args, why, sizeof why)) {
         fail(call, -EINVAL, why);
-    } else if (!(call->args = api_known_args(call->verb, args, 0))) {
+    } else if (!call_take_args(call, args)) {
         fail(call, -ENOMEM, "out of memory");
     } else if (!authorize_is_possible(call)) {
         deny(call, "no role has been granted; ask an administrator, or see botella login");
@@ -668,6 +657,7 @@ dispatch_open(struct agent *agent, struct dispatcher **ret_dispatcher)
     if (!dispatcher)
         return -ENOMEM;
     dispatcher->agent = agent;
+    dispatcher->path_checks = (struct runner){ agent->loop, PATH_CHECKS_MAX, "checks of paths" };
     host_path(agent->host.state_dir, "audit.jsonl", dispatcher->audit.path,
               sizeof dispatcher->audit.path);
     sessions_open(&dispatcher->sessions, &agent->host);
@@ -707,11 +697,12 @@ dispatch_close(struct dispatcher *dispatcher)
     if (!dispatcher)
         return;
     worker_close(dispatcher->reader);
+    runner_stop(&dispatcher->path_checks);
     /* Handlers that were dropped with their threads have left their calls unanswered. */
     while (dispatcher->calls) {
         struct call *call = dispatcher->calls;
         dispatcher->calls = call->next;
-        free_call(call);
+        call_free(call, dispatcher->agent->loop);
     }
     tasks_close(dispatcher->tasks);
     sessions_close(&dispatcher->sessions);

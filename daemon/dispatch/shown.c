@@ -2,6 +2,7 @@
 /* A handler describes a guest as its own host sees it; this makes it the cluster's view. */
 #include "daemon/dispatch/call.h"
 
+#include "base/redact.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -95,9 +96,26 @@ shown_from_cache(struct agent *agent, struct call *call)
     return true;
 }
 
+/* Releases up to 0.3.0 recorded refused addresses with their passwords. */
+static bool
+shows_records(const struct call *call)
+{
+    static const char *const prefixes[] = { "events.", "task.", "audit.", "history.", "alarm." };
+    const struct api_verb *verb = call->verb;
+    /* A valid target may look like one with a password.  Who can edit a job needs it as it is. */
+    if (strncmp(verb->call, "job.", 4) == 0)
+        return call->viewer.rights.cluster < API_RIGHT_ADMIN;
+    for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
+        if (strncmp(verb->call, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return false;
+}
+
 bool
 shown_to_caller(struct agent *agent, struct call *call)
 {
+    if (shows_records(call)) /* before the filter, which would let a viewer guess */
+        call->result = redact_json(call->result);
     json_auto_t *whole = json_incref(call->result);
     filter_result(call);
     names_update(agent, call);

@@ -108,7 +108,7 @@ on_qualify(struct rpc_request *request, json_t *args, void *data)
     struct fanout_part *part = data;
     const char *source = json_text(args, "source");
     char why[400];
-    if (*source != '/' && (strncmp(source, "iscsi://", 8) != 0 || strchr(source, '@'))) {
+    if (*source != '/' && strncmp(source, "iscsi://", 8) != 0) {
         rpc_request_error(request, -EINVAL,
                           "SOURCE must be an absolute path or iscsi://PORTAL/IQN/LUN");
         return;

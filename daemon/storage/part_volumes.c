@@ -35,12 +35,6 @@ struct task {
 
 /* --- arguments -------------------------------------------------------------------------------- */
 
-static bool
-has_credentials(const char *place)
-{
-    return place && *place != '/' && strchr(place, '@');
-}
-
 /* Returns what is wrong, or NULL.  The initiator and the watchdog become mount options. */
 static const char *
 objection(const json_t *args)
@@ -48,13 +42,6 @@ objection(const json_t *args)
     const char *source = rpc_args_text(args, "source"), *chap = rpc_args_text(args, "chap");
     const char *watchdog = rpc_args_text(args, "watchdog");
     const char *profile = rpc_args_text(args, "profile");
-    const json_t *place;
-    size_t i;
-    bool has_secret = has_credentials(source);
-    json_array_foreach(json_object_get(args, "places"), i, place)
-        has_secret |= has_credentials(json_string_value(place));
-    if (has_secret)
-        return "give CHAP credentials with --secret-file, not in the address";
     if (source && strchr(source, '/') && *source != '/' && strncmp(source, "iscsi://", 8) != 0)
         return "SOURCE must be an absolute path or iscsi://PORTAL/IQN/LUN";
     if (chap && (strcspn(chap, ":") >= strcspn(chap, "\r\n") || *chap == ':'))

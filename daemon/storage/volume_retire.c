@@ -8,8 +8,10 @@
  */
 #include "daemon/storage/volume_job.h"
 
+#include "backup/target/url.h"
 #include "base/clock.h"
 #include "base/table.h"
+#include "zones/path.h"
 
 #include <errno.h>
 #include <string.h>
@@ -92,16 +94,18 @@ check_slots(struct volume_job *job)
 static bool
 names_volume(const struct volume_job *job, const json_t *calls, const char *key, const char *value)
 {
+    struct target_error why;
+    struct target_url url;
     const json_t *call;
     size_t i;
     if (strcmp(key, "volume") == 0 && (strcmp(value, json_text(job->common, "label")) == 0 ||
                                        strcmp(value, json_text(job->common, "uuid")) == 0))
         return true;
-    value += strncmp(value, "file://", 7) == 0 ? 7 : 0;
+    if (!target_url_parse(value, &url, &why) && url.kind == TARGET_DIRECTORY)
+        value = url.path;
     json_array_foreach(calls, i, call) {
         const char *dir = json_text(json_object_get(call, "result"), "directory");
-        size_t length = strlen(dir);
-        if (strncmp(value, dir, length) == 0 && (!value[length] || value[length] == '/'))
+        if (path_is_below(value, dir))
             return true;
     }
     return false;

@@ -3,13 +3,16 @@
 #include "daemon/zones/private.h"
 
 #include "api/verb.h"
+#include "base/runner.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_conf.h"
 #include "zones/path.h"
+#include "zones/resolve.h"
 #include "zones/zone.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,27 +21,6 @@ differ(const char *a, const char *b)
 {
     return a && b && *a && *b && strcmp(a, b) != 0 && strcmp(a, REACH_SEVERAL) != 0 &&
            strcmp(b, REACH_SEVERAL) != 0;
-}
-
-/* Returns the volume of this host on which 'path' lies, or NULL. */
-static const struct volume *
-volume_at(struct agent *agent, const char *path)
-{
-    const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
-    while (volume && !(volume->known && path_is_below(path, volume->mount_point)))
-        volume = volume->next;
-    return volume;
-}
-
-static int
-check_path(struct agent *agent, const char *zone, const char *path, char *why, size_t why_size)
-{
-    const struct volume *volume = path && *path == '/' ? volume_at(agent, path) : NULL;
-    if (!volume || !differ(volume->zone, zone))
-        return 0;
-    snprintf(why, why_size, "%.200s is on volume %s of zone %s and cannot be used for zone %s",
-             path, volume->label, volume->zone, zone);
-    return BOT_EZONE;
 }
 
 /* --- guests ----------------------------------------------------------------------------------- */
@@ -104,16 +86,60 @@ zones_may_run(struct agent *agent, const struct volume *volume, const struct gue
 
 /* --- calls ------------------------------------------------------------------------------------ */
 
-/* Checks the files and further volumes that a call names against 'zone'. */
-static int
-check_args(struct agent *agent, const struct api_verb *verb, const json_t *args, const char *zone,
-           char *why, size_t why_size)
+static const struct volume *
+first_volume(const struct agent *agent)
+{
+    return agent->volumes ? volumes_first(agent->volumes) : NULL;
+}
+
+/* Returns the volume of this host on which 'path' lies, or NULL.  Mount points may be nested. */
+static const struct volume *
+volume_at(struct agent *agent, const char *path)
+{
+    const struct volume *found = NULL;
+    for (const struct volume *volume = first_volume(agent); volume; volume = volume->next)
+        if (volume->known && path_is_below(path, volume->mount_point) &&
+            (!found || strlen(volume->mount_point) > strlen(found->mount_point)))
+            found = volume;
+    return found;
+}
+
+static void
+add_zone(json_t *zones, const char *zone)
+{
+    if (zone)
+        json_object_set_new_nocheck(zones, zone, json_true());
+}
+
+/* Returns the zones whose data the call handles, as keys.  A backup run may cover many, and then
+ * its target must be on no zone's volume. */
+static json_t *
+zones_of_call(struct agent *agent, const struct api_verb *verb, const json_t *args)
 {
     const struct reach reach = peers_reach(agent, NULL);
-    int error = 0;
-    for (const struct api_param *param = verb->params; !error && param->key; param++) {
-        json_t *value = json_object_get(args, param->key), *setting;
-        const char *text = json_string_value(value), *key;
+    const struct inventory_table *table = inventory_known(agent->inventory);
+    const json_t *names = json_object_get(args, "guests"), *name;
+    json_t *zones = json_object();
+    size_t i;
+    add_zone(zones, reach_zone_of(&reach, args));
+    if (json_object_size(zones) || strcmp(verb->call, "backup.run") != 0)
+        return zones;
+    json_array_foreach(names, i, name)
+        if (json_is_string(name))
+            add_zone(zones, reach.lookup->guest(agent, json_string_value(name)));
+    for (i = 0; !json_array_size(names) && i < table->count; i++)
+        add_zone(zones, reach.lookup->volume(agent, table->entries[i]->volume));
+    return zones;
+}
+
+static int
+check_volumes(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
+              size_t why_size)
+{
+    const struct reach reach = peers_reach(agent, NULL);
+    const char *zone = reach_zone_of(&reach, args);
+    for (const struct api_param *param = verb->params; param->key; param++) {
+        const char *text = rpc_args_text(args, param->key);
         bool is_volume = param->value && strcmp(param->value, "VOLUME") == 0;
         const char *other = text && is_volume ? reach.lookup->volume(agent, text) : NULL;
         if (differ(other, zone)) {
@@ -121,46 +147,125 @@ check_args(struct agent *agent, const struct api_verb *verb, const json_t *args,
                      other);
             return BOT_EZONE;
         }
-        if (strcmp(param->key, "credentials") != 0 && strcmp(param->key, "key_file") != 0)
-            error = check_path(agent, zone, text, why, why_size);
-        json_object_foreach(value, key, setting)
-            if (!error && strcmp(key, "description") != 0)
-                error = check_path(agent, zone, json_string_value(setting), why, why_size);
     }
-    return error;
+    return 0;
 }
 
-/* A backup run may cover many zones, and then its target must be on no zone's volume. */
+struct path_check {
+    struct agent *agent;
+    struct rpc_callback callback;
+    json_t *zones, *paths;
+    bool is_copy; /* it takes data from one of its paths to another */
+    char why[ZONES_WHY_SIZE];
+};
+
 static int
-check_backup(struct agent *agent, const json_t *args, char *why, size_t why_size)
+check_paths(struct path_check *check)
 {
-    const struct reach reach = peers_reach(agent, NULL);
-    const struct inventory_table *table = inventory_known(agent->inventory);
-    const json_t *names = json_object_get(args, "guests"), *name;
-    const char *to = rpc_args_text(args, "to");
-    int error = 0;
+    const char *zone;
+    json_t *path, *unused;
     size_t i;
-    if (!to || *to != '/' || !volume_at(agent, to))
-        return 0;
-    json_array_foreach(names, i, name)
-        if (!error && json_is_string(name))
-            error = check_path(agent, reach.lookup->guest(agent, json_string_value(name)), to, why,
-                               why_size);
-    for (i = 0; !error && !json_array_size(names) && i < table->count; i++)
-        error = check_path(agent, reach.lookup->volume(agent, table->entries[i]->volume), to, why,
-                           why_size);
-    return error;
+    json_array_foreach(check->paths, i, path) {
+        const struct volume *volume = volume_at(check->agent, json_string_value(path));
+        json_object_foreach(volume ? check->zones : NULL, zone, unused) {
+            if (!differ(volume->zone, zone))
+                continue;
+            snprintf(check->why, sizeof check->why,
+                     "%.200s is on volume %s of zone %s and cannot be used for zone %s",
+                     json_string_value(path), volume->label, volume->zone, zone);
+            return BOT_EZONE;
+        }
+        if (volume && check->is_copy)
+            add_zone(check->zones, volume->zone);
+    }
+    return 0;
 }
 
-int
-zones_check_call(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
-                 size_t why_size)
+/* Whether a link could lead to a volume that check_paths() refuses. */
+static bool
+links_matter(const struct path_check *check)
 {
-    const struct reach reach = peers_reach(agent, NULL);
-    if (!(verb->flags & API_MUTATES))
-        return 0;
-    const char *zone = reach_zone_of(&reach, args);
-    if (zone)
-        return check_args(agent, verb, args, zone, why, why_size);
-    return strcmp(verb->call, "backup.run") == 0 ? check_backup(agent, args, why, why_size) : 0;
+    const char *zone;
+    json_t *unused;
+    json_auto_t *zones = json_copy(check->zones);
+    for (const struct volume *volume = first_volume(check->agent); volume; volume = volume->next) {
+        json_object_foreach(volume->known ? zones : NULL, zone, unused)
+            if (differ(volume->zone, zone))
+                return json_array_size(check->paths) > 0;
+        if (volume->known && check->is_copy)
+            add_zone(zones, volume->zone);
+    }
+    return false;
+}
+
+/* On a thread. */
+static int
+follow_links(void *arg)
+{
+    struct path_check *check = arg;
+    char resolved[PATH_MAX];
+    json_t *path;
+    size_t i;
+    json_array_foreach(check->paths, i, path) {
+        int error = resolve_path(json_string_value(path), resolved);
+        if (!error && json_string_set_nocheck(path, resolved))
+            error = -ENOMEM;
+        if (error) {
+            snprintf(check->why, sizeof check->why, "cannot tell the zone of %.200s: %s",
+                     json_string_value(path), bot_strerror(error));
+            return error;
+        }
+    }
+    return 0;
+}
+
+static void
+drop_check(void *arg)
+{
+    struct path_check *check = arg;
+    json_decref(check->zones);
+    json_decref(check->paths);
+    free(check);
+}
+
+static void
+end_check(struct path_check *check, int error, const char *why)
+{
+    check->callback.done(check->callback.data, &(struct rpc_answer){ error, why, NULL });
+    drop_check(check);
+}
+
+static void
+on_links_followed(void *arg, const struct rpc_answer *outcome)
+{
+    struct path_check *check = arg;
+    int error = outcome->error ? outcome->error : check_paths(check);
+    end_check(check, error, *check->why ? check->why : outcome->message);
+}
+
+void
+zones_check_call(struct agent *agent, struct runner *runner, const struct api_verb *verb,
+                 const json_t *args, json_t *paths, const struct rpc_callback *callback)
+{
+    bool applies = verb->flags & API_MUTATES;
+    struct path_check *check = applies && paths ? malloc(sizeof *check) : NULL;
+    if (!check) {
+        json_decref(paths);
+        callback->done(callback->data,
+                       &(struct rpc_answer){ applies ? -ENOMEM : 0, "out of memory", NULL });
+        return;
+    }
+    *check = (struct path_check){ agent, *callback, zones_of_call(agent, verb, args), paths,
+                                  strcmp(verb->call, "backup.copy") == 0 };
+    int error = check_volumes(agent, verb, args, check->why, sizeof check->why);
+    if (error || (error = check_paths(check)) || !links_matter(check)) {
+        end_check(check, error, check->why);
+        return;
+    }
+    const struct run_config config = {
+        .arg = check,
+        .done = on_links_followed,
+        .thread = { follow_links, .drop = drop_check },
+    };
+    (void)run_start(runner, &config);
 }

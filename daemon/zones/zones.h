@@ -15,6 +15,7 @@ struct api_verb;
 struct guest_conf;
 struct guest_confinement;
 struct guest_host;
+struct runner;
 
 /* --- latch.c: a standby of several zones serves that of its first guest, until it is released - */
 
@@ -37,9 +38,10 @@ int zones_release(struct agent *agent, char *why, size_t why_size) BOT_CHECK_RES
 /* Whether a guest on 'volume' may run here: its zone, the latch, its networks, the policy. */
 int zones_may_run(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                   char *why, size_t why_size) BOT_CHECK_RESULT;
-/* Whether a call that is about to run here names volumes or files of one zone only. */
-int zones_check_call(struct agent *agent, const struct api_verb *verb, const json_t *args,
-                     char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Whether a call that is about to run here names volumes and 'paths' (taken over) of one zone only.
+ * 'callback' gets the answer, at once unless symbolic links must be followed on 'runner'. */
+void zones_check_call(struct agent *agent, struct runner *runner, const struct api_verb *verb,
+                      const json_t *args, json_t *paths, const struct rpc_callback *callback);
 
 /* --- confine.c, review.c: guest-policy.conf(5) ------------------------------------------------ */
 

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* What a call holds.  Its arguments and its message are cleared of passwords as they are set. */
+#include "daemon/dispatch/call.h"
+
+#include "api/args.h"
+#include "base/clock.h"
+#include "base/redact.h"
+#include "daemon/dispatch/addresses.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <uuid/uuid.h>
+
+struct call *
+call_new(const struct api_verb *verb, const struct rpc_peer *caller)
+{
+    struct call *call = calloc(1, sizeof *call);
+    uuid_t id;
+    if (!call)
+        return NULL;
+    call->verb = verb;
+    call->caller = *caller;
+    uuid_generate_random(id);
+    uuid_unparse_lower(id, call->id);
+    call->began_ms = clock_now_ms();
+    caller_text(caller, call->actor);
+    return call;
+}
+
+bool
+call_take_args(struct call *call, const json_t *args)
+{
+    call->args = api_known_args(call->verb, args, 0);
+    if (!addresses_screen(call->verb, call->args, call->refusal, sizeof call->refusal))
+        call->refusal[0] = '\0';
+    return call->args != NULL;
+}
+
+void
+call_keep_outcome(struct call *call, const struct rpc_answer *outcome)
+{
+    call->error = outcome->error;
+    snprintf(call->message, sizeof call->message, "%s", outcome->message);
+    redact_text(call->message, sizeof call->message);
+    json_decref(call->result);
+    call->result = json_is_null(outcome->result) ? json_object() : json_incref(outcome->result);
+}
+
+void
+call_free(struct call *call, qb_loop_t *loop)
+{
+    if (call->yields)
+        (void)qb_loop_timer_del(loop, call->timer);
+    viewer_clear(&call->viewer);
+    page_clear(&call->page);
+    json_decref(call->result);
+    json_decref(call->args);
+    json_decref(call->subject);
+    json_decref(call->checked);
+    free(call);
+}
