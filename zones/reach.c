@@ -40,15 +40,39 @@ has_zones_of(const struct roster_host *host, const struct roster_host *other)
 }
 
 bool
-reach_is_manager(const struct reach *reach, const struct roster_host *host)
+reach_has_host(const struct roster *roster, const char *zone)
 {
-    if (!host)
-        return false;
+    for (unsigned i = 0; i < roster->host_count; i++)
+        if (roster_zones_have(&roster->hosts[i].zones, zone))
+            return true;
+    return false;
+}
+
+const char *
+reach_hostless_zone(const struct roster *roster, json_t *zones)
+{
+    const char *zone;
+    json_t *unused;
+    json_object_foreach(zones, zone, unused)
+        if (!reach_has_host(roster, zone))
+            return zone;
+    return NULL;
+}
+
+static bool
+is_in_every_zone(const struct reach *reach, const struct roster_host *host)
+{
     for (unsigned i = 0; i < reach->roster->host_count; i++)
         if (!has_zones_of(host, &reach->roster->hosts[i]))
-            return strcmp(reach->roster->ca_host, host->name) == 0 ||
-                   reach->lookup->is_manager(reach->data, host);
-    return true;
+            return false;
+    return !reach_hostless_zone(reach->roster, reach->recorded);
+}
+
+bool
+reach_is_manager(const struct reach *reach, const struct roster_host *host)
+{
+    return host && (strcmp(reach->roster->ca_host, host->name) == 0 ||
+                    is_in_every_zone(reach, host) || reach->lookup->is_manager(reach->data, host));
 }
 
 bool

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * What a host's certificate is good for.  A host reaches its own zones.  A manager reaches all: the
- * host with the CA, a host that was made one, and a host that is in every zone.
+ * host with the CA, a host that was made one, and a host that is in every zone, including
+ * those that have no host at present.
  *
  * Pure functions.  They decide on this host ('self') what one other host ('peer') may call, hear
  * and tell.  What they cannot place in a zone is withheld.
@@ -29,6 +30,7 @@ struct reach {
     const struct roster_host *self, *peer; /* NULL: not in the roster */
     const struct reach_lookup *lookup;
     void *data;
+    json_t *recorded; /* { ZONE: true } of volumes, networks and site pairings; may be NULL */
 };
 
 /* A call of the peer. */
@@ -41,6 +43,10 @@ enum reach_kind {
 };
 
 enum reach_verdict { REACH_REFUSED, REACH_ALLOWED, REACH_FILTERED /* see reach_answer() */ };
+
+bool reach_has_host(const struct roster *roster, const char *zone);
+/* Returns a zone among the keys of 'zones' that has no host, or NULL. */
+const char *reach_hostless_zone(const struct roster *roster, json_t *zones);
 
 bool reach_is_manager(const struct reach *reach, const struct roster_host *host);
 bool reach_has(const struct reach *reach, const struct roster_host *host, const char *zone);

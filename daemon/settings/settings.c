@@ -284,6 +284,16 @@ settings_change(struct settings *settings, const char *section, const char *key,
     return write_and_save(settings, section, key, fields, false, WRITER_PROMISED);
 }
 
+void
+settings_drop(struct settings *settings, const char *section, const char *key)
+{
+    char full[FULL_KEY_SIZE];
+    if (!join_key(section, key, full) || json_object_del(settings->map.entries, full))
+        return;
+    (void)save(settings, WRITER_SYNCED);
+    notify(settings, full);
+}
+
 const char *
 settings_strerror(int error)
 {

@@ -45,6 +45,8 @@ int settings_note(struct settings *settings, const char *section, const char *ke
 /* As settings_set(), for some fields of an object, as replica_change(); 'fields' is borrowed. */
 int settings_change(struct settings *settings, const char *section, const char *key,
                     json_t *fields) BOT_CHECK_RESULT;
+/* Removes the entry from this host's copy only, as if it had never arrived. */
+void settings_drop(struct settings *settings, const char *section, const char *key);
 /* Returns a message for an error of settings_set(). */
 const char *settings_strerror(int error);
 
@@ -64,7 +66,7 @@ struct settings_policy {
     void *data;
 };
 /* 'policy' is copied; NULL removes it.  Call it again when its answers change: every entry is then
- * offered to the other hosts again.  A host keeps what it has already received. */
+ * offered to the other hosts again.  A host keeps what it has until settings_drop(). */
 void settings_set_policy(struct settings *settings, const struct settings_policy *policy);
 /* Whether the policy lets 'host' have the key. */
 bool settings_may_receive(const struct settings *settings, const char *host, const char *section,

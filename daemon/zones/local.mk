@@ -9,6 +9,7 @@ daemon_botellad_SOURCES += \
 	daemon/zones/networks.c \
 	daemon/zones/peers.c \
 	daemon/zones/private.h \
+	daemon/zones/recorded.c \
 	daemon/zones/report.c \
 	daemon/zones/review.c \
 	daemon/zones/zones.h

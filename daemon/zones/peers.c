@@ -112,8 +112,12 @@ peers_reach(struct agent *agent, const char *peer)
     static const struct reach_lookup lookup = { zone_of_volume, zone_of_guest, zone_of_held,
                                                 is_appointed, zone_of_mounted };
     const struct roster *roster = agent->host.roster;
-    return (struct reach){ roster, agent->host.self, peer ? roster_find(roster, peer) : NULL,
-                           &lookup, agent };
+    return (struct reach){ roster,
+                           agent->host.self,
+                           peer ? roster_find(roster, peer) : NULL,
+                           &lookup,
+                           agent,
+                           agent->zones ? agent->zones->recorded : NULL };
 }
 
 bool
@@ -134,10 +138,13 @@ zones_check_manager(struct agent *agent, char *why, size_t why_size)
 {
     if (zones_reaches_all(agent, agent->host.name))
         return 0;
+    const struct reach reach = peers_reach(agent, NULL);
+    const char *zone = reach_hostless_zone(reach.roster, reach.recorded);
     snprintf(why, why_size,
              "host %s manages only its own zone: run this on host %s or another "
-             "manager (see botella zone manager --help)",
-             agent->host.name, agent->host.roster->ca_host);
+             "manager (see botella zone manager --help)%s%s%s",
+             agent->host.name, reach.roster->ca_host, zone ? "; zone " : "", zone ? zone : "",
+             zone ? " has no host, but still a volume, network or site pairing" : "");
     return BOT_EZONE;
 }
 
@@ -297,6 +304,7 @@ peers_changed(struct zones *zones)
 {
     const struct settings_policy policy = { may_write, may_receive, zones->agent };
     settings_set_policy(zones->agent->settings, &policy);
+    (void)recorded_update(zones);
     gossip_resend(zones->agent->gossip);
 }
 
@@ -345,6 +353,8 @@ peers_open(struct zones *zones)
     rpc_verbs_set_gate(agent->peer_verbs, admit, agent);
     peers_changed(zones);
     int error = settings_watch(agent->settings, ZONES_MANAGERS, on_managers, zones);
+    if (!error)
+        error = recorded_watch(zones);
     return error ? error : rpc_verbs_add(agent->verbs, "zone.manager", on_manager, agent);
 }
 
@@ -352,4 +362,5 @@ void
 peers_close(struct zones *zones)
 {
     settings_unwatch(zones->agent->settings, zones);
+    json_decrefp(&zones->recorded);
 }

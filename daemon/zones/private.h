@@ -12,6 +12,9 @@
 
 struct zones {
     struct agent *agent;
+    /* recorded.c */
+    json_t *recorded; /* as in struct reach */
+    bool recording;
     /* latch.c */
     struct guest_host *guests;
     char latch_path[HOST_PATH_SIZE + 16];
@@ -42,6 +45,10 @@ int peers_open(struct zones *zones) BOT_CHECK_RESULT;
 void peers_close(struct zones *zones);
 /* The roster or the managers have changed. */
 void peers_changed(struct zones *zones);
+
+int recorded_watch(struct zones *zones) BOT_CHECK_RESULT;
+/* Also drops the secrets that this host may not have.  Returns whether the managers may differ. */
+bool recorded_update(struct zones *zones);
 
 int networks_open(struct zones *zones) BOT_CHECK_RESULT;
 void networks_tick(struct zones *zones);

@@ -272,6 +272,22 @@ facts_events_and_answers(void **state)
 }
 
 static void
+a_zone_without_a_host_counts(void **state)
+{
+    struct reach reach = between("ca", "spare");
+    json_auto_t *hosted = parse("{'intranet':true,'lab':true}"), *hostless = parse("{'far':true}");
+    (void)state;
+    reach.recorded = hosted;
+    assert_true(reach_is_manager(&reach, reach.peer));
+    reach.recorded = hostless;
+    assert_false(reach_is_manager(&reach, reach.peer));
+    assert_false(reach_has(&reach, reach.peer, "far"));
+    assert_true(reach_has(&reach, reach.peer, "lab"));
+    assert_true(reach_is_manager(&reach, reach.self));
+    assert_true(reach_is_manager(&reach, roster_find(&roster, "admin")));
+}
+
+static void
 only_managers_define_jobs(void **state)
 {
     const struct reach edge = between("ca", "edge"), spare = between("ca", "spare");
@@ -307,6 +323,7 @@ main(void)
         cmocka_unit_test(only_subjects_decide_on_alarms),
         cmocka_unit_test(words_do_not_decide_on_events),
         cmocka_unit_test(facts_events_and_answers),
+        cmocka_unit_test(a_zone_without_a_host_counts),
         cmocka_unit_test(only_managers_define_jobs),
         cmocka_unit_test(trust_is_transitive),
     };
