@@ -2,7 +2,7 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # builddir comes from the test, which uses the results
 # Runs the test that sources it once for each release, or only for the commit in BOTELLA_RELEASE.
 # Sets release_protocol, and release_build to a build from git history below BUILDDIR/released.
-declare -A protocol_of_release=([dc0ca66]=1 [b048a8a]=2)
+declare -A protocol_of_release=([dc0ca66]=1 [b048a8a]=2 [a8387056]=3)
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
 if [[ -z ${BOTELLA_RELEASE:-} ]]; then

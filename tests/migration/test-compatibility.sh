@@ -81,6 +81,23 @@ script_of_protocol_2() {
     routes_and_metrics
 }
 
+script_of_protocol_3() {
+    step start one
+    step snapshot create one awake --memory
+    step suspend one
+    step start one
+    step stop one
+    step snapshot delete one awake
+    step clone one three
+    step delete three --yes
+    step bin ls
+    step undelete three
+    step delete three --yes --purge
+    step host facts h1
+    step volume files here
+    step site ls
+}
+
 script() {
     local verb since_ms=$((${EPOCHREALTIME//[!0-9]/} / 1000))
     verbs_and_options
@@ -105,6 +122,7 @@ script() {
     step volume df here
     step failover status
     ((release_protocol < 2)) || script_of_protocol_2
+    ((release_protocol < 3)) || script_of_protocol_3
     step delete two --dry-run
     step delete two --yes
     step delete one --all --yes
@@ -135,6 +153,13 @@ store() {
     expect 0 "" on h1 alarm set hook=/bin/true
     on h1 token create metrics --role viewer --json |
         jq -r '"Authorization: Bearer \(.token)"' >"$dir/authorization"
+    ((release_protocol >= 3)) || return 0
+    expect 0 "" on h1 clone kept binned
+    expect 0 "" on h1 delete binned --yes
+    expect 0 "" on h1 create sleeper memory=32M display=none --disk 1M
+    expect 0 "" on h1 start sleeper
+    expect 0 "" on h1 snapshot create sleeper awake --memory --description "with notes"
+    expect 0 "" on h1 suspend sleeper
 }
 
 # values ARGUMENT...: prints each value of the result with its path.
@@ -155,6 +180,9 @@ stored() {
     values history audit
     values history events --guest kept
     values history tasks
+    ((release_protocol >= 3)) || return 0
+    values bin ls
+    values snapshot ls sleeper
 }
 
 # nothing_lost NAME: each line of NAME.before is in NAME.after.
@@ -195,6 +223,16 @@ stored >"$dir/stored.after"
 nothing_lost stored
 script >"$dir/script.after"
 nothing_lost script
+
+if ((release_protocol >= 3)); then
+    echo "# the release's recycle bin and saved memory"
+    expect 0 "" on h1 undelete binned
+    cmp "$dir"/h1/here/vms/{kept,binned}/disk0.img
+    expect 0 "loading its memory" on h1 start sleeper
+    expect 0 "" on h1 stop sleeper
+    expect 0 "" on h1 rollback sleeper awake --yes
+    expect 0 "" on h1 stop sleeper
+fi
 
 echo "# a host of 0.1.0 keeps overcommitting until its capacity is set; one of 0.2.0 never did"
 half_mib=$(awk '$1 == "MemTotal:" { print int($2 / 2048) }' /proc/meminfo)

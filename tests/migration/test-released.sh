@@ -55,9 +55,20 @@ echo "a guest that this build has started"
 expect 0 "" on h1 start early
 moves h1 h2 early
 moves h2 h1 early
-expect 3 "needs protocol version 3" on h1 migrate early h2 --timeout 1min
+if ((release_protocol < 3)); then
+    expect 3 "needs protocol version 3" on h1 migrate early h2 --timeout 1min
+else
+    echo "a guest of hardware level 2, also suspended"
+    make_guest h1 modern
+    moves h1 h2 modern
+    expect 0 "" on h2 suspend modern
+    expect 0 "" on h1 start modern --on h1
+    expect 0 "" on h1 suspend modern
+    expect 0 "" on h2 start modern --on h2
+    expect 0 "" on h2 stop modern
+fi
 
-if ((release_protocol > 1)); then
+if ((release_protocol == 2)); then
     echo "a snapshot across volumes, of which the release would see only a part"
     truncate -s 1G "$dir/far.lun"
     "$builddir/mkfs.botella" -q -L far --zone here "$dir/far.lun"

@@ -108,8 +108,11 @@ if ((release_protocol == 1)); then
     done
     expect 3 "protocol version 2" on h1 disk add web 1M
 fi
-expect 3 "protocol version 3" on h1 upgrade-hardware data
-expect 3 "protocol version 3" on h1 set data hardware=2
+if ((release_protocol < 3)); then
+    expect 3 "protocol version 3" on h1 upgrade-hardware data
+    expect 3 "protocol version 3" on h1 set data hardware=2
+fi
+((release_protocol < 3)) || expect 0 "Botella:" on h1 host facts h2
 expect 0 "" on h1 create plain memory=32M tpm=no --disk 1M --volume here
 expect 0 "" on h2 start plain
 expect 0 "" on h2 stop plain

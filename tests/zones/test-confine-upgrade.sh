@@ -8,6 +8,7 @@ set -euo pipefail
 source "$(dirname "$0")/hosts.sh"
 # shellcheck source=tests/migration/released.sh
 source "$(dirname "$0")/../migration/released.sh"
+((release_protocol < 3)) || exit 0 # that release confines guests itself
 own_network
 begin confine-upgrade
 
