@@ -15,7 +15,7 @@ EXTRA_DIST += $(MAN_PODS) docs/design.md docs/reference/faults.md docs/models/RE
 EXTRA_DIST += docs/reference/bench.md docs/internals/fuzzing.md
 # What the manuals send people to has to be on the host, as the network may be what is broken.
 dist_doc_DATA = NEWS docs/guide/install.md docs/guide/lab.md docs/guide/outages.md \
-	docs/guide/repair.md docs/guide/runbooks.md docs/guide/planning.md docs/guide/san.md \
+	docs/guide/repair.md docs/guide/runbooks.md docs/guide/planning.md docs/guide/san.md docs/guide/arrays.md \
 	docs/reference/format.md docs/reference/glossary.md docs/reference/volume-calls.md \
 	docs/internals/bypass.md docs/internals/control-plane.md docs/internals/invariants.md \
 	docs/internals/round-trips.md docs/guide/storage.md docs/reference/stored-files.md \

@@ -12,6 +12,8 @@
 #
 # The LUNs are masked if $LAB_DIR/array/admitted exists: the array admits only the initiator names in that file.
 
+. "$(dirname "${BASH_SOURCE[0]}")/like/like.sh"
+
 array_start() {
     local kind=$1 size=$2 luns=$3 masked=$4 n
     node_start array
@@ -85,8 +87,8 @@ array_restart() {
 array_source() {
     local n=${1:-0}
     case $(cat "$LAB_DIR/array/kind") in
-    lio | uml) echo "iscsi://$ARRAY_ADDRESS:3260/$TARGET_IQN/$n" ;;
-    tgt) echo "iscsi://$ARRAY_ADDRESS:3260/$TARGET_IQN/$((n + 1))" ;;
+    lio | uml) echo "iscsi://$(like_address):3260/$TARGET_IQN/$n" ;;
+    tgt) echo "iscsi://$(like_address):3260/$TARGET_IQN/$((n + 1))" ;;
     esac
 }
 

@@ -25,6 +25,7 @@ Runs three hosts on this machine, formats and mounts a LUN, boots a guest, migra
                         (./setup lab down ends it)
   --profile fast|safe   how soon a silent host is suspected (fast)
   --array lio|tgt       the kind of array (lio)
+  --like NAME           let it answer like that product; --like list names them
   --unmasked            the array admits every initiator, not only the hosts' names
   --order cut|kill      how h2 dies: network first, or everything killed first (cut)
   --sabotage lost|double|two-writers
@@ -101,6 +102,7 @@ demo_options() {
         --unmasked) lab_options+=(--unmasked) ;;
         --profile) profile=${2:-}; shift ;;
         --array) array=${2:-}; shift ;;
+        --like) like_check "${2:-}" || exit 2; lab_options+=(--like "$2"); shift ;;
         --order) order=${2:-}; shift ;;
         --sabotage) sabotage=${2:-none}; shift ;;
         --help | -h) demo_usage; exit 0 ;;

@@ -19,6 +19,7 @@ Usage: ./setup lab VERB [ARGUMENT...]
   up [--hosts N] [--array lio|lio-aptpl|uml|tgt] [--luns N] [--size SIZE] [--profile fast|safe]
      [--zone HOST=ZONE[,ZONE]...]... [--no-cluster] [--unmasked]
                       make N hosts (3), a bridge, an iSCSI array; start corosync and botellad on each
+  up --like NAME ...  the same, with an array that answers like that product; --like list names them
   admit HOST|IQN...   map the LUNs to the initiator names of a host, or to these
   down                take everything away again
   status              what runs
@@ -31,6 +32,7 @@ Usage: ./setup lab VERB [ARGUMENT...]
   cut HOST [NET]      pull the cables: lan (cluster, guests), san (storage) or all (default lan)
   heal HOST [NET]     plug them in again
   array off|on        switch the array off and on
+  array like NAME     let the array of such a lab answer like another product, or with another setting
   source [N]          the address of the first LUN, or of number N (from 0), for mkfs.botella and mount
 
 Hosts are h1, h2, ...; the last one is the standby if it is in the zone of h1.
@@ -63,12 +65,13 @@ lab_in_use() {
 }
 
 lab_up() {
-    local hosts=3 kind=lio luns=1 size=4G profile=fast cluster=yes masked=yes zones=() zone n
+    local hosts=3 kind=lio luns=1 size=4G profile=fast cluster=yes like='' masked=yes zones=() zone n
     while (($#)); do
         case $1 in
         --hosts) hosts=$2; shift ;;
         --array) kind=$2; shift ;;
         --luns) luns=$2; shift ;;
+        --like) like=${2:-}; like_check "$like" || exit 1; shift ;;
         --size) size=$2; shift ;;
         --profile) profile=$2; shift ;;
         --zone) zones+=("$2"); shift ;;
@@ -90,6 +93,7 @@ lab_up() {
     node_net_start
     lab_say "array ($kind, $size)"
     array_start "$kind" "$size" "$luns" "$masked"
+    [[ -z $like ]] || like_start "$like"
     echo "$profile" >"$LAB_DIR/profile"
     for zone in "${zones[@]}"; do
         [[ $zone =~ ^h[1-9][0-9]?=[a-z0-9,-]+$ ]] || lab_die "up: --zone takes HOST=ZONE[,ZONE]..., not $zone"
@@ -192,7 +196,8 @@ lab_main() {
         case ${1:-} in
         off) node_kill array; lab_wait 20 "the end of the array" node_is_dead array ;;
         on) array_restart ;;
-        *) lab_die "array off, or array on" ;;
+        like) like_change "${2:-}" ;;
+        *) lab_die "array off, array on, or array like NAME" ;;
         esac
         ;;
     *) lab_die "what is '$verb'? see ./setup lab --help" ;;
