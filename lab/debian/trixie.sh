@@ -16,7 +16,8 @@ Runs "./setup VERB ARGUMENT..." on Debian 13 (trixie), with its compiler, librar
 but on this machine's kernel.  For example: sudo ./setup trixie check
 The first run installs Debian 13 into $root; remove that to start afresh.
 Each run updates the copy of this git checkout in $SOURCE there, uncommitted changes
-included.  Build directories and test logs stay in that copy.
+included.  Build directories and test logs stay in that copy.  It shares this machine's
+micromamba, S3 servers and Debian guest, and downloads Debian 13's kernels.
   --root  only install Debian 13 with QEMU, and print the directory's path
 END
 }
@@ -66,14 +67,24 @@ copy_source() {
     git -C "$copy" read-tree --reset -u "$tree"
 }
 
+# Prints what does not depend on the release, and makes its mount points in the root.
+shared_directories() {
+    local dir
+    for dir in "$LAB_CACHE/debian" /var/cache/botella/{minio,seaweedfs,rclone}; do
+        [[ ! -d $dir ]] || { mkdir -p "$root/var/cache/botella/${dir##*/}" && echo "$dir"; }
+    done
+}
+
 # Not chroot: a process that enters a lab host's mount namespace would leave it.
 enter() {
     cp --remove-destination /etc/{resolv.conf,hosts} "$root/etc/"
+    ! command -v micromamba >/dev/null || cp -u "$(command -v micromamba)" "$root/usr/bin/"
     # shellcheck disable=SC2016 # the inner shell expands them
-    exec unshare --mount --propagation private sh -ec '
+    shared=$(shared_directories) exec unshare --mount --propagation private sh -ec '
         mount --bind "$1" "$1"
         cd "$1"
         for dir in proc sys dev; do mount --rbind "/$dir" "$dir"; done
+        for dir in $shared; do mount --bind "$dir" "var/cache/botella/${dir##*/}"; done
         mount -t tmpfs -o mode=755 run run
         pivot_root . mnt
         umount -l /mnt
