@@ -97,7 +97,8 @@ start_rpcbind() {
 start_nfs() {
     start_rpcbind
     cat >"$dir/ganesha.conf" <<CONF
-NFS_CORE_PARAM { Protocols = 3; Bind_addr = 127.0.0.1; Enable_NLM = false; Enable_RQUOTA = false; }
+NFS_CORE_PARAM { Protocols = 3; Bind_addr = 127.0.0.1; Enable_NLM = false; Enable_RQUOTA = false;
+                 Allow_Set_Io_Flusher_Fail = true; } # for version 6 in a container
 NFSv4 { Graceless = true; RecoveryRoot = "$dir/ganesha"; }
 NFS_KRB5 { Active_krb5 = false; }
 EXPORT { Export_Id = 1; Path = "$data"; Pseudo = /data; Access_Type = RW; Squash = None;
