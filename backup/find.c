@@ -230,8 +230,11 @@ backup_folder_for(struct backup_store *store, const char *session, const char *g
 {
     struct target_listing list;
     struct backup_folder folder;
-    int error = backup_store_list(store, session, &list, why);
     snprintf(ret_path, BACKUP_FOLDER_SIZE, "%.63s/%.63s.%.36s", session, guest, uuid);
+    /* The listing, which finds a renamed guest's folder, costs a request per guest in S3. */
+    if (target_size(store->target, ret_path, &(uint64_t){ 0 }, why) == -EISDIR)
+        return 0;
+    int error = backup_store_list(store, session, &list, why);
     for (size_t i = 0; !error && i < list.count; i++) {
         if (parse_folder(session, &list.entries[i], &folder) && !strcasecmp(folder.uuid, uuid)) {
             text_copy_into(ret_path, BACKUP_FOLDER_SIZE, folder.path);

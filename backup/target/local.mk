@@ -19,6 +19,7 @@ backup_target_libtarget_a_SOURCES = \
 	backup/target/s3.c \
 	backup/target/s3_http.c backup/target/s3_http.h \
 	backup/target/s3_reply.c backup/target/s3_reply.h \
+	backup/target/s3_sign.c backup/target/s3_sign.h \
 	backup/target/sftp.c \
 	backup/target/smb.c \
 	backup/target/ssh.c backup/target/ssh.h \

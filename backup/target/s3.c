@@ -2,7 +2,9 @@
 /*
  * S3 buckets.
  *
- * A directory is a prefix, which an empty object MARKER keeps in existence.
+ * A directory is a prefix with at least one key, which an empty object MARKER provides.  Some
+ * servers also list prefixes without one: MinIO while delete markers are left there, SeaweedFS
+ * until it has cleaned up.  No client can remove those, so they count as absent.
  *
  * Object Lock protects versions, not names: whoever has our keys can still hide a locked version
  * behind a delete marker or a newer version.  So in such a bucket a file is the OLDEST version of
@@ -56,14 +58,23 @@ or_null(const char *text)
 
 /* --- listings --------------------------------------------------------------------------------- */
 
+enum extent {
+    ONE_LEVEL, /* all that begins with the prefix, up to the next slash */
+    ANY_KEY,   /* one key that begins with it, at any depth */
+};
+
 static int
-fetch_page(struct bucket *bucket, const char *prefix, struct s3_listing *listing)
+fetch_page(struct bucket *bucket, const char *prefix, enum extent extent,
+           struct s3_listing *listing)
 {
+    const struct s3_field delimiter = { "delimiter", extent == ONE_LEVEL ? "/" : NULL };
+    const struct s3_field limit = { "max-keys", extent == ANY_KEY ? "1" : NULL };
     const struct s3_request versions = {
         "GET",
-        .query = { { "delimiter", "/" },
+        .query = { delimiter,
                    { "encoding-type", "url" },
                    { "key-marker", or_null(listing->next) },
+                   limit,
                    { "prefix", prefix },
                    { "version-id-marker", or_null(listing->next_version) },
                    { "versions", "" } },
@@ -71,9 +82,10 @@ fetch_page(struct bucket *bucket, const char *prefix, struct s3_listing *listing
     const struct s3_request objects = {
         "GET",
         .query = { { "continuation-token", or_null(listing->next) },
-                   { "delimiter", "/" },
+                   delimiter,
                    { "encoding-type", "url" },
                    { "list-type", "2" },
+                   limit,
                    { "prefix", prefix } },
     };
     int error = s3_http_send(&bucket->http, bucket->has_locks ? &versions : &objects);
@@ -85,19 +97,81 @@ fetch_page(struct bucket *bucket, const char *prefix, struct s3_listing *listing
     return error;
 }
 
-/* Lists all that begins with 'prefix', up to the next slash. */
 static int
-fetch_listing(struct bucket *bucket, const char *prefix, struct s3_listing *listing)
+fetch_pages(struct bucket *bucket, const char *prefix, enum extent extent,
+            struct s3_listing *listing)
 {
-    int error = fetch_page(bucket, prefix, listing);
-    for (unsigned pages = 1; !error && listing->is_truncated; pages++)
-        error = pages < PAGES_MAX ? fetch_page(bucket, prefix, listing) : -E2BIG;
+    unsigned pages = 0;
+    int error;
+    do
+        error = pages++ < PAGES_MAX ? fetch_page(bucket, prefix, extent, listing) : -E2BIG;
+    while (!error && listing->is_truncated && (extent == ONE_LEVEL || !listing->count));
     if (error == -E2BIG)
         return target_fail(&bucket->config->detail, -EREMOTEIO, "the listing is too long");
     for (size_t i = 0; !error && i < listing->count; i++)
         if (strncmp(listing->entries[i].key, prefix, strlen(prefix)) != 0)
             error = target_fail(&bucket->config->detail, BOT_EPROTO,
                                 "the listing has keys of another directory");
+    return error;
+}
+
+/* Returns the last such entry, which is the oldest, or NULL. */
+static const struct s3_entry *
+find(const struct s3_listing *listing, enum s3_kind kind, const char *key)
+{
+    for (size_t i = listing->count; i-- > 0;)
+        if (listing->entries[i].kind == kind && strcmp(listing->entries[i].key, key) == 0)
+            return &listing->entries[i];
+    return NULL;
+}
+
+/* Looks for MARKER first, as some servers read the whole tree to answer the other question. */
+static int
+has_keys(struct bucket *bucket, const char *prefix, bool *ret_has_keys)
+{
+    CLEANUP_LISTING struct s3_listing listing = { 0 };
+    struct key marker;
+    snprintf(marker.text, sizeof marker.text, "%s" MARKER, prefix);
+    int error = fetch_pages(bucket, marker.text, ONE_LEVEL, &listing);
+    if (!error && !find(&listing, S3_OBJECT, marker.text)) {
+        s3_listing_clear(&listing);
+        error = fetch_pages(bucket, prefix, ANY_KEY, &listing);
+    }
+    *ret_has_keys = listing.count;
+    return error;
+}
+
+/* MinIO lists nothing below a prefix if an object has its name. */
+static bool
+is_hidden(const struct s3_listing *listing, const char *prefix)
+{
+    struct key name;
+    snprintf(name.text, sizeof name.text, "%.*s", (int)strlen(prefix) - 1, prefix);
+    return find(listing, S3_OBJECT, name.text) || find(listing, S3_DELETE_MARKER, name.text);
+}
+
+static int
+drop_empty_prefixes(struct bucket *bucket, struct s3_listing *listing)
+{
+    int error = 0;
+    for (size_t i = listing->count; !error && i-- > 0;) {
+        const struct s3_entry *entry = &listing->entries[i];
+        bool exists = true;
+        if (entry->kind == S3_PREFIX)
+            error = has_keys(bucket, entry->key, &exists);
+        if (!error && !exists && !is_hidden(listing, entry->key))
+            s3_listing_remove(listing, i);
+    }
+    return error;
+}
+
+/* Lists all that begins with 'prefix', up to the next slash. */
+static int
+fetch_listing(struct bucket *bucket, const char *prefix, struct s3_listing *listing)
+{
+    int error = fetch_pages(bucket, prefix, ONE_LEVEL, listing);
+    if (!error)
+        error = drop_empty_prefixes(bucket, listing);
     if (error || !bucket->has_locks)
         return error;
     if (json_object_size(bucket->known) > KNOWN_MAX)
@@ -112,16 +186,6 @@ fetch_listing(struct bucket *bucket, const char *prefix, struct s3_listing *list
     if (error)
         json_object_clear(bucket->known);
     return error;
-}
-
-/* Returns the last such entry, which is the oldest, or NULL. */
-static const struct s3_entry *
-find(const struct s3_listing *listing, enum s3_kind kind, const char *key)
-{
-    for (size_t i = listing->count; i-- > 0;)
-        if (listing->entries[i].kind == kind && strcmp(listing->entries[i].key, key) == 0)
-            return &listing->entries[i];
-    return NULL;
 }
 
 static int
@@ -142,7 +206,6 @@ s3_size(void *self, const char *path, uint64_t *ret_size)
     return find(&listing, S3_PREFIX, key_of(bucket, path, "/").text) ? -EISDIR : -ENOENT;
 }
 
-/* MinIO lists nothing in a directory if an object has its name. */
 static int
 explain_empty(struct bucket *bucket, const char *path)
 {
@@ -154,7 +217,7 @@ explain_empty(struct bucket *bucket, const char *path)
     int error = fetch_listing(bucket, key.text, &listing);
     if (error)
         return error;
-    if (find(&listing, S3_OBJECT, key.text) || find(&listing, S3_DELETE_MARKER, key.text))
+    if (is_hidden(&listing, key_of(bucket, path, "/").text))
         return target_fail(&bucket->config->detail, -ENOTDIR,
                            "it is hidden by an object %.600s; delete all versions of that",
                            key.text);
@@ -198,7 +261,7 @@ send_for_file(struct bucket *bucket, const char *path, struct s3_request request
         int error = bucket->has_locks && !was_known ? s3_size(bucket, path, &(uint64_t){ 0 }) : 0;
         if (error)
             return error;
-        request.query[S3_PARAMETERS_MAX - 1] = (struct s3_parameter){
+        request.query[S3_FIELDS_MAX - 1] = (struct s3_field){
             "versionId", json_string_value(json_object_get(bucket->known, key.text))
         };
         error = s3_http_send(&bucket->http, &request);
@@ -214,10 +277,10 @@ s3_read(void *self, const char *path, uint64_t offset, void *data, size_t size)
     struct bucket *bucket = self;
     const struct s3_http *http = &bucket->http;
     char range[64], expected[32];
-    snprintf(range, sizeof range, "Range: bytes=%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
+    snprintf(range, sizeof range, "bytes=%" PRIu64 "-%" PRIu64, offset, offset + size - 1);
     snprintf(expected, sizeof expected, "bytes %" PRIu64 "-", offset);
     int error = send_for_file(bucket, path,
-                              (struct s3_request){ "GET", .header = range, .size = size });
+                              (struct s3_request){ "GET", .range = range, .size = size });
     if (error || http->size < size)
         return error ? error : -ENODATA;
     if (offset && strncmp(s3_http_header(http, "Content-Range"), expected, strlen(expected)) != 0)
@@ -234,13 +297,22 @@ server_time_s(const struct bucket *bucket)
     return time(NULL) + bucket->http.skew_s;
 }
 
+/* Amazon and MinIO have one code for an object and one for a bucket.  Ceph and SeaweedFS use the
+ * second for both. */
+static bool
+reports_no_lock(const struct s3_http *http)
+{
+    return strcmp(http->error.code, "NoSuchObjectLockConfiguration") == 0 ||
+           strstr(http->error.code, "ObjectLockConfigurationNotFound");
+}
+
 /* Evaluates the reply to GetObjectRetention, whose outcome is 'error'. */
 static int
 read_retention(struct bucket *bucket, int error, struct target_retention *retention)
 {
     const struct s3_http *http = &bucket->http;
     *retention = (struct target_retention){ .now_s = server_time_s(bucket) };
-    if (error && strcmp(http->error.code, "NoSuchObjectLockConfiguration") == 0) {
+    if (error && reports_no_lock(http)) {
         bucket->config->detail.text[0] = 0;
         return 0;
     }
@@ -296,7 +368,7 @@ s3_retain(void *self, const char *path, int64_t until_s)
 static int
 delete_entry(struct bucket *bucket, const struct s3_entry *entry)
 {
-    const struct s3_parameter version = { "versionId", or_null(entry->version) };
+    const struct s3_field version = { "versionId", or_null(entry->version) };
     const struct s3_request ask = { "GET", entry->key, { { "retention", "" }, version } };
     struct target_retention retention;
     char date[S3_DATE_SIZE];
@@ -341,14 +413,18 @@ s3_unlink(void *self, const char *path)
 static int
 check_parent(struct bucket *bucket, const char *path)
 {
-    char parent[DRIVER_PATH_SIZE];
+    char parent[TARGET_PATH_MAX + 1];
     const char *slash = strrchr(path, '/');
     if (bucket->has_default_retention)
         return target_fail(&bucket->config->detail, BOT_ECONFIG,
                            "the bucket's default retention would also lock temporary files; "
                            "remove it, and use --lock-for");
     snprintf(parent, sizeof parent, "%.*s", slash ? (int)(slash - path) : 0, path);
-    int error = s3_size(bucket, parent, &(uint64_t){ 0 });
+    bool exists = !slash;
+    int error = exists ? 0 : has_keys(bucket, key_of(bucket, parent, "/").text, &exists);
+    if (error || exists)
+        return error;
+    error = s3_size(bucket, parent, &(uint64_t){ 0 });
     return error == -EISDIR ? 0 : error ? error : -ENOTDIR;
 }
 
@@ -407,7 +483,7 @@ s3_mkdir(void *self, const char *path)
 {
     struct bucket *bucket = self;
     const struct key key = key_of(bucket, path, "/" MARKER);
-    struct s3_request request = { "PUT", key.text, .header = "If-None-Match: *" };
+    struct s3_request request = { "PUT", key.text, .is_exclusive = true };
     int error = s3_size(bucket, path, &(uint64_t){ 0 });
     if (error != -ENOENT)
         return !error || error == -EISDIR ? -EEXIST : error;
@@ -415,7 +491,7 @@ s3_mkdir(void *self, const char *path)
         return error;
     error = s3_http_send(&bucket->http, &request);
     if (error == -ENOTSUP) { /* a server without conditional writes */
-        request.header = NULL;
+        request.is_exclusive = false;
         error = s3_http_send(&bucket->http, &request);
     }
     return error == -EEXIST && bucket->http.was_repeated ? BOT_EUNKNOWN : error;
@@ -447,15 +523,17 @@ detect_locks(struct bucket *bucket)
     struct target_error *detail = &bucket->config->detail;
     int error = s3_http_send(&bucket->http,
                              &(struct s3_request){ "GET", .query = { { "object-lock", "" } } });
-    if (error == -ENOTSUP || strncmp(http->error.code, "ObjectLockConfigurationNotFound",
-                                     strlen("ObjectLockConfigurationNotFound")) == 0) {
+    if (error == -ENOTSUP || reports_no_lock(http)) {
         detail->text[0] = 0;
         return 0;
     }
-    if (error == -EACCES)
+    if (error == -EACCES) { /* also Garage's answer to wrong keys */
+        const struct target_error cause = *detail;
         return target_fail(detail, error,
-                           "HTTP %ld %s; the key needs s3:GetBucketObjectLockConfiguration",
-                           http->status, http->error.code);
+                           "%.400s; check the keys, and that they are allowed "
+                           "s3:GetBucketObjectLockConfiguration",
+                           cause.text);
+    }
     if (!error && (error = s3_lock_configuration_parse(http->body, http->size, &bucket->has_locks,
                                                        &bucket->has_default_retention)))
         target_fail(detail, error, "this is not an S3 server");

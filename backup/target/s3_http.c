@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <nettle/base64.h>
 #include <nettle/md5.h>
-#include <nettle/sha2.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -64,88 +63,101 @@ rewind_body(void *arg, curl_off_t offset, int origin)
     return CURL_SEEKFUNC_OK;
 }
 
-/* Returns NULL without memory. */
-static char *
-format_url(const struct s3_http *http, const struct s3_request *request)
+/* What all attempts at a request have in common. */
+struct envelope {
+    char *url, *resource;
+    char hash[S3_HASH_SIZE];
+    char md5[BASE64_ENCODE_RAW_LENGTH(MD5_DIGEST_SIZE) + 1];
+    bool uploads;
+};
+
+/* The server checks both checksums of a body.  Object Lock requires the MD5. */
+static void
+set_checksums(struct envelope *envelope, const struct s3_request *request)
 {
-    const struct target_url *url = &http->config->url;
-    char path[DRIVER_PATH_SIZE + TARGET_URL_MAX], *text = NULL, separator = '?';
-    size_t size;
+    size_t size = envelope->uploads ? request->size : 0;
+    const uint8_t *body = size ? request->body : (const uint8_t *)"";
+    uint8_t digest[MD5_DIGEST_SIZE];
+    struct md5_ctx md5;
+    s3_hash(body, size, envelope->hash);
+    md5_init(&md5);
+    md5_update(&md5, size, body);
+    md5_digest(&md5, sizeof digest, digest);
+    base64_encode_raw(envelope->md5, sizeof digest, digest);
+}
+
+static bool
+set_address(struct envelope *envelope, const struct s3_http *http, const struct s3_request *request)
+{
+    char path[DRIVER_PATH_SIZE + TARGET_URL_MAX], *url;
     snprintf(path, sizeof path, "/%s%s%s", http->bucket, request->key ? "/" : "",
              request->key ? request->key : "");
-    CLEANUP_FREE char *base = target_url_format(url->kind == TARGET_S3 ? "https" : "http", url,
-                                                path);
-    FILE *out = base ? open_memstream(&text, &size) : NULL;
-    if (!out)
-        return NULL;
-    bool failed = fputs(base, out) < 0;
-    for (size_t i = 0; i < S3_PARAMETERS_MAX; i++) {
-        if (!request->query[i].value)
-            continue;
-        char *value = curl_easy_escape(http->curl, request->query[i].value, 0);
-        failed |= !value || fprintf(out, "%c%s=%s", separator, request->query[i].name, value) < 0;
-        curl_free(value);
-        separator = '&';
-    }
-    if (fclose(out) == 0 && !failed)
-        return text;
-    free(text);
-    return NULL;
+    envelope->resource = s3_resource_format(path, request->query);
+    if (!envelope->resource || asprintf(&url, "%s%s", http->origin, envelope->resource) < 0)
+        return false;
+    envelope->url = url;
+    return true;
 }
 
 static bool
 add_header(struct curl_slist **headers, const char *name, const char *value)
 {
-    char line[256];
-    snprintf(line, sizeof line, "%s%s", name, value);
+    char line[4 * CREDENTIAL_SIZE];
+    snprintf(line, sizeof line, "%s: %s", name, value);
     struct curl_slist *longer = curl_slist_append(*headers, line);
     if (longer)
         *headers = longer;
     return longer;
 }
 
-/* The server checks both checksums of a body.  Object Lock requires the MD5. */
-static bool
-add_headers(struct curl_slist **headers, const struct s3_request *request, bool uploads)
+/* Returns NULL without memory. */
+static struct curl_slist *
+signed_headers(const struct s3_http *http, const struct envelope *envelope)
 {
-    const uint8_t *body = uploads && request->size ? request->body : (const uint8_t *)"";
-    size_t size = uploads ? request->size : 0;
-    uint8_t digest[SHA256_DIGEST_SIZE];
-    char hex[2 * SHA256_DIGEST_SIZE + 1],
-        base64[BASE64_ENCODE_RAW_LENGTH(MD5_DIGEST_SIZE) + 1] = "";
-    struct sha256_ctx sha256;
-    struct md5_ctx md5;
-    sha256_init(&sha256);
-    sha256_update(&sha256, size, body);
-    sha256_digest(&sha256, SHA256_DIGEST_SIZE, digest);
-    text_hex(digest, SHA256_DIGEST_SIZE, hex);
-    md5_init(&md5);
-    md5_update(&md5, size, body);
-    md5_digest(&md5, MD5_DIGEST_SIZE, digest);
-    base64_encode_raw(base64, MD5_DIGEST_SIZE, digest);
-    return add_header(headers, "x-amz-content-sha256: ", hex) &&
-           (!uploads || add_header(headers, "Content-MD5: ", base64)) &&
-           (!request->header || add_header(headers, request->header, ""));
+    const struct credentials *credentials = &http->config->credentials;
+    const struct s3_request *request = http->request;
+    struct curl_slist *headers = NULL;
+    char now[S3_TIME_SIZE] = "";
+    struct tm utc;
+    if (gmtime_r(&(time_t){ time(NULL) }, &utc))
+        strftime(now, sizeof now, S3_TIME_FORMAT, &utc);
+    const struct s3_message message = {
+        .method = request->method,
+        .resource = envelope->resource,
+        .time = now,
+        .hash = envelope->hash,
+        .headers = { { "content-md5", envelope->uploads ? envelope->md5 : NULL },
+                     { "host", strrchr(http->origin, '/') + 1 },
+                     { "if-none-match", request->is_exclusive ? "*" : NULL },
+                     { "range", request->range },
+                     { "x-amz-content-sha256", envelope->hash },
+                     { "x-amz-date", now } },
+    };
+    CLEANUP_FREE char *signature = s3_sign(&message, http->region, credentials->user,
+                                           credentials->password);
+    bool is_whole = signature && add_header(&headers, "authorization", signature);
+    for (size_t i = 0; is_whole && i < S3_FIELDS_MAX; i++)
+        if (message.headers[i].value)
+            is_whole = add_header(&headers, message.headers[i].name, message.headers[i].value);
+    if (is_whole)
+        return headers;
+    curl_slist_free_all(headers);
+    return NULL;
 }
 
 static void
-prepare(struct s3_http *http, const char *url, struct curl_slist *headers, bool uploads)
+prepare(struct s3_http *http, const struct envelope *envelope, struct curl_slist *headers)
 {
     const struct credentials *credentials = &http->config->credentials;
-    char signature[CREDENTIAL_SIZE + 16];
     CURL *curl = http->curl;
-    snprintf(signature, sizeof signature, "aws:amz:%s:s3", http->region);
     curl_easy_reset(curl);
-    curl_easy_setopt(curl, CURLOPT_URL, url);
+    curl_easy_setopt(curl, CURLOPT_URL, envelope->url);
     curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
     curl_easy_setopt(curl, CURLOPT_PROXY, "");
     curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
     curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, (long)http->config->timeout_s);
     curl_easy_setopt(curl, CURLOPT_TCP_KEEPALIVE, 1L);
-    curl_easy_setopt(curl, CURLOPT_AWS_SIGV4, signature);
-    curl_easy_setopt(curl, CURLOPT_USERNAME, credentials->user);
-    curl_easy_setopt(curl, CURLOPT_PASSWORD, credentials->password);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, receive);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, http);
@@ -154,7 +166,7 @@ prepare(struct s3_http *http, const char *url, struct curl_slist *headers, bool 
         curl_easy_setopt(curl, CURLOPT_CAINFO, credentials->ca_file);
         curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
-    if (!uploads) {
+    if (!envelope->uploads) {
         curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, http->request->method);
         return;
     }
@@ -168,8 +180,12 @@ prepare(struct s3_http *http, const char *url, struct curl_slist *headers, bool 
 }
 
 static CURLcode
-transfer(struct s3_http *http, char message[CURL_ERROR_SIZE])
+transfer(struct s3_http *http, const struct envelope *envelope, char message[CURL_ERROR_SIZE])
 {
+    struct curl_slist *headers = signed_headers(http, envelope);
+    if (!headers)
+        return CURLE_OUT_OF_MEMORY;
+    prepare(http, envelope, headers);
     http->status = 0;
     http->size = http->sent = 0;
     http->error = (struct s3_error){ .code = "" };
@@ -177,6 +193,7 @@ transfer(struct s3_http *http, char message[CURL_ERROR_SIZE])
     curl_easy_setopt(http->curl, CURLOPT_ERRORBUFFER, message);
     CURLcode code = curl_easy_perform(http->curl);
     curl_easy_setopt(http->curl, CURLOPT_ERRORBUFFER, NULL);
+    curl_slist_free_all(headers);
     if (code)
         return code;
     curl_easy_getinfo(http->curl, CURLINFO_RESPONSE_CODE, &http->status);
@@ -301,17 +318,15 @@ adopt_region(struct s3_http *http)
 int
 s3_http_send(struct s3_http *http, const struct s3_request *request)
 {
-    bool uploads = strcmp(request->method, "PUT") == 0;
-    CLEANUP_FREE char *url = format_url(http, request);
-    struct curl_slist *headers = NULL;
+    struct envelope envelope = { .uploads = strcmp(request->method, "PUT") == 0 };
     char message[CURL_ERROR_SIZE] = "";
-    CURLcode code = url && add_headers(&headers, request, uploads) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
+    CURLcode code = set_address(&envelope, http, request) ? CURLE_OK : CURLE_OUT_OF_MEMORY;
+    set_checksums(&envelope, request);
     http->request = request;
-    http->limit = MAX_OF(uploads ? 0 : request->size, REPLY_BYTES_MAX);
+    http->limit = MAX_OF(envelope.uploads ? 0 : request->size, REPLY_BYTES_MAX);
     http->was_repeated = false;
     for (unsigned attempt = 1; !code; attempt++) {
-        prepare(http, url, headers, uploads);
-        if ((code = transfer(http, message)) || attempt == ATTEMPTS_MAX)
+        if ((code = transfer(http, &envelope, message)) || attempt == ATTEMPTS_MAX)
             break;
         if (adopt_region(http))
             continue;
@@ -321,7 +336,8 @@ s3_http_send(struct s3_http *http, const struct s3_request *request)
         uint64_t pause_ms = FIRST_PAUSE_MS << (attempt - 1);
         clock_sleep_ms(pause_ms + clock_now_ns() % pause_ms); /* hosts must not stay in step */
     }
-    curl_slist_free_all(headers);
+    free(envelope.url);
+    free(envelope.resource);
     http->request = NULL;
     if (code)
         return explain_transfer(http, code, *message ? message : curl_easy_strerror(code));
@@ -349,13 +365,20 @@ s3_http_open(struct s3_http *http, struct driver_config *config)
     if (!is_region(http->region))
         return target_fail(&config->detail, BOT_ECONFIG,
                            "a region consists of letters, digits and dashes");
+    /* A proxy before the server may drop the default port from the header Host, which is signed. */
+    struct target_url server = config->url;
+    bool has_tls = server.kind == TARGET_S3;
+    if (server.port == (has_tls ? 443 : 80))
+        server.port = 0;
+    http->origin = target_url_format(has_tls ? "https" : "http", &server, "");
     http->curl = curl_easy_init();
-    return http->curl ? 0 : -ENOMEM;
+    return http->origin && http->curl ? 0 : -ENOMEM;
 }
 
 void
 s3_http_close(struct s3_http *http)
 {
     curl_easy_cleanup(http->curl);
+    free(http->origin);
     free(http->body);
 }

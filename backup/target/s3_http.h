@@ -10,29 +10,28 @@
 
 #include "backup/target/driver.h"
 #include "backup/target/s3_reply.h"
+#include "backup/target/s3_sign.h"
 #include "backup/target/stall.h"
 
 #include <curl/curl.h>
 
 /* How far servers let the time of a signature differ from theirs. */
 #define S3_SKEW_MAX_S 900
-#define S3_PARAMETERS_MAX 7
 
 struct s3_request {
     const char *method;
     const char *key; /* NULL: the bucket */
-    /* Sorted by name, as the signature needs them.  One whose value is NULL is left out. */
-    struct s3_parameter {
-        const char *name, *value;
-    } query[S3_PARAMETERS_MAX];
-    const char *header; /* may be NULL */
-    const void *body;   /* PUT */
-    size_t size;        /* of the body; GET: how much is expected, if that is much */
+    struct s3_field query[S3_FIELDS_MAX];
+    const char *range; /* GET; may be NULL */
+    bool is_exclusive; /* PUT: fails if the object exists */
+    const void *body;  /* PUT */
+    size_t size;       /* of the body; GET: how much is expected, if that is much */
 };
 
 struct s3_http {
     struct driver_config *config;
     CURL *curl;
+    char *origin; /* "SCHEME://HOST[:PORT]" */
     char bucket[TARGET_URL_MAX], region[CREDENTIAL_SIZE];
     int64_t skew_s; /* the server's clock minus ours */
     /* The last reply: */

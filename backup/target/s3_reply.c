@@ -153,6 +153,15 @@ s3_listing_parse(struct s3_listing *listing, bool has_versions, const char *text
 }
 
 void
+s3_listing_remove(struct s3_listing *listing, size_t index)
+{
+    struct s3_entry *entry = &listing->entries[index];
+    free(entry->key);
+    free(entry->version);
+    memmove(entry, entry + 1, (--listing->count - index) * sizeof *entry);
+}
+
+void
 s3_listing_clear(struct s3_listing *listing)
 {
     for (size_t i = 0; i < listing->count; i++) {
@@ -179,7 +188,8 @@ s3_lock_configuration_parse(const char *text, size_t size, bool *ret_is_enabled,
 {
     CLEANUP_DOCUMENT xmlDoc *document = NULL;
     const xmlNode *root = parse(text, size, &document);
-    if (!is_element(root, "ObjectLockConfiguration"))
+    /* A server that does not know the question, such as rclone, lists the bucket. */
+    if (!is_element(root, "ObjectLockConfiguration") && !is_element(root, "ListBucketResult"))
         return BOT_EPROTO;
     *ret_is_enabled = strcmp(text_of(root, "ObjectLockEnabled"), "Enabled") == 0;
     *ret_has_default = *text_of(child_of(child_of(root, "Rule"), "DefaultRetention"), "Mode");
@@ -192,15 +202,16 @@ s3_retention_parse(const char *text, size_t size, int64_t *ret_until_s, bool *re
     CLEANUP_DOCUMENT xmlDoc *document = NULL;
     const xmlNode *root = parse(text, size, &document);
     const char *date = text_of(root, "RetainUntilDate");
-    struct tm time = { 0 };
+    struct tm time = { 0 }, zone = { 0 };
     if (!is_element(root, "Retention") && !is_element(root, "ObjectLockRetention"))
         return BOT_EPROTO;
     const char *rest = *date ? strptime(date, DATE_FORMAT, &time) : "Z";
     if (rest && *rest == '.')
         rest += 1 + strspn(rest + 1, "0123456789");
-    if (!rest || (strcmp(rest, "Z") != 0 && strcmp(rest, "+00:00") != 0))
+    /* SeaweedFS writes the date in its own time zone. */
+    if (!rest || !(rest = strptime(rest, "%z", &zone)) || *rest)
         return BOT_EPROTO;
-    int64_t until_s = *date ? timegm(&time) : 0;
+    int64_t until_s = *date ? timegm(&time) - zone.tm_gmtoff : 0;
     *ret_until_s = MAX_OF(until_s, (int64_t)0);
     *ret_is_compliance = strcmp(text_of(root, "Mode"), "COMPLIANCE") == 0;
     return 0;

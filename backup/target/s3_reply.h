@@ -34,6 +34,7 @@ struct s3_error {
  * it is the last, or does not lead to a new one, is malformed. */
 int s3_listing_parse(struct s3_listing *listing, bool has_versions, const char *text,
                      size_t size) BOT_CHECK_RESULT;
+void s3_listing_remove(struct s3_listing *listing, size_t index);
 void s3_listing_clear(struct s3_listing *listing);
 
 /* What is not in the reply is "". */

@@ -41,13 +41,19 @@ tests_jobs_test_replica_LDADD = $(BASE_LIBS) $(TEST_LIBS)
 SYSTEM_TESTS += tests/jobs/test-job-trust.sh
 dist_check_SCRIPTS += tests/jobs/test-job-trust.sh
 
-check_PROGRAMS += tests/jobs/test-s3-reply
-TESTS += tests/jobs/test-s3-reply
+check_PROGRAMS += tests/jobs/test-s3-reply tests/jobs/test-s3-sign
+TESTS += tests/jobs/test-s3-reply tests/jobs/test-s3-sign
 tests_jobs_test_s3_reply_LDADD = $(BACKUP_TARGET_LIBS) $(BASE_LIBS) $(TEST_LIBS)
-s3_tests = tests/jobs/test-target-s3.sh tests/jobs/test-backup-s3.sh
+tests_jobs_test_s3_sign_LDADD = $(BACKUP_TARGET_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+s3_tests = tests/jobs/test-target-s3.sh tests/jobs/test-target-seaweedfs.sh \
+	tests/jobs/test-backup-s3.sh tests/jobs/test-backup-seaweedfs.sh \
+	tests/jobs/test-backup-rclone.sh
 SYSTEM_TESTS += $(s3_tests)
 dist_check_SCRIPTS += $(s3_tests)
-EXTRA_DIST += tests/jobs/minio.sh tests/jobs/s3-proxy.py
+EXTRA_DIST += tests/jobs/s3-servers.sh tests/jobs/s3-proxy.py
 
 TESTS += tests/jobs/test-plugin-symbols.sh
 dist_check_SCRIPTS += tests/jobs/test-plugin-symbols.sh
+
+# They run this test against their servers.
+$(target_tests:.sh=.log) $(s3_tests:.sh=.log): tests/jobs/test-target$(EXEEXT)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# Backups in S3 buckets: a locked restore point outlasts deletion and overwriting with the
-# server's root key, also the data that it shares with points whose locks have ended.
+# Backups in buckets of MinIO, or $s3_server: a locked restore point outlasts deletion and
+# overwriting with the root key, also the data that it shares with points whose locks have ended.
 # shellcheck disable=SC2154,SC2034,SC2016 # variables of the sourced files; nbdkit sets $uri
 set -euo pipefail
 # shellcheck source=/dev/null
@@ -9,19 +9,20 @@ set -euo pipefail
 # shellcheck source=/dev/null
 . "$(dirname "$0")/servers.sh"
 # shellcheck source=/dev/null
-. "$(dirname "$0")/minio.sh"
+. "$(dirname "$0")/s3-servers.sh"
 PATH=$PATH:/usr/sbin:/sbin
 need jq ip ss pgrep openssl nbdkit nbdcopy curl faketime python3
-install_minio
+install_s3_server
 isolate
 begin backup-s3
 prepare_servers
 mount -t tmpfs -o size=2G tmpfs "$data"
 start_s3
 start_s3_proxy
-new_bucket plain false
-new_bucket locked true
-limit_key plain locked
+buckets=(plain versioned locked)
+[[ $s3_server != rclone ]] || buckets=(plain)
+for bucket in "${buckets[@]}"; do new_bucket "$bucket"; done
+[[ $s3_server != minio ]] || limit_key "${buckets[@]}"
 first_host
 a create web memory=64M --disk 64M >/dev/null
 disk=$dir/a/volume/vms/web/disk0.img
@@ -43,33 +44,39 @@ restores() {
     cmp "$1" "$dir/a/volume/vms/check/disk0.img"
     expect 0 "" a delete check --all --yes
 }
+escape() { sed 's/@/%40/g; s/+/%2B/g' <<<"$1"; }
 has_passed() { (($(date +%s) > $1 / 1000 + 1)); }
 # delete_versions BUCKET: all that the server allows.
 delete_versions() {
     local key version
     versions "$1" | while read -r key version; do
         s3 -X DELETE -H 'x-amz-bypass-governance-retention: true' \
-            "$endpoint/$1/${key//@/%40}?versionId=$version" >/dev/null
+            "$endpoint/$1/$(escape "$key")?versionId=$version" >/dev/null
     done
 }
 
 echo "# without locks"
-for bucket in plain locked; do
-    use "$base/$bucket/free"
+for bucket in "${buckets[@]}"; do
+    use "$base/$bucket/free+1"
     scribble 1 6
     expect 0 "(full, " a backup run web "${to[@]}"
-    scribble 1 6
-    expect 0 "pruned:" a backup run web "${to[@]}" --keep 1
-    is '["incremental",null]' "$(points '[.[] | .kind, .locked_until_ms]')"
+    for _ in 1 2; do
+        scribble 1 6
+        expect 0 "pruned:" a backup run web "${to[@]}" --keep 1
+        is '["incremental",null]' "$(points '[.[] | .kind, .locked_until_ms]')"
+    done
     expect 0 "" a backup verify "${from[@]}"
     restores "$disk"
     expect 0 "deleted" a backup prune "${from[@]}" --at "$(points '.[0].point')"
-    is free/default/.directory "$(versions "$bucket" | cut -d ' ' -f 1)"
+    is free+1/default/.directory "$(keys "$bucket")"
+    [[ $bucket != locked ]] || is free+1/default/.directory "$(versions locked | cut -d ' ' -f 1)"
+    is '[]' "$(points .)"
 done
 for url in "$base/plain" "$dir/target"; do
     use "$url"
     expect 1 "needs an S3 bucket with Object Lock" a backup run web "${to[@]}" --lock-for 1d
 done
+[[ $s3_server != rclone ]] || exit 0
 use "$base/locked/vault"
 for time in 30 3m 0d 3651d -1d; do
     expect 2 "lock-for must be" a backup run web "${to[@]}" "--lock-for=$time"
@@ -102,18 +109,17 @@ is "2 $new" "$(points '"\(length) \(.[0].point)"')"
 echo "# everything is deleted, its locks shortened, overwritten, and deleted again"
 soon=$(date -u -d '+3 seconds' +%FT%TZ)
 versions locked | while read -r key version; do
-    s3_configure "locked/${key//@/%40}?retention=&versionId=$version" \
+    s3_configure "locked/$(escape "$key")?retention=&versionId=$version" \
         "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>$soon</RetainUntilDate></Retention>" \
         2>/dev/null || true
 done
 wait_until has_passed "$(date -d "$soon" +%s)000"
 delete_versions locked
 for key in $(versions locked | cut -d ' ' -f 1); do
-    s3 -f -X PUT --data-binary garbage "$endpoint/locked/$key"
-    s3 -f -X DELETE "$endpoint/locked/$key"
+    s3 -f -X PUT --data-binary garbage "$endpoint/locked/$(escape "$key")"
+    s3 -f -X DELETE "$endpoint/locked/$(escape "$key")"
 done
-listing=$(s3 -f "$endpoint/locked?list-type=2")
-is 0 "$(grep -c '<Key>' <<<"$listing" || true)"
+is "" "$(keys locked)"
 expect 22 "" s3 -f -X DELETE "$endpoint/locked"
 is "[\"$new\",\"ok\"]" "$(points '[.[] | .point, .state]')"
 expect 0 "1 ok, 0 failed" a backup verify "${from[@]}"
@@ -126,18 +132,20 @@ expect 0 "Locked:" a job run vault
 restores "$disk"
 restores "$dir/locked.img" --at "$new"
 
-echo "# in MinIO an object hides the directory of its name, so the policy allows none"
-as_cluster() { as=cluster s3 "$@"; }
-key=$(versions locked | grep -o ".*/$new" | sed -n 1p)
-for key in "$key" "${key%/*}/data/$old" "${key%/*}/data" "${key%/*}" vault/default vault; do
-    expect 0 AccessDenied as_cluster -X PUT --data-binary garbage "$endpoint/locked/$key"
-    expect 0 AccessDenied as_cluster -X DELETE "$endpoint/locked/$key"
-done
-restores "$dir/locked.img" --at "$new"
-s3 -f -X PUT --data-binary garbage "$endpoint/locked/vault/default"
-expect 1 "is hidden by an object" a backup ls "${from[@]}" --session default
-delete_versions locked
-restores "$dir/locked.img" --at "$new"
+if [[ $s3_server == minio ]]; then
+    echo "# in MinIO an object hides the directory of its name, so the policy allows none"
+    as_cluster() { as=cluster s3 "$@"; }
+    key=$(versions locked | grep -o ".*/$new" | sed -n 1p)
+    for key in "$key" "${key%/*}/data/$old" "${key%/*}/data" "${key%/*}" vault/default vault; do
+        expect 0 AccessDenied as_cluster -X PUT --data-binary garbage "$endpoint/locked/$key"
+        expect 0 AccessDenied as_cluster -X DELETE "$endpoint/locked/$key"
+    done
+    restores "$dir/locked.img" --at "$new"
+    s3 -f -X PUT --data-binary garbage "$endpoint/locked/vault/default"
+    expect 1 "is hidden by an object" a backup ls "${from[@]}" --session default
+    delete_versions locked
+    restores "$dir/locked.img" --at "$new"
+fi
 
 echo "# a copy is locked once, also if an earlier one has failed half-way"
 use "$faulty/locked/copy"

@@ -6,6 +6,7 @@
 
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -90,6 +91,48 @@ test_retention(void **state)
 }
 
 static void
+test_retention_in_time_zones(void **state)
+{
+    static const struct {
+        const char *date;
+        int error;
+    } cases[] = {
+        { "2040-01-01T00:00:01Z", 0 },
+        { "2040-01-01T00:00:01.000000000Z", 0 },
+        { "2040-01-01T00:00:01+00:00", 0 },
+        { "2040-01-01T05:45:01+05:45", 0 },
+        { "2039-12-31T21:00:01.5-03:00", 0 },
+        { "2040-01-01T00:00:01", BOT_EPROTO },
+        { "2040-01-01T00:00:01+01:00 DST", BOT_EPROTO },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        char text[200];
+        int64_t until_s = 0;
+        snprintf(text, sizeof text, "<Retention><RetainUntilDate>%s</RetainUntilDate></Retention>",
+                 cases[i].date);
+        assert_int_equal(s3_retention_parse(text, strlen(text), &until_s, &(bool){ false }),
+                         cases[i].error);
+        assert_int_equal(until_s, cases[i].error ? 0 : 2208988801);
+    }
+}
+
+static void
+test_a_listing_means_no_object_lock(void **state)
+{
+    static const char listing[] = "<ListBucketResult>" LAST "</ListBucketResult>";
+    static const char page[] = "<html>Sign in</html>";
+    bool is_enabled = true, has_default = true;
+    (void)state;
+    assert_int_equal(s3_lock_configuration_parse(page, strlen(page), &is_enabled, &has_default),
+                     BOT_EPROTO);
+    assert_int_equal(s3_lock_configuration_parse(listing, strlen(listing), &is_enabled,
+                                                 &has_default),
+                     0);
+    assert_false(is_enabled || has_default);
+}
+
+static void
 test_urls_and_durations(void **state)
 {
     static const char *const bad_urls[] = { "s3://bucket", "s3:///bucket", "s3://host/a/../b",
@@ -117,6 +160,8 @@ main(void)
         cmocka_unit_test(test_pages),
         cmocka_unit_test(test_no_listing_has_gaps),
         cmocka_unit_test(test_retention),
+        cmocka_unit_test(test_retention_in_time_zones),
+        cmocka_unit_test(test_a_listing_means_no_object_lock),
         cmocka_unit_test(test_urls_and_durations),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

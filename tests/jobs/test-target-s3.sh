@@ -1,23 +1,22 @@
 #!/bin/bash
 # SPDX-License-Identifier: GPL-2.0-or-later
-# The S3 target against MinIO: conformance, paged listings, throttling, clocks, outages and TLS.
-# shellcheck disable=SC2154,SC2034 # variables of target-faults.sh and minio.sh
+# The S3 target against MinIO, or $s3_server: conformance, paged listings, throttling, clocks,
+# outages and TLS.
+# shellcheck disable=SC2154,SC2034 # variables of target-faults.sh and s3-servers.sh
 set -euo pipefail
 # shellcheck source=/dev/null
 . "$(dirname "$0")/target-faults.sh"
 # shellcheck source=/dev/null
-. "$(dirname "$0")/minio.sh"
+. "$(dirname "$0")/s3-servers.sh"
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 need ip ss pgrep openssl curl faketime python3
-install_minio
+install_s3_server
 isolate
 begin target-s3
 prepare_servers
 mount -t tmpfs -o size=2G tmpfs "$data"
 start_s3
 start_s3_proxy
-new_bucket plain false
-new_bucket locked true
 coproc SHELL_PROCESS { exec "$builddir/tests/jobs/target-shell" 2>"$dir/shell.log"; }
 
 # count_listed PATH: the names, and the sum of their sizes.
@@ -28,12 +27,34 @@ count_listed() {
     tr ' ' '\n' <<<"$answer" | awk -F= 'NF == 2 { n++; sum += $2 } END { print n, sum }'
 }
 
-for bucket in plain locked; do
+for bucket in plain versioned locked; do
+    new_bucket $bucket
     for url in "$base/$bucket" "$base/$bucket/a=b/c+d"; do
         TARGET_URL=$url TARGET_CREDENTIALS=$credentials "$builddir/tests/jobs/test-target" ||
             fail "the conformance test at $url"
     done
-    [[ -z $(versions "$bucket") ]] || fail "versions are left: $(versions "$bucket")"
+    [[ -z $(keys $bucket) ]] || fail "keys are left: $(keys $bucket)"
+    [[ $bucket == versioned || -z $(versions $bucket) ]] ||
+        fail "versions are left: $(versions $bucket)"
+
+    echo "# $bucket: a prefix exists as long as it has a key, at any depth"
+    asks ok open 100 "$credentials" "$base/$bucket"
+    for key in a/gone/1 a/gone/2 a/kept/1 b/gone/1; do
+        s3 -f -X PUT --data-binary 1 "$endpoint/$bucket/tree/$key"
+    done
+    for key in a/gone/1 a/gone/2 b/gone/1; do asks ok remove 0 "tree/$key"; done
+    asks 'a=0 ok' list 0 tree
+    asks 'kept=0 ok' list 0 tree/a
+    asks 'ENOENT*' list 0 tree/b
+    asks 'ENOENT*' size 0 tree/b/gone/1
+    asks 'ENOENT*' put 1 tree/b/gone/1
+    asks ok lock 0 tree/b
+    asks 'EEXIST*' lock 0 tree/b
+    asks 'a=0 b=0 ok' list 0 tree
+    fault deny 1 max-keys
+    asks ok open 100 "$credentials" "$faulty/$bucket"
+    asks 'EACCES*' list 0 tree
+    fault
 
     echo "# $bucket: a listing of several pages, some of which end between the versions of a key"
     s3 -f -X PUT --data-binary 1 "$endpoint/$bucket/many/f%2B[0001-1100]"
@@ -41,7 +62,10 @@ for bucket in plain locked; do
         s3 -f -X PUT --data-binary 22 "$endpoint/$bucket/many/f%2B[0001-1100]"
         s3 -f -X DELETE "$endpoint/$bucket/many/f%2B[0001-1100]"
     fi
-    s3 -f -X PUT --data-binary 1 "$endpoint/$bucket/many/foreign%20%01%3C"
+    # The first page ends with the first of these in the bucket with locks, else with the second.
+    for key in f%2B0333%20%C3%A9~%25 f%2B0998%20%C3%A9~%25 foreign%20%01%3C; do
+        s3 -f -X PUT --data-binary 1 "$endpoint/$bucket/many/$key"
+    done
     asks ok open 100 "$credentials" "$faulty/$bucket"
     count_listed many >"$dir/last.out"
     [[ $(<"$dir/last.out") == '1100 1100' ]] || fail "the listing"
@@ -105,7 +129,7 @@ asks 'BOT_EAUTH*wrong access key*' open 100 "$dir/wrong" "$base/plain"
 sed 's/^access.*/&x/' "$credentials" >"$dir/wrong"
 asks 'BOT_EAUTH*wrong access key*' open 100 "$dir/wrong" "$base/plain"
 { cat "$credentials" && echo 'region = elsewhere'; } >"$dir/wrong"
-asks "EREMOTEIO*$s3_region*" open 100 "$dir/wrong" "$base/plain"
+[[ $s3_server != minio ]] || asks "EREMOTEIO*$s3_region*" open 100 "$dir/wrong" "$base/plain"
 fault deny 1 object-lock
 asks 'EACCES*s3:GetBucketObjectLockConfiguration*' open 100 "$credentials" "$faulty/locked"
 fault redirect 1 .
@@ -126,6 +150,7 @@ expect 0 "clock is 20 min ahead of the server's" skewed +20m
 expect 0 "clock is 120 min behind the server's" skewed -2h
 [[ $(skewed +10m) == ok && $(skewed -10m) == ok ]] || fail "10 minutes are too many"
 
+[[ $s3_server == minio ]] || exit 0
 echo "# TLS"
 stop_server
 endpoint=https://127.0.0.1:9000
