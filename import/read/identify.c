@@ -73,9 +73,15 @@ read_xl(const char *path, const char *name, json_t **ret_source, struct why *why
     json_t *machine = NULL;
     size_t size;
     int error = file_read(path, XL_BYTES_MAX, &data, &size);
-    if (error && error != -EFBIG)
+    if (error == -EFBIG)
+        return WHY(
+            why, BOT_EMAGIC,
+            "not a .vmx file, OVF, OVA, libvirt XML, disk image or VMFS datastore, and an xl "
+            "configuration may have at most %d KiB",
+            XL_BYTES_MAX >> 10);
+    if (error)
         return WHY(why, error, "%s", bot_strerror(error));
-    error = error ? BOT_EMAGIC : xl_read(data, size, stem(name, base), &machine, why);
+    error = xl_read(data, size, stem(name, base), &machine, why);
     if (error == BOT_EMAGIC)
         return WHY(why, error,
                    "not a .vmx file, OVF, OVA, libvirt XML, xl configuration, disk image or VMFS "

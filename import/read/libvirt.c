@@ -115,7 +115,7 @@ bus_of(xmlNode *devices, xmlNode *disk)
 }
 
 static void
-read_disk(xmlNode *devices, xmlNode *node, json_t *machine)
+read_disk(xmlNode *devices, xmlNode *node, json_t *machine, uint64_t *lowest_order)
 {
     xmlNode *source = xml_child(node, "source");
     const char *name = xml_attribute(xml_child(node, "target"), "dev");
@@ -147,8 +147,13 @@ read_disk(xmlNode *devices, xmlNode *node, json_t *machine)
     member_set_text(disk, "serial", xml_text(xml_child(node, "serial")));
     member_set_text(disk, "wwn", xml_text(xml_child(node, "wwn")));
     member_set_flag(disk, "readonly", xml_child(node, "readonly"));
-    if (xml_attribute_is(xml_child(node, "boot"), "order", "1"))
+    /* A CD drive or a NIC may come before the first disk. */
+    uint64_t order;
+    if (parse_decimal(xml_attribute(xml_child(node, "boot"), "order"), &order) &&
+        order < *lowest_order) {
+        *lowest_order = order;
         machine_boot_from(machine, json_array_size(json_object_get(machine, "disks")) - 1);
+    }
 }
 
 static void
@@ -166,13 +171,13 @@ read_nic(xmlNode *node, json_t *machine)
 }
 
 static void
-read_device(xmlNode *devices, xmlNode *node, json_t *machine)
+read_device(xmlNode *devices, xmlNode *node, json_t *machine, uint64_t *lowest_order)
 {
     static const char *const dropped[] = {
         "hostdev", "filesystem", "sound", "smartcard", "parallel", "shmem", "vsock", "watchdog",
     };
     if (xml_is(node, "disk"))
-        read_disk(devices, node, machine);
+        read_disk(devices, node, machine, lowest_order);
     else if (xml_is(node, "interface"))
         read_nic(node, machine);
     else if (xml_is(node, "tpm"))
@@ -203,8 +208,9 @@ libvirt_read(xmlNode *domain, json_t *guests, struct why *why)
     member_set_text(machine, "description", xml_text(xml_child(domain, "description")));
     read_os_name(domain, machine);
     read_platform(domain, machine);
+    uint64_t lowest_order = UINT64_MAX;
     for (xmlNode *node = xml_child(devices, NULL); node; node = xml_next(node, NULL))
-        read_device(devices, node, machine);
+        read_device(devices, node, machine, &lowest_order);
     json_array_append(guests, machine);
     return 0;
 }
