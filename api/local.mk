@@ -8,6 +8,7 @@ api_libapi_a_SOURCES = \
 	api/hosts.c api/hosts.h \
 	api/alarm.c api/alarm.h api/message.c api/message.h \
 	api/notice.c api/notice.h api/notices.def \
+	api/quantities.c api/quantities.h \
 	api/space_history.c api/space_history.h \
 	api/verb.c api/verb.h api/verbs.h \
 	api/verbs_backup.c api/verbs_devices.c api/verbs_import.c api/verbs_jobs.c \

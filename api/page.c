@@ -53,6 +53,18 @@ compared_shape(const struct api_verb *verb, const char *key)
     return shape->kind <= SHAPE_BOOLEAN ? shape : NULL;
 }
 
+/* Names are case-sensitive.  Botella's own words and hexadecimal identifiers are not. */
+static bool
+ignores_case(const struct api_shape *shape, const char *key)
+{
+    static const char *const keys[] = { "state", "kind",  "severity", "level", "outcome", "role",
+                                        "type",  "event", "call",     "mac",   "*uuid" };
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
+        if (fnmatch(keys[i], key, 0) == 0)
+            return true;
+    return shape->values || shape->kind == SHAPE_BOOLEAN;
+}
+
 static int
 add_condition(json_t *filter, const struct api_verb *verb, const char *text, size_t length,
               char *why, size_t why_size)
@@ -75,11 +87,12 @@ add_condition(json_t *filter, const struct api_verb *verb, const char *text, siz
     if (!shape)
         snprintf(why, why_size, "\"filter\": %s cannot filter by \"%s\"; see botella-json(7)",
                  verb->call, key);
-    else if (is_flag && strcmp(pattern, "true") != 0 && strcmp(pattern, "false") != 0)
+    else if (is_flag && strcasecmp(pattern, "true") != 0 && strcasecmp(pattern, "false") != 0)
         snprintf(why, why_size, "\"filter\": \"%s\" must be true or false", key);
-    else if (json_array_append_new(filter,
-                                   json_pack("{s:s, s:s, s:b, s:s}", "key", key, "pattern", pattern,
-                                             "negated", negated, "absent", is_flag ? "false" : "")))
+    else if (json_array_append_new(filter, json_pack("{s:s, s:s, s:b, s:s, s:i}", "key", key,
+                                                     "pattern", pattern, "negated", negated,
+                                                     "absent", is_flag ? "false" : "", "flags",
+                                                     ignores_case(shape, key) ? FNM_CASEFOLD : 0)))
         snprintf(why, why_size, "\"filter\": out of memory");
     else
         return 0;
@@ -118,7 +131,8 @@ value_matches(const json_t *condition, const json_t *value)
         json_dumpb(value, number, sizeof number - 1, JSON_ENCODE_ANY);
         text = number;
     }
-    return !json_array_size(value) && fnmatch(rpc_args_text(condition, "pattern"), text, 0) == 0;
+    return !json_array_size(value) && fnmatch(rpc_args_text(condition, "pattern"), text,
+                                              (int)json_number(condition, "flags")) == 0;
 }
 
 static bool

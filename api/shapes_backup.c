@@ -59,7 +59,8 @@ const struct api_shape shape_backup_run = TYPE("BackupRun", "a backup of several
     OPT("deleted", "named guests that have been deleted", ARRAY(&shape_selected_guest)),
     OPT("hooks", "output of each hook", MAP(STRING)),
     OPT("warnings", "warnings", ARRAY(STRING)),
-    INCLUDE(shape_tasked));
+    INCLUDE(shape_tasked),
+    INCLUDE(shape_warned));
 
 const struct api_shape shape_folder = GROUP(
     KEY("guest", "name of the guest", STRING),
@@ -144,5 +145,6 @@ const struct api_shape shape_job = TYPE("Job", "a backup job",
     OPT("guests_total", "number of those guests", INTEGER),
     OPT("deleted", "named guests that have been deleted", ARRAY(&shape_selected_guest)),
     OPT("errors", "what cannot be selected", ARRAY(STRING)),
-    INCLUDE(shape_paged));
+    INCLUDE(shape_paged),
+    INCLUDE(shape_warned));
 /* clang-format on */

@@ -138,7 +138,8 @@ const struct api_shape shape_migration = TYPE("Migration",
     OPT("forecast", "in a dry run: the estimate", &shape_forecast),
     OPT("timed_out", "it reached its time limit", BOOLEAN),
     OPT("cancelled", "it was cancelled", BOOLEAN),
-    INCLUDE(shape_tasked));
+    INCLUDE(shape_tasked),
+    INCLUDE(shape_warned));
 
 const struct api_shape shape_active_migration = TYPE("ActiveMigration", "a migration in progress",
     KEY("id", "its id", STRING),
@@ -303,5 +304,6 @@ const struct api_shape shape_history_host = TYPE("HistoryHost", "the history dat
 
 const struct api_shape shape_older = GROUP(
     KEY("more", "there may be older records", BOOLEAN),
-    INCLUDE(shape_merged));
+    INCLUDE(shape_merged),
+    INCLUDE(shape_warned));
 /* clang-format on */

@@ -21,7 +21,8 @@ const struct api_shape shape_role = {
 };
 
 const struct api_shape shape_settings = TYPE("Settings", "the values of a group of settings",
-    KEY("settings", "the value of each key", MAP(STRING)));
+    KEY("settings", "the value of each key", MAP(STRING)),
+    INCLUDE(shape_warned));
 
 const struct api_shape shape_tasked = GROUP(
     OPT("task", "id of the task, if one was started", STRING),
@@ -29,8 +30,8 @@ const struct api_shape shape_tasked = GROUP(
     OPT("incomplete", "set if only part of the work was done", &shape_failure));
 
 const struct api_shape shape_warned = GROUP(
-    OPT("name_warnings", "after a change: networks, bridges, groups and hosts that it names, "
-        "but that are not known", ARRAY(STRING)));
+    OPT("name_warnings", "arguments that may not do what was meant: unknown networks, bridges, "
+        "groups and hosts, ambiguous durations and sizes, and damaged SSH keys", ARRAY(STRING)));
 
 const struct api_shape shape_merged = GROUP(
     KEY("unreachable", "hosts that did not respond; their part is missing", ARRAY(STRING)));

@@ -354,7 +354,8 @@ const struct api_shape shape_imported = TYPE("Imported", "the outcome of an impo
     KEY("failed", "guests that were not imported", ARRAY(OBJECT(
         KEY("name", "its name", STRING),
         KEY("message", "the reason", STRING)))),
-    INCLUDE(shape_tasked));
+    INCLUDE(shape_tasked),
+    INCLUDE(shape_warned));
 
 const struct api_shape shape_guest_check = TYPE("GuestCheck", "whether a guest can start",
     KEY("good", "it can", BOOLEAN),

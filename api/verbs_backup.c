@@ -138,7 +138,8 @@ const struct api_verb api_backup_verbs[] = {
             KEY("points", "the restore points that were checked", ARRAY(&shape_restore_point)),
             KEY("read_bytes", "data read", INTEGER),
             INCLUDE(shape_counted),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "backup",
@@ -165,7 +166,8 @@ const struct api_verb api_backup_verbs[] = {
             KEY("freed_bytes", "space freed in all", INTEGER),
             KEY("dry_run", "nothing was changed", BOOLEAN),
             INCLUDE(shape_counted),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "backup",
@@ -187,7 +189,8 @@ const struct api_verb api_backup_verbs[] = {
             KEY("points", "the restore points", ARRAY(&shape_restore_point)),
             KEY("copied_bytes", "data copied", INTEGER),
             INCLUDE(shape_counted),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .name = "restore",
@@ -227,7 +230,8 @@ const struct api_verb api_backup_verbs[] = {
             OPT("lost_bytes", "their total size", INTEGER),
             OPT("omitted", "ranges that are not listed", INTEGER),
             OPT("map", "the file that lists them all", STRING),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "zone",
@@ -254,7 +258,8 @@ const struct api_verb api_backup_verbs[] = {
             KEY("warnings", "warnings", ARRAY(STRING)),
             KEY("dry_run", "nothing was changed", BOOLEAN),
             INCLUDE(shape_counted),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "cluster",

@@ -66,7 +66,8 @@ const struct api_verb api_balance_verbs[] = {
         .result = OBJECT(
             KEY("zone", "name of the zone", STRING),
             KEY("mode", "its balancing mode", MODE),
-            KEY("window_ms", "the time over which load is averaged", INTEGER)),
+            KEY("window_ms", "the time over which load is averaged", INTEGER),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "balance",

@@ -90,7 +90,8 @@ const struct api_verb api_bin_verbs[] = {
         },
         .result = OBJECT(
             KEY("volumes", "for each volume", ARRAY(&shape_bin_retention)),
-            OPT("incomplete", "set if a volume was left out", &shape_failure)),
+            OPT("incomplete", "set if a volume was left out", &shape_failure),
+            INCLUDE(shape_warned)),
     },
     { 0 },
 };

@@ -65,7 +65,7 @@ const struct api_verb api_guest_verbs[] = {
             OPTION("volume", "VOLUME",
                    "where to create it (default: the only volume mounted here)"),
             CLIENT_OPTION("disk", "SIZE", "create a thin disk of that size"),
-            { "disks", API_LIST, .help = "thin disks to create: SIZE or {size, file}" },
+            { "disks", API_LIST, 0, "SIZE", "thin disks to create: SIZE or {size, file}" },
             /* For guest.provision. */
             CLIENT_OPTION("iso", "IMAGE", "insert this image of the volume's ISO library"),
             CLIENT_SWITCH("start", "start it; if that fails, it is removed again"),
@@ -106,7 +106,7 @@ const struct api_verb api_guest_verbs[] = {
             { "guest", API_TEXT, API_REQUIRED, .help = "name of the new guest" },
             { "conf", API_SETTINGS, API_PRIVATE, .help = "its keys of guest.conf" },
             { "volume", API_TEXT, .help = "where to create it (default: the only volume here)" },
-            { "disks", API_LIST, .help = "thin disks to create: SIZE or {size, file}" },
+            { "disks", API_LIST, 0, "SIZE", "thin disks to create: SIZE or {size, file}" },
             { "iso", API_TEXT, .help = "an image of that volume's ISO library, for cdrom.0" },
             { "start", API_BOOL, .help = "start it" },
             { "no_wait", API_BOOL, .help = "return once the task has started" },

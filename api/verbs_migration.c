@@ -28,7 +28,8 @@ const struct api_verb api_migration_verbs[] = {
         .result = OBJECT(
             KEY("moved", "the migrations", ARRAY(&shape_migration)),
             KEY("left", "guests that were not migrated", ARRAY(&shape_placement)),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "host",

@@ -61,7 +61,8 @@ const struct api_verb api_moving_verbs[] = {
                 OPT("moved", "the migrations", ARRAY(&shape_migration)),
                 OPT("left", "guests that are still on the host", ARRAY(&shape_placement)),
                 OPT("resumed", "botellad was restarted meanwhile", BOOLEAN),
-                INCLUDE(shape_tasked))),
+                INCLUDE(shape_tasked),
+                INCLUDE(shape_warned))),
             CASE("a dry run", ARRAY(&shape_placement))),
     },
     {

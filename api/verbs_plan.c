@@ -55,7 +55,8 @@ const struct api_verb api_plan_verbs[] = {
                 OPT("sign", "what showed that the clone had booted", STRING),
                 OPT("boot_ms", "how long that took", INTEGER),
                 OPT("unverified", "the clone could not be identified, and was kept", BOOLEAN)))),
-            INCLUDE(shape_tasked)),
+            INCLUDE(shape_tasked),
+            INCLUDE(shape_warned)),
     },
     {
         .noun = "host",
@@ -79,7 +80,8 @@ const struct api_verb api_plan_verbs[] = {
             KEY("maintenance", "it is in maintenance", BOOLEAN),
             KEY("automatic", "the capacity follows the host's memory", BOOLEAN),
             OPT("prestart", "only on a standby", &shape_prestart),
-            KEY("enforced", "starts beyond it are refused", BOOLEAN)),
+            KEY("enforced", "starts beyond it are refused", BOOLEAN),
+            INCLUDE(shape_warned)),
     },
     { 0 },
 };

@@ -30,7 +30,8 @@ static const struct api_shape shape_site = TYPE("Site", "a pairing with another 
         OPT("name", "the tag, or the guest; its UUID if it is not here", STRING),
         OPT("group", "the guests with the tag share each point", BOOLEAN),
         KEY("rpo_ms", "the recovery point objective", INTEGER)))),
-    INCLUDE(shape_paged));
+    INCLUDE(shape_paged),
+    INCLUDE(shape_warned));
 
 static const struct api_shape shape_cycle = GROUP(
     KEY("point", "the replica's newest point", STRING),
@@ -60,7 +61,8 @@ static const struct api_shape shape_site_run = TYPE("SiteRun", "a site command o
             KEY("sign", "agent or console", STRING),
             KEY("duration_ms", "from the first start", INTEGER))),
         KEY("warnings", "warnings", ARRAY(STRING))))),
-    INCLUDE(shape_tasked));
+    INCLUDE(shape_tasked),
+    INCLUDE(shape_warned));
 
 #define ON_REPLICAS                  \
     .right = API_RIGHT_ADMIN,        \

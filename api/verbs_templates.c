@@ -107,7 +107,7 @@ const struct api_verb api_templates_verbs[] = {
             { "name", API_TEXT, API_REQUIRED, .help = "name of the new guest, or a pattern" },
             { "destination", API_TEXT, .help = "volume of the new guests" },
             { "conf", API_SETTINGS, API_PRIVATE, .help = "keys of guest.conf to change" },
-            { "disk", API_TEXT, .help = "new size of the first disk" },
+            { "disk", API_TEXT, 0, "SIZE", "new size of the first disk" },
             { "count", API_INT, .help = "how many", .min = 1, .max = API_DEPLOY_COUNT_MAX },
             { "first", API_INT, .help = "number of the first", .max = API_DEPLOY_FIRST_MAX },
             { "full", API_BOOL, .help = "copy the disks" },

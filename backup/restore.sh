@@ -4,6 +4,7 @@
 #
 # This text is the same for every restore point. It reads manifest.json, catalog and ../data/.
 set -euo pipefail
+shopt -s extglob
 export LC_ALL=C
 umask 077
 
@@ -59,24 +60,51 @@ hmac() {
     { pad "$1" 0x5c; for ((i = 0; i < 64; i += 2)); do printf '%b' "\\x${inner:i:2}"; done; } | sha
 }
 
+# first_line FILE: sets $line. UTF-16 has zero bytes, and comes out without its byte order mark.
+first_line() {
+    local bytes encoding=''
+    bytes=$(od -An -v -tx1 "$1" | tr -d '\n')
+    case $bytes in
+    ' ff fe'*' 00'* | ' '??' 00'*) encoding=UTF-16LE ;;
+    ' fe ff'*' 00'* | ' 00'*) encoding=UTF-16BE ;;
+    esac
+    if [[ -n $encoding ]]; then
+        line=$(printf '%b' "${bytes// /\\x}" | iconv -f "$encoding" -t UTF-8) ||
+            die "$1 is neither UTF-8 nor valid UTF-16: save it as UTF-8"
+        line=${line#"$bom"}
+    else
+        line=$(printf '%b' "${bytes// /\\x}")
+    fi
+    line=${line%%[$'\r\n']*}
+}
+
+# An editor may have added or removed a byte order mark or blanks since the backup was made.
 unlock() {
-    local passphrase='' master manifest_key
+    local line='' bom=$'\xef\xbb\xbf' bare passphrase master manifest_key
+    local blank="@( |"$'\t|\xc2\xa0|\xe2\x80[\x87\x89\x8b\xaf]|\xe3\x80\x80'"|$bom)"
     need openssl
     if [[ -n $key_file ]]; then
         [[ -r $key_file ]] || die "cannot read $key_file"
-        IFS= read -r passphrase <"$key_file" || true
+        first_line "$key_file"
     else
         [[ -t 0 ]] || die "this backup is encrypted: use --key-file"
-        IFS= read -rsp 'Passphrase: ' passphrase
+        IFS= read -rsp 'Passphrase: ' line
         echo >&2
     fi
-    master=$(printf '%s\n' "${passphrase%$'\r'}" |
-        openssl enc -aes-256-ctr -pbkdf2 -md sha256 -iter "$(get .encryption.iterations)" \
-            -S "$(get .encryption.salt)" -pass stdin -P | sed -n 's/^key=//p')
-    manifest_key=$(printf manifest | hmac "$master")
-    [[ $(tail -n +2 "$manifest" | hmac "$manifest_key") == "$(get .hmac)" ]] ||
-        die "wrong key, or the manifest was altered"
-    data_key=$(printf data | hmac "$master")
+    bare=${line##+($blank)} bare=${bare%%+($blank)}
+    for passphrase in "$line" "$bare" "$bom${line#"$bom"}" "${line#"$bom"}" "$bare "; do
+        [[ $passphrase ]] || continue
+        master=$(printf '%s\n' "$passphrase" |
+            openssl enc -aes-256-ctr -pbkdf2 -md sha256 -iter "$(get .encryption.iterations)" \
+                -S "$(get .encryption.salt)" -pass stdin -P | sed -n 's/^key=//p')
+        manifest_key=$(printf manifest | hmac "$master")
+        if [[ $(tail -n +2 "$manifest" | hmac "$manifest_key") == "$(get .hmac)" ]]; then
+            data_key=$(printf data | hmac "$master")
+            return
+        fi
+    done
+    die "wrong key, or the manifest was altered" \
+        "(spaces and tabs around the original passphrase are part of it)"
 }
 
 # fetch FILE AT STORED SHA256: copies a frame to $scratch/frame; fails if it cannot be read whole.

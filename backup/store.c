@@ -2,15 +2,15 @@
 #include "backup/store.h"
 
 #include "base/clock.h"
-#include "base/file.h"
+#include "base/encoding.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/text.h"
 
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #define PASSPHRASE_MIN 12
 #define PASSPHRASE_MAX 1000 /* what `openssl enc` reads */
@@ -52,35 +52,24 @@ backup_pack_path(const char *folder, const char *name, const char *suffix)
     return backup_path("%s/data/%s%s", folder, name, suffix);
 }
 
+/* The passphrase is the line as it is, even with a byte order mark: older backups depend on it. */
 static int
 read_passphrase(const char *path, char **ret_passphrase, struct target_error *why)
 {
-    struct stat status;
-    char *text;
-    size_t size;
-    if (stat(path, &status))
-        return backup_fail(why, BOT_ECONFIG, "key file %s: %s", path, bot_strerror(-errno));
-    if (!S_ISREG(status.st_mode) || status.st_mode & 077)
-        return backup_fail(why, BOT_ECONFIG,
-                           "key file %s must be a file that only its owner can access: chmod 600",
-                           path);
-    int error = file_read(path, 1 << 16, &text, &size);
-    if (error)
-        return backup_fail(why, BOT_ECONFIG, "key file %s: %s", path, bot_strerror(error));
-    size_t length = strcspn(text, "\r\n");
+    static const struct secret_kind kind = { "key file" };
+    CLEANUP_SECRET struct secret_file file = { 0 };
+    if (secret_file_read(&kind, path, &file, why->text, sizeof why->text))
+        return BOT_ECONFIG;
+    size_t length = strcspn(file.whole, "\r\n");
     /* Anything after the first line would look like a part of the key, and not be one. */
-    if (length < PASSPHRASE_MIN || length > PASSPHRASE_MAX ||
-        length + strspn(text + length, "\r\n") != size) {
-        explicit_bzero(text, size);
-        free(text);
+    if (length < PASSPHRASE_MIN || length > PASSPHRASE_MAX || strlen(file.text) != file.size ||
+        *secret_trim(file.whole + length))
         return backup_fail(why, BOT_ECONFIG,
                            "key file %s must hold one line of %d to %d bytes, such as the output "
                            "of: openssl rand -base64 32",
                            path, PASSPHRASE_MIN, PASSPHRASE_MAX);
-    }
-    text[length] = '\0';
-    *ret_passphrase = text;
-    return 0;
+    *ret_passphrase = strndup(file.whole, length);
+    return *ret_passphrase ? 0 : backup_fail(why, -ENOMEM, "out of memory");
 }
 
 int
@@ -207,15 +196,47 @@ backup_store_get(struct backup_store *store, const char *path, size_t max,
     return 0;
 }
 
+/* 'last' saves the work if it has the same salt. */
+static void
+derive(struct backup_key *last, const char *passphrase, struct backup_key *key)
+{
+    if (last->iterations != key->iterations || memcmp(last->salt, key->salt, sizeof key->salt)) {
+        *last = *key;
+        backup_key_derive(last, passphrase);
+    }
+    *key = *last;
+}
+
 void
 backup_store_derive(struct backup_store *store, struct backup_key *key)
 {
-    if (store->key.iterations != key->iterations ||
-        memcmp(store->key.salt, key->salt, sizeof key->salt)) {
-        store->key = *key;
-        backup_key_derive(&store->key, store->passphrase);
+    derive(&store->key, store->passphrase, key);
+}
+
+/* An editor may have added or removed a byte order mark or blanks since the backup was made, so
+ * other spellings of the passphrase are tried too.  restore.sh tries the same. */
+static bool
+find_key(struct backup_store *store, struct backup_point *point)
+{
+    char bare[PASSPHRASE_MAX + 1], spelling[PASSPHRASE_MAX + 8];
+    const char *line = encoding_skip_bom(store->passphrase);
+    text_copy(bare, line);
+    secret_trim(bare);
+    const char *const parts[BACKUP_SPELLINGS][2] = {
+        { bare, "" }, { ENCODING_BOM, line }, { line, "" }, { bare, " " }
+    };
+    backup_store_derive(store, &point->key);
+    bool found = backup_manifest_is_authentic(point);
+    for (unsigned i = 0; !found && i < BACKUP_SPELLINGS; i++) {
+        snprintf(spelling, sizeof spelling, "%s%s", parts[i][0], parts[i][1]);
+        if (strcmp(spelling, store->passphrase) == 0)
+            continue;
+        derive(&store->other_keys[i], spelling, &point->key);
+        found = backup_manifest_is_authentic(point);
     }
-    *key = store->key;
+    explicit_bzero(bare, sizeof bare);
+    explicit_bzero(spelling, sizeof spelling);
+    return found;
 }
 
 /* --- restore points --------------------------------------------------------------------------- */
@@ -305,13 +326,11 @@ backup_point_unlock(struct backup_store *store, struct backup_point *point,
     if (point->encrypted != (store->passphrase != NULL))
         return backup_fail(why, BOT_EAUTH, "restore point %s is %s --key-file", point->id,
                            point->encrypted ? "encrypted: use" : "not encrypted: leave out");
-    if (point->encrypted) {
-        backup_store_derive(store, &point->key);
-        if (!backup_manifest_is_authentic(point))
-            return backup_fail(why, BOT_EAUTH,
-                               "wrong key for restore point %s, or its manifest was altered",
-                               point->id);
-    }
+    if (point->encrypted && !find_key(store, point))
+        return backup_fail(why, BOT_EAUTH,
+                           "wrong key for restore point %s, or its manifest was altered (spaces "
+                           "and tabs around the original passphrase are part of it)",
+                           point->id);
     point->unlocked = true;
     return 0;
 }

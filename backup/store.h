@@ -25,6 +25,7 @@
 #define BACKUP_COMPLETE "complete"
 #define BACKUP_PACK_SUFFIX ".pack"
 #define BACKUP_DAMAGED_SUFFIX ".damaged"
+#define BACKUP_SPELLINGS 4
 
 struct backup_store_config {
     const char *url;
@@ -43,6 +44,8 @@ struct backup_store {
     char *passphrase;      /* NULL: no key file */
     struct backup_key key; /* the one derived last; iterations is 0 if there is none */
     uint64_t paced_ns;     /* when what was written is within the bandwidth limit */
+    /* As 'key', for the other spellings of the passphrase. */
+    struct backup_key other_keys[BACKUP_SPELLINGS];
 };
 
 struct backup_path {

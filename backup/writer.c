@@ -431,6 +431,8 @@ choose_key(struct writer *writer)
     writer->point.encrypted = true;
     if (model && model->encrypted) {
         *key = model->key;
+        if (model->unlocked) /* possibly by another spelling of the passphrase */
+            return;
     } else if (writer->store->key.iterations) {
         *key = writer->store->key;
     } else {

@@ -7,6 +7,7 @@ base_libbase_a_SOURCES = \
 	base/crc32c.c base/crc32c.h \
 	base/debug_stop.c base/debug_stop.h \
 	base/deferred.c base/deferred.h \
+	base/encoding.c base/encoding.h \
 	base/err.c base/err.h \
 	base/file.c base/file.h \
 	base/file_use.c base/file_use.h \
@@ -15,6 +16,7 @@ base_libbase_a_SOURCES = \
 	base/loop.c base/loop.h \
 	base/mirror.c base/mirror.h \
 	base/process.c base/process.h \
+	base/quantity.c base/quantity.h \
 	base/read_batch.h \
 	base/redact.c base/redact.h \
 	base/rpc.c base/rpc.h base/rpc_private.h \
@@ -26,11 +28,13 @@ base_libbase_a_SOURCES = \
 	base/rpc_verbs.c \
 	base/runner.c base/runner.h \
 	base/scope.h \
+	base/secret_file.c base/secret_file.h \
 	base/siphash.c base/siphash.h \
 	base/subject.c base/subject.h \
 	base/table.c base/table.h \
 	base/text.c base/text.h \
 	base/thread.h \
+	base/volume_name.c base/volume_name.h \
 	base/wire.c base/wire.h \
 	base/worker.c base/worker.h \
 	base/writer.c base/writer.h

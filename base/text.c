@@ -79,9 +79,11 @@ time_unit(const char *unit)
         { { "s", "sec", "secs", "second", "seconds" }, 1000 },
         { { "m", "min", "mins", "minute", "minutes" }, 60000 },
         { { "h", "hr", "hrs", "hour", "hours" }, 3600000 },
+        { { "d", "da", "day", "days" }, 86400000 },
+        { { "w", "week", "weeks" }, 7 * 86400000 },
     };
     for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
-        for (size_t n = 0; n < sizeof known[i].names / sizeof known[i].names[0]; n++)
+        for (size_t n = 0; n < sizeof known[i].names / sizeof known[i].names[0] && known[i].names[n]; n++)
             if (!strcasecmp(unit, known[i].names[n]))
                 return known[i].ms;
     return *unit ? 0 : 1000;
@@ -103,6 +105,8 @@ text_time(const char *text, uint64_t *ret_ms)
             hundredths += (uint64_t)(*at++ - '0');
     }
     uint64_t unit = time_unit(text_skip_blanks(at, at + strlen(at)));
+    if (unit && hundredths > UINT64_MAX / unit)
+        return -ERANGE;
     if (!unit || hundredths * unit % 100)
         return -EINVAL;
     *ret_ms = hundredths * unit / 100;

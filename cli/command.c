@@ -88,8 +88,20 @@ command_fail(struct command *command, int error, const char *format, ...)
 }
 
 void
+command_warn(struct command *command, const char *text)
+{
+    if (!text || json_object_get(command->warned, text))
+        return;
+    command->warned = command->warned ? command->warned : json_object();
+    json_object_set_new(command->warned, text, json_true());
+    fprintf(stderr, "botella: warning: %s\n", text);
+}
+
+void
 command_end(struct command *command)
 {
+    json_decref(command->warned);
+    command->warned = NULL;
     if (command->failure && !command->shown) {
         json_dumpf(command->failure, stdout, JSON_INDENT(2));
         printf("\n");
@@ -282,7 +294,7 @@ command_call(struct command *command, const char *verb, json_t *args, json_t **r
     command_end_progress(command);
     const json_t *warnings = json_object_get(*ret_result, "name_warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
-        fprintf(stderr, "botella: warning: %s\n", json_string_value(json_array_get(warnings, i)));
+        command_warn(command, json_string_value(json_array_get(warnings, i)));
     if (warnings && !command->json)
         json_object_del(*ret_result, "name_warnings");
     return 0;

@@ -20,6 +20,7 @@ struct command {
     struct rpc_client *client;              /* to botellad, once needed */
     bool shown;                             /* with 'json': the result is printed */
     json_t *failure;                        /* with 'json': what went wrong first */
+    json_t *warned;                         /* command_warn(): its texts, as keys */
     bool incomplete;                        /* a volume's daemon did not answer: it fails in the end, unless it is about another volume */
     /* command_on_interrupt() */
     void (*interrupted)(void *arg);
@@ -63,6 +64,9 @@ const char *command_progress_text(const json_t *progress, char *to, size_t size)
 /* The hooks that show progress and handle Ctrl-C, for a call made on another connection; and the end of a line of progress. */
 struct rpc_client_hooks command_hooks(struct command *command);
 void command_end_progress(struct command *command);
+
+/* Prints a warning on stderr, unless this command has printed it already. */
+void command_warn(struct command *command, const char *text);
 
 /* With --json prints 'result', else calls 'show'.  Takes over 'result'.  Returns EXIT_DONE.  Once, if with --json. */
 int command_show(struct command *command, json_t *result, void (*show)(const json_t *result));

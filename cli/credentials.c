@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -31,10 +32,11 @@ read_token(const struct host *host)
     size_t size;
     /* An empty variable is a failed lookup, and must not fall back to root's rights. */
     if (given)
-        return strdup(given);
-    if (!credentials_path(host, path) || file_read(path, TOKEN_BYTES_MAX, &token, &size))
+        token = strdup(given);
+    else if (!credentials_path(host, path) || file_read(path, TOKEN_BYTES_MAX, &token, &size))
         return NULL;
-    token[strcspn(token, "\r\n")] = '\0';
+    if (token)
+        token[strcspn(secret_trim(token), "\r\n")] = '\0';
     return token;
 }
 
@@ -88,9 +90,7 @@ credentials_ask(const char *prompt, char *to, int size)
         tcsetattr(STDIN_FILENO, TCSANOW, &silent);
         fprintf(stderr, "%s: ", prompt);
     }
-    if (!fgets(to, size, stdin))
-        to[0] = '\0';
+    secret_read_line(stdin, to, (size_t)size);
     if (asks)
         tcsetattr(STDIN_FILENO, TCSANOW, &terminal);
-    to[strcspn(to, "\r\n")] = '\0';
 }

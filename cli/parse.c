@@ -2,6 +2,7 @@
 /* The command line of `botella`: finds the verb, and checks its options and arguments against the verb table. */
 #include "cli/command.h"
 
+#include "api/quantities.h"
 #include "base/text.h"
 #include "cli/complete.h"
 #include "cli/help.h"
@@ -69,7 +70,7 @@ check_word(struct command *command, const struct api_param *param, const char *w
         return command_fail(command, -EINVAL, "%s exceeds the limit of %d bytes", name, API_TEXT_MAX);
     if (!is_text_or_file(word))
         return command_fail(command, -EINVAL, "%s is not valid UTF-8", name);
-    if (param->type == API_INT && (text_u64(word, &number) || number > (uint64_t)param->max || (int64_t)number < param->min))
+    if (param->type == API_INT && !api_read_number(param, word, &number))
         return command_fail(command, -EINVAL, "%s needs a number from %lld to %lld", name, (long long)param->min, (long long)param->max);
     if (param->type == API_SETTINGS && (!strchr(word, '=') || word[0] == '='))
         return command_fail(command, -EINVAL, "%s: expected KEY=VALUE", word);

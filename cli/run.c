@@ -3,6 +3,7 @@
 
 #include "api/args.h"
 #include "api/page.h"
+#include "api/quantities.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "cli/fields.h"
@@ -51,7 +52,7 @@ run_value(const struct command *command, const struct api_param *param)
     case API_BOOL:
         return json_true();
     case API_INT:
-        return text_u64(word, &number) ? NULL : json_integer((json_int_t)number);
+        return api_read_number(param, word, &number) ? json_integer((json_int_t)number) : NULL;
     default:
         return remaining_words(command, param);
     }
@@ -164,10 +165,23 @@ run_generic(struct command *command)
     return code ? code : run_report(command, result);
 }
 
+/* botellad warns with its result, which comes too late for a task. */
+static void
+warn_of_quantities(struct command *command)
+{
+    for (unsigned i = 0; command->verb->params[i].key; i++) {
+        const struct api_param *param = &command->verb->params[i];
+        json_auto_t *warning = api_quantity_warning(param, command->values[i]);
+        if (warning && (command->verb->flags & API_TASK || param->flags & API_CLIENT))
+            command_warn(command, json_string_value(warning));
+    }
+}
+
 int
 run_command(struct command *command)
 {
     const struct verb_code *own = verb_code(command->verb);
+    warn_of_quantities(command);
     int code = own->run ? own->run(command) : run_generic(command);
     rpc_client_close(command->client);
     command->client = NULL;

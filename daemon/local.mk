@@ -74,6 +74,7 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/names.c \
 	daemon/dispatch/route.c daemon/dispatch/route.h \
 	daemon/dispatch/shown.c \
+	daemon/dispatch/quantities.c daemon/dispatch/quantities.h \
 	daemon/dispatch/typos.c \
 	daemon/inventory/facts.c \
 	daemon/inventory/find.c \

@@ -4,6 +4,7 @@
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/volume_name.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -442,11 +443,12 @@ volumes_find(struct volumes *volumes, const char *name)
     bool is_lost = false;
     for (struct volume *volume = volumes->first; volume; volume = volume->next) {
         bool usable = volume->known && !volume->lost;
-        if (strcmp(volume->mount_point, name) == 0 || strcmp(volume->uuid, name) == 0) {
+        enum volume_fit fit = volume_name_fit(name, volume->uuid, volume->label, volume->mount_point);
+        if (fit == VOLUME_FIT_UNIQUE) {
             if (usable)
                 return volume;
             is_lost = true;
-        } else if (usable && !labelled && strcmp(volume->label, name) == 0) {
+        } else if (usable && !labelled && fit) {
             labelled = volume;
         }
     }

@@ -3,6 +3,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/volume_name.h"
 #include "cluster/host.h"
 #include "storage/calls.h"
 
@@ -44,24 +45,6 @@ storage_volumes(struct storage_op *op)
     return volumes;
 }
 
-static const char *
-without_tag(const char *name)
-{
-    static const char *const tags[] = { "LABEL=", "label:", "UUID=", "uuid:" };
-    for (size_t i = 0; i < ARRAY_SIZE(tags); i++)
-        if (!strncmp(name, tags[i], strlen(tags[i])))
-            return name + strlen(tags[i]);
-    return name;
-}
-
-bool
-storage_volume_is(const json_t *volume, const char *name)
-{
-    return !strcmp(json_text(volume, "label"), without_tag(name)) ||
-           !strcasecmp(json_text(volume, "uuid"), without_tag(name)) ||
-           !strcmp(json_text(volume, "mount_point"), name);
-}
-
 bool
 storage_volume_is_lost(const json_t *volume)
 {
@@ -80,7 +63,7 @@ pick(struct storage_op *op, const json_t *volumes, const char *name)
     json_t *volume, *found = NULL;
     size_t i;
     json_array_foreach(volumes, i, volume) {
-        if (!storage_volume_is(volume, name))
+        if (!volume_name_fit_json(name, NULL, volume))
             continue;
         if (found) {
             storage_fail(op, BOT_EREFUSED,

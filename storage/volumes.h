@@ -18,8 +18,6 @@ json_t *storage_volume(struct storage_op *op, const json_t *args);
 /* Returns an array of that one or, if 'args' names none, of all; or NULL after storage_fail(). */
 json_t *storage_select(struct storage_op *op, const json_t *args);
 
-/* Whether 'name' is its label, UUID or mount point, or LABEL= or UUID= with these. */
-bool storage_volume_is(const json_t *volume, const char *name);
 bool storage_volume_is_lost(const json_t *volume);
 /* Whether it fences by persistent reservations. */
 bool storage_volume_has_pr(const json_t *volume);

@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/conf.h"
 #include "base/file.h"
+#include "base/quantity.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -19,7 +20,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DAY_S 86400
 #define LIST_MAX 2000 /* an answer has at most 1 MiB */
 
 /* Returns the volumes that the call is about, or NULL with work->why. */
@@ -383,13 +383,8 @@ bin_call_purge(struct work *work)
 static int
 parse_retention(const char *text, uint64_t *ret_seconds)
 {
-    size_t digits = strspn(text, "0123456789");
-    const char *unit = text + digits + strspn(text + digits, " ");
-    uint64_t ms = 0;
-    if (digits && digits < 9 &&
-        (!strcasecmp(unit, "d") || !strcasecmp(unit, "day") || !strcasecmp(unit, "days")))
-        ms = strtoull(text, NULL, 10) * DAY_S * 1000;
-    else if (text_time(text, &ms) || (ms && !strpbrk(text, "hmsHMS")))
+    uint64_t ms;
+    if (text_time(text, &ms) || (ms && !*quantity_unit(text)))
         return -EINVAL;
     *ret_seconds = ms / 1000;
     return ms % 1000 || *ret_seconds > BIN_RETENTION_MAX_S ? -EINVAL : 0;

@@ -17,6 +17,7 @@ templates_libtemplates_a_SOURCES = \
 	templates/plan.c templates/plan.h \
 	templates/referrers.c templates/referrers.h \
 	templates/seed.c templates/seed.h \
+	templates/ssh_keys.c templates/ssh_keys.h \
 	templates/seed_image.c templates/seed_image.h \
 	templates/series.c templates/series.h \
 	templates/work.c templates/work.h

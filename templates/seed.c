@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "templates/seed.h"
 
+#include "base/encoding.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "templates/ssh_keys.h"
 
 #include <errno.h>
 #include <libxml/parser.h>
@@ -36,40 +38,6 @@ host_name(const struct seed_guest *guest, char to[NAME_SIZE])
 }
 
 /* --- cloud-init ------------------------------------------------------------------------------- */
-
-/* YAML forbids control characters, and takes U+2028 and U+2029 for line ends. */
-static bool
-is_plain(const char *text, size_t length)
-{
-    for (const unsigned char *at = (const void *)text, *end = at + length; at < end; at++)
-        if ((*at < ' ' && *at != '\t') || *at == 0x7f || (*at == 0xc2 && at[1] < 0xa0) ||
-            (*at == 0xe2 && at[1] == 0x80 && (at[2] | 1) == 0xa9) ||
-            (*at == 0xef && at[1] == 0xbf && at[2] >= 0xbe))
-            return false;
-    return true;
-}
-
-static int
-read_keys(const char *text, json_t *keys, char *why, size_t why_size)
-{
-    if (strstr(text, "PRIVATE KEY"))
-        return refuse(why, why_size, "--ssh-keys: this is a private key; use the .pub file");
-    if (!strncmp(text, "\xef\xbb\xbf", 3))
-        text += 3;
-    for (unsigned line = 1; *text; line++) {
-        text += strspn(text, " \t");
-        size_t size = strcspn(text, "\n"), length = size;
-        while (length && strchr(" \t\r", text[length - 1]))
-            length--;
-        /* The base64 of every OpenSSH public key begins with the length of its type. */
-        if (length && *text != '#' &&
-            (!memmem(text, length, " AAAA", 5) || !is_plain(text, length) ||
-             json_array_append_new(keys, json_stringn(text, length))))
-            return refuse(why, why_size, "--ssh-keys: line %u is not an OpenSSH public key", line);
-        text += size + (text[size] == '\n');
-    }
-    return json_array_size(keys) ? 0 : refuse(why, why_size, "--ssh-keys: the file has no key");
-}
 
 static int
 add_users(json_t *config, const char *names, json_t *keys, char *why, size_t why_size)
@@ -129,7 +97,7 @@ seed_cloud_init(const struct seed_options *options, const struct seed_guest *gue
     if (is_static && !guest->mac)
         return refuse(why, why_size, "--address needs a NIC: add nic.0.network=NETWORK");
     json_t *config = json_pack("{s:b}", "manage_etc_hosts", true), *keys = json_array();
-    int error = options->ssh_keys ? read_keys(options->ssh_keys, keys, why, why_size) : 0;
+    int error = options->ssh_keys ? ssh_keys_read(options->ssh_keys, keys, NULL, why, why_size) : 0;
     if (!error && options->users)
         error = add_users(config, options->users, keys, why, why_size);
     else if (json_array_size(keys))
@@ -145,8 +113,9 @@ seed_cloud_init(const struct seed_options *options, const struct seed_guest *gue
                            host_name(guest, name)));
     add_document(files, options->user_data ? "vendor-data" : "user-data", "#cloud-config\n",
                  config);
+    /* cloud-init does not recognize the first line behind a byte order mark. */
     if (options->user_data)
-        json_object_set_new(files, "user-data", json_string(options->user_data));
+        json_object_set_new(files, "user-data", json_string(encoding_skip_bom(options->user_data)));
     if (is_static)
         add_document(files, "network-config", "", network_config(guest));
     *ret_files = files;

@@ -16,7 +16,7 @@
 struct seed_options {
     const char *users;     /* names, separated by commas */
     const char *ssh_keys;  /* as in an authorized_keys file */
-    const char *user_data; /* passed on unchanged */
+    const char *user_data; /* passed on without its byte order mark */
     const char *unattend;  /* XML with placeholders such as {{name}} */
 };
 

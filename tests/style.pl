@@ -147,6 +147,24 @@ sub check_qmp {
     }
 }
 
+# Each kind of input has one reader.  The exceptions read other programs' formats, or only report on a mode.
+my @readers = (
+    [qr/cmp\(\w+, "(?:days?|hours?|minutes?)"|"0123456789\. "/, 'durations are read by text_time()', qw(base/text.c)],
+    [qr/"KMG/i, 'sizes are read by text_size()', qw(base/text.c)],
+    [qr/"(?:label|uuid)[=:]"/i, 'the name of a volume is read by base/volume_name.h'],
+    [qr/\\xef\\xbb\\xbf/, 'a byte order mark is handled by base/encoding.h', qw(base/encoding.h base/text.c import/read/identify.c)],
+    [qr/st_mode & 0?077\b/, 'a secret file is read by base/secret_file.h', qw(base/secret_file.c cli/cmd/cmd_check.c)],
+);
+
+sub check_readers {
+    my ($file, @lines) = @_;
+    for my $reader (@readers) {
+        my ($sign, $rule, @exempt) = @$reader;
+        next if grep { $_ eq $file } @exempt;
+        tell_wrong($file, $_ + 1, $rule) for grep { $lines[$_] =~ $sign } 0 .. $#lines;
+    }
+}
+
 sub check_c {
     my ($file, $text, $lines) = @_;
     my $test = $file =~ m{^tests/};
@@ -156,6 +174,7 @@ sub check_c {
     check_single_writer($file, $text) if !$test && $file ne 'hypervisor/conf/guest_update.c';
     check_decisions($file, $text) if exists $rank{ $file =~ s{/.*}{}r } && !$reads_messages{$file};
     check_qmp($file, @$lines) if $file !~ m{^(tests|lab|bench|hypervisor/qemu)/};
+    check_readers($file, @$lines) if exists $rank{ $file =~ s{/.*}{}r };
     check_guard($file, $text) if $file =~ /\.h$/;
     my $most = $budget{$test ? 'testfile' : 'file'};
     tell_wrong($file, scalar @$lines, @$lines . " lines; $most are the limit") if @$lines > $most;

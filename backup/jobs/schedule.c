@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/jobs/schedule.h"
 
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
 
@@ -102,8 +103,7 @@ schedule_parse(const char *text, struct schedule *ret_schedule)
     if (strcmp(copy, "manual") == 0)
         return 0;
     if (take(&at, "every ")) { /* "every 4" must not mean seconds */
-        if (!at[strspn(at, "0123456789. ")] || text_time(at, &ms) || ms < 1000 || ms % 1000 ||
-            ms > 366000ULL * DAY_S)
+        if (!quantity_time_with_unit(at, &ms) || ms < 1000 || ms % 1000 || ms > 366000ULL * DAY_S)
             return -EINVAL;
         ret_schedule->every_s = (int64_t)(ms / 1000);
         return 0;

@@ -2,9 +2,11 @@
 #include "backup/jobs/settings.h"
 
 #include "backup/retention.h"
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
 
+#include <arpa/inet.h>
 #include <string.h>
 
 #define SEPARATORS ", \t"
@@ -55,7 +57,18 @@ static bool
 is_mail_server(const char *text)
 {
     size_t scheme = strncmp(text, "smtp://", 7) == 0 ? 7 : strncmp(text, "smtps://", 8) ? 0 : 8;
-    return scheme && text[scheme] && !text[scheme + strspn(text + scheme, ALNUM ".-:[]")];
+    const char *host = text + scheme, *end = host + strspn(host, ALNUM ".-");
+    uint64_t port = 1;
+    if (*host == '[') {
+        char address[INET6_ADDRSTRLEN];
+        end = strchrnul(host, ']');
+        snprintf(address, sizeof address, "%.*s", (int)(end - host - 1), host + 1);
+        if (!*end++ || inet_pton(AF_INET6, address, &(struct in6_addr){ 0 }) != 1)
+            return false;
+    }
+    return scheme && end > host &&
+           (!*end || (*end == ':' && (!end[1] || !text_u64(end + 1, &port)))) && port &&
+           port <= UINT16_MAX;
 }
 
 static bool
@@ -79,16 +92,14 @@ is_flag(const char *text)
 static bool
 is_rate(const char *text)
 {
-    uint64_t bytes;
-    return text_size(text, &bytes) == 0 && (!bytes || bytes >= 64 << 10);
+    return quantity_bwlimit(text, &(uint64_t){ 0 });
 }
 
 static bool
 is_duration(const char *text)
 {
     uint64_t ms;
-    return text[strspn(text, "0123456789. ")] && text_time(text, &ms) == 0 && ms >= 1000 &&
-           ms <= DURATION_MS_MAX;
+    return quantity_time_with_unit(text, &ms) && ms >= 1000 && ms <= DURATION_MS_MAX;
 }
 
 static bool
@@ -171,7 +182,8 @@ static const struct key {
     { "mail-to", is_addresses, "addresses like ops@example.org, separated by commas" },
     { "mail-from", is_address, "an address like botella@example.org" },
     { "mail-on", is_mail_condition, "always or failure", "always" },
-    { "mail-server", is_mail_server, "smtp://HOST[:PORT] or smtps://HOST[:PORT]",
+    { "mail-server", is_mail_server,
+      "smtp://HOST[:PORT] or smtps://HOST[:PORT], with an IPv6 address in brackets",
       "smtp://localhost" },
     { "mail-credentials", is_path, PATH },
 };

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/pairing.h"
 
+#include "base/quantity.h"
 #include "base/rpc.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/table.h"
 #include "base/text.h"
 
@@ -96,11 +98,9 @@ site_token_parse(const char *text)
     char copy[LIST_SIZE], *rest = copy, *fields[TOKEN_FIELDS];
     struct site_addresses addresses;
     uint64_t port;
-    size_t length = (size_t)snprintf(copy, sizeof copy, "%s", text + strspn(text, " \t\r\n"));
-    if (length >= sizeof copy)
+    if ((size_t)snprintf(copy, sizeof copy, "%s", text) >= sizeof copy)
         return NULL;
-    while (length && strchr(" \t\r\n", copy[length - 1]))
-        copy[--length] = '\0';
+    secret_trim(copy);
     for (unsigned i = 0; i < TOKEN_FIELDS; i++)
         if (!(fields[i] = strsep(&rest, "/")))
             return NULL;
@@ -132,8 +132,7 @@ is_name(const char *text)
 static bool
 is_rate(const char *text)
 {
-    uint64_t rate;
-    return !text_size(text, &rate) && (!rate || rate >= 64 << 10);
+    return quantity_bwlimit(text, &(uint64_t){ 0 });
 }
 
 static bool

@@ -6,6 +6,7 @@
 #include "base/file_use.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "hypervisor/bin/tree.h"
 
 #include <errno.h>
@@ -20,12 +21,7 @@
 const json_t *
 site_volume(const struct site *site, const char *name)
 {
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
-        if (!strcmp(json_text(volume, "label"), name) || !strcmp(json_text(volume, "uuid"), name))
-            return volume;
-    return NULL;
+    return volume_name_find(name, json_object_get(site->pairing, "volumes"));
 }
 
 int

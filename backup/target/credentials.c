@@ -3,12 +3,12 @@
 
 #include "backup/target/url.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/text.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
+
+const struct secret_kind credentials_kind = { "credentials file", .must_own = true };
 
 static const struct {
     const char *key;
@@ -27,6 +27,7 @@ static const struct {
     { "ca-file", offsetof(struct credentials, ca_file), true },
 };
 
+/* Other blanks may be part of a password. */
 static char *
 trim(char *text)
 {
@@ -74,13 +75,10 @@ credentials_parse(const char *name, char *text, size_t size, struct credentials 
     *ret_credentials = (struct credentials){ .uid = -1, .gid = -1 };
     if (strlen(text) != size)
         return target_fail(why, BOT_ECONFIG, "%s is not a UTF-8 text file", name);
-    if (strncmp(text, "\xef\xbb\xbf", 3) == 0)
-        text += 3;
     for (unsigned number = 1; text; number++) {
-        char *value = trim(strsep(&text, "\n"));
-        if (!*value || *value == '#')
+        char *value = strsep(&text, "\n"), *key = secret_trim(strsep(&value, "="));
+        if ((!*key && !value) || *key == '#')
             continue;
-        char *key = trim(strsep(&value, "="));
         text_lower(key);
         const char *wrong = value ? set_value(ret_credentials, key, trim(value))
                                   : "expected KEY = VALUE";
@@ -91,40 +89,12 @@ credentials_parse(const char *name, char *text, size_t size, struct credentials 
 }
 
 int
-credentials_check_file(const char *path, const struct stat *status, struct target_error *why)
-{
-    if (!S_ISREG(status->st_mode) || status->st_size > CREDENTIALS_BYTES_MAX)
-        return target_fail(why, BOT_ECONFIG,
-                           "the credentials file %s must be a regular file of at most %d bytes",
-                           path, CREDENTIALS_BYTES_MAX);
-    if (status->st_uid != geteuid())
-        return target_fail(why, BOT_ECONFIG,
-                           "the credentials file %s belongs to another user: run chown %u on it",
-                           path, (unsigned)geteuid());
-    if (status->st_mode & 077)
-        return target_fail(why, BOT_ECONFIG,
-                           "the credentials file %s is accessible to other users: "
-                           "run chmod 600 on it",
-                           path);
-    return 0;
-}
-
-int
 credentials_read(const char *path, struct credentials *ret_credentials, struct target_error *why)
 {
-    char text[CREDENTIALS_BYTES_MAX + 1] = "";
-    struct stat status;
+    CLEANUP_SECRET struct secret_file file = { 0 };
     if (!path)
-        return credentials_parse("", text, 0, ret_credentials, why);
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0 || fstat(fd, &status))
-        return target_fail(why, BOT_ECONFIG, "cannot open the credentials file %s: %m", path);
-    if (credentials_check_file(path, &status, why))
+        return credentials_parse("", (char[]){ "" }, 0, ret_credentials, why);
+    if (secret_file_read(&credentials_kind, path, &file, why->text, sizeof why->text))
         return BOT_ECONFIG;
-    ssize_t size = read(fd, text, CREDENTIALS_BYTES_MAX);
-    if (size < 0)
-        return target_fail(why, BOT_ECONFIG, "cannot read the credentials file %s: %m", path);
-    int error = credentials_parse(path, text, (size_t)size, ret_credentials, why);
-    explicit_bzero(text, sizeof text);
-    return error;
+    return credentials_parse(path, file.text, file.size, ret_credentials, why);
 }

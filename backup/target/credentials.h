@@ -19,10 +19,9 @@
 
 #include "backup/target/target.h"
 
-#include <sys/stat.h>
-
 #define CREDENTIAL_SIZE 256
-#define CREDENTIALS_BYTES_MAX 8192
+
+extern const struct secret_kind credentials_kind; /* base/secret_file.h */
 
 /* "": not given. */
 struct credentials {
@@ -39,9 +38,6 @@ int credentials_read(const char *path, struct credentials *ret_credentials,
 /* From its copy in base/mirror.h. */
 int credentials_read_mirrored(const char *path, struct credentials *ret_credentials,
                               struct target_error *why) BOT_CHECK_RESULT;
-/* Checks its type, size, owner and mode. */
-int credentials_check_file(const char *path, const struct stat *status,
-                           struct target_error *why) BOT_CHECK_RESULT;
 /* Changes 'text', which ends with NUL after 'size' bytes.  'name' is for messages. */
 int credentials_parse(const char *name, char *text, size_t size,
                       struct credentials *ret_credentials,

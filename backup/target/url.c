@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/target/url.h"
 
+#include "base/quantity.h"
 #include "base/redact.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -51,14 +52,9 @@ target_retry_parse(const char *text, struct target_retry *retry)
 bool
 target_lock_for_parse(const char *text, int64_t *ret_seconds)
 {
-    size_t digits = strspn(text, "0123456789");
-    const char *unit = text + digits + strspn(text + digits, " ");
-    uint64_t ms = 0;
-    if (!digits || digits > 9 || !isalpha((unsigned char)*unit) || !strcasecmp(unit, "m"))
-        return false;
-    if (!strcasecmp(unit, "d") || !strcasecmp(unit, "day") || !strcasecmp(unit, "days"))
-        ms = strtoull(text, NULL, 10) * DAY_MS;
-    else if (text_time(text, &ms))
+    uint64_t ms;
+    if (!quantity_time_with_unit(text, &ms) || !strcasecmp(quantity_unit(text), "m") ||
+        strchr(text, '.'))
         return false;
     *ret_seconds = (int64_t)(ms / 1000);
     return ms >= 1000 && ms <= LOCK_MAX_MS;

@@ -8,9 +8,11 @@
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/quantity.h"
 #include "base/rpc_message.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -101,14 +103,7 @@ backup_job_query(const struct backup_job *job)
 const json_t *
 backup_job_volume(const struct backup_job *job, const char *name)
 {
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(job->context, "volumes"), i, volume)
-        if (!strcmp(json_text(volume, "label"), name) ||
-            !strcasecmp(json_text(volume, "uuid"), name) ||
-            !strcmp(json_text(volume, "mount_point"), name))
-            return volume;
-    return NULL;
+    return volume_name_find(name, json_object_get(job->context, "volumes"));
 }
 
 int64_t
@@ -303,8 +298,7 @@ backup_job_store(struct backup_job *job, const char *url_key, const char *creden
         .progress = on_store_progress,
         .arg = job,
     };
-    if (bwlimit &&
-        (text_size(bwlimit, &config.bwlimit) || (config.bwlimit && config.bwlimit < 64 << 10)))
+    if (bwlimit && !quantity_bwlimit(bwlimit, &config.bwlimit))
         return backup_fail(&job->why, -EINVAL,
                            "bwlimit \"%.64s\": expected bytes per second, at least 64K, such as 5M",
                            bwlimit);

@@ -133,18 +133,6 @@ show_guest_created(const json_t *guest)
     printf("%s: created on %s\n", json_text(guest, "name"), json_text(guest, "volume"));
 }
 
-/* Other tools take a bare number for MiB or GiB. */
-static void
-warn_of_bare_size(const char *size)
-{
-    char shown[32];
-    uint64_t bytes;
-    if (size[strspn(size, "0123456789")] || text_size(size, &bytes) || bytes >= 1u << 30)
-        return;
-    fprintf(stderr, "botella: warning: --disk %s has no unit, so it means bytes (%s); for MiB write %sM, for GiB %sG\n", size,
-            text_format_size(bytes, shown, sizeof shown), size, size);
-}
-
 static void
 show_provisioned(const json_t *guest)
 {
@@ -188,10 +176,8 @@ cmd_guest_create(struct command *command)
         return code;
     if (!json_object_get(args, "conf"))
         json_object_set_new(args, "conf", json_object());
-    if (command_has(command, "disk")) {
-        warn_of_bare_size(command_option(command, "disk"));
+    if (command_has(command, "disk"))
         json_object_set_new(args, "disks", json_pack("[o]", rpc_json_text(command_option(command, "disk"))));
-    }
     if (provisions)
         return provision(command, args);
     code = run_call(command, args, &result);

@@ -5,6 +5,7 @@
  * botella.conf is written last: as long as it is not there the host belongs to no cluster, and whatever was
  * interrupted can be begun again.
  */
+#include "base/secret_file.h"
 #include "cli/cmd/cmd.h"
 #include "cli/cmd/cmd_join.h"
 #include "cli/cmd/cmd_operations.h"
@@ -382,18 +383,17 @@ install(struct command *command, struct host *host, const struct roster_host *se
 static int
 read_token(struct command *command, struct token *token)
 {
-    char text[TOKEN_TEXT_SIZE] = "";
+    char text[API_TEXT_MAX + 1];
     const char *from = command->args[0];
     if (!command->arg_count)
         return command_fail(command, -EINVAL, "a token is required (create one with `botella join --token` on the first host)");
-    if (!strcmp(from, "-")) {
+    if (strcmp(from, "-"))
+        snprintf(text, sizeof text, "%s", from);
+    else
         credentials_ask("Token", text, sizeof text);
-        text_tidy(text);
-        if (!text[0])
-            return command_fail(command, -EINVAL, "no token on standard input");
-        from = text;
-    }
-    if (token_parse(from, token))
+    if (!*secret_trim(text) && !strcmp(from, "-"))
+        return command_fail(command, -EINVAL, "no token on standard input");
+    if (token_parse(text, token))
         return command_fail(command, -EINVAL, "this is not a token of `botella join --token`");
     return 0;
 }

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/table.h"
 #include "base/text.h"
 
@@ -12,8 +13,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
-
-#define SECRET_BYTES_MAX 4000
 
 static bool
 is_dry(const json_t *result)
@@ -138,16 +137,13 @@ show_registered(const json_t *result)
 static int
 add_secret(struct command *command, const char *path, json_t *args)
 {
-    CLEANUP_FREE char *text = NULL;
-    struct stat st;
-    size_t size;
-    if (!stat(path, &st) && st.st_mode & 0077)
-        return command_fail(command, -EINVAL, "secret file %s must have mode 0600", path);
-    int error = file_read(path, SECRET_BYTES_MAX, &text, &size);
+    static const struct secret_kind kind = { "secret file", .may_be_pipe = true };
+    CLEANUP_SECRET struct secret_file file = { 0 };
+    char why[1024];
+    int error = secret_file_read(&kind, path, &file, why, sizeof why);
     if (error)
-        return command_fail(command, error, "secret file %s: %s", path, bot_strerror(error));
-    error = json_object_set_new(args, "chap", json_string(text));
-    explicit_bzero(text, size);
+        return command_fail(command, error == BOT_ECONFIG ? -EINVAL : error, "%s", why);
+    error = json_object_set_new(args, "chap", json_string(file.text));
     return error ? command_fail(command, -EINVAL, "secret file %s is not UTF-8", path) : 0;
 }
 

@@ -2,6 +2,7 @@
 /* Runners and formatters of the verbs for looking into running guests. */
 #include "cli/verb.h"
 
+#include "api/quantities.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
@@ -173,7 +174,8 @@ number_option(const struct command *command, const char *name, uint64_t otherwis
 {
     const char *text = command_option(command, name);
     uint64_t value;
-    return text && !text_u64(text, &value) ? value : otherwise;
+    return text && api_read_number(api_verb_param(command->verb, name), text, &value) ? value
+                                                                                      : otherwise;
 }
 
 static int

@@ -5,6 +5,7 @@
 #include "base/rpc.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "cli/credentials.h"
 #include "cli/fields.h"
 #include "cli/run.h"
 
@@ -73,9 +74,8 @@ pair(struct command *command)
 {
     char token[API_TEXT_MAX];
     json_t *args, *result;
-    if (isatty(STDIN_FILENO))
-        fprintf(stderr, "Token: ");
-    if (!fgets(token, sizeof token, stdin))
+    credentials_ask("Token", token, sizeof token);
+    if (!*token)
         return command_fail(command, -EINVAL,
                             "expected the token of site invite on standard input");
     int code = run_args(command, &args);

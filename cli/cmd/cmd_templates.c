@@ -2,6 +2,7 @@
 /* Runners and formatters of the verbs for templates and the ISO library. */
 #include "cli/cmd/cmd_templates.h"
 
+#include "base/encoding.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -27,7 +28,9 @@ cmd_add_file(struct command *command, const char *path, json_t *args, const char
     if (size > PIECES_BYTES_MAX)
         return command_fail(command, -EINVAL, "%s exceeds the limit of %zu KiB", path,
                             PIECES_BYTES_MAX / 1024);
-    if (json_object_set_new(args, key, pieces_split(text, size)))
+    /* An answer file declares its encoding, so it cannot be converted alone. */
+    CLEANUP_FREE char *narrow = strcmp(key, "unattend") ? encoding_narrow(text, size, &size) : NULL;
+    if (json_object_set_new(args, key, pieces_split(narrow ? narrow : text, size)))
         return command_fail(command, -EINVAL, "%s is not UTF-8 text; convert it with iconv", path);
     return 0;
 }

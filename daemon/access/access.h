@@ -83,8 +83,6 @@ int tokens_revoke(struct agent *agent, const char *name) BOT_CHECK_RESULT;
 int tokens_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
 int directory_add_verbs(struct agent *agent) BOT_CHECK_RESULT;
 
-/* As text_time(), and days: "90d". */
-int access_parse_time(const char *text, uint64_t *ret_ms) BOT_CHECK_RESULT;
 /* Answers with 'result' (taken over), or with an error of settings_set(). */
 void access_answer(struct rpc_request *request, int error, json_t *result);
 

@@ -112,7 +112,7 @@ on_list(struct rpc_request *request, json_t *args, void *reader)
 {
     const char *since = rpc_args_text(args, "since");
     uint64_t now_ms = (uint64_t)identity_now_ms(), ms = now_ms;
-    if (since && access_parse_time(since, &ms)) {
+    if (since && text_time(since, &ms)) {
         rpc_request_error(request, -EINVAL, "--since takes a time such as 30min, 2h or 7d");
         return;
     }

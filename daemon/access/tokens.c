@@ -16,17 +16,6 @@
 #define DAY_MS (24ULL * 3600 * 1000)
 #define LIFETIME_MAX_MS (3650 * DAY_MS)
 
-int
-access_parse_time(const char *text, uint64_t *ret_ms)
-{
-    size_t digits = strspn(text, "0123456789");
-    const char *unit = text + digits + strspn(text + digits, " ");
-    if (!digits || digits > 5 || !unit[0] || strncasecmp(unit, "days", strlen(unit)) != 0)
-        return text_time(text, ret_ms);
-    *ret_ms = strtoull(text, NULL, 10) * DAY_MS;
-    return 0;
-}
-
 static const char *
 group_of(const char *name, char to[ACCESS_GROUP_SIZE])
 {
@@ -84,7 +73,7 @@ read_record(const struct agent *agent, struct rpc_request *request, const json_t
     else if (role && !access_role_parse(role))
         rpc_request_error(request, -EINVAL,
                           "the role must be viewer, operator, owner or administrator");
-    else if (expires && (access_parse_time(expires, &ms) || !ms || ms > LIFETIME_MAX_MS))
+    else if (expires && (text_time(expires, &ms) || !ms || ms > LIFETIME_MAX_MS))
         rpc_request_error(request, -EINVAL,
                           "--expires takes a time such as 12h or 90d, at most "
                           "3650d");

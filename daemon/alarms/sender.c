@@ -4,6 +4,7 @@
 #include "backup/jobs/settings.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -62,7 +63,7 @@ check_limit(const char *key, const char *text, struct target_error *why)
 {
     bool is_age = strcmp(key, "snapshot-age") == 0;
     uint64_t value = 0;
-    bool has_unit = text[strspn(text, "0123456789. ")];
+    bool has_unit = *quantity_unit(text);
     if (strcmp(text, "off") == 0 ||
         (has_unit && !(is_age ? text_time(text, &value) : text_size(text, &value)) && value))
         return 0;

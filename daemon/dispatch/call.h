@@ -81,7 +81,7 @@ void names_identify(struct agent *agent, struct call *call);
 /* Puts the guests' present names into a result that consists of events, tasks or other history. */
 void names_update(struct agent *agent, struct call *call);
 
-/* typos.c: adds "name_warnings" to the result of a change that this host has made. */
+/* typos.c: adds "name_warnings" to the result of a call that this host has handled. */
 void typos_warn(struct agent *agent, struct call *call);
 
 /* durable.c: calls 'next' when what the handler has changed is on this host's disk.  If that fails,
@@ -107,6 +107,8 @@ json_t *audit_call(struct audit *audit, const struct call *call, const char *sel
 /* shown.c: adds what the inventory knows to a result that describes a guest (API_SHOWS), and
  * warnings to any. */
 void shown_complete(struct agent *agent, struct call *call);
+/* Returns the answer to "no_wait", from what the handler has reported as "begun". */
+json_t *shown_begun(const struct agent *agent, const struct call *call, json_t *begun);
 /* A guest that was not known before the call, a new one say, is known by its description. */
 void shown_learn_guest(struct agent *agent, struct call *call);
 /* Turns the result into the page that the caller may see.  Returns false instead if the call must

@@ -35,7 +35,8 @@ conf_args_each(const char *call, const json_t *args, conf_arg_visitor *visit, vo
     const char *key;
     json_t *value;
     if (!strcmp(call, "guest.create") || !strcmp(call, "guest.set") ||
-        !strcmp(call, "template.deploy"))
+        !strcmp(call, "template.deploy") || !strcmp(call, "guest.provision") ||
+        !strcmp(call, "guest.import"))
         json_object_foreach(json_object_get(args, "conf"), key, value)
             visit_set(visit, arg, key, json_string_value(value));
     if (!strcmp(call, "guest.set"))

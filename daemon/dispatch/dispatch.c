@@ -289,9 +289,7 @@ on_progress(void *data, json_t *progress)
         rpc_request_progress(call->request, json_incref(progress));
     if (!begun || !call->no_wait || !call->request)
         return;
-    json_auto_t *result = json_copy(begun);
-    json_object_set_new(result, "task", json_string(call->task_id));
-    json_object_set_new(result, "host", json_string(call->dispatcher->agent->host.name));
+    json_auto_t *result = shown_begun(call->dispatcher->agent, call, begun);
     conform_log(call->verb, result, CONFORM_STARTED);
     durable_answer(call, true, &(struct rpc_answer){ .result = result });
 }

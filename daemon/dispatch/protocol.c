@@ -5,6 +5,7 @@
 #include "base/table.h"
 #include "base/writer.h"
 #include "daemon/dispatch/conf_args.h"
+#include "daemon/dispatch/quantities.h"
 #include "daemon/gossip.h"
 #include "daemon/inventory/inventory.h"
 #include "hypervisor/conf/guest_protocol.h"
@@ -125,6 +126,29 @@ need_of(const struct api_verb *verb, json_t *args)
     return need;
 }
 
+/* Botella 0.3.0 has the same protocol, but would ignore the setting or refuse the guest.conf. */
+static int
+check_days(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
+           size_t why_size)
+{
+    const struct roster *roster = agent->host.roster;
+    json_auto_t *key = quantities_stored_in_days(verb, args);
+    for (unsigned i = 0; key && i < roster->host_count; i++) {
+        const char *name = roster->hosts[i].name;
+        const struct inventory_host *host = inventory_table_host(inventory_known(agent->inventory),
+                                                                 name);
+        if (strcmp(name, agent->host.name) == 0 ||
+            (host && json_object_get(host->report, "reads_days")))
+            continue;
+        snprintf(why, why_size,
+                 "%s in days or weeks needs Botella 0.4.0 on every host, but host %s is older or "
+                 "has not reported yet: give it in hours, such as 48h",
+                 json_string_value(key), name);
+        return BOT_EREFUSED;
+    }
+    return 0;
+}
+
 int
 protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
                     size_t why_size)
@@ -147,5 +171,5 @@ protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *ar
                      need.what, need.version, roster->hosts[i].name);
         return BOT_EREFUSED;
     }
-    return 0;
+    return check_days(agent, verb, args, why, why_size);
 }

@@ -384,6 +384,18 @@ resolve_hosts(const struct agent *agent, const struct api_verb *verb, json_t *ar
     }
 }
 
+/* The verbs that also take a volume which is mounted nowhere have no record of mount points. */
+static void
+resolve_mount_point(const struct agent *agent, const struct api_verb *verb, json_t *args)
+{
+    const struct api_param *param = api_verb_param(verb, "name");
+    const char *name = json_text(args, "name");
+    char uuid[37], why[400];
+    if (param && param->value && strcmp(param->value, "VOLUME") == 0 && *name == '/' &&
+        !inventory_find_volume(inventory_table(agent->inventory), name, uuid, why, sizeof why))
+        json_object_set_new(args, "name", json_string(uuid));
+}
+
 void
 route_find(struct agent *agent, const struct api_verb *verb, json_t *args, unsigned hops,
            route_done *done, void *arg)
@@ -395,6 +407,7 @@ route_find(struct agent *agent, const struct api_verb *verb, json_t *args, unsig
     }
     *routing = (struct routing){ agent, verb, args, hops, .done = done, .arg = arg };
     resolve_hosts(agent, verb, args);
+    resolve_mount_point(agent, verb, args);
     if (verb->route == API_ROUTE_OWNER || verb->route == API_ROUTE_GUEST)
         route_guest(routing);
     else if (verb->route == API_ROUTE_VOLUME)

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/dispatch/quantities.h"
 #include "daemon/dispatch/rules.h"
 #include "daemon/inventory/inventory.h"
 
@@ -81,6 +82,18 @@ shown_complete(struct agent *agent, struct call *call)
         complete_guest(agent, call);
     if (!call->route.host[0])
         typos_warn(agent, call);
+}
+
+json_t *
+shown_begun(const struct agent *agent, const struct call *call, json_t *begun)
+{
+    json_auto_t *warnings = quantities_warnings(call->verb, call->args);
+    json_t *result = json_copy(begun);
+    json_object_set_new(result, "task", json_string(call->task_id));
+    json_object_set_new(result, "host", json_string(agent->host.name));
+    if (json_array_size(warnings))
+        json_object_set(result, "name_warnings", warnings);
+    return result;
 }
 
 bool

@@ -2,6 +2,7 @@
 /*
  * Warns of networks, bridges, groups and hosts that a change names, but that are not known.  They
  * are stored all the same: they may be created later, or exist only on a host that is down.
+ * It also warns of ambiguous durations and sizes, and of damaged SSH keys.
  */
 #include "daemon/dispatch/call.h"
 
@@ -9,8 +10,11 @@
 #include "base/table.h"
 #include "daemon/access/groups.h"
 #include "daemon/dispatch/conf_args.h"
+#include "daemon/dispatch/quantities.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/zones/bridges.h"
+#include "templates/pieces.h"
+#include "templates/ssh_keys.h"
 
 #include <fnmatch.h>
 #include <string.h>
@@ -104,6 +108,16 @@ check_groups(const struct review *review, const json_t *args)
     check_each(review, rpc_args_text(args, "groups"), groups_warn);
 }
 
+static void
+check_ssh_keys(const struct review *review, const json_t *args)
+{
+    CLEANUP_FREE char *text = pieces_join(json_object_get(args, "ssh_keys"));
+    json_auto_t *keys = json_array(), *warnings = json_array();
+    char why[100];
+    if (text && ssh_keys_read(text, keys, warnings, why, sizeof why) == 0)
+        json_array_extend(review->warnings, warnings);
+}
+
 void
 typos_warn(struct agent *agent, struct call *call)
 {
@@ -114,6 +128,7 @@ typos_warn(struct agent *agent, struct call *call)
         { "guest.create", check_settings },
         { "guest.set", check_settings },
         { "template.deploy", check_settings },
+        { "template.deploy", check_ssh_keys },
         { "guest.edit", check_settings },
         { "nic.add", check_nic },
         { "nic.set", check_nic },
@@ -121,17 +136,18 @@ typos_warn(struct agent *agent, struct call *call)
         { "grant.add", check_groups },
         { "token.create", check_groups },
     };
-    for (size_t i = 0; i < ARRAY_SIZE(checks); i++) {
-        if (strcmp(checks[i].call, call->verb->call) != 0)
-            continue;
-        json_auto_t *warnings = json_array();
-        checks[i].check(&(struct review){ agent, call, warnings }, call->args);
-        /* On a copy: a handler may answer with an object that the settings store. */
-        json_t *result = json_array_size(warnings) ? json_copy(call->result) : NULL;
-        if (!result)
-            continue;
-        json_object_set(result, "name_warnings", warnings);
-        json_decref(call->result);
-        call->result = result;
-    }
+    json_auto_t *warnings = json_array(), *of_values = quantities_warnings(call->verb, call->args);
+    const struct review review = { agent, call, warnings };
+    for (size_t i = 0; i < json_array_size(of_values); i++)
+        add(&review, json_incref(json_array_get(of_values, i)));
+    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
+        if (strcmp(checks[i].call, call->verb->call) == 0)
+            checks[i].check(&review, call->args);
+    /* On a copy: a handler may answer with an object that the settings store. */
+    json_t *result = json_array_size(warnings) ? json_copy(call->result) : NULL;
+    if (!result)
+        return;
+    json_object_set(result, "name_warnings", warnings);
+    json_decref(call->result);
+    call->result = result;
 }

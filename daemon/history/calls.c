@@ -178,7 +178,7 @@ on_records(struct rpc_request *request, json_t *args, void *data)
     const char *since = rpc_args_text(args, "since"), *guest = rpc_args_text(args, "guest");
     char why[WHY_SIZE];
     uint64_t age_ms = 0;
-    if (since && access_parse_time(since, &age_ms)) {
+    if (since && text_time(since, &age_ms)) {
         rpc_request_error(request, -EINVAL, "--since takes a duration such as 90min, 2h or 30d");
         return;
     }

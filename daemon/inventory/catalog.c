@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "base/writer.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/private.h"
@@ -247,7 +248,7 @@ on_forget(struct rpc_request *request, json_t *args, void *data)
     json_t *volume;
     char why[400];
     json_object_foreach(volumes, uuid, volume) {
-        if (strcasecmp(uuid, name) != 0 && strcmp(json_text(volume, "label"), name) != 0)
+        if (!volume_name_fit_json(name, uuid, volume))
             continue;
         const char *host = inventory_pick_host(&inventory->table, uuid);
         if (host)

@@ -4,29 +4,11 @@
 
 #include "base/rpc.h"
 #include "base/table.h"
+#include "base/volume_name.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-
-static bool
-is_path(const char *name, const char *mount_point)
-{
-    size_t length = strlen(mount_point);
-    return mount_point[0] == '/' && strncmp(name, mount_point, length) == 0 &&
-           name[length + strspn(name + length, "/")] == '\0';
-}
-
-bool
-inventory_names_volume(const char *name, const char *uuid, const char *label,
-                       const char *mount_point)
-{
-    if (strncasecmp(name, "label=", 6) == 0 || strncmp(name, "label:", 6) == 0)
-        return strcmp(name + 6, label) == 0;
-    if (strncasecmp(name, "uuid=", 5) == 0 || strncmp(name, "uuid:", 5) == 0)
-        return strcasecmp(name + 5, uuid) == 0;
-    return strcmp(name, label) == 0 || strcasecmp(name, uuid) == 0 || is_path(name, mount_point);
-}
 
 /* Adds the volumes of 'host' that are called 'name' to 'found', which holds two. */
 static void
@@ -35,8 +17,7 @@ match_volumes(const struct inventory_host *host, const char *name, const char *f
     const char *uuid;
     json_t *volume;
     json_object_foreach(host ? json_object_get(host->report, "volumes") : NULL, uuid, volume) {
-        if (strlen(uuid) != 36 || !inventory_names_volume(name, uuid, json_text(volume, "label"),
-                                                          json_text(volume, "mount_point")))
+        if (strlen(uuid) != 36 || !volume_name_fit_json(name, uuid, volume))
             continue;
         if (!found[0])
             found[0] = uuid;

@@ -30,9 +30,6 @@ bool inventory_needs_failover(const struct inventory_table *table,
  * -ENOENT, or BOT_EREFUSED if several match. */
 int inventory_find_volume(const struct inventory_table *table, const char *name, char ret_uuid[37],
                           char *why, size_t why_size) BOT_CHECK_RESULT;
-/* Whether 'name' is one of the ways to name such a volume. */
-bool inventory_names_volume(const char *name, const char *uuid, const char *label,
-                            const char *mount_point);
 /* Finds a guest by name or UUID, on 'volume' (a UUID) or on any (NULL).  Errors as above. */
 int inventory_find_guest(const struct inventory_table *table, const char *name, const char *volume,
                          const struct inventory_entry **ret_entry, char *why,

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "cluster/pki.h"
 #include "daemon/dispatch/dispatch.h"
 #include "daemon/inventory/view.h"
@@ -94,6 +95,19 @@ on_list(struct rpc_request *request, json_t *args, void *data)
 
 /* --- pairing ---------------------------------------------------------------------------------- */
 
+/* A pairing stores the label, however the volume was named. */
+static json_t *
+label_of(const struct sites *sites, json_t *name)
+{
+    json_auto_t *volumes = inventory_volumes(sites->agent->inventory);
+    char uuid[37], why[WHY_SIZE];
+    if (!json_string_length(name) ||
+        inventory_find_volume(inventory_table(sites->agent->inventory), json_string_value(name),
+                              uuid, why, sizeof why))
+        return json_incref(name);
+    return json_incref(json_object_get(volume_name_find(uuid, volumes), "label"));
+}
+
 static int
 check_volume(const struct sites *sites, const json_t *pairing, char why[WHY_SIZE])
 {
@@ -161,7 +175,7 @@ prepare(struct sites *sites, const char *site, const json_t *args, json_t *pairi
     if (old && strcmp(json_text(old, "zone"), json_text(pairing, "zone")) != 0)
         return FAIL(BOT_EZONE, "site %s is paired for zone %s; choose another name", site,
                     json_text(old, "zone"));
-    json_object_set(pairing, "volume", json_object_get(args, "volume"));
+    json_object_set_new(pairing, "volume", label_of(sites, json_object_get(args, "volume")));
     json_object_update_missing(pairing, old);
     json_object_del(pairing, "expires_ms");
     json_object_set_new(pairing, "format", json_integer(SITE_FORMAT));
@@ -269,9 +283,10 @@ on_pair(struct rpc_request *request, json_t *args, void *data)
 static int
 set(struct sites *sites, const char *site, json_t *args, json_t **ret_result, char why[WHY_SIZE])
 {
-    const json_t *changes = json_object_get(args, "settings");
+    json_auto_t *changes = json_copy(json_object_get(args, "settings"));
     json_t *stored;
     (void)ret_result;
+    json_object_set_new(changes, "volume", label_of(sites, json_object_get(changes, "volume")));
     int error = find(sites, site, &stored, why);
     json_auto_t *pairing = json_copy(stored);
     if (!error)

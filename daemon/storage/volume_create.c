@@ -12,6 +12,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/confirm.h"
 #include "daemon/settings/settings.h"
@@ -355,8 +356,11 @@ volume_create(struct volume_job *job)
 static int
 take_source(struct volume_job *job, const char **ret_zone)
 {
-    const char *source = json_text(job->args, "source");
-    const json_t *known = json_object_get(json_object_get(job->view, "mounts"), source);
+    const char *source = json_text(job->args, "source"), *label;
+    json_t *known = NULL, *entry;
+    json_object_foreach(json_object_get(job->view, "mounts"), label, entry)
+        if (volume_name_fit(source, json_text(entry, "uuid"), label, NULL))
+            known = entry;
     if (!known && !strchr(source, '/'))
         return volume_job_fail(job, -ENOENT, "no LUN is recorded for a volume %.64s: name its LUN",
                                source);

@@ -11,6 +11,7 @@
 #include "backup/target/url.h"
 #include "base/clock.h"
 #include "base/table.h"
+#include "base/volume_name.h"
 #include "zones/path.h"
 
 #include <errno.h>
@@ -31,7 +32,7 @@ find_volume(struct volume_job *job)
     const char *name = json_text(job->args, "name"), *uuid;
     json_t *volume;
     json_object_foreach(json_object_get(job->view, "volumes"), uuid, volume) {
-        if (strcasecmp(uuid, name) != 0 && strcmp(json_text(volume, "label"), name) != 0)
+        if (!volume_name_fit_json(name, uuid, volume))
             continue;
         if (the_volume(job))
             return volume_job_fail(job, BOT_EREFUSED, "it is ambiguous: use its UUID, %s or %s",
@@ -98,8 +99,7 @@ names_volume(const struct volume_job *job, const json_t *calls, const char *key,
     struct target_url url;
     const json_t *call;
     size_t i;
-    if (strcmp(key, "volume") == 0 && (strcmp(value, json_text(job->common, "label")) == 0 ||
-                                       strcmp(value, json_text(job->common, "uuid")) == 0))
+    if (strcmp(key, "volume") == 0 && volume_name_fit_json(value, NULL, job->common))
         return true;
     if (!target_url_parse(value, &url, &why) && url.kind == TARGET_DIRECTORY)
         value = url.path;

@@ -2,6 +2,7 @@
 #include "daemon/storage/zone_mounts.h"
 
 #include "base/table.h"
+#include "base/volume_name.h"
 #include "daemon/settings/settings.h"
 
 #include <stdio.h>
@@ -16,7 +17,7 @@ zone_mounts_find(const struct agent *agent, const char *name)
     const char *label;
     json_t *entry;
     json_object_foreach(all, label, entry)
-        if (strcmp(label, name) == 0 || strcasecmp(json_text(entry, "uuid"), name) == 0)
+        if (volume_name_fit(name, json_text(entry, "uuid"), label, NULL))
             return settings_get(agent->settings, ZONE_MOUNTS_SECTION, label);
     return NULL;
 }

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/volume_name.h"
 #include "daemon/access/originals.h"
 #include "daemon/dispatch/identity.h"
 #include "daemon/gossip.h"
@@ -57,13 +58,13 @@ zone_of_volume(void *data, const char *name)
         return zone;
     for (const struct volume *volume = first_volume(agent); volume; volume = volume->next)
         if (volume->known &&
-            inventory_names_volume(name, volume->uuid, volume->label, volume->mount_point))
+            volume_name_fit(name, volume->uuid, volume->label, volume->mount_point))
             zone = join_zones(zone, volume->zone);
     for (size_t i = 0; i < table->host_count; i++) {
         json_object_foreach(json_object_get(table->hosts[i].report, "volumes"), uuid, told) {
-            if (strcmp(uuid, name) == 0 && uuid_parse(uuid, parsed) == 0)
+            if (volume_name_fit(name, uuid, NULL, NULL) && uuid_parse(uuid, parsed) == 0)
                 zone = join_zones(zone, rpc_args_text(told, "zone"));
-            else if (strcmp(json_text(told, "label"), name) == 0)
+            else if (volume_name_fit(name, NULL, json_text(told, "label"), NULL))
                 by_label = join_zones(by_label, rpc_args_text(told, "zone"));
         }
     }

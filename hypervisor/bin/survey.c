@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_text.h"
 
@@ -40,13 +41,7 @@ bin_fail_at(char why[BIN_WHY_SIZE], int error, const char *path)
 const json_t *
 survey_volume(const json_t *survey, const char *name)
 {
-    const json_t *volume;
-    size_t i;
-    json_array_foreach(json_object_get(survey, "volumes"), i, volume)
-        if (name && (!strcmp(json_text(volume, "label"), name) ||
-                     !strcmp(json_text(volume, "mount_point"), name)))
-            return volume;
-    return NULL;
+    return volume_name_find(name, json_object_get(survey, "volumes"));
 }
 
 bool

@@ -6,6 +6,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "hypervisor/change/move.h"
 
 #include <errno.h>
@@ -146,10 +147,7 @@ change_number(struct change *change, const char *key, const char *group, unsigne
 const json_t *
 change_volume(const struct change *change, const char *name)
 {
-    const json_t *volume = change_find(change->volumes, "uuid", name);
-    if (!volume)
-        volume = change_find(change->volumes, "label", name);
-    return volume ? volume : change_find(change->volumes, "mount_point", name);
+    return volume_name_find(name, change->volumes);
 }
 
 static void

@@ -5,6 +5,7 @@
  */
 #include "hypervisor/conf/guest_key.h"
 
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/subnet.h"
@@ -339,9 +340,8 @@ respell(const struct guest_key *key, const char *value, char to[GUEST_TEXT_SIZE]
 static bool
 means_bits(const struct guest_key *key, const char *value)
 {
-    size_t length = strlen(value);
     bool is_rate = strstr(key->name, "bandwidth") || strcmp(key->name, "limit") == 0;
-    return is_rate && length > 1 && value[length - 1] == 'b';
+    return is_rate && quantity_may_be_bits(value);
 }
 
 static bool

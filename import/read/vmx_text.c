@@ -2,73 +2,36 @@
 /* The syntax of a .vmx file: lines of key = "value", in the encoding that .encoding names. */
 #include "import/read/vmx.h"
 
+#include "base/encoding.h"
 #include "base/scope.h"
 #include "base/text.h"
 
 #include <ctype.h>
-#include <iconv.h>
 #include <stdio.h>
 #include <string.h>
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
-
-/* Returns the text in UTF-8, or NULL if it is not valid in 'encoding'. */
-static char *
-convert(const char *encoding, const char *data, size_t size)
-{
-    iconv_t converter = iconv_open("UTF-8", encoding);
-    if ((intptr_t)converter == -1)
-        return NULL;
-    size_t room = size * 4;
-    char *text = calloc(1, room + 1), *in = (char *)data, *out = text;
-    bool good = text && iconv(converter, &in, &size, &out, &room) != (size_t)-1;
-    iconv_close(converter);
-    /* A crash of the writer can leave NUL bytes behind the text; inside it they are damage. */
-    while (good && out > text && !out[-1])
-        out--;
-    if (good && strlen(text) == (size_t)(out - text))
-        return text;
-    free(text);
-    return NULL;
-}
-
-/* The first character is a byte order mark or ASCII. */
-static const char *
-wide_encoding(const unsigned char *data, size_t size)
-{
-    if (size < 4)
-        return NULL;
-    if (!data[2] && !data[3])
-        return "UTF-32LE";
-    if (!data[0] && !data[1])
-        return "UTF-32BE";
-    if ((data[0] == 0xff && data[1] == 0xfe) || !data[1])
-        return "UTF-16LE";
-    if ((data[0] == 0xfe && data[1] == 0xff) || !data[0])
-        return "UTF-16BE";
-    return NULL;
-}
 
 char *
 vmx_decode(const char *data, size_t size)
 {
-    const char *wide = wide_encoding((const unsigned char *)data, size);
+    const char *wide = encoding_wide(data, size);
     /* Valid UTF-8 overrides .encoding: an editor that converts the file leaves that line alone. */
-    char *text = convert(wide ? wide : "UTF-8", data, size), name[32];
+    char *text = encoding_convert(wide ? wide : "UTF-8", data, size), name[32];
     if (text || wide)
         return text;
-    char *bytes = convert("ISO-8859-1", data, size);
+    char *bytes = encoding_convert("ISO-8859-1", data, size);
     const char *declared = bytes ? strcasestr(bytes, ".encoding") : NULL;
     if (declared) {
         declared += strlen(".encoding");
         declared += strspn(declared, " \t=\"");
         snprintf(name, sizeof name, "%.*s", (int)strspn(declared, WORD_CHARACTERS), declared);
         /* VMware's Shift_JIS is the code page of Windows, which keeps the backslash. */
-        text = *name ? convert(strcasecmp(name, "Shift_JIS") ? name : "CP932", data, size) : NULL;
+        text = *name ? encoding_convert(strcasecmp(name, "Shift_JIS") ? name : "CP932", data, size)
+                     : NULL;
     }
     if (!text)
-        text = convert("WINDOWS-1252", data, size);
+        text = encoding_convert("WINDOWS-1252", data, size);
     if (!text)
         return bytes;
     free(bytes);
@@ -119,8 +82,6 @@ cut_value(char *text)
 static void
 parse_line(char *line, unsigned number, json_t *settings, json_t *machine)
 {
-    while (has_prefix(line, BYTE_ORDER_MARK))
-        line += strlen(BYTE_ORDER_MARK);
     line = (char *)text_skip_blanks(line, line + strlen(line));
     if (!*line || *line == '#' || *line == '\x1a')
         return;

@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define DEPTH_MAX 4
 #define STRING_MAX 8192
 
@@ -41,7 +40,7 @@ skip_blanks(struct parser *p)
     while (!strchr("\r\n", *p->at)) {
         size_t blank = text_blank(p->at, p->end);
         p->at += blank;
-        if (!blank && !take(p, BYTE_ORDER_MARK) && !take(p, "\x1a"))
+        if (!blank && !take(p, "\x1a"))
             break;
     }
     if (*p->at == '#')

@@ -539,8 +539,10 @@ set_up(struct iscsi_lun *lun, const char *source, const struct lun_options *opti
     memcpy(lun->user, secret.user, sizeof lun->user);
     memcpy(lun->password, secret.password, sizeof lun->password);
     lun->mutual = secret.mutual;
-    explicit_bzero(&secret, sizeof secret);
     error = iscsi_look(lun, &lun->lun.info, why, why_size);
+    if (error == -EACCES)
+        iscsi_secret_explain(&secret, why, why_size);
+    explicit_bzero(&secret, sizeof secret);
     lun_explain_masking(source, options, error, why, why_size);
     if (error == 0 && !options->read_only)
         error = iscsi_look_at_logins(lun, why, why_size);

@@ -56,6 +56,8 @@ log_in(const struct iscsi_login *login, struct iscsi_context **ret_context, char
         if (!follow)
             snprintf(why, why_size, "%s%s%s does not respond or refuses the login: %s", login->portal, login->target[0] ? ", " : "",
                      login->target, text);
+        if (!follow && error == -EACCES)
+            iscsi_secret_explain(login, why, why_size);
         iscsi_destroy_context(context);
         if (!follow)
             return error;

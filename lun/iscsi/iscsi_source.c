@@ -3,16 +3,15 @@
 
 #include "base/log.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/siphash.h"
 #include "base/text.h"
 #include "lun/backend.h"
 #include "lun/initiator.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 
 #define DEFAULT_PORT "3260"
 
@@ -165,10 +164,11 @@ static const char *
 parse_secrets(const char *path, char *text, struct iscsi_login *login)
 {
     struct iscsi_mutual *mutual = &login->mutual;
+    text += strspn(text, "\r\n");
     if (!parse_credentials(strsep(&text, "\r\n"), login->user, login->password, sizeof login->user))
         return "must begin with the line user:password";
     for (const char *line; (line = strsep(&text, "\r\n"));) {
-        line += strspn(line, " \t");
+        line = text_skip_blanks(line, line + strlen(line));
         if (strncasecmp(line, "target", strlen("target")) != 0) {
             if (line[0] && line[0] != '#')
                 log_warn("secret file %s: a line is ignored; the one for mutual CHAP is target=user:password", path);
@@ -189,20 +189,22 @@ iscsi_secret_read(const struct lun_options *options, struct iscsi_login *login, 
     const char *path = options->secret_file;
     if (!path)
         return 0;
-    CLEANUP_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC);
-    struct stat st;
-    if (fd < 0 || fstat(fd, &st) < 0)
-        return lun_why(why, why_size, -errno, "secret file %s: %s", path, strerror(errno));
-    if (!S_ISREG(st.st_mode) || st.st_mode & 0077)
-        return lun_why(why, why_size, BOT_ECONFIG, "secret file %s must be a plain file of mode 0600", path);
-    char text[4096];
-    ssize_t size = read(fd, text, sizeof text - 1);
-    if (size < 0)
-        return lun_why(why, why_size, -errno, "secret file %s: %s", path, strerror(errno));
-    text[size] = '\0';
-    const char *wrong = parse_secrets(path, text, login);
-    explicit_bzero(text, sizeof text);
+    static const struct secret_kind kind = { "secret file" };
+    CLEANUP_SECRET struct secret_file file = { 0 };
+    int error = secret_file_read(&kind, path, &file, why, why_size);
+    if (error)
+        return error;
+    const char *wrong = parse_secrets(path, file.text, login);
     return wrong ? lun_why(why, why_size, BOT_ECONFIG, "secret file %s %s", path, wrong) : 0;
+}
+
+void
+iscsi_secret_explain(const struct iscsi_login *login, char *why, size_t why_size)
+{
+    size_t used = why ? strnlen(why, why_size) : why_size;
+    if (used < why_size && (secret_has_outer_blank(login->user) || secret_has_outer_blank(login->password) ||
+                            secret_has_outer_blank(login->mutual.user) || secret_has_outer_blank(login->mutual.password)))
+        snprintf(why + used, why_size - used, "; a name or password in the secret file begins or ends with a space or another blank");
 }
 
 void

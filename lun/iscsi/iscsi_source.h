@@ -61,6 +61,8 @@ void iscsi_source_merge(struct iscsi_source *source, const struct iscsi_source *
  * Errors: of open(); BOT_ECONFIG if the file's mode is not 0600 or stricter, or it holds something else. */
 int iscsi_secret_read(const struct lun_options *options, struct iscsi_login *login, char *why,
                       size_t why_size) BOT_CHECK_RESULT;
+/* After a refused login: appends to 'why' if the secrets have blanks around them, which count, but cannot be seen. */
+void iscsi_secret_explain(const struct iscsi_login *login, char *why, size_t why_size);
 
 /* Fills in '*login' (but for address and credentials) for the session through 'portal' of 'source' in 'role', of a host that names this portal
  * as the one at 'place' (from 0).  The ISID is made from host, portal, unit and role, so that the next session of the same takes the old one

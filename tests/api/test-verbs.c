@@ -2,6 +2,8 @@
 /* What the command and the dispatcher assume of the verb table, and the limits of validation. */
 #include "api/args.h"
 
+#include "api/quantities.h"
+#include "api/shape.h"
 #include "tests/test.h"
 
 #include <errno.h>
@@ -169,6 +171,36 @@ only_a_verbs_own_switches_count(void **state)
     json_decref(args);
 }
 
+static void
+results_can_warn_of_quantities(void **state)
+{
+    const struct api_verb *verb;
+    struct api_field field;
+    (void)state;
+    for (size_t i = 0; (verb = api_verb_at(i)); i++)
+        for (const struct api_param *param = verb->params; verb->call && param->key; param++)
+            if (api_quantity_kind(param) || strcmp(param->key, "settings") == 0 ||
+                strcmp(param->key, "conf") == 0)
+                require(verb, api_field_by_key(verb->result, "name_warnings", &field),
+                        "its result lacks shape_warned");
+}
+
+static void
+numbers_may_have_units(void **state)
+{
+    const struct api_param seconds = { "wait", API_INT, 0, "SECONDS", .min = 1, .max = 120 };
+    const struct api_param rate = { "rate", API_INT, 0, "MIB", .min = 1, .max = 4096 };
+    uint64_t number;
+    (void)state;
+    assert_true(api_read_number(&seconds, "90", &number) && number == 90);
+    assert_true(api_read_number(&seconds, "2min", &number) && number == 120);
+    assert_true(api_read_number(&rate, "32", &number) && number == 32);
+    assert_true(api_read_number(&rate, "1.5G", &number) && number == 1536);
+    assert_false(api_read_number(&seconds, "3min", &number));
+    assert_false(api_read_number(&seconds, "1500ms", &number));
+    assert_false(api_read_number(&rate, "100Mb", &number));
+}
+
 int
 main(void)
 {
@@ -180,6 +212,8 @@ main(void)
         cmocka_unit_test(types_and_presence_are_checked),
         cmocka_unit_test(limits_are_exact_and_named),
         cmocka_unit_test(only_a_verbs_own_switches_count),
+        cmocka_unit_test(results_can_warn_of_quantities),
+        cmocka_unit_test(numbers_may_have_units),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,3 +22,5 @@ dist_check_SCRIPTS += tests/test-qmp-boundary.sh tests/test-wording.sh
 TESTS += tests/test-qmp-boundary.sh tests/test-wording.sh
 dist_check_SCRIPTS += tests/cli/test-foreign-corosync.sh
 TESTS += tests/cli/test-foreign-corosync.sh
+SYSTEM_TESTS += tests/cli/test-input.sh
+dist_check_SCRIPTS += tests/cli/test-input.sh

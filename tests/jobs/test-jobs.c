@@ -111,6 +111,9 @@ test_bad_settings_are_refused(void **state)
         { "mail-from", "Ops <a@b>" },
         { "mail-server", "smtp://me:secret@mail" },
         { "mail-server", "http://mail" },
+        { "mail-server", "smtp://::1" },
+        { "mail-server", "smtp://[::1" },
+        { "mail-server", "smtp://mail:70000" },
         { "password", "secret" },
     };
     struct target_error why;

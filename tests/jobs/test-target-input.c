@@ -90,7 +90,7 @@ test_credentials(void **state)
     struct credentials credentials;
     (void)state;
     assert_int_equal(read_text("\xef\xbb\xbf# NAS\r\nUserName=AD\\me\r\n\r\n"
-                               " password =\t\"a #b=c \r\nuid=0",
+                               "\xef\xbb\xbf password\xc2\xa0=\t\"a #b=c \r\nuid=0",
                                0400, &credentials),
                      0);
     assert_string_equal(credentials.user, "AD\\me");

@@ -75,6 +75,8 @@ test_mutual_chap(void **unused)
     } cases[] = {
         { "host:initiator-secret\n", "any", 0 },
         { "host:initiator-secret\nsome remark\n", "any", 0 },
+        { "\xef\xbb\xbf\r\nhost:initiator-secret\r\n", "any", 0 },
+        { "host:initiator-secret \n", "any", -EACCES },
         { "host:wrong-secret\n", "any", -EACCES },
         { mutual, "impostor-secret", -EACCES },
         { mutual, NULL, -EACCES },
@@ -92,6 +94,7 @@ test_mutual_chap(void **unused)
         if (error != cases[i].error)
             fail_msg("case %u: error %d: %s", i, error, rig.why);
         assert_null(strstr(rig.why, "-secret"));
+        assert_true(!error || !strstr(cases[i].file, " \n") == !strstr(rig.why, "a space"));
     }
     assert_int_equal(discover(), 0); /* its discovery sessions have no authentication */
     open_lun();

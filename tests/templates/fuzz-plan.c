@@ -6,7 +6,9 @@
 #include "tests/fuzz.h"
 
 #include "api/args.h"
+#include "base/scope.h"
 #include "templates/plan.h"
+#include "templates/ssh_keys.h"
 
 #include <assert.h>
 #include <string.h>
@@ -44,6 +46,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     json_t *args = json_loadb((const char *)data, size, 0, NULL);
     if (args && !api_validate(api_verb_by_call("template.deploy"), args, why, sizeof why))
         plan_last_guest(args);
+    CLEANUP_FREE char *text = strndup((const char *)data, size);
+    json_auto_t *keys = json_array(), *warnings = json_array();
+    if (ssh_keys_read(text, keys, warnings, why, sizeof why) == 0)
+        assert(json_array_size(keys) && json_array_size(warnings) <= json_array_size(keys));
     json_decref(args);
     return 0;
 }

@@ -4,6 +4,7 @@
 #include "base/conf.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "lun/iscsi/discover.h"
 #include "lun/iscsi/iscsi_source.h"
 #include "vmfs/format/super.h"
@@ -273,31 +274,10 @@ struct search {
     char told[WHY_SIZE];            /* the first place that could not be looked at */
 };
 
-static bool
-parse_tag(const char *source, struct tag *ret_tag)
-{
-    static const struct { const char *prefix; bool is_uuid; } kinds[] = {
-        { "LABEL=", false }, { "label:", false }, { "UUID=", true }, { "uuid:", true },
-    };
-    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-        if (!strncmp(source, kinds[i].prefix, strlen(kinds[i].prefix))) {
-            *ret_tag = (struct tag){ .is_uuid = kinds[i].is_uuid, .text = source + strlen(kinds[i].prefix) };
-            return true;
-        }
-    return false;
-}
-
-const char *
-vmfs_tag_text(const char *source)
-{
-    struct tag tag;
-    return parse_tag(source, &tag) ? tag.text : NULL;
-}
-
 bool
 vmfs_is_tag(const char *source)
 {
-    return vmfs_tag_text(source) != NULL;
+    return volume_name_tag(source, &(bool){ false }) != NULL;
 }
 
 /* The same unit over another iSCSI portal, under whatever target name: both are paths to it.  What is reached in another way adds none. */
@@ -380,7 +360,8 @@ vmfs_find_tag(const char *tag, bool copy, const struct lun_options *options, con
     struct search search = { .copy = copy };
     const struct vmfs_find find = { .options = &looks, .found = found, .tell = not_seen, .arg = &search };
     looks.read_only = true;
-    if (!parse_tag(tag, &search.tag) || !search.tag.text[0] || (search.tag.is_uuid && uuid_parse(search.tag.text, search.tag.uuid))) {
+    search.tag.text = volume_name_tag(tag, &search.tag.is_uuid);
+    if (!search.tag.text || !search.tag.text[0] || (search.tag.is_uuid && uuid_parse(search.tag.text, search.tag.uuid))) {
         snprintf(why, why_size, "'%s' is neither LABEL=NAME nor UUID=UUID", tag);
         return -EINVAL;
     }

@@ -41,8 +41,6 @@ int vmfs_find_at_known(const struct vmfs_find *find, const char *root, char *why
 
 /* Whether 'source' says what is on the volume, not where it is. */
 bool vmfs_is_tag(const char *source);
-/* The label or UUID that it says; NULL: it is no such one. */
-const char *vmfs_tag_text(const char *source);
 
 /*
  * Finds the volume that 'tag' names: '*ret_source' is what lun_open() takes, with all iSCSI portals over which it was found; to be freed.

@@ -45,7 +45,7 @@ class Api:
     def __init__(self, options: Json) -> None:
         self.options = options
         self.url = options["api_url"].strip().rstrip("/")
-        self.token = str(options["api_token"]).strip()
+        self.token = str(options["api_token"]).lstrip("\ufeff").strip()
         if not re.fullmatch(r"https://[^\s@?#]+", self.url):
             raise Failure("api_url must be like https://HOST:8443")
         if not re.fullmatch(r"[!-~]+", self.token):

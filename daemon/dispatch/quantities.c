@@ -1,0 +1,119 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+#include "daemon/dispatch/quantities.h"
+
+#include "api/quantities.h"
+#include "base/scope.h"
+#include "base/text.h"
+#include "daemon/dispatch/conf_args.h"
+#include "hypervisor/conf/guest_key.h"
+
+#include <stdio.h>
+#include <string.h>
+
+/* The settings of jobs, sites, alarms and the history. */
+static const struct {
+    const char *key;
+    enum quantity_kind kind;
+    const char *call; /* NULL: in any */
+} settings[] = {
+    { "bwlimit", QUANTITY_RATE },
+    { "delay", QUANTITY_DURATION },
+    { "hook-timeout", QUANTITY_DURATION },
+    { "keep", QUANTITY_AGE, "site.set" },
+    { "lock-for", QUANTITY_AGE },
+    { "max-age", QUANTITY_AGE },
+    { "outbox-size", QUANTITY_SIZE },
+    { "retry-delay", QUANTITY_DURATION },
+    { "retry-for", QUANTITY_DURATION },
+    { "schedule", QUANTITY_DURATION },
+    { "snapshot-age", QUANTITY_AGE },
+    { "snapshot-size", QUANTITY_SIZE },
+    { "takeover-delay", QUANTITY_DURATION },
+};
+
+struct walk {
+    const char *call;
+    void (*visit)(struct walk *walk, enum quantity_kind kind, const char *key, const char *text);
+    json_t *found;
+};
+
+/* The quantity of a schedule follows "every". */
+static void
+visit_tidied(struct walk *walk, enum quantity_kind kind, const char *key, const char *value)
+{
+    CLEANUP_FREE char *text = value ? strdup(value) : NULL;
+    if (!text)
+        return;
+    text_tidy(text);
+    size_t skip = strncasecmp(text, "every ", strlen("every ")) == 0 ? strlen("every ") : 0;
+    walk->visit(walk, kind, key, text + skip + strspn(text + skip, " "));
+}
+
+static void
+visit_guest_key(void *walk, const char *key, const char *value)
+{
+    struct guest_key_ref ref;
+    char why[GUEST_TEXT_SIZE];
+    if (guest_key_find(key, &ref, why, sizeof why))
+        return;
+    if (ref.key->kind == GUEST_KEY_TIME)
+        visit_tidied(walk, QUANTITY_DURATION, key, value);
+    else if (ref.key->kind == GUEST_KEY_SIZE)
+        visit_tidied(walk, QUANTITY_SIZE, key, value);
+}
+
+static void
+visit_stored(struct walk *walk, const json_t *args)
+{
+    const json_t *given = json_object_get(args, "settings");
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++)
+        if (!settings[i].call || strcmp(settings[i].call, walk->call) == 0)
+            visit_tidied(walk, settings[i].kind, settings[i].key,
+                         json_string_value(json_object_get(given, settings[i].key)));
+    conf_args_each(walk->call, args, visit_guest_key, walk);
+}
+
+static void
+add_warning(struct walk *walk, enum quantity_kind kind, const char *key, const char *text)
+{
+    char prefix[80];
+    snprintf(prefix, sizeof prefix, "%.64s=%s", key, strcmp(key, "schedule") ? "" : "every ");
+    json_array_append_new(walk->found, quantity_warning(kind, prefix, text));
+}
+
+json_t *
+quantities_warnings(const struct api_verb *verb, const json_t *args)
+{
+    struct walk walk = { verb->call, add_warning, json_array() };
+    for (const struct api_param *param = verb->params; param->key; param++) {
+        const json_t *value = json_object_get(args, param->key);
+        /* An item of a list is a size, or an object that has one. */
+        for (size_t i = 0; i < (json_is_array(value) ? json_array_size(value) : 1); i++) {
+            const json_t *item = json_is_array(value) ? json_array_get(value, i) : value;
+            item = json_is_object(item) ? json_object_get(item, "size") : item;
+            if (json_is_string(item))
+                json_array_append_new(walk.found,
+                                      api_quantity_warning(param, json_string_value(item)));
+        }
+    }
+    visit_stored(&walk, args);
+    return walk.found;
+}
+
+static void
+note_days(struct walk *walk, enum quantity_kind kind, const char *key, const char *text)
+{
+    bool was_valid = strcmp(key, "lock-for") == 0 && !strpbrk(text, "wW");
+    uint64_t ms;
+    (void)kind;
+    if (!walk->found && !was_valid && text_time(text, &ms) == 0 && quantity_is_in_days(text))
+        walk->found = json_string(key);
+}
+
+json_t *
+quantities_stored_in_days(const struct api_verb *verb, const json_t *args)
+{
+    struct walk walk = { verb->call, note_days, NULL };
+    visit_stored(&walk, args);
+    return walk.found;
+}

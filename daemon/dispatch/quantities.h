@@ -1,0 +1,17 @@
+/* SPDX-License-Identifier: GPL-2.0-or-later */
+/* The durations, sizes and rates in a call: in its parameters, settings and keys of guest.conf. */
+#ifndef BOTELLA_DAEMON_DISPATCH_QUANTITIES_H
+#define BOTELLA_DAEMON_DISPATCH_QUANTITIES_H
+
+#include "api/verb.h"
+
+#include <jansson.h>
+
+/* Returns an array with a warning for each that may not mean what the caller thinks. */
+json_t *quantities_warnings(const struct api_verb *verb, const json_t *args);
+
+/* Returns the key of a duration that would be stored in days or weeks, which Botella 0.3.0 cannot
+ * read, as a new string; NULL if there is none. */
+json_t *quantities_stored_in_days(const struct api_verb *verb, const json_t *args);
+
+#endif
