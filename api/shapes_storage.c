@@ -81,7 +81,12 @@ const struct api_shape shape_mounted_volume = TYPE("MountedVolume",
     KEY("beat_interval_ms", "time between heartbeats", INTEGER),
     KEY("lease_ms", "length of a lease", INTEGER),
     KEY("suspect_ms", "silence after which a host is suspect", INTEGER),
-    OPT("suspended", "all paths to its LUN are down", BOOLEAN),
+    OPT("suspended", "all paths to its LUN are down, or its journal cannot be written", BOOLEAN),
+    OPT("array_error", "set if the array has failed a request in the last minute", NULLABLE(OBJECT(
+        KEY("code", "name of the error", STRING),
+        KEY("why", "the request and the array's answer", STRING),
+        KEY("count", "number of failed requests", INTEGER),
+        KEY("last_ns", "when the last one failed, on the monotonic clock", INTEGER)))),
     OPT("paths_down", "the paths that are down, numbered from 0", ARRAY(INTEGER)),
     KEY("space", "its space", NULLABLE(OBJECT(
         KEY("total_bytes", "capacity", INTEGER),

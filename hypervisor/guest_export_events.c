@@ -36,3 +36,14 @@ guest_export_waits(struct guest_host *host, const char *name, bool full)
     guest_stop_cpus(guest);
     return true;
 }
+
+void
+guest_export_fails(struct guest_host *host, const char *name)
+{
+    struct guest *guest = guest_find(host, name);
+    if (!guest || guest->machine.state != GUEST_RUNNING || !guest->machine.qmp ||
+        guest->machine.suspended || guest->machine.pending_reasons & GUEST_PAUSED_ERROR)
+        return;
+    guest_feed(guest, GUEST_EV_IO_ERROR);
+    guest_stop_cpus(guest);
+}

@@ -13,4 +13,8 @@ void guest_export_silent(struct guest_host *host, const char *name);
  * QEMU does for backend = file.  Returns true if the guest is paused for that reason. */
 bool guest_export_waits(struct guest_host *host, const char *name, bool full);
 
+/* A request has failed again when it was retried.  Pauses the guest, as QEMU does for
+ * backend = file. */
+void guest_export_fails(struct guest_host *host, const char *name);
+
 #endif

@@ -331,6 +331,8 @@ beat_read_on(struct lockspace *ls, enum ls_batch_part which)
     if (part->io.op != LUN_READ || part->taken)
         return false;
     part->taken = true;
+    if (part->result == BOT_EMEDIUM)        /* the scan goes on without that block */
+        ls_fault_note(ls, &part->io, part->result, ls->outage.count);
     part->result = ls_scan_next(&part->scan, part->result, &part->io);
     if (part->result <= 0)
         return false;
@@ -583,6 +585,7 @@ beat_round(struct lockspace *ls)
     bool beat_waits = !ls->read_only && !(renew->used && renew->result >= 0) && atomic_load(&ls->paths_due[1]);
     if (!alone && !ls->lost && !beat_waits)
         ls_paths_look(ls, ls->data);
+    ls_faults_look(ls);
     if (!ls->read_only)
         ls_outage_look(ls);
     if (atomic_exchange(&ls->pool_low, false)) {

@@ -51,7 +51,8 @@ void guard_finish(struct guard_io *io, int result);
 void guard_refuse(struct guard_io *io, int result);
 /* Sends 'io' after 'delay_ms', once the guard is open. */
 void guard_wait(struct guard_io *io, uint64_t delay_ms);
-/* Keeps 'io' until it is known whether it failed in an outage.  False: report 'result' now. */
+/* Records the failure, and keeps 'io' until it is known whether it failed in an outage.  False:
+ * report 'result' now. */
 bool guard_keep_failed(struct guard_io *io, int result);
 
 /* Sends a read, which is not counted, down at once. */

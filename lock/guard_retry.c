@@ -34,6 +34,12 @@ bool
 guard_keep_failed(struct guard_io *io, int result)
 {
     struct guard *guard = io->guard;
+    bool illegal = result == -EINVAL && io->lower.reply; /* EINVAL would blame the guest */
+    ls_fault_note(guard->ls, &io->lower, illegal ? -EIO : result, io->outages);
+    if (illegal) {
+        guard_refuse(io, -EIO);
+        return true;
+    }
     if (!may_retry(io->upper, result) || !guard->ls->outage.retries)
         return false;
     {
@@ -93,10 +99,26 @@ guard_retry_failed(struct guard *guard)
                                                                            : io->refuse);
 }
 
+/* One that is resent in time has lost its path; one that keeps timing out is the array's fault. */
+static void
+note_late_stray(struct guard *guard)
+{
+    struct lockspace *ls = guard->ls;
+    struct guard_io late = { 0 };
+    pthread_mutex_lock(&guard->mutex);
+    for (const struct guard_io *io = guard->strays; io; io = io->next)
+        if (ls_stray_left_ms(ls, io->since_ns) < ls->patience_ms / 2)
+            late = *io;
+    pthread_mutex_unlock(&guard->mutex);
+    if (late.upper)
+        ls_fault_note(ls, &late.lower, BOT_EUNKNOWN, late.outages);
+}
+
 void
 guard_settle_strays(struct guard *guard)
 {
     uint64_t now_ns = clock_now_ns(); /* first: a write that fails later is not covered */
+    note_late_stray(guard);
     if (!guard->ls->outage.retries || !guard_has_strays(guard, 0))
         return;
     if (lun_has_doubts(guard->lower))

@@ -164,6 +164,8 @@ int lockspace_check(const struct lockspace *ls) BOT_CHECK_RESULT;
  * instead of losing it (outage.c).  0, as after joining: neither; a suspended volume is lost at once.  Does not block.
  */
 void lockspace_ride_through(struct lockspace *ls, uint64_t limit_ms);
+/* The last 'limit_ms' of the above. */
+uint64_t lockspace_ride_limit_ms(const struct lockspace *ls);
 /* Cheap; from any thread. */
 bool lockspace_is_suspended(const struct lockspace *ls);
 /* Returns the median duration of the last three heartbeats, or 0 if the array has stopped answering them. */
@@ -174,8 +176,21 @@ bool lockspace_is_unresumed(const struct lockspace *ls);
 void lockspace_wait_resumed(struct lockspace *ls);
 /* When a wait of 'timeout_ms' for another host ends that began at 'since_ms' of clock_now_ms().  A suspension restarts it. */
 uint64_t lockspace_deadline_ms(const struct lockspace *ls, uint64_t since_ms, uint64_t timeout_ms);
-/* Ends our rights; 'error' and 'why', a constant, go to ops->lost(). */
+/* Ends our rights; 'error' and 'why', which must outlive 'ls', go to ops->lost(). */
 void lockspace_give_up(struct lockspace *ls, int error, const char *why);
+
+#define LOCKSPACE_FAULT_MS 60000    /* longer than a paused guest takes to try again */
+
+struct lockspace_fault {
+    int error;
+    uint64_t count;                 /* failed requests, each within LOCKSPACE_FAULT_MS of the one before */
+    uint64_t last_ns;
+    char why[200];                  /* a sentence with the request, its place and the array's answer */
+};
+
+/* Returns whether the array has failed a request within LOCKSPACE_FAULT_MS, other than by being unreachable (faults.c).
+ * 'unconfirmed': also if no heartbeat has ruled that out yet. */
+bool lockspace_last_fault(struct lockspace *ls, bool unconfirmed, struct lockspace_fault *ret_fault);
 
 /* Whether no write or UNMAP of this host can land any more whose outcome was told to be unknown (timeouts.h, 11).  As long as one can no place
  * that it may have been for is put to another use.  Cheap; from any thread. */

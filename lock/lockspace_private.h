@@ -9,6 +9,7 @@
  *      locks.c      carries take_step() out
  *      guard.c      the queue that everybody else writes through
  *      outage.c     suspends the volume while the LUN is unreachable, and resumes it
+ *      faults.c     keeps what the array answered to failed requests
  *      fence.c      persistent reservations
  *      paths.c      paths that are lost, come back, or are removed
  *      power.c      whether the array has lost what it had confirmed
@@ -182,6 +183,7 @@ struct lockspace {
 
     struct {
         _Atomic bool retries, suspends; /* lockspace_ride_through() */
+        _Atomic uint64_t limit_ms;      /* the same */
         _Atomic bool suspended;         /* as the beat step says */
         _Atomic uint64_t resumed_ns;    /* 0: never */
         _Atomic uint64_t good_ns;       /* start of the last good renewal outside a suspension */
@@ -212,6 +214,12 @@ struct lockspace {
     bool kicked;
     bool lost_told;
     const char *lost_why;
+    struct {
+        struct lockspace_fault pending, last;   /* until the next good heartbeat; after it */
+        struct lockspace_fault outage;          /* of the last round, if that has failed */
+        bool in_outage;
+        uint64_t logged_ns;
+    } faults;
     bool lun_lost_told;
     struct netlease_voice voice;        /* what ops->voice() was told last */
     uint64_t sequence;                  /* of our BEAT */
@@ -250,6 +258,10 @@ struct lockspace {
 
 /* From any thread: no rights any more because of 'error' (the first one counts); the beat thread tells ops->lost(). */
 void ls_lose(struct lockspace *ls, int error, const char *why);
+/* faults.c: 'io' has failed, and 'outages' had ended when it was sent.  Not with a mutex. */
+void ls_fault_note(struct lockspace *ls, const struct lun_io *io, int error, uint32_t outages);
+/* faults.c: after each round of the beat thread. */
+void ls_faults_look(struct lockspace *ls);
 void ls_event(struct lockspace *ls, enum lockspace_event event, unsigned slot);
 /* With ls->mutex: tells ops->voice(), if what it was told is not true any more. */
 void ls_tell_voice(struct lockspace *ls);

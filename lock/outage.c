@@ -38,10 +38,17 @@ lockspace_ride_through(struct lockspace *ls, uint64_t limit_ms)
     ls->beat.config.suspend_ns = suspends ? limit_ns : 0;
     ls->outage.suspends = suspends;
     ls->outage.retries = limit_ms > 0;
+    ls->outage.limit_ms = limit_ms;
     bool give_up = !suspends && ls->outage.suspended;
     pthread_mutex_unlock(&ls->mutex);
     if (give_up)
         ls_lose(ls, BOT_ELEASE, "the volume was unmounted while the LUN was unreachable");
+}
+
+uint64_t
+lockspace_ride_limit_ms(const struct lockspace *ls)
+{
+    return ls->outage.limit_ms;
 }
 
 void

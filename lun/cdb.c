@@ -524,8 +524,8 @@ check_condition(enum lun_op op, uint8_t key, uint16_t ascq)
         return (struct scsi_outcome){ .kind = SCSI_ABORTED };
     case 0x1:               /* recovered error */
         return (struct scsi_outcome){ .kind = SCSI_DONE };
-    case 0x2:
-        return not_ready(ascq);
+    case 0x2:               /* 08/xx: LIO's answer to any error of its backing store */
+        return ascq >> 8 == 0x08 ? broken(op, -EIO) : not_ready(ascq);
     case 0x3:
         return broken(op, op == LUN_READ && is_lost_block(ascq) ? BOT_EMEDIUM : -EIO);
     case 0x4:
@@ -535,7 +535,7 @@ check_condition(enum lun_op op, uint8_t key, uint16_t ascq)
     case 0x6:
         return attention(ascq);
     case 0x7:               /* data protect; 27/07: space allocation failed */
-        return failed(ascq == 0x2707 ? -ENOSPC : -EROFS);
+        return ascq == 0x2707 ? broken(op, -ENOSPC) : failed(-EROFS);
     case 0xb:
         return (struct scsi_outcome){ .kind = SCSI_ABORTED };
     case 0xe:

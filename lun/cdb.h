@@ -108,6 +108,7 @@ struct scsi_outcome {
     bool reset;             /* ATTENTION: all commands of this nexus from before have ended (SPC-4, 5.14: 29h) */
     bool access_changes;    /* BUSY: the ALUA state of the path is in transition; ATTENTION: it has changed */
     uint32_t transferred;   /* DONE: bytes */
+    uint32_t reply;         /* for lun_io.reply */
 };
 
 /* With a sense key: the error is one of an earlier command, which had been confirmed, and this one was not carried out (SPC-4, 4.5.7). */

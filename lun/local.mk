@@ -8,6 +8,7 @@ lun_liblun_a_SOURCES = \
 	lun/initiator.c lun/initiator.h \
 	lun/iov.c lun/iov.h \
 	lun/lun.c lun/lun.h \
+	lun/reply.c lun/reply.h \
 	lun/block/block.c lun/block/block.h \
 	lun/block/block_data.c \
 	lun/block/block_find.c \

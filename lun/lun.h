@@ -113,6 +113,7 @@ struct lun_io {
     uint64_t copy_from;     /* WRITE, unless 0: the array takes 'length' bytes, at most LUN_COPY_MAX, from this offset; no iov, no fua */
     struct iovec *iov;      /* buffers aligned to 4096 take the fast path; must stay until done() */
     int iovcnt;
+    uint32_t reply;         /* out, on failure: the array's last answer, if the backend sees it (reply.h); else unchanged */
     struct lun_pr *pr;      /* for the PR operations; caller's, must stay until done() */
     /* Called once, on the queue's thread (never from within lun_submit()).  Must not block. */
     void (*done)(struct lun_io *io, int result);

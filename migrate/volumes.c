@@ -91,6 +91,10 @@ take_status(struct volume *volume, const json_t *status)
     volume->total_bytes = (uint64_t)json_integer_value(json_object_get(space, "total_bytes"));
     volume->free_bytes = (uint64_t)json_integer_value(json_object_get(space, "free_bytes"));
     volume->pool_full = json_is_true(json_object_get(space, "pool_full"));
+    const json_t *array_error = json_object_get(status, "array_error");
+    const char *code = rpc_args_text(array_error, "code");
+    copy_text(volume->array_error, sizeof volume->array_error, array_error, "why");
+    volume->array_error_is_space = code && strcmp(code, bot_errname(-ENOSPC)) == 0;
     volume->self_slot = self ? (int)json_integer_value(json_object_get(self, "slot")) : -1;
     volume->self_generation = self ? (uint32_t)json_integer_value(json_object_get(self, "generation")) : 0;
     json_array_foreach(slots, i, slot)

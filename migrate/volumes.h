@@ -39,7 +39,7 @@ struct volume {
     bool lost;                      /* this host has lost its rights on it */
     uint64_t lost_ns;               /* when we heard so */
     char lost_why[256];
-    uint64_t suspended_ns;          /* all paths are down, and I/O waits since then; 0: not so */
+    uint64_t suspended_ns;          /* all paths are down, or the journal cannot be written, and I/O waits since then; 0: not so */
     bool asking, outdated;          /* volume.status is under way; an event has come since it was sent */
     bool failing_over;              /* guests are being restarted, or about to be: background work waits; rescue.c keeps it */
     bool starts_wait;               /* guests with start = auto are started when the host's maintenance ends */
@@ -57,6 +57,8 @@ struct volume {
     uint64_t total_bytes, free_bytes;   /* 0: not known */
     uint64_t bin_bytes;             /* what its recycle bin would give way; daemon/storage/part_bin.c keeps it */
     bool pool_full;                 /* the array has no room left below it */
+    char array_error[200];          /* what the array has failed lately; "": nothing */
+    bool array_error_is_space;      /* that was for lack of room */
     char watchdog[12];              /* of volume.status: "armed", "off", "missing"; "": it needs none */
     char net_lease[12], net_lease_why[128];     /* of volume.status; "": its daemon knows of none */
     struct volume_slot slots[VOLUME_SLOTS_MAX];

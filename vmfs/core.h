@@ -143,7 +143,9 @@ struct vmfs_volume {
     _Atomic bool cannot_watch;  /* vmfs_io_can_watch() */
     _Atomic int failed;         /* 0, or the error because of which nothing is written any more */
     _Atomic uint64_t leave_ms;  /* it is being unmounted, and waits for room at the array until then at most; 0: it is not */
-    _Atomic unsigned pool_waits;    /* writes that wait for room at the array: pool.h */
+    _Atomic unsigned pool_waits;    /* writes of metadata that the array refuses: pool.h */
+    _Atomic unsigned pool_stalls;   /* those of them that suspend the volume */
+    char failed_why[256];       /* for lockspace_give_up() */
     _Atomic uint64_t reads;     /* under way: reads.h */
     /* The volume is full: purges from the recycle bin, unless that cannot yield 'need_bytes' (0: unknown).  May be NULL. */
     enum vmfs_room (*_Atomic make_room)(struct vmfs_volume *vol, uint64_t need_bytes);

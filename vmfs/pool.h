@@ -1,19 +1,30 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Arrays promise more than they have, too.  When the pool below a thin LUN is full, a write to a place that was never used fails with
- * ENOSPC and has changed nothing.  Guests get that error, pause, and go on when there is room.  Metadata cannot be left out; so it waits:
- * it is written again until there is room, and who waits for it waits as well.  The volume is not lost for that.
+ * Writes of metadata that the array refuses.  Most often the pool below a thin LUN is full, which only some arrays say (ENOSPC): others
+ * give a generic error, while heartbeats go on because their blocks are allocated.  Guests get such an error, pause, and go on later.
+ * Metadata cannot be left out; so it is written again until that succeeds, and who waits for it waits as well.  Giving the volume up would
+ * not help, as the host that replays the journal must write the same blocks.
+ *
+ * The wait for space has no limit.  Other errors have that of an outage (lockspace_ride_through()), and then fail the volume.
  */
 #ifndef BOTELLA_VMFS_POOL_H
 #define BOTELLA_VMFS_POOL_H
 
 #include "vmfs/core.h"
 
-/*
- * To be asked after each write of metadata, with what it returned and a counter of its own that begins as 0: whether to do it again.
- * Waits before.
- */
-bool vmfs_pool_again(struct vmfs_volume *vol, int err, unsigned *tries);
+struct vmfs_pool_wait {
+    bool flush;                 /* the caller's: it is a flush */
+    bool blocks;                /* the caller's: no change can become durable meanwhile */
+    bool waits, stalls;
+    uint64_t since_ms;
+};
+
+/* To be asked after each write or flush of metadata, with what it returned: whether to do it again.  Waits before. */
+bool vmfs_pool_again(struct vmfs_volume *vol, int err, struct vmfs_pool_wait *wait);
+
+/* Whether a write that blocks all changes has been refused for a lease.  The volume then counts as suspended, so that its guests are
+ * paused before their requests time out.  Unlike in an outage, requests that need no change go on. */
+bool vmfs_pool_is_stalled(const struct vmfs_volume *vol);
 
 /* The volume is going to be unmounted: from now on all together wait half a minute at most, and then the journal is left for the next
  * mount.  To be said before anything that may wait for such a write. */

@@ -61,6 +61,8 @@ state_of(const json_t *volume)
 {
     if (json_is_object(json_object_get(volume, "lost")))
         return "LOST";
+    if (json_is_true(json_object_get(volume, "suspended")))
+        return "SUSPENDED";
     return json_is_true(json_object_get(volume, "read_only")) ? "read-only" : "mounted";
 }
 
@@ -186,6 +188,11 @@ show_volume(const json_t *volume)
     printf("Mounted on: %s (%s)\n", json_text(volume, "mount_point"), state_of(volume));
     if (json_is_object(lost))
         show_lost(volume, lost);
+    const json_t *fault = json_object_get(volume, "array_error");
+    if (json_is_object(fault))
+        printf("Errors:     %lld, the last %s ago: %s\n", json_number(fault, "count"),
+               text_duration((unsigned long long)(json_number(volume, "now_ns") - json_number(fault, "last_ns")) / 1000000, text, sizeof text),
+               json_text(fault, "why"));
     printf("Size:       %s", text_format_size((uint64_t)json_number(volume, "size_bytes"), text, sizeof text));
     if (json_is_object(space))
         printf(", %s free", text_format_size((uint64_t)json_number(space, "free_bytes"), text, sizeof text));

@@ -455,6 +455,8 @@ volume_event(void *context, struct volume *volume, const char *name, json_t *bod
                                   "blocks", json_number(body, "damaged")));
     else if (strcmp(name, "disk_waits") == 0)
         disk_waits(guests, volume, body);
+    else if (strcmp(name, "disk_fails") == 0 && rpc_args_text(body, "guest"))
+        guest_export_fails(guests->host, rpc_args_text(body, "guest"));
     else if (strcmp(name, "disk_silent") == 0 && rpc_args_text(body, "guest"))
         guest_export_silent(guests->host, rpc_args_text(body, "guest"));
     else if (strcmp(name, "bin_purged") == 0)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Storage outages (outages.md): pauses the guests of a suspended volume and resumes them.
+ * Storage outages (outages.md): pauses the guests of a suspended volume and resumes them, and raises
+ * the alarm for an array that fails requests.
  *
  * A host without the LUN cannot see that it was fenced, so it asks the others once a second.  One
  * that has seen its slot recovered says so, and the paused guests are stopped: they run elsewhere.
@@ -32,13 +33,20 @@ names_suspended(void *volumes, const char *name)
     return volume && is_suspended(volume);
 }
 
+static const char *
+cause_of(const struct volume *volume)
+{
+    return volume->array_error[0] ? volume->array_error : NULL;
+}
+
 static void
 on_change(void *self, struct volume *volume, uint64_t lasted_ms)
 {
     struct guests *guests = self;
     guest_host_suspend(guests->host, names_suspended, guests->agent->volumes);
     if (is_suspended(volume))
-        agent_event(guests->agent, EVENT_VOLUME_SUSPENDED, notice_values("volume", volume->label));
+        agent_event(guests->agent, EVENT_VOLUME_SUSPENDED,
+                    notice_values("volume", volume->label, "why", cause_of(volume)));
     else
         agent_event(guests->agent, EVENT_VOLUME_RESTORED,
                     notice_values("volume", volume->label, "suspended_ms", lasted_ms));
@@ -101,7 +109,10 @@ add_status(void *self, json_t *status)
         if (is_suspended(v))
             alarm_raise(status, ALARM_VOLUME_SUSPENDED, subject_volume(v->uuid), "volume", v->label,
                         "age_ms", (clock_now_ns() - v->suspended_ns) / NS_PER_MS, "mount_point",
-                        v->mount_point);
+                        v->mount_point, "why", cause_of(v));
+        else if (v->known && !v->lost && cause_of(v) && !v->array_error_is_space)
+            alarm_raise(status, ALARM_ARRAY_ERROR, subject_volume(v->uuid), "volume", v->label,
+                        "why", v->array_error);
 }
 
 static int

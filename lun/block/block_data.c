@@ -172,7 +172,7 @@ data_conflict(struct block_data *d)
 static void
 tell_lost(struct block_data *d, int error)
 {
-    if (d->op == LUN_FLUSH && (error == -ENODATA || error == -EREMOTEIO))
+    if (d->op == LUN_FLUSH && (error == -ENODATA || error == -EREMOTEIO || error == -ENOSPC))
         block_queue_tell(d->queue, LUN_EVENT_WRITES_LOST, 0);
 }
 

@@ -61,6 +61,7 @@ lower_done(struct lun_io *lower, int result)
     struct filter *filter = (struct filter *)queue->queue.lun;
     struct lun_io *upper = io->upper;
     upper->length = lower->length;
+    upper->reply = lower->reply;
     if (io->decided)
         result = io->result;
     else if (filter->filter_ops->done)

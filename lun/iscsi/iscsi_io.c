@@ -298,8 +298,8 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
     struct iscsi_part *part = (struct iscsi_part *)command;
     struct iscsi_io *i = part->owner;
     enum lun_op op = command->op;
-    bool retry = !i->io->once;
     list_remove(&i->queue->sent, part);
+    i->io->reply = o->kind == SCSI_DONE || o->kind == SCSI_ATTENTION ? i->io->reply : o->reply;
     if (part->guard != ISCSI_GUARD_NONE) {
         command->op = op = LUN_CAW;
         if (guard_outcome(part, o))
@@ -314,7 +314,7 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
         on_failed(part, o->error);
         break;
     case SCSI_ATTENTION:
-        if (retry && is_plain(op))
+        if (!i->io->once && is_plain(op))
             again(part, 0);
         else
             part_end(part, BOT_EATTENTION);
@@ -331,7 +331,7 @@ on_outcome(struct iscsi_command *command, const struct scsi_outcome *o)
         on_standby(part);
         break;
     case SCSI_ABORTED:
-        if (retry && !i->io->copy_from && (is_plain(op) || is_read(op)))
+        if (!i->io->once && !i->io->copy_from && (is_plain(op) || is_read(op)))
             again(part, 0);
         else
             part_end(part, i->io->copy_from ? -EIO : BOT_EUNKNOWN);

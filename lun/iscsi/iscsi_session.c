@@ -7,6 +7,7 @@
 #include "lun/backend.h"
 #include "lun/iscsi/iscsi_address.h"
 #include "lun/iscsi/iscsi_flight.h"
+#include "lun/reply.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -100,6 +101,7 @@ outcome_of(const struct iscsi_flight *f, int status, const struct scsi_task *tas
     if (status < 0 || status > 0xff || !task)
         return (struct scsi_outcome){ .kind = SCSI_LOST };
     struct scsi_outcome o = scsi_outcome_of(f->op, (uint8_t)status, sense_key(task), (uint16_t)task->sense.ascq);
+    o.reply = lun_reply((uint8_t)status, sense_key(task), (uint16_t)task->sense.ascq);
     o.transferred = (uint32_t)task->expxferlen;
     if (task->residual_status == SCSI_RESIDUAL_UNDERFLOW)
         o.transferred -= MIN_OF((uint32_t)task->residual, o.transferred);

@@ -465,8 +465,22 @@ lockspace_deadline_ms(const struct lockspace *ls, uint64_t since_ms, uint64_t ti
 void
 lockspace_give_up(struct lockspace *ls, int error, const char *why)
 {
-    (void)error, (void)why;
-    fake_lockspace_kill(ls, true);
+    (void)why;
+    fake_lockspace_kill(ls, error != BOT_ELEASE);      /* that comes from within the volume, and the real one tells on its own thread */
+}
+
+uint64_t
+lockspace_ride_limit_ms(const struct lockspace *ls)
+{
+    (void)ls;
+    return 0;
+}
+
+bool
+lockspace_last_fault(struct lockspace *ls, bool unconfirmed, struct lockspace_fault *ret_fault)
+{
+    (void)ls, (void)unconfirmed, (void)ret_fault;
+    return false;
 }
 
 bool

@@ -124,3 +124,10 @@ TESTS += tests/vmfs/test-partial-crash.sh
 LONG_TESTS += tests/vmfs/test-partial-crash.sh
 EXTRA_DIST += tests/vmfs/test-partial-crash.sh
 tests/vmfs/test-partial-crash.log: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
+
+# Errors of the array, with the real lock layer.
+check_PROGRAMS += tests/vmfs/test-array-errors
+TESTS += tests/vmfs/test-array-errors
+SYSTEM_TESTS += tests/vmfs/test-array-errors-all.sh
+EXTRA_DIST += tests/vmfs/test-array-errors-all.sh
+tests_vmfs_test_array_errors_LDADD = $(VMFS_TEST_LIBS)

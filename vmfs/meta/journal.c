@@ -6,8 +6,8 @@
  * the blocks it will change can still go home; the writer skips blocks of the open transaction; the flusher needs nothing but
  * room in the ring, which was there before the transaction came in.
  *
- * Failure: the first error of any I/O fails the volume (vmfs_volume_fail()); from then on nothing is written, everybody who
- * waits gets the error, and what was not durable is not acknowledged.
+ * Failure: an error that is not retried (pool.h) fails the volume (vmfs_volume_fail()); from then on nothing is written, everybody
+ * who waits gets the error, and what was not durable is not acknowledged.  The host gives the volume up, so that others recover it.
  */
 #include "vmfs/meta/journal.h"
 
@@ -24,12 +24,26 @@
 #include <endian.h>
 #include <errno.h>
 #include <sched.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define RECORD_BYTES_MAX (JOURNAL_RECORD_BYTES + VMFS_BLOCK_BYTES)
 
 /* --- failure ----------------------------------------------------------------------------------------------------------------------- */
+
+/* Heartbeats end, and the mount is told as of any other loss.  An unmount reports the error itself. */
+static void
+give_up(struct vmfs_volume *vol, int error)
+{
+    struct lockspace_fault fault;
+
+    if (atomic_load(&vol->leave_ms) || lockspace_check(vol->ls) < 0)
+        return;
+    bool named = lockspace_last_fault(vol->ls, true, &fault) && fault.error == error;
+    snprintf(vol->failed_why, sizeof vol->failed_why, "metadata could not be written: %s", named ? fault.why : bot_strerror(error));
+    lockspace_give_up(vol->ls, BOT_ELEASE, vol->failed_why);
+}
 
 void
 vmfs_volume_fail(struct vmfs_volume *vol, int error)
@@ -38,7 +52,8 @@ vmfs_volume_fail(struct vmfs_volume *vol, int error)
     int none = 0;
 
     assert(error < 0);
-    atomic_compare_exchange_strong(&vol->failed, &none, error);
+    if (atomic_compare_exchange_strong(&vol->failed, &none, error))
+        give_up(vol, error);
     if (!journal)
         return;
     SCOPED_LOCK(&journal->mutex);
@@ -369,6 +384,13 @@ vmfs_is_durable(struct vmfs_volume *vol, uint64_t lsn)
         return lsn == 0;
     SCOPED_LOCK(&vol->journal->mutex);
     return vol->journal->lsn_durable >= lsn;
+}
+
+bool
+vmfs_journal_is_full(struct vmfs_volume *vol)
+{
+    SCOPED_LOCK(&vol->journal->mutex);
+    return vol->journal->space_waiters > 0;
 }
 
 uint64_t

@@ -33,7 +33,10 @@ void vmfs_journal_close(struct vmfs_volume *vol);
 /* How many blocks a transaction may ask for. */
 unsigned vmfs_journal_tx_blocks_max(const struct vmfs_volume *vol);
 
-/* Marks the volume failed with 'error' (the first one stays); wakes all that wait. */
+/* Whether a transaction waits for blocks to go home. */
+bool vmfs_journal_is_full(struct vmfs_volume *vol);
+
+/* Marks the volume failed with 'error' (the first one stays), gives it up, and wakes all that wait. */
 void vmfs_volume_fail(struct vmfs_volume *vol, int error);
 
 struct vmfs_journal_stats {

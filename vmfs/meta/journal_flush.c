@@ -66,12 +66,24 @@ journal_may_publish(const struct vmfs_journal *journal)
 static int
 journal_write_at(struct vmfs_volume *vol, uint64_t offset, const uint8_t *data, uint64_t bytes, bool fua)
 {
-    unsigned tries = 0;
+    struct vmfs_pool_wait wait = { .blocks = true };
     int r;
 
     do
         r = lun_write(vol->queue, offset, data, bytes, fua);
-    while (vmfs_pool_again(vol, r, &tries));
+    while (vmfs_pool_again(vol, r, &wait));
+    return r;
+}
+
+static int
+journal_flush_data(struct vmfs_volume *vol)
+{
+    struct vmfs_pool_wait wait = { .flush = true, .blocks = true };
+    int r;
+
+    do
+        r = vmfs_flush_all(vol);
+    while (vmfs_pool_again(vol, r, &wait));
     return r;
 }
 
@@ -84,7 +96,7 @@ journal_write(struct vmfs_journal *journal, uint64_t position, uint64_t bytes)
     int r = 0;
 
     if (fua)
-        r = vmfs_flush_all(vol);
+        r = journal_flush_data(vol);
     if (r == 0)
         r = journal_write_at(vol, journal_offset_of(&journal->place, position), journal->commit_data, first, fua);
     if (r == 0 && first < bytes)

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/scope.h"
 #include "vmfs/iobatch.h"
+#include "vmfs/meta/writeback.h"
 #include "vmfs/meta/journal.h"
 #include "vmfs/meta/vlock_private.h"
 
@@ -137,9 +138,7 @@ locks_write(struct vmfs_volume *vol, const struct lock_record *records, uint8_t 
                                           .size = LOCK_PLACE_BYTES };
         lock_record_encode(&records[i], items[i].data);
     }
-    if (r == 0)
-        r = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, count);
-    return r < 0 ? r : lun_flush(vol->queue);
+    return r < 0 ? r : vmfs_writeback_items(vol, items, count, true);
 }
 
 int

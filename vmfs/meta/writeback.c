@@ -8,7 +8,7 @@
  * the home block may be torn by a crash in the middle of this write.  Rounds of one volume follow each other, never overlap:
  * two writes of one block can not overtake each other.
  *
- * Failure: a block that cannot be written holds the journal's tail for ever, so the volume has failed.
+ * Failure: a block that cannot be written, nor retried (pool.h), holds the journal's tail for ever, so the volume has failed.
  */
 #include "vmfs/meta/writeback.h"
 
@@ -61,10 +61,25 @@ vmfs_writeback_close(struct vmfs_writeback *wb)
     free(wb);
 }
 
+int
+vmfs_writeback_items(struct vmfs_volume *vol, struct vmfs_io_item *items, unsigned count, bool flush)
+{
+    struct vmfs_pool_wait wait = { 0 };
+    int r;
+
+    do {
+        r = vmfs_iobatch_run(vol->queue, LUN_WRITE, items, count);
+        wait.flush = r == 0 && flush;
+        if (wait.flush)
+            r = lun_flush(vol->queue);
+        wait.blocks = r < 0 && vol->journal && vmfs_journal_is_full(vol);
+    } while (vmfs_pool_again(vol, r, &wait));
+    return r;
+}
+
 static int
 writeback_write(struct vmfs_volume *vol, struct vmfs_writeback *wb, unsigned count)
 {
-    unsigned tries = 0;
     int r;
 
     for (unsigned i = 0; i < count; i++) {
@@ -76,12 +91,7 @@ writeback_write(struct vmfs_volume *vol, struct vmfs_writeback *wb, unsigned cou
         wb->items[i].data = wb->copies[i].data;
         wb->items[i].size = VMFS_BLOCK_BYTES;
     }
-    do
-        r = vmfs_iobatch_run(vol->queue, LUN_WRITE, wb->items, count);
-    while (vmfs_pool_again(vol, r, &tries));
-    if (r == 0 && vol->lun->info.volatile_cache)
-        r = lun_flush(vol->queue);
-    return r;
+    return vmfs_writeback_items(vol, wb->items, count, vol->lun->info.volatile_cache);
 }
 
 /* '*ret_blocked': all that is left belongs to an open transaction. */

@@ -19,4 +19,9 @@ void vmfs_writeback_close(struct vmfs_writeback *wb);
 int vmfs_writeback_round(struct vmfs_volume *vol, struct vmfs_writeback *wb, struct vmfs_vlock *vlock, uint64_t lsn_max,
                          bool *ret_left) BOT_CHECK_RESULT;
 
+struct vmfs_io_item;
+
+/* Writes metadata in place, and flushes it if asked to.  What the array refuses is retried (pool.h). */
+int vmfs_writeback_items(struct vmfs_volume *vol, struct vmfs_io_item *items, unsigned count, bool flush) BOT_CHECK_RESULT;
+
 #endif

@@ -20,6 +20,7 @@
 #include "base/scope.h"
 #include "vmfs/core.h"
 #include "vmfs/guest/guest_find.h"
+#include "vmfs/pool.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -425,9 +426,12 @@ job_start(struct rpc_request *request, json_t *args, void *data)
         job_done(job);
         return;
     }
-    const struct lockspace *ls = vmfs_lockspace(ctl->options.vol);
-    if (ls && lockspace_is_suspended(ls) && !job->verb->no_io) {       /* each would keep a thread for as long as that lasts */
-        rpc_request_error(request, -ENOLINK, "volume %s is suspended: all paths to its LUN are down", vmfs_super(ctl->options.vol)->label);
+    struct lockspace *ls = vmfs_lockspace(ctl->options.vol);
+    bool suspended = ls && (lockspace_is_suspended(ls) || vmfs_pool_is_stalled(ctl->options.vol));
+    if (suspended && !job->verb->no_io) {       /* each would keep a thread for as long as that lasts */
+        struct lockspace_fault fault;
+        rpc_request_error(request, -ENOLINK, "volume %s is suspended: %s", vmfs_super(ctl->options.vol)->label,
+                          lockspace_last_fault(ls, false, &fault) ? fault.why : "all paths to its LUN are down");
         free(job);
         return;
     }

@@ -7,11 +7,14 @@
 #include "base/scope.h"
 #include "lock/paths.h"
 #include "vmfs/core.h"
+#include "vmfs/pool.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <uuid.h>
+
+#define POOL_FULL_MS 12000      /* after the last refusal; a paused guest tries again every 5 s */
 
 const char *
 vmfs_host_event_name(enum lockspace_event event)
@@ -119,14 +122,21 @@ json_slots(struct lockspace *ls)
 }
 
 static json_t *
-json_space(struct vmfs_volume *vol)
+json_space(struct vmfs_volume *vol, bool pool_full)
 {
     struct statvfs st;
     if (vmfs_statfs(vol, &st))
         return json_null();
     return json_pack("{s:I, s:I, s:I, s:b}", "total_bytes", (json_int_t)(st.f_blocks * st.f_frsize),
                      "free_bytes", (json_int_t)(st.f_bfree * st.f_frsize),
-                     "available_bytes", (json_int_t)(st.f_bavail * st.f_frsize), "pool_full", atomic_load(&vol->pool_waits) > 0);
+                     "available_bytes", (json_int_t)(st.f_bavail * st.f_frsize), "pool_full", pool_full);
+}
+
+static json_t *
+json_fault(const struct lockspace_fault *fault)
+{
+    return json_pack("{s:s, s:s, s:I, s:I}", "code", bot_errname(fault->error), "why", fault->why, "count", (json_int_t)fault->count,
+                     "last_ns", (json_int_t)fault->last_ns);
 }
 
 static json_t *
@@ -165,9 +175,14 @@ vmfs_json_status(struct vmfs_volume *vol, const struct vmfs_ctl_options *options
     json_object_set_new(json, "lease_ms", json_integer(super->lease_ms));
     json_object_set_new(json, "suspect_ms", json_integer(super->suspect_ms));
     /* 'lost' lags behind the lockspace; neither suspended nor lost would resume the guests of a fenced host. */
-    bool suspended = ls && !lost->error && lockspace_is_unresumed(ls);
-    json_object_set_new(json, "suspended", json_boolean(suspended));
-    json_object_set_new(json, "space", lost->error || suspended ? json_null() : json_space(vol));
+    bool away = ls && !lost->error && lockspace_is_unresumed(ls);
+    bool stalled = !lost->error && vmfs_pool_is_stalled(vol);
+    struct lockspace_fault fault;
+    bool fails = lockspace_last_fault(vol->ls, false, &fault);
+    bool pool_full = fails && fault.error == -ENOSPC && clock_now_ns() - fault.last_ns < POOL_FULL_MS * NS_PER_MS;
+    json_object_set_new(json, "suspended", json_boolean(away || stalled));
+    json_object_set_new(json, "array_error", fails ? json_fault(&fault) : json_null());
+    json_object_set_new(json, "space", lost->error || away ? json_null() : json_space(vol, pool_full));
     json_object_set_new(json, "lost", json_lost(lost));
     json_object_set_new(json, "net_lease", vmfs_json_net_lease(net_lease));
     json_object_set_new(json, "rejoin", options->rejoin ? rpc_json_text(options->rejoin) : json_null());

@@ -11,6 +11,7 @@
 #include "vmfs/as_of.h"
 #include "vmfs/data/baseline.h"
 #include "vmfs/flock/flock.h"
+#include "vmfs/pool.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -215,7 +216,7 @@ reply_suspended_root(fuse_req_t req)
 {
     struct fuse_nodes *nodes = vmfs_fuse_nodes(req);
     const struct lockspace *ls = vmfs_lockspace(nodes->vol);
-    if (!ls || !lockspace_is_suspended(ls))
+    if (!ls || !(lockspace_is_suspended(ls) || vmfs_pool_is_stalled(nodes->vol)))
         return false;
     pthread_mutex_lock(&nodes->mutex);
     struct stat st = nodes->root;

@@ -11,6 +11,7 @@
 #include "base/scope.h"
 #include "vmfs/inode/read_ahead.h"
 #include "vmfs/core.h"
+#include "vmfs/pool.h"
 #include "vmfs/snapshot/unused.h"
 #include "vmfs/volume/recycle.h"
 
@@ -137,7 +138,7 @@ reply_to_helper(fuse_req_t req, const char *name, size_t size)
 {
     const char *path = vmfs_fuse_nodes(req)->exit_file;
     const struct lockspace *ls = vmfs_lockspace(vmfs_fuse_volume(req));
-    if (strcmp(name, VMFS_XATTR_SYNC) == 0 && ls && lockspace_is_suspended(ls))
+    if (strcmp(name, VMFS_XATTR_SYNC) == 0 && ls && (lockspace_is_suspended(ls) || vmfs_pool_is_stalled(vmfs_fuse_volume(req))))
         reply_data(req, -ENOLINK, "", size, 0);
     else if (strcmp(name, VMFS_XATTR_SYNC) == 0)
         reply_data(req, vmfs_in_hurry() ? -EAGAIN : vmfs_sync_all(vmfs_fuse_volume(req)), "", size, 0);

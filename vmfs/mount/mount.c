@@ -117,7 +117,8 @@ static void
 on_lost(void *arg, int error, const char *why)
 {
     struct daemon *d = arg;
-    const char *what = error == BOT_EFENCED ? "this host was fenced: other hosts have taken over its locks"
+    const char *what = d->vol && why == d->vol->failed_why ? "this host has given it up"
+                     : error == BOT_EFENCED ? "this host was fenced: other hosts have taken over its locks"
                      : error == BOT_ELEASE  ? "this host could not renew its heartbeat in time, and its lease has expired"
                      : error == BOT_EPOWER  ? "the array has lost writes that it had confirmed"
                                             : "the LUN is gone";

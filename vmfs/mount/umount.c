@@ -189,8 +189,8 @@ vmfs_umount_main(int argc, char **argv)
         prepare(&u);
     if (u.suspended) {
         fprintf(stderr,
-                NAME ": %s is suspended: all paths to its LUN are down. Wait until the LUN is "
-                     "back, or discard unsynced changes with umount -f\n",
+                NAME ": %s is suspended: its LUN is unreachable or refuses writes. Wait until the "
+                     "LUN is back, or discard unsynced changes with umount -f\n",
                 u.dir);
         return MOUNT_FAILED;
     }

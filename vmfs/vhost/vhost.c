@@ -44,6 +44,7 @@ struct disk {
     _Atomic uint64_t since_ns;          /* it is not */
     _Atomic int holds;                  /* the error because of which requests are held back; 0: none are */
     _Atomic int told;                   /* the same as others were told */
+    bool lasting;                       /* and that a retry has failed too; only its thread uses this */
     pthread_t thread;
 };
 
@@ -79,11 +80,12 @@ send_event(const struct disk *disk, const char *event, json_t *body)
 static void
 tell(const struct disk *disk, int error)
 {
-    if (error)
+    if (error && !disk->lasting)
         log_warn("guest %s: requests to its disk are on hold: %s (%s)", disk->guest, bot_strerror(error), disk->socket);
-    else
+    else if (!error)
         log_note("guest %s: requests to its disk have resumed (%s)", disk->guest, disk->socket);
-    send_event(disk, "disk_waits", json_pack("{s:s?, s:b}", "why", error ? bot_strerror(error) : NULL, "full", error == -ENOSPC));
+    send_event(disk, disk->lasting ? "disk_fails" : "disk_waits",
+               json_pack("{s:s?, s:b}", "why", error ? bot_strerror(error) : NULL, "full", error == -ENOSPC));
 }
 
 /* Less and less often: the guest may be paused, or have no driver for the disk. */
@@ -102,12 +104,13 @@ on_hold(void *arg, int error)
     wake(disk);
 }
 
-/* Has what is held back done again, every second; says when it begins to wait, and when it has gone on. */
+/* Has what is held back done again, every second; says when it begins to wait, when a retry fails too, and when it has gone on. */
 static void
 retry(struct disk *disk)
 {
     int error = atomic_exchange(&disk->holds, 0);       /* who is held back again says so */
-    if (!error != !disk->told)
+    disk->lasting = error && error != -ENOSPC && disk->told;
+    if (!error != !disk->told || disk->lasting)
         tell(disk, error);
     disk->told = error;
     for (unsigned n = 0; error && n < VHOST_QUEUES_MAX; n++)
