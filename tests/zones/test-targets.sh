@@ -78,6 +78,7 @@ history.set {"settings": {"connection": "DSN=a;SSLPassword=canary"}}
 CALLS
 gives EACCES backup.guest '{"guest": "g", "to": "ftp://bob:canary@127.0.0.1/x"}' "$viewer"
 expect 2 "--secret-file" on h volume create n iscsi://bob%canary@127.0.0.1/iqn.x/1
+expect 2 "--secret-file" on h qualify iscsi://bob%canary@127.0.0.1/iqn.x/1 --yes
 assert h ".tasks | length == $tasks" tasks
 assert h 'any(.records[]; .call == "volume.create" and .args.label == "n")' audit
 ! grep -ra canary "$dir"/{h/var,h/etc,h.log,answers,last.err} || fail "a password was recorded"
@@ -104,3 +105,7 @@ start_daemon h
 BOTELLA_TOKEN=$viewer assert h 'any(.events[]; .target == "s3://(omitted)@127.0.0.1/x")' events
 tar -xzOf "$dir/report.tgz" botella-report/logs/events.jsonl >"$dir/bundled"
 grep -qF 's3://(omitted)@127.0.0.1/x' "$dir/bundled" || fail "the bundle lacks the event"
+
+echo "# a job's target keeps its volume from being retired, however it is written"
+expect 0 "" on h job set nightly "to=FILE://$dir/h%2dfar/store"
+expect 3 "job nightly" on h volume retire far --keep-files --yes
