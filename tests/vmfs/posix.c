@@ -4,6 +4,7 @@
  * posix DIR WORD: only those with WORD in their name.
  * posix DIR --compare REFERENCE root|user: random calls in DIR do the same as in REFERENCE, which another filesystem has.
  * posix DIR --between OTHER: locks of bytes hold between DIR and OTHER, which is the same directory on another host.
+ * posix DIR --maps-between OTHER: a file that both map in turn never mixes their states.
  * posix DIR --hold FILE read|write SECONDS: locks a byte, says so and keeps it so long.
  * posix DIR --set-xattrs FILE...: gives files attributes; posix DIR --xattrs FILE...: prints those they have.
  */
@@ -196,6 +197,10 @@ main(int argc, char **argv)
         return posix_compare(".", argv[3], 2000, strcmp(argv[4], "user") == 0) && !failed ? 0 : 1;
     if (argc == 4 && strcmp(argv[2], "--between") == 0) {
         posix_between(argv[3]);
+        return failed ? 1 : 0;
+    }
+    if (argc == 4 && strcmp(argv[2], "--maps-between") == 0) {
+        posix_maps_between(argv[3]);
         return failed ? 1 : 0;
     }
     if (argc == 6 && strcmp(argv[2], "--hold") == 0)

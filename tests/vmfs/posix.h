@@ -60,6 +60,8 @@ bool is_linux_6_6(void);
 bool posix_compare(const char *dir, const char *reference, unsigned count, bool as_user);
 /* Locks of bytes between this directory and 'other', the same one on another host. */
 void posix_between(const char *other);
+/* The same for a file that both have mapped, and store to in turn. */
+void posix_maps_between(const char *other);
 /* Locks a byte of 'name', to "read" or "write", says so and keeps it for 'seconds'. */
 bool posix_hold(const char *name, const char *type, unsigned seconds);
 /* Runs 'body' in another process and waits for it; false if it said false or died. */

@@ -138,6 +138,62 @@ stores_of_earlier_values(void)
     OK(close(fd));
 }
 
+static char *
+map_whole(const char *path, int *ret_fd)
+{
+    *ret_fd = open(path, O_RDWR);
+    char *map = mmap(NULL, SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, *ret_fd, 0);
+    if (map != MAP_FAILED)
+        return map;
+    IS(!is_linux_6_6());
+    return NULL;
+}
+
+/* Stores all of 'state', as a program does that keeps it in memory.  Both hosts then read it. */
+static void
+save_state(char *map, const char *state, const int fds[2])
+{
+    char data[SIZE];
+    memcpy(map, state, SIZE);
+    OK(msync(map, SIZE, MS_SYNC));
+    for (unsigned host = 0; host < 2; host++)
+        IS(pread(fds[host], data, SIZE, 0) == SIZE && memcmp(data, state, SIZE) == 0);
+}
+
+void
+posix_maps_between(const char *other)
+{
+    char path[4096], states[2][SIZE], data[4];
+    int fds[2];
+    make_file("f", 0644, SIZE);
+    snprintf(path, sizeof path, "%s/f", other);
+    char *maps[2] = { map_whole("f", &fds[0]), map_whole(path, &fds[1]) };
+    if (!maps[0] || !maps[1])
+        return;
+    memcpy(states[0], maps[0], SIZE);
+    memcpy(states[1], maps[1], SIZE);
+
+    /* Each host changes bytes that the other stores unchanged; some pages do not change at all. */
+    for (unsigned turn = 0; turn < 6; turn++) {
+        for (size_t at = turn; at < SIZE; at += 7001)
+            states[turn % 2][at] = (char)('a' + turn);
+        save_state(maps[turn % 2], states[turn % 2], fds);
+    }
+    save_state(maps[0], states[0], fds);
+
+    /* The other host uses write(), and this one does so in another page. */
+    IS(pwrite(fds[1], states[1], SIZE, 0) == SIZE);
+    IS(pwrite(fds[0], "w", 1, SIZE - 1) == 1);
+    save_state(maps[0], states[0], fds);
+
+    /* Pages that were not stored to stay the other host's. */
+    IS(pwrite(fds[1], "next", 4, 4096) == 4);
+    maps[0][0] = 'm';
+    OK(msync(maps[0], SIZE, MS_SYNC));
+    IS(pread(fds[1], data, 4, 4096) == 4 && memcmp(data, "next", 4) == 0);
+    IS(pread(fds[1], data, 1, 0) == 1 && data[0] == 'm');
+}
+
 /* More pages than the daemon keeps copies of, and an end within a page. */
 static void
 large_maps(void)

@@ -13,8 +13,15 @@ check() {
     "$builddir/fsck.botella" "$lun"
 }
 
+a_file_mapped_on_two_hosts_in_turn() {
+    up a
+    up b
+    "$builddir/tests/vmfs/posix" "$work/a" --maps-between "$work/b"
+}
+
 all_tests() {
     try check maps
+    try a_file_mapped_on_two_hosts_in_turn
     try check "the largest file"
 }
 

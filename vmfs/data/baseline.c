@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #define PAGE ((size_t)VMFS_BASELINE_BYTES)
 #define BUCKETS VMFS_BASELINES_MAX
@@ -18,6 +17,7 @@ struct baseline {
     LIST_ENTRY(baseline) bucket;
     TAILQ_ENTRY(baseline) age;
     uint8_t data[VMFS_BASELINE_BYTES];
+    uint8_t stale[VMFS_BASELINE_BYTES / 8]; /* a bit for each byte that write() has replaced */
 };
 
 LIST_HEAD(baseline_bucket, baseline);
@@ -25,7 +25,8 @@ LIST_HEAD(baseline_bucket, baseline);
 struct vmfs_baselines {
     pthread_mutex_t mutex;
     unsigned count;
-    TAILQ_HEAD(, baseline) by_age; /* oldest first */
+    TAILQ_HEAD(, baseline) by_age;       /* oldest first */
+    LIST_HEAD(, vmfs_uncached) uncached; /* the writes under way */
     struct baseline_bucket buckets[BUCKETS];
 };
 
@@ -103,20 +104,63 @@ touch(struct vmfs_baselines *all, struct vmfs_inode *inode, uint64_t offset)
     return page;
 }
 
+static void
+mark_stale(struct vmfs_baselines *all, const struct vmfs_io *write)
+{
+    uint64_t end = write->offset + write->size;
+    for (uint64_t at = ROUND_DOWN(write->offset, PAGE); all->count && at < end; at += PAGE) {
+        struct baseline *page = find(all, write->inode, at);
+        size_t to = page ? MIN_OF(end - at, PAGE) : 0;
+        for (size_t i = MAX_OF(write->offset, at) - at; i < to; i++)
+            page->stale[i / 8] |= (uint8_t)(1U << i % 8);
+    }
+}
+
 /* --- reads and writes --- */
 
 void
-vmfs_baselines_fill(struct vmfs_baselines *all, const struct vmfs_io *io, size_t length)
+vmfs_baselines_expect(struct vmfs_baselines *all, const struct vmfs_io *io)
 {
     SCOPED_LOCK(&all->mutex);
     for (size_t at = 0; io->offset % PAGE == 0 && at < io->size; at += PAGE) {
         struct baseline *page = touch(all, io->inode, io->offset + at);
-        size_t bytes = at < length ? MIN_OF(length - at, PAGE) : 0;
-        if (!page)
+        if (page)
+            memset(page->stale, 0, sizeof page->stale);
+    }
+}
+
+void
+vmfs_baselines_fill(struct vmfs_baselines *all, const struct vmfs_io *io, ssize_t result)
+{
+    SCOPED_LOCK(&all->mutex);
+    for (size_t at = 0; at < io->size; at += PAGE) {
+        struct baseline *page = find(all, io->inode, io->offset + at);
+        if (!page || result < 0) {
+            free(detach(all, page));
             continue;
+        }
+        size_t bytes = at < (size_t)result ? MIN_OF((size_t)result - at, PAGE) : 0;
         memcpy(page->data, (const uint8_t *)io->data + at, bytes);
         memset(page->data + bytes, 0, PAGE - bytes);
     }
+}
+
+void
+vmfs_baselines_uncached_begin(struct vmfs_baselines *all, struct vmfs_uncached *write,
+                              const struct vmfs_io *io)
+{
+    SCOPED_LOCK(&all->mutex);
+    write->io = io;
+    LIST_INSERT_HEAD(&all->uncached, write, link);
+}
+
+void
+vmfs_baselines_uncached_end(struct vmfs_baselines *all, struct vmfs_uncached *write, bool has_run)
+{
+    SCOPED_LOCK(&all->mutex);
+    LIST_REMOVE(write, link);
+    if (has_run)
+        mark_stale(all, write->io);
 }
 
 void
@@ -136,45 +180,45 @@ vmfs_baselines_cover(struct vmfs_baselines *all, const struct vmfs_io *io)
     return false;
 }
 
-/* Sets 'changed' to nonzero for each byte of 'io' that is to be written. */
+/* A write may have left the gate, which is closed now, without having ended. */
 static void
-compare(struct vmfs_baselines *all, const struct vmfs_io *io, uint8_t *changed)
+mark_unended(struct vmfs_baselines *all, const struct vmfs_inode *inode)
 {
-    const uint8_t *data = io->data;
-    memset(changed, 1, io->size);
-    for (size_t at = 0; at < io->size; at += PAGE) {
-        SCOPED_LOCK(&all->mutex);
-        const struct baseline *page = find(all, io->inode, io->offset + at);
-        size_t bytes = page ? MIN_OF(io->size - at, PAGE) : 0;
-        for (size_t i = 0; i < bytes; i++)
-            changed[at + i] = data[at + i] ^ page->data[i];
-    }
+    SCOPED_LOCK(&all->mutex);
+    for (const struct vmfs_uncached *write = LIST_FIRST(&all->uncached); write;
+         write = LIST_NEXT(write, link))
+        if (write->io->inode == inode)
+            mark_stale(all, write->io);
 }
 
-/* After a failed write it is unknown which changes the file has: the next one is written whole. */
-static void
-advance(struct vmfs_baselines *all, const struct vmfs_io *io, bool is_written)
+/* A vmfs_data_keeper: the file keeps the stale bytes that the map has not changed.  The pages of
+ * 'io' become the baselines. */
+static bool
+keep_stale(const struct vmfs_io *io, uint8_t *kept, void *arg)
 {
+    struct vmfs_baselines *all = arg;
+    const uint8_t *data = io->data;
+    bool keeps = false;
+    mark_unended(all, io->inode);
     for (size_t at = 0; at < io->size; at += PAGE) {
         SCOPED_LOCK(&all->mutex);
         struct baseline *page = find(all, io->inode, io->offset + at);
-        if (page && is_written)
-            memcpy(page->data, (const uint8_t *)io->data + at, MIN_OF(io->size - at, PAGE));
-        else
-            free(detach(all, page));
+        size_t bytes = page ? MIN_OF(io->size - at, PAGE) : 0;
+        for (size_t i = 0; i < bytes; i++) {
+            uint8_t bit = (uint8_t)(1U << i % 8);
+            if (data[at + i] != page->data[i])
+                page->stale[i / 8] &= (uint8_t)~bit;
+            page->data[i] = data[at + i];
+            kept[at + i] = page->stale[i / 8] & bit;
+            keeps = keeps || kept[at + i];
+        }
     }
+    return keeps;
 }
 
 ssize_t
 vmfs_baselines_write(struct vmfs_baselines *all, const struct vmfs_io *io)
 {
-    uint8_t *changed = malloc(io->size);
-    ssize_t result = -ENOMEM;
-    if (changed) {
-        compare(all, io, changed);
-        result = vmfs_data_merge(io, changed);
-        free(changed);
-    }
-    advance(all, io, result == (ssize_t)io->size);
-    return result;
+    /* A byte that the map has changed is no longer stale, so it is not lost if this fails. */
+    return vmfs_data_merge(io, keep_stale, all);
 }

@@ -42,9 +42,11 @@ void vmfs_data_send(struct vmfs_io *io);
  * written, fewer than 'size' only if space ran out, or an error. */
 ssize_t vmfs_data_write(struct vmfs_inode *inode, uint64_t offset, const uint8_t *data, size_t size) BOT_CHECK_RESULT;
 
-/* Writes the bytes of 'io', which begins on a unit, for which 'changed' is nonzero; the others keep what the file has.  Takes the lock and
+/* Sets 'kept', which is all zero, to nonzero for each byte of 'io' that is not to be written.  Returns whether there is one. */
+typedef bool vmfs_data_keeper(const struct vmfs_io *io, uint8_t *kept, void *arg);
+/* Writes 'io', which begins on a unit, except for the bytes that 'keeper' selects once no other I/O of the file runs.  Takes the lock and
  * closes the gate itself.  Returns what vmfs_io_run() would. */
-ssize_t vmfs_data_merge(const struct vmfs_io *io, const uint8_t *changed) BOT_CHECK_RESULT;
+ssize_t vmfs_data_merge(const struct vmfs_io *io, vmfs_data_keeper *keeper, void *arg) BOT_CHECK_RESULT;
 
 /* Makes the written part of [from, to), which lies in one unit, read as zero; the gate closed or entered, lock begun. */
 int vmfs_data_zero(struct vmfs_inode *inode, uint64_t from, uint64_t to) BOT_CHECK_RESULT;

@@ -25,17 +25,18 @@ drop_rights(const struct vmfs_io *io)
 
 /* The gate is closed and the lock begun. */
 static ssize_t
-merge(const struct vmfs_io *io, const uint8_t *changed)
+merge(const struct vmfs_io *io, vmfs_data_keeper *keeper, void *arg)
 {
     const uint8_t *data = io->data;
     size_t room = ROUND_UP(io->size, (size_t)VMFS_UNIT_BYTES);
     uint8_t *merged = aligned_alloc(VMFS_UNIT_BYTES, room);
-    ssize_t result = merged ? drop_rights(io) : -ENOMEM;
-    if (result == 0)
+    CLEANUP_FREE uint8_t *kept = calloc(1, io->size);
+    ssize_t result = merged && kept ? drop_rights(io) : -ENOMEM;
+    if (result == 0 && keeper(io, kept, arg))
         result = vmfs_data_read(io->inode, io->offset, io->offset + room, merged);
     if (result == 0) {
         for (size_t i = 0; i < io->size; i++)
-            merged[i] = changed[i] ? data[i] : merged[i];
+            merged[i] = kept[i] ? merged[i] : data[i];
         result = vmfs_data_write(io->inode, io->offset, merged, io->size);
     }
     if (result > 0)
@@ -45,7 +46,7 @@ merge(const struct vmfs_io *io, const uint8_t *changed)
 }
 
 ssize_t
-vmfs_data_merge(const struct vmfs_io *io, const uint8_t *changed)
+vmfs_data_merge(const struct vmfs_io *io, vmfs_data_keeper *keeper, void *arg)
 {
     struct vmfs_inode *inode = io->inode;
     struct vmfs_volume *vol = inode->vol;
@@ -60,7 +61,7 @@ vmfs_data_merge(const struct vmfs_io *io, const uint8_t *changed)
     if (err)
         return err == BOT_ELOCKED ? -EIO : err;
     vmfs_gate_close(&inode->gate);
-    ssize_t result = merge(io, changed);
+    ssize_t result = merge(io, keeper, arg);
     vmfs_gate_open(&inode->gate);
     vmfs_lock_close(vol, inode->lock, VMFS_LOCK_WRITE);
     return result;

@@ -44,12 +44,20 @@ is_cached(const struct fuse_request *request)
     return request->all->baselines && (is_write(request) ? flags & FUSE_WRITE_CACHE : !(flags & FUSE_READ_LOCKOWNER));
 }
 
+static bool
+is_uncached_write(const struct fuse_request *request)
+{
+    return request->io.write && request->all->baselines && !is_cached(request);
+}
+
 static void
 io_done(struct vmfs_io *io, ssize_t result)
 {
     struct fuse_request *request = io->arg;
-    if (!io->write && !io->snapshot && result >= 0 && is_cached(request))
-        vmfs_baselines_fill(request->all->baselines, io, (size_t)result);
+    if (!io->write && !io->snapshot && is_cached(request))
+        vmfs_baselines_fill(request->all->baselines, io, result);
+    if (is_uncached_write(request))
+        vmfs_baselines_uncached_end(request->all->baselines, &request->uncached, true);
     vmfs_inode_put(io->inode);
     fuse_request_end(request, result);
 }
@@ -69,6 +77,10 @@ begin(struct fuse_request *request, struct vmfs_inode *inode, uint32_t snapshot)
     io->append_at = &fuse_request_left(request)->append_at;
     if (io->write && (in->write_flags & FUSE_WRITE_KILL_SUIDGID))
         io->flags |= VMFS_IO_DROP_SET_ID;
+    if (is_uncached_write(request))
+        vmfs_baselines_uncached_begin(request->all->baselines, &request->uncached, io);
+    else if (!io->write && !snapshot && is_cached(request))
+        vmfs_baselines_expect(request->all->baselines, io);
     fuse_request_begin(request);
 }
 
@@ -112,6 +124,8 @@ vmfs_fuse_asks_birth(void)
 static bool
 give_up(struct fuse_request *request, struct vmfs_inode *inode)
 {
+    if (is_uncached_write(request))
+        vmfs_baselines_uncached_end(request->all->baselines, &request->uncached, false);
     vmfs_inode_put(inode);
     if (fuse_request_withdraw(request))
         return false;

@@ -107,6 +107,7 @@ struct fuse_request {
     bool done;                          /* what it asks for that may be done but once: only the answer is missing */
     atomic_bool answered;
     struct vmfs_io io;
+    struct vmfs_uncached uncached;      /* of 'io', if it is a write that bypasses the page cache */
     struct vmfs_flush flush;            /* of an FSYNC */
 };
 
