@@ -6,10 +6,10 @@ pvemoduledir = $(datadir)/perl5/Botella
 dist_pvemodule_DATA = integrations/pve/Botella/Mount.pm integrations/pve/Botella/RawStream.pm
 dist_doc_DATA += docs/guide/proxmox.md
 
-pve_tests = tests/pve/test-plugin.sh tests/pve/test-recovery.sh
+pve_tests = tests/pve/test-plugin.sh tests/pve/test-recovery.sh tests/pve/test-tpm.sh
 SYSTEM_TESTS += $(pve_tests)
 QUICK_SYSTEM_TESTS += tests/pve/test-plugin.sh
 EXTRA_DIST += $(pve_tests) integrations/pve/packages .perlcriticrc \
 	debian/botella-pve.install debian/botella-pve.triggers \
-	tests/pve/call.pl tests/pve/nodes.sh tests/pve/cluster/PVE/Cluster.pm \
+	tests/pve/call.pl tests/pve/nodes.sh tests/pve/cluster/PVE/Cluster.pm tests/pve/stand-in/PVE/GuestImport.pm \
 	tests/pve/stand-in/PVE/Tools.pm tests/pve/stand-in/PVE/Storage.pm tests/pve/stand-in/PVE/Storage/DirPlugin.pm

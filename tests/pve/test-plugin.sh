@@ -109,11 +109,45 @@ other_content() {
     done
 }
 
+cloud_init_drive() {
+    local drive=san:103/vm-103-cloudinit.raw
+    [[ $(pve a vdisk_alloc san 103 qcow2 vm-103-cloudinit.qcow2 4096) == "$drive" ]]
+    pve b volume_list san 103 images |
+        jq -e "map([.volid, .format, .size]) == [[\"$drive\", \"raw\", $((4 << 20))]]"
+    refused 'already exists' pve b vdisk_alloc san 103 raw vm-103-cloudinit.raw 4096
+    refused 'only raw' pve a vdisk_alloc san 103 qcow2 vm-103-disk-0.qcow2 4096
+    refused 'only raw' pve a vdisk_alloc san 103 vmdk - 4096
+}
+
+# In the order of qemu-server: extract, check, copy to a new disk, free.
+ova_import() {
+    local format image target
+    qemu-img create -q -f raw "$work/appliance" 8M
+    qemu-io -f raw -c 'write -q -P 6 1M 64k' "$work/appliance"
+    qemu-img convert -O vmdk -o subformat=streamOptimized "$work/appliance" "$work/disk.vmdk"
+    qemu-img convert -O qcow2 "$work/appliance" "$work/disk.qcow2"
+    on a mkdir -p "$work/san/import"
+    on a tar -C "$work" -cf "$work/san/import/a.ova" disk.vmdk disk.qcow2
+    for format in vmdk qcow2; do
+        image=$(pve a extract "san:import/a.ova/disk.$format" 104 | tail -n 1)
+        [[ $image == san:104/vm-104-disk-0.$format ]]
+        [[ $(pve a volume_size_info "$image") == $((8 << 20)) ]]
+        [[ $(pve a volume_has_feature copy "$image") == 1 ]]
+        refused 'not the name of a raw disk' pve a volume_snapshot "$image" first
+        target=$(pve a path "$(pve a vdisk_alloc san 104 raw - 8192)")
+        on a qemu-img convert -n -f "$format" -O raw "$(pve a path "$image")" "$target"
+        pve b volume_list san 104 images | jq -e "any(.format == \"$format\")"
+        pve a vdisk_free "$image"
+        holds b "$target" 6 1M
+    done
+    [[ $(on b ls "$images/104" | xargs) == 'vm-104-disk-0.raw vm-104-disk-1.raw' ]]
+}
+
 life_of_a_storage() {
     local step images=$work/san/images
     cluster_up
     for step in configuration live_migration snapshots disks export_and_import templates \
-        other_content; do
+        other_content cloud_init_drive ova_import; do
         echo "--- $step"
         $step
     done

@@ -21,6 +21,7 @@ use parent 'PVE::Storage::DirPlugin';
 
 my $NEWEST_API = 15;
 my $DISK_NAME = qr{[^/\s]+[.]raw};
+my $EXTRACTED_NAME = qr{[^/\s]+[.](?:qcow2|vmdk)};    # see _is_extraction
 my $DISK_MODE = oct '640';
 my $TEMPLATE_MODE = oct '440';
 
@@ -152,6 +153,8 @@ sub _disk_path ($scfg, $volname) { return "$scfg->{path}/" . _disk($volname) }
 
 sub _is_disk ($class, $volname) { return ($class->parse_volname($volname))[0] eq 'images' }
 
+sub _is_extracted ($volname) { return $volname =~ m{\A\d+/$EXTRACTED_NAME\z}a }
+
 # An empty list only if it does not exist: an I/O error must not pass for a missing disk.
 sub _stat ($path) {
     my @stat = stat $path;
@@ -203,7 +206,7 @@ sub _list_disks ($storeid, $scfg, $vmid, $volids) {
     my @disks;
     for my $owner (_names("$scfg->{path}/images", qr/\d+/a)) {
         next if !$volids && defined $vmid && $owner ne $vmid;
-        for my $name (_names("$scfg->{path}/images/$owner", $DISK_NAME)) {
+        for my $name (_names("$scfg->{path}/images/$owner", qr/$DISK_NAME|$EXTRACTED_NAME/)) {
             my %disk = (volid => "$storeid:$owner/$name", vmid => $owner);
             next if $volids && none { $_ eq $disk{volid} } @$volids;
             @disk{qw(size format used parent ctime)} = _size_info($scfg, "$owner/$name") or next;
@@ -214,13 +217,16 @@ sub _list_disks ($storeid, $scfg, $vmid, $volids) {
 }
 
 sub _size_info ($scfg, $volname) {
-    my ($mode, $size, $ctime, $blocks) = (_stat(_disk_path($scfg, $volname)))[2, 7, 10, 12];
-    return $mode && S_ISREG($mode) ? ($size, 'raw', $blocks * 512, undef, $ctime) : ();
+    my $path =
+        _is_extracted($volname) ? "$scfg->{path}/images/$volname" : _disk_path($scfg, $volname);
+    my ($mode, $size, $ctime, $blocks) = (_stat($path))[2, 7, 10, 12];
+    my ($format) = $volname =~ /(\w+)\z/;
+    return $mode && S_ISREG($mode) ? ($size, $format, $blocks * 512, undef, $ctime) : ();
 }
 
 sub volume_size_info ($class, $scfg, $storeid, $volname, @rest) {
     return $class->SUPER::volume_size_info($scfg, $storeid, $volname, @rest)
-        if !$class->_is_disk($volname);
+        if !$class->_is_disk($volname) || _is_extracted($volname);
     _mount($scfg);
     my @info = _size_info($scfg, $volname);
     return wantarray ? @info : $info[0];
@@ -240,10 +246,24 @@ sub _complete ($path, $code) {
     die "$error\n";
 }
 
+# To import an OVA, Proxmox unpacks each disk into images/VMID/tmp_PID_VMID, moves it over a new
+# unnamed image of 1 MiB in the same format, copies that to the real disk, and frees it.  A vmdk is
+# asked for only then; a qcow2 could also be meant as a guest's disk.
+sub _is_extraction ($scfg, $vmid, $format, $name, $kib) {
+    return 0 if length $name || $kib != 1024;
+    return 1 if $format eq 'vmdk';
+    return $format eq 'qcow2' && -d "$scfg->{path}/images/$vmid/tmp_${$}_$vmid";
+}
+
 sub alloc_image ($class, $storeid, $scfg, $vmid, $format, $name, $kib, @) {
+    my $mount = _mount($scfg);
+    return $class->SUPER::alloc_image($storeid, $scfg, $vmid, $format, $name, $kib)
+        if _is_extraction($scfg, $vmid, $format, $name, $kib);
+
+    # Proxmox asks any storage with a path for a qcow2 cloud-init drive, and uses the name it gets.
+    $format = 'raw' if length $name && $name =~ s/\Avm-\d+-cloudinit[.]\K(?:qcow2|vmdk)\z/raw/a;
     die "storage '$storeid' has only raw disks, which are thin and have snapshots\n"
         if $format ne 'raw';
-    my $mount = _mount($scfg);
     my ($volname, $path) = $class->_new_disk($storeid, $scfg, $vmid, $name);
     sysopen my $file, $path, O_WRONLY | O_CREAT | O_EXCL, $DISK_MODE
         or die "cannot create $path: $!\n";
@@ -285,6 +305,7 @@ sub volume_has_feature ($class, $scfg, $feature, $storeid, $volname, @rest) {
     return $class->SUPER::volume_has_feature($scfg, $feature, $storeid, $volname, @rest)
         if !$class->_is_disk($volname);
     my ($snapshot, undef, $options) = @rest;
+    return $feature eq 'copy' && !length $snapshot ? 1 : 0 if _is_extracted($volname);
     my $formats = $options->{valid_target_formats};
     return 0 if $feature eq 'clone' && $formats && none { $_ eq 'raw' } @$formats;
     my $kind = length $snapshot ? 'snapshot' : $volname =~ m{/base-} ? 'base' : 'disk';

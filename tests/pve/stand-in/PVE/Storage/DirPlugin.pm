@@ -6,6 +6,7 @@ use v5.36;
 
 use File::Basename qw(basename);
 use File::Path qw(make_path);
+use JSON::PP qw(decode_json);
 use List::Util qw(first);
 
 my %FOLDER = (iso => 'template/iso', backup => 'dump');
@@ -35,9 +36,25 @@ sub activate_volume ($class, $storeid, $scfg, $volname, $snapshot = undef) {
 
 sub deactivate_volume (@) { return }
 
-sub find_free_diskname ($class, $storeid, $scfg, $vmid, @) {
+sub find_free_diskname ($class, $storeid, $scfg, $vmid, $format, @) {
     my $taken = join ' ', map { $_->{volid} } $class->list_images($storeid, $scfg, $vmid)->@*;
-    return 'vm-' . first { index($taken, $_) < 0 } map { "$vmid-disk-$_.raw" } 0 .. 9;
+    return 'vm-' . first { index($taken, $_) < 0 } map { "$vmid-disk-$_.$format" } 0 .. 9;
+}
+
+sub alloc_image ($class, $storeid, $scfg, $vmid, $format, @rest) {
+    my $volname = "$vmid/" . $class->find_free_diskname($storeid, $scfg, $vmid, $format);
+    make_path("$scfg->{path}/images/$vmid");
+    system(qw(qemu-img create -q -f), $format, "$scfg->{path}/images/$volname", "$rest[1]K") == 0
+        or die "cannot create $volname\n";
+    return $volname;
+}
+
+sub volume_size_info ($class, $scfg, $storeid, $volname, @) {
+    my ($path) = $class->filesystem_path($scfg, $volname);
+    open my $info, '-|', qw(qemu-img info --output=json), $path or die "qemu-img: $!\n";
+    my $text = do { local $/ = undef; <$info> };
+    close $info or die "cannot examine $path\n";
+    return decode_json($text)->{'virtual-size'};
 }
 
 sub free_image ($class, $storeid, $scfg, $volname, @) {
