@@ -48,11 +48,26 @@ finish(FILE *to, char **text)
 
 /* --- adding ----------------------------------------------------------------------------------- */
 
+/* It is created with the MAC address of its first port that exists.  If it got a random one, udev
+ * would replace that with one of its own, racing with the next line of the stanza. */
+static void
+write_creation(FILE *to, const struct interface_wish *wish)
+{
+    fprintf(to, "ip link add name %s", wish->name);
+    if (!wish->port_count)
+        return;
+    fprintf(to, " $(sed -n '1s/^/address /p'");
+    for (unsigned i = 0; i < wish->port_count; i++)
+        fprintf(to, " /sys/class/net/%s/address", wish->ports[i]);
+    fprintf(to, ")");
+}
+
 static void
 write_bridge(FILE *to, const struct interface_wish *wish)
 {
     const char *port = wish->ports[0];
-    fprintf(to, "ip link add name %s type bridge stp_state 0 forward_delay 0%s\n", wish->name,
+    write_creation(to, wish);
+    fprintf(to, " type bridge stp_state 0 forward_delay 0%s\n",
             wish->range_count ? " vlan_filtering 1" : "");
     if (!wish->port_count)
         return;
@@ -73,7 +88,8 @@ write_bridge(FILE *to, const struct interface_wish *wish)
 static void
 write_bond(FILE *to, const struct interface_wish *wish)
 {
-    fprintf(to, "ip link add name %s type bond mode %s miimon 100\n", wish->name, wish->mode);
+    write_creation(to, wish);
+    fprintf(to, " type bond mode %s miimon 100\n", wish->mode);
     /* A NIC that is missing at boot must not keep the bond down. */
     for (unsigned i = 0; i < wish->port_count; i++)
         fprintf(to, "    pre-up ip link set dev %s down master %s || true\n", wish->ports[i],

@@ -43,6 +43,12 @@ reaches() { eventually ping -c 1 -W 1 "$1"; }
 state() { cat /etc/network/interfaces && ip -o -4 address | cut -d ' ' -f 2-7 && ip route; }
 unchanged() { state | diff /tmp/before - || fail "the host is not as it was"; }
 
+# has_address INTERFACE MAC: and it was assigned explicitly (NET_ADDR_SET), so udev leaves it.
+has_address() {
+    cat "/sys/class/net/$1/address" "/sys/class/net/$1/addr_assign_type" >/tmp/out
+    [ "$(xargs </tmp/out)" = "$2 3" ] || fail "$1 was not given the address $2"
+}
+
 # boot: from bare NICs.
 boot() {
     for n in 1 2 3; do
@@ -103,6 +109,7 @@ for round in before after; do
     echo "# $round a boot from the file"
     reaches 10.0.0.1
     reaches 10.30.0.1
+    has_address bond0 02:00:00:00:02:01
     answers 0 "bond0 .* br0 .*ports: eno1, eno2; active-backup" interface ls
     for line in "br0 .*02:00:00:00:02:01 *10.0.0.2/24 .*filters VLANs" \
         "dmz .* br-dmz .*VLAN 40 on eno3"; do
@@ -139,6 +146,13 @@ for mode in 802.3ad balance-xor; do
     answers 0 "bond1 .* 9000 .*$mode" interface ls
     remove bond1
 done
+add bond bond1 --ports eno2,eno3
+ifdown bond1
+ip link set eno2 down name gone2
+ifup bond1 >/tmp/out 2>&1 || fail "a bond without its first NIC"
+has_address bond1 02:00:00:00:02:03
+ip link set gone2 name eno2
+remove bond1
 add vlan eno1.50 --parent eno1 --vlan 50 --address 2001:db8::2/64
 remove eno1.50
 unchanged
