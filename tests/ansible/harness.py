@@ -53,7 +53,11 @@ def run(module: str, check: bool = False, **args: Any) -> Any:
     process.join(240)
     output = (DIR / "last.out").read_text()
     assert os.environ["BOTELLA_TOKEN"] not in output
-    return json.loads(output)
+    result = json.loads(output)
+    # From ansible-core 2.19 on, a module reports a warning as an object.
+    result["warnings"] = [warning if isinstance(warning, str) else warning["event"]["msg"]
+                          for warning in result.get("warnings", [])]
+    return result
 
 
 class Case(unittest.TestCase):
