@@ -33,6 +33,7 @@ base_libbase_a_SOURCES = \
 	base/subject.c base/subject.h \
 	base/table.c base/table.h \
 	base/text.c base/text.h \
+	base/time_limit.c base/time_limit.h \
 	base/thread.h \
 	base/volume_name.c base/volume_name.h \
 	base/wire.c base/wire.h \

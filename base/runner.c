@@ -8,6 +8,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/thread.h"
+#include "base/time_limit.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -150,6 +151,8 @@ on_progress(void *data, json_t *progress)
         json_decref(run->progress);
         run->progress = json_deep_copy(progress);
         uint64_t wait_ms = (uint64_t)json_integer_value(json_object_get(progress, "wait_ms"));
+        uint64_t bytes = (uint64_t)json_integer_value(json_object_get(progress, "total_bytes"));
+        wait_ms += time_limit_ms(0, TIME_LIMIT_COPY, bytes / 100); /* until the next percent */
         set_timer(run, &run->timer, run->config.idle_ms + MIN_OF(wait_ms, WAIT_MAX_MS), on_idle);
     }
     if (run->config.observe)

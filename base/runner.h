@@ -37,7 +37,8 @@ struct run_config {
     struct rpc_request *request; /* receives the progress; may be NULL */
     bool cancellable;            /* through 'request' */
     /* The run is cancelled when its progress has not changed for this long, plus the "wait_ms"
-     * of that progress.  0: never, for work whose every wait has a limit of its own. */
+     * of that progress and the time to copy a percent of its "total_bytes".  0: never, for work
+     * whose every wait has a limit of its own. */
     uint64_t idle_ms;
     /* Optional: sees progress before 'request' does. */
     void (*observe)(void *arg, json_t *progress);

@@ -3,6 +3,7 @@
  * One guest: events go into a short queue, are given to the machine in order, and what it says is carried out.  An
  * action that fails at once puts its event into the same queue, so that nothing is ever nested.
  */
+#include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_priv.h"
 #include "hypervisor/guest_agent.h"
 
@@ -146,6 +147,7 @@ static struct guest_step
 step_once(struct guest *guest, enum guest_event event)
 {
     enum guest_state before = guest->machine.state;
+    guest->machine.memory_ms = guest_time_start_ms(launch_conf(guest), 0);
     struct guest_step step = guest_machine_step(&guest->machine, event, clock_now_ms());
     char text[256];
     if (event != GUEST_EV_TICK || step.actions)

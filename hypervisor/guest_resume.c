@@ -19,6 +19,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_nvram.h"
 #include "hypervisor/guest_snapshot.h"
@@ -154,7 +155,8 @@ qmp_step(struct run *run, void *arg)
     if (!guest)
         return BOT_ENOTRUNNING;
     copy.arguments = json_deep_copy(copy.arguments);
-    int error = qmp_run(guest->qmp, copy, CALL_MS, on_answer, call);
+    uint32_t limit_ms = guest_time_start_ms(&call->of->conf, CALL_MS);
+    int error = qmp_run(guest->qmp, copy, limit_ms, on_answer, call);
     return error ? error : RUN_LATER;
 }
 

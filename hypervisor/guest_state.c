@@ -633,10 +633,10 @@ tick(struct guest_machine *machine, uint64_t now_ms)
     uint64_t here_ms = now_ms - machine->entered_ms;
     unsigned connect = machine->qemu && !machine->qmp ? GUEST_DO_CONNECT : 0;
     switch (machine->state) {
-    case GUEST_LAUNCHING: return here_ms >= GUEST_LAUNCH_MS ? GUEST_DO_KILL : 0;
-    case GUEST_STARTING: return here_ms >= GUEST_START_MS ? end_qemu(machine, now_ms) : connect;
+    case GUEST_LAUNCHING: return here_ms >= GUEST_LAUNCH_MS + machine->memory_ms ? GUEST_DO_KILL : 0;
+    case GUEST_STARTING: return here_ms >= GUEST_START_MS + machine->memory_ms ? end_qemu(machine, now_ms) : connect;
     case GUEST_SHUTTING: return tick_shutting(machine, now_ms) | connect;
-    case GUEST_STOPPING: return here_ms >= GUEST_QUIT_MS ? GUEST_DO_KILL : 0;
+    case GUEST_STOPPING: return here_ms >= GUEST_QUIT_MS + machine->memory_ms ? GUEST_DO_KILL : 0;
     case GUEST_PAUSED: return tick_paused(machine, now_ms) | connect;
     case GUEST_RUNNING: return connect;
     case GUEST_ADOPTING: return connect | (machine->record_known ? 0 : GUEST_DO_READ_RECORD);

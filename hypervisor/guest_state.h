@@ -31,6 +31,7 @@
 
 #define GUEST_RESTARTS_MAX 3
 #define GUEST_RESTARTS_MS 600000
+/* To each of these three, guest_machine.memory_ms is added. */
 #define GUEST_LAUNCH_MS 60000           /* until QMP answers; then QEMU is killed */
 #define GUEST_START_MS 60000            /* until the CPUs run after `cont` */
 #define GUEST_QUIT_MS 15000             /* until QEMU has ended after `quit`; then it is killed */
@@ -156,6 +157,7 @@ struct guest_machine {
     enum guest_event looked;            /* in ADOPTING: what QEMU said, or TICK */
     uint64_t entered_ms, retry_ms;
     uint32_t shutdown_ms;               /* shutdown.timeout */
+    uint32_t memory_ms;                 /* in: what QEMU may take to set up or free this guest's memory (conf/guest_time.h) */
     uint64_t crashes_ms[GUEST_RESTARTS_MAX];
     unsigned crashes;                   /* in all */
 };

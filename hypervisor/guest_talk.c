@@ -8,6 +8,7 @@
 #include "hypervisor/guest_priv.h"
 
 #include "base/log.h"
+#include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_agent.h"
 
 #include <errno.h>
@@ -16,9 +17,6 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
-
-#define CONNECT_MS GUEST_LAUNCH_MS
-#define CONT_MS GUEST_START_MS
 
 /* --- events ------------------------------------------------------------------------------------------------------- */
 
@@ -114,7 +112,7 @@ guest_connect(struct guest *guest)
     if (guest->qmp)
         return;
     guest_run_path(guest, "qmp.sock", path, sizeof path);
-    int error = qmp_open(guest->host->loop, path, CONNECT_MS, &ops, guest, &guest->qmp);
+    int error = qmp_open(guest->host->loop, path, guest_time_start_ms(launch_conf(guest), GUEST_LAUNCH_MS), &ops, guest, &guest->qmp);
     if (error) {
         guest_say(guest, error, "cannot talk to QEMU: %s", bot_strerror(error));
         guest_feed(guest, GUEST_EV_QMP_LOST);
@@ -163,7 +161,7 @@ guest_cont(struct guest *guest)
     guest->cont_waits = guest->gates_wait > 0;
     if (guest->cont_waits)
         return;                         /* guest_gate.c goes on */
-    send_command(guest, qmp_cont(), CONT_MS, on_cont);
+    send_command(guest, qmp_cont(), guest_time_start_ms(launch_conf(guest), GUEST_START_MS), on_cont);
 }
 
 static void

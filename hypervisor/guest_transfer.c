@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/scope.h"
+#include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_qmp.h"
 #include "hypervisor/qemu/qemu_device.h"
 #include "hypervisor/qemu/qmp_migration.h"
@@ -61,7 +62,8 @@ submit(struct guest *guest, struct qmp_command command, struct caller caller)
         return qmp ? -ENOMEM : -ENOTCONN;
     }
     *kept = caller;
-    int error = qmp_run(qmp, command, 0, on_reply, kept);
+    uint32_t limit_ms = guest_time_scan_ms(guest_conf(guest), QMP_TIMEOUT_MS);
+    int error = qmp_run(qmp, command, limit_ms, on_reply, kept);
     if (error)
         free(kept);
     return error;

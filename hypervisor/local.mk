@@ -49,7 +49,7 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/host/secure_boot.c hypervisor/host/secure_boot.h \
 	hypervisor/conf/guest_key.c hypervisor/conf/guest_key.h \
 	hypervisor/conf/guest_lock.c hypervisor/conf/guest_lock.h \
-	hypervisor/conf/guest_text.c hypervisor/conf/guest_text.h \
+	hypervisor/conf/guest_text.c hypervisor/conf/guest_text.h hypervisor/conf/guest_time.h \
 	hypervisor/conf/guest_update.c hypervisor/conf/guest_update.h \
 	hypervisor/conf/guest_backend.c hypervisor/conf/guest_backend.h \
 	hypervisor/conf/guest_protocol.c hypervisor/conf/guest_protocol.h \

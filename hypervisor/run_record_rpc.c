@@ -10,6 +10,7 @@
 
 #include "base/loop.h"
 #include "base/scope.h"
+#include "base/time_limit.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -300,6 +301,7 @@ disk_call(void *context, const char *volume, const char *verb, json_t *args, uin
         return conn ? -ENOMEM : -ENOTCONN;
     }
     *call = (struct disk_call){ done, arg };
+    timeout_ms = time_limit_volume_call_ms(verb, args, timeout_ms);
     int error = rpc_conn_call(conn, verb, args, timeout_ms, &(struct rpc_callback){ .done = on_disk_call, .data = call });
     if (error)
         free(call);

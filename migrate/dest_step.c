@@ -12,6 +12,15 @@ const struct dest_deadlines dest_deadlines_default = {
     .open_ms = 30000, .receive_ms = 0, .accept_ms = 5000, .cont_ms = 15000, .cont_tries = 3,
 };
 
+struct dest_deadlines
+dest_deadlines_for(uint32_t start_ms, uint32_t scan_ms)
+{
+    struct dest_deadlines deadlines = dest_deadlines_default;
+    deadlines.open_ms += start_ms;
+    deadlines.cont_ms += scan_ms;
+    return deadlines;
+}
+
 #define TO(name) (1u << DEST_##name)
 static const uint32_t moves[] = {
     [DEST_OPENING]   = TO(RECEIVING) | TO(GONE),

@@ -90,6 +90,8 @@ struct dest {
 };
 
 extern const struct dest_deadlines dest_deadlines_default;
+/* As source_deadlines_for(). */
+struct dest_deadlines dest_deadlines_for(uint32_t start_ms, uint32_t scan_ms);
 
 /* Begins: returns DEST_DO_OPEN. */
 unsigned dest_init(struct dest *dest, const struct dest_deadlines *deadlines, uint64_t now_ns);

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_files.h"
 
 #include <assert.h>
@@ -20,6 +21,12 @@ static struct guest *
 guest_of(struct incoming *in)
 {
     return guest_find(in->migrations->config.guests, in->guest);
+}
+
+static struct dest_deadlines
+deadlines_of(const struct guest_conf *conf)
+{
+    return conf ? dest_deadlines_for(guest_time_start_ms(conf, 0), guest_time_scan_ms(conf, 0)) : dest_deadlines_default;
 }
 
 static void
@@ -474,7 +481,8 @@ prepare(struct migrations *migrations, struct rpc_request *request, const json_t
     in->prepare = request;
     in->confirmed = true;
     in->busy = true;
-    unsigned actions = dest_init(&in->step, &dest_deadlines_default, clock_now_ns());
+    const struct dest_deadlines deadlines = deadlines_of(&config->conf);
+    unsigned actions = dest_init(&in->step, &deadlines, clock_now_ns());
     carry_out(in, actions);
     in->busy = false;
     feed(in, DEST_EV_TICK);
@@ -599,7 +607,8 @@ adopted(void *arg, int error, const struct transfer_status *status, const char *
     if (in->migrations->stopped || in->over)
         return;
     in->asking = in->adopting = false;
-    unsigned actions = dest_adopt(&in->step, &dest_deadlines_default, status->phase == TRANSFER_COMPLETED, clock_now_ns());
+    const struct dest_deadlines deadlines = deadlines_of(guest_of(in) ? guest_conf(guest_of(in)) : NULL);
+    unsigned actions = dest_adopt(&in->step, &deadlines, status->phase == TRANSFER_COMPLETED, clock_now_ns());
     in->busy = true;
     carry_out(in, actions);
     in->busy = false;

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "hypervisor/conf/guest_time.h"
 #include "migrate/forecast.h"
 
 #include <assert.h>
@@ -24,6 +25,13 @@ static struct guest *
 guest_of(struct outgoing *out)
 {
     return guest_find(out->migrations->config.guests, out->guest);
+}
+
+static struct source_deadlines
+deadlines_of(const struct guest *guest)
+{
+    const struct guest_conf *conf = guest ? guest_conf(guest) : NULL;
+    return conf ? source_deadlines_for(guest_time_start_ms(conf, 0), guest_time_scan_ms(conf, 0)) : source_deadlines_default;
 }
 
 static json_t *
@@ -47,7 +55,7 @@ call_dest(struct outgoing *out, const char *verb, json_t *args, void (*done)(voi
 {
     const struct rpc_callback callback = { .done = done, .data = out };
     const struct migrations_config *config = &out->migrations->config;
-    uint64_t timeout_ms = out->step.state == SOURCE_PREPARING ? source_deadlines_default.prepare_ms : MIGRATION_CALL_MS;
+    uint64_t timeout_ms = out->step.state == SOURCE_PREPARING ? deadlines_of(guest_of(out)).prepare_ms : MIGRATION_CALL_MS;
     int error = config->net->call(config->net_context, out->to, verb, args, timeout_ms, &callback);
     out->calls += !error;
     return error;
@@ -542,7 +550,8 @@ outgoing_new(struct migrations *migrations, struct guest *guest, const char *to)
     snprintf(out->guest, sizeof out->guest, "%s", guest_name(guest));
     snprintf(out->volume, sizeof out->volume, "%s", guest_volume(guest));
     snprintf(out->to, sizeof out->to, "%s", to);
-    source_init(&out->step, &source_deadlines_default);
+    const struct source_deadlines deadlines = deadlines_of(guest);
+    source_init(&out->step, &deadlines);
     out->next = migrations->outgoing;
     migrations->outgoing = out;
     migration_wake(migrations);
@@ -619,7 +628,8 @@ static void
 go_on(struct outgoing *out, enum transfer_phase phase)
 {
     out->adopting = false;
-    unsigned actions = source_adopt(&out->step, &source_deadlines_default, phase == TRANSFER_COMPLETED, clock_now_ns());
+    const struct source_deadlines deadlines = deadlines_of(guest_of(out));
+    unsigned actions = source_adopt(&out->step, &deadlines, phase == TRANSFER_COMPLETED, clock_now_ns());
     out->busy = true;
     carry_out(out, actions);
     out->busy = false;

@@ -14,6 +14,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/time_limit.h"
 #include "hypervisor/guest_files.h"
 #include "migrate/timeline.h"
 
@@ -261,10 +262,12 @@ order(struct start *start)
         return;
     }
     const struct rpc_callback callback = { .done = started_there, .data = start };
+    /* That host has the exact limit, which must pass first. */
+    uint64_t bytes = (uint64_t)json_number(start->spec, "memory_bytes");
     int error = config->net->call(config->net_context, to, "failover.start",
                                   json_pack("{s:s, s:s, s:I}", "guest", guest, "volume",
                                             start->volume, "batch", (json_int_t)start->batch_ns),
-                                  START_MS, &callback);
+                                  time_limit_ms(START_MS, TIME_LIMIT_PIN, bytes), &callback);
     if (error)
         start_ended(start, error, bot_strerror(error));
 }

@@ -16,6 +16,17 @@ const struct source_deadlines source_deadlines_default = {
     .ready_ms = 30000, .grant_ms = 15000, .accept_ms = 5000, .cancel_ms = 15000,
 };
 
+struct source_deadlines
+source_deadlines_for(uint32_t start_ms, uint32_t scan_ms)
+{
+    struct source_deadlines deadlines = source_deadlines_default;
+    deadlines.prepare_ms += start_ms;
+    deadlines.finish_ms += scan_ms;
+    deadlines.ready_ms += scan_ms;
+    deadlines.cancel_ms += scan_ms;
+    return deadlines;
+}
+
 /* Allowed moves: bit n of moves[s] = from s to n. */
 #define TO(name) (1u << SOURCE_##name)
 static const uint32_t moves[] = {

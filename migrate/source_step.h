@@ -119,6 +119,8 @@ struct source {
 };
 
 extern const struct source_deadlines source_deadlines_default;
+/* The defaults for a guest whose QEMU needs 'start_ms' more to start, and 'scan_ms' more to go through its memory. */
+struct source_deadlines source_deadlines_for(uint32_t start_ms, uint32_t scan_ms);
 
 /* A migration that has not begun. */
 void source_init(struct source *source, const struct source_deadlines *deadlines);

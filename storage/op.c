@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "storage/op.h"
 
+#include "base/time_limit.h"
+
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -105,6 +107,7 @@ call(struct storage_op *op, struct rpc_client *client, const char *verb, json_t 
         .fd = op->cancel_fd,
         .data = &exchange,
     };
+    timeout_ms = time_limit_volume_call_ms(verb, args, timeout_ms);
     int error = rpc_client_call(client, verb, args, timeout_ms, &hooks, ret_result);
     return error && op->cancelled ? -ECANCELED : error;
 }

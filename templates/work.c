@@ -6,6 +6,7 @@
 #include "base/rpc.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/time_limit.h"
 #include "hypervisor/conf/guest_conf.h"
 
 #include <errno.h>
@@ -74,7 +75,8 @@ work_call(struct work *work, const struct work_volume *volume, const char *call,
         return work_fail(work, -ENOTCONN, "volume %s does not respond: %s", volume->label,
                          bot_strerror(error));
     }
-    error = rpc_client_call(client, call, args, CALL_MS, NULL, &result);
+    uint64_t limit_ms = time_limit_volume_call_ms(call, args, CALL_MS);
+    error = rpc_client_call(client, call, args, limit_ms, NULL, &result);
     if (error)
         work_fail(work, error, "volume %s: %s", volume->label, rpc_client_message(client));
     else if (ret_result)

@@ -2,6 +2,7 @@
 #include "cli/cmd/file_snapshots.h"
 
 #include "base/table.h"
+#include "base/time_limit.h"
 #include "cli/cmd/volumes_here.h"
 
 #include "base/file_use.h"
@@ -14,7 +15,7 @@
 #include <string.h>
 #include <time.h>
 
-#define WORK_MS (24 * 3600 * 1000ull)   /* a rollback writes all that has changed */
+#define CALL_MS 600000                  /* of those that do not grow with the file */
 
 bool
 file_is_meant(const struct command *command)
@@ -121,7 +122,7 @@ try_only(struct command *command, const json_t *volume, const json_t *args, json
     size_t i;
     bool found = false;
     int error = command_ask_socket(command, json_text(volume, "socket"), "snapshot.list", json_pack("{s:O}", "path",
-                                   json_object_get(args, "path")), WORK_MS, &list);
+                                   json_object_get(args, "path")), CALL_MS, &list);
     if (error)
         return error;
     json_array_foreach(list, i, entry)
@@ -170,7 +171,8 @@ ask(struct command *command, const json_t *volume, const char *verb, json_t *arg
         name_by_time(args);
     int error = json_is_true(json_object_get(args, "dry_run"))
                     ? try_only(command, volume, args, &result)
-                    : command_ask_socket(command, json_text(volume, "socket"), verb, json_incref(args), WORK_MS, &result);
+                    : command_ask_socket(command, json_text(volume, "socket"), verb, json_incref(args),
+                                         time_limit_volume_call_ms(verb, args, CALL_MS), &result);
     if (error)
         return explain(command, verb, args, error);
     *ret_result = strcmp(verb, "snapshot.list") == 0 ? result : complete(command, volume, args, is_clone, result);

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/time_limit.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_snapshot.h"
 
@@ -54,7 +55,7 @@ backup_disk_handle(struct rpc_request *request, json_t *args, void *data)
                                       json_pack("{s:s, s:s*, s:s*, s:I}", "path", path, "snapshot",
                                                 snapshot, "to", rpc_args_text(args, "to"), "offset",
                                                 (json_int_t)json_number(args, "offset")),
-                                      CALL_MS, &callback);
+                                      time_limit_volume_call_ms(call, NULL, CALL_MS), &callback);
     if (error)
         rpc_request_error(request, error, "volume %.64s is not available on host %s: %s", name,
                           agent->host.name, bot_strerror(error));

@@ -8,6 +8,7 @@
 #include "api/args.h"
 #include "api/verbs_migration.h"
 #include "base/array_time.h"
+#include "base/scope.h"
 #include "base/table.h"
 #include "daemon/plan/plan.h"
 #include "migrate/migration.h"
@@ -198,6 +199,27 @@ start_migrations(struct evacuation *evacuation, const json_t *plan)
     return busy;
 }
 
+/* How long to wait in all for the guests of 'plan' that are starting or migrating already. */
+static uint64_t
+patience_ms(const struct evacuation *evacuation, const json_t *plan)
+{
+    uint64_t longest_ms = 0;
+    const json_t *planned;
+    size_t i;
+    json_array_foreach(plan, i, planned) {
+        const struct guest *guest = guest_find(evacuation->guests->host,
+                                               json_text(planned, "guest"));
+        if (!guest || !json_is_true(json_object_get(planned, "soon")))
+            continue;
+        enum guest_state state = guest_machine(guest)->state;
+        uint64_t ms = state == GUEST_MIGRATING || state == GUEST_INCOMING
+                          ? migration_limit_ms((struct migration_limit){ 0 }, guest)
+                          : guest_machine(guest)->memory_ms;
+        longest_ms = MAX_OF(longest_ms, ms);
+    }
+    return BUSY_MS + longest_ms;
+}
+
 static void
 on_planned(void *data, json_t *plan)
 {
@@ -215,7 +237,7 @@ on_planned(void *data, json_t *plan)
         agent_timer(agent, &evacuation->timer, 0, step, evacuation);
     } else if (is_migrating(evacuation)) {
         return; /* the end of each brings the next step */
-    } else if (busy && evacuation->waited_ms < BUSY_MS) {
+    } else if (busy && evacuation->waited_ms < patience_ms(evacuation, plan)) {
         evacuation->waited_ms += POLL_MS / array_time_scale(1);
         agent_timer(agent, &evacuation->timer, POLL_MS, step, evacuation);
     } else {

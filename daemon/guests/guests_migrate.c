@@ -119,7 +119,8 @@ on_migrated(void *data, const struct rpc_answer *answer)
         return;
     }
     move->result = json_copy(answer->result);
-    move->until_ms = array_time_ms() + EXIT_MS;
+    const struct guest *guest = guest_find(move->guests->host, move->guest);
+    move->until_ms = array_time_ms() + EXIT_MS + (guest ? guest_machine(guest)->memory_ms : 0);
     agent_timer(move->guests->agent, &move->timer, 0, await_exit, move);
 }
 

@@ -3,6 +3,7 @@
 #include "daemon/parts.h"
 
 #include "base/table.h"
+#include "base/time_limit.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/guests/guests_private.h"
 #include "daemon/guests/snapshot_call.h"
@@ -13,7 +14,6 @@
 #include <string.h>
 
 #define CALL_MS 30000
-#define WORK_MS (24ULL * 3600 * 1000) /* a rollback writes all that has changed */
 
 static json_t *
 hosts_of(const json_t *cluster_volumes, const char *uuid)
@@ -47,10 +47,9 @@ call(void *context, const char *name, const char *verb, json_t *args,
 {
     const struct agent *agent = context;
     struct volume *volume = volumes_find(agent->volumes, name);
-    bool is_work = strncmp(verb, "snapshot.", strlen("snapshot.")) == 0 &&
-                   strcmp(verb, "snapshot.list") != 0;
     if (volume)
-        return volume_call(volume, verb, args, is_work ? WORK_MS : CALL_MS, callback);
+        return volume_call(volume, verb, args, time_limit_volume_call_ms(verb, args, CALL_MS),
+                           callback);
     json_decref(args);
     return -ENODEV;
 }

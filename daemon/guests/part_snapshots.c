@@ -20,6 +20,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "base/time_limit.h"
 #include "daemon/guests/snapshot_call.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/monitor/monitor.h"
@@ -606,9 +607,10 @@ look(struct ask *ask)
         ask->next = n + 1;
         text_copy(ask->asked, volume->uuid);
         json_t *args = json_pack("{s:s, s:b}", "guest", ask->guest, "space", measures);
+        uint64_t limit_ms = time_limit_volume_call_ms("snapshot.list", args, LIST_MS);
         int error = ask->asked_lock || is(ask, "snapshot.list") || is(ask, "snapshot.diff")
                         ? snapshot_call(ask->agent, volume, "snapshot.list", args, &callback)
-                        : volume_call(volume, "snapshot.list", args, LIST_MS, &callback);     /* it only finds the guest */
+                        : volume_call(volume, "snapshot.list", args, limit_ms, &callback);     /* it only finds the guest */
         if (error)
             REFUSE(ask, error, "volume %s does not respond: %s", volume->label, bot_strerror(error));
         return;

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "base/table.h"
+#include "base/time_limit.h"
 
 #include <errno.h>
 #include <string.h>
@@ -50,7 +51,8 @@ members_handle(struct rpc_request *request, json_t *args, void *data)
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set(inner, keys[i], json_object_get(args, keys[i]));
     const struct rpc_callback callback = { on_answer, on_progress, request };
-    int error = volume ? volume_call(volume, call, json_incref(inner), CALL_MS, &callback)
+    uint64_t limit_ms = time_limit_volume_call_ms(call, inner, CALL_MS);
+    int error = volume ? volume_call(volume, call, json_incref(inner), limit_ms, &callback)
                        : -ENODEV;
     if (error)
         rpc_request_error(request, error, "volume %.64s is not available on host %s: %s", name,

@@ -2,6 +2,9 @@
 /* QMP commands, from the thread of a change. */
 #include "hypervisor/change/change_priv.h"
 
+#include "base/scope.h"
+#include "hypervisor/conf/guest_time.h"
+
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -34,7 +37,10 @@ send_step(struct change *change, void *arg)
         return BOT_ENOTRUNNING;
     struct qmp_command copy = command->what;
     copy.arguments = json_deep_copy(copy.arguments);
-    int error = qmp_run(qmp, copy, COMMAND_MS, on_reply, command);
+    /* A command may add memory, up to the maximum, or a device that has to map it. */
+    const struct guest_conf *conf = guest_conf(guest);
+    uint64_t bytes = MAX_OF(conf->memory_bytes, conf->memory_max_bytes);
+    int error = qmp_run(qmp, copy, guest_time_setup_ms(conf, COMMAND_MS, bytes), on_reply, command);
     return error ? error : CHANGE_LATER;
 }
 

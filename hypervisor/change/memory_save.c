@@ -16,6 +16,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/change/change_priv.h"
+#include "hypervisor/conf/guest_time.h"
 #include "hypervisor/guest_agent.h"
 #include "hypervisor/guest_memory.h"
 #include "hypervisor/guest_transfer.h"
@@ -282,7 +283,8 @@ stop_step(struct change *change, void *arg)
 static int
 await_end(struct change *change, enum transfer_phase *ret_phase, json_t **ret_status)
 {
-    for (uint64_t until_ms = array_time_ms() + SETTLE_MS; array_time_ms() < until_ms;) {
+    uint64_t until_ms = array_time_ms() + guest_time_scan_ms(&change->running.conf, SETTLE_MS);
+    while (array_time_ms() < until_ms) {
         json_auto_t *reply = NULL, *status = NULL;
         int error = change_qmp(change, qmp_query_migrate(), &reply);
         *ret_phase = qmp_migration_status(reply).phase;

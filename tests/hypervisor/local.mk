@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 hypervisor_tests = tests/hypervisor/test-guest-conf tests/hypervisor/fuzz-guest-conf tests/hypervisor/fuzz-qmp tests/hypervisor/test-qmp \
 	tests/hypervisor/test-accel tests/hypervisor/test-process tests/hypervisor/test-cgroup tests/hypervisor/test-qemu-config \
-	tests/hypervisor/test-guest-state tests/hypervisor/test-guest \
+	tests/hypervisor/test-guest-state tests/hypervisor/test-time-limits tests/hypervisor/test-guest \
 	tests/hypervisor/test-run-record tests/hypervisor/test-guest-rpc tests/hypervisor/test-tap \
 	tests/hypervisor/test-netgate tests/hypervisor/test-netlease tests/hypervisor/test-guest-gate \
 	tests/hypervisor/test-console tests/hypervisor/test-qemu-user tests/hypervisor/test-guest-user \
@@ -23,6 +23,9 @@ tests_hypervisor_test_accel_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_process_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_cgroup_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_qemu_config_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
+tests_hypervisor_test_time_limits_SOURCES = tests/hypervisor/test-time-limits.c \
+	migrate/dest_step.c migrate/source_step.c
+tests_hypervisor_test_time_limits_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_guest_state_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 tests_hypervisor_test_guest_SOURCES = tests/hypervisor/test-guest.c $(GUEST_HOSTS)
 tests_hypervisor_test_guest_LDADD = $(MIGRATE_LIBS) $(HYPERVISOR_LIBS) $(TEST_LIBS)
@@ -49,13 +52,13 @@ tests_hypervisor_test_spellings_LDADD = $(HYPERVISOR_LIBS) $(CLUSTER_LIBS) $(TES
 tests_hypervisor_test_disk_format_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
 dist_check_SCRIPTS += tests/hypervisor/test-mistakes.sh
 SYSTEM_TESTS += tests/hypervisor/test-mistakes.sh
-hardware_tests = tests/hypervisor/test-firmware.sh tests/hypervisor/test-hardware.sh \
+hardware_tests = tests/hypervisor/test-firmware.sh tests/hypervisor/test-tpm.sh tests/hypervisor/test-hardware.sh \
 	tests/hypervisor/test-raw-lun.sh tests/hypervisor/test-levels.sh tests/hypervisor/test-upkeep.sh \
 	tests/hypervisor/test-qemu-trouble.sh tests/hypervisor/test-certificates.sh \
 	tests/hypervisor/test-reservations.sh
 dist_check_SCRIPTS += $(hardware_tests)
 SYSTEM_TESTS += $(hardware_tests)
-EXTRA_DIST += tests/hypervisor/two-hosts.sh
+EXTRA_DIST += tests/hypervisor/two-hosts.sh tests/hypervisor/tpm-commands.sh
 check_PROGRAMS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 TESTS += tests/hypervisor/test-devices tests/hypervisor/test-lun-fence
 tests_hypervisor_test_devices_LDADD = $(HYPERVISOR_LIBS) $(TEST_LIBS)
