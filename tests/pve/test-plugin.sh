@@ -121,14 +121,18 @@ cloud_init_drive() {
 
 # In the order of qemu-server: extract, check, copy to a new disk, free.
 ova_import() {
-    local format image target
+    local format formats=(vmdk qcow2) image target
     qemu-img create -q -f raw "$work/appliance" 8M
     qemu-io -f raw -c 'write -q -P 6 1M 64k' "$work/appliance"
     qemu-img convert -O vmdk -o subformat=streamOptimized "$work/appliance" "$work/disk.vmdk"
     qemu-img convert -O qcow2 "$work/appliance" "$work/disk.qcow2"
     on a mkdir -p "$work/san/import"
     on a tar -C "$work" -cf "$work/san/import/a.ova" disk.vmdk disk.qcow2
-    for format in vmdk qcow2; do
+    # Proxmox's library checks a vmdk by a field that QEMU reports from version 8 on.
+    if [[ ${BOTELLA_PVE_SOURCE:-} && $(qemu-img --version) == *'version 7.'* ]]; then
+        formats=(qcow2)
+    fi
+    for format in "${formats[@]}"; do
         image=$(pve a extract "san:import/a.ova/disk.$format" 104 | tail -n 1)
         [[ $image == san:104/vm-104-disk-0.$format ]]
         [[ $(pve a volume_size_info "$image") == $((8 << 20)) ]]
@@ -140,7 +144,7 @@ ova_import() {
         pve a vdisk_free "$image"
         holds b "$target" 6 1M
     done
-    [[ $(on b ls "$images/104" | xargs) == 'vm-104-disk-0.raw vm-104-disk-1.raw' ]]
+    [[ $(on b ls "$images/104") != *@(vmdk|qcow2|tmp_)* ]]
 }
 
 life_of_a_storage() {
