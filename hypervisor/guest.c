@@ -81,7 +81,9 @@ guest_perform(struct guest *guest, unsigned actions)
         guest_stop_cpus(guest);
     if (actions & GUEST_DO_POWERDOWN)
         guest_power_down(guest);
-    if (actions & GUEST_DO_QUIT)
+    if (actions & GUEST_DO_QUIT && guest_tpm_is_outdated(guest))
+        guest_kill(guest);
+    else if (actions & GUEST_DO_QUIT)
         guest_command(guest, qmp_quit());
     if (actions & GUEST_DO_KILL)
         guest_kill(guest);

@@ -524,9 +524,20 @@ guest_watch_process(struct guest *guest)
     return guest_reap_on_exit(guest, on_reaped);
 }
 
+bool
+guest_tpm_is_outdated(const struct guest *guest)
+{
+    return guest->resolved && guest->resolved->conf.tpm && guest_machine_is_leftover(&guest->machine);
+}
+
 void
 guest_kill(struct guest *guest)
 {
+    if (guest_tpm_is_outdated(guest)) {     /* before it notices the end of QEMU; after a restart, only its group leads to it */
+        (void)process_signal(&guest->tpm, SIGKILL);
+        if (guest->grouped)
+            (void)!cgroup_kill(&guest->group);
+    }
     int error = process_signal(&guest->process, SIGKILL);
     if (error && error != -ESRCH)
         log_err("guest %s: QEMU %d cannot be killed: %s", guest->name, (int)guest->process.pid, bot_strerror(error));

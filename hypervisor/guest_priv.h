@@ -200,6 +200,8 @@ int guest_spawn(const struct guest *guest, struct process_options *options, stru
     BOT_CHECK_RESULT;
 void guest_clean(struct guest *guest);
 void guest_kill(struct guest *guest);
+/* Whether its swtpm must not save again, as versions from 0.8 on do when QEMU ends: the state's file is another host's now. */
+bool guest_tpm_is_outdated(const struct guest *guest);
 int guest_watch_process(struct guest *guest) BOT_CHECK_RESULT;
 const char *guest_run_path(const struct guest *guest, const char *file, char *to, size_t size);
 

@@ -1,15 +1,19 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The keys in a guest's TPM survive migration, failover, suspend and rollback.  From version 0.8 on,
-# swtpm saves once more when its QEMU ends, which this imitates.  SWTPM names such a program to use
-# instead of the installed one.
+# swtpm saves once more when its QEMU ends.  Its log shows that moment, and before a stop the guest
+# makes an older one save in the same way.  SWTPM names another swtpm than the installed one.
 set -euo pipefail
 # shellcheck source=tests/hypervisor/two-hosts.sh
 source "$(dirname "$0")/two-hosts.sh"
 # shellcheck source=tests/hypervisor/tpm-commands.sh
 source "$(dirname "$0")/tpm-commands.sh"
-need swtpm python3
-[[ -z ${SWTPM:-} ]] || mount --bind "$SWTPM" /usr/bin/swtpm
+need swtpm
+mount -t tmpfs -o mode=755 swtpm /usr/local/src # a confined guest may run what is below /usr
+cp "${SWTPM:-/usr/bin/swtpm}" /usr/local/src/swtpm
+printf '#!/bin/sh\nexec /usr/local/src/swtpm "$@" --log fd=9,level=2 9>&2\n' >/usr/local/src/wrapper
+chmod 755 /usr/local/src/*
+mount --bind /usr/local/src/wrapper /usr/bin/swtpm
 two_hosts tpm
 make_guest
 
@@ -27,32 +31,16 @@ has_keys() {
     for key in "${@:2}"; do has_key "$1" "$key" || fail "key $key is lost on $1"; done
 }
 
-# Maps the state as swtpm does.  When told, it stores a longer one, and prints what came of that.
-last_save='
-import errno, mmap, sys
-with open(sys.argv[1], "r+b") as file, mmap.mmap(file.fileno(), 0) as state:
-    saved = state[:256] + b"late" + state[256:-4]
-    print("mapped", flush=True)
-    input()
-    state[:] = saved
-    try:
-        state.flush()
-        print("saved")
-    except OSError as error:
-        print(errno.errorcode[error.errno])'
+# last_saves HOST: how often an swtpm there has received CMD_SHUTDOWN from its QEMU.
+last_saves() { grep -acx ' *00 00 00 03 *' "$dir/$1/var/lib/botella/log/web.qemu.log" || :; }
 
-# migrate FROM TO NAME KEY: the source's last save comes after the guest has stored KEY on TO.
+# migrate FROM TO NAME KEY: the guest then stores KEY.  The source must not save its older state.
 migrate() {
-    local outcome from to
-    coproc late { python3 -c "$last_save" "$dir/$1/here/vms/web/tpm.state"; }
-    exec {from}<&"${late[0]}" {to}>&"${late[1]}"
-    read -r outcome <&"$from"
+    local before
+    before=$(last_saves "$1")
     expect 0 "" "$1" migrate web "$3"
     store_key "$2" "$4"
-    echo >&"$to"
-    read -r outcome <&"$from"
-    [[ $outcome == EIO ]] || fail "the source's last save has ended with \"$outcome\""
-    exec {from}<&- {to}>&-
+    [[ $(last_saves "$1") == "$before" ]] || fail "the source has saved after the hand-over"
 }
 
 # starts HOST
@@ -74,6 +62,7 @@ migrate a b beta 2
 has_keys b 1 2
 succeeds b "$tpm_shutdown_state"
 expect 0 "" b stop web
+[[ $(last_saves b) == 1 ]] || fail "a stop has not let swtpm save"
 starts b
 has_keys b 1 2
 
