@@ -2,17 +2,26 @@
 /* The layout is that of the UEFI specification, "PCI Option ROMs". */
 #include "hypervisor/qemu/pvscsi_rom.h"
 
+#include "hypervisor/qemu/qemu.h"
+
 #include <assert.h>
 #include <string.h>
 
 #define UNIT_BYTES 512u
 #define PCIR_OFFSET 0x1cu
 #define PCIR_BYTES 0x18u
-#define DRIVER_OFFSET 0x40u
+#define DRIVER_OFFSET 0x40
+#define QUOTE(text) #text
+#define NUMBER(expression) QUOTE(expression)
+#define DRIVER_BYTES_MAX NUMBER(QEMU_PVSCSI_ROM_BYTES - DRIVER_OFFSET)
 
+/* The size of the ROM is part of a guest's hardware, so a larger driver must fail the build. */
 __asm__(".pushsection .rodata\n"
         "pvscsi_driver: .incbin \"hypervisor/qemu/pvscsi.efi\"\n"
         "pvscsi_driver_end:\n"
+        ".if pvscsi_driver_end - pvscsi_driver > " DRIVER_BYTES_MAX "\n"
+        ".error \"pvscsi.efi does not fit into its ROM\"\n"
+        ".endif\n"
         ".popsection");
 extern const uint8_t pvscsi_driver[] __attribute__((visibility("hidden")));
 extern const uint8_t pvscsi_driver_end[] __attribute__((visibility("hidden")));

@@ -310,3 +310,8 @@ efi_main(EFI_HANDLE image, EFI_SYSTEM_TABLE *system)
     binding.ImageHandle = binding.DriverBindingHandle = image;
     return boot->InstallProtocolInterface(&image, &binding_guid, EFI_NATIVE_INTERFACE, &binding);
 }
+
+/* The start-up code of gnu-efi 3.0.18 calls this.  The library's own version would link in 37 KiB
+ * that are not used, and the driver would outgrow its ROM. */
+EFI_STATUS entry(EFI_HANDLE image, EFI_SYSTEM_TABLE *system) __asm__("_entry")
+    __attribute__((alias("efi_main")));
