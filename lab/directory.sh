@@ -11,7 +11,7 @@
 # own, or name one in DIRECTORY_NETNS.
 
 directory_is_installed() {
-    command -v samba samba-tool openssl >/dev/null && [[ -d /usr/share/samba/setup/ad-schema ]]
+    type samba samba-tool openssl &>/dev/null && [[ -d /usr/share/samba/setup/ad-schema ]]
 }
 
 directory_run() {

@@ -7,7 +7,7 @@ set -euo pipefail
 source "$(dirname "$0")/common.sh"
 # shellcheck source=lab/directory.sh
 source "$(dirname "$0")/../../lab/directory.sh"
-directory_is_installed || skip "needs samba and samba-ad-provision"
+directory_is_installed || skip "needs samba-ad-dc and samba-ad-provision"
 begin directory
 at_end() { directory_stop; }
 password='Se(r)et* ñ\1'

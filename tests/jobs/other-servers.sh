@@ -21,7 +21,7 @@ run_cases() {
         isolate
         begin target
         prepare_servers
-        mount -t tmpfs -o size=32M,uid=64123,mode=755 tmpfs "$data"
+        limit_data 32M "$TARGET_CASE"
         install -o store /dev/null "$dir/faults"
         install "$here"/*.py "$dir"
         coproc SHELL_PROCESS { exec "$builddir/tests/jobs/target-shell" 2>"$dir/shell.log"; }

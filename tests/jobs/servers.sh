@@ -33,6 +33,17 @@ prepare_servers() {
     chown store "$data"
 }
 
+# limit_data SIZE SERVERS: gives $data a filesystem of its own.  Ganesha 6 exports no tmpfs.
+limit_data() {
+    if [[ $2 != *nfs* ]]; then
+        mount -t tmpfs -o "size=$1,uid=64123,mode=755" tmpfs "$data"
+        return
+    fi
+    mke2fs -q -t ext4 -b 4096 -m 0 -O ^has_journal -E root_owner=64123:0 "$dir/data.img" "$1"
+    mount -o loop "$dir/data.img" "$data"
+    rmdir "$data/lost+found"
+}
+
 # write_credentials LINE...
 write_credentials() { (umask 077 && printf '%s\n' "$@" >"$credentials"); }
 

@@ -120,7 +120,7 @@ check_protocol() {
     isolate
     begin "target-$protocol"
     prepare_servers
-    mount -t tmpfs -o size=32M,uid=64123,mode=755 tmpfs "$data"
+    limit_data 32M "$protocol"
     root="$data/night's 100% é"
     mkdir "$root"
     chown store "$root"

@@ -12,7 +12,7 @@ need jq ip ss pgrep openssl nbdkit nbdcopy smbd ganesha.nfsd rpcbind vsftpd sshd
 isolate
 begin network
 prepare_servers
-mount -t tmpfs -o size=200M,uid=64123,mode=755 tmpfs "$data"
+limit_data 200M nfs
 first_host
 a create web memory=64M --disk 64M >/dev/null
 disk=$dir/a/volume/vms/web/disk0.img
