@@ -27,6 +27,10 @@ SLOW_UNDER_ASAN = $(tree_tests) tests/lab/test-chaos.sh \
 SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe tests/lock/test-lockspace \
 	$(addprefix tests/vmfs/test-,many orphan places replay scrub snapshot vhost)
 
+# Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
+TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh \
+	$(addprefix tests/jobs/test-,backup-s3.sh target-s3.sh target-nfs.sh target-replies.sh)
+
 UNIT_TESTS = $(filter-out $(SYSTEM_TESTS),$(TESTS))
 QUICK_UNIT_TESTS = $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
 QUICK_TIER = $(QUICK_UNIT_TESTS) $(QUICK_SYSTEM_TESTS)
@@ -57,7 +61,7 @@ LANE_TESTS = $(STAGE1_LANE1) $(STAGE1_LANE2) $(STAGE2_LANE1) $(STAGE2_LANE2)
 # What tests call.  The simulator is built only for its own tests.
 TEST_HELPERS = $(filter-out $(TESTS) sim/botella-sim,$(check_PROGRAMS))
 NAMED_TESTS = $(LONG_TESTS) $(QUICK_SYSTEM_TESTS) $(THREAD_TESTS) $(SLOW_UNDER_ASAN) \
-	$(SLOW_UNDER_TSAN) $(STAGE1_LANE1) $(STAGE1_LANE2)
+	$(SLOW_UNDER_TSAN) $(STAGE1_LANE1) $(STAGE1_LANE2) $(TRIXIE_TESTS)
 
 # `make list-VARIABLE` prints one word per line.
 list-%:
