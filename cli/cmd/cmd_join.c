@@ -5,7 +5,6 @@
  * botella.conf is written last: as long as it is not there the host belongs to no cluster, and whatever was
  * interrupted can be begun again.
  */
-#include "base/secret_file.h"
 #include "cli/cmd/cmd.h"
 #include "cli/cmd/cmd_join.h"
 #include "cli/cmd/cmd_operations.h"
@@ -15,6 +14,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/scope.h"
+#include "base/secret_file.h"
 #include "base/text.h"
 #include "cluster/ask.h"
 #include "cluster/corosync_conf.h"

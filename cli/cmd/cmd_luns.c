@@ -2,7 +2,6 @@
 /* Runners and formatters of the verbs in api/verbs_volumes.c. */
 #include "cli/run.h"
 
-#include "base/file.h"
 #include "base/scope.h"
 #include "base/secret_file.h"
 #include "base/table.h"
@@ -11,7 +10,6 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <time.h>
 
 static bool

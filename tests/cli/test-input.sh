@@ -138,3 +138,13 @@ expect 0 "" a import "$dir/domain.xml" --inspect --json
 is '[.disks[].file]' '["/system.img","/data.img","/log.img"]'
 save large.cfg "$(printf 'memory = 512\n#%0300000d' 0)"
 expect 1 "at most 256 KiB" a import "$dir/large.cfg" --inspect
+
+echo "# days are stored only when every host is known to read them"
+mkdir -m 755 "$dir/c"
+on c join "$(a join --token --zone lab 2>/dev/null)" --name c --address 127.0.0.3 \
+    --listen 127.0.0.3 >/dev/null
+expect 3 "host c is older or has not reported" a job set nightly max-age=2d
+expect 3 "give it in hours" a set web shutdown.timeout=1d
+silent a job set nightly max-age=48h
+start_daemon c
+wait_until a job set nightly max-age=2d
