@@ -91,6 +91,7 @@ unlock() {
         IFS= read -rsp 'Passphrase: ' line
         echo >&2
     fi
+    # shellcheck disable=SC2295 # $blank is a pattern
     bare=${line##+($blank)} bare=${bare%%+($blank)}
     for passphrase in "$line" "$bare" "$bom${line#"$bom"}" "${line#"$bom"}" "$bare "; do
         [[ $passphrase ]] || continue

@@ -128,7 +128,7 @@ secret_read_line(FILE *from, char *to, size_t size)
     }
     *to = '\0';
     if (length < sizeof data &&
-        secret_file_decode(&kind, "", data, length, &line, why, sizeof why) == 0) {
+        secret_file_decode(&kind, "", data, length, &line, why, sizeof why) == 0 && line.text) {
         line.text[strcspn(line.text, "\r\n")] = '\0';
         if (strlen(line.text) < size)
             text_copy_into(to, size, line.text);

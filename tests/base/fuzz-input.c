@@ -56,8 +56,9 @@ check_volume(const char *text)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    CLEANUP_FREE char *text = strndup((const char *)data, size);
-    check_secret((const char *)data, size);
+    const char *bytes = size ? (const char *)data : "";
+    CLEANUP_FREE char *text = strndup(bytes, size);
+    check_secret(bytes, size);
     check_quantity(text);
     check_volume(text);
     return 0;

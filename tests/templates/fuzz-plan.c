@@ -46,7 +46,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     json_t *args = json_loadb((const char *)data, size, 0, NULL);
     if (args && !api_validate(api_verb_by_call("template.deploy"), args, why, sizeof why))
         plan_last_guest(args);
-    CLEANUP_FREE char *text = strndup((const char *)data, size);
+    CLEANUP_FREE char *text = strndup(size ? (const char *)data : "", size);
     json_auto_t *keys = json_array(), *warnings = json_array();
     if (ssh_keys_read(text, keys, warnings, why, sizeof why) == 0)
         assert(json_array_size(keys) && json_array_size(warnings) <= json_array_size(keys));
