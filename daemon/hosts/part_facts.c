@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The call host.facts: hardware, versions, certificate, initiator names and the paths to each LUN. */
+/* The call host.facts: hardware, versions, certificate, initiator names and the paths to each LUN.
+ */
 #include "daemon/parts.h"
 
 #include "base/runner.h"

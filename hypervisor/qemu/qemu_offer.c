@@ -234,7 +234,11 @@ probe_once(const char *program, enum accel accel)
         return NULL;
     CLEANUP_CLOSE int output = memfd_create("qemu", MFD_CLOEXEC);
     const struct process_options options = {
-        .argv = (char *const *)argv, .fds = &ends[1], .fd_count = 1, .output = output, .dies_with_caller = true,
+        .argv = (char *const *)argv,
+        .fds = &ends[1],
+        .fd_count = 1,
+        .output = output,
+        .dies_with_caller = true,
     };
     int error = process_start(&options, &process);
     close(ends[1]);
