@@ -97,7 +97,8 @@ step_inspect(struct step *step)
     struct vmfs_super super;
     struct utsname system;
     char id[2 * LUN_ID_MAX + 1];
-    step->options.read_only = true;
+    /* A writer's logins show a session limit now, before there is anything to clean up. */
+    step->options.read_only = strncmp(step->source, "iscsi://", strlen("iscsi://")) != 0;
     if (!open_lun(step) || uname(&system))
         return false;
     const struct lun_info *info = &step->lun->info;
