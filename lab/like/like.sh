@@ -22,7 +22,8 @@ like_start() {
     echo "$1" >"$dir/like"
     # It goes first, as a real array has processors of its own.
     # shellcheck disable=SC2016 # for the shell in the node
-    lab_spawn net "$dir/relay.log" sh -c 'echo -15 >/proc/self/autogroup; exec nice -n -15 "$@"' sh \
+    lab_spawn net "$dir/relay.log" \
+        sh -c 'echo -15 >/proc/self/autogroup; exec nice -n -15 "$@"' sh \
         python3 -B "$lab_top/lab/like/relay.py" "$dir" "$LAB_DATA" "$SAN_OBSERVER" "$ARRAY_ADDRESS"
     lab_wait 30 "the relay (see $dir/relay.log)" grep -qs listening "$dir/relay.log"
 }

@@ -3,7 +3,7 @@
 # The imitated arrays (lab/like/arrays.ini): the demo and `botella qualify` pass on each, or refuse
 # with the setting to change.
 #
-# Usage: test-lab-like.sh [demo|qualify|limits|copies [NAME...]]
+# Usage: test-lab-like.sh [demo|qualify|limits|pool|copies [NAME...]]
 # shellcheck source=tests/lab/common.sh disable=SC2154 # it sets srcdir and lab_sh
 . "$(dirname "$0")/common.sh"
 test_requires
@@ -54,7 +54,7 @@ part_qualify() {
             continue
         fi
         on h1 900 botella qualify "$source" --yes --force --json >"$LAB_DIR/report.json" || :
-        jq -r '.probe, (.checks[] | "   \(.check) \(.outcome): \(.detail)")' "$LAB_DIR/report.json"
+        jq -r '.probe, (.checks[]? | "  \(.check) \(.outcome): \(.detail)")' "$LAB_DIR/report.json"
         [[ $name == copy-offload ]] && copies=works || copies='is not used'
         report_has '.verdict == "safe" and .lun.vendor != "LIO-ORG"'
         report_has ".checks[0].detail | endswith(\"EXTENDED COPY $copies\")"
@@ -72,6 +72,20 @@ part_limits() {
     test_say "a host that has four sessions with a node gets no more"
     lab array like flashsystem
     refused 1 "Out of resources.*multipath device \(IBM FlashSystem\)" create three 2
+}
+
+# The array keeps the disk open, so its pool needs no mount point afterwards.
+part_pool() {
+    local pool=$LAB_DATA/pool status=0
+    test_say "a full pool"
+    two_hosts truenas-core
+    lab array off
+    mkdir "$pool" && mount -t tmpfs -o size=4k tmpfs "$pool"
+    truncate -s 1G "$pool/lun" && ln -sf "$pool/lun" "$LAB_DATA/lun0.img" &&
+        lab array on || status=1
+    umount -l "$pool"
+    ((status == 0)) || test_fail "no array on the pool"
+    refused 1 "No space left|pool is full" on h1 100 mkfs.botella "$(lab source)"
 }
 
 # put FILE BLOCK: fails if it waits for as long as a copy may take.
@@ -117,7 +131,7 @@ part_copies() {
 
 mapfile -t names < <(like_check list | cut -d ' ' -f 1)
 (($# < 2)) || names=("${@:2}")
-for part in ${1:-limits copies demo qualify}; do
+for part in ${1:-limits pool copies demo qualify}; do
     "part_$part" "${names[@]}"
 done
 echo ok
