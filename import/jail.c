@@ -78,6 +78,20 @@ expose(const char *from, const char *as, bool writable)
            !mount_setattr(AT_FDCWD, path, AT_RECURSIVE, &limits, sizeof limits);
 }
 
+/* If the path exists.  A link such as /bin stays a link: supermin copies it into the appliance,
+ * which on Debian 13 has nothing else there. */
+static bool
+expose_system(const char *path)
+{
+    char link[64], target[64] = "";
+    if (access(path, F_OK))
+        return true;
+    if (readlink(path, target, sizeof target - 1) < 0 || strncmp(target, "usr/", 4) != 0)
+        return expose(path, path, false);
+    snprintf(link, sizeof link, NEW_ROOT "%s", path);
+    return !symlink(target, link);
+}
+
 static bool
 switch_root(void)
 {
@@ -115,7 +129,7 @@ furnish_appliance(const json_t *disks)
         "/dev/zero",
     };
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
-        if (!access(paths[i], F_OK) && !expose(paths[i], paths[i], false))
+        if (!expose_system(paths[i]))
             return paths[i];
     if (!mount_new("tmpfs", NEW_ROOT "/tmp", "size=4g") ||
         !mount_new("tmpfs", NEW_ROOT "/var/tmp", "size=1g") ||
@@ -139,7 +153,7 @@ build_root(const struct jail *jail, const char *program)
         mount("jail", NEW_ROOT, "tmpfs", MS_NOSUID | MS_NODEV, "mode=755,size=64k"))
         return "mount";
     for (i = 0; i < ARRAY_SIZE(system); i++)
-        if (!access(system[i], F_OK) && !expose(system[i], system[i], false))
+        if (!expose_system(system[i]))
             return system[i];
     const char *failed = jail->appliance_disks ? furnish_appliance(jail->appliance_disks) : NULL;
     if (failed)
