@@ -16,6 +16,7 @@ struct probe {
     struct lun_verdict verdict;
     unsigned round;                 /* makes keys unique */
     int trouble;                    /* the first result that did not tell what the array supports */
+    bool acts_like_lio;             /* whatever its vendor name */
     char *why;
     size_t why_size;
 };

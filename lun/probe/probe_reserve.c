@@ -168,6 +168,7 @@ drop_namesake(struct probe *p, enum lun_pr_type type)
     int error = remove_ours(p);
     probe_note(p, "sessions: the array does not tell two of one initiator name apart");
     p->hosts = LUN_PROBE_HOSTS_MIN;
+    p->acts_like_lio = true;
     return error < 0 ? error : probe_session(p, LUN_PROBE_HOSTS - 1, false);
 }
 
@@ -373,18 +374,19 @@ count_late(struct probe *p, enum lun_pr_type type, bool reset)
 }
 
 /* Known not to wait in PREEMPT AND ABORT for what is in flight when the preemptor holds the reservation, though it takes luck to
- * see it. */
+ * see it: LIO, and the products that are built on it. */
 static bool
-is_known_for_late_writes(const struct lun_info *info)
+is_known_for_late_writes(const struct probe *p)
 {
-    return strcmp(info->vendor, "LIO-ORG") == 0;
+    const char *vendor = p->luns[0]->info.vendor;
+    return p->acts_like_lio || strcmp(vendor, "LIO-ORG") == 0 || strcmp(vendor, "SYNOLOGY") == 0 || strcmp(vendor, "QNAP") == 0;
 }
 
 static int
 probe_fencing(struct probe *p, enum lun_pr_type type)
 {
     probe_step(p, "preempting with writes in flight");
-    bool kernel = p->luns[0]->info.io_unbounded, known = kernel || is_known_for_late_writes(&p->luns[0]->info);
+    bool kernel = p->luns[0]->info.io_unbounded, known = kernel || is_known_for_late_writes(p);
     int late = kernel ? 0 : count_late(p, type, false);
     if (late < 0)
         return late;
