@@ -2,7 +2,8 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 # The pool below a thin LUN of LIO fills up under a running guest.  LIO does not say so: it fails
 # writes to new blocks with a generic error, while heartbeats go on.  The first host waits and
-# resumes.  The second has a limit, so it gives the volume up, and the guest runs elsewhere.
+# resumes.  The second has a limit, so it gives the volume up, and the guest runs elsewhere.  Last,
+# an administrator ends a wait.
 [[ -z ${BOTELLA_NO_SYSTEM:-} ]] || exit 77
 # shellcheck source=tests/lab/common.sh
 . "$(dirname "$0")/common.sh"
@@ -20,15 +21,23 @@ trap 'exit 1' INT TERM
 
 CAUSE='LIO reports a full pool'
 
-fill_pool() { cat /dev/zero >"$pool/filler" 2>/dev/null || :; }
-free_pool() { rm "$pool/filler"; }
+# fill_pool HOST: that host has a file to change afterwards.
+fill_pool() {
+    on "$1" 30 sh -c "touch $VOLUME/$1 && sync $VOLUME/$1" || test_fail "a file on $1"
+    touch "$LAB_DIR/full"
+    cat /dev/zero >"$pool/filler" 2>/dev/null || :
+}
+free_pool() { rm "$pool/filler" "$LAB_DIR/full"; }
 # holds HOST FILTER VERB...
 holds() { on "$1" 30 botella "${@:3}" --json | jq -e "$2" >/dev/null; }
 has_alarm() { holds "$1" "any(.alarms[]; test(\"$2\"))" status; }
 has_no_alarm() { holds "$1" "all(.alarms[]; test(\"$2\") | not)" status; }
 shows() { [[ $(on "$1" 30 botella volume ls) == *" $2 "* ]]; }
-# A change of metadata, which waits for the journal.
-change() { on "$1" 200 sh -c "touch $VOLUME/$2 && sync $VOLUME/$2"; }
+# change HOST: commits while the pool is full, so that its journal comes to a new block.
+change() {
+    on "$1" 200 sh -c "while touch $VOLUME/$1 && sync $VOLUME/$1; do
+        [ -e $LAB_DIR/full ] || exit 0; done; exit 1"
+}
 
 test_say "two hosts, and a LUN that is larger than its pool"
 lab up --hosts 2 --array uml --size 2G
@@ -44,12 +53,12 @@ make_guest h1
 boot=$(boot_id h1)
 
 test_say "the pool fills up: the guest pauses, and an alarm says why"
-fill_pool
+fill_pool h1
 until_true 60 "the guest to be shown as paused" holds h2 '.state == "paused"' show "$GUEST"
 until_true 30 "an alarm with the cause" has_alarm h2 "$CAUSE"
 
 test_say "the journal cannot be written: the volume is suspended"
-change h1 first &
+change h1 &
 changer=$!
 until_true 60 "the suspension" shows h1 SUSPENDED
 until_true 30 "its alarm" has_alarm h1 "suspended for .*$CAUSE"
@@ -68,8 +77,8 @@ on h1 120 botella migrate "$GUEST" h2 || test_fail "botella migrate"
 lives_on h2 "$boot"
 
 test_say "it fills up for longer than h2 waits: h2 gives the volume up"
-fill_pool
-! change h2 second || test_fail "a change that cannot be written was reported as done"
+fill_pool h2
+! change h2 || test_fail "a change that cannot be written was reported as done"
 until_true 30 "the loss to be shown" shows h2 LOST
 until_true 30 "an alarm with the cause" has_alarm h2 "has lost volume .*$CAUSE"
 until_true 30 "the guest to end on h2" gone h2 qemu-system
@@ -83,16 +92,18 @@ remount h2
 
 test_say "umount -f ends a wait that has no limit"
 boot=$(boot_id h1)
-fill_pool
-change h2 third &
+fill_pool h1
+change h1 &
 changer=$!
-until_true 60 "the suspension" shows h2 SUSPENDED
-on h2 30 umount -f -l "$VOLUME" || test_fail "umount -f"
+until_true 60 "the suspension" shows h1 SUSPENDED
+on h1 30 umount -f -l "$VOLUME" || test_fail "umount -f"
 ! wait "$changer" || test_fail "a change that was discarded was reported as done"
-until_true 30 "mount.botella on h2 to end" gone h2 mount.botella
+until_true 30 "the guest to end on h1" gone h1 qemu-system
+until_true 30 "mount.botella on h1 to end" gone h1 mount.botella
+last=$(last_record h1)
 free_pool
-lives_on h1 "$boot"
-mount_volume h2 || test_fail "mount on h2"
+comes_back_on h2 "$boot" "$last"
+mount_volume h1 || test_fail "mount on h1"
 
-judge h1
+judge h2
 echo "nothing was lost"
