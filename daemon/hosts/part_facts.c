@@ -50,7 +50,8 @@ state_of(const json_t *status, unsigned path)
     for (size_t i = 0; i < json_array_size(down); i++)
         if (json_integer_value(json_array_get(down, i)) == path)
             return "down";
-    return json_is_true(json_object_get(status, "suspended")) ? "down" : "up";
+    bool answers = json_is_object(json_object_get(status, "array_error")); /* but with errors */
+    return json_is_true(json_object_get(status, "suspended")) && !answers ? "down" : "up";
 }
 
 static void
