@@ -106,7 +106,8 @@ array_listens() { timeout 1 nsenter -t "$(lab_pid net)" -n bash -c "exec 3<>/dev
 # --- LIO ------------------------------------------------------------------------------------------------------------------
 
 array_lio_admit() {
-    [[ $(lab_net_on net timeout 30 bash -c 'exec 3<>"/dev/tcp/$1/3259" && echo "$2" >&3 && cat <&3' - "$ARRAY_ADDRESS" "$1" 2>/dev/null) == admitted ]]
+    local ask='exec 3<>"/dev/tcp/$1/3259" && echo "$2" >&3 && cat <&3'
+    [[ $(lab_net_on net timeout 30 bash -c "$ask" - "$ARRAY_ADDRESS" "$1" 2>/dev/null) == admitted ]]
 }
 
 array_tap() {
