@@ -63,7 +63,7 @@ mount_on() {
     done
 }
 
-admit() { at "$1" 'botella host facts --json' | jq .initiators | array_admit_listed; }
+admit() { at "$1" 'botella lun initiators --json' | array_admit_listed; }
 
 # two_machines [OPTION...]: an array (options of `lab up`), and a cluster of m1 and m2.
 two_machines() {
