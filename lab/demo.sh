@@ -81,11 +81,13 @@ demo_interrupted() {
 }
 
 # wait_records HOST COUNT SECONDS: until the guest has printed so many on that host's console; shows progress.
+# It fails after SECONDS without a new record, so a busy machine only takes longer.
 wait_records() {
-    local host=$1 want=$2 deadline=$((SECONDS + $3)) shown=-1 count
+    local host=$1 want=$2 deadline=$((SECONDS + $3)) shown=-1 count before=0
     until has_printed "$host" "$want"; do
-        ((SECONDS < deadline)) || demo_failed "the guest has printed $(printed "$host") of $want records on $host"
         count=$(printed "$host")
+        ((count == before)) || before=$count deadline=$((SECONDS + $3))
+        ((SECONDS < deadline)) || demo_failed "the guest has printed $count of $want records on $host"
         if ((count / 100 != shown)); then
             shown=$((count / 100))
             echo "   $count records on $host"
