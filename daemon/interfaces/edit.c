@@ -56,7 +56,7 @@ write_creation(FILE *to, const struct interface_wish *wish)
     fprintf(to, "ip link add name %s", wish->name);
     if (!wish->port_count)
         return;
-    fprintf(to, " $(sed -n '1s/^/address /p'");
+    fprintf(to, " $(sed -n -e 1iaddress -e 1p");
     for (unsigned i = 0; i < wish->port_count; i++)
         fprintf(to, " /sys/class/net/%s/address", wish->ports[i]);
     fprintf(to, ")");

@@ -145,7 +145,7 @@ stanzas_are_appended(void **state)
     assert_non_null(strstr(f.plan.text, "disable_ipv6"));
     assert_false(json_is_true(json_object_get(f.plan.steps, "disruptive")));
     adding(BOND("'ports': 'eno2,eno3'"), 0,
-           "ip link add name bond0 $(sed -n '1s/^/address /p' /sys/class/net/eno2/address "
+           "ip link add name bond0 $(sed -n -e 1iaddress -e 1p /sys/class/net/eno2/address "
            "/sys/class/net/eno3/address) type bond mode active-backup miimon 100");
     adding(VLAN("'parent': 'eno1', 'address': '2001:DB8:0::2/64'"), 0,
            "iface v10 inet6 static\n    address 2001:db8::2/64\n");
