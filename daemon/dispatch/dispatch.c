@@ -30,7 +30,7 @@
 #define CHECKS_MAX 16 /* of one call, while its guest.conf keeps changing */
 #define MERGES_MAX 48
 #define PATH_CHECKS_MAX 64
-#define RELAY_MS 0 /* none: it may copy a disk, and ends with the connection */
+#define RELAY_MS 0     /* none: it may copy a disk, and ends with the connection */
 #define RELAYS_MAX 128 /* to one host: failover and replication need the same channel */
 #define RELAY_SHOW_MS 15000
 #define YIELD_MS 1000     /* after each step of a failover */

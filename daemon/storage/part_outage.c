@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Storage outages (outages.md): pauses the guests of a suspended volume and resumes them, and raises
- * the alarm for an array that fails requests.
+ * Storage outages (outages.md): pauses the guests of a suspended volume and resumes them, and
+ * raises the alarm for an array that fails requests.
  *
  * A host without the LUN cannot see that it was fenced, so it asks the others once a second.  One
  * that has seen its slot recovered says so, and the paused guests are stopped: they run elsewhere.
