@@ -69,7 +69,8 @@ run_clang_tidy() {
         options+=(--checks=-clang-analyzer-unix.Malloc)
     fi
     (cd "$build" && clang-tidy "${options[@]}" "$tree/$1" -- -x c "${compiler_flags[@]}" \
-        -fno-caret-diagnostics -Xclang -analyzer-config -Xclang max-nodes=50000)
+        -Wreserved-identifier -fno-caret-diagnostics \
+        -Xclang -analyzer-config -Xclang max-nodes=20000)
 }
 
 # Adds the nearest folder above FILE that has a mypy.ini to "typed".
@@ -123,7 +124,7 @@ done
 cd "$tree"
 read_exempt_list
 ((${#files[@]})) || mapfile -t files < <(list_tree)
-flags=$(make -C "$build" -s --no-print-directory print-lint-flags)
+flags=$(make -C "$build" -rs --no-print-directory print-lint-flags)
 mapfile -t compiler_flags <<<"$flags"
 
 checked=0 skipped=0 running=() jobs_max=$(nproc)

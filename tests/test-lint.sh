@@ -55,6 +55,9 @@ sed -i /format.c/d tests/lint-exempt
 expect 0 '1 files checked, 0 exempt: clean' --fix tests/moved.c
 grep -q 'n + 1' tests/moved.c || { echo "--fix did not format a new file"; exit 1; }
 
+printf 'int __reserved;\n' >base/reserved.c
+expect 1 'base/reserved.c:1:.*reserved-identifier' base/reserved.c
+
 printf 'import os\n' >base/unused.py
 expect 1 'base/unused.py:1:.*F401' base/unused.py
 printf '[mypy]\nfiles = typed.py\n' >base/mypy.ini
