@@ -123,7 +123,8 @@ run_folder(const char *folder, unsigned budget)
         char path[4096 + 256];
         unsigned changes = budget / (unsigned)count;
         snprintf(path, sizeof path, "%s/%s", folder, entries[i]->d_name);
-        error |= run_file(path, changes < CHANGES_MAX ? changes : CHANGES_MAX);
+        changes = changes < CHANGES_MAX ? changes : CHANGES_MAX;
+        error |= run_file(path, getenv("BOTELLA_BRIEF") ? (changes + 2) / 3 : changes);
         free(entries[i]);
     }
     free(entries);

@@ -13,7 +13,7 @@ declare -A known alone in_lane
 tests=() parallel=() serial=() programs=() results=()
 passed=0 failed=0 skipped=0
 
-list() { make -s --no-print-directory "list-$1"; }
+list() { make -rs --no-print-directory "list-$1"; }
 log_of() { echo "${1%.sh}.log"; }
 trs_of() { echo "${1%.sh}.trs"; }
 
@@ -123,7 +123,7 @@ make -s "-j$cores" all "${helpers[@]}" "${programs[@]}" >/dev/null || exit 1
 
 SECONDS=0
 for test in "${tests[@]}"; do rm -f "$(log_of "$test")" "$(trs_of "$test")"; done
-run_tests $((cores > 4 ? 4 : cores)) "${parallel[@]}"
+run_tests $((cores > 3 ? 4 : cores + 1)) "${parallel[@]}" # many of them mostly wait
 run_tests 1 "${serial[@]}"
 run_stage STAGE1
 run_stage STAGE2

@@ -6,8 +6,14 @@ set -euo pipefail
 : "${srcdir:?}" "${builddir:?}"
 export LC_ALL=C MAKEFLAGS=''
 
-# list VARIABLE [ASSIGNMENT...]
-list() { make -s --no-print-directory -C "$builddir" "list-$1" "${@:2}" | sort; }
+# read_lists [ASSIGNMENT...]: calls make only once, as it takes a second to start.
+read_lists() {
+    # shellcheck disable=SC2016 # make expands it
+    lists=$(make -rs --no-print-directory -C "$builddir" "$@" \
+        --eval 'named-%: ; @printf "$* %s\n" $($*)' \
+        named-{TESTS,QUICK_TIER,LONG_TIER,NAMED_TESTS,LANE_TESTS,SYSTEM_TESTS})
+}
+list() { awk -v name="$1" '$1 == name && NF == 2 { print $2 }' <<<"$lists" | sort; }
 missing_from() { comm -13 <(echo "$1") <(echo "$2" | uniq) | sed "/^$/d; s/\$/: $3/"; }
 
 # A program with a script of the same name is run by that script.
@@ -23,12 +29,13 @@ tests_in_tree() {
 # faults [ASSIGNMENT...]: prints one line per fault.
 faults() {
     local all tiers
-    all=$(list TESTS "$@")
-    tiers=$({ list QUICK_TIER "$@" && list LONG_TIER "$@"; } | sort)
+    read_lists "$@" || return
+    all=$(list TESTS)
+    tiers=$({ list QUICK_TIER && list LONG_TIER; } | sort)
     missing_from "$all" "$(tests_in_tree)" "not in TESTS or SYSTEM_TESTS"
     missing_from "$tiers" "$all" "in no tier"
-    missing_from "$all" "$(list NAMED_TESTS "$@")" "listed, but not a test"
-    missing_from "$(list LANE_TESTS "$@")" "$(list SYSTEM_TESTS "$@")" "in no lane"
+    missing_from "$all" "$(list NAMED_TESTS)" "listed, but not a test"
+    missing_from "$(list LANE_TESTS)" "$(list SYSTEM_TESTS)" "in no lane"
     uniq -d <<<"$tiers" | sed 's/$/: registered twice, or in both tiers/'
 }
 
@@ -40,6 +47,7 @@ notices() {
 found=$(faults)
 [[ -z $found ]] || { printf 'FAILED:\n%s\n' "$found"; exit 1; }
 lab=tests/lab/test-demo-quick.sh
+read_lists
 grep -qx $lab <(list QUICK_TIER) || { echo "FAILED: the quick tier has no lab run"; exit 1; }
 
 notices "tests/base/test-conf: not in TESTS" TESTS=tests/test-style.sh

@@ -17,15 +17,16 @@ LONG_TESTS += \
 
 # Quick tests that run under this sanitizer only without --quick: they mostly wait for timeouts,
 # become slow with it, or run no compiled code.
-SLOW_UNDER_ASAN = $(tree_tests) tests/lab/test-chaos.sh \
+SLOW_UNDER_ASAN = $(tree_tests) tests/test-wording.sh tests/lab/test-chaos.sh \
 	$(addprefix tests/lun/test-,block iscsi probe) \
 	$(addprefix tests/lock/test-,caw-watch hiccups lockspace outage power registrations) \
 	$(addprefix tests/vmfs/test-,dir dir-small flock group many orphan places scrub vhost) \
 	tests/vmfs/fuzz-tree tests/sim/test-seeds.sh \
 	tests/cluster/fuzz-roster tests/cluster/test-ring-corosync.sh \
 	tests/migrate/test-migration tests/cli/test-botella.sh
-SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe tests/lock/test-lockspace \
-	$(addprefix tests/vmfs/test-,many orphan places replay scrub snapshot vhost)
+SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe \
+	$(addprefix tests/lock/test-,lockspace lost-places) \
+	$(addprefix tests/vmfs/test-,many orphan partial places replay scrub snapshot vhost)
 
 # Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
 TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh \
@@ -45,16 +46,15 @@ test_seconds = $(if $(filter $(@:.log=) $(@:.log=.sh),$(LONG_TIER)),7200,900)
 SERIAL_TESTS = $(filter $(ALONE) $(SYSTEM_TESTS),$(TESTS))
 PARALLEL_TESTS = $(filter-out $(SERIAL_TESTS),$(TESTS))
 # Most system tests spend their time waiting, so they run in two lanes, in two stages.  First the
-# one that is nearly idle, beside those that need all cores, compare the machine before and after,
-# or are in the quick tier.
+# one that is nearly idle, beside those that need all cores or compare the machine before and after.
 STAGE1_LANE1 = tests/lab/test-lab-outage.sh
 STAGE1_LANE2 = tests/lab/test-demo.sh $(HOSTS_TESTS) tests/lab/test-lab-clean.sh \
-	tests/xen/test-xen.sh $(KVM_TESTS) $(QUICK_SYSTEM_TESTS)
+	tests/xen/test-xen.sh $(KVM_TESTS) tests/lab/test-demo-quick.sh
 # Then those that use the lab or only storage, beside those that start guests outside of the lab.
 stage2_tests = $(filter-out $(STAGE1_LANE1) $(STAGE1_LANE2),$(SYSTEM_TESTS))
 STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% tests/vmfs/% \
 	tests/console/test-story.sh tests/console/test-first-day.sh \
-	tests/monitor/test-lab-vmware.sh \
+	tests/monitor/test-lab-vmware.sh tests/model-based/test-fixed-seed.sh \
 	tests/daemon/test-cluster-view.sh tests/daemon/test-random-verbs.sh,$(stage2_tests))
 STAGE2_LANE2 = $(filter-out $(STAGE2_LANE1),$(stage2_tests))
 LANE_TESTS = $(STAGE1_LANE1) $(STAGE1_LANE2) $(STAGE2_LANE1) $(STAGE2_LANE2)

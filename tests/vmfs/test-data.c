@@ -264,7 +264,7 @@ static void
 test_model(void **state)
 {
     (void)state;
-    for (uint64_t seed = 1; seed <= 4; seed++)
+    for (uint64_t seed = 1; seed <= 4 / test_brief(2); seed++)
         play(seed % 2 ? 16 : 14, seed, 300, false);
 }
 
@@ -272,7 +272,7 @@ static void
 test_model_shared(void **state)
 {
     (void)state;
-    for (uint64_t seed = 11; seed <= 14; seed++)
+    for (uint64_t seed = 11; seed <= 10 + 4 / test_brief(2); seed++)
         play(seed % 2 ? 14 : 16, seed, 300, true);
 }
 

@@ -221,9 +221,9 @@ fields_end(const struct sample *sample)
 static void
 try_bytes(struct world *w, const struct sample *sample, unsigned from, unsigned to)
 {
-    for (unsigned byte = from; byte < to; byte++)
+    for (unsigned byte = from; byte < to; byte += test_brief(5))
         try_byte(w, sample, byte, 1);
-    for (unsigned byte = from + 3; byte < to; byte += 4)
+    for (unsigned byte = from + 3; byte < to; byte += 4 * test_brief(5))
         try_byte(w, sample, byte, 0x80);
 }
 
