@@ -289,6 +289,16 @@ const struct api_verb api_sites_verbs[] = {
                     KEY("kind", "received; or sent or kept, from when it was a guest here", STRING),
                     KEY("time_ms", "when it was taken", INTEGER),
                     KEY("running", "the guest was running", BOOLEAN)))),
+                OPT("snapshots", "those of its time as a guest here", ARRAY(OBJECT(
+                    KEY("snapshot", "its name", STRING),
+                    KEY("time_ms", "when it was taken", INTEGER),
+                    KEY("memory", "it includes the guest's memory", BOOLEAN),
+                    OPT("used_bytes", "of a named replica: data that no newer state has",
+                        INTEGER)))),
+                OPT("disks", "its images that stayed here and are not replicated", ARRAY(OBJECT(
+                    KEY("volume", "label of its volume", STRING),
+                    KEY("file", "its name", STRING),
+                    KEY("used_bytes", "its allocated space", INTEGER)))),
                 INCLUDE(shape_paged))))),
         .list = LIST("replicas", { "guest", "uuid" }),
     },
@@ -379,7 +389,8 @@ const struct api_verb api_sites_verbs[] = {
         .params = {
             SITE_ARG,
             SELECTOR("replicas"),
-            OPTION("at", "POINT", "only this point"),
+            OPTION("at", "POINT", "only this point, or this snapshot of its time as a guest here"),
+            SWITCH("disks", "also its disks that stayed here; no other copy of them exists"),
             ON_HOST,
             YES_SWITCH,
             NO_WAIT_SWITCH,

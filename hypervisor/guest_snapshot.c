@@ -7,6 +7,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_identity.h"
 #include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_update.h"
@@ -16,6 +17,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
@@ -192,7 +194,7 @@ guest_snapshot_file_name(const json_t *recorded)
 }
 
 int
-guest_snapshot_files(const struct guest_snapshot *snapshot, json_t **ret_files)
+guest_snapshot_record(const struct guest_snapshot *snapshot, json_t **ret_record)
 {
     CLEANUP_FREE char *text = NULL;
     size_t size;
@@ -202,8 +204,71 @@ guest_snapshot_files(const struct guest_snapshot *snapshot, json_t **ret_files)
     json_auto_t *saved = json_loadb(text, size, 0, NULL);
     if (!json_is_array(json_object_get(saved, "files")))
         return BOT_ECORRUPT;
-    *ret_files = json_incref(json_object_get(saved, "files"));
+    *ret_record = json_incref(saved);
     return 0;
+}
+
+int
+guest_snapshot_files(const struct guest_snapshot *snapshot, json_t **ret_files)
+{
+    json_auto_t *saved = NULL;
+    int error = guest_snapshot_record(snapshot, &saved);
+    if (!error)
+        *ret_files = json_incref(json_object_get(saved, "files"));
+    return error;
+}
+
+struct renaming {
+    const char *folder, *from, *to;
+};
+
+static int
+rename_in_record(const struct renaming *it, json_t *record)
+{
+    json_auto_t *values = guest_text_values(json_text(record, "conf")), *settings = json_object();
+    json_t *files = json_object_get(record, "files"), *value;
+    CLEANUP_FREE char *conf = NULL;
+    char why[128];
+    const char *key;
+    size_t i;
+    json_array_foreach(files, i, value) {
+        const char *name = guest_snapshot_file_name(value), *text = json_string_value(value);
+        if (strcmp(name, it->from) == 0)
+            json_array_set_new(files, i, json_sprintf("%.*s%s", (int)(name - text), text, it->to));
+    }
+    json_object_foreach(values, key, value)
+        if (!fnmatch("disk.*.file", key, 0) && !strcmp(json_string_value(value), it->from))
+            json_object_set_new(settings, key, json_string(it->to));
+    int error = guest_text_apply(json_text(record, "conf"), settings, &conf, why, sizeof why);
+    return error ? error : json_object_set_new(record, "conf", json_string(conf)) ? -ENOMEM : 0;
+}
+
+static int
+rename_in_file(void *arg, int folder, const struct dirent *entry)
+{
+    const struct renaming *it = arg;
+    char name[GUEST_NAME_SIZE];
+    const struct guest_snapshot snapshot = { .name = name, .folder = it->folder };
+    json_auto_t *record = NULL;
+    (void)folder;
+    int error = guest_snapshot_of_file(entry->d_name, name)
+                    ? guest_snapshot_record(&snapshot, &record)
+                    : -ENOENT;
+    /* In a point that holds a file of that name, the name means that file. */
+    if (error ||
+        json_object_get(json_object_get(json_object_get(record, "site"), "contents"), it->from))
+        return error == -ENOENT || error == BOT_ECORRUPT ? 0 : error;
+    json_auto_t *before = json_deep_copy(record);
+    if ((error = rename_in_record(it, record)) || json_equal(before, record))
+        return error;
+    CLEANUP_FREE char *text = json_dumps(record, JSON_INDENT(2));
+    return text ? file_replace(paths_of(&snapshot).saved, text, strlen(text), 0640) : -ENOMEM;
+}
+
+int
+guest_snapshot_rename_file(const char *folder, const char *from, const char *to)
+{
+    return tree_each(AT_FDCWD, folder, rename_in_file, &(struct renaming){ folder, from, to });
 }
 
 /* Returns the label of the volume on which 'files' has 'name', "" for the folder, or NULL. */
@@ -378,7 +443,7 @@ load_saved(const struct guest_snapshot *snapshot, struct loading *loading, bool 
     size_t size;
     int error = file_read(paths->saved, SAVED_BYTES_MAX, &text, &size);
     json_t *saved = error ? NULL : json_loadb(text, size, 0, NULL);
-    const char *then = json_text(saved, "conf");
+    const char *then = snapshot->conf ? snapshot->conf : json_text(saved, "conf");
     const char *lost = error == -ENOENT ? missing_disk(paths, loading->now)
                                         : lost_file(saved, loading->files);
     if (!error)

@@ -24,6 +24,7 @@
 struct guest_snapshot {
     const char *volume, *guest, *name; /* 'volume' is the mount point */
     const char *folder;                /* of a staged guest, instead of the first two; or NULL */
+    const char *conf;                  /* for guest_snapshot_load(): instead of the saved one */
 };
 
 /* Reads guest.conf, or if that is invalid the definition of the last start.  false: neither. */
@@ -55,9 +56,15 @@ int guest_snapshot_save(const struct guest_snapshot *snapshot, json_t *files) BO
 /* Returns a member of 'files'; 'volume' is "" for the guest's folder.  And the reverse. */
 json_t *guest_snapshot_file(const char *volume, const char *file);
 const char *guest_snapshot_file_name(const json_t *recorded);
-/* Reads the saved 'files'.  Returns 0, BOT_ECORRUPT, -ENOENT or another error. */
+/* Read what was saved, or only its 'files'.  Return 0, BOT_ECORRUPT, -ENOENT or another error. */
+int guest_snapshot_record(const struct guest_snapshot *snapshot,
+                          json_t **ret_record) BOT_CHECK_RESULT;
 int guest_snapshot_files(const struct guest_snapshot *snapshot,
                          json_t **ret_files) BOT_CHECK_RESULT;
+/* A disk's image has a new name: changes it in the snapshots that were taken of the guest in
+ * 'folder' at this site. */
+int guest_snapshot_rename_file(const char *folder, const char *from,
+                               const char *to) BOT_CHECK_RESULT;
 /* Removes what was saved, if anything. */
 void guest_snapshot_forget(const struct guest_snapshot *snapshot);
 

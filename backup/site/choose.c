@@ -3,6 +3,7 @@
 
 #include "backup/site/cycle.h"
 #include "backup/site/role.h"
+#include "backup/site/stay.h"
 #include "hypervisor/conf/guest_text.h"
 
 #include <errno.h>
@@ -195,6 +196,8 @@ site_open_point(const struct site *site, const json_t *report, struct site_repli
         return error;
     if (!replica->exists)
         return site_fail(site, -ENOENT, "there is no such replica");
+    if ((error = site_stay_restore(replica)))
+        return error;
     *ret_point = at ? site_point_find(replica->points, at) : json_array_get(replica->points, 0);
     if (*ret_point)
         return 0;

@@ -196,8 +196,40 @@ map_networks(const char *text, const json_t *map, json_t *settings, json_t *drop
     return error;
 }
 
+/* Adds the keys of disk 'from' ("disk.N.") of 'ours' to 'settings', under a number that none of
+ * the three has. */
+static int
+renumber(json_t *settings, json_t *theirs, json_t *ours, const char *from, json_t *warnings,
+         struct target_error *why)
+{
+    const int length = (int)strlen(from);
+    char to[KEY_SIZE], renamed[2 * KEY_SIZE];
+    const char *key;
+    json_t *value;
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        snprintf(to, sizeof to, "disk.%u.", n);
+        if (copy_under(NULL, theirs, to) || copy_under(NULL, ours, to) ||
+            copy_under(NULL, settings, to))
+            continue;
+        json_object_foreach(ours, key, value) {
+            if (!is_under(key, from))
+                continue;
+            snprintf(renamed, sizeof renamed, "%s%s", to, key + length);
+            json_object_set(settings, renamed, value);
+        }
+        json_array_append_new(warnings,
+                              json_sprintf("%.*s, which stayed at this site, is disk.%u now: the "
+                                           "other site has given its number to another disk",
+                                           length - 1, from, n));
+        return 0;
+    }
+    return FAIL(why, BOT_EREFUSED,
+                "%.*s stayed at this site, and with it the guest would have more than %d disks",
+                length - 1, from, GUEST_DISKS_MAX);
+}
+
 int
-site_definition_settle(char **text, const json_t *pairing, const char *own,
+site_definition_settle(char **text, const json_t *pairing, const char *own, json_t *warnings,
                        struct target_error *why)
 {
     json_auto_t *map = site_network_map(pairing, "networks"), *settings = json_object();
@@ -208,9 +240,18 @@ site_definition_settle(char **text, const json_t *pairing, const char *own,
     int error = map_networks(*text, map, settings, NULL, why);
     if (!error && own)
         error = local_keys(own, pairing, &keys, why);
-    json_object_foreach(keys, key, value)
+    json_object_foreach(keys, key, value) {
+        if (error || !copy_under(NULL, ours, key))
+            continue;
         if (!copy_under(NULL, theirs, key))
             copy_under(settings, ours, key);
+        else if (is_under(key, "disk."))
+            error = renumber(settings, theirs, ours, key, warnings, why);
+        else
+            json_array_append_new(warnings,
+                                  json_sprintf("%s%s of this site is replaced by the other site's",
+                                               key, strchr(key, '\0')[-1] == '.' ? "*" : ""));
+    }
     return error ? error : site_definition_change(text, json_incref(settings), why);
 }
 
@@ -244,7 +285,7 @@ site_definition_isolate(char **text, const json_t *pairing, json_t *dropped,
                         struct target_error *why)
 {
     json_auto_t *map = site_network_map(pairing, "test-networks");
-    json_auto_t *settings = json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n}", "failover", "off",
+    json_auto_t *settings = json_pack("{s:s, s:s, s:s, s:n, s:n, s:n, s:n, s:n}", "failover", "off",
                                       "serial", "yes", "tags", SITE_TEST_TAG, "start", "owner",
                                       "together", "apart", "template");
     int error = check_apart(*text, pairing, map, why);

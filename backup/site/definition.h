@@ -21,8 +21,9 @@ int site_definition_check(const char *text, const char *uuid, const json_t *file
 /* Removes the local keys, and adds their names to the array 'dropped'. */
 int site_definition_accept(char **text, const json_t *pairing, json_t *dropped,
                            struct target_error *why) BOT_CHECK_RESULT;
-/* Maps the networks, and adds the local keys of 'own' (may be NULL). */
-int site_definition_settle(char **text, const json_t *pairing, const char *own,
+/* Maps the networks, and adds the local keys of 'own' (may be NULL).  A disk whose number is taken
+ * gets another; that, and a key that is lost, is added to 'warnings'. */
+int site_definition_settle(char **text, const json_t *pairing, const char *own, json_t *warnings,
                            struct target_error *why) BOT_CHECK_RESULT;
 /* For a test: maps the networks by "test-networks", and removes the other NICs, whose names are
  * added to 'dropped'.  The guest does not start by itself, and has only SITE_TEST_TAG. */

@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -399,34 +400,17 @@ site_point_forget(const struct site_folder *folder, const json_t *point)
     return error == -ENOENT ? 0 : site_fail_at(folder->site, error, path);
 }
 
-int
-site_point_delete(const struct site_folder *folder, const json_t *point)
+bool
+site_is_cycle_snapshot(const struct site *site, const char *snapshot)
 {
-    json_auto_t *names = NULL;
-    const json_t *name;
-    size_t i;
-    int error = site_folder_files(folder, &names);
-    if (!error)
-        error = site_point_forget(folder, point);
-    json_array_foreach(names, i, name) {
-        if (error && error != -ENOENT)
-            break;
-        error = site_volume_call(folder, "snapshot.delete",
-                                 json_pack("{s:o, s:s}", "path",
-                                           json_sprintf("%s/%s", folder->place,
-                                                        json_string_value(name)),
-                                           "snapshot", json_text(point, "snapshot")),
-                                 NULL);
-    }
-    return error == -ENOENT ? 0 : error;
+    return is_point_name(site, SITE_SENT, snapshot) || is_point_name(site, SITE_RECEIVED, snapshot);
 }
 
 static bool
 is_incomplete(const struct site_folder *folder, const char *snapshot)
 {
     char path[PATH_MAX];
-    return (is_point_name(folder->site, SITE_SENT, snapshot) ||
-            is_point_name(folder->site, SITE_RECEIVED, snapshot)) &&
+    return site_is_cycle_snapshot(folder->site, snapshot) &&
            access(saved_path(folder, snapshot, path), F_OK) && errno == ENOENT;
 }
 
@@ -460,10 +444,13 @@ site_folder_sweep(const struct site_folder *folder, const json_t *newest)
     const json_t *name;
     size_t i;
     int error = site_folder_files(folder, &names);
+    if (!error)
+        error = site_fail_at(folder->site, guest_aside_list(folder->path, names), folder->path);
     json_array_foreach(names, i, name)
         if (!error)
             error = sweep_file(folder, json_string_value(name),
-                               newest && !content_of(newest, json_string_value(name)));
+                               guest_aside_file(json_string_value(name)) ||
+                                   (newest && !content_of(newest, json_string_value(name))));
     return error;
 }
 

@@ -83,10 +83,10 @@ int site_point_is_current(const struct site_folder *folder, const json_t *point,
                           bool *ret_current) BOT_CHECK_RESULT;
 /* Makes it incomplete; site_folder_sweep() then frees its space. */
 int site_point_forget(const struct site_folder *folder, const json_t *point) BOT_CHECK_RESULT;
-/* Both at once, also for a kept point. */
-int site_point_delete(const struct site_folder *folder, const json_t *point) BOT_CHECK_RESULT;
-/* Deletes the snapshots of incomplete points.  With 'newest', a replica's point, it also removes
- * the files that are neither in that nor in any snapshot. */
+/* Whether a cycle has given the snapshot its name. */
+bool site_is_cycle_snapshot(const struct site *site, const char *snapshot);
+/* Deletes the snapshots of incomplete points, and files that are set aside and in no snapshot.
+ * With 'newest', a replica's point, also the files that are neither in that nor in any snapshot. */
 int site_folder_sweep(const struct site_folder *folder, const json_t *newest) BOT_CHECK_RESULT;
 
 /* --- changed blocks --------------------------------------------------------------------------- */

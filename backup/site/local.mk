@@ -5,6 +5,7 @@ dist_doc_DATA += docs/guide/sites.md docs/reference/replica-format.md
 # The rules, without I/O.
 noinst_LIBRARIES += backup/site/libsite.a
 backup_site_libsite_a_SOURCES = \
+	backup/site/arrival.c backup/site/arrival.h \
 	backup/site/definition.c backup/site/definition.h \
 	backup/site/keep.c backup/site/keep.h \
 	backup/site/pairing.c backup/site/pairing.h \
@@ -28,6 +29,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/serve.c \
 	backup/site/site.h \
 	backup/site/start.c \
+	backup/site/stay.c backup/site/stay.h \
 	backup/site/switchover.c backup/site/switchover.h \
 	backup/site/watch.c
 backup_botella_backup_LDADD += backup/site/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)

@@ -4,6 +4,7 @@
 
 #include "backup/site/cycle.h"
 #include "backup/site/role.h"
+#include "backup/site/stay.h"
 #include "base/clock.h"
 #include "base/text.h"
 
@@ -61,6 +62,21 @@ site_pair(struct backup_job *job)
     return error;
 }
 
+/* Adds what it has from its time as a guest here. */
+static void
+describe_stay(const struct site *site, json_t *item, bool measures)
+{
+    CLEANUP_REPLICA struct site_replica replica = { 0 };
+    json_auto_t *snapshots = NULL, *disks = NULL;
+    if (json_object_get(item, "error"))
+        return;
+    if (site_replica_find(site, json_text(item, "uuid"), NULL, &replica) ||
+        site_stay_snapshots(&replica, measures, &snapshots) || site_stay_disks(&replica, &disks))
+        json_object_set_new(item, "error", rpc_json_text(site->job->why.text));
+    json_object_set(item, "snapshots", snapshots);
+    json_object_set(item, "disks", disks);
+}
+
 int
 site_list_replicas(struct backup_job *job)
 {
@@ -80,8 +96,10 @@ site_list_replicas(struct backup_job *job)
         if (!only)
             json_object_del(replica, "points");
         if (!only || !strcmp(only, json_text(replica, "guest")) ||
-            !strcasecmp(only, json_text(replica, "uuid")))
+            !strcasecmp(only, json_text(replica, "uuid"))) {
+            describe_stay(&site, replica, only != NULL);
             json_array_append(listed, replica);
+        }
     }
     if (!error && only && !json_array_size(listed))
         error = site_fail(&site, -ENOENT, "there is no replica %.64s for site %s", only, site.name);
@@ -89,24 +107,63 @@ site_list_replicas(struct backup_job *job)
 }
 
 static int
+remove_whole(struct site_replica *replica, json_t *report)
+{
+    bool with_disks = backup_job_flag(replica->folder.site->job, "disks");
+    json_auto_t *disks = NULL;
+    const json_t *disk;
+    size_t i;
+    int error = site_stay_disks(replica, &disks);
+    if (!error && with_disks)
+        error = site_stay_delete_disks(replica, disks);
+    if (error || (error = site_replica_delete(replica)) || with_disks)
+        return error;
+    json_array_foreach(disks, i, disk)
+        json_array_append_new(json_object_get(report, "warnings"),
+                              json_sprintf("disks/%s/%s on volume %s is kept: it was never "
+                                           "replicated, so this is its only copy",
+                                           replica->uuid, json_text(disk, "file"),
+                                           json_text(disk, "volume")));
+    return 0;
+}
+
+/* 'at' is a point, or a snapshot from its time as a guest here. */
+static int
+remove_one(struct site_replica *replica, const char *at)
+{
+    const struct site *site = replica->folder.site;
+    const json_t *point = site_point_find(replica->points, at), *snapshot;
+    json_auto_t *snapshots = NULL;
+    bool is_known = point != NULL;
+    size_t i;
+    if (point && point == json_array_get(replica->points, 0))
+        return site_fail(site, BOT_EREFUSED, "its newest point cannot be removed");
+    int error = point ? 0 : site_stay_snapshots(replica, false, &snapshots);
+    json_array_foreach(snapshots, i, snapshot)
+        is_known |= strcmp(json_text(snapshot, "snapshot"), at) == 0;
+    if (!error && !is_known)
+        error = site_fail(site, -ENOENT,
+                          "it has no point or snapshot %.64s; see botella site replicas", at);
+    if (!error)
+        error = site_finish_rollback(replica);
+    if (!error && point)
+        error = site_point_forget(&replica->folder, point);
+    if (!error)
+        error = site_stay_delete_snapshot(replica, point ? json_text(point, "snapshot") : at);
+    return error ? error : site_folder_sweep(&replica->folder, json_array_get(replica->points, 0));
+}
+
+static int
 remove_replica(const struct site *site, json_t *report)
 {
     CLEANUP_REPLICA struct site_replica replica = { 0 };
-    const json_t *point;
-    if (!backup_job_text(site->job, "at")) {
-        int error = site_replica_find(site, json_text(report, "uuid"), NULL, &replica);
-        if (!error && replica.exists)
-            error = site_replica_lock(&replica, SITE_LOCK_WAIT_MS);
-        if (!error && !replica.exists)
-            error = site_fail(site, -ENOENT, "there is no such replica");
-        return error ? error : site_replica_delete(&replica);
-    }
-    int error = site_open_point(site, report, &replica, &point);
-    if (!error && point == json_array_get(replica.points, 0))
-        error = site_fail(site, BOT_EREFUSED, "its newest point cannot be removed");
-    if (!error)
-        error = site_finish_rollback(&replica);
-    return error ? error : site_point_delete(&replica.folder, point);
+    const char *at = backup_job_text(site->job, "at");
+    int error = site_replica_find(site, json_text(report, "uuid"), NULL, &replica);
+    if (!error && replica.exists)
+        error = site_replica_lock(&replica, SITE_LOCK_WAIT_MS);
+    if (!error && !replica.exists)
+        error = site_fail(site, -ENOENT, "there is no such replica");
+    return error ? error : at ? remove_one(&replica, at) : remove_whole(&replica, report);
 }
 
 int
@@ -116,7 +173,9 @@ site_remove(struct backup_job *job)
     json_auto_t *reports = NULL;
     json_t *report;
     size_t i;
-    int error = site_check_selector(&site);
+    int error = backup_job_text(job, "at") && backup_job_flag(job, "disks")
+                    ? site_fail(&site, -EINVAL, "--at and --disks exclude each other")
+                    : site_check_selector(&site);
     if (error || (error = site_choose_replicas(&site, &reports)))
         return error;
     json_array_foreach(reports, i, report)

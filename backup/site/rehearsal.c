@@ -2,7 +2,6 @@
 /* site.test: boots clones of replicas. */
 #include "backup/site/choose.h"
 
-#include "backup/site/definition.h"
 #include "backup/site/group.h"
 #include "backup/site/role.h"
 #include "backup/worker/restore.h"
@@ -47,21 +46,12 @@ static int
 define(const struct site_replica *replica, const json_t *point, json_t *report, char **ret_text)
 {
     const struct site *site = replica->folder.site;
-    json_auto_t *dropped = json_array();
-    json_t *warnings = json_object_get(report, "warnings"), *item;
-    CLEANUP_FREE char *text = strdup(json_text(point, "conf"));
+    CLEANUP_ARRIVAL struct site_arrival arrival = { 0 };
     uint8_t uuid[16];
-    size_t i;
-    int error = text ? site_point_check(replica, point, warnings)
-                     : site_fail(site, -ENOMEM, "out of memory");
-    /* A point from the time when it was a guest here names this site's devices. */
-    if (error || (error = site_definition_accept(&text, site->pairing, dropped, &site->job->why)) ||
-        (error = site_definition_isolate(&text, site->pairing, dropped, &site->job->why)))
-        return error;
-    json_array_foreach(dropped, i, item)
-        json_array_append_new(warnings, json_sprintf("%s is left out", json_string_value(item)));
-    return guest_clone_conf(text, json_text(report, "guest"), GUEST_CONF_NAME, ret_text, uuid,
-                            WHY(site));
+    int error = site_point_arrive(replica, SITE_TO_TEST, point, report, &arrival);
+    return error ? error
+                 : guest_clone_conf(arrival.text, json_text(report, "guest"), GUEST_CONF_NAME,
+                                    ret_text, uuid, WHY(site));
 }
 
 static int

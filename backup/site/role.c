@@ -2,6 +2,7 @@
 #include "backup/site/role.h"
 
 #include "backup/site/definition.h"
+#include "backup/site/stay.h"
 #include "base/file.h"
 #include "base/file_use.h"
 #include "base/scope.h"
@@ -9,6 +10,7 @@
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move_journal.h"
 #include "hypervisor/conf/guest_identity.h"
+#include "hypervisor/guest_snapshot.h"
 #include "hypervisor/guest_stage.h"
 #include "hypervisor/host/disk_format.h"
 
@@ -219,6 +221,21 @@ confirm_unused(const struct site_folder *folder, const json_t *point)
     return error || current ? error : site_fail(folder->site, -EBUSY, "its files have changed");
 }
 
+static void
+warn_of_snapshots(const struct site_replica *replica, json_t *report)
+{
+    json_auto_t *snapshots = NULL;
+    const json_t *snapshot;
+    size_t i;
+    (void)!site_stay_snapshots(replica, false, &snapshots);
+    json_array_foreach(snapshots, i, snapshot)
+        if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")))
+            json_array_append_new(json_object_get(report, "warnings"),
+                                  json_sprintf("snapshot %s stays at this site until the guest "
+                                               "returns; botella site replicas lists it",
+                                               json_text(snapshot, "snapshot")));
+}
+
 int
 site_demote(struct site_replica *replica, const char *name, bool claims, json_t *report)
 {
@@ -252,7 +269,9 @@ site_demote(struct site_replica *replica, const char *name, bool claims, json_t 
         return undone ? undone : error;
     }
     site_announce(site, "demoted", report);
-    return site_replica_reload(replica);
+    if (!(error = site_replica_reload(replica)))
+        warn_of_snapshots(replica, report);
+    return error;
 }
 
 int
@@ -302,11 +321,12 @@ site_finish_rollback(struct site_replica *replica)
 {
     const json_t *point = site_point_find(replica->points,
                                           rpc_args_text(replica->record, "rollback"));
-    return point ? roll_back(replica, point) : 0;
+    int error = site_stay_restore(replica);
+    return error || !point ? error : roll_back(replica, point);
 }
 
 static int
-restore_files(struct site_replica *replica, const json_t *point)
+restore_files(struct site_replica *replica, const json_t *point, const struct site_arrival *arrival)
 {
     const struct site_folder *folder = &replica->folder;
     const json_t *name;
@@ -316,6 +336,8 @@ restore_files(struct site_replica *replica, const json_t *point)
     int error = file_check_unused(folder->path, WHY(folder->site));
     if (!error)
         error = site_finish_rollback(replica);
+    if (!error)
+        error = site_stay_clear_away(replica, arrival);
     if (!error)
         error = site_point_is_current(folder, point, &current);
     if (!error && !current)
@@ -333,7 +355,8 @@ restore_files(struct site_replica *replica, const json_t *point)
 }
 
 int
-site_point_check(const struct site_replica *replica, const json_t *point, json_t *warnings)
+site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
+                  const json_t *point, json_t *report, struct site_arrival *ret_arrival)
 {
     const json_t *item;
     size_t i;
@@ -343,10 +366,9 @@ site_point_check(const struct site_replica *replica, const json_t *point, json_t
             return site_fail(replica->folder.site, BOT_ECORRUPT,
                              "a file of point %s is missing; choose another with --at",
                              json_text(site_point_facts(point), "point"));
-    json_array_foreach(json_object_get(site_point_facts(point), "dropped"), i, item)
-        json_array_append_new(warnings, json_sprintf("%s is not taken from the other site",
-                                                     json_string_value(item)));
-    return 0;
+    int error = site_stay_meet(replica, purpose, point, ret_arrival);
+    json_array_extend(json_object_get(report, "warnings"), ret_arrival->warnings);
+    return error;
 }
 
 json_int_t
@@ -359,34 +381,26 @@ site_point_time_ms(const struct site_replica *replica, const json_t *point)
 }
 
 static int
-define(struct site_replica *replica, const struct site_activation *how, json_t *report,
-       char **ret_text)
+define(struct site_replica *replica, struct site_activation *how, json_t *report)
 {
     const struct site *site = replica->folder.site;
     const json_t *facts = site_point_facts(how->point);
-    CLEANUP_FREE char *own = NULL;
+    char **text = &how->arrival.text;
     json_object_update_new(report,
                            json_pack("{s:s, s:I, s:b, s:I}", "point", json_text(facts, "point"),
                                      "time_ms", site_point_time_ms(replica, how->point),
                                      "was_running", json_is_true(json_object_get(facts, "running")),
                                      "rpo_ms", json_number(replica->record, "rpo_ms")));
-    if (!(*ret_text = strdup(json_text(how->point, "conf"))))
-        return site_fail(site, -ENOMEM, "out of memory");
-    int error = site_point_check(replica, how->point, json_object_get(report, "warnings"));
-    if (!error)
-        error = site_folder_definition(&replica->folder, &own);
-    if (!error && site_point_kind(how->point) == SITE_RECEIVED)
-        error = site_definition_settle(ret_text, site->pairing, own, &site->job->why);
+    int error = site_point_arrive(replica, SITE_TO_ACTIVATE, how->point, report, &how->arrival);
     if (!error && how->name)
-        error = site_definition_change(ret_text, json_pack("{s:s}", "name", how->name),
+        error = site_definition_change(text, json_pack("{s:s}", "name", how->name),
                                        &site->job->why);
     if (!error && !how->is_handover)
-        error = guest_genid_renew(ret_text, WHY(site));
+        error = guest_genid_renew(text, WHY(site));
     if (!error)
-        error = site_definition_check(*ret_text, replica->uuid,
-                                      json_object_get(how->point, "files"), &site->job->why);
+        error = site_definition_check(*text, replica->uuid, how->arrival.files, &site->job->why);
     if (!error)
-        site_describe(report, *ret_text);
+        site_describe(report, *text);
     return error;
 }
 
@@ -430,7 +444,7 @@ int
 site_prepare_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
 {
     char name[GUEST_NAME_SIZE];
-    int error = define(replica, how, report, &how->text);
+    int error = define(replica, how, report);
     if (error)
         return error;
     text_copy(name, json_text(report, "guest"));
@@ -443,12 +457,10 @@ site_activate(struct site_replica *replica, const struct site_activation *how, c
 {
     const struct site *site = replica->folder.site;
     struct site_folder folder;
-    char path[PATH_MAX];
     site_folder_init(&folder, site, replica->folder.volume, "vms/%s", json_text(report, "guest"));
-    site_folder_path(&replica->folder, GUEST_CONF_NAME, path);
-    int error = restore_files(replica, how->point);
+    int error = restore_files(replica, how->point, &how->arrival);
     if (!error)
-        error = site_store(site, path, how->text);
+        error = site_stay_define(replica, &how->arrival, how->arrival.text);
     if (!error)
         error = note_activation(replica, how);
     if (!error)
@@ -465,5 +477,5 @@ site_activation_clear(struct site_activation *how)
 {
     guest_unlock(how->lock);
     uuid_unlock(&how->identity);
-    free(how->text);
+    site_arrival_clear(&how->arrival);
 }

@@ -9,6 +9,7 @@
 #ifndef BOTELLA_BACKUP_SITE_ROLE_H
 #define BOTELLA_BACKUP_SITE_ROLE_H
 
+#include "backup/site/arrival.h"
 #include "backup/site/replica.h"
 #include "hypervisor/bin/uuid_lock.h"
 #include "hypervisor/conf/guest_lock.h"
@@ -37,14 +38,15 @@ struct site_activation {
     bool is_handover;      /* the guest continues where it was shut down */
     json_int_t generation; /* to be exceeded, besides that of the record */
     /* Private, zero at first: */
-    char *text;
+    struct site_arrival arrival;
     struct uuid_lock identity;
     struct guest_lock *lock;
 };
 
-/* Checks that the point has its files.  What its definition lacks is added to 'warnings'. */
-int site_point_check(const struct site_replica *replica, const json_t *point,
-                     json_t *warnings) BOT_CHECK_RESULT;
+/* Checks that the point has its files, and calls site_arrive().  Its warnings go to 'report'. */
+int site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
+                      const json_t *point, json_t *report,
+                      struct site_arrival *ret_arrival) BOT_CHECK_RESULT;
 /* Returns up to when the point has the guest's writes. */
 json_int_t site_point_time_ms(const struct site_replica *replica, const json_t *point);
 /* Makes the guest's definition, and reserves its name and UUID.  It changes nothing.  'report' has

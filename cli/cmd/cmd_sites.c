@@ -155,6 +155,24 @@ show_points(const json_t *replica)
 }
 
 static void
+show_stay(const json_t *replica)
+{
+    char date[FIELDS_DATE_SIZE], used[CELL_SIZE];
+    const json_t *item;
+    size_t i;
+    json_array_foreach(json_object_get(replica, "snapshots"), i, item)
+        printf("%s: snapshot %s%s, taken here at %s%s%s\n", json_text(replica, "guest"),
+               json_text(item, "snapshot"),
+               json_is_true(json_object_get(item, "memory")) ? " with memory" : "",
+               fields_date(json_number(item, "time_ms"), date),
+               json_object_get(item, "used_bytes") ? ", uses " : "",
+               json_object_get(item, "used_bytes") ? bytes(item, "used_bytes", used) : "");
+    json_array_foreach(json_object_get(replica, "disks"), i, item)
+        printf("%s: %s stayed on volume %s, uses %s\n", json_text(replica, "guest"),
+               json_text(item, "file"), json_text(item, "volume"), bytes(item, "used_bytes", used));
+}
+
+static void
 show_replicas(const json_t *result)
 {
     const json_t *replicas = json_object_get(result, "replicas"), *replica;
@@ -179,6 +197,7 @@ show_replicas(const json_t *result)
             printf("%s: %s\n", json_text(replica, "guest"), json_text(replica, "error"));
         if (json_array_size(json_object_get(replica, "points")))
             show_points(replica);
+        show_stay(replica);
     }
     if (rpc_args_text(result, "missing_volume"))
         fprintf(stderr, "botella: volume %s is not available, and may hold more\n",

@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/dispatch/definition.h"
 
+#include "backup/site/arrival.h"
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "daemon/sites/sites.h"
 #include "hypervisor/conf/guest_text.h"
 
 #include <errno.h>
@@ -19,7 +21,7 @@ struct reading {
     const json_t *args;
     struct rpc_callback callback;
     char path[PATH_MAX];
-    json_t *result;
+    json_t *result, *pairings;
     int error;
 };
 
@@ -28,6 +30,7 @@ reading_free(void *data)
 {
     struct reading *reading = data;
     json_decref(reading->result);
+    json_decref(reading->pairings);
     free(reading);
 }
 
@@ -55,7 +58,12 @@ read_saved(void *data)
     /* Rights are needed only for what a rollback or clone would bring back. */
     const char *conf = rpc_args_text(saved, "conf"), *present = json_text(reading->result, "text");
     CLEANUP_FREE char *merged = NULL;
+    CLEANUP_ARRIVAL struct site_arrival point = { 0 };
+    struct target_error why;
     char unused[1];
+    if (!site_arrive_snapshot(SITE_TO_ROLL_BACK, saved, reading->pairings, present, &point, &why) &&
+        point.text)
+        conf = point.text;
     if (conf && !guest_text_merge(conf, present, &merged, unused, sizeof unused))
         conf = merged;
     if (!error && json_object_set_new(reading->result, "saved", json_string(conf)))
@@ -75,6 +83,7 @@ submit(struct reading *reading, const char *snapshot)
     snprintf(reading->path, sizeof reading->path,
              "%s/vms/%.64s/" GUEST_SNAPSHOT_PREFIX "%.64s.json", volume->mount_point,
              json_text(reading->args, "guest"), snapshot);
+    reading->pairings = sites_copy_pairings(agent);
     int error = *reading->worker ? 0 : worker_open(agent->loop, reading->worker);
     return error ? error
                  : worker_submit(*reading->worker, read_saved, finish, reading_free, reading);

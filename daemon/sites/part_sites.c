@@ -238,6 +238,13 @@ sites_paired(const struct sites *sites)
     return all;
 }
 
+json_t *
+sites_copy_pairings(const struct agent *agent)
+{
+    json_auto_t *all = agent->sites ? settings_list(agent->settings, SITE_SECTION) : NULL;
+    return json_deep_copy(all);
+}
+
 /* --- the listener ----------------------------------------------------------------------------- */
 
 static void

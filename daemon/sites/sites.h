@@ -11,5 +11,7 @@ struct guest_conf;
  * volume has appeared, until that site has been asked. */
 int sites_may_start(struct agent *agent, const struct volume *volume, const struct guest_conf *conf,
                     char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Returns a copy of the pairings by name, for site_arrive_snapshot() on any thread. */
+json_t *sites_copy_pairings(const struct agent *agent);
 
 #endif

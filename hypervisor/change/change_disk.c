@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/bin/survey.h"
 #include "hypervisor/conf/guest_key.h"
+#include "hypervisor/guest_aside.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/guest_rpc_priv.h"
 #include "hypervisor/host/disk_format.h"
@@ -104,8 +105,12 @@ has_file_on(struct change *change, unsigned n, const char *volume, const char *f
     char path[CHANGE_PATH_SIZE];
     text_copy(change->conf.disks[n].volume, volume);
     text_copy(change->conf.disks[n].file, file);
-    return !guest_disk_path(change->folder, &change->conf, n, path, sizeof path) &&
-           access(path, F_OK) == 0;
+    if (guest_disk_path(change->folder, &change->conf, n, path, sizeof path))
+        return false;
+    if (access(path, F_OK) == 0)
+        return true;
+    *strrchr(path, '/') = '\0';
+    return guest_aside_has(path, file);
 }
 
 /* A name that no disk or detached image of the guest has on any volume: a move and a backup put

@@ -278,8 +278,7 @@ call_delete(struct change *change)
     if ((error = spread_find(&spread, name, &snapshot)))
         return error;
     CLEANUP_JSON json_t *files = json_incref(json_object_get(snapshot, "files"));
-    CLEANUP_JSON json_t *labels = spread_volumes(files);
-    if (!json_array_size(labels) && json_array_size(files))
+    if (spread_is_plain(files) && json_array_size(files))
         return spread_pass(change);
     spread_report(change, files);
     if (spread.journal) /* of a rollback, which may need the space */

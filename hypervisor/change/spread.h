@@ -52,6 +52,8 @@ const char *spread_need_mount(struct change *change, const char *label);
 bool spread_volume_exists(struct change *change, const char *label);
 /* Returns the path of a part's file within its volume. */
 json_t *spread_path(const struct change *change, const json_t *part);
+/* The same from the root; its volume is mounted.  Returns 'to'. */
+const char *spread_full_path(const struct change *change, const json_t *part, char to[PATH_MAX]);
 /* Calls the volume of 'part' about its file.  'args' are taken over; 'ret_result' may be NULL. */
 int spread_call_part(struct change *change, const json_t *part, const char *verb, json_t *args,
                      json_t **ret_result) BOT_CHECK_RESULT;

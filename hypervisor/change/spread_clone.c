@@ -139,11 +139,10 @@ spread_call_clone(struct change *change)
         spread_read_definition(&spread);
     CLEANUP_JSON json_t *files = name ? json_incref(json_object_get(snapshot, "files"))
                                       : spread_disks(&spread);
-    CLEANUP_JSON json_t *labels = spread_volumes(files);
     error = name ? 0 : spread_check_disks(&spread, files, "");
     if (error || (error = check_covered(cloning, files)))
         return error;
-    return json_array_size(labels) ? clone_spread(cloning, name, files) : spread_pass(change);
+    return spread_is_plain(files) ? spread_pass(change) : clone_spread(cloning, name, files);
 }
 
 int

@@ -16,8 +16,21 @@ spread_volume_of(const json_t *part)
 }
 
 bool
+spread_is_plain(const json_t *parts)
+{
+    const json_t *part;
+    size_t i;
+    json_array_foreach(parts, i, part)
+        if (*spread_volume_of(part) || json_object_get(part, "aside"))
+            return false;
+    return true;
+}
+
+bool
 spread_is_attached(const struct guest_conf *conf, const json_t *part)
 {
+    if (json_object_get(part, "aside"))
+        return false;
     for (unsigned n = 0; conf && n < GUEST_DISKS_MAX; n++)
         if (conf->disks[n].present && strcmp(conf->disks[n].file, json_text(part, "file")) == 0 &&
             strcmp(conf->disks[n].volume, spread_volume_of(part)) == 0)

@@ -9,7 +9,8 @@
 
 struct spread_facts {
     /* One for each snapshot of each file: [{snapshot, created_ns, file, size_bytes, clones,
-     * volume}].  Files in the guest's folder come first, and have no "volume". */
+     * volume, aside}].  Files in the guest's folder come first, and have no "volume".  "aside" is
+     * the present name of one that is set aside (guest_aside.h). */
     const json_t *parts;
     const json_t *records;         /* {SNAPSHOT: {files, created_ns}}, as in guest_snapshot.h */
     const json_t *unfinished;      /* names of snapshots that are being created or deleted */
@@ -23,6 +24,8 @@ struct spread_facts {
 json_t *spread_list(const struct spread_facts *facts);
 /* The label of the volume of a part or of a member of "files"; "" for the guest's folder. */
 const char *spread_volume_of(const json_t *part);
+/* Whether the guest's own volume can handle these files alone, as those of its folder. */
+bool spread_is_plain(const json_t *parts);
 /* Whether that file is a disk in 'conf', which may be NULL. */
 bool spread_is_attached(const struct guest_conf *conf, const json_t *part);
 

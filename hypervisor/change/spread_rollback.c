@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
+#include "hypervisor/guest_aside.h"
 #include "hypervisor/guest_memory.h"
 #include "hypervisor/snapshot_tree.h"
 
@@ -23,14 +24,43 @@ check_unused(struct change *change, const json_t *files)
     const json_t *file;
     size_t i;
     json_array_foreach(files, i, file) {
-        CLEANUP_JSON json_t *within = spread_path(change, file);
-        tree_path(path, "%s/%s", spread_mount(change, spread_volume_of(file)),
-                  json_string_value(within));
-        int error = file_check_unused(path, why, sizeof why);
+        int error = file_check_unused(spread_full_path(change, file, path), why, sizeof why);
         if (error)
             return change_fail(change, error, "%s", why);
     }
     return 0;
+}
+
+/* A file that is set aside needs its name back. */
+static int
+check_names(struct change *change, const json_t *files)
+{
+    char path[PATH_MAX];
+    const json_t *file;
+    size_t i;
+    json_array_foreach(files, i, file) {
+        CLEANUP_JSON json_t *named = json_deep_copy(file);
+        if (!json_object_del(named, "aside") &&
+            !access(spread_full_path(change, named, path), F_OK))
+            return change_fail(change, BOT_EREFUSED,
+                               "%s is not the file of that name that the snapshot has: rename it, "
+                               "or use botella clone --snapshot",
+                               path);
+    }
+    return 0;
+}
+
+static int
+bring_back(struct change *change, const json_t *file)
+{
+    char folder[PATH_MAX];
+    if (!json_object_get(file, "aside"))
+        return 0;
+    *strrchr(spread_full_path(change, file, folder), '/') = '\0';
+    int error = guest_aside_restore(folder, json_text(file, "aside"));
+    return error ? change_fail(change, error, "%s/%s: %s", folder, json_text(file, "file"),
+                               bot_strerror(error))
+                 : 0;
 }
 
 /* '*ret_count' is the number of files that it has finished. */
@@ -38,9 +68,10 @@ static int
 roll_back(struct change *change, const char *snapshot, const json_t *files, size_t *ret_count)
 {
     for (*ret_count = 0; *ret_count < json_array_size(files); ++*ret_count) {
-        int error = spread_call_part(change, json_array_get(files, *ret_count), "snapshot.rollback",
+        const json_t *file = json_array_get(files, *ret_count);
+        int error = spread_call_part(change, file, "snapshot.rollback",
                                      json_pack("{s:s}", "snapshot", snapshot), NULL);
-        if (error)
+        if (error || (error = bring_back(change, file)))
             return error;
         move_reached(change,
                      *ret_count + 1 < json_array_size(files) ? "rollback.file" : "rollback.files");
@@ -67,15 +98,17 @@ spread_call_rollback(struct change *change)
     if ((error = spread_find(&spread, name, &snapshot)))
         return error;
     const json_t *files = json_object_get(snapshot, "files");
-    CLEANUP_JSON json_t *labels = spread_volumes(files);
     bool repeats = spread.journal != NULL;
-    if (!json_array_size(labels) && !repeats)
+    if (spread_is_plain(files) && !repeats)
         return spread_pass(change);
     error = spread_begin(&spread, "rollback", name, files);
     if (!error)
         error = refuse_running(change);
     if (!error)
         error = check_unused(change, files);
+    if (!error)
+        error = check_names(change, files);
+    json_object_set(spread.journal, "conf", json_object_get(change->args, "point_conf"));
     if (!error && !repeats)
         error = spread_write_journal(&spread);
     if (error)
@@ -118,7 +151,7 @@ spread_complete_rollback(struct spread *spread)
 {
     struct change *change = spread->change;
     const char *name = json_text(spread->journal, "snapshot");
-    const struct guest_snapshot saved = spread_snapshot(change, name);
+    struct guest_snapshot saved = spread_snapshot(change, name);
     CLEANUP_JSON json_t *effects = json_object();
     CLEANUP_FREE char *text = NULL;
     char why[GUEST_WHY_SIZE] = "";
@@ -128,6 +161,7 @@ spread_complete_rollback(struct spread *spread)
     if (error || (error = spread_find(spread, name, &snapshot)))
         return error;
     const json_t *files = json_object_get(snapshot, "files");
+    saved.conf = rpc_args_text(spread->journal, "conf");
     error = guest_snapshot_load(&saved, files, &text, effects, why, sizeof why);
     if (!error)
         error = roll_back(change, name, files, &count);

@@ -7,6 +7,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
+#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -76,12 +77,21 @@ spread_volume_exists(struct change *change, const char *label)
 json_t *
 spread_path(const struct change *change, const json_t *part)
 {
+    const char *name = json_text(part, json_object_get(part, "aside") ? "aside" : "file");
     char uuid[sizeof change->conf.uuid];
     if (!*spread_volume_of(part))
-        return json_sprintf("vms/%s/%s", change->name, json_text(part, "file"));
+        return json_sprintf("vms/%s/%s", change->name, name);
     text_copy(uuid, change->conf.uuid);
     text_lower(uuid);
-    return json_sprintf(GUEST_DISKS_FOLDER "/%s/%s", uuid, json_text(part, "file"));
+    return json_sprintf(GUEST_DISKS_FOLDER "/%s/%s", uuid, name);
+}
+
+const char *
+spread_full_path(const struct change *change, const json_t *part, char to[PATH_MAX])
+{
+    CLEANUP_JSON json_t *within = spread_path(change, part);
+    return tree_path(to, "%s/%s", spread_mount(change, spread_volume_of(part)),
+                     json_string_value(within));
 }
 
 int
@@ -143,7 +153,11 @@ add_parts(struct spread *spread, const json_t *snapshots, const char *label)
             json_t *part = json_pack("{s:O, s:O, s:s*}", "snapshot",
                                      json_object_get(snapshot, "snapshot"), "created_ns",
                                      json_object_get(snapshot, "created_ns"), "volume", label);
+            const char *original = guest_aside_file(json_text(file, "file"));
             json_object_update(part, (json_t *)file);
+            if (original)
+                json_object_update_new(part, json_pack("{s:s, s:s}", "file", original, "aside",
+                                                       json_text(file, "file")));
             if (json_array_append_new(spread->parts, part))
                 return -ENOMEM;
         }
@@ -169,10 +183,11 @@ scan_file(void *arg, int folder, const struct dirent *entry)
     const struct place *place = arg;
     struct change *change = place->spread->change;
     CLEANUP_JSON json_t *snapshots = NULL;
-    CLEANUP_JSON json_t *file = json_pack("{s:s, s:s}", "file", entry->d_name, "volume",
+    CLEANUP_JSON json_t *file = json_pack("{s:s, s:s*}", "file", entry->d_name, "volume",
                                           place->label);
     (void)folder;
-    if (entry->d_name[0] == '.' || !file)
+    /* The volume has listed the others of the guest's own folder. */
+    if (!file || (!guest_aside_file(entry->d_name) && (entry->d_name[0] == '.' || !place->label)))
         return 0;
     int error = spread_call_part(change, file, "snapshot.list", list_args(change, NULL),
                                  &snapshots);
@@ -268,6 +283,8 @@ spread_scan(struct spread *spread)
                                    list_args(change, change->name), &own);
     if (!error)
         error = add_parts(spread, own, NULL);
+    if (!error)
+        error = tree_each(AT_FDCWD, change->folder, scan_file, &(struct place){ spread });
     for (size_t i = 0; !error && i < json_array_size(labels); i++)
         error = scan_volume(spread, json_string_value(json_array_get(labels, i)));
     if (!error)

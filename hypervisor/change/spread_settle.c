@@ -109,7 +109,15 @@ static int
 delete_part(struct change *change, const json_t *part)
 {
     json_t *args = json_pack("{s:s}", "snapshot", json_text(part, "snapshot"));
-    return unless_gone(change, spread_call_part(change, part, "snapshot.delete", args, NULL));
+    CLEANUP_JSON json_t *left = NULL;
+    char path[PATH_MAX];
+    int error = unless_gone(change, spread_call_part(change, part, "snapshot.delete", args, NULL));
+    if (error || !json_object_get(part, "aside"))
+        return error;
+    error = spread_call_part(change, part, "snapshot.list", json_object(), &left);
+    if (!error && !json_array_size(left))
+        error = change_remove_file(change, spread_full_path(change, part, path));
+    return unless_gone(change, error);
 }
 
 int
@@ -125,7 +133,8 @@ spread_delete(struct spread *spread, const char *snapshot)
                            NULL);
     error = unless_gone(change, error);
     json_array_foreach(spread->parts, i, part) {
-        if (error || !*spread_volume_of(part) || strcmp(json_text(part, "snapshot"), snapshot) != 0)
+        if (error || (!*spread_volume_of(part) && !json_object_get(part, "aside")) ||
+            strcmp(json_text(part, "snapshot"), snapshot) != 0)
             continue;
         move_reached(change, "snapshot.deleting");
         error = delete_part(change, part);

@@ -186,7 +186,7 @@ test_local_keys_stay_at_their_site(void **unused)
     assert_value(clone, "nic.1.network", "lab");
     free(clone);
 
-    assert_int_equal(site_definition_settle(&text, pairing, own, &why), 0);
+    assert_int_equal(site_definition_settle(&text, pairing, own, dropped, &why), 0);
     for (size_t i = 0; i < ARRAY_SIZE(local); i++)
         assert_value(text, local[i][0], local[i][1]);
     assert_value(text, "nic.0.network", "lan2");
