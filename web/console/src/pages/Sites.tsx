@@ -258,10 +258,11 @@ function Outgoing({ site }: { site: string }) {
 
 async function showPoints(site: string, replica: string) {
   const [found] = (await call('site.replicas', { site, replica })).replicas;
+  const snapshots = (found?.snapshots ?? []).map((one) => ({ ...one, point: one.snapshot }));
   openDialog(
     found?.guest ?? replica,
     <DataTable
-      rows={found?.points ?? []}
+      rows={[...(found?.points ?? []), ...snapshots]}
       rowKey={(point) => point.point}
       rowTools={({ point }) =>
         isAdministrator() &&
