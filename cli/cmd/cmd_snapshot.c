@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Snapshots and clones of guests, for which daemon/guests/part_snapshots.c answers, and of files.
- */
+/* Snapshots and clones of guests, for which daemon/guests/part_snapshots.c answers, and of files. */
 #include "cli/cmd/cmd.h"
 #include "cli/interrupt.h"
 #include "cli/run.h"
@@ -18,8 +17,7 @@
 static int
 call(struct command *command, json_t *args, json_t **ret_result)
 {
-    return file_is_meant(command) ? file_call(command, command->verb->call, args, ret_result)
-                                  : run_call(command, args, ret_result);
+    return file_is_meant(command) ? file_call(command, command->verb->call, args, ret_result) : run_call(command, args, ret_result);
 }
 
 /* The guest or file that 'result' is about. */
@@ -35,9 +33,7 @@ cmd_snapshot(struct command *command)
 {
     const char *question = command->verb->confirm;
     json_t *args, *result;
-    int code = run_confirm(command, question && file_is_meant(command)
-                                        ? "Discard the current contents of this file?"
-                                        : question);
+    int code = run_confirm(command, question && file_is_meant(command) ? "Discard the current contents of this file?" : question);
     if (!code)
         code = run_args(command, &args);
     if (!code)
@@ -69,16 +65,12 @@ cmd_snapshot_create(struct command *command)
     if (!command_has(command, "memory") && !command_has(command, "description"))
         return cmd_snapshot(command);
     if (file_is_meant(command))
-        return command_fail(command, -EINVAL,
-                            "--memory and --description are for guests, not for files");
+        return command_fail(command, -EINVAL, "--memory and --description are for guests, not for files");
     if (command_has(command, "memory"))
         return create_with_memory(command);
     int code = run_request(command, &result);
     if (!code && !json_object_get(result, "description"))
-        fprintf(
-            stderr,
-            "botella: warning: host %s runs an older botellad, which has not stored the description\n",
-            json_text(result, "host"));
+        fprintf(stderr, "botella: warning: host %s runs an older botellad, which has not stored the description\n", json_text(result, "host"));
     return code ? code : run_report(command, result);
 }
 
@@ -89,34 +81,27 @@ show_warning(const json_t *result)
         fprintf(stderr, "botella: warning: %s\n", json_text(result, "warning"));
 }
 
-/* --- taking, deleting
- * ----------------------------------------------------------------------------------------------------------
- */
+/* --- taking, deleting ---------------------------------------------------------------------------------------------------------- */
 
 void
 show_snapshot_created(const json_t *result)
 {
     char size[32];
     if (json_is_true(json_object_get(result, "memory"))) {
-        printf("%s: snapshot %s of %zu files and %s of memory", subject(result),
-               json_text(result, "snapshot"), json_array_size(json_object_get(result, "files")),
-               text_format_size((uint64_t)json_number(result, "memory_bytes"), size, sizeof size));
+        printf("%s: snapshot %s of %zu files and %s of memory", subject(result), json_text(result, "snapshot"),
+               json_array_size(json_object_get(result, "files")), text_format_size((uint64_t)json_number(result, "memory_bytes"), size, sizeof size));
         if (json_object_get(result, "pause_ms"))
-            printf("; it was paused for %.1f ms",
-                   json_number_value(json_object_get(result, "pause_ms")));
+            printf("; it was paused for %.1f ms", json_number_value(json_object_get(result, "pause_ms")));
         printf("\n");
         show_warning(result);
         return;
     }
-    printf("%s: snapshot %s of %zu files; writes were paused for %.1f ms\n", subject(result),
-           json_text(result, "snapshot"), json_array_size(json_object_get(result, "files")),
-           (double)json_number(result, "held_ns") / 1e6);
+    printf("%s: snapshot %s of %zu files; writes were paused for %.1f ms\n", subject(result), json_text(result, "snapshot"),
+           json_array_size(json_object_get(result, "files")), (double)json_number(result, "held_ns") / 1e6);
     if (json_is_true(json_object_get(result, "quiesced")))
-        printf("%s: quiesced; its file systems were frozen for %lld ms\n", subject(result),
-               json_number(result, "frozen_ms"));
+        printf("%s: quiesced; its file systems were frozen for %lld ms\n", subject(result), json_number(result, "frozen_ms"));
     else if (json_object_get(result, "quiesce_error"))
-        fprintf(stderr, "botella: warning: the snapshot is only crash-consistent: %s\n",
-                json_text(result, "quiesce_error"));
+        fprintf(stderr, "botella: warning: the snapshot is only crash-consistent: %s\n", json_text(result, "quiesce_error"));
 }
 
 void
@@ -135,9 +120,7 @@ show_suspended(const json_t *result)
            text_format_size((uint64_t)json_number(result, "memory_bytes"), size, sizeof size));
 }
 
-/* --- listing
- * ---------------------------------------------------------------------------------------------------------------------
- */
+/* --- listing --------------------------------------------------------------------------------------------------------------------- */
 
 static bool
 has_snapshot(const json_t *snapshots, const char *name)
@@ -159,17 +142,14 @@ is_child(const json_t *snapshots, const json_t *snapshot, const char *of)
 static const char *
 size_of(const json_t *snapshot, const char *key, char to[32])
 {
-    return json_object_get(snapshot, key)
-               ? text_format_size((uint64_t)json_number(snapshot, key), to, 32)
-               : "-";
+    return json_object_get(snapshot, key) ? text_format_size((uint64_t)json_number(snapshot, key), to, 32) : "-";
 }
 
 static void
 add_snapshot(struct table *table, const json_t *snapshot, const char *prefix)
 {
     const json_t *files = json_object_get(snapshot, "files"), *file;
-    const char *kind = json_text(snapshot, "kind"),
-               *description = rpc_args_text(snapshot, "description");
+    const char *kind = json_text(snapshot, "kind"), *description = rpc_args_text(snapshot, "description");
     CLEANUP_FREE char *shown = strdup(description ? description : "");
     time_t seconds = (time_t)(json_number(snapshot, "created_ns") / 1000000000);
     char taken[32], size[32], used[32], frees[32], note[100] = "";
@@ -184,24 +164,20 @@ add_snapshot(struct table *table, const json_t *snapshot, const char *prefix)
     if (!strcmp(kind, "job"))
         snprintf(note, sizeof note, "[job %.64s]", json_text(snapshot, "job"));
     else if (!strcmp(kind, "backup") || !strcmp(kind, "suspend"))
-        snprintf(note, sizeof note, "[%s]",
-                 *kind == 'b' ? "base of the next backup" : "the suspended guest");
+        snprintf(note, sizeof note, "[%s]", *kind == 'b' ? "base of the next backup" : "the suspended guest");
     for (char *bar = shown; bar && (bar = strchr(bar, '|'));)
-        *bar = '/'; /* it would end the column */
+        *bar = '/';                     /* it would end the column */
     strftime(taken, sizeof taken, "%Y-%m-%d %H:%M:%S", localtime_r(&seconds, &local));
-    table_row(table, "%s%s%s|%s|%zu|%s|%lld|%s|%s|%s|%s%s%s", prefix,
-              json_text(snapshot, "snapshot"),
-              json_is_true(json_object_get(snapshot, "current")) ? " *" : "", taken,
-              json_array_size(files), text_format_size(bytes, size, sizeof size), clones,
-              size_of(snapshot, "used_bytes", used), size_of(snapshot, "freed_bytes", frees),
+    table_row(table, "%s%s%s|%s|%zu|%s|%lld|%s|%s|%s|%s%s%s", prefix, json_text(snapshot, "snapshot"),
+              json_is_true(json_object_get(snapshot, "current")) ? " *" : "", taken, json_array_size(files),
+              text_format_size(bytes, size, sizeof size), clones, size_of(snapshot, "used_bytes", used), size_of(snapshot, "freed_bytes", frees),
               json_is_true(json_object_get(snapshot, "memory")) ? "yes" : "no", note,
               *note && description ? " " : "", shown ? shown : "");
 }
 
 /* Only a fork indents, so that a long line of snapshots stays a list.  'depth' ends a cycle. */
 static void
-add_children(struct table *table, const json_t *snapshots, const char *parent, int indent,
-             size_t depth)
+add_children(struct table *table, const json_t *snapshots, const char *parent, int indent, size_t depth)
 {
     const json_t *snapshot;
     size_t i, count = 0;
@@ -214,23 +190,19 @@ add_children(struct table *table, const json_t *snapshots, const char *parent, i
         if (!is_child(snapshots, snapshot, parent) || depth > json_array_size(snapshots))
             continue;
         add_snapshot(table, snapshot, prefix);
-        add_children(table, snapshots, json_text(snapshot, "snapshot"), indent + 2 * forks,
-                     depth + 1);
+        add_children(table, snapshots, json_text(snapshot, "snapshot"), indent + 2 * forks, depth + 1);
     }
 }
 
 void
 show_snapshot_list(const json_t *snapshots)
 {
-    struct table *table =
-        table_new("SNAPSHOT|TAKEN|>FILES|>DISKS|>CLONES|>USED|>FREES|MEMORY|DESCRIPTION");
+    struct table *table = table_new("SNAPSHOT|TAKEN|>FILES|>DISKS|>CLONES|>USED|>FREES|MEMORY|DESCRIPTION");
     add_children(table, snapshots, NULL, 0, 0);
     table_print(table);
 }
 
-/* --- what has changed
- * -------------------------------------------------------------------------------------------------------------
- */
+/* --- what has changed ------------------------------------------------------------------------------------------------------------- */
 
 static void
 show_diff(const json_t *result)
@@ -243,8 +215,8 @@ show_diff(const json_t *result)
     json_array_foreach(json_object_get(result, "files"), i, file)
         json_array_foreach(json_object_get(file, "ranges"), n, range) {
             json_int_t length = json_integer_value(json_array_get(range, 1));
-            table_row(table, "%s|%lld|%lld", json_text(file, "file"),
-                      (long long)json_integer_value(json_array_get(range, 0)), (long long)length);
+            table_row(table, "%s|%lld|%lld", json_text(file, "file"), (long long)json_integer_value(json_array_get(range, 0)),
+                      (long long)length);
             total += (uint64_t)length;
         }
     table_print(table);
@@ -291,9 +263,7 @@ cmd_snapshot_diff(struct command *command)
     return code ? code : command_show(command, result, show_diff);
 }
 
-/* --- going back, cloning
- * ------------------------------------------------------------------------------------------------------------
- */
+/* --- going back, cloning ------------------------------------------------------------------------------------------------------------ */
 
 static void
 print_disk(const json_t *disk)
@@ -313,16 +283,15 @@ show_rollback_effects(const json_t *result)
         const char *from = rpc_args_text(item, "from"), *to = rpc_args_text(item, "to");
         if (i == 0)
             printf("guest.conf %s changed:\n", verb);
-        printf("  %s: %s -> %s\n", json_text(item, "key"), from ? from : "(not set)",
-               to ? to : "(not set)");
+        printf("  %s: %s -> %s\n", json_text(item, "key"), from ? from : "(not set)", to ? to : "(not set)");
     }
     json_array_foreach(json_object_get(result, "detached"), i, item) {
         const char *volume = rpc_args_text(item, "volume"), *file = rpc_args_text(item, "file");
         print_disk(item);
         printf(" was added after the snapshot: it %s detached, but not deleted\n", verb);
         if (file)
-            printf("  to attach it again: botella disk add %s --file %s%s%s\n",
-                   json_text(result, "guest"), file, volume ? " --on " : "", volume ? volume : "");
+            printf("  to attach it again: botella disk add %s --file %s%s%s\n", json_text(result, "guest"), file,
+                   volume ? " --on " : "", volume ? volume : "");
     }
     json_array_foreach(json_object_get(result, "unchanged"), i, item) {
         print_disk(item);
@@ -335,14 +304,11 @@ show_rolled_back(const json_t *result)
 {
     bool is_guest = json_object_get(result, "guest");
     printf("%s: %s %s what %s in snapshot %s\n", subject(result), is_guest ? "its disks" : "it",
-           json_object_get(result, "dry_run") ? "would be"
-           : is_guest                         ? "are"
-                                              : "is",
-           is_guest ? "they were" : "it was", json_text(result, "snapshot"));
+           json_object_get(result, "dry_run") ? "would be" : is_guest ? "are" : "is", is_guest ? "they were" : "it was",
+           json_text(result, "snapshot"));
     show_rollback_effects(result);
     if (rpc_args_text(result, "resumed_on"))
-        printf("%s: running on %s with the snapshot's memory\n", subject(result),
-               json_text(result, "resumed_on"));
+        printf("%s: running on %s with the snapshot's memory\n", subject(result), json_text(result, "resumed_on"));
     else if (json_is_true(json_object_get(result, "memory")))
         printf("%s: it would continue with the snapshot's memory\n", subject(result));
     show_warning(result);
@@ -351,7 +317,6 @@ show_rolled_back(const json_t *result)
 void
 show_cloned(const json_t *result)
 {
-    printf("%s: cloned from %s on %s\n", json_text(result, "clone"), subject(result),
-           json_text(result, "volume"));
+    printf("%s: cloned from %s on %s\n", json_text(result, "clone"), subject(result), json_text(result, "volume"));
     show_warning(result);
 }

@@ -1,16 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Snapshots and clones of guests, on the host that runs the guest if there is one, and the
- * definitions that go with them.
+ * Snapshots and clones of guests, on the host that runs the guest if there is one, and the definitions that go with them.
  *
- *      dispatcher -> snapshot.list of the volume -> its snapshot.create, delete, diff, clone or
- * rollback
+ *      dispatcher -> snapshot.list of the volume -> its snapshot.create, delete, diff, clone or rollback
  *
- * All but list and diff hold the guest's lock (guest_lock.h), so its disks and its definition
- * change together. A guest with an agent has its file systems frozen around snapshot.create.
+ * All but list and diff hold the guest's lock (guest_lock.h), so its disks and its definition change together.
+ * A guest with an agent has its file systems frozen around snapshot.create.
  *
- * What spans several of these calls (notes, memory, the tree) is in daemon/snapshots/, which gets
- * the verbs first.
+ * What spans several of these calls (notes, memory, the tree) is in daemon/snapshots/, which gets the verbs first.
  *
  * The volume's daemon decides, by its locks; what is said here before is for people.
  */
@@ -48,41 +45,37 @@
 #define FREEZE_TIMEOUT_S 30
 
 static const char *const verbs[] = {
-    "snapshot.create", "snapshot.list",     "snapshot.delete",
-    "snapshot.diff",   "snapshot.rollback", "snapshot.clone",
+    "snapshot.create", "snapshot.list", "snapshot.delete", "snapshot.diff", "snapshot.rollback", "snapshot.clone",
 };
 
 struct ask {
-    struct snapshots *part; /* not after an error: it may be closed */
+    struct snapshots *part;             /* not after an error: it may be closed */
     struct agent *agent;
     struct rpc_request *request;
     json_t *args;
     const char *verb;
     char guest[64], snapshot[64];
-    unsigned next;  /* volume to be looked at */
-    char asked[37]; /* the one that is */
-    char label[64], uuid[37],
-        mount_point[VOLUME_PATH_SIZE]; /* the guest's volume; "" until it is found */
+    unsigned next;                      /* volume to be looked at */
+    char asked[37];                     /* the one that is */
+    char label[64], uuid[37], mount_point[VOLUME_PATH_SIZE];    /* the guest's volume; "" until it is found */
     char folder[VOLUME_PATH_SIZE + 72];
-    json_t *list; /* its snapshots */
-    char *text;   /* clone, rollback: the definition to write; NULL: none */
-    int error;    /* of the worker */
+    json_t *list;                       /* its snapshots */
+    char *text;                         /* clone, rollback: the definition to write; NULL: none */
+    int error;                          /* of the worker */
     char why[1024];
     json_t *result;
-    bool has_definition;           /* create, rollback: guest.conf was saved, restored */
-    bool is_restoring;             /* the reason of 'error' */
-    bool was_active, wants_freeze; /* create */
+    bool has_definition;                /* create, rollback: guest.conf was saved, restored */
+    bool is_restoring;                  /* the reason of 'error' */
+    bool was_active, wants_freeze;      /* create */
     struct freeze freeze;
-    enum guest_freeze
-        freeze_mode; /* of the guest if it runs here with an agent; else GUEST_FREEZE_AUTO */
-    void (*work)(void *data),
-        (*worked)(void *data); /* waits for the lock, reads or writes definitions */
-    bool asked_lock, is_lent;  /* the lock is the loan's */
+    enum guest_freeze freeze_mode;      /* of the guest if it runs here with an agent; else GUEST_FREEZE_AUTO */
+    void (*work)(void *data), (*worked)(void *data);    /* waits for the lock, reads or writes definitions */
+    bool asked_lock, is_lent;           /* the lock is the loan's */
     struct guest_lock *lock;
-    struct snapshot_loan *loan;  /* NULL: the call is not part of another one */
-    json_t *effects;             /* rollback: see guest_snapshot_load() */
-    json_t *pairings;            /* clone, rollback */
-    struct site_arrival arrival; /* the same, if the snapshot is a point of replication */
+    struct snapshot_loan *loan;         /* NULL: the call is not part of another one */
+    json_t *effects;                    /* rollback: see guest_snapshot_load() */
+    json_t *pairings;                   /* clone, rollback */
+    struct site_arrival arrival;        /* the same, if the snapshot is a point of replication */
 };
 
 static void
@@ -101,10 +94,10 @@ ask_free(void *data)
     free(ask);
 }
 
-#define REFUSE(ask, error, ...)                                  \
-    do {                                                         \
-        rpc_request_error((ask)->request, (error), __VA_ARGS__); \
-        ask_free(ask);                                           \
+#define REFUSE(ask, error, ...)                                                                                          \
+    do {                                                                                                                \
+        rpc_request_error((ask)->request, (error), __VA_ARGS__);                                                        \
+        ask_free(ask);                                                                                                  \
     } while (0)
 
 static bool
@@ -117,8 +110,7 @@ static int
 run_work(void *data)
 {
     struct ask *ask = data;
-    bool batched = ask->lock &&
-                   is(ask, "snapshot.create"); /* the batch begins after the lock was taken */
+    bool batched = ask->lock && is(ask, "snapshot.create");     /* the batch begins after the lock was taken */
     if (batched) {
         read_batch_begin(ask->mount_point);
         read_batch_guest(ask->mount_point, ask->guest);
@@ -144,21 +136,15 @@ submit(struct ask *ask, void (*work)(void *data), void (*done)(void *data))
 {
     ask->work = work;
     ask->worked = done;
-    run_start(&ask->part->runner, &(struct run_config){ ask, on_worked, ask->request,
-                                                        .thread = { run_work, .drop = ask_free } });
+    run_start(&ask->part->runner, &(struct run_config){ ask, on_worked, ask->request, .thread = { run_work, .drop = ask_free } });
 }
 
-/* --- doing it
- * ------------------------------------------------------------------------------------------------------------------
- */
+/* --- doing it ------------------------------------------------------------------------------------------------------------------ */
 
 static void
 tell(const struct ask *ask)
 {
-    static const struct {
-        const char *verb;
-        enum event_kind event;
-    } events[] = {
+    static const struct { const char *verb; enum event_kind event; } events[] = {
         { "snapshot.create", EVENT_GUEST_SNAPSHOT },
         { "snapshot.delete", EVENT_GUEST_SNAPSHOT_DELETED },
         { "snapshot.rollback", EVENT_GUEST_ROLLBACK },
@@ -166,8 +152,7 @@ tell(const struct ask *ask)
     };
     const char *what = is(ask, "snapshot.clone") ? rpc_args_text(ask->args, "to") : ask->snapshot;
     for (size_t i = 0; i < ARRAY_SIZE(events); i++)
-        if (is(ask, events[i].verb) &&
-            (!ask->is_lent || is(ask, "snapshot.rollback") || strcmp(what, GUEST_SUSPENDED)))
+        if (is(ask, events[i].verb) && (!ask->is_lent || is(ask, "snapshot.rollback") || strcmp(what, GUEST_SUSPENDED)))
             agent_event(ask->agent, events[i].event,
                         notice_values("guest", ask->guest, "volume", ask->label, "what", what));
 }
@@ -176,9 +161,7 @@ static void
 add_consistency(const struct ask *ask, json_t *result)
 {
     bool quiesced = ask->wants_freeze && !ask->freeze.why[0];
-    const char *consistency = quiesced          ? "quiesced"
-                              : ask->was_active ? "crash-consistent"
-                                                : "stopped";
+    const char *consistency = quiesced ? "quiesced" : ask->was_active ? "crash-consistent" : "stopped";
     json_object_set_new(result, "quiesced", json_boolean(quiesced));
     json_object_set_new(result, "consistency", json_string(consistency));
     if (quiesced)
@@ -196,8 +179,7 @@ add_effects(const struct ask *ask, json_t *result)
     json_object_update(result, ask->effects);
     json_array_foreach(ask->arrival.warnings, i, warning)
         if (used < sizeof text)
-            used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? "; " : "",
-                                     json_string_value(warning));
+            used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? "; " : "", json_string_value(warning));
     if (used)
         json_object_set_new(result, "warning", rpc_json_text(text));
 }
@@ -236,8 +218,7 @@ owner_shown(void *data, const struct rpc_answer *answer)
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, host);
     else if (host && strcmp(host, ask->agent->host.name) != 0 &&
              (!agent_is_connected(ask->agent, host) || agent_is_silent(ask->agent, host)))
-        REFUSE(ask, -ENOTCONN, "guest %s runs on host %s, which cannot be reached", ask->guest,
-               host);
+        REFUSE(ask, -ENOTCONN, "guest %s runs on host %s, which cannot be reached", ask->guest, host);
     else
         REFUSE(ask, BOT_ELOCKED, "guest %s is moving to another host; try again", ask->guest);
 }
@@ -255,11 +236,10 @@ define(void *data)
     struct ask *ask = data;
     const struct guest_snapshot snapshot = snapshot_of(ask);
     if (is(ask, "snapshot.clone")) {
-        guest_unlock(ask->lock); /* before that of the clone is taken */
+        guest_unlock(ask->lock);        /* before that of the clone is taken */
         ask->lock = NULL;
         if (json_object_del(ask->result, "defined"))
-            ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"),
-                                            ask->text, ask->why, sizeof ask->why);
+            ask->error = guest_clone_define(ask->mount_point, rpc_args_text(ask->args, "to"), ask->text, ask->why, sizeof ask->why);
     } else if (is(ask, "snapshot.delete")) {
         guest_snapshot_forget(&snapshot);
         snapshot_tree_forget(ask->folder, ask->snapshot);
@@ -268,17 +248,15 @@ define(void *data)
         ask->has_definition = !error;
         ask->was_active = ask->was_active || guest_memory_is_suspended(ask->folder) > 0;
         if (error)
-            log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s",
-                     ask->guest, ask->snapshot, bot_strerror(error));
+            log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s", ask->guest, ask->snapshot,
+                     bot_strerror(error));
     } else if (is(ask, "snapshot.rollback")) {
         char why[512] = "";
         ask->error = guest_snapshot_restore(ask->lock, ask->text, why, sizeof why);
         ask->has_definition = ask->text && !ask->error;
         if (ask->error)
-            snprintf(
-                ask->why, sizeof ask->why,
-                "guest %s: its disks were rolled back, but not its guest.conf: %s; repeat the rollback",
-                ask->guest, why);
+            snprintf(ask->why, sizeof ask->why, "guest %s: its disks were rolled back, but not its guest.conf: %s; repeat the rollback",
+                     ask->guest, why);
     }
     if (ask->lock && !ask->is_lent)
         guest_lock_allow_starts(ask->lock);
@@ -320,30 +298,21 @@ done(void *data, const struct rpc_answer *answer)
         freeze_abandon(&ask->freeze);
     else if (ask->loan && ask->loan->taken)
         ask->loan->taken(ask->loan);
-    struct volume *volume = answer->error == BOT_ELOCKED
-                                ? volumes_find(ask->agent->volumes, ask->uuid)
-                                : NULL;
+    struct volume *volume = answer->error == BOT_ELOCKED ? volumes_find(ask->agent->volumes, ask->uuid) : NULL;
     const struct rpc_callback callback = { .done = owner_shown, .data = ask };
-    if (volume && !volume_call(volume, "guest.show", json_pack("{s:s}", "name", ask->guest),
-                               LIST_MS, &callback))
+    if (volume && !volume_call(volume, "guest.show", json_pack("{s:s}", "name", ask->guest), LIST_MS, &callback))
         return;
     if (answer->error == BOT_ERUNNING)
-        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest,
-               ask->agent->host.name);
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, ask->agent->host.name);
     else if (answer->error == -EBUSY)
-        REFUSE(
-            ask, -EBUSY,
-            "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted: %s",
-            ask->guest, answer->message);
+        REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted: %s", ask->guest,
+               answer->message);
     else if (answer->error == -E2BIG)
-        REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest,
-               ask->mount_point, ask->guest);
+        REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest, ask->mount_point, ask->guest);
     else if (answer->error == -EEXIST && is(ask, "snapshot.clone"))
-        REFUSE(ask, -EEXIST, "there is a guest %s on volume %s already",
-               rpc_args_text(ask->args, "to"), ask->label);
+        REFUSE(ask, -EEXIST, "there is a guest %s on volume %s already", rpc_args_text(ask->args, "to"), ask->label);
     else if (answer->error == -EINVAL && is(ask, "snapshot.diff") && rpc_args_text(ask->args, "to"))
-        REFUSE(ask, -EINVAL, "guest %s: snapshot %s is not newer than %s", ask->guest,
-               rpc_args_text(ask->args, "to"), ask->snapshot);
+        REFUSE(ask, -EINVAL, "guest %s: snapshot %s is not newer than %s", ask->guest, rpc_args_text(ask->args, "to"), ask->snapshot);
     else if (answer->error)
         REFUSE(ask, answer->error, "guest %s: %s", ask->guest, answer->message);
     else {
@@ -364,18 +333,13 @@ act(struct ask *ask)
     const struct rpc_callback callback = { .done = done, .data = ask };
     json_object_set_new(ask->args, "is_held", json_boolean(ask->loan && ask->loan->is_held));
     json_object_set_new(ask->args, "definition", json_string(ask->text ? ask->text : ""));
-    json_object_set_new(ask->args, "point_conf",
-                        ask->arrival.text ? json_string(ask->arrival.text) : json_null());
-    int error = volume
-                    ? snapshot_call(ask->agent, volume, ask->verb, json_copy(ask->args), &callback)
-                    : -ENODEV;
+    json_object_set_new(ask->args, "point_conf", ask->arrival.text ? json_string(ask->arrival.text) : json_null());
+    int error = volume ? snapshot_call(ask->agent, volume, ask->verb, json_copy(ask->args), &callback) : -ENODEV;
     if (error)
-        REFUSE(ask, error, "guest %s: volume %s does not respond: %s", ask->guest, ask->label,
-               bot_strerror(error));
+        REFUSE(ask, error, "guest %s: volume %s does not respond: %s", ask->guest, ask->label, bot_strerror(error));
     else
-        rpc_request_progress(ask->request, json_pack("{s:{s:s, s:s, s:s, s:b}}", "begun", "guest",
-                                                     ask->guest, "volume", ask->label, "snapshot",
-                                                     ask->snapshot, "running", true));
+        rpc_request_progress(ask->request, json_pack("{s:{s:s, s:s, s:s, s:b}}", "begun", "guest", ask->guest, "volume", ask->label,
+                                                     "snapshot", ask->snapshot, "running", true));
 }
 
 static void
@@ -407,14 +371,12 @@ freeze_and_act(struct ask *ask)
     }
     ask->wants_freeze = guest && guest_has_agent(guest) && ask->freeze_mode != GUEST_FREEZE_NO &&
                         !json_is_true(json_object_get(ask->args, "no_quiesce"));
-    ask->freeze = (struct freeze){ (uint32_t)(seconds ? seconds : FREEZE_TIMEOUT_S) * 1000, frozen,
-                                   .arg = ask };
+    ask->freeze = (struct freeze){ (uint32_t)(seconds ? seconds : FREEZE_TIMEOUT_S) * 1000, frozen, .arg = ask };
     if (!ask->wants_freeze || !guest_freeze(guest, ask->freeze_mode, &ask->freeze))
         act(ask);
 }
 
-/* --- the definition that a clone or a rollback needs
- * ---------------------------------------------------------------------------- */
+/* --- the definition that a clone or a rollback needs ---------------------------------------------------------------------------- */
 
 static const json_t *find(const struct ask *ask, const char *name);
 
@@ -431,15 +393,15 @@ load(struct ask *ask)
     snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, ask->folder);
     if (!guest_snapshot_record(&snapshot, &record))
         (void)!file_read(path, GUEST_CONF_BYTES_MAX, &present, &size);
-    int error = site_arrive_snapshot(is(ask, "snapshot.clone") ? SITE_TO_CLONE : SITE_TO_ROLL_BACK,
-                                     record, ask->pairings, present, &ask->arrival, &why);
+    int error = site_arrive_snapshot(is(ask, "snapshot.clone") ? SITE_TO_CLONE : SITE_TO_ROLL_BACK, record, ask->pairings, present,
+                                     &ask->arrival, &why);
     if (error) {
         text_copy(ask->why, why.text);
         return error;
     }
     snapshot.conf = ask->arrival.text;
-    return guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"),
-                               &ask->text, ask->effects, ask->why, sizeof ask->why);
+    return guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->effects, ask->why,
+                               sizeof ask->why);
 }
 
 /* On the worker. */
@@ -463,16 +425,14 @@ prepare(void *data)
     if (ask->snapshot[0])
         ask->error = load(ask);
     /* mount.botella holds the run record for the disks only, and guest.conf follows. */
-    if (!ask->error && ask->lock && is(ask, "snapshot.rollback") &&
-        !json_is_true(json_object_get(ask->args, "dry_run")) && guest_lock_bar_starts(ask->lock))
-        log_warn("guest %s: its folder cannot be marked; do not start it during the rollback",
-                 ask->guest);
+    if (!ask->error && ask->lock && is(ask, "snapshot.rollback") && !json_is_true(json_object_get(ask->args, "dry_run")) &&
+        guest_lock_bar_starts(ask->lock))
+        log_warn("guest %s: its folder cannot be marked; do not start it during the rollback", ask->guest);
     if (ask->error || !is(ask, "snapshot.clone"))
         return;
     CLEANUP_FREE char *saved = ask->text;
     ask->text = NULL;
-    ask->error = guest_clone_text(ask->mount_point, ask->guest, saved, to, &ask->text, ask->why,
-                                  sizeof ask->why);
+    ask->error = guest_clone_text(ask->mount_point, ask->guest, saved, to, &ask->text, ask->why, sizeof ask->why);
 }
 
 static void
@@ -485,8 +445,8 @@ act_or_tell(struct ask *ask)
             act(ask);
         return;
     }
-    json_t *result = json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label,
-                               "snapshot", ask->snapshot, "dry_run", true);
+    json_t *result = json_pack("{s:s, s:s, s:s, s:b}", "guest", ask->guest, "volume", ask->label, "snapshot", ask->snapshot,
+                               "dry_run", true);
     if (is(ask, "snapshot.delete") && snapshot_delete_cost(ask->snapshot))
         json_object_set_new(result, "warning", json_string(snapshot_delete_cost(ask->snapshot)));
     add_effects(ask, result);
@@ -501,19 +461,14 @@ prepared(void *data)
     if (ask->is_restoring)
         REFUSE(ask, ask->error, "guest %s: %s", ask->guest, ask->why);
     else if (ask->error && is(ask, "snapshot.create"))
-        REFUSE(ask, ask->error,
-               "guest %s: %s; to take a snapshot of its other disks, use --skip-luns or --partial",
-               ask->guest, ask->why);
+        REFUSE(ask, ask->error, "guest %s: %s; to take a snapshot of its other disks, use --skip-luns or --partial", ask->guest, ask->why);
     else if (ask->error)
-        REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest,
-               is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);
+        REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest, is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);
     else
         act_or_tell(ask);
 }
 
-/* --- what can be said before
- * ------------------------------------------------------------------------------------------------------
- */
+/* --- what can be said before ------------------------------------------------------------------------------------------------------ */
 
 static const json_t *
 find(const struct ask *ask, const char *name)
@@ -537,10 +492,8 @@ refuse_missing(struct ask *ask, const char *name)
         return false;
     json_array_foreach(ask->list, i, entry)
         if (used < sizeof names - 80)
-            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "",
-                                     rpc_args_text(entry, "snapshot"));
-    REFUSE(ask, -ENOENT, "guest %s has no snapshot %s; it has %s", ask->guest, name,
-           *names ? names : "none");
+            used += (size_t)snprintf(names + used, sizeof names - used, "%s%s", i ? ", " : "", rpc_args_text(entry, "snapshot"));
+    REFUSE(ask, -ENOENT, "guest %s has no snapshot %s; it has %s", ask->guest, name, *names ? names : "none");
     return true;
 }
 
@@ -584,8 +537,7 @@ proceed(struct ask *ask)
     const struct inventory_entry *entry = inventory_table_find(table, ask->uuid, ask->guest);
     bool whole = is(ask, "snapshot.create") && !json_is_true(json_object_get(ask->args, "partial"));
     if (is(ask, "snapshot.rollback") && entry && inventory_holds(table, entry, table->self)) {
-        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest,
-               table->self);
+        REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, table->self);
     } else if (!whole && !is(ask, "snapshot.clone") && !is(ask, "snapshot.rollback")) {
         act_or_tell(ask);
     } else {
@@ -594,9 +546,7 @@ proceed(struct ask *ask)
     }
 }
 
-/* --- finding the guest
- * ------------------------------------------------------------------------------------------------------------
- */
+/* --- finding the guest ------------------------------------------------------------------------------------------------------------ */
 
 static void look(struct ask *ask);
 
@@ -611,8 +561,7 @@ looked(void *data, const struct rpc_answer *answer)
     const struct volume *volume = volumes_find(ask->agent->volumes, ask->asked);
     if (!answer->error && volume) {
         if (ask->uuid[0]) {
-            REFUSE(ask, BOT_EREFUSED, "guest %s is on volumes %s and %s: choose one with --volume",
-                   ask->guest, ask->label, volume->label);
+            REFUSE(ask, BOT_EREFUSED, "guest %s is on volumes %s and %s: choose one with --volume", ask->guest, ask->label, volume->label);
             return;
         }
         text_copy(ask->label, volume->label);
@@ -645,17 +594,14 @@ take_lock(void *data)
 {
     struct ask *ask = data;
     if (!ask->is_lent)
-        ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why,
-                                sizeof ask->why);
+        ask->error = guest_lock(ask->mount_point, ask->guest, &ask->lock, ask->why, sizeof ask->why);
     if (ask->error == -ENOSPC && is(ask, "snapshot.delete"))
         ask->error = 0;
     else if (!ask->error)
-        ask->error = guest_conf_confirm(guest_lock_folder(ask->lock),
-                                        rpc_args_text(ask->args, GUEST_CONF_CHECKED),
-                                        ask->snapshot[0], ask->why, sizeof ask->why);
+        ask->error = guest_conf_confirm(guest_lock_folder(ask->lock), rpc_args_text(ask->args, GUEST_CONF_CHECKED), ask->snapshot[0],
+                                        ask->why, sizeof ask->why);
     if (!ask->error)
-        ask->error = move_check_snapshot_call(ask->mount_point, ask->guest, ask->verb,
-                                              ask->snapshot, ask->why, sizeof ask->why);
+        ask->error = move_check_snapshot_call(ask->mount_point, ask->guest, ask->verb, ask->snapshot, ask->why, sizeof ask->why);
     if (!ask->error && ask->freeze_mode != GUEST_FREEZE_AUTO)
         read_freeze_mode(ask);
 }
@@ -681,9 +627,7 @@ locked(void *data)
 static void
 lock_and_proceed(struct ask *ask)
 {
-    const struct guest *guest = is(ask, "snapshot.create") && !ask->asked_lock
-                                    ? monitor_find_guest(ask->agent, ask->guest, ask->uuid)
-                                    : NULL;
+    const struct guest *guest = is(ask, "snapshot.create") && !ask->asked_lock ? monitor_find_guest(ask->agent, ask->guest, ask->uuid) : NULL;
     if (guest && guest_has_agent(guest))
         ask->freeze_mode = guest_freeze_mode(&guest_resolved(guest)->conf);
     if (ask->asked_lock || is(ask, "snapshot.list") || is(ask, "snapshot.diff")) {
@@ -703,8 +647,7 @@ look(struct ask *ask)
     bool measures = ask->loan && ask->loan->measures;
     struct volume *volume = volumes_first(ask->agent->volumes);
     for (unsigned n = 0; volume; volume = volume->next, n++) {
-        if (n < ask->next || !volume->known || volume->lost ||
-            (only && volumes_find(ask->agent->volumes, only) != volume))
+        if (n < ask->next || !volume->known || volume->lost || (only && volumes_find(ask->agent->volumes, only) != volume))
             continue;
         ask->next = n + 1;
         text_copy(ask->asked, volume->uuid);
@@ -712,28 +655,23 @@ look(struct ask *ask)
         uint64_t limit_ms = time_limit_volume_call_ms("snapshot.list", args, LIST_MS);
         int error = ask->asked_lock || is(ask, "snapshot.list") || is(ask, "snapshot.diff")
                         ? snapshot_call(ask->agent, volume, "snapshot.list", args, &callback)
-                        : volume_call(volume, "snapshot.list", args, limit_ms,
-                                      &callback); /* it only finds the guest */
+                        : volume_call(volume, "snapshot.list", args, limit_ms, &callback);     /* it only finds the guest */
         if (error)
-            REFUSE(ask, error, "volume %s does not respond: %s", volume->label,
-                   bot_strerror(error));
+            REFUSE(ask, error, "volume %s does not respond: %s", volume->label, bot_strerror(error));
         return;
     }
     if (ask->uuid[0])
         lock_and_proceed(ask);
     else
-        REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest,
-               only ? "that volume" : "any volume");
+        REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest, only ? "that volume" : "any volume");
 }
 
 /* Returns what is wrong with the arguments, or NULL. */
 static const char *
 check(const char *verb, const json_t *args)
 {
-    const char *guest = rpc_args_text(args, "guest"), *snapshot = rpc_args_text(args, "snapshot"),
-               *to = rpc_args_text(args, "to");
-    bool optional = !strcmp(verb, "snapshot.create") || !strcmp(verb, "snapshot.clone") ||
-                    !strcmp(verb, "snapshot.list");
+    const char *guest = rpc_args_text(args, "guest"), *snapshot = rpc_args_text(args, "snapshot"), *to = rpc_args_text(args, "to");
+    bool optional = !strcmp(verb, "snapshot.create") || !strcmp(verb, "snapshot.clone") || !strcmp(verb, "snapshot.list");
     if (!guest || text_check_name(guest))
         return "a valid guest name is required";
     if (snapshot ? text_check_name(snapshot) : !optional)
@@ -744,22 +682,15 @@ check(const char *verb, const json_t *args)
 }
 
 void
-snapshots_call(struct snapshots *part, struct rpc_request *request, json_t *args,
-               struct snapshot_loan *loan)
+snapshots_call(struct snapshots *part, struct rpc_request *request, json_t *args, struct snapshot_loan *loan)
 {
-    const char *wrong = check(rpc_request_verb(request), args),
-               *snapshot = rpc_args_text(args, "snapshot");
+    const char *wrong = check(rpc_request_verb(request), args), *snapshot = rpc_args_text(args, "snapshot");
     struct ask *ask = wrong ? NULL : calloc(1, sizeof *ask);
     if (!ask) {
-        rpc_request_error(request, wrong ? -EINVAL : -ENOMEM, "%s",
-                          wrong ? wrong : "out of memory");
+        rpc_request_error(request, wrong ? -EINVAL : -ENOMEM, "%s", wrong ? wrong : "out of memory");
         return;
     }
-    *ask = (struct ask){ .part = part,
-                         .agent = part->agent,
-                         .request = request,
-                         .args = json_copy(args),
-                         .loan = loan };
+    *ask = (struct ask){ .part = part, .agent = part->agent, .request = request, .args = json_copy(args), .loan = loan };
     ask->lock = loan ? loan->lock : NULL;
     ask->is_lent = ask->lock != NULL;
     for (size_t i = 0; i < ARRAY_SIZE(verbs); i++)
@@ -770,9 +701,7 @@ snapshots_call(struct snapshots *part, struct rpc_request *request, json_t *args
     look(ask);
 }
 
-/* --- the part
- * ------------------------------------------------------------------------------------------------------------------------
- */
+/* --- the part ------------------------------------------------------------------------------------------------------------------------ */
 
 static void
 close_part(void *self)
@@ -800,9 +729,5 @@ open_part(struct agent *agent, void **ret_self)
 }
 
 const struct agent_part part_snapshots = {
-    .name = "snapshots",
-    .open = open_part,
-    .close = close_part,
-    .status = snapshot_watch_status,
-    .inventory = snapshot_watch_tick,
+    .name = "snapshots", .open = open_part, .close = close_part, .status = snapshot_watch_status, .inventory = snapshot_watch_tick,
 };

@@ -53,9 +53,9 @@ rm $here/del/uefi-vars.fd
 leave del
 has_files $there/del disk0.img guest.conf
 old=$(points b del replica- | sed -n 1p)
-expect 0 "" b clone del then --snapshot "$old"
-same $there/then/disk1.img deleted.img
-has_files $there/then disk0.img disk1.img guest.conf uefi-vars.fd
+expect 0 "" b clone del older --snapshot "$old"
+same $there/older/disk1.img deleted.img
+has_files $there/older disk0.img disk1.img guest.conf uefi-vars.fd
 come_back del
 has_files $here/del disk0.img guest.conf
 expect 0 "" b site test east del --at "$old" --keep
