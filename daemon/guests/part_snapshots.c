@@ -13,7 +13,6 @@
  */
 #include "daemon/parts.h"
 
-#include "backup/site/arrival.h"
 #include "base/file.h"
 #include "base/log.h"
 #include "base/read_batch.h"
@@ -23,6 +22,7 @@
 #include "base/text.h"
 #include "base/time_limit.h"
 #include "daemon/guests/snapshot_call.h"
+#include "daemon/guests/snapshot_point.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/monitor/monitor.h"
 #include "daemon/sites/sites.h"
@@ -171,20 +171,6 @@ add_consistency(const struct ask *ask, json_t *result)
 }
 
 static void
-add_effects(const struct ask *ask, json_t *result)
-{
-    char text[1024] = "";
-    const json_t *warning;
-    size_t i, used = 0;
-    json_object_update(result, ask->effects);
-    json_array_foreach(ask->arrival.warnings, i, warning)
-        if (used < sizeof text)
-            used += (size_t)snprintf(text + used, sizeof text - used, "%s%s", i ? "; " : "", json_string_value(warning));
-    if (used)
-        json_object_set_new(result, "warning", rpc_json_text(text));
-}
-
-static void
 finish(struct ask *ask)
 {
     json_t *result = json_is_object(ask->result) ? json_incref(ask->result) : json_object();
@@ -202,7 +188,8 @@ finish(struct ask *ask)
         add_consistency(ask, result);
     if (is(ask, "snapshot.delete") && snapshot_delete_cost(ask->snapshot))
         json_object_set_new(result, "warning", json_string(snapshot_delete_cost(ask->snapshot)));
-    add_effects(ask, result);
+    json_object_update(result, ask->effects);
+    snapshot_point_warn(&ask->arrival, result);
     tell(ask);
     rpc_request_result(ask->request, result);
     ask_free(ask);
@@ -380,36 +367,12 @@ freeze_and_act(struct ask *ask)
 
 static const json_t *find(const struct ask *ask, const char *name);
 
-/* On the worker.  guest_snapshot_load() explains a record that cannot be read. */
-static int
-load(struct ask *ask)
-{
-    struct guest_snapshot snapshot = snapshot_of(ask);
-    char path[sizeof ask->folder + 16];
-    CLEANUP_FREE char *present = NULL;
-    json_auto_t *record = NULL;
-    struct target_error why;
-    size_t size;
-    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, ask->folder);
-    if (!guest_snapshot_record(&snapshot, &record))
-        (void)!file_read(path, GUEST_CONF_BYTES_MAX, &present, &size);
-    int error = site_arrive_snapshot(is(ask, "snapshot.clone") ? SITE_TO_CLONE : SITE_TO_ROLL_BACK, record, ask->pairings, present,
-                                     &ask->arrival, &why);
-    if (error) {
-        text_copy(ask->why, why.text);
-        return error;
-    }
-    snapshot.conf = ask->arrival.text;
-    return guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->effects, ask->why,
-                               sizeof ask->why);
-}
-
 /* On the worker. */
 static void
 prepare(void *data)
 {
     struct ask *ask = data;
-    const struct guest_snapshot snapshot = snapshot_of(ask);
+    struct guest_snapshot snapshot = snapshot_of(ask);
     const char *to = rpc_args_text(ask->args, "to");
     ask->error = guest_snapshot_check_restored(&snapshot, ask->why, sizeof ask->why);
     ask->is_restoring = ask->error != 0;
@@ -423,7 +386,10 @@ prepare(void *data)
     if (is(ask, "snapshot.rollback"))
         ask->effects = json_object();
     if (ask->snapshot[0])
-        ask->error = load(ask);
+        ask->error = snapshot_point_read(&snapshot, is(ask, "snapshot.clone"), ask->pairings, &ask->arrival, ask->why, sizeof ask->why);
+    if (ask->snapshot[0] && !ask->error)
+        ask->error = guest_snapshot_load(&snapshot, json_object_get(find(ask, ask->snapshot), "files"), &ask->text, ask->effects,
+                                         ask->why, sizeof ask->why);
     /* mount.botella holds the run record for the disks only, and guest.conf follows. */
     if (!ask->error && ask->lock && is(ask, "snapshot.rollback") && !json_is_true(json_object_get(ask->args, "dry_run")) &&
         guest_lock_bar_starts(ask->lock))
@@ -449,7 +415,8 @@ act_or_tell(struct ask *ask)
                                "dry_run", true);
     if (is(ask, "snapshot.delete") && snapshot_delete_cost(ask->snapshot))
         json_object_set_new(result, "warning", json_string(snapshot_delete_cost(ask->snapshot)));
-    add_effects(ask, result);
+    json_object_update(result, ask->effects);
+    snapshot_point_warn(&ask->arrival, result);
     rpc_request_result(ask->request, result);
     ask_free(ask);
 }
