@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define BWLIMIT_MIN (64 << 10)
@@ -94,4 +95,12 @@ quantity_warning(enum quantity_kind kind, const char *prefix, const char *text)
         return NULL;
     return kind == QUANTITY_DURATION || kind == QUANTITY_AGE ? warn_of_time(kind, prefix, text)
                                                              : warn_of_size(kind, prefix, text);
+}
+
+void
+quantity_warn(const char *program, enum quantity_kind kind, const char *prefix, const char *text)
+{
+    json_auto_t *warning = quantity_warning(kind, prefix, text);
+    if (warning)
+        fprintf(stderr, "%s: warning: %s\n", program, json_string_value(warning));
 }

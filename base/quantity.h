@@ -33,5 +33,8 @@ bool quantity_bwlimit(const char *text, uint64_t *ret_bytes);
 /* Returns a sentence that begins with 'prefix' ("max-age=") and says how 'text' is read; NULL if
  * 'text' is clear, or invalid. */
 json_t *quantity_warning(enum quantity_kind kind, const char *prefix, const char *text);
+/* Prints that sentence on standard error, for a program that has no result to put it in. */
+void quantity_warn(const char *program, enum quantity_kind kind, const char *prefix,
+                   const char *text);
 
 #endif

@@ -2,6 +2,7 @@
 /* botella-web: the console and the REST API over HTTPS.  It holds no rights: each request is a
  * call to botellad with the caller's token. */
 #include "base/log.h"
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "web/certificate.h"
 #include "web/openapi.h"
@@ -102,6 +103,9 @@ configure(const struct options *options, struct config *config, struct conf_erro
     int error = conf_read(options->config ? options->config : path, &conf, why);
     if (!error || (error == -ENOENT && !options->config))
         error = config_load(conf, root, config, why);
+    if (!error && conf)
+        quantity_warn("botella-web", QUANTITY_DURATION,
+                      "request-timeout = ", conf_text(conf, "request-timeout", NULL));
     conf_free(conf);
     return error;
 }

@@ -49,6 +49,7 @@ for lease in 46s 500ms soon; do
     refused "$dir/lun" "between 1s and 45s" --lease "$lease" "$dir/lun"
 done
 "$mkfs" -n --json --fence time --lease 45s "$dir/lun" | grep -q '"lease_ms": 45000' || fail "--lease"
+[[ $("$mkfs" -n --lease 30 "$dir/lun" 2>&1) == *'warning: --lease 30 has no unit'* ]] || fail "no warning for --lease 30"
 "$mkfs" -n --fence time "$dir/lun" | grep -q -e '--lease 45s tolerates more' || fail "no advice on the lease"
 before=$(image_sum "$dir/lun")
 "$mkfs" -n -L try "$dir/lun" | grep -q 'would be created' || fail "--dry-run"

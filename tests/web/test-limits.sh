@@ -51,7 +51,8 @@ cannot_start "other than root" "listen = 127.0.0.1:0" "user = root"
 expect 1 "$dir/none.conf" "$builddir/web/botella-web" --config "$dir/none.conf"
 
 echo "# slow clients are disconnected, also if they keep sending"
-web_conf='request-timeout = 2s' start_web
+web_conf='request-timeout = 2' start_web
+grep -q "warning: request-timeout = 2 has no unit" "$dir/web.log" || fail "no warning"
 drip() {
     printf '%b' "$1"
     while printf x 2>/dev/null; do sleep 0.2; done

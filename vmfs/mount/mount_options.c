@@ -9,6 +9,7 @@
 #include "vmfs/mount/mount_options.h"
 
 #include "base/conf.h"
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/initiator.h"
@@ -90,6 +91,7 @@ take_value(struct mount_options *options, const char *name, const char *value)
         return 0;                       /* the kernel's own, which mount(8) finds in its table at a remount */
     if (strcmp(name, "suspend") == 0) {
         bool on = true;
+        quantity_warn("mount.botella", QUANTITY_DURATION, "suspend=", value);
         if (text_time(value, &options->suspend_ms) == 0)
             return 0;
         if (strcmp(value, "forever") != 0 && text_bool(value, &on))

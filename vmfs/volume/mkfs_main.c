@@ -8,6 +8,7 @@
  * whose content is put back if mkfs refuses.  A dry run does not probe.
  */
 #include "base/conf.h"
+#include "base/quantity.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "lun/lun.h"
@@ -145,6 +146,7 @@ read_lease(const char *value, uint32_t *ret_ms)
         fprintf(stderr, "mkfs.botella: --lease: '%s' is not a time between 1s and 45s\n", value);
         return -EINVAL;
     }
+    quantity_warn("mkfs.botella", QUANTITY_DURATION, "--lease ", value);
     *ret_ms = (uint32_t)ms;
     return 0;
 }
