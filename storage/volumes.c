@@ -46,6 +46,14 @@ storage_volumes(struct storage_op *op)
 }
 
 bool
+storage_volume_is(const json_t *volume, const char *name)
+{
+    const char *untagged = volume_name_tag(name, &(bool){ false });
+    return volume_name_fit_json(name, NULL, volume) ||
+           volume_name_fit(untagged, json_text(volume, "uuid"), json_text(volume, "label"), NULL);
+}
+
+bool
 storage_volume_is_lost(const json_t *volume)
 {
     return json_is_object(json_object_get(volume, "lost"));
@@ -63,7 +71,7 @@ pick(struct storage_op *op, const json_t *volumes, const char *name)
     json_t *volume, *found = NULL;
     size_t i;
     json_array_foreach(volumes, i, volume) {
-        if (!volume_name_fit_json(name, NULL, volume))
+        if (!storage_volume_is(volume, name))
             continue;
         if (found) {
             storage_fail(op, BOT_EREFUSED,

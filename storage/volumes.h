@@ -18,6 +18,8 @@ json_t *storage_volume(struct storage_op *op, const json_t *args);
 /* Returns an array of that one or, if 'args' names none, of all; or NULL after storage_fail(). */
 json_t *storage_select(struct storage_op *op, const json_t *args);
 
+/* As volume_name_fit(), and UUID=LABEL and LABEL=UUID, which these verbs have always accepted. */
+bool storage_volume_is(const json_t *volume, const char *name);
 bool storage_volume_is_lost(const json_t *volume);
 /* Whether it fences by persistent reservations. */
 bool storage_volume_has_pr(const json_t *volume);

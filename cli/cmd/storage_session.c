@@ -3,7 +3,6 @@
 
 #include "api/args.h"
 #include "base/table.h"
-#include "base/volume_name.h"
 #include "cli/cmd/volumes_here.h"
 #include "cli/credentials.h"
 #include "cli/interrupt.h"
@@ -288,7 +287,7 @@ is_mounted_here(struct storage_session *session, const char *name, json_t *args)
     bool named = false;
     size_t i;
     json_array_foreach(volumes, i, volume) {
-        named = named || volume_name_fit_json(name, NULL, volume);
+        named = named || storage_volume_is(volume, name);
         if (is_same_source(json_text(volume, "source"), name))
             uuid = json_object_get(volume, "uuid");
     }

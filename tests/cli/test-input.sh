@@ -55,6 +55,9 @@ for name in LABEL=slow label=slow "UUID=$uuid" "${uuid^^}" "$dir/a/slow/"; do
     expect 0 "" a site set other "volume=$name" --json
     is .settings.volume '"slow"'
 done
+for name in UUID=slow "LABEL=$uuid"; do # as in 0.3.0
+    for verb in show df; do expect 0 "slow ($uuid)" a volume "$verb" "$name"; done
+done
 expect 1 "UUID=slow" a iso ls --volume UUID=slow
 
 echo "# durations, sizes and rates keep their meaning, and doubtful ones are explained"
@@ -74,6 +77,8 @@ warns "--retry-for 90 has no unit" a backup run tiny --to "$nas" --retry-for 90 
 is '.name_warnings | length' 1
 expect 0 "" a task wait "$(jq -r .task "$dir/last.out")"
 silent a snapshot create tiny one --freeze-timeout 1min
+expect 0 "warning: suspend=3M means minutes" "$builddir/mount.botella" -o suspend=3M --help
+silent "$builddir/mount.botella" -o suspend=3min --help
 expect 2 "in brackets" a alarm set mail-server=smtp://::1
 silent a alarm set 'mail-server=smtp://[::1]:25'
 expect 0 "web" a list --filter state=Stopped
