@@ -8,6 +8,7 @@ const struct api_shape shape_volume = TYPE("Volume", "a volume of the cluster",
     KEY("label", "its label", STRING),
     KEY("zone", "its zone, or empty", STRING),
     KEY("hosts", "the hosts that have it mounted", ARRAY(STRING)),
+    OPT("suspended_on", "those of them on which it is suspended", ARRAY(STRING)),
     KEY("stale", "no reachable host can read it", BOOLEAN));
 
 const struct api_shape shape_stored = GROUP(

@@ -17,10 +17,14 @@ show_cluster_volumes(const json_t *volumes)
     struct table *table = table_new("CLUSTER VOLUME|ZONE|HOSTS|");
     size_t i;
     json_t *volume;
-    char hosts[800];
-    json_array_foreach(volumes, i, volume)
-        table_row(table, "%s|%s|%s|%s", json_text(volume, "label"), json_text(volume, "zone"), json_list(volume, "hosts", hosts, sizeof hosts),
-                  json_is_true(json_object_get(volume, "stale")) ? "stale: no reachable host can read it" : "");
+    char hosts[800], note[820];
+    json_array_foreach(volumes, i, volume) {
+        if (json_object_get(volume, "suspended_on"))
+            snprintf(note, sizeof note, "SUSPENDED on %s", json_list(volume, "suspended_on", hosts, sizeof hosts));
+        else
+            snprintf(note, sizeof note, "%s", json_is_true(json_object_get(volume, "stale")) ? "stale: no reachable host can read it" : "");
+        table_row(table, "%s|%s|%s|%s", json_text(volume, "label"), json_text(volume, "zone"), json_list(volume, "hosts", hosts, sizeof hosts), note);
+    }
     table_print(table);
 }
 

@@ -50,6 +50,8 @@ report_volumes(const struct inventory *inventory)
                                       volume->lost, "ok", !volume->lost && reader_is_ok(reader),
                                       "old", reader && reader->old_daemon, "unheard",
                                       unheard_host(inventory, volume)));
+        if (volume->suspended_ns)
+            json_object_set_new(json_object_get(volumes, volume->uuid), "suspended", json_true());
     }
     return volumes;
 }

@@ -283,8 +283,14 @@ inventory_list_volumes(const struct inventory_table *table)
         const struct inventory_host *host = &table->hosts[i];
         json_object_foreach(json_object_get(host->report, "volumes"), uuid, told) {
             json_t *item = volume_item(table, list, uuid, told);
-            if (host->reachable && !json_is_true(json_object_get(told, "lost")))
-                json_array_append_new(json_object_get(item, "hosts"), json_string(host->name));
+            if (!host->reachable || json_is_true(json_object_get(told, "lost")))
+                continue;
+            json_array_append_new(json_object_get(item, "hosts"), json_string(host->name));
+            if (!json_is_true(json_object_get(told, "suspended")))
+                continue;
+            if (!json_object_get(item, "suspended_on"))
+                json_object_set_new(item, "suspended_on", json_array());
+            json_array_append_new(json_object_get(item, "suspended_on"), json_string(host->name));
         }
     }
     return list;

@@ -67,10 +67,11 @@ sent 'guest.list {"limit":300,"offset":300,"volume":"fast"}'
 echo "# status fits on a screen"
 answer status <<JSON
 {"host":"h1","cluster":"lab","hosts":[],"guests":$(guests 64),"guests_total":64,
- "cluster_volumes":[{"label":"fast","zone":"dmz","hosts":["h2","h3"],"stale":true}]}
+ "cluster_volumes":[{"label":"fast","zone":"dmz","hosts":["h2","h3"],"stale":true},
+  {"label":"slow","zone":"dmz","hosts":["h2","h3"],"suspended_on":["h3"],"stale":false}]}
 JSON
 for words in "64 guests" "by state: paused 1, running 63" "h1 16, h2 16, h3 16, h4 16" g0001 \
-    "h2, h3  stale"; do
+    "h2, h3  stale" "h2, h3  SUSPENDED on h3"; do
     answers 0 "$words" botella status
 done
 (($(wc -l <"$dir/last.out") <= 24)) || fail "status is too long"

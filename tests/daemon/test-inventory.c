@@ -394,6 +394,19 @@ copies_converge_on_the_volume(void **state)
     }
 }
 
+static void
+a_suspended_mount_is_marked(void **state)
+{
+    (void)state;
+    report("h1", true, HAS_FAST);
+    report("h2", true, "'volumes':{'" FAST "':{'suspended':true}}");
+    report("h3", true, "'volumes':{'" FAST "':{'suspended':true,'lost':true}}");
+    json_auto_t *volumes = inventory_list_volumes(&table);
+    json_auto_t *hosts = parse("['h1','h2']"), *suspended = parse("['h2']");
+    assert_true(json_equal(json_object_get(json_array_get(volumes, 0), "hosts"), hosts));
+    assert_true(json_equal(json_object_get(json_array_get(volumes, 0), "suspended_on"), suspended));
+}
+
 int
 main(void)
 {
@@ -408,6 +421,7 @@ main(void)
         TEST(a_crashed_guest_that_was_deleted_is_gone),
         TEST(names_are_resolved_or_refused),
         TEST(the_least_loaded_fit_host_is_picked),
+        TEST(a_suspended_mount_is_marked),
         cmocka_unit_test(copies_converge_on_the_volume),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

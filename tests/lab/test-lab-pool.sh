@@ -62,6 +62,8 @@ change h1 &
 changer=$!
 until_true 60 "the suspension" shows h1 SUSPENDED
 until_true 30 "its alarm" has_alarm h1 "suspended for .*$CAUSE"
+until_true 30 "the cluster's view" holds h1 'any(.cluster_volumes[].suspended_on[]?; . == "h1")' \
+    status
 refused 32 "is suspended" on h1 20 umount "$VOLUME"
 
 test_say "there is room again: all goes on by itself"

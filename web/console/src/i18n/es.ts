@@ -878,6 +878,7 @@ export const es = {
   '{count} running': '{count} en curso',
   '{count} selected': 'Selección: {count}',
   '{free} free of {total}': '{free} libres de {total}',
+  '{host} (suspended)': '{host} (suspendido)',
   '{host} is in maintenance': '{host} está en mantenimiento',
   '{names} and {count} more': '{names} y {count} más',
   '{name} (missing)': '{name} (no existe)',

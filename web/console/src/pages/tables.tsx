@@ -111,6 +111,11 @@ function SpaceCell({ volume }: { volume: Volume }) {
   );
 }
 
+const mountedOn = ({ hosts, suspended_on }: Volume) =>
+  list(
+    hosts.map((host) => (suspended_on?.includes(host) ? t('{host} (suspended)', { host }) : host)),
+  );
+
 export function VolumeTable({
   volumes,
   inventory,
@@ -138,7 +143,7 @@ export function VolumeTable({
           (volume) => <Link href={volumePath(volume.label)}>{volume.label}</Link>,
         ),
         column.text(t('Zone'), (volume) => volume.zone),
-        ...(brief ? [] : [column.text(t('Mounted on'), (volume) => list(volume.hosts))]),
+        ...(brief ? [] : [column.text(t('Mounted on'), mountedOn)]),
         column.text(
           t('Space'),
           (volume) => volume.label,
