@@ -51,6 +51,7 @@ static const struct named_kind setting_keys[] = {
     { "description", FREE_TEXT },
     { "boot.append", FREE_TEXT },
     { "qemu.args", FREE_TEXT },
+    { "smbios.serial", FREE_TEXT },
     { "to", TARGET },
     { "mail-server", SERVERS },
     { "syslog", SERVERS },

@@ -181,7 +181,7 @@ check_paths(struct path_check *check)
     return 0;
 }
 
-/* Whether a link could lead to a volume that check_paths() refuses. */
+/* Whether a link or a bind mount could lead to a volume that check_paths() refuses. */
 static bool
 links_matter(const struct path_check *check)
 {
@@ -216,7 +216,14 @@ follow_links(void *arg)
             return error;
         }
     }
-    return 0;
+    FILE *mountinfo = fopen("/proc/self/mountinfo", "re");
+    int error = mountinfo ? resolve_bind_mounts(mountinfo, check->paths) : -errno;
+    if (mountinfo)
+        (void)fclose(mountinfo);
+    if (error)
+        snprintf(check->why, sizeof check->why, "cannot read this host's mounts: %s",
+                 bot_strerror(error));
+    return error;
 }
 
 static void

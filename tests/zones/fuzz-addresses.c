@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* Fuzz target for addresses in calls and records: the input is an address, and then a password. */
+/* Fuzz target for addresses in calls and records: the input is an address, a table of mounts and
+ * a password. */
 #include "tests/fuzz.h"
 
 #include "backup/target/url.h"
 #include "base/redact.h"
 #include "base/scope.h"
 #include "daemon/dispatch/addresses.h"
+#include "zones/resolve.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -44,11 +46,23 @@ try_password(const char *scheme, char separator, const char *password)
     assert(!left || !strstr(left, MARKER));
 }
 
+static void
+try_mounts(char *text)
+{
+    FILE *mountinfo = *text ? fmemopen(text, strlen(text), "r") : NULL;
+    json_auto_t *paths = json_pack("[s]", "/srv/a b/c");
+    if (!mountinfo)
+        return;
+    assert(resolve_bind_mounts(mountinfo, paths) == 0);
+    (void)fclose(mountinfo);
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     CLEANUP_FREE char *text = strndup(size ? (const char *)data : "", size);
     try_address(text);
+    try_mounts(text);
     try_password("s3", ':', text);
     try_password("iscsi", '%', text);
     return 0;

@@ -117,6 +117,7 @@ valid_arguments_pass(void **state)
         { "job.set", "{\"settings\":{\"to\":\"\",\"mail-to\":\"a@b\",\"hosts\":null}}" },
         { "guest.set", "{\"key\":\"description\",\"value\":\"see ftp://a:b@c\"}" },
         { "guest.create", "{\"conf\":{\"boot.append\":\"url=https://a:b@c/?d=e\"}}" },
+        { "guest.set", "{\"conf\":{\"smbios.serial\":\"ds=nocloud;s=http://seed/?id=5\"}}" },
         { "snapshot.create", "{\"description\":\"before ssh://root@web\"}" },
         { "grant.add", "{\"group\":\"user:alice@example.org\"}" },
         { "directory.set", "{\"servers\":\"ldaps://a:636,ldaps://b:636/\"}" },
@@ -226,6 +227,34 @@ links_are_followed(void **state)
     assert_int_equal(rmdir(folder), 0);
 }
 
+static void
+bind_mounts_are_followed(void **state)
+{
+    static char table[] = "20 1 8:1 / / rw - ext4 /dev/sda1 rw\n"
+                          "30 20 0:50 / /vmfs/far rw shared:1 - fuse.botella far rw\n"
+                          "31 20 0:51 / /vmfs/near rw - fuse.botella near rw\n"
+                          "32 20 0:50 /a\\040b /srv/my\\040store rw - fuse.botella far rw\n"
+                          "33 20 0:51 / /mnt rw - fuse.botella near rw\n";
+    static const char *const cases[][2] = {
+        { "/srv/my store", "/vmfs/far/a b" },
+        { "/srv/my store/x", "/vmfs/far/a b/x" },
+        { "/mnt/x", "/vmfs/near/x" },
+        { "/srv/my stores", NULL },
+        { "/vmfs/far/x", NULL },
+        { "/", NULL },
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        FILE *mountinfo = fmemopen(table, strlen(table), "r");
+        json_auto_t *paths = json_pack("[s]", cases[i][0]);
+        json_auto_t *expected = json_pack("[s, s*]", cases[i][0], cases[i][1]);
+        assert_int_equal(resolve_bind_mounts(mountinfo, paths), 0);
+        assert_int_equal(fclose(mountinfo), 0);
+        if (!json_equal(paths, expected))
+            fail_msg("%s", cases[i][0]);
+    }
+}
+
 int
 main(void)
 {
@@ -233,6 +262,7 @@ main(void)
         cmocka_unit_test(no_verb_takes_a_password), cmocka_unit_test(valid_arguments_pass),
         cmocka_unit_test(records_lose_passwords),   cmocka_unit_test(the_rest_of_a_text_stays),
         cmocka_unit_test(paths_are_decoded),        cmocka_unit_test(links_are_followed),
+        cmocka_unit_test(bind_mounts_are_followed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

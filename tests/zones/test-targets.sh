@@ -40,6 +40,11 @@ for to in "$far/store" "file://$far/store" "FILE://$dir/h%2dfar%2Fstore" "$dir/l
     expect 3 "is on volume far of zone y" on h backup run g --to "$to"
     gives BOT_EZONE backup.guest "{\"guest\": \"g\", \"to\": \"$to\"}" "$keeper"
 done
+mkdir "$dir/bound"
+mount --bind "$far/store" "$dir/bound"
+answer=$(call backup.guest "{\"guest\": \"g\", \"to\": \"$dir/bound\"}") || true
+umount "$dir/bound"
+[[ $answer == BOT_EZONE ]] || fail "a bind mount of the volume gives $answer"
 expect 3 "of zone y" on h backup run --all --to "file://$far/store"
 expect 3 "of zone y" on h backup run g --to "$dir" --session h-far
 expect 3 "of zone y" on h backup run g --to "$dir/store" --session linked
