@@ -135,7 +135,7 @@ const struct api_verb api_sites_verbs[] = {
         .call = "site.set",
         .summary = "change the settings of a pairing",
         .help = "Sending:    addresses, bwlimit, takeover\n"
-                "Receiving:  volume, keep, switchover, networks, test-networks, paths\n"
+                "Receiving:  volume, volumes, keep, switchover, networks, test-networks, paths\n"
                 "An empty VALUE removes the key.",
         .right = API_RIGHT_ADMIN,
         .flags = API_MUTATES,
@@ -246,6 +246,7 @@ const struct api_verb api_sites_verbs[] = {
             GUEST_ARG,
             VOLUME_OPTION,
             { "action", API_TEXT, API_REQUIRED, .help = "the call; the rest are its arguments" },
+            { "disk_volume", API_TEXT, .help = "another volume, with disks of the guest" },
             { "name", API_TEXT, .help = "a guest" },
             { "path", API_TEXT, .help = "a file on the volume" },
             { "paths", API_LIST, .help = "several" },
@@ -282,6 +283,7 @@ const struct api_verb api_sites_verbs[] = {
                 OPT("current_ms", "up to when it has the guest's writes", INTEGER),
                 OPT("rpo_ms", "the objective", INTEGER),
                 OPT("error", "why it cannot be read", STRING),
+                OPT("volumes", "by file: the volume of a disk that is not in its folder", MAP(STRING)),
                 KEY("point_count", "number of complete points", INTEGER),
                 OPT("points", "of a named replica, newest first", ARRAY(OBJECT(
                     KEY("point", "its name", STRING),

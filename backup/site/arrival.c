@@ -2,6 +2,7 @@
 #include "backup/site/arrival.h"
 
 #include "backup/site/definition.h"
+#include "backup/site/placement.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -108,7 +109,11 @@ settle(struct step *it)
         free(own);
         own = NULL;
     }
-    int error = site_definition_settle(&it->result->text, it->pairing, own, it->result->warnings,
+    json_auto_t *outside = it->stay->outside ? json_deep_copy(it->stay->outside) : json_object();
+    /* A replicated disk does not count as one that stayed, on whichever volume it was. */
+    int error = own ? site_definition_flatten(&own, outside, it->why) : 0;
+    if (!error)
+        error = site_definition_settle(&it->result->text, it->pairing, own, it->result->warnings,
                                        it->why);
     return error || it->pairing ? error : keep_networks(it, own);
 }
@@ -217,7 +222,8 @@ run(struct step *it)
     if (it->purpose == SITE_TO_CLONE)
         return leave_out_disks(it);
     sort_out(it, is_received);
-    return rename_disks(it);
+    error = rename_disks(it);
+    return error ? error : site_definition_spread(&it->result->text, it->stay->outside, it->why);
 }
 
 int

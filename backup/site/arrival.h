@@ -22,6 +22,7 @@ enum site_purpose {
 struct site_stay {
     const char *definition; /* that it has here, or last had */
     const json_t *files;    /* the names in the replica, in the form of the point's "files" */
+    const json_t *outside;  /* {FILE: LABEL}: those of them that are not in its folder */
     const json_t *taken;    /* the names of its files on other volumes */
     bool is_suspended;
     bool is_newest; /* the point is the replica's newest one */

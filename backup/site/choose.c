@@ -35,6 +35,10 @@ describe(const struct site_replica *replica)
         json_object_set_new(item, "current_ms",
                             json_integer(
                                 site_point_time_ms(replica, json_array_get(replica->points, 0))));
+    json_auto_t *outside = NULL;
+    if (replica->exists && !site_folder_outside(&replica->folder, &outside) &&
+        json_object_size(outside))
+        json_object_set(item, "volumes", outside);
     if (json_number(replica->record, "rpo_ms"))
         json_object_set(item, "rpo_ms", json_object_get(replica->record, "rpo_ms"));
     return item;

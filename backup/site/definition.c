@@ -47,13 +47,13 @@ site_definition_check(const char *text, const char *uuid, const json_t *files,
         return FAIL(why, -ESTALE, "its definition has another UUID");
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
         const struct guest_disk *disk = &conf->disks[n];
-        bool outside = disk->lun[0] || disk->volume[0];
-        if (disk->present && outside && disk->backup)
+        if (disk->present && disk->lun[0] && disk->backup)
             return FAIL(why, BOT_EREFUSED,
-                        "disk.%u is %s, which cannot be replicated; to leave it out, set "
+                        "disk.%u is a raw LUN, which cannot be replicated; to leave it out, set "
                         "disk.%u.backup = no",
-                        n, disk->lun[0] ? "a raw LUN" : "on another volume", n);
-        if (disk->present && !outside && !has_name(files, disk->file))
+                        n, n);
+        if (disk->present && !disk->lun[0] && (disk->backup || !disk->volume[0]) &&
+            !has_name(files, disk->file))
             return FAIL(why, BOT_EREFUSED,
                         "disk.%u (%s) is not a complete file in the guest's folder", n, disk->file);
     }

@@ -1,12 +1,16 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/folder.h"
 
+#include "backup/site/placement.h"
 #include "base/file.h"
+#include "base/file_use.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "base/volume_name.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/conf/guest_conf.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/guest_aside.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,6 +21,7 @@
 
 #define POINT_BYTES_MAX ((size_t)8 * GUEST_CONF_BYTES_MAX)
 #define PREFIX_SIZE BACKUP_BASE_PREFIX_SIZE
+#define SPREAD_FORMAT 2 /* of a point with files on several volumes, which 0.3.0 must refuse */
 
 static const char *const kinds[] = { "sent", "received", "kept" };
 
@@ -35,6 +40,103 @@ site_folder_init(struct site_folder *folder, const struct site *site, const json
              place);
 }
 
+void
+site_folder_of_guest(struct site_folder *folder, const struct site *site, const json_t *volume,
+                     const char *name, const char *uuid)
+{
+    site_folder_init(folder, site, volume, "vms/%s", name);
+    snprintf(folder->others, sizeof folder->others, GUEST_DISKS_FOLDER "/%s", uuid);
+}
+
+static bool
+is_guest(const struct site_folder *folder)
+{
+    return folder->place[0] != '.';
+}
+
+const json_t *
+site_volume(const struct site *site, const char *name)
+{
+    return volume_name_find(name, json_object_get(site->pairing, "volumes"));
+}
+
+static const char *
+label_of(const struct site_folder *part)
+{
+    return part->home ? json_text(part->volume, "label") : "";
+}
+
+static bool
+find_part(const struct site_folder *folder, const char *label, struct site_folder *ret_part)
+{
+    const json_t *volume = *label && *folder->others ? site_volume(folder->site, label) : NULL;
+    *ret_part = *folder;
+    if (!volume)
+        return !*label;
+    site_folder_init(ret_part, folder->site, volume, "%s", folder->others);
+    text_copy(ret_part->host, folder->host);
+    ret_part->home = folder;
+    return true;
+}
+
+bool
+site_folder_part_at(const struct site_folder *folder, size_t index, struct site_folder *ret_part)
+{
+    const json_t *volumes = json_object_get(folder->site->pairing, "volumes");
+    return index <= json_array_size(volumes) &&
+           find_part(folder, index ? json_text(json_array_get(volumes, index - 1), "label") : "",
+                     ret_part);
+}
+
+int
+site_folder_part(const struct site_folder *folder, const char *label, struct site_folder *ret_part)
+{
+    if (find_part(folder, label, ret_part))
+        return 0;
+    return site_fail(folder->site, -ENODEV,
+                     "it needs volume %s, which is not mounted on host %s, or is in another zone",
+                     label, backup_job_host(folder->site->job));
+}
+
+int
+site_folder_make(const struct site_folder *part)
+{
+    char above[PATH_MAX];
+    tree_path(above, "%.*s", (int)(strrchr(part->path, '/') - part->path), part->path);
+    int error = file_make_folder(above, is_guest(part) ? 0755 : 0700);
+    return site_fail_at(part->site, error ? error : file_make_folder(part->path, 0711), part->path);
+}
+
+int
+site_folder_check_volumes(const struct site_folder *folder)
+{
+    const json_t *pairing = folder->site->pairing, *label;
+    json_auto_t *index = NULL;
+    struct site_folder part;
+    size_t i;
+    if (!rpc_args_text(pairing, "lost") && !rpc_args_text(pairing, "elsewhere"))
+        return 0;
+    int error = snapshot_index_read(folder->path, &index);
+    if (error)
+        return error == -ENOENT ? 0 : site_fail_at(folder->site, error, folder->path);
+    json_array_foreach(json_object_get(index, "volumes"), i, label)
+        if (site_folder_part(folder, json_string_value(label), &part))
+            return site_fail(folder->site, -ENODEV, "%s; if it is lost, use botella volume forget",
+                             folder->site->job->why.text);
+    return 0;
+}
+
+int
+site_folder_check_unused(const struct site_folder *folder)
+{
+    struct target_error *why = &folder->site->job->why;
+    struct site_folder part;
+    int error = 0;
+    for (size_t i = 0; !error && site_folder_part_at(folder, i, &part); i++)
+        error = file_check_unused(part.path, why->text, sizeof why->text);
+    return error;
+}
+
 const char *
 site_folder_path(const struct site_folder *folder, const char *name, char to[PATH_MAX])
 {
@@ -45,58 +147,6 @@ int
 site_fail_at(const struct site *site, int error, const char *path)
 {
     return error ? site_fail(site, error, "%s: %s", path, bot_strerror(error)) : 0;
-}
-
-/* botellad passes it on to the guest's host. */
-static int
-call_elsewhere(struct rpc_client *client, const struct site_folder *folder, const char *call,
-               json_t *args, const struct rpc_client_hooks *hooks, json_t **ret_result)
-{
-    json_auto_t *result = NULL;
-    json_object_update_new(args, json_pack("{s:s, s:s, s:s}", "action", call, "guest",
-                                           strrchr(folder->place, '/') + 1, "volume",
-                                           json_text(folder->volume, "uuid")));
-    int error = rpc_client_call(client, "site.member", args, 0, hooks, &result);
-    if (!error && !(*ret_result = json_loads(json_text(result, "answer"), 0, NULL)))
-        return BOT_EPROTO;
-    return error;
-}
-
-/* A connection for each call, as the daemon accepts few and a cycle can last for hours. */
-int
-site_volume_follow(const struct site_folder *folder, const char *call, json_t *args,
-                   const struct rpc_client_hooks *hooks, json_t **ret_result)
-{
-    const char *label = json_text(folder->volume, "label");
-    const char *run_dir = json_text(folder->site->job->context, "run_dir");
-    struct rpc_client *client;
-    json_auto_t *result = NULL;
-    char path[PATH_MAX];
-    int error = rpc_client_open(*folder->host
-                                    ? tree_path(path, "%s/botellad.sock", run_dir)
-                                    : tree_path(path, "%s/volume-%s.sock", run_dir, label),
-                                &client);
-    if (error) {
-        json_decref(args);
-        return site_fail(folder->site, -ENODEV, "volume %s does not respond: %s", label,
-                         bot_strerror(error));
-    }
-    error = *folder->host ? call_elsewhere(client, folder, call, args, hooks, &result)
-                          : rpc_client_call(client, call, args, 0, hooks, &result);
-    if (error)
-        site_fail(folder->site, error, "volume %s, %s of %s: %s", label, call, folder->place,
-                  rpc_client_message(client));
-    rpc_client_close(client);
-    if (!error && ret_result)
-        *ret_result = json_incref(result);
-    return error;
-}
-
-int
-site_volume_call(const struct site_folder *folder, const char *call, json_t *args,
-                 json_t **ret_result)
-{
-    return site_volume_follow(folder, call, args, NULL, ret_result);
 }
 
 static int
@@ -110,12 +160,91 @@ add_file(void *names, int folder, const struct dirent *entry)
     return json_array_append_new(names, json_string(name)) ? -EILSEQ : 0;
 }
 
+static int
+list_part(const struct site_folder *part, json_t **ret_names)
+{
+    *ret_names = json_array();
+    return site_fail_at(part->site, tree_each(AT_FDCWD, part->path, add_file, *ret_names),
+                        part->path);
+}
+
+static int
+refuse_namesake(const struct site_folder *folder, const char *label, const char *file)
+{
+    return site_fail(
+        folder->site, BOT_EREFUSED,
+        "%s/%s on volume %s has the name of another of its files: rename or remove one",
+        folder->others, file, label);
+}
+
+static int
+find_disks(const struct site_folder *folder, json_t *outside)
+{
+    CLEANUP_FREE char *conf = NULL;
+    struct site_folder part;
+    struct stat status;
+    char path[PATH_MAX];
+    const char *file;
+    json_t *label;
+    int error = site_folder_definition(folder, &conf);
+    if (!error && conf)
+        error = site_definition_flatten(&conf, outside, &folder->site->job->why);
+    json_object_foreach(outside, file, label) {
+        if (error || (error = site_folder_part(folder, json_string_value(label), &part)))
+            break;
+        if (lstat(site_folder_path(&part, file, path), &status))
+            error = site_fail_at(folder->site, -errno, path);
+        else if (!S_ISREG(status.st_mode) || !backup_is_file_name(file))
+            error = site_fail(folder->site, BOT_EREFUSED, "%s is not a plain file", path);
+    }
+    return error;
+}
+
+int
+site_folder_outside(const struct site_folder *folder, json_t **ret_outside)
+{
+    struct site_folder part;
+    *ret_outside = json_object();
+    if (is_guest(folder))
+        return find_disks(folder, *ret_outside);
+    for (size_t n = 1; site_folder_part_at(folder, n, &part); n++) {
+        json_auto_t *names = NULL;
+        const json_t *name;
+        size_t i;
+        int error = list_part(&part, &names);
+        if (error)
+            return error;
+        json_array_foreach(names, i, name) {
+            if (json_object_get(*ret_outside, json_string_value(name)))
+                return refuse_namesake(folder, label_of(&part), json_string_value(name));
+            json_object_set_new(*ret_outside, json_string_value(name),
+                                json_string(label_of(&part)));
+        }
+    }
+    return 0;
+}
+
+static int
+list_all(const struct site_folder *folder, json_t **ret_names, json_t **ret_outside)
+{
+    const char *file;
+    json_t *label;
+    int error = list_part(folder, ret_names);
+    if (error || (error = site_folder_outside(folder, ret_outside)))
+        return error;
+    json_object_foreach(*ret_outside, file, label) {
+        if (json_array_has_text(*ret_names, file))
+            return refuse_namesake(folder, json_string_value(label), file);
+        json_array_append_new(*ret_names, json_string(file));
+    }
+    return 0;
+}
+
 int
 site_folder_files(const struct site_folder *folder, json_t **ret_names)
 {
-    *ret_names = json_array();
-    return site_fail_at(folder->site, tree_each(AT_FDCWD, folder->path, add_file, *ret_names),
-                        folder->path);
+    json_auto_t *outside = NULL;
+    return list_all(folder, ret_names, &outside);
 }
 
 int
@@ -195,7 +324,8 @@ load_point(struct listing *listing, const char *snapshot)
                          path);
     if (strcmp(json_text(facts, "name"), site->name) != 0)
         return 0;
-    if (json_number(facts, "format") != SITE_FORMAT)
+    if (json_number(facts, "format") != SITE_FORMAT &&
+        json_number(facts, "format") != SPREAD_FORMAT)
         return site_fail(site, BOT_EVERSION, "%s has format %lld, which this version cannot read",
                          path, json_number(facts, "format"));
     json_object_set_new(point, "snapshot", json_string(snapshot));
@@ -260,39 +390,74 @@ site_point_new(const struct site_folder *folder, enum site_kind kind, const char
                      kinds[kind], "time_ms", (json_int_t)backup_wall_ms());
 }
 
-void
-site_point_paths(const struct site_folder *folder, const json_t *point, json_t *paths)
+/* Where the file was when the point was taken. */
+static const char *
+noted_label(const json_t *point, const char *file)
 {
-    const json_t *name;
+    return site_label_in(json_object_get(site_point_facts(point), "volumes"), file);
+}
+
+/* With the index, the guest's snapshot commands find all parts of a point. */
+int
+site_point_place(const struct site_folder *folder, json_t *point)
+{
+    json_auto_t *outside = NULL, *volumes = json_object(), *labels = json_array();
+    const json_t *files = json_object_get(point, "files"), *name;
+    size_t i;
+    if (json_array_size(files) > SITE_FILES_MAX)
+        return site_fail(folder->site, -E2BIG, "a point has at most %d files", SITE_FILES_MAX);
+    int error = site_folder_outside(folder, &outside);
+    json_array_foreach(files, i, name) {
+        json_t *label = json_object_get(outside, json_string_value(name));
+        json_object_set(volumes, json_string_value(name), label);
+        json_array_append(labels, label);
+    }
+    if (error || !json_object_size(volumes))
+        return error;
+    json_object_update_new(site_point_facts(point),
+                           json_pack("{s:i, s:O}", "format", SPREAD_FORMAT, "volumes", volumes));
+    return site_fail_at(folder->site, snapshot_index_add(folder->path, labels, 0), folder->path);
+}
+
+json_t *
+site_point_paths(const struct site_folder *part, const json_t *point)
+{
+    json_t *paths = json_array(), *name;
     size_t i;
     json_array_foreach(json_object_get(point, "files"), i, name)
-        json_array_append_new(paths, json_sprintf("%s/%s", folder->place, json_string_value(name)));
+        if (!strcmp(noted_label(point, json_string_value(name)), label_of(part)))
+            json_array_append_new(paths,
+                                  json_sprintf("%s/%s", part->place, json_string_value(name)));
+    return paths;
 }
 
 int
 site_snapshot(const struct site_folder *folder, const char *snapshot, json_t *paths)
 {
-    if (json_array_size(paths) > SITE_FILES_MAX)
-        return site_fail(folder->site, -E2BIG, "a point has at most %d files", SITE_FILES_MAX);
-    if (!json_array_size(paths))
-        return 0;
     return site_volume_call(folder, "snapshot.create",
                             json_pack("{s:O, s:s}", "paths", paths, "snapshot", snapshot), NULL);
 }
 
+/* The snapshots must be durable before the file that declares them complete. */
 int
-site_point_take(const struct site_folder *folder, const json_t *point)
+site_point_take(const struct site_folder *folder, json_t *point)
 {
-    json_auto_t *paths = json_array();
-    site_point_paths(folder, point, paths);
-    return site_snapshot(folder, json_text(point, "snapshot"), paths);
+    struct site_folder part;
+    int error = site_point_place(folder, point);
+    for (size_t i = 0; !error && site_folder_part_at(folder, i, &part); i++) {
+        json_auto_t *paths = site_point_paths(&part, point);
+        if (json_array_size(paths) &&
+            !(error = site_snapshot(&part, json_text(point, "snapshot"), paths)))
+            error = site_volume_call(&part, "volume.sync", NULL, NULL);
+    }
+    return error;
 }
 
 const char *
-site_point_path(const struct site_folder *folder, const json_t *point, const char *file,
+site_point_path(const struct site_folder *part, const json_t *point, const char *file,
                 char to[PATH_MAX])
 {
-    return tree_path(to, "%s/.snapshots/%s/%s", folder->path, json_text(point, "snapshot"), file);
+    return tree_path(to, "%s/.snapshots/%s/%s", part->path, json_text(point, "snapshot"), file);
 }
 
 static json_t *
@@ -315,7 +480,11 @@ site_point_save(const struct site_folder *folder, json_t *point, const json_t *p
     json_object_update_new(facts, json_pack("{s:{}, s:I}", "contents", "stored_ms",
                                             MAX_OF(newest_ms + 1, (json_int_t)backup_wall_ms())));
     json_array_foreach(json_object_get(point, "files"), i, name) {
-        json_t *file = describe_file(site_point_path(folder, point, json_string_value(name), path));
+        struct site_folder part;
+        int error = site_folder_part(folder, noted_label(point, json_string_value(name)), &part);
+        if (error)
+            return error;
+        json_t *file = describe_file(site_point_path(&part, point, json_string_value(name), path));
         if (!file)
             return site_fail_at(folder->site, errno ? -errno : -ENOMEM, path);
         json_object_set_new(json_object_get(facts, "contents"), json_string_value(name), file);
@@ -333,13 +502,43 @@ content_of(const json_t *point, const char *file)
 }
 
 bool
-site_point_has(const struct site_folder *folder, const json_t *point, const char *file)
+site_point_is_in(const struct site_folder *part, const json_t *point, const char *file)
 {
     char path[PATH_MAX];
     if (!content_of(point, file))
         return false;
-    json_auto_t *now = describe_file(site_point_path(folder, point, file, path));
+    json_auto_t *now = describe_file(site_point_path(part, point, file, path));
     return json_equal(now, content_of(point, file));
+}
+
+static bool
+find_file(const struct site_folder *folder, const json_t *point, const char *file,
+          struct site_folder *ret_part)
+{
+    bool found = find_part(folder, noted_label(point, file), ret_part) &&
+                 site_point_is_in(ret_part, point, file);
+    for (size_t i = 0; !found && site_folder_part_at(folder, i, ret_part); i++)
+        found = site_point_is_in(ret_part, point, file);
+    return found;
+}
+
+int
+site_point_locate(const struct site_folder *folder, const json_t *point, const char *file,
+                  struct site_folder *ret_part)
+{
+    if (find_file(folder, point, file, ret_part))
+        return 0;
+    int error = site_folder_check_volumes(folder);
+    return error ? error
+                 : site_fail(folder->site, BOT_ECORRUPT, "the file %s of point %s is missing", file,
+                             json_text(site_point_facts(point), "point"));
+}
+
+bool
+site_point_has(const struct site_folder *folder, const json_t *point, const char *file)
+{
+    struct site_folder part;
+    return find_file(folder, point, file, &part);
 }
 
 /* Only a running guest's own host knows its files' present size. */
@@ -362,23 +561,26 @@ ask_size(const struct site_changes *changes, json_t *file)
 int
 site_point_is_current(const struct site_folder *folder, const json_t *point, bool *ret_current)
 {
-    json_auto_t *names = NULL;
+    json_auto_t *names = NULL, *outside = NULL;
     const json_t *name;
     char path[PATH_MAX];
     size_t i;
     *ret_current = false;
-    int error = site_folder_files(folder, &names);
+    int error = list_all(folder, &names, &outside);
     if (error || !point ||
         json_array_size(names) != json_array_size(json_object_get(point, "files")))
         return error;
     json_array_foreach(names, i, name) {
         const char *file = json_string_value(name);
-        json_auto_t *now = describe_file(site_folder_path(folder, file, path));
-        struct site_changes changes = { folder, file, json_text(point, "snapshot"), .fd = -1,
+        struct site_folder part;
+        if ((error = site_folder_part(folder, site_label_in(outside, file), &part)))
+            return error;
+        json_auto_t *now = describe_file(site_folder_path(&part, file, path));
+        struct site_changes changes = { &part, file, json_text(point, "snapshot"), .fd = -1,
                                         .size = (uint64_t)json_number(content_of(point, file),
                                                                       "size") };
         uint64_t block = 0;
-        if (!now || !site_point_has(folder, point, file))
+        if (!now || !site_point_is_in(&part, point, file))
             return 0;
         if ((*folder->host && (error = ask_size(&changes, now))) ||
             json_number(now, "size") != (json_int_t)changes.size)
@@ -410,6 +612,7 @@ static bool
 is_incomplete(const struct site_folder *folder, const char *snapshot)
 {
     char path[PATH_MAX];
+    folder = folder->home ? folder->home : folder;
     return site_is_cycle_snapshot(folder->site, snapshot) &&
            access(saved_path(folder, snapshot, path), F_OK) && errno == ENOENT;
 }
@@ -437,83 +640,43 @@ sweep_file(const struct site_folder *folder, const char *file, bool is_spare)
     return site_fail_at(folder->site, file_remove(site_folder_path(folder, file, path)), path);
 }
 
-int
-site_folder_sweep(const struct site_folder *folder, const json_t *newest)
+static int
+stop_at_incomplete(void *part, int folder, const struct dirent *entry)
+{
+    (void)folder;
+    return is_incomplete(part, entry->d_name) ? -EEXIST : 0;
+}
+
+static int
+sweep_part(struct site_folder *part, const json_t *newest)
 {
     json_auto_t *names = NULL;
     const json_t *name;
+    char path[PATH_MAX];
     size_t i;
-    int error = site_folder_files(folder, &names);
+    /* Disks that were never replicated need no call, which a host of 0.3.0 would refuse. */
+    if (part->home && is_guest(part) &&
+        !tree_each(AT_FDCWD, site_folder_path(part, ".snapshots", path), stop_at_incomplete, part))
+        return 0;
+    int error = list_part(part, &names);
     if (!error)
-        error = site_fail_at(folder->site, guest_aside_list(folder->path, names), folder->path);
+        error = site_fail_at(part->site, guest_aside_list(part->path, names), part->path);
     json_array_foreach(names, i, name)
         if (!error)
-            error = sweep_file(folder, json_string_value(name),
+            error = sweep_file(part, json_string_value(name),
                                guest_aside_file(json_string_value(name)) ||
                                    (newest && !content_of(newest, json_string_value(name))));
+    if (part->home && !is_guest(part) && json_array_size(names))
+        (void)rmdir(part->path);
     return error;
 }
 
-/* --- changed blocks --------------------------------------------------------------------------- */
-
-static int
-next_data(struct site_changes *changes, uint64_t offset)
-{
-    off_t data = lseek(changes->fd, (off_t)offset, SEEK_DATA);
-    off_t hole = data < 0 ? data : lseek(changes->fd, data, SEEK_HOLE);
-    if (hole < 0 && (data >= 0 || errno != ENXIO))
-        return site_fail_at(changes->folder->site, -errno, changes->file);
-    changes->diff.begin = data < 0 ? UINT64_MAX : (uint64_t)data;
-    changes->diff.end = data < 0 ? UINT64_MAX : (uint64_t)MAX_OF(hole, data + 1);
-    return 0;
-}
-
-static int
-fetch_changes(void *arg, uint64_t offset, json_t **ret_files)
-{
-    const struct site_changes *changes = arg;
-    const struct site_folder *folder = changes->folder;
-    return site_volume_call(folder, "snapshot.diff",
-                            json_pack("{s:o, s:s, s:s*, s:I}", "path",
-                                      json_sprintf("%s/%s", folder->place, changes->file),
-                                      "snapshot", changes->from, "to", changes->to, "offset",
-                                      (json_int_t)offset),
-                            ret_files);
-}
-
 int
-site_changes_next(struct site_changes *changes, uint64_t block, uint64_t *ret_block)
+site_folder_sweep(const struct site_folder *folder, const json_t *newest)
 {
-    uint64_t offset = block * BACKUP_BLOCK_BYTES;
-    *ret_block = SITE_NO_BLOCK;
-    if (offset >= changes->size)
-        return 0;
-    while (changes->diff.end <= offset) {
-        int error = changes->from ? backup_diff_next(&changes->diff, fetch_changes, changes,
-                                                     &changes->folder->site->job->why)
-                                  : next_data(changes, offset);
-        if (error)
-            return error;
-    }
-    if (changes->diff.begin < changes->size)
-        *ret_block = MAX_OF(block, changes->diff.begin / BACKUP_BLOCK_BYTES);
-    return 0;
-}
-
-void
-site_changes_clear(struct site_changes *changes)
-{
-    backup_diff_clear(&changes->diff);
-}
-
-int
-site_changes_read(const struct site_changes *changes, void *to, size_t size, uint64_t offset)
-{
-    for (size_t done = 0; done < size;) {
-        ssize_t got = pread(changes->fd, (char *)to + done, size - done, (off_t)(offset + done));
-        if (got <= 0)
-            return site_fail_at(changes->folder->site, got ? -errno : -ENODATA, changes->file);
-        done += (size_t)got;
-    }
-    return 0;
+    struct site_folder part;
+    int error = 0;
+    for (size_t i = 0; !error && site_folder_part_at(folder, i, &part); i++)
+        error = sweep_part(&part, newest);
+    return error;
 }

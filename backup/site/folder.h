@@ -4,6 +4,10 @@
  *
  * A point is a snapshot of its files, and the file that describes it.  That file is written last
  * and removed first, so a point that has one is complete.
+ *
+ * A folder has parts: itself, and on each volume a directory for files that are outside it.  A file
+ * is known by its name, which is unique among them.  It takes its snapshots along when it moves, so
+ * site_point_locate() is the only way from a point to a path.
  */
 #ifndef BOTELLA_BACKUP_SITE_FOLDER_H
 #define BOTELLA_BACKUP_SITE_FOLDER_H
@@ -28,11 +32,30 @@ struct site_folder {
     const json_t *volume;
     char place[192]; /* within the volume */
     char path[1024];
-    char host[64]; /* of a guest that runs elsewhere, and gets its volume calls there; else "" */
+    char host[64];    /* of a guest that runs elsewhere, and gets its volume calls there; else "" */
+    char others[192]; /* the place of its other parts; "" if it has none */
+    const struct site_folder *home; /* of such a part */
 };
 
 void site_folder_init(struct site_folder *folder, const struct site *site, const json_t *volume,
                       const char *format, ...) __attribute__((format(printf, 4, 5)));
+/* With its parts in disks/UUID.  'uuid' is in lower case. */
+void site_folder_of_guest(struct site_folder *folder, const struct site *site, const json_t *volume,
+                          const char *name, const char *uuid);
+/* Returns the volume of the pairing's zone with this label or UUID if it is mounted, or NULL. */
+const json_t *site_volume(const struct site *site, const char *name);
+/* Part 0 is the folder itself.  Returns false after the last. */
+bool site_folder_part_at(const struct site_folder *folder, size_t index,
+                         struct site_folder *ret_part);
+/* The part need not exist.  -ENODEV if its volume is not mounted. */
+int site_folder_part(const struct site_folder *folder, const char *label,
+                     struct site_folder *ret_part) BOT_CHECK_RESULT;
+/* Creates a part on another volume, unless it exists. */
+int site_folder_make(const struct site_folder *part) BOT_CHECK_RESULT;
+/* -ENODEV if a volume that may have a part is not available, and was not forgotten. */
+int site_folder_check_volumes(const struct site_folder *folder) BOT_CHECK_RESULT;
+/* file_check_unused() of all parts. */
+int site_folder_check_unused(const struct site_folder *folder) BOT_CHECK_RESULT;
 /* Returns 'to'. */
 const char *site_folder_path(const struct site_folder *folder, const char *name, char to[PATH_MAX]);
 /* Returns 'error' with a message about 'path', unless it is 0. */
@@ -43,7 +66,9 @@ int site_volume_call(const struct site_folder *folder, const char *call, json_t 
 /* The same, with 'hooks' for its progress. */
 int site_volume_follow(const struct site_folder *folder, const char *call, json_t *args,
                        const struct rpc_client_hooks *hooks, json_t **ret_result) BOT_CHECK_RESULT;
-/* Returns the sorted names of the files that a snapshot would hold. */
+/* Returns {FILE: LABEL} of the files in its other parts; of a guest, only the replicated disks. */
+int site_folder_outside(const struct site_folder *folder, json_t **ret_outside) BOT_CHECK_RESULT;
+/* Returns the names of the files that a point would hold. */
 int site_folder_files(const struct site_folder *folder, json_t **ret_names) BOT_CHECK_RESULT;
 /* '*ret_text' is NULL if the folder has no definition. */
 int site_folder_definition(const struct site_folder *folder, char **ret_text) BOT_CHECK_RESULT;
@@ -65,18 +90,24 @@ site_point_facts(const json_t *point)
     return json_object_get(point, "site");
 }
 enum site_kind site_point_kind(const json_t *point);
-/* Takes the snapshot of its files. */
-int site_point_take(const struct site_folder *folder, const json_t *point) BOT_CHECK_RESULT;
-/* The same in two steps, for several folders of a volume; 'paths' is an array. */
-void site_point_paths(const struct site_folder *folder, const json_t *point, json_t *paths);
+/* Takes the snapshots of files that nobody writes to, durably.  For others, see instant.h. */
+int site_point_take(const struct site_folder *folder, json_t *point) BOT_CHECK_RESULT;
+/* Its steps.  The first notes where the files are, and the second returns the paths in one part. */
+int site_point_place(const struct site_folder *folder, json_t *point) BOT_CHECK_RESULT;
+json_t *site_point_paths(const struct site_folder *part, const json_t *point);
 int site_snapshot(const struct site_folder *folder, const char *snapshot,
                   json_t *paths) BOT_CHECK_RESULT;
 /* Completes it, as newer than all 'points'. */
 int site_point_save(const struct site_folder *folder, json_t *point,
                     const json_t *points) BOT_CHECK_RESULT;
-const char *site_point_path(const struct site_folder *folder, const json_t *point, const char *file,
+const char *site_point_path(const struct site_folder *part, const json_t *point, const char *file,
                             char to[PATH_MAX]);
-/* Whether the file that has this name now is the one that had it in 'point' (may be NULL). */
+/* Whether the file that has this name in 'part' is the one that had it in 'point' (may be NULL). */
+bool site_point_is_in(const struct site_folder *part, const json_t *point, const char *file);
+/* Finds the part that has that file now.  BOT_ECORRUPT or -ENODEV if none has. */
+int site_point_locate(const struct site_folder *folder, const json_t *point, const char *file,
+                      struct site_folder *ret_part) BOT_CHECK_RESULT;
+/* The same without a message. */
 bool site_point_has(const struct site_folder *folder, const json_t *point, const char *file);
 /* Whether the folder has exactly the point's files, unchanged. */
 int site_point_is_current(const struct site_folder *folder, const json_t *point,
@@ -92,7 +123,7 @@ int site_folder_sweep(const struct site_folder *folder, const json_t *newest) BO
 /* --- changed blocks --------------------------------------------------------------------------- */
 
 struct site_changes {
-    const struct site_folder *folder;
+    const struct site_folder *folder; /* the part that has the file */
     const char *file;
     const char *from; /* a snapshot; NULL: all blocks with data count, and are looked up in 'fd' */
     const char *to;   /* a snapshot; NULL: now */

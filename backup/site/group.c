@@ -132,20 +132,10 @@ save(struct group *group, struct member *member)
     return site_point_save(&member->folder, member->point, member->points);
 }
 
-/* Deletes the snapshots of an attempt that has failed.  Keeps job->why. */
-static void
-sweep_all(struct group *group)
-{
-    const struct target_error cause = group->site->job->why;
-    for (size_t i = 0; i < group->count; i++)
-        (void)!site_folder_sweep(&group->members[i].folder, NULL);
-    group->site->job->why = cause;
-}
-
 static int
 take(struct group *group)
 {
-    __attribute__((cleanup(site_instant_clear))) struct site_instant instant = { 0 };
+    CLEANUP_INSTANT struct site_instant instant = { 0 };
     char id[BACKUP_ID_SIZE];
     backup_new_id(backup_wall_ms(), NULL, id);
     for (struct member *member = group->members; member < group->members + group->count; member++) {
@@ -157,11 +147,11 @@ take(struct group *group)
         json_object_update_new(site_point_facts(member->point),
                                json_pack("{s:b, s:O}", "running", member->running, "group",
                                          group->uuids));
-        site_instant_add(&instant, &member->folder, member->point);
+        int error = site_instant_add(&instant, &member->folder, member->point);
+        if (error)
+            return error;
     }
     int error = site_instant_take(&instant);
-    if (error)
-        sweep_all(group);
     return error ? error : for_all(group, save);
 }
 
@@ -236,10 +226,10 @@ gather(struct group *group, const json_t *members)
             return site_fail(site, -ENODEV,
                              "guest %s of its group is on a volume that host %s has not mounted",
                              member->name, backup_job_host(site->job));
-        site_folder_init(&member->folder, site, volume, "vms/%s", member->name);
         int error = site_replica_of_guest(site, json_text(item, "uuid"), volume, &member->own);
         if (error)
             return error;
+        site_folder_of_guest(&member->folder, site, volume, member->name, member->own.uuid);
         json_array_append_new(group->uuids, json_string(member->own.uuid));
     }
     return 0;

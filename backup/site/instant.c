@@ -4,30 +4,46 @@
 #include <errno.h>
 #include <string.h>
 
+#define ATTEMPTS 3
+
 static bool
 fits(const struct site_part *part, const struct site_folder *folder, size_t files)
 {
-    return part->folder->volume == folder->volume && !strcmp(part->folder->host, folder->host) &&
+    return part->folder.volume == folder->volume && !strcmp(part->folder.host, folder->host) &&
            json_array_size(part->paths) + files <= SITE_FILES_MAX;
 }
 
 /* This host's parts come first: a stopped guest's locks may take a while, with nothing held yet. */
-void
-site_instant_add(struct site_instant *instant, const struct site_folder *folder,
-                 const json_t *point)
+static int
+add_paths(struct site_instant *instant, const struct site_folder *folder, json_t *paths)
 {
-    size_t files = json_array_size(json_object_get(point, "files")), at = 0;
-    instant->snapshot = json_text(point, "snapshot");
-    if (!files)
-        return;
-    while (at < instant->count && !fits(&instant->parts[at], folder, files))
+    size_t at = 0;
+    while (at < instant->count && !fits(&instant->parts[at], folder, json_array_size(paths)))
         at++;
+    if (at == SITE_PARTS_MAX)
+        return site_fail(folder->site, -E2BIG, "its files are on too many hosts and volumes");
     if (at == instant->count) {
-        for (instant->count++; !*folder->host && at && *instant->parts[at - 1].folder->host; at--)
+        for (instant->count++; !*folder->host && at && *instant->parts[at - 1].folder.host; at--)
             instant->parts[at] = instant->parts[at - 1];
-        instant->parts[at] = (struct site_part){ folder, json_array() };
+        instant->parts[at] = (struct site_part){ *folder, json_array() };
     }
-    site_point_paths(folder, point, instant->parts[at].paths);
+    return json_array_extend(instant->parts[at].paths, paths)
+               ? site_fail(folder->site, -ENOMEM, "out of memory")
+               : 0;
+}
+
+int
+site_instant_add(struct site_instant *instant, const struct site_folder *folder, json_t *point)
+{
+    struct site_folder part;
+    instant->snapshot = json_text(point, "snapshot");
+    int error = site_point_place(folder, point);
+    for (size_t i = 0; !error && site_folder_part_at(folder, i, &part); i++) {
+        json_auto_t *paths = site_point_paths(&part, point);
+        if (json_array_size(paths))
+            error = add_paths(instant, &part, paths);
+    }
+    return error;
 }
 
 struct holding {
@@ -44,7 +60,7 @@ static int hold_from(const struct site_instant *instant, size_t index);
 static void
 release(const struct site_instant *instant, size_t index)
 {
-    (void)!site_volume_call(instant->parts[index].folder, "snapshot.release",
+    (void)!site_volume_call(&instant->parts[index].folder, "snapshot.release",
                             json_pack("{s:s}", "snapshot", instant->snapshot), NULL);
 }
 
@@ -60,7 +76,7 @@ on_held(void *arg, json_t *progress)
         for (size_t i = 0; i < instant->count; i++)
             release(instant, i);
     } else if ((holding->error = hold_from(instant, holding->index + 1))) {
-        holding->why = instant->parts->folder->site->job->why;
+        holding->why = instant->parts->folder.site->job->why;
         release(instant, holding->index);
     }
 }
@@ -70,11 +86,11 @@ static int
 hold_from(const struct site_instant *instant, size_t index)
 {
     const struct site_part *part = &instant->parts[index];
-    const struct site *site = part->folder->site;
+    const struct site *site = part->folder.site;
     struct holding holding = { instant, index };
     const struct rpc_client_hooks hooks = { .progress = on_held, .data = &holding };
     json_auto_t *result = NULL;
-    int error = site_volume_follow(part->folder, "snapshot.hold",
+    int error = site_volume_follow(&part->folder, "snapshot.hold",
                                    json_pack("{s:O, s:s}", "paths", part->paths, "snapshot",
                                              instant->snapshot),
                                    &hooks, &result);
@@ -82,18 +98,44 @@ hold_from(const struct site_instant *instant, size_t index)
         return site_fail(site, holding.error, "%s", holding.why.text);
     if (!error && (!holding.is_held || !json_is_true(json_object_get(result, "released"))))
         return site_fail(site, -ETIMEDOUT,
-                         "the hosts of its group did not take their snapshots in time");
+                         "its hosts and volumes did not all take their snapshots in time");
     return error;
+}
+
+/* Keeps job->why.  A later cycle deletes what is left. */
+static bool
+undo(const struct site_instant *instant)
+{
+    struct backup_job *job = instant->parts->folder.site->job;
+    const struct target_error cause = job->why;
+    bool is_undone = true;
+    for (size_t n = 0; n < instant->count; n++) {
+        json_t *path;
+        size_t i;
+        json_array_foreach(instant->parts[n].paths, i, path) {
+            int error = site_volume_call(&instant->parts[n].folder, "snapshot.delete",
+                                         json_pack("{s:O, s:s}", "path", path, "snapshot",
+                                                   instant->snapshot),
+                                         NULL);
+            is_undone &= !error || error == -ENOENT;
+        }
+    }
+    job->why = cause;
+    return is_undone;
 }
 
 int
 site_instant_take(const struct site_instant *instant)
 {
-    if (instant->count > 1)
-        return hold_from(instant, 0);
-    return instant->count
-               ? site_snapshot(instant->parts->folder, instant->snapshot, instant->parts->paths)
-               : 0;
+    if (instant->count < 2)
+        return instant->count ? site_snapshot(&instant->parts->folder, instant->snapshot,
+                                              instant->parts->paths)
+                              : 0;
+    for (unsigned attempt = 1;; attempt++) {
+        int error = hold_from(instant, 0);
+        if (!error || !undo(instant) || error != -ETIMEDOUT || attempt == ATTEMPTS)
+            return error;
+    }
 }
 
 void

@@ -8,21 +8,24 @@
 
 #include "backup/site/folder.h"
 
+#define SITE_PARTS_MAX 64
+
 struct site_instant {
     const char *snapshot;
     size_t count;
     struct site_part {
-        const struct site_folder *folder; /* one of those in it */
+        struct site_folder folder; /* one of those in it */
         json_t *paths;
-    } parts[SITE_GROUP_MAX];
+    } parts[SITE_PARTS_MAX];
 };
 
-/* Adds the files of 'point'.  All points have one name, and outlive 'instant' like their folders.
- */
-void site_instant_add(struct site_instant *instant, const struct site_folder *folder,
-                      const json_t *point);
-/* After an error, some of the snapshots may exist. */
+/* Adds the files of a new point.  All points have one name, and outlive 'instant', as their folders
+ * do. */
+int site_instant_add(struct site_instant *instant, const struct site_folder *folder,
+                     json_t *point) BOT_CHECK_RESULT;
+/* After an error, it tries to delete the snapshots that it has taken. */
 int site_instant_take(const struct site_instant *instant) BOT_CHECK_RESULT;
 void site_instant_clear(struct site_instant *instant);
+#define CLEANUP_INSTANT __attribute__((cleanup(site_instant_clear)))
 
 #endif

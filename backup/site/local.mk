@@ -9,6 +9,7 @@ backup_site_libsite_a_SOURCES = \
 	backup/site/definition.c backup/site/definition.h \
 	backup/site/keep.c backup/site/keep.h \
 	backup/site/pairing.c backup/site/pairing.h \
+	backup/site/placement.c backup/site/placement.h \
 	backup/site/wire.c backup/site/wire.h
 
 backup_botella_backup_SOURCES += \
@@ -16,6 +17,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/cycle.h \
 	backup/site/failover.c \
 	backup/site/folder.c backup/site/folder.h \
+	backup/site/folder_call.c backup/site/folder_changes.c \
 	backup/site/group.c backup/site/group.h \
 	backup/site/instant.c backup/site/instant.h \
 	backup/site/link.c backup/site/link.h \

@@ -145,6 +145,8 @@ remove_one(struct site_replica *replica, const char *at)
         error = site_fail(site, -ENOENT,
                           "it has no point or snapshot %.64s; see botella site replicas", at);
     if (!error)
+        error = site_folder_check_volumes(&replica->folder);
+    if (!error)
         error = site_finish_rollback(replica);
     if (!error && point)
         error = site_point_forget(&replica->folder, point);

@@ -187,6 +187,7 @@ static const struct setting {
 } settings[] = {
     { "addresses", is_addresses, NULL, "1 to 16 IP addresses, separated by commas" },
     { "volume", is_name, NULL, "the label of a volume" },
+    { "volumes", is_map, NULL, "THEIRS:OURS,..., with each of theirs once" },
     { "keep", is_keep, "24h", "a time from 1h to 90 days, such as 48h" },
     { "bwlimit", is_rate, NULL, "bytes per second, at least 64K, such as 5M" },
     { "switchover", is_bool, "no", "yes or no" },
@@ -224,8 +225,8 @@ site_settings_apply(json_t *pairing, const json_t *changes, char *why, size_t wh
         const char *text = json_is_string(value) ? json_string_value(value) : "";
         if (!setting) {
             snprintf(why, why_size,
-                     "unknown setting %.64s; there are addresses, volume, keep, bwlimit, "
-                     "switchover, takeover, networks, test-networks and paths",
+                     "unknown setting %.64s; there are addresses, volume, volumes, keep, "
+                     "bwlimit, switchover, takeover, networks, test-networks and paths",
                      key);
             return -EINVAL;
         }
@@ -281,6 +282,15 @@ site_network_map(const json_t *pairing, const char *key)
     if (value_of(pairing, key))
         all_words(value_of(pairing, key), add_mapping, map);
     return map;
+}
+
+json_t *
+site_map_volume(const json_t *pairing, const char *theirs)
+{
+    json_auto_t *map = json_object();
+    return all_words(json_text(pairing, SITE_VOLUME_MAP), add_mapping, map)
+               ? json_incref(json_object_get(map, theirs))
+               : NULL;
 }
 
 static bool

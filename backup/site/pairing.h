@@ -20,6 +20,9 @@
 
 #define SITE_TEST_TAG "site-test" /* of the clones of "site test"; "all" leaves them out */
 
+/* The setting "volumes" in a worker's pairing, where that key has the mounted volumes. */
+#define SITE_VOLUME_MAP "volume_map"
+
 #define SITE_ID_BYTES 8
 #define SITE_KEY_BYTES 32
 #define SITE_ADDRESSES_MAX 16
@@ -56,6 +59,8 @@ uint64_t site_bwlimit(const json_t *pairing);
 bool site_allows(const json_t *pairing, const char *key);
 /* Returns the setting 'key', a list of FROM:TO, as a new object. */
 json_t *site_network_map(const json_t *pairing, const char *key);
+/* Returns this site's label for the other site's volume 'theirs' as a new string, or NULL. */
+json_t *site_map_volume(const json_t *pairing, const char *theirs);
 /* Whether the setting "paths" lets a definition from the other site name this file. */
 bool site_allows_path(const json_t *pairing, const char *path);
 

@@ -5,11 +5,13 @@
 #include "backup/site/definition.h"
 #include "backup/site/group.h"
 #include "backup/site/keep.h"
+#include "backup/site/placement.h"
 #include "backup/site/role.h"
+#include "backup/site/stay.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/file_use.h"
 #include "base/scope.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -26,9 +28,11 @@ struct receiving {
     struct site_replica replica;
     struct backup_codec *codec;
     json_t *request, *files, *point;
-    const json_t *base;    /* in replica.points; may be NULL */
-    size_t begun;          /* files; the last one is open */
-    json_int_t instant_ms; /* the sender looks at the guest after this */
+    json_t *outside;         /* {FILE: LABEL}, also of new files */
+    const json_t *base;      /* in replica.points; may be NULL */
+    size_t begun;            /* files; the last one is open */
+    json_int_t instant_ms;   /* the sender looks at the guest after this */
+    struct site_folder part; /* that has it */
     struct site_changes changes;
     uint64_t blocks, summed; /* of that file */
     uint8_t sums[SITE_SUMS_MAX * SITE_SUM_BYTES], raw[BACKUP_DATA_FRAME_MAX];
@@ -92,7 +96,7 @@ send_sums(struct receiving *it)
 static int
 open_file(struct receiving *it, const json_t *message)
 {
-    const struct site_folder *folder = &it->replica.folder;
+    struct site_folder *folder = &it->part;
     const json_t *file = json_array_get(it->files, it->begun++);
     const char *name = rpc_args_text(file, "name");
     uint64_t size = (uint64_t)json_number(file, "size");
@@ -103,8 +107,11 @@ open_file(struct receiving *it, const json_t *message)
         return error;
     if (!name || !json_equal(json_object_get(message, "name"), json_object_get(file, "name")))
         return malformed(it, "a file is out of order");
+    if ((error = site_folder_part(&it->replica.folder, site_label_in(it->outside, name), folder)) ||
+        (folder->home && (error = site_folder_make(folder))))
+        return error;
     bool based = json_is_true(json_object_get(message, "based")) &&
-                 site_point_has(folder, it->base, name);
+                 site_point_is_in(folder, it->base, name);
     int fd = open(site_folder_path(folder, name, path), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
                   0640);
     it->changes = (struct site_changes){
@@ -147,22 +154,48 @@ write_range(struct receiving *it, const json_t *message)
 
 /* --- a point ---------------------------------------------------------------------------------- */
 
+/* A name that a disk has left behind in disks/UUID would be in the way of a failover. */
+static int
+place_new_file(struct receiving *it, const json_t *file)
+{
+    const struct site_folder *folder = &it->replica.folder;
+    json_auto_t *mapped = site_map_volume(it->site->pairing, rpc_args_text(file, "volume"));
+    const char *label = json_string_value(mapped);
+    struct site_folder guest, part;
+    char path[PATH_MAX];
+    /* The replica may have the file on a volume that is not available. */
+    int error = site_folder_check_volumes(folder);
+    if (error || !label || site_volume(it->site, label) == folder->volume)
+        return error;
+    site_folder_of_guest(&guest, it->site, folder->volume, "", it->replica.uuid);
+    error = site_folder_part(&guest, label, &part);
+    if (!error && access(site_folder_path(&part, json_text(file, "name"), path), F_OK))
+        json_object_set(it->outside, json_text(file, "name"), mapped);
+    return error;
+}
+
 static int
 read_files(struct receiving *it, json_t *names, json_t *raw)
 {
-    json_auto_t *seen = json_object(), *present = NULL;
+    json_auto_t *present = NULL;
     json_t *file;
     size_t i;
+    int error = site_stay_restore(&it->replica);
+    if (!error)
+        error = site_folder_files(&it->replica.folder, &present);
+    if (!error)
+        error = site_folder_outside(&it->replica.folder, &it->outside);
+    size_t count = json_array_size(present);
     json_array_foreach(it->files, i, file) {
-        json_object_set_new(seen, json_text(file, "name"), json_true());
         json_array_append(names, json_object_get(file, "name"));
         if (json_is_true(json_object_get(file, "raw")))
             json_array_append(raw, json_object_get(file, "name"));
+        if (error || json_array_has_text(present, json_text(file, "name")))
+            continue;
+        error = place_new_file(it, file);
+        count++;
     }
-    int error = site_folder_files(&it->replica.folder, &present);
-    json_array_foreach(present, i, file)
-        json_object_set_new(seen, json_string_value(file), json_true());
-    if (!error && json_object_size(seen) > FOLDER_FILES_MAX)
+    if (!error && count > FOLDER_FILES_MAX)
         error = site_fail(it->site, -E2BIG, "the replica's points have more than %d files",
                           FOLDER_FILES_MAX);
     return error;
@@ -185,10 +218,9 @@ static int
 prepare_folder(struct receiving *it)
 {
     struct site_replica *replica = &it->replica;
-    struct target_error *why = &it->site->job->why;
     const char *path = replica->folder.path;
     if (replica->exists) {
-        int error = file_check_unused(path, why->text, sizeof why->text);
+        int error = site_folder_check_unused(&replica->folder);
         return error ? error : site_finish_rollback(replica);
     }
     int error = note(it, 0);
@@ -260,9 +292,6 @@ commit(struct receiving *it)
     json_object_set_new(site_point_facts(it->point), "time_ms", json_integer(it->instant_ms));
     if (!error)
         error = site_point_take(folder, it->point);
-    /* The snapshot must be durable before the file that declares it complete. */
-    if (!error)
-        error = site_volume_call(folder, "volume.sync", NULL, NULL);
     if (!error)
         error = site_point_save(folder, it->point, it->replica.points);
     if (!error)
@@ -297,20 +326,20 @@ receive_point(struct receiving *it, const json_t *message)
 /* --- the cycle -------------------------------------------------------------------------------- */
 
 static int
-check_new(struct receiving *it, const json_t *volume)
+check_new(struct receiving *it, const char *label, const json_t *volume)
 {
     const struct site *site = it->site;
     int error = site_check_no_guest(site, it->replica.uuid);
     if (error)
         return error;
-    if (!rpc_args_text(site->pairing, "volume"))
+    if (!label)
         return site_fail(site, BOT_EREFUSED,
                          "no volume is set for new replicas; there, run: botella site set %s "
                          "volume=LABEL",
                          site->name);
     if (!volume || rpc_args_text(site->pairing, "lost"))
         return site_fail(site, -ENODEV, "volume %s is not available",
-                         json_text(site->pairing, volume ? "lost" : "volume"));
+                         volume ? json_text(site->pairing, "lost") : label);
     return 0;
 }
 
@@ -318,7 +347,9 @@ static int
 open_replica(struct receiving *it)
 {
     const struct site *site = it->site;
-    const json_t *volume = site_volume(site, json_text(site->pairing, "volume"));
+    json_auto_t *mapped = site_map_volume(site->pairing, rpc_args_text(it->request, "volume"));
+    const char *label = mapped ? json_string_value(mapped) : rpc_args_text(site->pairing, "volume");
+    const json_t *volume = site_volume(site, label ? label : "");
     const char *wrong = site_wire_check_cycle(it->request);
     if (wrong)
         return malformed(it, wrong);
@@ -326,7 +357,7 @@ open_replica(struct receiving *it)
     if (!error && it->replica.folder.volume)
         error = site_replica_lock(&it->replica, SITE_LOCK_WAIT_MS);
     if (!error && !it->replica.exists)
-        error = check_new(it, it->replica.folder.volume == volume ? volume : NULL);
+        error = check_new(it, label, it->replica.folder.volume == volume ? volume : NULL);
     if (!error)
         site_link_watch(it->link, site_replica_is_wanted, &it->replica);
     return error;
@@ -359,9 +390,9 @@ run(struct receiving *it)
     json_int_t age_ms = MAX_OF(json_number(it->request, "age_ms"), 0LL);
     it->instant_ms = backup_wall_ms() - MIN_OF(age_ms, AGE_MAX_MS);
     error = site_link_ask(it->link,
-                          json_pack("{s:O*, s:b}", "base",
+                          json_pack("{s:O*, s:b, s:b}", "base",
                                     json_object_get(site_point_facts(it->base), "point"), "newest",
-                                    newest),
+                                    newest, "volumes", true),
                           &message);
     if (error)
         return error;
@@ -394,6 +425,7 @@ site_receive(const struct site *site, struct site_link *link, const json_t *requ
     backup_codec_free(it->codec);
     json_decref(it->request);
     json_decref(it->files);
+    json_decref(it->outside);
     json_decref(it->point);
     return error ? error : site_link_send(link, json_object(), NULL, 0);
 }

@@ -3,6 +3,7 @@
 #include "backup/site/choose.h"
 
 #include "backup/site/group.h"
+#include "backup/site/placement.h"
 #include "backup/site/role.h"
 #include "backup/worker/restore.h"
 #include "base/clock.h"
@@ -13,6 +14,7 @@
 #include "hypervisor/conf/guest_conf.h"
 #include "hypervisor/guest_stage.h"
 #include "hypervisor/host/disk_format.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -47,36 +49,55 @@ define(const struct site_replica *replica, const json_t *point, json_t *report, 
 {
     const struct site *site = replica->folder.site;
     CLEANUP_ARRIVAL struct site_arrival arrival = { 0 };
+    json_auto_t *outside = NULL;
     uint8_t uuid[16];
     int error = site_point_arrive(replica, SITE_TO_TEST, point, report, &arrival);
-    return error ? error
-                 : guest_clone_conf(arrival.text, json_text(report, "guest"), GUEST_CONF_NAME,
-                                    ret_text, uuid, WHY(site));
+    if (!error)
+        error = guest_clone_conf(arrival.text, json_text(report, "guest"), GUEST_CONF_NAME,
+                                 ret_text, uuid, WHY(site));
+    if (!error)
+        error = site_folder_outside(&replica->folder, &outside);
+    return error ? error : site_definition_spread(ret_text, outside, &site->job->why);
 }
 
 static int
-clone_files(const struct site_folder *folder, const json_t *point, const char *directory)
+clone_file(const struct site_folder *part, const json_t *point, const json_t *name,
+           const char *directory)
 {
-    const char *place = directory + strlen(json_text(folder->volume, "mount_point")) + 1;
-    const json_t *name;
+    const char *place = directory + strlen(json_text(part->volume, "mount_point")) + 1;
+    const char *file = json_string_value(name);
     char path[PATH_MAX];
+    int error = site_volume_call(part, "snapshot.clone",
+                                 json_pack("{s:o, s:s, s:o}", "path",
+                                           json_sprintf("%s/%s", part->place, file), "snapshot",
+                                           json_text(point, "snapshot"), "to",
+                                           json_sprintf("%s/%s", place, file)),
+                                 NULL);
+    if (error || !json_array_has(json_object_get(site_point_facts(point), "raw"), name))
+        return error;
+    return site_fail_at(part->site, disk_format_mark(tree_path(path, "%s/%s", directory, file)),
+                        path);
+}
+
+/* Clones the files of the point's folder into 'directory'; or with 'guest', the others for that. */
+static int
+clone_files(const struct site_folder *folder, const json_t *point, const char *directory,
+            const struct site_folder *guest)
+{
+    struct site_folder from, to;
+    const json_t *name;
     size_t i;
-    int error = 0;
-    json_array_foreach(json_object_get(point, "files"), i, name)
-        if (!error)
-            error = site_volume_call(
-                folder, "snapshot.clone",
-                json_pack("{s:o, s:s, s:o}", "path",
-                          json_sprintf("%s/%s", folder->place, json_string_value(name)), "snapshot",
-                          json_text(point, "snapshot"), "to",
-                          json_sprintf("%s/%s", place, json_string_value(name))),
-                NULL);
-    json_array_foreach(json_object_get(site_point_facts(point), "raw"), i, name) {
-        tree_path(path, "%s/%s", directory, json_string_value(name));
-        if (!error)
-            error = site_fail_at(folder->site, disk_format_mark(path), path);
+    json_array_foreach(json_object_get(point, "files"), i, name) {
+        int error = site_point_locate(folder, point, json_string_value(name), &from);
+        if (!error && !from.home != !guest)
+            continue;
+        if (!error && guest &&
+            !(error = site_folder_part(guest, json_text(from.volume, "label"), &to)))
+            error = site_folder_make(&to);
+        if (error || (error = clone_file(&from, point, name, guest ? to.path : directory)))
+            return error;
     }
-    return error;
+    return 0;
 }
 
 static int
@@ -93,7 +114,7 @@ publish_clone(struct site_replica *replica, const json_t *point, json_t *report,
     if (!error && lsetxattr(directory, CLONE_MARK, uuid, strlen(uuid), 0))
         error = site_fail_at(site, -errno, directory);
     if (!error)
-        error = clone_files(&replica->folder, point, directory);
+        error = clone_files(&replica->folder, point, directory, NULL);
     if (!error)
         error = guest_stage_publish(stage, name, text, WHY(site));
     guest_stage_close(stage);
@@ -123,7 +144,11 @@ make_clone(const struct site *site, json_t *report)
     site_describe(report, text);
     error = publish_clone(&replica, point, report, text);
     json_object_set_new(report, "active", json_boolean(!error));
-    return error;
+    /* These come last, so that a crash leaves a guest with which the next test deletes them. */
+    struct site_folder guest;
+    site_folder_of_guest(&guest, site, replica.folder.volume, json_text(report, "guest"),
+                         json_text(report, "uuid"));
+    return error ? error : clone_files(&replica.folder, point, NULL, &guest);
 }
 
 static int

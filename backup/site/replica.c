@@ -2,12 +2,12 @@
 #include "backup/site/replica.h"
 
 #include "base/array_time.h"
+#include "base/debug_stop.h"
 #include "base/file.h"
-#include "base/file_use.h"
 #include "base/scope.h"
 #include "base/text.h"
-#include "base/volume_name.h"
 #include "hypervisor/bin/tree.h"
+#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,12 +17,6 @@
 
 #define RECORD_BYTES_MAX 65536
 #define LOCK_PAUSE_MS 50
-
-const json_t *
-site_volume(const struct site *site, const char *name)
-{
-    return volume_name_find(name, json_object_get(site->pairing, "volumes"));
-}
 
 int
 site_check_volumes(const struct site *site)
@@ -56,6 +50,7 @@ static void
 place(struct site_folder *folder, const struct site *site, const json_t *volume, const char *uuid)
 {
     site_folder_init(folder, site, volume, SITE_FOLDER "/%s/%s", site->name, uuid);
+    snprintf(folder->others, sizeof folder->others, "%.180s.disks", folder->place);
 }
 
 /* A guest may have moved since its role last changed: the highest generation counts. */
@@ -199,7 +194,7 @@ site_replica_lock(struct site_replica *replica, unsigned wait_ms)
             error = take(site, replica->lock_fd, until_ms);
         (void)flock(replica->want_fd, LOCK_UN);
     }
-    return error ? error : site_replica_reload(replica);
+    return error ? error : site_replica_gather(replica);
 }
 
 bool
@@ -237,21 +232,151 @@ site_replica_note(struct site_replica *replica, json_t *changes)
     return site_store(replica->folder.site, tree_path(path, "%s.json", replica->folder.path), text);
 }
 
+static int
+list_outside(const struct site_folder *folder, json_t **ret_outside)
+{
+    struct site_folder part;
+    int error = site_folder_outside(folder, ret_outside);
+    for (size_t n = 1; !error && site_folder_part_at(folder, n, &part); n++) {
+        json_auto_t *names = json_array();
+        const json_t *name;
+        size_t i;
+        error = site_fail_at(folder->site, guest_aside_list(part.path, names), part.path);
+        json_array_foreach(names, i, name)
+            json_object_set(*ret_outside, json_string_value(name),
+                            json_object_get(part.volume, "label"));
+    }
+    return error;
+}
+
+int
+site_replica_note_outside(struct site_replica *replica, const struct site_folder *folder)
+{
+    json_auto_t *outside = NULL;
+    int error = folder ? list_outside(folder, &outside) : 0;
+    if (folder == &replica->folder) /* those that were not fetched yet */
+        json_object_update_missing(outside, json_object_get(replica->record, "outside"));
+    if (error || json_object_size(outside))
+        return error ? error : site_replica_note(replica, json_pack("{s:O}", "outside", outside));
+    return json_object_del(replica->record, "outside") ? 0
+                                                       : site_replica_note(replica, json_object());
+}
+
+/* A file's place in both roles. */
+struct places {
+    struct site_folder guest, as_guest, as_replica;
+};
+
+static int
+find_places(const struct site_replica *replica, const char *label, struct places *ret_places)
+{
+    const struct site_folder *folder = &replica->folder;
+    site_folder_of_guest(&ret_places->guest, folder->site, folder->volume, "", replica->uuid);
+    int error = site_folder_part(&ret_places->guest, label, &ret_places->as_guest);
+    return error ? error : site_folder_part(folder, label, &ret_places->as_replica);
+}
+
+static int
+move_file(const struct site_folder *from, const struct site_folder *to, const char *file)
+{
+    const char *run_dir = json_text(to->site->job->context, "run_dir");
+    char old[PATH_MAX], new[PATH_MAX];
+    debug_stop_here(run_dir, "site.moving");
+    int error = site_folder_make(to);
+    if (error)
+        return error;
+    if (renameat2(AT_FDCWD, site_folder_path(from, file, old), AT_FDCWD,
+                  site_folder_path(to, file, new), RENAME_NOREPLACE))
+        return site_fail_at(to->site, -errno, new);
+    if (!(error = file_sync_folder_of(new)) && !(error = file_sync_folder_of(old)))
+        (void)rmdir(from->path);
+    debug_stop_here(run_dir, "site.moved");
+    return site_fail_at(to->site, error, new);
+}
+
+/* A name is no proof that the file is the replica's; a point's snapshot of it is. */
+static bool
+is_own(const struct site_replica *replica, const struct site_folder *part, const char *file)
+{
+    const json_t *point;
+    char path[PATH_MAX];
+    size_t i;
+    if (guest_aside_file(file))
+        return access(site_folder_path(part, file, path), F_OK) == 0;
+    json_array_foreach(replica->points, i, point)
+        if (site_point_is_in(part, point, file))
+            return true;
+    return false;
+}
+
+int
+site_replica_gather(struct site_replica *replica)
+{
+    struct places places;
+    const char *file;
+    json_t *label;
+    bool is_complete = true;
+    int error = site_replica_reload(replica);
+    if (error || !replica->exists)
+        return error;
+    json_t *outside = json_object_get(replica->record, "outside");
+    json_object_foreach(outside, file, label) {
+        if (find_places(replica, json_text(outside, file), &places))
+            is_complete = false;
+        else if (is_own(replica, &places.as_guest, file) &&
+                 (error = move_file(&places.as_guest, &places.as_replica, file)))
+            return error;
+    }
+    return is_complete ? site_replica_note_outside(replica, NULL) : 0;
+}
+
+int
+site_replica_disperse(struct site_replica *replica)
+{
+    json_auto_t *outside = NULL;
+    struct places places;
+    const char *file;
+    json_t *label;
+    int error = site_replica_note_outside(replica, &replica->folder);
+    if (!error)
+        error = list_outside(&replica->folder, &outside);
+    json_object_foreach(outside, file, label)
+        if (!error && !(error = find_places(replica, json_string_value(label), &places)))
+            error = move_file(&places.as_replica, &places.as_guest, file);
+    return error;
+}
+
+/* The folder goes last, as it is how the other parts are found. */
+static int
+remove_parts(const struct site_folder *folder)
+{
+    struct site_folder part;
+    for (size_t i = 1; site_folder_part_at(folder, i, &part); i++) {
+        if (access(part.path, F_OK) && errno == ENOENT)
+            continue;
+        int error = tree_remove(AT_FDCWD, part.path);
+        if (error || (error = file_sync_folder_of(part.path)))
+            return site_fail_at(folder->site, error, part.path);
+    }
+    return site_fail_at(folder->site, tree_remove(AT_FDCWD, folder->path), folder->path);
+}
+
 /* After an interruption, the rest has no complete point that lacks its files. */
 int
 site_replica_delete(struct site_replica *replica)
 {
     const struct site_folder *folder = &replica->folder;
-    struct target_error *why = &folder->site->job->why;
     const json_t *point;
     char path[PATH_MAX];
     size_t i;
-    int error = file_check_unused(folder->path, why->text, sizeof why->text);
+    int error = site_folder_check_volumes(folder);
+    if (!error)
+        error = site_folder_check_unused(folder);
     json_array_foreach(replica->points, i, point)
         if (!error)
             error = site_point_forget(folder, point);
     if (!error)
-        error = site_fail_at(folder->site, tree_remove(AT_FDCWD, folder->path), folder->path);
+        error = remove_parts(folder);
     if (error)
         return error;
     error = file_remove(tree_path(path, "%s.json", folder->path));

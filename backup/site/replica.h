@@ -3,6 +3,7 @@
  * What a pairing stores about one guest, in VOLUME/.replicas/SITE/ (replica-format.md):
  *
  *      UUID/           the replica, unless the guest is active here
+ *      UUID.disks/     on any volume: its files that belong in disks/UUID there
  *      UUID.json       the record
  *      UUID.lock       held by whoever sends, receives or changes the guest's role
  *      UUID.want       held by whoever waits for that; a receiver then gives up
@@ -24,8 +25,6 @@ struct site_replica {
     int lock_fd, want_fd;
 };
 
-/* Returns the volume of the pairing's zone with this label or UUID if it is mounted, or NULL. */
-const json_t *site_volume(const struct site *site, const char *name);
 /* Fails with -ENODEV if another host has a volume of the zone that this one lacks. */
 int site_check_volumes(const struct site *site) BOT_CHECK_RESULT;
 
@@ -36,14 +35,26 @@ int site_replica_find(const struct site *site, const char *uuid, const json_t *v
 /* The same, but always on 'volume', and without its points: for a guest that is active there. */
 int site_replica_of_guest(const struct site *site, const char *uuid, const json_t *volume,
                           struct site_replica *ret_replica) BOT_CHECK_RESULT;
-/* Locks it, and loads it again.  -EBUSY after 'wait_ms'. */
+/* Locks it, loads it again, and settles an interrupted change of role.  -EBUSY after 'wait_ms'. */
 int site_replica_lock(struct site_replica *replica, unsigned wait_ms) BOT_CHECK_RESULT;
 int site_replica_reload(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Whether another process waits for the lock. */
 bool site_replica_is_wanted(void *replica);
 /* Adds 'changes' (taken over) to the record, durably. */
 int site_replica_note(struct site_replica *replica, json_t *changes) BOT_CHECK_RESULT;
-/* Deletes the folder and the record. */
+/*
+ * Files on other volumes are in disks/UUID for as long as the folder is a guest's.  They go there
+ * before the folder is renamed to vms/, and come back after it has left.  Meanwhile the record's
+ * "outside" names them, and whoever locks the replica fetches them back.
+ */
+/* Notes the files of 'folder' that are about to change places; NULL: that none is. */
+int site_replica_note_outside(struct site_replica *replica,
+                              const struct site_folder *folder) BOT_CHECK_RESULT;
+/* Loads it again, and fetches those files. */
+int site_replica_gather(struct site_replica *replica) BOT_CHECK_RESULT;
+/* Moves its files to disks/UUID, where it replaces none. */
+int site_replica_disperse(struct site_replica *replica) BOT_CHECK_RESULT;
+/* Deletes the folder with its parts, and the record. */
 int site_replica_delete(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Unlocks it.  Accepts one that is all zeros. */
 void site_replica_clear(struct site_replica *replica);

@@ -2,9 +2,9 @@
 #include "backup/site/role.h"
 
 #include "backup/site/definition.h"
+#include "backup/site/placement.h"
 #include "backup/site/stay.h"
 #include "base/file.h"
-#include "base/file_use.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
@@ -33,10 +33,12 @@ site_guest_lock(const struct site_folder *folder, const char *name, struct guest
         return error;
     if (access(tree_path(path, "%s/" MOVE_FOLDER "/%s.json", mount_point, name), F_OK) == 0)
         return site_fail(site, -EBUSY, "it has an unfinished move; see botella tasks");
-    error = site_folder_definition(folder, ret_conf);
-    return error || *ret_conf ? error
-                              : site_fail(site, -ENOENT, "there is no guest %s on volume %s", name,
-                                          json_text(folder->volume, "label"));
+    if ((error = site_folder_definition(folder, ret_conf)))
+        return error;
+    json_auto_t *outside = json_object();
+    return *ret_conf ? site_definition_flatten(ret_conf, outside, &site->job->why)
+                     : site_fail(site, -ENOENT, "there is no guest %s on volume %s", name,
+                                 json_text(folder->volume, "label"));
 }
 
 static const json_t *
@@ -111,12 +113,16 @@ move_folder(const struct site_folder *from, const struct site_folder *to)
 
 /* The mark of guest_lock_bar_starts() has travelled with the folder. */
 static int
-publish(const struct site_folder *from, const struct site_folder *to, struct guest_lock *lock)
+publish(struct site_replica *replica, const struct site_folder *to, struct guest_lock *lock)
 {
-    int error = move_folder(from, to);
-    if (!error && !guest_lock_bar_starts(lock))
+    int error = site_replica_disperse(replica);
+    if (error || (error = move_folder(&replica->folder, to)))
+        return error;
+    replica->exists = false;
+    if (!guest_lock_bar_starts(lock))
         guest_lock_allow_starts(lock);
-    return error;
+    (void)!site_replica_note_outside(replica, NULL); /* a demotion replaces it */
+    return 0;
 }
 
 static void
@@ -174,11 +180,26 @@ keep_state(const struct site_folder *folder, const char *conf, bool running, boo
     json_object_set_new(site_point_facts(*ret_point), "running", json_boolean(running));
     error = site_point_take(folder, *ret_point);
     if (!error)
-        error = site_volume_call(folder, "volume.sync", NULL, NULL);
-    if (!error)
         error = site_point_save(folder, *ret_point, points);
     if (!error)
         json_object_set(report, "kept", json_object_get(*ret_point, "snapshot"));
+    return error;
+}
+
+/* Returns the paths of what a demotion renames. */
+static int
+list_paths(const struct site_folder *folder, json_t **ret_paths)
+{
+    json_auto_t *outside = NULL;
+    struct site_folder part;
+    char path[PATH_MAX];
+    const char *file;
+    json_t *label;
+    *ret_paths = json_pack("[s]", folder->path);
+    int error = site_folder_outside(folder, &outside);
+    json_object_foreach(outside, file, label)
+        if (!error && !(error = site_folder_part(folder, json_string_value(label), &part)))
+            json_array_append_new(*ret_paths, json_string(site_folder_path(&part, file, path)));
     return error;
 }
 
@@ -188,7 +209,7 @@ check_demotable(const struct site_replica *replica, const struct site_folder *fo
 {
     const struct site *site = folder->site;
     CLEANUP_REPLICA struct site_replica other = { 0 };
-    json_auto_t *files = NULL, *paths = json_pack("[s]", folder->path);
+    json_auto_t *files = NULL, *paths = NULL;
     char why[BIN_WHY_SIZE];
     int error = site_replica_find(site, replica->uuid, NULL, &other);
     if (!error && other.exists)
@@ -198,7 +219,7 @@ check_demotable(const struct site_replica *replica, const struct site_folder *fo
         error = site_folder_files(folder, &files);
     if (!error)
         error = site_definition_check(conf, replica->uuid, files, &site->job->why);
-    if (error)
+    if (error || (error = list_paths(folder, &paths)))
         return error;
     const json_t *home = home_of(site, folder->volume);
     const char *name = strrchr(folder->place, '/') + 1;
@@ -215,7 +236,7 @@ static int
 confirm_unused(const struct site_folder *folder, const json_t *point)
 {
     bool current = false;
-    int error = file_check_unused(folder->path, WHY(folder->site));
+    int error = site_folder_check_unused(folder);
     if (!error)
         error = site_point_is_current(folder, point, &current);
     return error || current ? error : site_fail(folder->site, -EBUSY, "its files have changed");
@@ -245,7 +266,7 @@ site_demote(struct site_replica *replica, const char *name, bool claims, json_t 
     json_auto_t *point = NULL;
     struct site_folder folder;
     bool wanted = false;
-    site_folder_init(&folder, site, replica->folder.volume, "vms/%s", name);
+    site_folder_of_guest(&folder, site, replica->folder.volume, name, replica->uuid);
     name_guest(replica, name, report);
     int error = site_guest_lock(&folder, name, &lock, &conf);
     if (!error)
@@ -255,23 +276,27 @@ site_demote(struct site_replica *replica, const char *name, bool claims, json_t 
     if (!error)
         error = retire(&folder, name, &wanted);
     if (!error)
-        error = file_check_unused(folder.path, WHY(site));
+        error = site_folder_check_unused(&folder);
     if (!error)
         error = keep_state(&folder, conf, wanted, claims, report, &point);
     if (!error)
         error = site_replica_note(replica,
                                   json_pack("{s:s, s:O}", "guest", name, "current_ms",
                                             json_object_get(site_point_facts(point), "time_ms")));
+    if (!error)
+        error = site_stay_clear_strays(replica);
+    if (!error)
+        error = site_replica_note_outside(replica, &folder);
     if (error || (error = move_folder(&folder, &replica->folder)))
         return error;
-    if ((error = confirm_unused(&replica->folder, point))) {
-        int undone = publish(&replica->folder, &folder, lock);
+    if ((error = site_replica_gather(replica)) ||
+        (error = confirm_unused(&replica->folder, point))) {
+        int undone = publish(replica, &folder, lock);
         return undone ? undone : error;
     }
     site_announce(site, "demoted", report);
-    if (!(error = site_replica_reload(replica)))
-        warn_of_snapshots(replica, report);
-    return error;
+    warn_of_snapshots(replica, report);
+    return 0;
 }
 
 int
@@ -284,10 +309,9 @@ site_undo_demotion(struct site_replica *replica, const char *name)
     site_folder_init(&folder, site, replica->folder.volume, "vms/%s", name);
     int error = guest_lock(json_text(folder.volume, "mount_point"), name, &lock, WHY(site));
     if (!error)
-        error = publish(&replica->folder, &folder, lock);
+        error = publish(replica, &folder, lock);
     if (error)
         return error;
-    replica->exists = false;
     name_guest(replica, name, report);
     json_object_set(report, "point",
                     json_object_get(site_point_facts(json_array_get(replica->points, 0)), "point"));
@@ -303,9 +327,12 @@ roll_back(struct site_replica *replica, const json_t *point)
     const json_t *name;
     size_t i;
     json_array_foreach(json_object_get(point, "files"), i, name) {
-        int error = site_volume_call(&replica->folder, "snapshot.rollback",
+        struct site_folder part;
+        int error = site_point_locate(&replica->folder, point, json_string_value(name), &part);
+        if (!error)
+            error = site_volume_call(&part, "snapshot.rollback",
                                      json_pack("{s:o, s:s}", "path",
-                                               json_sprintf("%s/%s", replica->folder.place,
+                                               json_sprintf("%s/%s", part.place,
                                                             json_string_value(name)),
                                                "snapshot", json_text(point, "snapshot")),
                                      NULL);
@@ -333,7 +360,7 @@ restore_files(struct site_replica *replica, const json_t *point, const struct si
     char path[PATH_MAX];
     bool current = false;
     size_t i;
-    int error = file_check_unused(folder->path, WHY(folder->site));
+    int error = site_folder_check_unused(folder);
     if (!error)
         error = site_finish_rollback(replica);
     if (!error)
@@ -347,9 +374,11 @@ restore_files(struct site_replica *replica, const json_t *point, const struct si
         error = roll_back(replica, point);
     /* Whatever header the guest has written to its disk, it stays a raw image. */
     json_array_foreach(json_object_get(site_point_facts(point), "raw"), i, name) {
-        site_folder_path(folder, json_string_value(name), path);
-        if (!error)
-            error = site_fail_at(folder->site, disk_format_mark(path), path);
+        struct site_folder part;
+        if (error || (error = site_point_locate(folder, point, json_string_value(name), &part)))
+            break;
+        site_folder_path(&part, json_string_value(name), path);
+        error = site_fail_at(folder->site, disk_format_mark(path), path);
     }
     return error;
 }
@@ -360,12 +389,15 @@ site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
 {
     const json_t *item;
     size_t i;
-    json_array_foreach(json_object_get(point, "files"), i, item)
-        if (!json_is_string(item) ||
-            !site_point_has(&replica->folder, point, json_string_value(item)))
-            return site_fail(replica->folder.site, BOT_ECORRUPT,
-                             "a file of point %s is missing; choose another with --at",
-                             json_text(site_point_facts(point), "point"));
+    json_array_foreach(json_object_get(point, "files"), i, item) {
+        struct site_folder part;
+        int error = site_point_locate(&replica->folder, point,
+                                      json_is_string(item) ? json_string_value(item) : "", &part);
+        if (error)
+            return site_fail(replica->folder.site, error, "%s%s",
+                             replica->folder.site->job->why.text,
+                             error == BOT_ECORRUPT ? "; choose another with --at" : "");
+    }
     int error = site_stay_meet(replica, purpose, point, ret_arrival);
     json_array_extend(json_object_get(report, "warnings"), ret_arrival->warnings);
     return error;
@@ -464,10 +496,9 @@ site_activate(struct site_replica *replica, const struct site_activation *how, c
     if (!error)
         error = note_activation(replica, how);
     if (!error)
-        error = publish(&replica->folder, &folder, how->lock);
+        error = publish(replica, &folder, how->lock);
     if (error)
         return error;
-    replica->exists = false;
     site_announce(site, "activated", report);
     return 0;
 }

@@ -14,7 +14,8 @@
 #include "hypervisor/bin/uuid_lock.h"
 #include "hypervisor/conf/guest_lock.h"
 
-/* Locks the guest 'name' in 'folder', which must not be moving, and reads its definition. */
+/* Locks the guest 'name' in 'folder', which must not be moving, and reads its definition,
+ * flattened (placement.h). */
 int site_guest_lock(const struct site_folder *folder, const char *name,
                     struct guest_lock **ret_lock, char **ret_conf) BOT_CHECK_RESULT;
 /* -EEXIST if a guest in the pairing's zone has this UUID. */

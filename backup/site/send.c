@@ -4,6 +4,7 @@
 
 #include "backup/site/definition.h"
 #include "backup/site/group.h"
+#include "backup/site/instant.h"
 #include "backup/site/role.h"
 #include "base/clock.h"
 #include "base/scope.h"
@@ -31,7 +32,7 @@ struct sending {
     struct backup_codec *codec;
     json_t *points, *point;
     const json_t *base; /* in 'points'; may be NULL */
-    bool base_is_newest;
+    bool base_is_newest, maps_volumes;
     uint64_t instant_ms, reported_ms, changed_bytes, compared_bytes, done_bytes, total_bytes;
     /* The receiver's checksums, of blocks below 'sums_end'. */
     size_t sum_count, sum_index;
@@ -160,7 +161,7 @@ static int
 send_blocks(struct sending *it, struct site_changes *changes)
 {
     uint64_t blocks = (changes->size + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
-    bool based = !it->order->compare && site_point_has(&it->folder, it->base, changes->file);
+    bool based = !it->order->compare && site_point_is_in(changes->folder, it->base, changes->file);
     const json_t *answer;
     int error = site_link_ask(it->link,
                               json_pack("{s:s, s:s, s:b}", "op", "file", "name", changes->file,
@@ -182,15 +183,18 @@ send_blocks(struct sending *it, struct site_changes *changes)
 static int
 send_file(struct sending *it, const char *name, uint64_t size)
 {
+    struct site_folder part;
     char path[PATH_MAX];
-    CLEANUP_CLOSE int fd = open(site_point_path(&it->folder, it->point, name, path),
+    int error = site_point_locate(&it->folder, it->point, name, &part);
+    if (error)
+        return error;
+    CLEANUP_CLOSE int fd = open(site_point_path(&part, it->point, name, path),
                                 O_RDONLY | O_CLOEXEC);
-    struct site_changes changes = { &it->folder, name, NULL, json_text(it->point, "snapshot"),
-                                    fd,          size };
-    int error = fd < 0 ? site_fail_at(it->site, -errno, path) : send_blocks(it, &changes);
+    struct site_changes changes = { &part, name, NULL, json_text(it->point, "snapshot"), fd, size };
+    error = fd < 0 ? site_fail_at(it->site, -errno, path) : send_blocks(it, &changes);
     site_changes_clear(&changes);
     it->done_bytes += size;
-    if (!error && !site_point_has(&it->folder, it->point, name))
+    if (!error && !site_point_is_in(&part, it->point, name))
         error = site_fail(it->site, -EAGAIN, "%s was renamed or replaced meanwhile", name);
     return error;
 }
@@ -210,15 +214,28 @@ agree_on_base(struct sending *it)
         if (i < OFFERS_MAX)
             json_array_append(offers, json_object_get(site_point_facts(point), "point"));
     int error = site_link_ask(it->link,
-                              json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:I}", "op", "cycle",
+                              json_pack("{s:s, s:s, s:s, s:I, s:I, s:o, s:I, s:s}", "op", "cycle",
                                         "uuid", it->own->uuid, "guest", it->order->guest,
                                         "generation", json_number(it->own->record, "generation"),
                                         "rpo_ms", (json_int_t)it->order->rpo_ms, "points", offers,
-                                        "age_ms", age_ms),
+                                        "age_ms", age_ms, "volume",
+                                        json_text(it->folder.volume, "label")),
                               &answer);
     it->base = error ? NULL : site_point_find(it->points, rpc_args_text(answer, "base"));
     it->base_is_newest = it->base && json_is_true(json_object_get(answer, "newest"));
+    it->maps_volumes = !error && json_is_true(json_object_get(answer, "volumes"));
     return error;
+}
+
+static int
+check_receiver(const struct sending *it)
+{
+    if (it->maps_volumes || !json_object_get(site_point_facts(it->point), "volumes"))
+        return 0;
+    return site_fail(it->site, BOT_EREFUSED,
+                     "it has disks on several volumes, which needs release 0.4.0 at site %s: "
+                     "upgrade its hosts, or leave those disks out with disk.N.backup = no",
+                     it->site->name);
 }
 
 /* Keeps 'base' (may be NULL), the point of a group, and for a while the points that the guest has
@@ -258,6 +275,16 @@ site_check_owner(const struct site_folder *folder, const char *name, bool *ret_r
     return 0;
 }
 
+static int
+take(struct sending *it)
+{
+    CLEANUP_INSTANT struct site_instant instant = { 0 };
+    int error = site_instant_add(&instant, &it->folder, it->point);
+    if (error || (error = check_receiver(it)) || (error = site_instant_take(&instant)))
+        return error;
+    return site_point_save(&it->folder, it->point, it->points);
+}
+
 /* Leaves it->point at NULL if the replica's newest point is still the guest's state. */
 static int
 capture(struct sending *it)
@@ -285,8 +312,7 @@ capture(struct sending *it)
     if (!(it->point = site_point_new(&it->folder, SITE_SENT, id, conf, files)))
         return site_fail(it->site, BOT_ECONFIG, "its definition is not valid UTF-8");
     json_object_set_new(site_point_facts(it->point), "running", json_boolean(running));
-    error = site_point_take(&it->folder, it->point);
-    return error ? error : site_point_save(&it->folder, it->point, it->points);
+    return take(it);
 }
 
 /* The group has taken the snapshot. */
@@ -298,24 +324,30 @@ adopt(struct sending *it)
     if (!point || (point == it->base && !it->base_is_newest))
         return site_fail(it->site, -EAGAIN, "its points have changed meanwhile");
     it->point = point == it->base ? NULL : json_incref((json_t *)point);
-    return 0;
+    return check_receiver(it);
 }
 
 static int
 send_point(struct sending *it)
 {
-    json_t *facts = site_point_facts(it->point), *files = json_array(), *content;
+    json_t *facts = site_point_facts(it->point), *content;
+    json_auto_t *files = json_array();
+    struct site_folder part;
     const char *name;
     char path[PATH_MAX];
     json_object_foreach(json_object_get(facts, "contents"), name, content) {
-        site_point_path(&it->folder, it->point, name, path);
+        int error = site_point_locate(&it->folder, it->point, name, &part);
+        if (error)
+            return error;
+        site_point_path(&part, it->point, name, path);
         bool raw = getxattr(path, DISK_FORMAT_MARK, NULL, 0) >= 0;
-        json_array_append_new(files, json_pack("{s:s, s:I, s:b}", "name", name, "size",
-                                               json_number(content, "size"), "raw", raw));
+        json_array_append_new(files, json_pack("{s:s, s:I, s:b, s:s*}", "name", name, "size",
+                                               json_number(content, "size"), "raw", raw, "volume",
+                                               part.home ? json_text(part.volume, "label") : NULL));
         it->total_bytes += (uint64_t)json_number(content, "size");
     }
     int error = site_link_send(it->link,
-                               json_pack("{s:s, s:O, s:O, s:O, s:o, s:O*}", "op", "begin", "point",
+                               json_pack("{s:s, s:O, s:O, s:O, s:O, s:O*}", "op", "begin", "point",
                                          json_object_get(facts, "point"), "conf",
                                          json_object_get(it->point, "conf"), "running",
                                          json_object_get(facts, "running"), "files", files, "group",
@@ -367,7 +399,7 @@ site_send(struct site_replica *own, const struct site_order *order, json_t *repo
     if (order->folder)
         it->folder = *order->folder;
     else
-        site_folder_init(&it->folder, site, own->folder.volume, "vms/%s", order->guest);
+        site_folder_of_guest(&it->folder, site, own->folder.volume, order->guest, own->uuid);
     int error = run(it);
     if (!error)
         json_object_update_new(

@@ -44,7 +44,11 @@ each_disks_place(const struct site_replica *replica, place_visitor *visit, void 
 static int
 each_own_place(const struct site_replica *replica, place_visitor *visit, void *arg)
 {
-    return visit(&replica->folder, arg);
+    struct site_folder part;
+    int error = 0;
+    for (size_t i = 0; !error && site_folder_part_at(&replica->folder, i, &part); i++)
+        error = visit(&part, arg);
+    return error;
 }
 
 static int
@@ -85,12 +89,47 @@ call_file(const struct site_folder *place, const char *call, const json_t *name,
     return error == -ENOENT ? 0 : error;
 }
 
+static bool
+is_renamed(const struct site_arrival *arrival, const char *label, const char *file)
+{
+    const json_t *rename;
+    size_t i;
+    json_array_foreach(arrival->renames, i, rename)
+        if (!strcmp(json_text(rename, "volume"), label) && !strcmp(json_text(rename, "from"), file))
+            return true;
+    return false;
+}
+
+/* The guest's files on other volumes need their names in disks/UUID. */
+static int
+check_free(const struct site_replica *replica, const struct site_arrival *arrival, json_t *outside)
+{
+    const struct site *site = replica->folder.site;
+    struct site_folder guest, part;
+    struct stat status;
+    char path[PATH_MAX];
+    const char *file;
+    json_t *label;
+    site_folder_of_guest(&guest, site, replica->folder.volume, "", replica->uuid);
+    json_object_foreach(outside, file, label) {
+        int error = site_folder_part(&guest, json_string_value(label), &part);
+        if (error)
+            return error;
+        if (json_array_has_text(arrival->files, file) &&
+            !is_renamed(arrival, json_string_value(label), file) &&
+            lstat(site_folder_path(&part, file, path), &status) == 0)
+            return site_fail(site, -EEXIST,
+                             "%s is in the way of one of its disks: rename that file", path);
+    }
+    return 0;
+}
+
 int
 site_stay_meet(const struct site_replica *replica, enum site_purpose purpose, const json_t *point,
                struct site_arrival *ret_arrival)
 {
     const struct site_folder *folder = &replica->folder;
-    json_auto_t *files = NULL, *taken = json_array();
+    json_auto_t *files = NULL, *outside = NULL, *taken = json_array();
     CLEANUP_FREE char *own = NULL;
     const json_t *rename;
     size_t i;
@@ -98,14 +137,21 @@ site_stay_meet(const struct site_replica *replica, enum site_purpose purpose, co
     int error = site_folder_definition(folder, &own);
     if (!error)
         error = site_folder_files(folder, &files);
+    if (!error)
+        error = site_folder_outside(folder, &outside);
     if (!error && own)
         error = each_disks_place(replica, list_place, taken);
-    const struct site_stay stay = { own, files, taken,
+    const struct site_stay stay = { own,
+                                    files,
+                                    outside,
+                                    taken,
                                     own && guest_memory_is_suspended(folder->path) != 0,
                                     point == json_array_get(replica->points, 0) };
     if (!error)
         error = site_arrive(purpose, point, folder->site->pairing, &stay, ret_arrival,
                             &folder->site->job->why);
+    if (!error && purpose == SITE_TO_ACTIVATE)
+        error = check_free(replica, ret_arrival, outside);
     json_array_foreach(ret_arrival->renames, i, rename)
         if (!error && !site_volume(folder->site, json_text(rename, "volume")))
             error = site_fail(folder->site, -ENODEV, "volume %s, which has its %s, is not mounted",
@@ -215,6 +261,7 @@ site_stay_delete_snapshot(const struct site_replica *replica, const char *snapsh
 
 /* --- files that are set aside ----------------------------------------------------------------- */
 
+/* A file whose name is taken, on any volume, stays aside. */
 static int
 restore_place(const struct site_folder *place, void *unused)
 {
@@ -222,11 +269,16 @@ restore_place(const struct site_folder *place, void *unused)
     const json_t *name;
     size_t i;
     (void)unused;
-    int error = guest_aside_list(place->path, names);
-    json_array_foreach(names, i, name)
-        if (!error || error == -EEXIST)
+    int error = site_fail_at(place->site, guest_aside_list(place->path, names), place->path);
+    json_array_foreach(names, i, name) {
+        json_auto_t *present = NULL;
+        if (error || (error = site_folder_files(place->home ? place->home : place, &present)))
+            break;
+        if (!json_array_has_text(present, guest_aside_file(json_string_value(name))))
             error = guest_aside_restore(place->path, json_string_value(name));
-    return site_fail_at(place->site, error == -EEXIST ? 0 : error, place->path);
+        error = site_fail_at(place->site, error == -EEXIST ? 0 : error, place->path);
+    }
+    return error;
 }
 
 int
@@ -247,6 +299,14 @@ put_aside(const struct site_folder *place, void *leftovers)
             error = site_fail_at(place->site, guest_aside_put(place->path, json_string_value(name)),
                                  place->path);
     return error;
+}
+
+int
+site_stay_clear_strays(const struct site_replica *replica)
+{
+    json_auto_t *names = NULL;
+    int error = site_folder_files(&replica->folder, &names);
+    return error ? error : each_own_place(replica, put_aside, names);
 }
 
 int

@@ -23,6 +23,8 @@ int site_stay_disks(const struct site_replica *replica, json_t **ret_disks) BOT_
 
 /* Gives the files that were set aside their names back, so that all points are complete. */
 int site_stay_restore(const struct site_replica *replica) BOT_CHECK_RESULT;
+/* Before a demotion: sets aside what an earlier replica has left on a volume that was absent. */
+int site_stay_clear_strays(const struct site_replica *replica) BOT_CHECK_RESULT;
 /* Sets the leftovers aside and drops the saved memory, as 'arrival' says. */
 int site_stay_clear_away(const struct site_replica *replica,
                          const struct site_arrival *arrival) BOT_CHECK_RESULT;

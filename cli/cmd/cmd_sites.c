@@ -180,6 +180,8 @@ show_replicas(const json_t *result)
                               ? table_new("GUEST|VOLUME|CURRENT AS OF|>OBJECTIVE|>POINTS")
                               : NULL;
     char date[FIELDS_DATE_SIZE], rpo[CELL_SIZE];
+    const char *file;
+    json_t *label;
     size_t i;
     json_array_foreach(replicas, i, replica)
         table_row(table, "%s|%s|%s|%s|%lld", json_text(replica, "guest"),
@@ -195,6 +197,9 @@ show_replicas(const json_t *result)
     json_array_foreach(replicas, i, replica) {
         if (rpc_args_text(replica, "error"))
             printf("%s: %s\n", json_text(replica, "guest"), json_text(replica, "error"));
+        json_object_foreach(json_object_get(replica, "volumes"), file, label)
+            printf("%s: %s is on volume %s\n", json_text(replica, "guest"), file,
+                   json_string_value(label));
         if (json_array_size(json_object_get(replica, "points")))
             show_points(replica);
         show_stay(replica);

@@ -109,10 +109,10 @@ label_of(const struct sites *sites, json_t *name)
 }
 
 static int
-check_volume(const struct sites *sites, const json_t *pairing, char why[WHY_SIZE])
+check_volume(const struct sites *sites, const json_t *pairing, const char *label,
+             char why[WHY_SIZE])
 {
     json_auto_t *volumes = inventory_volumes(sites->agent->inventory);
-    const char *label = rpc_args_text(pairing, "volume");
     const json_t *volume;
     size_t i;
     json_array_foreach(volumes, i, volume)
@@ -179,7 +179,7 @@ prepare(struct sites *sites, const char *site, const json_t *args, json_t *pairi
     json_object_update_missing(pairing, old);
     json_object_del(pairing, "expires_ms");
     json_object_set_new(pairing, "format", json_integer(SITE_FORMAT));
-    return check_volume(sites, pairing, why);
+    return check_volume(sites, pairing, rpc_args_text(pairing, "volume"), why);
 }
 
 static int
@@ -284,7 +284,8 @@ static int
 set(struct sites *sites, const char *site, json_t *args, json_t **ret_result, char why[WHY_SIZE])
 {
     json_auto_t *changes = json_copy(json_object_get(args, "settings"));
-    json_t *stored;
+    json_t *stored, *ours;
+    const char *theirs;
     (void)ret_result;
     json_object_set_new(changes, "volume", label_of(sites, json_object_get(changes, "volume")));
     int error = find(sites, site, &stored, why);
@@ -292,7 +293,11 @@ set(struct sites *sites, const char *site, json_t *args, json_t **ret_result, ch
     if (!error)
         error = site_settings_apply(pairing, changes, why, WHY_SIZE);
     if (!error && json_object_get(changes, "volume"))
-        error = check_volume(sites, pairing, why);
+        error = check_volume(sites, pairing, rpc_args_text(pairing, "volume"), why);
+    json_auto_t *map = site_network_map(changes, "volumes");
+    json_object_foreach(map, theirs, ours)
+        if (!error)
+            error = check_volume(sites, pairing, json_string_value(ours), why);
     return error ? error : store(sites, SITE_SECTION, site, pairing, why);
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* site.member: the calls on its volume that a group's cycle needs from the host of a guest. */
+/* site.member: the calls on its volumes that a group's cycle needs from the host of a guest. */
 #include "daemon/sites/private.h"
 
 #include "base/scope.h"
@@ -38,7 +38,8 @@ members_handle(struct rpc_request *request, json_t *args, void *data)
         "name", "path", "paths", "snapshot", "to", "offset", "size"
     };
     const struct agent *agent = ((const struct sites *)data)->agent;
-    const char *name = json_text(args, "volume"), *call = NULL;
+    const char *key = rpc_args_text(args, "disk_volume") ? "disk_volume" : "volume";
+    const char *name = json_text(args, key), *call = NULL;
     struct volume *volume = agent->volumes ? volumes_find(agent->volumes, name) : NULL;
     for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
         if (strcmp(calls[i], json_text(args, "action")) == 0)

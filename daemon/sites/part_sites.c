@@ -191,6 +191,7 @@ add_volumes(const struct sites *sites, json_t *pairing)
             json_array_append_new(volumes,
                                   json_pack("{s:s, s:s, s:s}", "label", volume->label, "uuid",
                                             volume->uuid, "mount_point", volume->mount_point));
+    json_object_set(pairing, SITE_VOLUME_MAP, json_object_get(pairing, "volumes"));
     json_object_set_new(pairing, "volumes", volumes);
     json_object_foreach(catalog, uuid, entry)
         note_absent(sites, pairing, uuid, entry);

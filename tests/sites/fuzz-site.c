@@ -4,6 +4,8 @@
 
 #include "backup/site/definition.h"
 #include "backup/site/pairing.h"
+#include "backup/site/placement.h"
+#include "base/rpc.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
 
@@ -27,6 +29,31 @@ check_settings(const char *text)
     json_decref(site_settings(pairing));
     json_decref(site_network_map(pairing, "networks"));
     assert(!site_allows_path(pairing, "/a/../b") && site_keep_ms(pairing));
+    json_object_set_new(pairing, SITE_VOLUME_MAP, json_string(text));
+    json_auto_t *ours = site_map_volume(pairing, "lan");
+    assert(!ours ||
+           (strstr(text, json_string_value(ours)) && !strchr(json_string_value(ours), '/')));
+}
+
+/* A flat definition names another volume only for a disk that is left out. */
+static void
+check_placement(const char *given)
+{
+    static struct guest_conf before, after;
+    CLEANUP_FREE char *text = strdup(given);
+    json_auto_t *outside = json_object();
+    struct target_error why;
+    if (!text || guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, &before) ||
+        site_definition_flatten(&text, outside, &why))
+        return;
+    int error = guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, &after);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        assert(!error && !(after.disks[n].volume[0] && after.disks[n].backup));
+    if (site_definition_spread(&text, outside, &why))
+        return;
+    error = guest_conf_parse(text, strlen(text), GUEST_CONF_NAME, NULL, &after);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++)
+        assert(!error && !strcmp(after.disks[n].volume, before.disks[n].volume));
 }
 
 static void
@@ -54,6 +81,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     check_token(text);
     check_settings(text);
+    check_placement(text);
     check_definition(&text);
     return 0;
 }

@@ -28,6 +28,15 @@ check_answer(const json_t *message)
     assert(generation >= 0 && generation <= SITE_GENERATION_MAX);
 }
 
+/* Whatever volume the other site names, the result is none or one that this site has allowed. */
+static void
+check_volume(const json_t *object)
+{
+    json_auto_t *pairing = json_pack("{s:s}", SITE_VOLUME_MAP, "slow:cold,fast:cold");
+    json_auto_t *ours = site_map_volume(pairing, json_text(object, "volume"));
+    assert(!ours || strcmp(json_string_value(ours), "cold") == 0);
+}
+
 /* What becomes a path is a plain name, and none of the replica's own files. */
 static void
 check_names(const json_t *message)
@@ -38,6 +47,7 @@ check_names(const json_t *message)
     if (!site_wire_check_cycle(message))
         assert(!strpbrk(json_text(message, "uuid"), "/.") &&
                !strchr(json_text(message, "guest"), '/'));
+    check_volume(message);
     if (site_wire_check_begin(message))
         return;
     assert(!strpbrk(json_text(message, "point"), "/."));
@@ -48,6 +58,7 @@ check_names(const json_t *message)
         assert(*name && *name != '.' && !strchr(name, '/') && strcmp(name, "guest.conf") != 0);
         assert(i < SITE_FILES_MAX && json_number(item, "size") >= 0);
         assert(!json_object_get(seen, name));
+        check_volume(item);
         json_object_set_new(seen, name, json_true());
     }
 }

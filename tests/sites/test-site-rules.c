@@ -5,6 +5,7 @@
 #include "backup/site/definition.h"
 #include "backup/site/keep.h"
 #include "backup/site/pairing.h"
+#include "backup/site/placement.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/conf/guest_text.h"
@@ -210,6 +211,27 @@ test_a_clone_stays_off_live_networks(void **unused)
 }
 
 static void
+test_volumes_stay_at_their_site(void **unused)
+{
+    CLEANUP_FREE char *text = strdup(CONF "disk.1.file = a\ndisk.1.volume = slow\n"
+                                          "disk.2.file = a\ndisk.2.volume = scratch\n"
+                                          "disk.2.backup = no\n");
+    CLEANUP_FREE char *twice = strdup(CONF "disk.1.file = disk0.img\ndisk.1.volume = slow\n");
+    json_auto_t *outside = json_object(), *there = json_pack("{s:s}", "a", "cold");
+    struct target_error why;
+    (void)unused;
+    assert_int_equal(site_definition_flatten(&text, outside, &why), 0);
+    assert_int_equal(json_object_size(outside), 1);
+    assert_string_equal(json_text(outside, "a"), "slow");
+    assert_value(text, "disk.1.volume", "-");
+    assert_int_equal(site_definition_spread(&text, there, &why), 0);
+    assert_value(text, "disk.0.volume", "-");
+    assert_value(text, "disk.1.volume", "cold");
+    assert_value(text, "disk.2.volume", "scratch");
+    assert_int_equal(site_definition_flatten(&twice, outside, &why), BOT_EREFUSED);
+}
+
+static void
 test_no_disk_is_left_out_silently(void **unused)
 {
     json_auto_t *files = json_pack("[s]", "disk0.img");
@@ -236,6 +258,7 @@ main(void)
         cmocka_unit_test(test_a_flood_displaces_nothing),
         cmocka_unit_test(test_local_keys_stay_at_their_site),
         cmocka_unit_test(test_a_clone_stays_off_live_networks),
+        cmocka_unit_test(test_volumes_stay_at_their_site),
         cmocka_unit_test(test_no_disk_is_left_out_silently),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

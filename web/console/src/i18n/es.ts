@@ -852,6 +852,7 @@ export const es = {
   'Without one, the other site cannot replicate its guests to this one.':
     'Si no se indica, el otro sitio no puede replicar sus máquinas a este.',
   'Keep earlier points for': 'Conservar puntos anteriores durante',
+  'Volume mapping': 'Asignación de volúmenes',
   'Network mapping': 'Asignación de redes',
   'THEIRS:OURS, separated by commas': 'SUYA:NUESTRA, separadas por comas',
   'Network mapping for tests': 'Asignación de redes para pruebas',

@@ -63,6 +63,11 @@ const settingFields = (inventory: Inventory): Field[] => [
     half: true,
   },
   {
+    key: 'volumes',
+    label: t('Volume mapping'),
+    help: t('THEIRS:OURS, separated by commas'),
+  },
+  {
     key: 'networks',
     label: t('Network mapping'),
     help: t('THEIRS:OURS, separated by commas'),

@@ -1,0 +1,104 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# A pairing and replicas of release 0.3.0 go on without a full copy: while one site is upgraded, in
+# both directions, and when both are.
+# shellcheck disable=SC2154 # tests/cli/common.sh sets dir and running
+set -euo pipefail
+# shellcheck source=tests/sites/common.sh
+source "$(dirname "$0")/common.sh"
+BOTELLA_RELEASE=a8387056
+# shellcheck source=tests/migration/released.sh
+source "$(dirname "$0")/../migration/released.sh"
+
+# Each site runs the programs of its own release.
+declare -A build_of=([a]=$release_build [b]=$release_build)
+on() { "${build_of[$1]}/cli/botella" "${@:2}" --root "$dir/$1"; }
+present_build=$builddir
+builddir=$release_build
+two_sites site-releases
+new_volume slow dmz
+mount_volume a slow dmz
+pair_sites
+expect 0 "" b site set east switchover=yes
+expect 0 "" a site set west switchover=yes volume=fast
+
+declare -A volume_of=([a]=fast [b]=far) other=([a]=b [b]=a) name_of=([a]=east [b]=west)
+disk() { echo "$1/${volume_of[$1]}/vms/$2/disk0.img"; }
+# upgrade HOST: its volumes stay mounted, as after a package upgrade.
+upgrade() {
+    kill "${running[$1]}"
+    wait "${running[$1]}" || true
+    build_of[$1]=$present_build
+    builddir=$present_build start_daemon "$1"
+    wait_until is_connected a
+    wait_until is_connected b
+}
+# goes_on HOST GUEST: a cycle sends and reads only what has changed.
+goes_on() {
+    local to=${other[$1]}
+    wait_until on "$1" site sync "${name_of[$to]}" "$2" --json
+    scribble "$(disk "$1" "$2")" 1024 64
+    expect 0 "" on "$1" site sync "${name_of[$to]}" "$2" --json
+    is '[.changed_bytes, .compared_bytes]' '[65536,0]'
+    same "$(newest "$to" "$2")" "$(disk "$1" "$2")"
+}
+# moves HOST GUEST VERB...: the running guest changes sites with its latest writes.
+moves() {
+    local to=${other[$1]}
+    scribble "$(disk "$1" "$2")" 2048 64
+    cp "$(disk "$1" "$2")" good.img
+    expect 0 "" on "$1" site "${@:3}" --force --yes --json
+    is '[.guests[] | [.guest, .sent_bytes < 500000]]' "[[\"$2\",true]]"
+    check state_is "$to" "$2" running
+    check is_no_guest "$1" "$2"
+    same "$(disk "$to" "$2")" good.img
+}
+# travels HOST GUEST
+travels() {
+    local to=${other[$1]}
+    goes_on "$1" "$2"
+    moves "$1" "$2" switchover "${name_of[$to]}" "$2"
+    goes_on "$to" "$2"
+    moves "$to" "$2" failback "${name_of[$1]}"
+    goes_on "$1" "$2"
+}
+
+# web lives at a, with an excluded disk, and mail at b.
+new_guest web 16M
+expect 0 "" a disk add web 4M --on slow
+expect 0 "" a set web disk.1.backup=no
+expect 0 "" b create mail memory=32M shutdown.timeout=1s --disk 16M --volume far
+for place in a:web b:mail; do
+    host=${place%:*} guest=${place#*:}
+    scribble "$(disk "$host" "$guest")" 1024 8192
+    expect 0 "" on "$host" site protect "${name_of[${other[$host]}]}" "$guest" --rpo 24h
+    wait_until on "$host" start "$guest"
+    goes_on "$host" "$guest"
+done
+
+# This also counts the cycles that botellad begins by itself.
+traffic() { ip -json -statistics link show lo | jq '.[0].stats64.tx.bytes'; }
+seeded=$(traffic)
+
+echo "# a is upgraded while its guest is away"
+moves a web switchover west web
+upgrade a
+goes_on b web
+moves b web failback east
+travels a web
+travels b mail
+
+echo "# disks on several volumes need the upgrade at both sites"
+expect 0 "" a set web disk.1.backup=yes
+expect 3 "needs release 0.4.0 at site west" a site sync west web
+expect 0 "" a set web disk.1.backup=no
+goes_on a web
+
+echo "# both are upgraded"
+upgrade b
+travels a web
+travels b mail
+(($(traffic) - seeded < 8 << 20)) || fail "a disk was copied again: $(($(traffic) - seeded)) bytes"
+expect 0 "" a set web disk.1.backup=yes
+goes_on a web
+same "$(newest b web disk1.img)" a/slow/disks/*/disk1.img
