@@ -207,6 +207,7 @@ const struct api_verb api_guest_verbs[] = {
         .name = "stop",
         .call = "guest.stop",
         .summary = "power a guest off immediately",
+        .help = "A suspended guest loses its saved memory.",
         .right = API_RIGHT_OPERATE,
         .object = API_OBJECT_GUEST,
         .route = API_ROUTE_OWNER,

@@ -51,6 +51,7 @@ daemon_botellad_SOURCES = \
 	daemon/guests/part_snapshots.c \
 	daemon/guests/snapshot_point.c daemon/guests/snapshot_point.h \
 	daemon/snapshots/calls.c \
+	daemon/snapshots/foresee.c \
 	daemon/snapshots/memory.c \
 	daemon/snapshots/private.h \
 	daemon/snapshots/snapshots.h \

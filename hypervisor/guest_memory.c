@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/guest_memory.h"
 
+#include "base/crc32c.h"
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -14,6 +15,7 @@
 #include <sys/stat.h>
 
 #define FORMAT 1
+#define CHUNK_BYTES ((size_t)4 << 20)
 
 /* --- the file --------------------------------------------------------------------------------- */
 
@@ -110,6 +112,37 @@ guest_memory_read(const char *folder, const char *snapshot, struct guest_memory 
         return error;
     snprintf(why, why_size, "its saved memory is truncated");
     return BOT_ECORRUPT;
+}
+
+int
+guest_memory_stream(const char *folder, const char *snapshot, const struct guest_memory *memory,
+                    guest_memory_take *take, void *arg, char *why, size_t why_size)
+{
+    char path[GUEST_FOLDER_PATH_SIZE];
+    CLEANUP_FREE char *data = aligned_alloc(GUEST_MEMORY_ALIGN, CHUNK_BYTES);
+    CLEANUP_CLOSE int fd = open(guest_memory_path(folder, snapshot, path),
+                                O_RDONLY | O_DIRECT | O_NOFOLLOW | O_CLOEXEC);
+    int error = !data ? -ENOMEM : fd < 0 ? -errno : 0;
+    uint32_t crc = 0;
+    for (uint64_t at = 0; !error && at < memory->bytes; at += CHUNK_BYTES) {
+        size_t size = (size_t)MIN_OF(memory->bytes - at, (uint64_t)CHUNK_BYTES);
+        ssize_t got = pread(fd, data, ROUND_UP(size, GUEST_MEMORY_ALIGN),
+                            (off_t)(GUEST_MEMORY_OFFSET + at));
+        if (got < (ssize_t)size) {
+            error = got < 0 ? -errno : -EIO;
+            break;
+        }
+        crc = crc32c_add(crc, data, size);
+        if (at + size == memory->bytes && crc != memory->crc) {
+            snprintf(why, why_size, "its saved memory is damaged (wrong checksum)");
+            return BOT_ECHECKSUM;
+        }
+        if ((error = take(arg, data, size, at + size)))
+            return error;
+    }
+    if (error)
+        snprintf(why, why_size, "%s: %s", path, bot_strerror(error));
+    return error;
 }
 
 /* --- the machine ------------------------------------------------------------------------------ */

@@ -51,6 +51,12 @@ int guest_memory_parse(const char *text, size_t size, struct guest_memory *ret_m
                        size_t why_size) BOT_CHECK_RESULT;
 int guest_memory_read(const char *folder, const char *snapshot, struct guest_memory *ret_memory,
                       char *why, size_t why_size) BOT_CHECK_RESULT;
+/* Reads the stream in pieces, and fails before the last one if the checksum is wrong.  'take' gets
+ * each with its end in the stream; its error ends the reading, with 'why' unchanged. */
+typedef int guest_memory_take(void *arg, const char *data, size_t size, uint64_t end);
+int guest_memory_stream(const char *folder, const char *snapshot, const struct guest_memory *memory,
+                        guest_memory_take *take, void *arg, char *why,
+                        size_t why_size) BOT_CHECK_RESULT;
 
 /* Whether a machine like this can be saved: 0, or BOT_EREFUSED with 'why'. */
 int guest_memory_check(const struct qemu_config *config, char *why,

@@ -11,7 +11,6 @@
 #include "hypervisor/guest_priv.h"
 
 #include "base/clock.h"
-#include "base/crc32c.h"
 #include "base/debug_stop.h"
 #include "base/log.h"
 #include "base/rpc.h"
@@ -27,7 +26,6 @@
 #include "hypervisor/qemu/qmp_migration.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -35,7 +33,6 @@
 #include <sys/stat.h>
 
 #define CALL_MS 60000
-#define CHUNK_BYTES ((size_t)4 << 20)
 #define POLL_MS 5
 #define PROGRESS_MS 500
 
@@ -404,33 +401,13 @@ send_all(int socket, const char *data, size_t size)
     return 0;
 }
 
-/* The end of the stream is sent only if the checksum is right. */
 static int
-send_stream(struct resuming *it)
+send_piece(void *arg, const char *data, size_t size, uint64_t end)
 {
-    char path[GUEST_FOLDER_PATH_SIZE];
-    CLEANUP_FREE char *data = aligned_alloc(GUEST_MEMORY_ALIGN, CHUNK_BYTES);
-    CLEANUP_CLOSE int fd = open(guest_memory_path(it->folder, GUEST_SUSPENDED, path),
-                                O_RDONLY | O_DIRECT | O_NOFOLLOW | O_CLOEXEC);
-    int error = !data ? -ENOMEM : fd < 0 ? -errno : 0;
-    uint32_t crc = 0;
-    for (uint64_t at = 0; !error && at < it->memory.bytes; at += CHUNK_BYTES) {
-        size_t size = (size_t)MIN_OF(it->memory.bytes - at, (uint64_t)CHUNK_BYTES);
-        ssize_t got = pread(fd, data, ROUND_UP(size, GUEST_MEMORY_ALIGN),
-                            (off_t)(GUEST_MEMORY_OFFSET + at));
-        if (got < (ssize_t)size) {
-            error = got < 0 ? -errno : -EIO;
-            break;
-        }
-        crc = crc32c_add(crc, data, size);
-        if (at + size == it->memory.bytes && crc != it->memory.crc)
-            return fail(it, BOT_ECHECKSUM, "its saved memory is damaged (wrong checksum)");
-        error = send_all(it->ends[0], data, size);
-        it->sent_bytes = at + size;
-        if (!error)
-            error = run_on_loop(progress_step, it);
-    }
-    return error ? fail(it, error, "%s: %s", path, bot_strerror(error)) : 0;
+    struct resuming *it = arg;
+    int error = send_all(it->ends[0], data, size);
+    it->sent_bytes = end;
+    return error ? error : run_on_loop(progress_step, it);
 }
 
 static int
@@ -450,7 +427,8 @@ load(struct resuming *it)
     close(it->ends[1]);
     it->ends[1] = -1;
     debug_stop_here(it->run_directory, "memory.loading");
-    error = send_stream(it);
+    error = guest_memory_stream(it->folder, GUEST_SUSPENDED, &it->memory, send_piece, it, it->why,
+                                sizeof it->why);
     while (!error && phase != TRANSFER_COMPLETED) { /* the launch has a time limit */
         clock_sleep_ms(POLL_MS);
         error = ask_qemu(it, qmp_query_migrate(), &phase);

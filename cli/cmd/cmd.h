@@ -20,6 +20,7 @@ verb_formatter show_rolled_back;
 verb_formatter show_snapshot_created;
 verb_formatter show_snapshot_deleted;
 verb_formatter show_snapshot_list;
+verb_formatter show_powered_off;
 verb_formatter show_suspended;
 verb_formatter show_task;
 verb_formatter show_task_cancelled;

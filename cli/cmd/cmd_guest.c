@@ -34,6 +34,14 @@ show_guest_state(const json_t *result)
         printf("%s: %s\n", json_text(result, "guest"), json_text(result, "state"));
 }
 
+void
+show_powered_off(const json_t *result)
+{
+    show_guest_state(result);
+    if (rpc_args_text(result, "warning"))
+        fprintf(stderr, "botella: warning: %s\n", json_text(result, "warning"));
+}
+
 static void
 show_state_and_host(const json_t *result)
 {

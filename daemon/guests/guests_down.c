@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
  * A command for a guest that is not running here.  The dispatcher has found no other host that runs
- * it.  `stop` and `shutdown` still have work to do if failover is waiting to start it.
+ * it.  `stop` and `shutdown` still have work to do if failover is waiting to start it, and
+ * `stop` if it is suspended.
  */
 #include "daemon/guests/guests_private.h"
 
@@ -75,6 +76,8 @@ on_unwanted(void *data, const struct rpc_answer *answer)
         rpc_request_error(down->request, answer->error,
                           "guest %s is down, but failover may still start it: %s", down->guest,
                           answer->message);
+    else if (strcmp(rpc_request_verb(down->request), "guest.stop") == 0)
+        snapshots_stop(down->guests->agent, down->request, down->guest, down->volume, true);
     else
         rpc_request_result(down->request,
                            json_pack("{s:s, s:s}", "guest", down->guest, "state", "stopped"));
@@ -114,6 +117,8 @@ on_record(void *data, const struct rpc_answer *answer)
         return;
     } else if (strcmp(verb, "guest.resume") == 0) {
         snapshots_resume(down->guests->agent, down->request, down->args, down->volume);
+    } else if (strcmp(verb, "guest.stop") == 0) {
+        snapshots_stop(down->guests->agent, down->request, down->guest, down->volume, false);
     } else {
         rpc_request_error(down->request, BOT_ENOTRUNNING, "guest %s is not running", down->guest);
     }

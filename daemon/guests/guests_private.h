@@ -39,6 +39,8 @@ void guests_start_waiting(struct guests *guests);
 
 /* guest_host_ops.may_start, without guests_qemu_can_run(). */
 int guests_may_start(struct guests *guests, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
+/* What a start checks besides the feasibility (plan/fit.h): guest_host_ops.is_unique and may_start. */
+int guests_admit(struct guests *guests, const char *volume, const struct guest_conf *conf, char *why, size_t why_size);
 
 /* guests_down.c, for guest_host_ops: a wish for a guest that does not run here. */
 void guests_not_running(void *guests, struct rpc_request *request, json_t *args);

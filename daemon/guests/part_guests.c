@@ -190,6 +190,13 @@ may_start(void *context, const char *volume, const struct guest_conf *conf, char
     return error ? error : guests_qemu_can_run(guests->qemu, conf, why, why_size);
 }
 
+int
+guests_admit(struct guests *guests, const char *volume, const struct guest_conf *conf, char *why, size_t why_size)
+{
+    int error = guests_identity_check(guests, volume, conf, why, why_size);
+    return error ? error : may_start(guests, volume, conf, why, why_size);
+}
+
 static int
 confine(void *context, const char *mount_point, const struct guest_conf *conf, struct guest_confinement *ret_confinement)
 {

@@ -417,6 +417,10 @@ act_or_tell(struct ask *ask)
         json_object_set_new(result, "warning", json_string(snapshot_delete_cost(ask->snapshot)));
     json_object_update(result, ask->effects);
     snapshot_point_warn(&ask->arrival, result);
+    if (ask->loan && !ask->loan->definition) {
+        ask->loan->definition = ask->text;
+        ask->text = NULL;
+    }
     rpc_request_result(ask->request, result);
     ask_free(ask);
 }

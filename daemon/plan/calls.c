@@ -131,6 +131,21 @@ on_others(void *arg, json_t *answers)
     pass_on(vetting);
 }
 
+/* The verbs that change the devices of a stopped guest refuse a suspended one. */
+static const char *
+advice(const struct vetting *vetting)
+{
+    const json_t *question = json_array_get(vetting->questions, 0);
+    const struct inventory_entry *entry =
+        inventory_table_find(inventory_known(vetting->guests->agent->inventory),
+                             json_text(question, "volume"), json_text(question, "guest"));
+    if (!entry || !json_is_true(json_object_get(entry->facts, "suspended")))
+        return "";
+    return ". It stays suspended: choose another host with --on, change what it needs with botella "
+           "set (such as cdrom.0.media=ejected or nic.0.network=NAME), or discard its memory with "
+           "botella stop";
+}
+
 static void
 on_own(void *arg, json_t *answers)
 {
@@ -141,7 +156,7 @@ on_own(void *arg, json_t *answers)
     json_object_update(vetting->hosts, json_object_get(answers, guest));
     int error = fit_refusal(json_object_get(vetting->hosts, self), guest, self, why, sizeof why);
     if (error && !vetting->check) {
-        rpc_request_error(vetting->request, error, "%s", why);
+        rpc_request_error(vetting->request, error, "%s%s", why, advice(vetting));
         release(vetting);
         return;
     }

@@ -190,6 +190,21 @@ snapshots_resume(struct agent *agent, struct rpc_request *request, json_t *args,
                           json_text(args, "guest"));
 }
 
+void
+snapshots_stop(struct agent *agent, struct rpc_request *request, const char *guest,
+               const char *volume, bool was_wanted)
+{
+    struct snapshots *part = agent->volumes ? agent_part_self(agent, &part_snapshots) : NULL;
+    const struct volume *home = part ? volumes_find(agent->volumes, volume) : NULL;
+    json_auto_t *args = home ? json_pack("{s:s, s:s, s:b}", "guest", guest, "volume",
+                                         home->mount_point, "was_wanted", was_wanted)
+                             : NULL;
+    if (args)
+        snapwork_start(part, request, args, snapwork_stop, NULL);
+    else
+        rpc_request_error(request, BOT_ENOTRUNNING, "guest %s is not running", guest);
+}
+
 int
 snapshots_add_verbs(struct snapshots *part)
 {

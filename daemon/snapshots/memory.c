@@ -8,12 +8,9 @@
  */
 #include "daemon/snapshots/private.h"
 
-#include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "daemon/zones/zones.h"
 #include "hypervisor/guest_memory.h"
-#include "hypervisor/qemu/qemu_offer.h"
 #include "hypervisor/snapshot_tree.h"
 
 #include <errno.h>
@@ -134,63 +131,24 @@ snapwork_resume(struct snapshot_work *work)
     return error;
 }
 
-struct fitness {
-    struct snapshot_work *work;
-    struct guest_memory memory;
-    bool is_confined;
-    char host[64], why[GUEST_WHY_SIZE];
-};
-
-static int
-offer_step(struct run *run, void *arg)
+/* A guest that is not suspended is left alone, whatever holds its lock. */
+int
+snapwork_stop(struct snapshot_work *work)
 {
-    struct fitness *it = arg;
-    struct agent *agent = it->work->part->agent;
-    const struct qemu_config *config = &it->memory.config;
-    const char *accel = json_text(agent->offer, "accel");
-    (void)run;
-    text_copy(it->host, agent->host.name);
-    it->is_confined = zones_uses_landlock(agent);
-    if (!agent->offer)
-        snprintf(it->why, sizeof it->why, "its QEMU is not ready");
-    else if (strcmp(accel, accel_name(config->accel)) != 0)
-        snprintf(it->why, sizeof it->why, "the guest ran with %s, but this host has %.20s",
-                 accel_name(config->accel), accel);
-    else if (!qemu_offer_has_machine(agent->offer, config->machine))
-        snprintf(it->why, sizeof it->why, "its QEMU does not have machine type %s",
-                 config->machine);
-    return it->why[0] ? BOT_EREFUSED : 0;
-}
-
-/* Before any disk is changed.  If the trial of the CPU itself fails, the start decides. */
-static int
-check_host(struct snapshot_work *work)
-{
-    CLEANUP_FREE struct fitness *it = calloc(1, sizeof *it);
-    char why[GUEST_WHY_SIZE] = "";
-    if (!it)
-        return -ENOMEM;
-    it->work = work;
-    int error = guest_memory_read(work->folder, work->snapshot, &it->memory, why, sizeof why);
-    if (error)
-        return snapwork_fail(work, BOT_EREFUSED,
-                             "%s; nothing was changed. For the disks alone, add "
-                             "--disks-only",
-                             why);
-    const struct qemu_config *config = &it->memory.config;
-    error = run_on_loop(offer_step, it);
-    if (!error && qemu_offer_try_cpu(config->cpu_model, accel_name(config->accel), it->is_confined,
-                                     why, sizeof why) == BOT_EQEMU) {
-        snprintf(it->why, sizeof it->why, "CPU model %s: %.600s", config->cpu_model, why);
-        error = BOT_EREFUSED;
+    snprintf(work->folder, sizeof work->folder, "%s/vms/%s", json_text(work->args, "volume"),
+             work->guest);
+    int suspended = guest_memory_is_suspended(work->folder);
+    if (!suspended && !json_is_true(json_object_get(work->args, "was_wanted"))) {
+        snprintf(work->why, sizeof work->why, "guest %s is not running", work->guest);
+        return BOT_ENOTRUNNING;
     }
-    return error ? snapwork_fail(
-                       work, error,
-                       "host %s cannot load the memory of snapshot %s: %s; nothing was "
-                       "changed. Choose another host with --on, or add --disks-only for the "
-                       "disks alone",
-                       it->host, work->snapshot, it->why)
-                 : 0;
+    json_object_update_new(work->result,
+                           json_pack("{s:s, s:s}", "guest", work->guest, "state", "stopped"));
+    if (suspended <= 0)
+        return fail_file(work, suspended);
+    json_object_set_new(work->result, "warning", json_string("its saved memory was discarded"));
+    int error = snapwork_lock(work);
+    return error ? error : drop_suspension(work);
 }
 
 static bool
@@ -240,8 +198,8 @@ snapwork_rollback(struct snapshot_work *work)
                    has_memory(work, tree);
     bool was_suspended = snapshot_tree_entry(tree, GUEST_SUSPENDED) ||
                          (!error && guest_memory_is_suspended(work->folder) != 0);
-    if (resumes)
-        error = check_host(work);
+    if (resumes && !(error = snapwork_try_rollback(work)))
+        error = snapwork_foresee(work);
     if (!error)
         error = snapwork_call_own(work, "snapshot.rollback");
     if (!error && resumes)
@@ -260,7 +218,7 @@ snapwork_rollback(struct snapshot_work *work)
     snapwork_unlock(work);
     error = snapwork_start_guest(work);
     if (error)
-        return fail_halfway(work, error, "it is suspended (see botella resume --help)");
+        return fail_halfway(work, error, "it did not resume");
     json_object_set(work->result, "resumed_on", json_object_get(work->answer, "host"));
     return 0;
 }

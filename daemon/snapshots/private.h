@@ -48,6 +48,8 @@ int snapwork_fail(struct snapshot_work *work, int error, const char *format, ...
 int snapwork_call(struct snapshot_work *work, const char *verb, const char *name) BOT_CHECK_RESULT;
 /* The same with the caller's arguments; its result becomes work->result. */
 int snapwork_call_own(struct snapshot_work *work, const char *verb) BOT_CHECK_RESULT;
+/* Likewise the dry run of a rollback, of which only work->loan.definition is kept. */
+int snapwork_try_rollback(struct snapshot_work *work) BOT_CHECK_RESULT;
 /* Starts the guest with the caller's rights, and waits until it runs. */
 int snapwork_start_guest(struct snapshot_work *work) BOT_CHECK_RESULT;
 /* snapshot.create in three steps: all before the snapshot, the snapshot, and the rest.  The last
@@ -71,6 +73,13 @@ void snapwork_undo(struct snapshot_work *work, const char *name);
 int snapwork_create_memory(struct snapshot_work *work);
 int snapwork_suspend(struct snapshot_work *work);
 int snapwork_resume(struct snapshot_work *work);
+int snapwork_stop(struct snapshot_work *work);
 int snapwork_rollback(struct snapshot_work *work);
+
+/* ---- foresee.c ---- */
+
+/* Whether the guest could continue here from the memory of work->snapshot, with the definition in
+ * work->loan.  It changes nothing. */
+int snapwork_foresee(struct snapshot_work *work) BOT_CHECK_RESULT;
 
 #endif

@@ -27,6 +27,7 @@ struct snapshot_loan {
     void (*ready)(struct snapshot_loan *loan, struct ask *ask, const char *snapshot);
     void (*taken)(struct snapshot_loan *loan);      /* the guest may write again */
     char volume[37], mount_point[VOLUME_PATH_SIZE]; /* out: where the guest is */
+    char *definition; /* out: the guest.conf that a rollback's dry run would write; to be freed */
 };
 
 /* ---- daemon/guests/part_snapshots.c ---- */
@@ -42,6 +43,10 @@ int snapshots_add_verbs(struct snapshots *part) BOT_CHECK_RESULT;
 /* Answers guest.resume for a guest of 'volume' (a UUID) that runs nowhere. */
 void snapshots_resume(struct agent *agent, struct rpc_request *request, json_t *args,
                       const char *volume);
+/* Likewise guest.stop: discards its saved memory.  If it has none, that is an error unless it
+ * 'was_wanted' to run. */
+void snapshots_stop(struct agent *agent, struct rpc_request *request, const char *guest,
+                    const char *volume, bool was_wanted);
 
 /* ---- watch.c: the alarms; 'part' is a struct snapshots ---- */
 

@@ -175,6 +175,15 @@ snapwork_call_own(struct snapshot_work *work, const char *verb)
 }
 
 int
+snapwork_try_rollback(struct snapshot_work *work)
+{
+    json_t *args = json_deep_copy(work->args);
+    json_object_set_new(args, "dry_run", json_true());
+    work->is_own = false;
+    return begin_call(work, "snapshot.rollback", args, WORK_ANSWERED);
+}
+
+int
 snapwork_start_guest(struct snapshot_work *work)
 {
     json_t *args = args_for(work, NULL);
@@ -287,6 +296,7 @@ work_free(void *arg)
     json_decref(work->args);
     json_decref(work->result);
     json_decref(work->answer);
+    free(work->loan.definition);
     free(work);
 }
 

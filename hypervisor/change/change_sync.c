@@ -162,7 +162,9 @@ change_open(struct change *change)
         error = change_fail(change, BOT_EREFUSED, GUEST_RESTORE_UNFINISHED);
     if (!error && !change->live && !change->kind->is_move &&
         guest_memory_is_suspended(change->folder) > 0)
-        error = change_fail(change, BOT_EREFUSED, "it is suspended: resume it first");
+        error = change_fail(change, BOT_EREFUSED,
+                            "it is suspended: resume it first, or discard its memory with botella "
+                            "stop");
     return error;
 }
 

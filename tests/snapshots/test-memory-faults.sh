@@ -110,13 +110,62 @@ case_other_qemu() {
     write "$(folder old)/disk0.img" 1
     before=$(cksum <"$(folder old)/disk0.img")
     alter "$(memory_of old s1)" 'pc-q35-' 'pc-q35-9'
-    expect 3 "its QEMU does not have machine type pc-q35-9" a rollback old s1 --yes
+    expect 3 "host's QEMU does not have machine type pc-q35-9" a rollback old s1 --yes
     grep -q -- --disks-only "$dir/last.err" || fail "the disks alone are not offered"
     is "$(cksum <"$(folder old)/disk0.img")" "$before" "the disk after the refusal"
     expect 0 "" a rollback old s1 --yes --disks-only
     cmp -n 1M "$(folder old)/disk0.img" /dev/zero || fail "it was not rolled back"
     expect 0 "" a snapshot delete old s1
     is_clean old || fail "its memory was not deleted"
+}
+
+case_stop() {
+    new_suspended off
+    expect 3 "is not running" b shutdown off
+    expect 0 "saved memory was discarded" b stop off
+    is "$(state_of off)" stopped "after the stop"
+    is_clean off || fail "its memory was not discarded"
+    expect 3 "is not running" a stop off
+}
+
+# is_refused GUEST TEXT: the rollback to s1, and its dry run.
+is_refused() {
+    local before
+    before=$(cat "$(folder "$1")"/{disk0.img,guest.conf} | cksum)
+    expect 3 "$2" a rollback "$1" s1 --dry-run
+    expect 3 "$2" a rollback "$1" s1 --yes
+    is "$(cat "$(folder "$1")"/{disk0.img,guest.conf} | cksum)" "$before" "after the refusal"
+    is "$(state_of "$1")" stopped "after the refusal"
+}
+
+case_rollback_checks_first() {
+    truncate -s 1M "$dir/cd.iso"
+    new first "cdrom.0.file=$dir/cd.iso"
+    expect 0 "" a snapshot create first s1 --memory
+    expect 0 "" a cdrom eject first
+    expect 0 "" a stop first
+    write "$(folder first)/disk0.img" 1
+    mv "$dir"/cd.{iso,away}
+    is_refused first "cdrom.0.file: $dir/cd.iso"
+    mv "$dir"/cd.{away,iso}
+    expect 0 "" a host capacity alpha 16M
+    is_refused first "not enough memory"
+    expect 0 "" a host capacity alpha auto
+    cp "$(memory_of first s1)" "$dir/good.memory"
+    printf XXXX | dd of="$(memory_of first s1)" bs=1 seek=$(((1 << 20) + 9000)) \
+        conv=notrunc,fsync status=none
+    is_refused first "wrong checksum"
+    dd if="$dir/good.memory" of="$(memory_of first s1)" bs=1M conv=notrunc,fsync status=none
+    expect 0 "with the snapshot's memory" a rollback first s1 --yes
+
+    echo "# the advice for a guest that cannot resume works"
+    expect 0 "" a suspend first
+    rm "$dir/cd.iso"
+    expect 1 "cdrom.0.media=ejected" a resume first
+    expect 3 "discard its memory with botella stop" a cdrom eject first
+    expect 0 "" a set first cdrom.0.media=ejected
+    is "$(a resume first --json | jq .resumed)" true "resumed"
+    expect 0 "" a stop first
 }
 
 case_rollback_of_suspended() {

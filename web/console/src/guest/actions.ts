@@ -58,6 +58,7 @@ interface Action {
 const needs = (role: Role) => (guest: Guest) => mayOnGuest(guest, role);
 const isRunning = (guest: Guest) => guest.state === 'running';
 const isSuspended = (guest: Guest) => guest.suspended === true;
+const hasPower = (guest: Guest) => guest.state !== 'stopped' || isSuspended(guest);
 const canStart = (guest: Guest) => isOff(guest) && !guest.template;
 const isTemplate = (guest: Guest) => guest.template === true;
 
@@ -127,7 +128,7 @@ function powerActions(): Action[] {
       ),
     ),
     verb('reset', RotateCcw, t('Reset'), isOn, unsaved),
-    verb('stop', PowerOff, t('Power off'), (guest) => guest.state !== 'stopped', unsaved),
+    verb('stop', PowerOff, t('Power off'), hasPower, unsaved),
   ];
 }
 
