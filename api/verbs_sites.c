@@ -13,7 +13,8 @@
     OPTION("volume", "VOLUME", "label of the volume for new replicas; default: accept none"),     \
     OPTION("addresses", "IP,...", "where the other site reaches this one; default: the hosts'"),  \
     SWITCH("replace", "replace an existing pairing of that name; its replicas stay")
-#define FORCE_STOP SWITCH("force", "stop a guest that does not power off in time")
+#define FORCE_STOP \
+    SWITCH("force", "stop a guest that is paused, is suspended or does not power off in time")
 #define AT_POINT                                               \
     OPTION("at", "POINT", "this point instead of the newest"), \
     SWITCH("newest", "each one's newest point, even if its group lacks that")
@@ -42,8 +43,14 @@ static const struct api_shape shape_cycle = GROUP(
     KEY("duration_ms", "how long the cycle took", INTEGER),
     KEY("age_ms", "age of the replica when it ended", INTEGER));
 
+static const struct api_shape shape_verdict = GROUP(
+    OPT("startable", "whether it could start at the second site after a failover of all guests",
+        ENUM("yes", "no", "unknown")),
+    OPT("obstacle", "why it could not", STRING));
+
 static const struct api_shape shape_site_run = TYPE("SiteRun", "a site command on several guests",
     OPT("site", "the other site", STRING),
+    OPT("dry_run", "nothing was changed", BOOLEAN),
     INCLUDE_OPTIONAL(shape_counted),
     OPT("guests", "for each guest", ARRAY(OBJECT(
         KEY("guest", "its name", STRING),
@@ -53,7 +60,7 @@ static const struct api_shape shape_site_run = TYPE("SiteRun", "a site command o
         OPT("error_number", "negative error number", INTEGER),
         OPT("point", "the point that it continues from", STRING),
         OPT("time_ms", "up to when that point has the guest's writes", INTEGER),
-        OPT("started", "it was started", BOOLEAN),
+        OPT("started", "it was started, or in a dry run would be", BOOLEAN),
         OPT("kept", "the snapshot that has its last state", STRING),
         OPT("sent_bytes", "traffic for its last cycles", INTEGER),
         OPT("replica", "site test: the replica of which it is a clone", STRING),
@@ -188,7 +195,7 @@ const struct api_verb api_sites_verbs[] = {
         .noun = "site",
         .name = "status",
         .call = "site.status",
-        .summary = "show how old the replicas of this cluster's guests are",
+        .summary = "show how old the guests' replicas are, and whether they could start",
         .right = API_RIGHT_VIEW,
         .route = API_ROUTE_ALL,
         .params = { PAGE_OPTIONS },
@@ -208,6 +215,7 @@ const struct api_verb api_sites_verbs[] = {
                 OPT("percent", "progress of a long cycle", INTEGER),
                 OPT("error", "why the last cycle has failed", STRING),
                 OPT("last", "the last complete cycle", OBJECT(INCLUDE(shape_cycle))),
+                INCLUDE(shape_verdict),
                 INCLUDE(shape_paged)))),
             INCLUDE(shape_merged)),
         .list = LIST("guests", { "guest", "site", "host" }),
@@ -260,6 +268,20 @@ const struct api_verb api_sites_verbs[] = {
             OPT("host", "the guest's host", STRING)),
     },
     {
+        .call = "site.fit",
+        .summary = "find hosts for guests that would arrive from another site",
+        .right = API_RIGHT_ADMIN,
+        .params = {
+            { "guests", API_LIST, .help = "objects: uuid, volume, conf, files and start" },
+            { "hosts", API_LIST, .help = "those that may be chosen; default: this one" },
+            { "reserved", API_SETTINGS, .help = "memory of each host that others will take" },
+        },
+        .result = OBJECT(KEY("guests", "by UUID", MAP(OBJECT(
+            OPT("host", "where it could start", STRING),
+            OPT("memory_bytes", "what it takes there, if it is to start", INTEGER),
+            OPT("why", "why it could start nowhere", STRING))))),
+    },
+    {
         .noun = "site",
         .name = "replicas",
         .call = "site.replicas",
@@ -284,6 +306,7 @@ const struct api_verb api_sites_verbs[] = {
                 OPT("rpo_ms", "the objective", INTEGER),
                 OPT("error", "why it cannot be read", STRING),
                 OPT("volumes", "by file: the volume of a disk that is not in its folder", MAP(STRING)),
+                INCLUDE(shape_verdict),
                 KEY("point_count", "number of complete points", INTEGER),
                 OPT("points", "of a named replica, newest first", ARRAY(OBJECT(
                     KEY("point", "its name", STRING),
@@ -321,6 +344,7 @@ const struct api_verb api_sites_verbs[] = {
             SWITCH("no_start", "start no guest"),
             SWITCH("start_all", "also start those that were stopped"),
             SWITCH("force", "do not ask the other site whether they still run there"),
+            DRY_RUN_SWITCH,
             ON_HOST,
             YES_SWITCH,
             NO_WAIT_SWITCH,
@@ -337,6 +361,7 @@ const struct api_verb api_sites_verbs[] = {
             SITE_ARG,
             SELECTOR("protected guests"),
             FORCE_STOP,
+            DRY_RUN_SWITCH,
             ON_HOST,
             YES_SWITCH,
             NO_WAIT_SWITCH,
@@ -349,7 +374,7 @@ const struct api_verb api_sites_verbs[] = {
         .summary = "a switchover of all guests that came from the other site",
         .confirm = "Shut these guests down and hand them back?",
         ON_REPLICAS,
-        .params = { SITE_ARG, FORCE_STOP, ON_HOST, YES_SWITCH, NO_WAIT_SWITCH },
+        .params = { SITE_ARG, FORCE_STOP, DRY_RUN_SWITCH, ON_HOST, YES_SWITCH, NO_WAIT_SWITCH },
     },
     {
         .noun = "site",

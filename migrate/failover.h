@@ -93,6 +93,8 @@ enum failover_place {
 };
 /* Places 'specs' on the hosts as they are now: see placing_run(). */
 int failover_place(struct failover *failover, json_t *specs, enum failover_place how) BOT_CHECK_RESULT;
+/* The same with 'more' residents (may be NULL). */
+int failover_place_with(struct failover *failover, json_t *specs, enum failover_place how, json_t *more) BOT_CHECK_RESULT;
 /* Returns the volumes whose guests this host is restarting: { UUID: true }. */
 json_t *failover_busy_volumes(const struct failover *failover);
 

@@ -64,8 +64,6 @@ void failover_words_added(struct peer *peer, struct volume *volume, uint64_t now
 
 /* The host of that name; NULL: not heard of yet. */
 struct peer *failover_peer(struct failover *failover, const char *name);
-/* plan.c: failover_place() with 'more' residents (may be NULL). */
-int failover_place_with(struct failover *failover, json_t *specs, enum failover_place how, json_t *more) BOT_CHECK_RESULT;
 /* capacity.c: fills in the hosts that could take guests: we, then the peers in their order.  Returns how many. */
 size_t failover_hosts(struct failover *failover, struct place_host *hosts, size_t max);
 /* Asks the others for their memory, when it is time. */

@@ -37,5 +37,9 @@ int site_check_owner(const struct site_folder *folder, const char *name,
 /* Handles the request "cycle". */
 int site_receive(const struct site *site, struct site_link *link,
                  const json_t *request) BOT_CHECK_RESULT;
+/* Returns the replica and the point that a cycle would leave, or its refusal.  'offer' has the
+ * members of "cycle" and "begin".  It locks and changes nothing. */
+int site_imagine_cycle(const struct site *site, const json_t *offer,
+                       struct site_replica *ret_replica, json_t **ret_point) BOT_CHECK_RESULT;
 
 #endif

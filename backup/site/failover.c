@@ -5,6 +5,7 @@
 #include "backup/site/group.h"
 #include "backup/site/probe.h"
 #include "backup/site/role.h"
+#include "backup/site/verdict.h"
 #include "base/scope.h"
 #include "base/text.h"
 
@@ -36,15 +37,18 @@ complete(const struct site *site, json_t *report, struct takeover *it, const jso
 {
     if (it->error)
         return;
+    bool wanted = backup_job_flag(site->job, "start_all") ||
+                  json_is_true(json_object_get(report, "was_running"));
+    json_object_set_new(report, "start",
+                        json_boolean(wanted && !backup_job_flag(site->job, "no_start")));
+    if (backup_job_flag(site->job, "dry_run"))
+        return;
     backup_job_activity(site->job, "activating %s", json_text(report, "guest"));
     it->how.generation = site_wire_generation(json_object_get(generations, it->replica.uuid));
     int error = backup_job_pause(site->job, 0);
     if (!error)
         error = site_activate(&it->replica, &it->how, report);
-    bool wanted = backup_job_flag(site->job, "start_all") ||
-                  json_is_true(json_object_get(report, "was_running"));
-    json_object_update_new(report, json_pack("{s:b, s:b}", "active", !error, "start",
-                                             wanted && !backup_job_flag(site->job, "no_start")));
+    json_object_set_new(report, "active", json_boolean(!error));
     backup_job_outcome(site->job, report, error);
 }
 
@@ -104,8 +108,12 @@ site_failover(struct backup_job *job)
     site_choose_instants(&site, reports);
     if ((error = take_over(&site, reports)))
         return error;
-    site_start_guests(&site, reports, false);
-    site_protect_guests(&site, reports);
+    if (!backup_job_flag(job, "dry_run")) {
+        site_start_guests(&site, reports, false);
+        site_protect_guests(&site, reports);
+    } else if ((error = site_foresee(&site, reports))) {
+        return error;
+    }
     site_summarize(&site, reports, "guests failed");
     return 0;
 }

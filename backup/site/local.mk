@@ -22,6 +22,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/instant.c backup/site/instant.h \
 	backup/site/link.c backup/site/link.h \
 	backup/site/manage.c \
+	backup/site/offer.c backup/site/offer.h \
 	backup/site/probe.c backup/site/probe.h \
 	backup/site/receive.c \
 	backup/site/rehearsal.c \
@@ -33,10 +34,12 @@ backup_botella_backup_SOURCES += \
 	backup/site/start.c \
 	backup/site/stay.c backup/site/stay.h \
 	backup/site/switchover.c backup/site/switchover.h \
+	backup/site/verdict.c backup/site/verdict.h \
 	backup/site/watch.c
 backup_botella_backup_LDADD += backup/site/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)
 
 daemon_botellad_SOURCES += daemon/sites/calls.c daemon/sites/private.h daemon/sites/sites.h \
 	daemon/sites/members.c daemon/sites/streams.c daemon/sites/watches.c daemon/sites/part_sites.c
+daemon_botellad_SOURCES += daemon/sites/verdicts.c
 daemon_botellad_LDADD += backup/site/libsite.a $(BASE_LIBS)
 cli_botella_SOURCES += cli/cmd/cmd_sites.c

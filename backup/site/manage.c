@@ -4,6 +4,7 @@
 
 #include "backup/site/cycle.h"
 #include "backup/site/role.h"
+#include "backup/site/verdict.h"
 #include "backup/site/stay.h"
 #include "base/clock.h"
 #include "base/text.h"
@@ -101,6 +102,8 @@ site_list_replicas(struct backup_job *job)
             json_array_append(listed, replica);
         }
     }
+    if (json_array_size(listed))
+        site_describe_verdicts(&site, listed);
     if (!error && only && !json_array_size(listed))
         error = site_fail(&site, -ENOENT, "there is no replica %.64s for site %s", only, site.name);
     return error;

@@ -28,6 +28,7 @@ struct receiving {
     struct site_replica replica;
     struct backup_codec *codec;
     json_t *request, *files, *point;
+    bool is_imagined;        /* nothing is locked or changed */
     json_t *outside;         /* {FILE: LABEL}, also of new files */
     const json_t *base;      /* in replica.points; may be NULL */
     size_t begun;            /* files; the last one is open */
@@ -180,7 +181,7 @@ read_files(struct receiving *it, json_t *names, json_t *raw)
     json_auto_t *present = NULL;
     json_t *file;
     size_t i;
-    int error = site_stay_restore(&it->replica);
+    int error = it->is_imagined ? 0 : site_stay_restore(&it->replica);
     if (!error)
         error = site_folder_files(&it->replica.folder, &present);
     if (!error)
@@ -254,7 +255,7 @@ begin_point(struct receiving *it, const json_t *message)
                                      json_is_true(json_object_get(message, "running")), "raw", raw,
                                      "dropped", dropped));
     json_object_set(site_point_facts(it->point), "group", json_object_get(message, "group"));
-    return prepare_folder(it);
+    return it->is_imagined ? 0 : prepare_folder(it);
 }
 
 /* 'replica.points' has the new point. */
@@ -354,11 +355,11 @@ open_replica(struct receiving *it)
     if (wrong)
         return malformed(it, wrong);
     int error = site_replica_find(site, rpc_args_text(it->request, "uuid"), volume, &it->replica);
-    if (!error && it->replica.folder.volume)
+    if (!error && it->replica.folder.volume && !it->is_imagined)
         error = site_replica_lock(&it->replica, SITE_LOCK_WAIT_MS);
     if (!error && !it->replica.exists)
         error = check_new(it, label, it->replica.folder.volume == volume ? volume : NULL);
-    if (!error)
+    if (!error && it->link)
         site_link_watch(it->link, site_replica_is_wanted, &it->replica);
     return error;
 }
@@ -399,6 +400,26 @@ run(struct receiving *it)
     if (is_op(message, "current") && newest)
         return note(it, it->instant_ms);
     return is_op(message, "begin") ? receive_point(it, message) : malformed(it, "no point");
+}
+
+int
+site_imagine_cycle(const struct site *site, const json_t *offer, struct site_replica *ret_replica,
+                   json_t **ret_point)
+{
+    CLEANUP_FREE struct receiving *it = calloc(1, sizeof *it);
+    if (!it)
+        return site_fail(site, -ENOMEM, "out of memory");
+    it->site = site;
+    it->request = (json_t *)offer;
+    it->is_imagined = true;
+    int error = open_replica(it);
+    if (!error)
+        error = begin_point(it, offer);
+    json_decref(it->files);
+    json_decref(it->outside);
+    *ret_replica = it->replica;
+    *ret_point = it->point;
+    return error;
 }
 
 int

@@ -231,6 +231,15 @@ check_demotable(const struct site_replica *replica, const struct site_folder *fo
     return error ? site_fail(site, error, "%s", why) : 0;
 }
 
+int
+site_foresee_demotion(const struct site_replica *replica, const struct site_folder *folder,
+                      char **ret_conf)
+{
+    CLEANUP_GUEST_UNLOCK struct guest_lock *lock = NULL;
+    int error = site_guest_lock(folder, strrchr(folder->place, '/') + 1, &lock, ret_conf);
+    return error ? error : check_demotable(replica, folder, *ret_conf);
+}
+
 /* Somebody may have opened a file before the folder moved. */
 static int
 confirm_unused(const struct site_folder *folder, const json_t *point)
@@ -250,7 +259,8 @@ warn_of_snapshots(const struct site_replica *replica, json_t *report)
     size_t i;
     (void)!site_stay_snapshots(replica, false, &snapshots);
     json_array_foreach(snapshots, i, snapshot)
-        if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")))
+        if (!guest_snapshot_is_backup_base(json_text(snapshot, "snapshot")) &&
+            !json_equal(json_object_get(snapshot, "snapshot"), json_object_get(report, "discards")))
             json_array_append_new(json_object_get(report, "warnings"),
                                   json_sprintf("snapshot %s stays at this site until the guest "
                                                "returns; botella site replicas lists it",
@@ -383,6 +393,15 @@ restore_files(struct site_replica *replica, const json_t *point, const struct si
     return error;
 }
 
+static int
+meet(const struct site_replica *replica, enum site_purpose purpose, const json_t *point,
+     json_t *report, struct site_arrival *ret_arrival)
+{
+    int error = site_stay_meet(replica, purpose, point, ret_arrival);
+    json_array_extend(json_object_get(report, "warnings"), ret_arrival->warnings);
+    return error;
+}
+
 int
 site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
                   const json_t *point, json_t *report, struct site_arrival *ret_arrival)
@@ -398,9 +417,7 @@ site_point_arrive(const struct site_replica *replica, enum site_purpose purpose,
                              replica->folder.site->job->why.text,
                              error == BOT_ECORRUPT ? "; choose another with --at" : "");
     }
-    int error = site_stay_meet(replica, purpose, point, ret_arrival);
-    json_array_extend(json_object_get(report, "warnings"), ret_arrival->warnings);
-    return error;
+    return meet(replica, purpose, point, report, ret_arrival);
 }
 
 json_int_t
@@ -423,7 +440,8 @@ define(struct site_replica *replica, struct site_activation *how, json_t *report
                                      "time_ms", site_point_time_ms(replica, how->point),
                                      "was_running", json_is_true(json_object_get(facts, "running")),
                                      "rpo_ms", json_number(replica->record, "rpo_ms")));
-    int error = site_point_arrive(replica, SITE_TO_ACTIVATE, how->point, report, &how->arrival);
+    int error = (how->is_imagined ? meet : site_point_arrive)(replica, SITE_TO_ACTIVATE, how->point,
+                                                              report, &how->arrival);
     if (!error && how->name)
         error = site_definition_change(text, json_pack("{s:s}", "name", how->name),
                                        &site->job->why);
@@ -431,9 +449,31 @@ define(struct site_replica *replica, struct site_activation *how, json_t *report
         error = guest_genid_renew(text, WHY(site));
     if (!error)
         error = site_definition_check(*text, replica->uuid, how->arrival.files, &site->job->why);
-    if (!error)
-        site_describe(report, *text);
-    return error;
+    if (error)
+        return error;
+    char name[GUEST_NAME_SIZE];
+    site_describe(report, *text);
+    text_copy(name, json_text(report, "guest"));
+    name_guest(replica, name, report);
+    json_t *files = json_copy(how->arrival.files);
+    for (size_t i = 0; i < json_array_size(how->arrival.renames); i++)
+        json_array_append(files, json_object_get(json_array_get(how->arrival.renames, i), "to"));
+    json_object_set_new(report, "machine", json_pack("{s:s, s:o}", "conf", *text, "files", files));
+    return 0;
+}
+
+static int
+check_name(const struct site_replica *replica, const char *name)
+{
+    const struct site *site = replica->folder.site;
+    const json_t *volume = replica->folder.volume;
+    int error = guest_stage_check_name(json_text(volume, "mount_point"), name, WHY(site));
+    if (error != -EEXIST)
+        return error;
+    return site_fail(site, error,
+                     "the name %s is taken on volume %s: rename that guest, or use site failover "
+                     "with --as",
+                     name, json_text(volume, "label"));
 }
 
 static int
@@ -450,11 +490,8 @@ claim(struct site_replica *replica, const char *name, struct uuid_lock *identity
     error = site_check_no_guest(site, replica->uuid);
     if (!error)
         error = guest_lock(mount_point, name, ret_lock, WHY(site));
-    if (!error && (error = guest_stage_check_name(mount_point, name, WHY(site))) == -EEXIST)
-        return site_fail(site, error,
-                         "the name %s is taken on volume %s: rename that guest, or use site "
-                         "failover with --as",
-                         name, json_text(replica->folder.volume, "label"));
+    if (!error)
+        error = check_name(replica, name);
     tree_path(path, "%s/vms", mount_point);
     return error ? error : site_fail_at(site, file_make_folder(path, 0755), path);
 }
@@ -475,13 +512,15 @@ note_activation(struct site_replica *replica, const struct site_activation *how)
 int
 site_prepare_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
 {
-    char name[GUEST_NAME_SIZE];
     int error = define(replica, how, report);
-    if (error)
-        return error;
-    text_copy(name, json_text(report, "guest"));
-    name_guest(replica, name, report);
-    return claim(replica, name, &how->identity, &how->lock);
+    return error ? error : claim(replica, json_text(report, "guest"), &how->identity, &how->lock);
+}
+
+int
+site_foresee_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
+{
+    int error = define(replica, how, report);
+    return error ? error : check_name(replica, json_text(report, "guest"));
 }
 
 int

@@ -30,7 +30,11 @@ int site_guests(const struct site *site, json_t **ret_guests) BOT_CHECK_RESULT;
  * points must not make this state expire. */
 int site_demote(struct site_replica *replica, const char *name, bool claims,
                 json_t *report) BOT_CHECK_RESULT;
-/* Takes that back, if nothing was received since. */
+/* Finds what would keep the guest in 'folder' from becoming the replica once it is stopped, and
+ * returns its definition.  It changes nothing, so 'replica' need not be locked. */
+int site_foresee_demotion(const struct site_replica *replica, const struct site_folder *folder,
+                          char **ret_conf) BOT_CHECK_RESULT;
+/* Takes a demotion back, if nothing was received since. */
 int site_undo_demotion(struct site_replica *replica, const char *name) BOT_CHECK_RESULT;
 
 struct site_activation {
@@ -38,6 +42,7 @@ struct site_activation {
     const char *name;      /* NULL: the one it had */
     bool is_handover;      /* the guest continues where it was shut down */
     json_int_t generation; /* to be exceeded, besides that of the record */
+    bool is_imagined;      /* the point has not been sent, so it cannot be activated */
     /* Private, zero at first: */
     struct site_arrival arrival;
     struct uuid_lock identity;
@@ -54,7 +59,10 @@ json_int_t site_point_time_ms(const struct site_replica *replica, const json_t *
  * "warnings"; it also gets point, time_ms, was_running, and what site_start_guests() needs. */
 int site_prepare_activation(struct site_replica *replica, struct site_activation *how,
                             json_t *report) BOT_CHECK_RESULT;
-/* Then publishes the replica as a stopped guest. */
+/* The same without any lock, and without the search for another guest with its UUID. */
+int site_foresee_activation(struct site_replica *replica, struct site_activation *how,
+                            json_t *report) BOT_CHECK_RESULT;
+/* After site_prepare_activation(): publishes the replica as a stopped guest. */
 int site_activate(struct site_replica *replica, const struct site_activation *how,
                   const json_t *report) BOT_CHECK_RESULT;
 /* Also after an error. */

@@ -5,8 +5,10 @@
  */
 #include "backup/site/cycle.h"
 
+#include "backup/site/offer.h"
 #include "backup/site/role.h"
 #include "backup/site/switchover.h"
+#include "backup/site/verdict.h"
 #include "base/scope.h"
 #include "cluster/tls.h"
 
@@ -103,6 +105,10 @@ converse(const struct site *site, struct site_link *link)
         return answer_generations(site, link);
     if (strcmp(op, "running") == 0)
         return answer_running(site, link, request);
+    if (strcmp(op, "verdicts") == 0)
+        return site_answer_verdicts(site, link, request);
+    if (strcmp(op, "check") == 0)
+        return site_answer_offers(site, link);
     if (strcmp(op, "handover") == 0)
         return site_accept_handover(site, link, request);
     return site_fail(site, -ENOSYS, "unknown operation");

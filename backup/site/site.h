@@ -36,6 +36,8 @@ site_of(struct backup_job *job)
 
 /* send.c, serve.c, watch.c */
 backup_handler site_sync, site_serve, site_watch;
+/* verdict.c */
+backup_handler site_ask_verdicts;
 /* manage.c */
 backup_handler site_pair, site_list_replicas, site_remove, site_demote_named;
 /* failover.c, switchover.c, rehearsal.c */

@@ -2,6 +2,7 @@
 /* What follows the activation of replicas: their starts, and their replication back. */
 #include "backup/site/role.h"
 
+#include "backup/site/verdict.h"
 #include "base/clock.h"
 #include "base/scope.h"
 #include "hypervisor/conf/guest_conf.h"
@@ -53,6 +54,7 @@ launch(const struct site *site, json_t *report, size_t turn)
 {
     json_auto_t *result = NULL;
     json_t *args = start_args(site, report, turn);
+    json_object_set(args, "on", json_object_get(report, "on"));
     json_object_set_new(args, "no_wait", json_true());
     if (!backup_job_call(site->job, "guest.start", args, &result))
         json_object_set(report, "task", json_object_get(result, "task"));
@@ -119,6 +121,10 @@ next_batch(json_t *reports)
 void
 site_start_guests(const struct site *site, json_t *reports, bool undoes)
 {
+    /* Taking turns could leave no host with room for a large guest, but does if this fails. */
+    if (json_array_size(reports) > 1 &&
+        json_array_size(json_object_get(site->pairing, "hosts")) > 1)
+        (void)!site_place(site, reports);
     for (size_t turn = 0; undoes || !backup_job_cancelled();) {
         json_auto_t *batch = next_batch(reports);
         json_int_t delay_ms = 0;
@@ -166,14 +172,17 @@ site_protect_guests(const struct site *site, json_t *reports)
 void
 site_summarize(const struct site *site, json_t *reports, const char *what)
 {
-    static const char *const private[] = { "order",  "delay_ms", "task",        "start",
-                                           "rpo_ms", "active",   "volume_uuid", "was_running",
-                                           "at",     "is_alone" };
+    static const char *const private[] = { "order",    "delay_ms", "task",        "start",
+                                           "rpo_ms",   "active",   "volume_uuid", "was_running",
+                                           "at",       "is_alone", "machine",     "on",
+                                           "obstacle", "discards" };
     json_t *report;
     size_t i;
     json_array_foreach(reports, i, report)
         for (size_t n = 0; n < ARRAY_SIZE(private); n++)
             json_object_del(report, private[n]);
     json_object_set_new(site->job->result, "site", json_string(site->name));
+    if (backup_job_flag(site->job, "dry_run"))
+        json_object_set_new(site->job->result, "dry_run", json_true());
     backup_job_summarize(site->job, "guests", json_incref(reports), what);
 }

@@ -1,16 +1,20 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/switchover.h"
 
+#include "api/args.h"
 #include "backup/site/choose.h"
 #include "backup/site/cycle.h"
+#include "backup/site/offer.h"
 #include "backup/site/role.h"
+#include "backup/site/stay.h"
 #include "base/clock.h"
 #include "base/scope.h"
+#include "hypervisor/guest_memory.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <string.h>
 
-#define GUESTS_MAX 256 /* each holds two descriptors */
 #define NOTES_MAX 32
 #define REPEAT_MS 60000 /* for the link or the other site's daemon to come back */
 #define REPEAT_PAUSE_MS 500
@@ -78,15 +82,11 @@ site_accept_handover(const struct site *site, struct site_link *link, const json
     json_auto_t *reports = json_array();
     const json_t *offers = json_object_get(request, "guests"), *offer;
     size_t i;
-    if (json_array_size(offers) > GUESTS_MAX)
+    if (json_array_size(offers) > SITE_HANDOVER_MAX)
         return site_fail(site, BOT_EPROTO, "too many guests");
-    if (!site_allows(site->pairing, "switchover"))
-        return site_fail(site, BOT_EREFUSED,
-                         "a switchover is not allowed; there, run: botella site set %s "
-                         "switchover=yes",
-                         site->name);
-    if (!json_array_size(json_object_get(site->pairing, "volumes")))
-        return site_fail(site, -ENODEV, "no volume of the zone is mounted");
+    int error = site_check_handover(site);
+    if (error)
+        return error;
     json_array_foreach(offers, i, offer) {
         json_t *report = json_pack("{s:[]}", "warnings");
         json_array_append_new(reports, report);
@@ -94,6 +94,8 @@ site_accept_handover(const struct site *site, struct site_link *link, const json
     }
     site_start_guests(site, reports, false);
     site_protect_guests(site, reports);
+    for (i = 0; i < json_array_size(reports); i++)
+        json_object_del(json_array_get(reports, i), "machine");
     return site_link_send(link, json_pack("{s:O}", "guests", reports), NULL, 0);
 }
 
@@ -105,6 +107,7 @@ struct handover {
     struct site_replica *own; /* one for each report */
     json_t *staying;          /* copies of the reports of guests that were taken back */
     bool is_repeated;         /* an earlier request may still take effect */
+    const json_t *refusal;    /* the first report whose checks have failed */
 };
 
 static int
@@ -130,23 +133,159 @@ ask(struct site_link *link, json_t *offers, const json_t **ret_answer)
                          ret_answer);
 }
 
+static void
+warn(json_t *report, const char *text)
+{
+    json_auto_t *warning = rpc_json_text(text);
+    if (!json_array_has(json_object_get(report, "warnings"), warning))
+        json_array_append(json_object_get(report, "warnings"), warning);
+}
+
+/* Returns the outcome that the other site has given the guest, and takes over its warnings. */
+static int
+take_outcome(const struct site *site, json_t *report, const json_t *theirs)
+{
+    json_auto_t *message = site_wire_printable(json_object_get(theirs, "error"));
+    const json_t *warnings = json_object_get(theirs, "warnings");
+    for (size_t i = 0; i < MIN_OF(json_array_size(warnings), (size_t)NOTES_MAX); i++) {
+        json_auto_t *text = site_wire_printable(json_array_get(warnings, i));
+        warn(report, json_string_value(text));
+    }
+    return has(theirs, "ok") ? 0
+                             : site_fail(site, BOT_EPEER, "at site %s: %s", site->name,
+                                         json_string_value(message));
+}
+
+/* --- its checks, which change nothing --------------------------------------------------------- */
+
+static int
+check_memory(const struct site *site, json_t *report)
+{
+    struct site_folder folder;
+    site_folder_init(&folder, site, site_volume(site, json_text(report, "volume_uuid")), "vms/%s",
+                     json_text(report, "guest"));
+    int suspended = guest_memory_is_suspended(folder.path);
+    if (suspended <= 0)
+        return site_fail_at(site, suspended, folder.path);
+    if (!backup_job_flag(site->job, "force"))
+        return site_fail(site, BOT_EREFUSED,
+                         "it is suspended, and its memory cannot go along: resume or stop it, or "
+                         "discard that with --force");
+    warn(report, "it is suspended: its memory is discarded, and it arrives stopped");
+    json_object_set_new(report, "discards", json_string(GUEST_SUSPENDED));
+    return 0;
+}
+
+/* Whether it can be shut down.  'guest' is its entry in site_guests(). */
+static int
+check_state(const struct site_folder *folder, json_t *report, const json_t *guest)
+{
+    const struct site *site = folder->site;
+    const char *state = json_text(guest, "state");
+    bool is_down = site_list_has("stopped,crashed", state);
+    if (!guest)
+        return site_fail(site, -ENOENT, "it is no longer a guest here");
+    json_object_set_new(report, "was_running", json_boolean(!is_down));
+    if (!is_down && has(guest, "stale"))
+        return site_fail(site, -ENOTCONN, "its host cannot be reached");
+    if (!strcmp(state, "paused") && !backup_job_flag(site->job, "force"))
+        return site_fail(
+            site, BOT_EREFUSED,
+            "it is paused, so it cannot shut down: resume it, or stop it with --force");
+    if (site_list_has("taking,launching,starting,incoming,migrating", state))
+        return site_fail(site, -EBUSY, "it is starting or being migrated; try again");
+    return is_down ? site_folder_check_unused(folder) : 0;
+}
+
+static int
+check_here(const struct site *site, json_t *report, const json_t *guests, json_t *offers)
+{
+    CLEANUP_REPLICA struct site_replica own = { 0 };
+    CLEANUP_FREE char *conf = NULL;
+    struct site_folder folder;
+    const json_t *volume = site_volume(site, json_text(report, "volume_uuid"));
+    int error = volume ? site_replica_of_guest(site, json_text(report, "uuid"), volume, &own)
+                       : site_fail(site, -ENODEV, "its volume is not mounted here");
+    if (error)
+        return error;
+    site_folder_of_guest(&folder, site, volume, json_text(report, "guest"), own.uuid);
+    if ((error = site_foresee_demotion(&own, &folder, &conf)) ||
+        (error = check_state(&folder, report, json_object_get(guests, own.uuid))) ||
+        (error = check_memory(site, report)))
+        return error;
+    return site_offer_add(&folder, own.uuid, report, conf, offers);
+}
+
+/* 'offers' are those of the reports that are "ok". */
+static int
+check_there(struct handover *it, const json_t *offers)
+{
+    const struct site *site = it->site;
+    CLEANUP_LINK struct site_link *link = NULL;
+    json_auto_t *answers = NULL;
+    json_t *report;
+    size_t i, n = 0;
+    int error = site_offer(site, offers, &answers);
+    if (!error && !answers && !(error = site_link_dial(site, 0, SITE_CONNECT_MS, &link)))
+        error = ask(link, json_array(), NULL); /* whether it allows a switchover at all */
+    json_array_foreach(it->reports, i, report) {
+        if (error || !has(report, "ok"))
+            continue;
+        const json_t *theirs = json_array_get(answers, n++);
+        json_auto_t *number = json_pack("{s:I}", "error", json_number(theirs, "error_number"));
+        if (!theirs)
+            warn(report, "the other site runs an older release, which cannot say beforehand "
+                         "whether it could start the guest");
+        else if (take_outcome(site, report, theirs))
+            backup_job_outcome(site->job, report, site_wire_error(number));
+    }
+    return error;
+}
+
+/* All go or none.  If any has a reason to stay, sets it->refusal and every guest's outcome. */
+static int
+check_all(struct handover *it)
+{
+    const struct site *site = it->site;
+    json_auto_t *guests = NULL, *offers = json_array();
+    json_t *report;
+    size_t i;
+    backup_job_activity(site->job, "checking the guests at both sites");
+    int error = site_guests(site, &guests);
+    json_array_foreach(it->reports, i, report)
+        if (!error && !(error = backup_job_pause(site->job, 0)))
+            backup_job_outcome(site->job, report, check_here(site, report, guests, offers));
+    if (error || (error = check_there(it, offers)))
+        return error;
+    json_array_foreach(it->reports, i, report)
+        if (!it->refusal && !has(report, "ok"))
+            it->refusal = report;
+    json_array_foreach(it->reports, i, report) {
+        if (it->refusal && has(report, "ok"))
+            backup_job_outcome(site->job, report,
+                               site_fail(site, BOT_EREFUSED, "it stays here, because guest %s does",
+                                         json_text(it->refusal, "guest")));
+        if (has(report, "ok") && backup_job_flag(site->job, "dry_run"))
+            json_object_set(report, "started", json_object_get(report, "was_running"));
+    }
+    return 0;
+}
+
+/* --- its steps -------------------------------------------------------------------------------- */
+
 /* Sends the bulk while the guests still run. */
 static int
 prepare(struct handover *it)
 {
     const struct site *site = it->site;
-    CLEANUP_LINK struct site_link *link = NULL;
     json_t *report;
     size_t i;
-    int error = site_link_dial(site, 0, SITE_CONNECT_MS, &link);
-    if (error || (error = ask(link, json_array(), NULL)))
-        return error;
     json_array_foreach(it->reports, i, report) {
         json_auto_t *cycle = NULL;
         json_t *args = site_guest_args(report);
         json_object_set_new(args, "site", json_string(site->name));
         backup_job_activity(site->job, "replicating %s", json_text(report, "guest"));
-        error = backup_job_call(site->job, "site.sync", args, &cycle);
+        int error = backup_job_call(site->job, "site.sync", args, &cycle);
         /* It may be migrating; the last cycle does not mind. */
         if (error && error != BOT_ELOCKED)
             return about(site, report, error);
@@ -248,7 +387,9 @@ release(struct handover *it, size_t index)
     const struct site_order order = { json_string_value(name),
                                       (uint64_t)json_number(report, "rpo_ms") };
     backup_job_activity(it->site->job, "sending the last changes of %s", order.guest);
-    int error = site_send(own, &order, cycle);
+    int error = check_memory(it->site, report); /* it may have been suspended since the checks */
+    if (!error)
+        error = site_send(own, &order, cycle);
     count_bytes(report, cycle);
     json_object_set(report, "point", json_object_get(cycle, "point"));
     if (!error && !json_object_size(own->record))
@@ -297,16 +438,8 @@ static void
 conclude(struct handover *it, size_t index, const json_t *theirs)
 {
     const struct site *site = it->site;
-    json_t *report = json_array_get(it->reports, index), *warning;
-    json_auto_t *message = site_wire_printable(json_object_get(theirs, "error"));
-    size_t i;
-    json_array_foreach(json_object_get(theirs, "warnings"), i, warning)
-        if (i < NOTES_MAX)
-            json_array_append_new(json_object_get(report, "warnings"),
-                                  site_wire_printable(warning));
-    int error = has(theirs, "ok") ? 0
-                                  : site_fail(site, BOT_EPEER, "at site %s: %s", site->name,
-                                              json_string_value(message));
+    json_t *report = json_array_get(it->reports, index);
+    int error = take_outcome(site, report, theirs);
     if (error && has(theirs, "replica") && !it->is_repeated) {
         take_back(it, index, error);
         return;
@@ -319,8 +452,10 @@ conclude(struct handover *it, size_t index, const json_t *theirs)
     const struct target_error cause = site->job->why;
     if (generation > json_number(it->own[index].record, "generation") &&
         site_replica_note(&it->own[index], json_pack("{s:I}", "generation", generation)))
-        json_array_append_new(json_object_get(report, "warnings"),
-                              rpc_json_text(site->job->why.text));
+        warn(report, site->job->why.text);
+    if (rpc_args_text(report, "discards") &&
+        site_stay_delete_snapshot(&it->own[index], json_text(report, "discards")))
+        warn(report, site->job->why.text);
     site->job->why = cause;
     json_object_set_new(report, "started", json_boolean(has(theirs, "started")));
     backup_job_outcome(site->job, report, error);
@@ -370,15 +505,12 @@ hand_over(struct handover *it, struct site_link **link)
     }
 }
 
-static int
-run(struct handover *it)
+static void
+move_all(struct handover *it)
 {
     CLEANUP_LINK struct site_link *link = NULL;
     size_t count = json_array_size(it->reports);
-    int error = prepare(it);
-    if (error || (error = lock_all(it)))
-        return error;
-    error = shut_down_all(it);
+    int error = shut_down_all(it);
     for (size_t i = 0; !error && i < count; i++)
         error = release(it, i);
     if (!error)
@@ -388,7 +520,27 @@ run(struct handover *it)
     for (size_t i = 0; error && i < count; i++)
         take_back(it, i, error);
     restart_staying(it);
-    site_summarize(it->site, it->reports, "guests failed");
+}
+
+/* The checks are repeated, since sending the bulk can take hours. */
+static int
+run(struct handover *it)
+{
+    const struct site *site = it->site;
+    int error = check_all(it);
+    bool goes = !error && !it->refusal && !backup_job_flag(site->job, "dry_run");
+    if (error ||
+        (goes && ((error = prepare(it)) || (error = lock_all(it)) || (error = check_all(it)))))
+        return error;
+    if (goes && !it->refusal)
+        move_all(it);
+    json_auto_t *message = json_sprintf("nothing was changed; guest %s: %s",
+                                        json_text(it->refusal, "guest"),
+                                        json_text(it->refusal, "error"));
+    int refusal = (int)json_number(it->refusal, "error_number");
+    site_summarize(site, it->reports, "guests failed");
+    if (refusal)
+        api_set_incomplete(site->job->result, refusal, json_string_value(message));
     return 0;
 }
 
@@ -400,8 +552,9 @@ switch_over(const struct site *site, bool visitors)
     size_t count = json_array_size(reports);
     if (error)
         return error;
-    if (count > GUESTS_MAX)
-        return site_fail(site, -E2BIG, "at most %d guests can be handed over at once", GUESTS_MAX);
+    if (count > SITE_HANDOVER_MAX)
+        return site_fail(site, -E2BIG, "at most %d guests can be handed over at once",
+                         SITE_HANDOVER_MAX);
     CLEANUP_FREE struct site_replica *own = calloc(count + 1, sizeof *own);
     error = own ? run(&(struct handover){ site, reports, own, staying })
                 : site_fail(site, -ENOMEM, "out of memory");

@@ -98,30 +98,47 @@ show_unpaired(const json_t *result)
     printf("Site %s is no longer paired.\n", json_text(result, "site"));
 }
 
+/* A botellad of release 0.3.0 reports none. */
+static const char *
+startable(const json_t *guest)
+{
+    return rpc_args_text(guest, "startable") ? json_text(guest, "startable") : "unknown";
+}
+
+static void
+show_problems(const json_t *guest)
+{
+    if (rpc_args_text(guest, "error"))
+        printf("%s: %s\n", json_text(guest, "guest"), json_text(guest, "error"));
+    if (rpc_args_text(guest, "obstacle"))
+        printf("%s: could not start: %s\n", json_text(guest, "guest"),
+               json_text(guest, "obstacle"));
+}
+
 static void
 show_status(const json_t *result)
 {
     const json_t *guests = json_object_get(result, "guests"), *guest;
-    struct table *table = json_array_size(guests)
-                              ? table_new("GUEST|SITE|HOST|STATE|>AGE|>OBJECTIVE|>LAST SENT")
-                              : NULL;
+    struct table *table =
+        json_array_size(guests)
+            ? table_new("GUEST|SITE|HOST|STATE|>AGE|>OBJECTIVE|>LAST SENT|CAN START")
+            : NULL;
     char age[CELL_SIZE], rpo[CELL_SIZE], sent[CELL_SIZE], percent[CELL_SIZE];
     size_t i;
     json_array_foreach(guests, i, guest) {
         snprintf(percent, sizeof percent, ", sending (%lld%%)", json_number(guest, "percent"));
-        table_row(table, "%s|%s|%s|%s%s|%s|%s|%s", json_text(guest, "guest"),
+        table_row(table, "%s|%s|%s|%s%s|%s|%s|%s|%s", json_text(guest, "guest"),
                   json_text(guest, "site"), json_text(guest, "host"), json_text(guest, "state"),
                   json_object_get(guest, "percent") ? percent : "", duration(guest, "age_ms", age),
                   duration(guest, "rpo_ms", rpo),
-                  bytes(json_object_get(guest, "last"), "sent_bytes", sent));
+                  bytes(json_object_get(guest, "last"), "sent_bytes", sent), startable(guest));
     }
     if (table)
         table_print(table);
     else
         printf("No guest is replicated from here; see botella site protect --help.\n");
     json_array_foreach(guests, i, guest)
-        if (rpc_args_text(guest, "error"))
-            printf("%s: %s\n", json_text(guest, "guest"), json_text(guest, "error"));
+        show_problems(guest);
     fields_warn_unreachable(result, "guests");
 }
 
@@ -177,26 +194,26 @@ show_replicas(const json_t *result)
 {
     const json_t *replicas = json_object_get(result, "replicas"), *replica;
     struct table *table = json_array_size(replicas)
-                              ? table_new("GUEST|VOLUME|CURRENT AS OF|>OBJECTIVE|>POINTS")
+                              ? table_new("GUEST|VOLUME|CURRENT AS OF|>OBJECTIVE|>POINTS|CAN START")
                               : NULL;
     char date[FIELDS_DATE_SIZE], rpo[CELL_SIZE];
     const char *file;
     json_t *label;
     size_t i;
     json_array_foreach(replicas, i, replica)
-        table_row(table, "%s|%s|%s|%s|%lld", json_text(replica, "guest"),
+        table_row(table, "%s|%s|%s|%s|%lld|%s", json_text(replica, "guest"),
                   json_text(replica, "volume"),
                   json_number(replica, "current_ms")
                       ? fields_date(json_number(replica, "current_ms"), date)
                       : "incomplete",
-                  duration(replica, "rpo_ms", rpo), json_number(replica, "point_count"));
+                  duration(replica, "rpo_ms", rpo), json_number(replica, "point_count"),
+                  startable(replica));
     if (table)
         table_print(table);
     else
         printf("No replicas of site %s.\n", json_text(result, "site"));
     json_array_foreach(replicas, i, replica) {
-        if (rpc_args_text(replica, "error"))
-            printf("%s: %s\n", json_text(replica, "guest"), json_text(replica, "error"));
+        show_problems(replica);
         json_object_foreach(json_object_get(replica, "volumes"), file, label)
             printf("%s: %s is on volume %s\n", json_text(replica, "guest"), file,
                    json_string_value(label));
@@ -237,16 +254,28 @@ show_run(const json_t *result, const char *done)
     }
 }
 
+/* A botellad of release 0.3.0 would ignore --dry-run and move the guests.  It lacks site.fit. */
+static int
+recover(struct command *command)
+{
+    json_auto_t *result = NULL;
+    int code = command_has(command, "dry-run")
+                   ? command_call(command, "site.fit", json_object(), &result)
+                   : 0;
+    return code ? code : run_generic(command);
+}
+
 static void
 show_failover(const json_t *result)
 {
-    show_run(result, "is a guest here");
+    show_run(result,
+             json_object_get(result, "dry_run") ? "would be a guest here" : "is a guest here");
 }
 
 static void
 show_switchover(const json_t *result)
 {
-    show_run(result, "handed over");
+    show_run(result, json_object_get(result, "dry_run") ? "would be handed over" : "handed over");
 }
 
 static void
@@ -278,9 +307,9 @@ const struct verb_code sites_codes[] = {
     { "site", "status", NULL, show_status },
     { "site", "sync", NULL, show_cycle },
     { "site", "replicas", NULL, show_replicas },
-    { "site", "failover", NULL, show_failover },
-    { "site", "switchover", NULL, show_switchover },
-    { "site", "failback", NULL, show_switchover },
+    { "site", "failover", recover, show_failover },
+    { "site", "switchover", recover, show_switchover },
+    { "site", "failback", recover, show_switchover },
     { "site", "test", NULL, show_test },
     { "site", "demote", NULL, show_demoted },
     { "site", "remove", NULL, show_removed },

@@ -126,7 +126,17 @@ need_of(const struct api_verb *verb, json_t *args)
     return need;
 }
 
-/* Botella 0.3.0 has the same protocol, but would ignore the setting or refuse the guest.conf. */
+/* Botella 0.3.0 has the same protocol as 0.4.0, but does not report this. */
+static bool
+knows_0_4(struct agent *agent, const char *name)
+{
+    const struct inventory_host *host = inventory_table_host(inventory_known(agent->inventory),
+                                                             name);
+    return strcmp(name, agent->host.name) == 0 ||
+           (host && json_object_get(host->report, "reads_days"));
+}
+
+/* Botella 0.3.0 would ignore the setting or refuse the guest.conf. */
 static int
 check_days(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
            size_t why_size)
@@ -135,10 +145,7 @@ check_days(struct agent *agent, const struct api_verb *verb, const json_t *args,
     json_auto_t *key = quantities_stored_in_days(verb, args);
     for (unsigned i = 0; key && i < roster->host_count; i++) {
         const char *name = roster->hosts[i].name;
-        const struct inventory_host *host = inventory_table_host(inventory_known(agent->inventory),
-                                                                 name);
-        if (strcmp(name, agent->host.name) == 0 ||
-            (host && json_object_get(host->report, "reads_days")))
+        if (knows_0_4(agent, name))
             continue;
         snprintf(why, why_size,
                  "%s in days or weeks needs Botella 0.4.0 on every host, but host %s is older or "
@@ -147,6 +154,20 @@ check_days(struct agent *agent, const struct api_verb *verb, const json_t *args,
         return BOT_EREFUSED;
     }
     return 0;
+}
+
+/* Botella 0.3.0 would ignore the switch, and move the guests. */
+static int
+check_dry_run(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
+              size_t why_size)
+{
+    const char *name = rpc_args_text(args, "host");
+    if (strncmp(verb->call, "site.", 5) != 0 || !json_is_true(json_object_get(args, "dry_run")) ||
+        !name || !roster_find(agent->host.roster, name) || knows_0_4(agent, name))
+        return 0;
+    snprintf(why, why_size,
+             "--dry-run needs Botella 0.4.0, but host %s is older or has not reported yet", name);
+    return BOT_EREFUSED;
 }
 
 int
@@ -171,5 +192,6 @@ protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *ar
                      need.what, need.version, roster->hosts[i].name);
         return BOT_EREFUSED;
     }
-    return check_days(agent, verb, args, why, why_size);
+    int error = check_dry_run(agent, verb, args, why, why_size);
+    return error ? error : check_days(agent, verb, args, why, why_size);
 }

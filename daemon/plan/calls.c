@@ -9,6 +9,7 @@
 #include "daemon/guests/guests_private.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/capacity.h"
+#include "daemon/plan/newcomers.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
@@ -291,6 +292,8 @@ plan_add_verbs(struct guests *guests)
     int error = rpc_verbs_add(agent->verbs, "guest.start", on_start_or_check, guests);
     if (!error)
         error = rpc_verbs_add(agent->verbs, "guest.check", on_start_or_check, guests);
+    if (!error)
+        error = rpc_verbs_add(agent->verbs, "site.fit", newcomers_on_call, guests);
     if (!error)
         error = capacity_open(guests);
     return error ? error

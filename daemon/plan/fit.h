@@ -37,7 +37,8 @@ void fit_stop(struct fit *fit);
 void fit_close(struct fit *fit);
 bool fit_is_stopped(const struct fit *fit);
 
-/* Describes a guest for fit_ask().  'running' is NULL unless it is to be migrated. */
+/* Describes a guest for fit_ask().  'running' is NULL unless it keeps the machine that it has.  If
+ * its folder does not exist yet, add "files": the names of those that will be put in place. */
 json_t *fit_question(const struct volume *volume, const struct guest_conf *conf,
                      const struct qemu_config *running);
 

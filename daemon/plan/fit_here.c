@@ -21,6 +21,7 @@
 #include "hypervisor/guest_luns.h"
 #include "hypervisor/host/hugepages.h"
 #include "hypervisor/host/vfio.h"
+#include "hypervisor/snapshot_journal.h"
 #include "migrate/failover.h"
 #include "migrate/placing.h"
 
@@ -51,6 +52,7 @@ struct subject {
     struct guests *guests;
     const struct volume *volume;
     const json_t *running;
+    const json_t *files; /* of a folder that does not exist yet; else NULL */
     json_t *reasons;
     struct guest_conf conf;
 };
@@ -224,6 +226,19 @@ need_file(const struct subject *subject, const char *check, const char *key, con
                   json_pack("{s:o, s:b}", "path", rpc_json_text(path), "shared", shared));
 }
 
+/* 'file' is absolute, or in the guest's 'folder'. */
+static void
+need_named(const struct subject *subject, const char *check, const char *key, const char *folder,
+           const char *file)
+{
+    char path[GUEST_FOLDER_PATH_SIZE];
+    if (!subject->files || *file == '/')
+        need_file(subject, check, key, guest_folder_path(folder, file, path));
+    else if (!json_array_has_text(subject->files, file))
+        fit_add_reason(subject->reasons, check, -ENOENT, "%s: %s is not among its files", key,
+                       file);
+}
+
 static void
 check_files(const struct subject *subject)
 {
@@ -240,6 +255,7 @@ check_files(const struct subject *subject)
         if (disk->present && disk->lun[0] && !strstr(disk->lun, "://"))
             need_file(subject, "disk", key, guest_lun_source(disk->lun, path, sizeof path));
         else if (disk->present && purpose == FIT_START && !(scan && scan->disks[n].there) &&
+                 !json_array_has_text(subject->files, disk->file) &&
                  !guest_disk_path(folder, conf, n, path, sizeof path))
             need_file(subject, "disk", key, path);
     }
@@ -247,17 +263,14 @@ check_files(const struct subject *subject)
         const struct guest_cdrom *cdrom = &conf->cdroms[n];
         snprintf(key, sizeof key, "cdrom.%u.file", n);
         if (cdrom->present && cdrom->file[0] && cdrom->media == GUEST_MEDIA_INSERTED)
-            need_file(subject, "iso", key, guest_folder_path(folder, cdrom->file, path));
+            need_named(subject, "iso", key, folder, cdrom->file);
     }
     if (conf->cloud_init)
-        need_file(subject, "iso", "cloud-init",
-                  guest_folder_path(folder, GUEST_CLOUD_INIT_NAME, path));
+        need_named(subject, "iso", "cloud-init", folder, GUEST_CLOUD_INIT_NAME);
     if (conf->boot_kernel[0])
-        need_file(subject, "boot", "boot.kernel",
-                  guest_folder_path(folder, conf->boot_kernel, path));
+        need_named(subject, "boot", "boot.kernel", folder, conf->boot_kernel);
     if (conf->boot_initrd[0])
-        need_file(subject, "boot", "boot.initrd",
-                  guest_folder_path(folder, conf->boot_initrd, path));
+        need_named(subject, "boot", "boot.initrd", folder, conf->boot_initrd);
 }
 
 /* --- one guest -------------------------------------------------------------------------------- */
@@ -306,6 +319,7 @@ examine(struct subject *subject, const json_t *question)
     struct guest_conf_text collected = { wrong, sizeof wrong, 0 };
     const struct guest_conf_report report = { guest_conf_collect, &collected };
     subject->running = json_object_get(question, "running");
+    subject->files = json_object_get(question, "files");
     subject->reasons = json_array();
     if (json_array_append_new(subject->exam->reasons, subject->reasons))
         return;

@@ -5,6 +5,7 @@ daemon_botellad_SOURCES += \
 	daemon/plan/fit.c daemon/plan/fit.h daemon/plan/fit_private.h \
 	daemon/plan/fit_here.c daemon/plan/fit_probe.c \
 	daemon/plan/island.c daemon/plan/island.h \
+	daemon/plan/newcomers.c daemon/plan/newcomers.h \
 	daemon/plan/plan.c daemon/plan/plan.h \
 	daemon/plan/rehearse.c daemon/plan/rehearse.h \
 	daemon/plan/standby.c daemon/plan/standby.h

@@ -51,7 +51,7 @@ int plan_moves(struct plan *plan, const char *name, const json_t *avoid, plan_do
  * order, or NULL if botellad stops.  Returns as fit_ask(). */
 int plan_refresh(struct plan *plan, plan_done *done, void *arg) BOT_CHECK_RESULT;
 
-/* calls.c: guest.check, guest.start, failover.plan and host.capacity. */
+/* calls.c: guest.check, guest.start, failover.plan, site.fit and host.capacity. */
 int plan_add_verbs(struct guests *guests) BOT_CHECK_RESULT;
 
 #endif

@@ -333,6 +333,7 @@ on_tick(void *self, const struct inventory_table *table)
     update_server(self);
     watches_update(self);
     streams_update(self, table);
+    verdicts_update(self);
 }
 
 static void
@@ -357,6 +358,7 @@ close_part(void *self)
     json_decref(sites->server);
     json_decref(sites->streams);
     json_decref(sites->watches);
+    json_decref(sites->verdicts);
     free(sites);
 }
 
@@ -368,6 +370,7 @@ open_part(struct agent *agent, void **ret_self)
         return -ENOMEM;
     *sites = (struct sites){ agent,         { agent->loop }, NULL,
                              json_object(), json_object(),   json_object() };
+    sites->verdicts = json_object();
     int error = sites_add_verbs(sites);
     if (error ||
         (error = settings_watch(agent->settings, SITE_SECTION, on_pairing_changed, sites))) {

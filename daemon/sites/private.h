@@ -5,6 +5,7 @@
  *      part_sites.c    the listener, and the workers
  *      streams.c       the cycles of the guests that this host sends, and their alarms
  *      watches.c       what the other sites have taken over
+ *      verdicts.c      whether the guests could start there
  *      members.c       what a group needs from the hosts of its guests
  *      calls.c         the verbs
  */
@@ -27,6 +28,7 @@ struct sites {
     json_t *server;             /* {args, listening, error, failures} */
     json_t *streams;            /* by SITE/UUID */
     json_t *watches;            /* by SITE */
+    json_t *verdicts;           /* by SITE */
     struct site_reply *replies; /* that wait for the listener */
 };
 
@@ -60,6 +62,8 @@ json_t *streams_members(const struct sites *sites, const char *site,
                         const struct inventory_entry *entry);
 /* Takes note of a cycle that a command has asked for. */
 void streams_note(struct sites *sites, const char *site, const char *uuid, const json_t *cycle);
+/* Returns {UUID: true} of the guests whose replica at 'site' this host has brought up to date. */
+json_t *streams_replicated(const struct sites *sites, const char *site);
 json_t *streams_list(const struct sites *sites);
 void streams_add_alarms(const struct sites *sites, json_t *status);
 
@@ -71,6 +75,15 @@ void watches_describe(const struct sites *sites, const char *name, json_t *item)
 /* If the site has left the last watch unanswered, returns the round trip that it had; else 0. */
 json_int_t watches_silent_round_trip_ms(const struct sites *sites, const char *name);
 void watches_add_alarms(const struct sites *sites, json_t *status);
+
+/* ---- verdicts.c ---- */
+
+void verdicts_update(struct sites *sites);
+/* Adds "startable" and "obstacle". */
+void verdicts_describe(const struct sites *sites, const char *site, const char *uuid, json_t *row);
+/* 'member' is {guest, uuid, volume}. */
+void verdicts_add_alarm(const struct sites *sites, const char *site, const json_t *member,
+                        json_t *status);
 
 /* ---- members.c ---- */
 

@@ -350,6 +350,24 @@ is_late(const json_t *stream)
 }
 
 json_t *
+streams_replicated(const struct sites *sites, const char *site)
+{
+    json_t *uuids = json_object(), *stream;
+    const char *key;
+    json_object_foreach(sites->streams, key, stream) {
+        bool counts = json_number(stream, "current_ms") && !strcmp(json_text(stream, "site"), site);
+        json_auto_t *members = counts ? members_of(stream) : NULL;
+        char uuid[37];
+        for (size_t i = 0; i < json_array_size(members); i++) {
+            snprintf(uuid, sizeof uuid, "%s", json_text(json_array_get(members, i), "uuid"));
+            text_lower(uuid);
+            json_object_set_new(uuids, uuid, json_true());
+        }
+    }
+    return uuids;
+}
+
+json_t *
 streams_list(const struct sites *sites)
 {
     static const char *const keys[] = { "group", "site", "rpo_ms", "percent", "error", "last" };
@@ -375,6 +393,7 @@ streams_list(const struct sites *sites)
                                     "guest_uuid", json_text(member, "uuid"), "volume_uuid",
                                     json_text(member, "volume"));
             json_object_update(row, item);
+            verdicts_describe(sites, json_text(stream, "site"), json_text(member, "uuid"), row);
             json_array_append_new(list, row);
         }
     }
@@ -387,14 +406,18 @@ streams_add_alarms(const struct sites *sites, json_t *status)
     const char *key;
     json_t *stream;
     json_object_foreach(sites->streams, key, stream) {
-        json_auto_t *members = is_late(stream) ? members_of(stream) : NULL;
+        json_auto_t *members = members_of(stream);
         const json_t *member;
         size_t i;
-        json_array_foreach(members, i, member)
+        json_array_foreach(members, i, member) {
+            verdicts_add_alarm(sites, json_text(stream, "site"), member, status);
+            if (!is_late(stream))
+                continue;
             alarm_raise(status, ALARM_SITE_RPO_MISSED,
                         subject_guest(json_text(member, "uuid"), json_text(member, "volume"),
                                       json_text(member, "guest")),
                         "site", json_text(stream, "site"), "rpo_ms", json_number(stream, "rpo_ms"),
                         "why", rpc_args_text(stream, "error"));
+        }
     }
 }

@@ -157,6 +157,8 @@ export const es = {
   'By zone': 'Por zona',
   'Bytes per second, such as 50M': 'Bytes por segundo, por ejemplo 50M',
   'CA certificate': 'Certificado de la CA',
+  'Can start here': 'Puede arrancar aquí',
+  'Can start there': 'Puede arrancar allí',
   Cancel: 'Cancelar',
   'Cancel task': 'Cancelar tarea',
   Cancelled: 'Cancelada',

@@ -231,6 +231,11 @@ function Rules({ site: { site, rules }, inventory }: { site: Site; inventory: In
 
 const streamState = (state: string) => (state === 'ok' ? 'up-to-date' : `replica-${state}`);
 
+function canStart({ startable }: { startable?: string }) {
+  if (startable === 'yes') return t('Yes');
+  return startable === 'no' ? t('No') : t('Unknown');
+}
+
 function Outgoing({ site }: { site: string }) {
   return (
     <Loaded from={useCall('site.status', {}, { every: 2000 })}>
@@ -248,7 +253,8 @@ function Outgoing({ site }: { site: string }) {
             ),
             column.number(t('Age of the replica'), (guest) => guest.age_ms, duration),
             column.number(t('Objective'), (guest) => guest.rpo_ms, duration),
-            column.text(t('Details'), (guest) => guest.error),
+            column.text(t('Can start there'), canStart),
+            column.text(t('Details'), (guest) => guest.error ?? guest.obstacle),
           ]}
         />
       )}
@@ -314,7 +320,8 @@ function Replicas({ site }: { site: string }) {
             column.text(t('Volume'), (replica) => replica.volume),
             column.time(t('Current as of'), (replica) => replica.current_ms),
             column.number(t('Points'), (replica) => replica.point_count, number),
-            column.text(t('Details'), (replica) => replica.error),
+            column.text(t('Can start here'), canStart),
+            column.text(t('Details'), (replica) => replica.error ?? replica.obstacle),
           ]}
         />
       )}
