@@ -8,15 +8,20 @@ import time
 from dataclasses import replace
 from typing import Callable, Iterable
 
-from lab import FAR, HOSTS, TARGET, VOLUMES, Lab
-from model import Guest, Machine, Model, Point
+from lab import Lab
+from model import ASIDE, Guest, Machine, Model, Point, is_site_point
 from ops_guest import ADMIN_KEYS, MACHINE_KEYS
+from points import as_restored
 from reply import EACH
 from script import Mismatch
+from travel import stayed
 
-MODELED_KEYS = "^(%s|name|uuid|template|disk.[0-9]+.(file|volume)) = " % "|".join(
-    MACHINE_KEYS | ADMIN_KEYS)
-SNAPSHOT_KEYS = "^(%s|template|disk.[0-9]+.(file|volume)) = " % "|".join(MACHINE_KEYS)
+Check = Callable[[Model, Lab, str], None]
+
+DEVICE_KEYS = "disk.[0-9]+.(file|volume|backup)|cdrom.0.(file|media)"
+MODELED_KEYS = f"^({'|'.join(MACHINE_KEYS | ADMIN_KEYS)}|name|uuid|template|{DEVICE_KEYS}) = "
+SNAPSHOT_KEYS = f"^({'|'.join(MACHINE_KEYS)}|template|{DEVICE_KEYS}) = "
+HIDDEN = "backup-|botella-suspended"  # snapshots that the model leaves out
 DF_LAG_S = 30  # botella(8): figures of other hosts may be some seconds old
 
 
@@ -59,13 +64,22 @@ def check_definition(lab: Lab, host: str, guest: Guest, path: str = "",
             filter(matches, (f"{key} = {value}" for key, value in keys.items() if value)))
 
 
-def check_folder(lab: Lab, host: str, directory: str, machine: Machine) -> None:
-    images = machine.local().images
-    compare(lab, host, f"ls {directory} | grep img$",
-            (name for name in os.listdir(lab.path(host, directory)) if name.endswith(".img")),
-            (image.file for image in images))
-    for image, data in images.items():
-        check_image(lab, host, f"{directory}/{image.file}", data)
+def check_images(lab: Lab, host: str, directory: str, wanted: dict[str, bytes],
+                 is_snapshot: bool) -> None:
+    """Only a snapshot has the files that are set aside, whatever their numbers are."""
+    found = {re.sub(ASIDE, ".aside-", name): name for name in os.listdir(lab.path(host, directory))
+             if name.endswith(".img") and (is_snapshot or not re.match(ASIDE, name))}
+    wanted = {re.sub(ASIDE, ".aside-", name): data for name, data in wanted.items()}
+    listing = f"ls {'-A ' * is_snapshot}{directory} | grep img$ | sed -E 's/{ASIDE}/.aside-/'"
+    compare(lab, host, listing, found, wanted)
+    for name, data in wanted.items():
+        check_image(lab, host, f"{directory}/{found[name]}", data)
+
+
+def check_folder(lab: Lab, host: str, directory: str, machine: Machine,
+                 is_snapshot: bool = False) -> None:
+    check_images(lab, host, directory,
+                 {image.file: data for image, data in machine.local().images.items()}, is_snapshot)
 
 
 def guests(model: Model, lab: Lab, host: str) -> None:
@@ -79,7 +93,8 @@ def guests(model: Model, lab: Lab, host: str) -> None:
         check_definition(lab, host, guest)
         for key, value in (("uuid", guest.uuid), ("volume_label", guest.volume),
                            ("state", "running" if guest.host else "stopped"),
-                           ("host", guest.host), ("tags", guest.admin.get("tags", ""))):
+                           ("host", guest.host), ("tags", guest.admin.get("tags", "")),
+                           ("suspended", True if guest.memory else None)):
             reply.expect([{"name": guest.name}, key], [value])
 
 
@@ -97,24 +112,32 @@ def files_of(lab: Lab, host: str, volume: str) -> list[str]:
 
 
 def disks(model: Model, lab: Lab, host: str) -> None:
+    """No disk is lost, and none appears."""
     paths = []
+    for replica in model.replicas.values():
+        for image, data in stayed(replica).items():
+            paths.append(replica.newest.guest.path(image))
+            check_image(lab, host, paths[-1], data)
     for guest in model.guests.values():
         for image, data in guest.machine.images.items():
             paths.append(guest.path(image))
             check_image(lab, guest.host or host, paths[-1], data)
     compare(lab, host, "ls /vmfs/*/vms/*/*.img /vmfs/*/disks/*/*.img 2>/dev/null",
-            (path for v in VOLUMES for path in files_of(lab, host, v) if path.endswith(".img")),
+            (path for volume in model.site.volumes for path in files_of(lab, host, volume)
+             if path.endswith(".img") and not re.search(ASIDE, path)),
             paths)
 
 
 def check_snapshots(lab: Lab, host: str, guest: Guest, folder: str) -> None:
     directory = f"{folder}/.snapshots"
-    compare(lab, host, f"ls {directory} | grep -v ^backup-",
-            (n for n in os.listdir(lab.path(host, directory)) if not n.startswith("backup-")),
+    compare(lab, host, f"ls {directory} | grep -Ev '^({HIDDEN})'",
+            (n for n in os.listdir(lab.path(host, directory)) if not re.match(HIDDEN, n)),
             (name for name, snapshot in guest.snapshots.items() if snapshot.local().images))
     for name, snapshot in guest.snapshots.items():
         if snapshot.local().images:
-            check_folder(lab, host, f"{directory}/{name}", snapshot)
+            check_folder(lab, host, f"{directory}/{name}", snapshot, is_snapshot=True)
+        if is_site_point(name):
+            continue  # a rollback or a clone shows its definition
         then = replace(guest, machine=replace(snapshot, disks=snapshot.saved_disks or {}),
                        admin={"template": "yes" * (name in guest.template_snapshots)})
         check_definition(lab, host, then, f"{folder}/.snapshot-{name}.json", SNAPSHOT_KEYS)
@@ -123,36 +146,34 @@ def check_snapshots(lab: Lab, host: str, guest: Guest, folder: str) -> None:
 def snapshots(model: Model, lab: Lab, host: str) -> None:
     for guest in model.guests.values():
         check_snapshots(lab, guest.host or host, guest, guest.directory)
-        check_other_volumes(lab, guest.host or host, guest)
+        check_other_volumes(model, lab, guest.host or host, guest)
 
 
-def check_other_volumes(lab: Lab, host: str, guest: Guest) -> None:
-    for volume in VOLUMES:
+def check_other_volumes(model: Model, lab: Lab, host: str, guest: Guest) -> None:
+    for volume in model.site.volumes:
         directory = f"/vmfs/{volume}/disks/{guest.uuid}/.snapshots"
-        wanted = {f"{directory}/{name}/{image.file}": data
-                  for name, snapshot in guest.snapshots.items()
-                  for image, data in snapshot.images.items() if image.volume == volume}
-        found = (f"{directory}/{path.parent.name}/{path.name}"
-                 for path in lab.path(host, directory).glob("*/*"))
-        compare(lab, host, f"ls -d {directory}/*/* 2>/dev/null | grep -v /backup-",
-                (path for path in found if "/backup-" not in path), wanted)
-        for path, data in wanted.items():
-            check_image(lab, host, path, data)
+        wanted = {name: files for name, snapshot in guest.snapshots.items() if (files := {
+            image.file: data for image, data in snapshot.images.items() if image.volume == volume})}
+        found = (path.name for path in lab.path(host, directory).glob("*"))
+        compare(lab, host, f"ls {directory} 2>/dev/null | grep -Ev '^({HIDDEN})'",
+                (name for name in found if not re.match(HIDDEN, name)), wanted)
+        for name, files in wanted.items():
+            check_images(lab, host, f"{directory}/{name}", files, is_snapshot=True)
     if guest.snapshots or guest.machine.spans_volumes():
         reply = lab.query(host, "snapshot", "ls", guest.name).exited(0)
         compare(lab, host, f"botella snapshot ls {guest.name} --json | jq -r '.[].snapshot' | "
-                "grep -v ^backup-",
-                (s["snapshot"] for s in reply.json if not s["snapshot"].startswith("backup-")),
+                f"grep -Ev '^({HIDDEN})'",
+                (s["snapshot"] for s in reply.json if not re.match(HIDDEN, s["snapshot"])),
                 guest.snapshots)
 
 
 def try_restore(model: Model, lab: Lab, host: str, point: Point) -> None:
-    reply = lab.botella(host, "restore", point.guest.uuid, "--from", TARGET, "--at", point.id,
-                        "--as", "trial", "--volume", point.guest.volume)
+    reply = lab.botella(host, "restore", point.guest.uuid, "--from", model.site.target,
+                        "--at", point.id, "--as", "trial", "--volume", point.guest.volume)
     if reply.status and model.is_damaged(point):
         reply.refused("the restore point is damaged")
         return
-    trial = replace(point.guest, name="trial", uuid=reply.exited(0).learn("uuid", ["uuid"]))
+    trial = as_restored(point, "trial", point.guest.volume, reply.exited(0).learn("uuid", ["uuid"]))
     remove = ["delete", "trial", "--all", "--yes"] + ["--purge"] * model.has_bin
     try:
         check_definition(lab, host, trial)
@@ -168,7 +189,7 @@ def try_restore(model: Model, lab: Lab, host: str, point: Point) -> None:
 
 def points(model: Model, lab: Lab, host: str) -> None:
     """A point is restored when it is new, and again whenever one of its files has changed."""
-    reply = lab.query(host, "backup", "ls", "--from", TARGET).exited(0)
+    reply = lab.query(host, "backup", "ls", "--from", model.site.target).exited(0)
     reply.expect(["points", EACH, "point"], model.points)
     for point in model.points.values():
         if point.verified_damaged or not model.is_damaged(point):
@@ -185,7 +206,7 @@ def point_names(model: Model, lab: Lab, host: str) -> None:
     for guest in model.guests.values():
         own = model.points_of(guest.uuid)
         if own and own[-1].guest.name != guest.name:
-            lab.query(host, "backup", "ls", guest.name, "--from", TARGET).expect(
+            lab.query(host, "backup", "ls", guest.name, "--from", model.site.target).expect(
                 ["points", {"uuid": guest.uuid}, "point"], [point.id for point in own])
 
 
@@ -198,10 +219,11 @@ def jobs(model: Model, lab: Lab, host: str) -> None:
 def rules(model: Model, lab: Lab, host: str) -> None:
     for guest in model.guests.values():
         forbidden = model.forbidden_hosts(guest)
-        if guest.host or guest.is_template or not (forbidden or guest.apart):
+        if (guest.host or guest.is_template or model.lacks_file(guest.machine) or guest.memory
+                or not (forbidden or guest.apart)):
             continue
         reply = lab.query(host, "check", guest.name)
-        for candidate in HOSTS:
+        for candidate in model.site.hosts:
             if candidate in forbidden:
                 reply.require(reply.pick(["hosts", candidate, EACH]),
                               f"no rule keeps it off {candidate}", f".hosts.{candidate} != []")
@@ -223,24 +245,50 @@ def recycle_bin(model: Model, lab: Lab, host: str) -> None:
                 model.inspected.add(entry)
 
 
+def once(model: Model, lab: Lab, host: str) -> None:
+    """No guest runs at both sites while the link is up."""
+    running = {guest.uuid for guest in model.guests.values() if guest.host}
+    if running and model.link.is_up:
+        reply = lab.query(model.other.site.hosts[0], "list").exited(0)
+        for uuid in running:
+            reply.expect([{"uuid": uuid, "state": "running"}, "name"], [])
+
+
 def replicas(model: Model, lab: Lab, host: str) -> None:
     """Each replica's newest point has its guest as of the last cycle that succeeded."""
-    if not model.replicas:
-        return
-    reply = lab.query(FAR, "site", "replicas", "lab").exited(0)
+    peer = model.other.site.name
+    reply = lab.query(host, "site", "replicas", peer).exited(0)
     complete = [replica["uuid"] for replica in reply.json["replicas"] if replica["point_count"]]
     reply.require(set(complete) == set(model.replicas), f"the replicas are {complete}",
                   f"([.replicas[] | select(.point_count > 0).uuid] | sort) == "
-                  f"{json.dumps(sorted(model.replicas))}")
-    for uuid, guest in model.replicas.items():
-        newest = lab.query(FAR, "site", "replicas", "lab", uuid).exited(0).pick(
+                  f"({json.dumps(list(model.replicas))} | sort)")
+    for uuid, replica in model.replicas.items():
+        reply.expect(["replicas", {"uuid": uuid, "guest": replica.name}, "volume"],
+                     [replica.volume])
+        point_id, point = list(replica.points.items())[-1]
+        if f"{uuid}/{point_id}" in model.inspected:
+            continue
+        newest = lab.query(host, "site", "replicas", peer, uuid).exited(0).pick(
             ["replicas", EACH, "points", EACH, "snapshot"])[0]
-        check_folder(lab, FAR, f"/vmfs/far/.replicas/lab/{uuid}/.snapshots/{newest}", guest.machine)
+        for image, data in point.guest.machine.images.items():
+            folder = f"{image.volume or replica.volume}/.replicas/{peer}/{uuid}"
+            folder += ".disks" * bool(image.volume)
+            check_image(lab, host, f"/vmfs/{folder}/.snapshots/{newest}/{image.file}", data)
+        model.inspected.add(f"{uuid}/{point_id}")
 
 
-def check_space(lab: Lab, host: str) -> None:
+def left_snapshots(model: Model, lab: Lab, host: str) -> None:
+    """Those of a guest that is away hold space, so they are listed."""
+    for guest in model.away():
+        if names := [name for name in guest.snapshots if not is_site_point(name)]:
+            reply = lab.query(host, "site", "replicas", model.other.site.name, guest.uuid).exited(0)
+            for name in names:
+                reply.mentions(f'"{name}"')
+
+
+def check_space(model: Model, lab: Lab, host: str) -> None:
     reply = lab.query(host, "volume", "df").exited(0)
-    reply.expect([EACH, "label"], VOLUMES)
+    reply.expect([EACH, "label"], model.site.volumes)
     for volume in reply.json:
         label, rows = volume["label"], volume["guests"]
         size = sum(lab.path(host, path).stat().st_size for path in files_of(lab, host, label))
@@ -260,14 +308,18 @@ def space(model: Model, lab: Lab, host: str) -> None:
     deadline = time.monotonic() + DF_LAG_S
     while time.monotonic() < deadline:
         try:
-            return check_space(lab, host)
+            return check_space(model, lab, host)
         except Mismatch:
             time.sleep(0.3)
-    return check_space(lab, host)
+    return check_space(model, lab, host)
 
 
-CHECKS: dict[str, Callable[[Model, Lab, str], None]] = {
+CHECKS: dict[str, Check] = {
     "guests": guests, "live-keys": live_keys, "disks": disks, "snapshots": snapshots,
     "jobs": jobs, "rules": rules, "bin": recycle_bin, "points": points,
-    "point-names": point_names, "replicas": replicas, "space": space,
+    "point-names": point_names, "space": space,
+}
+# These hold once settle() has run.
+SITE_CHECKS: dict[str, Check] = {
+    "once": once, "replicas": replicas, "left-snapshots": left_snapshots,
 }

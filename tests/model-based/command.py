@@ -17,6 +17,7 @@ class Command:
     uuid = ""  # without a name: the guest whose backup or recycle bin entry it uses
     new_name = ""  # the name that must be free
     needs_stopped = False
+    changes_device = False  # which a suspended guest does not allow
 
     def __init__(self, model: Model, dice: Dice) -> None:
         raise NotImplementedError
@@ -37,6 +38,13 @@ class Command:
         """As apply(), for an interruptible command whose host died before it could answer."""
         raise NotImplementedError
 
+    def is_alone(self, model: Model) -> bool:
+        """Whether it needs follow_up(), and so cannot run at the same time as others."""
+        return False
+
+    def follow_up(self, model: Model, lab: Lab) -> None:
+        """Further commands after a success."""
+
     def guest(self, model: Model) -> Guest:
         return model.guests[self.name]
 
@@ -53,6 +61,8 @@ class Command:
             return f"{self.new_name} exists"
         if self.needs_stopped and self.guest(model).host:
             return f"{self.name} is running"
+        if self.changes_device and self.guest(model).memory:
+            return f"{self.name} is suspended"
         return next(self.obstacles(model), None)
 
     def judge(self, model: Model, reply: Reply, lab: Lab, contended: bool = False) -> bool:

@@ -3,7 +3,7 @@
 import random
 from typing import Callable, Iterable, TypeVar
 
-from lab import HOSTS
+from lab import Site
 from model import Guest, Model
 
 T = TypeVar("T")
@@ -19,6 +19,8 @@ class NotApplicable(Exception):
 
 class Dice(random.Random):
     focus: str | None = None  # the only guest that guest() may choose
+    touched: list[Guest]  # those that guest() has chosen
+    site: Site  # where the step takes place
 
     def chance(self, probability: float) -> bool:
         return self.random() < probability
@@ -30,16 +32,23 @@ class Dice(random.Random):
         return self.choice(choices)
 
     def host(self, other_than: str | None = None) -> str:
-        return self.one(host for host in HOSTS if host != other_than)
+        return self.one(host for host in self.site.hosts if host != other_than)
+
+    def volume(self, other_than: str | None = None) -> str:
+        return self.one(volume for volume in self.site.volumes if volume != other_than)
 
     def guest(self, model: Model, where: Callable[[Guest], object] = bool) -> Guest:
-        return self.one(guest for name, guest in sorted(model.guests.items())
-                        if where(guest) and self.focus in (None, name))
+        self.touched.append(self.one(guest for name, guest in sorted(model.guests.items())
+                                     if where(guest) and self.focus in (None, name)))
+        return self.touched[-1]
 
     def name(self, model: Model, volume: str) -> str:
         """Mostly a free name; sometimes one that is taken on this volume."""
         if self.chance(0.1):
             return self.one(sorted(n for n, g in model.guests.items() if g.volume == volume))
+        reusable = {replica.name for each in model.sites() for replica in each.replicas.values()}
+        if reusable - set(model.guests) and self.chance(0.3):
+            return self.one(sorted(reusable - set(model.guests)))
         return self.one(name for name in NAMES if name not in model.guests)
 
     def new_guest(self, model: Model, volume: str) -> str:

@@ -7,7 +7,8 @@ export LAB_DIR LAB_DATA LAB_BUILD LAB_QUIET=yes
 lab_sh=$(dirname "${BASH_SOURCE[0]}")/../../lab/lab.sh
 # shellcheck source=/dev/null
 . "$lab_sh"
-declare -A lun_of=([fast]=0 [slow]=1)
+declare -A lun_of=([fast]=0 [slow]=1 [near]=2 [deep]=3)
+main_hosts=(h1 h2 h3) far_hosts=(f1 f2)
 target=$LAB_DATA/backup
 # Guests have no filesystem, so single files come from the stand-in for libguestfs.
 stand_in=$LAB_BUILD/tests/files/stand-in.so
@@ -18,9 +19,17 @@ export LAB_DAEMON_ENV="BOTELLA_LIBGUESTFS=$stand_in LIBGUESTFS_PATH=$LAB_DATA/tr
 # on HOST COMMAND...: cheaper than lab_on, for a command that starts no daemon.
 on() { PATH=$LAB_DIR/bin:$PATH nsenter -t "$(<"$LAB_DIR/$1/pid")" -m -n -p -u -i -- "${@:2}"; }
 
+# site_of HOST|VOLUME: sets "hosts" and "volumes" to those of its site.
+site_of() {
+    case $1 in
+    f[0-9] | near | deep) hosts=("${far_hosts[@]}") volumes=(near deep) ;;
+    *) hosts=("${main_hosts[@]}") volumes=(fast slow) ;;
+    esac
+}
+
 # lun VOLUME: a file emulates COMPARE AND WRITE and persistent reservations, which tgt lacks.
 lun() {
-    if [[ ${MODEL_ARRAY:?} == tgt ]]; then
+    if [[ ${MODEL_ARRAY:?} == tgt ]] && ((lun_of[$1] < 2)); then
         array_source "${lun_of[$1]}"
     else
         echo "$LAB_DATA/lun${lun_of[$1]}.img"
@@ -35,8 +44,10 @@ model_up() {
     "$LAB_BUILD/cli/botella" lun initiators --help >/dev/null 2>&1 || masking=(--unmasked)
     "$lab_sh" up --array tgt --luns 2 --size 2G --profile safe "${masking[@]}"
     echo "$1 $(lab_started "$1")" >"$LAB_DIR/owner"
-    mkdir "$target" "$LAB_DATA/config"
+    mkdir "$target" "$LAB_DATA"/config-{lab,far}
     (umask 077 && head -c 24 /dev/urandom | base64 >"$LAB_DATA/backup.key")
+    truncate -s 1M "$LAB_DATA/image.iso"
+    printf '\1CD001\1' | dd of="$LAB_DATA/image.iso" bs=1 seek=32768 conv=notrunc status=none
     [[ ! -e $stand_in ]] || (umask 022 && mkdir "$LAB_DATA/tree" && truncate -s 1M "$_/disk")
     for volume in fast slow; do
         on h1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
@@ -45,35 +56,114 @@ model_up() {
     done
 }
 
-# The second site: a cluster of one host.
+far_host_start() {
+    node_host_start "$1" $((80 + ${1#f}))
+    node_firewall_open "$1" tcp 7420
+    lab_net_on "$1" ip link add br1 up type bridge
+}
+
+# The second site.  Its LUNs are always files.
 far_up() {
+    local host volume
+    mkdir "$target-far"
+    for host in "${main_hosts[@]}"; do node_firewall_open "$host" tcp 7420; done
+    for host in "${far_hosts[@]}"; do far_host_start "$host"; done
+    lab_on f1 botella init far --name f1 --address "$LAN_PREFIX.91" --zone intranet \
+        --profile safe >/dev/null
+    cluster_start f1
+    lab_wait 30 "corosync on f1" cluster_ring_has f1 1
+    lab_on f1 botella join --token --zone intranet |
+        lab_on f2 botella join - --name f2 --address "$LAN_PREFIX.92" >/dev/null
+    cluster_start f2
+    lab_wait 30 "the hosts to see each other" cluster_is_whole "${far_hosts[@]}"
+    for volume in near deep; do
+        truncate -s 2G "$(lun $volume)"
+        on f1 mkfs.botella --quiet --label $volume --zone intranet --slots 4 --no-probe \
+            "$(lun $volume)"
+        mount_volume $volume "${far_hosts[@]}"
+    done
+    on f1 botella site invite lab --volume near | on h1 botella site pair far --volume fast
+    on f1 botella site set lab switchover=yes networks=br0:br1
+    on h1 botella site set far switchover=yes networks=br1:br0
+    if on h1 botella site set --help | grep -qw volumes; then
+        on f1 botella site set lab volumes=fast:near,slow:deep
+        on h1 botella site set far volumes=near:fast,deep:slow
+    fi
+    await_link connected
+}
+
+sees_link() { on "$1" botella site ls --json | jq -e ".sites[0].state == \"$2\"" >/dev/null; }
+
+# A site asks the other one every 10 seconds, and at once when a setting has changed.
+ask_now() {
+    local keep=24h
+    ! on "$1" botella site ls --json | jq -e '.sites[0].settings.keep == "24h"' >/dev/null ||
+        keep=25h
+    on "$1" botella site set "$2" keep=$keep >/dev/null
+}
+
+# await_link connected|unreachable
+await_link() {
     local host
-    node_host_start far 80
-    for host in h1 h2 h3 far; do node_firewall_open $host tcp 7420; done
-    lab_on far botella init far --name far --address "$LAN_PREFIX.90" --zone intranet >/dev/null
-    cluster_start_botellad far
-    truncate -s 2G "$LAB_DATA/far.img"
-    on far mkfs.botella --quiet --label far --zone intranet --slots 4 --no-probe "$LAB_DATA/far.img"
-    lab_on far mount --mkdir -t botella "$LAB_DATA/far.img" /vmfs/far
-    lab_wait 60 "the volume of far" sees_mounts far far 1
-    on far botella site invite lab --volume far | on h1 botella site pair far
-    on far botella site set lab switchover=yes
-    on h1 botella site set far switchover=yes
+    ask_now h1 far
+    ask_now f1 lab
+    for host in "${main_hosts[@]}" "${far_hosts[@]}"; do
+        lab_wait 60 "$host to see the other site as $1" sees_link "$host" "$1"
+    done
 }
 
-is_no_guest() {
-    on h1 botella list --json | jq -e --arg name "$1" 'all(.name != $name)' >/dev/null
+# Connections are refused, because every command would wait for a silent link.
+link_down() {
+    local host
+    for host in "${far_hosts[@]}"; do
+        lab_net_on "$host" nft -f - <<RULES
+table inet wan {
+    chain in { type filter hook input priority -1; tcp dport 7420 reject with tcp reset; }
+    chain out { type filter hook output priority -1; tcp dport 7420 reject with tcp reset; }
 }
-await_demotion() { lab_wait 60 "$1 to become a replica" is_no_guest "$1"; }
+RULES
+    done
+    await_link unreachable
+}
 
-# delete_points HOST GUEST: the snapshots that it has from its time as a replica.
+link_up() {
+    local host
+    for host in "${far_hosts[@]}"; do lab_net_on "$host" nft delete table inet wan; done
+    await_link connected
+}
+
+is_no_guest() { on "$1" botella list --json | jq -e "all(.uuid != \"$2\")" >/dev/null; }
+
+# await_demotion HOST UUID
+await_demotion() {
+    local host hosts volumes
+    site_of "$1"
+    for host in "${hosts[@]}"; do
+        lab_wait 60 "$2 to become a replica" is_no_guest "$host" "$2" || return
+    done
+}
+
+# delete_points HOST GUEST NAME...: its snapshots from its time as a replica, except for these.
 delete_points() {
     local name
     for name in $(on "$1" botella snapshot ls "$2" --json |
         jq -r '.[].snapshot | select(test("^(replica|kept)-"))'); do
-        on "$1" botella snapshot delete "$2" "$name" || return
+        [[ " ${*:3} " == *" $name "* ]] || on "$1" botella snapshot delete "$2" "$name" || return
     done
 }
+
+has_marks() {
+    on "$1" botella site replicas "$2" --json | jq -e --argjson marks "$3" \
+        'all(.replicas[]; $marks[.uuid] != (.deleted_ms == null))' >/dev/null
+}
+
+# await_marks HOST SITE JSON: by UUID, whether the replica must be marked as that of a deleted guest.
+await_marks() {
+    has_marks "$@" || { ask_now "$1" "$2" && lab_wait 60 "the marks of replicas" has_marks "$@"; }
+}
+
+has_alarm() { on "$1" botella alarm ls --json | jq -e "tojson | test(\"$2\")" >/dev/null; }
+await_alarm() { lab_wait 60 "the alarm $2" has_alarm "$@"; }
 
 model_down() { "$lab_sh" down; }
 
@@ -83,10 +173,12 @@ sees_mounts() {
         '[.cluster_volumes[] | select(.label == $name).hosts[]] | length == $count' >/dev/null
 }
 
+# await_mounts VOLUME [COUNT]: by default on all hosts of its site.
 await_mounts() {
-    local host
-    for host in h1 h2 h3; do
-        lab_wait 60 "$host to see $2 mounts of $1" sees_mounts $host "$@"
+    local host hosts volumes
+    site_of "$1"
+    for host in "${hosts[@]}"; do
+        lab_wait 60 "$host to see the mounts of $1" sees_mounts "$host" "$1" "${2:-${#hosts[@]}}"
     done
 }
 
@@ -96,14 +188,15 @@ mount_volume() {
     for host in "${@:2}"; do
         lab_on "$host" mount --mkdir -t botella "$(lun "$1")" "/vmfs/$1"
     done
-    await_mounts "$1" 3
+    await_mounts "$1"
 }
 
 # botellad reads guests in the background, so a volume can be busy for a moment.
 unmount_volume() {
-    local host
-    for host in h1 h2 h3; do
-        lab_wait 30 "$host to unmount $1" on $host umount "/vmfs/$1"
+    local host hosts volumes
+    site_of "$1"
+    for host in "${hosts[@]}"; do
+        lab_wait 30 "$host to unmount $1" on "$host" umount "/vmfs/$1"
     done
     await_mounts "$1" 0
 }
@@ -128,12 +221,12 @@ kill_host_during() {
 
 # A host that reboots before it is declared dead keeps its run records until botellad frees them.
 moves_are_settled() {
-    [[ -z $(on h1 sh -c 'ls /vmfs/*/.moves/*.json' 2>/dev/null) ]] &&
-        on h1 botella lock ls --json |
+    [[ -z $(on "$1" sh -c 'ls /vmfs/*/.moves/*.json' 2>/dev/null) ]] &&
+        on "$1" botella lock ls --json |
         jq -e 'all(.[].guests[]; .wanted == "running" or .owner.alive != true)' >/dev/null
 }
 
-await_moves() { lab_wait 120 "interrupted moves to be settled" moves_are_settled; }
+await_moves() { lab_wait 120 "interrupted moves to be settled" moves_are_settled "$1"; }
 
 has_failed_over() {
     on "$1" botella list --json | jq -e --arg dead "$2" \
@@ -150,16 +243,22 @@ sees_all_alive() {
 }
 
 revive_host() {
-    local host
-    "$lab_sh" start "$1"
-    node_firewall_open "$1" tcp 7420
-    lab_wait 60 "the hosts to see each other" cluster_is_whole h1 h2 h3
-    mount_volume fast "$1"
-    mount_volume slow "$1"
-    for host in h1 h2 h3; do lab_wait 60 "$host to see $1 alive" sees_all_alive $host; done
-    for host in h1 h2 h3; do
-        on $host botella host ls --json | jq -e 'any(.quarantined)' >/dev/null || continue
-        on $host botella host release "$1"
+    local host volume hosts volumes
+    site_of "$1"
+    if [[ $1 == h* ]]; then
+        "$lab_sh" start "$1"
+        node_firewall_open "$1" tcp 7420
+    else
+        lab_wait 20 "what is left of $1 to go" node_is_unplugged "$1"
+        far_host_start "$1"
+        cluster_start "$1"
+    fi
+    lab_wait 60 "the hosts to see each other" cluster_is_whole "${hosts[@]}"
+    for volume in "${volumes[@]}"; do mount_volume "$volume" "$1"; done
+    for host in "${hosts[@]}"; do lab_wait 60 "$host to see $1 alive" sees_all_alive "$host"; done
+    for host in "${hosts[@]}"; do
+        on "$host" botella host ls --json | jq -e 'any(.quarantined)' >/dev/null || continue
+        on "$host" botella host release "$1"
     done
 }
 

@@ -5,18 +5,28 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Sequence
+from typing import NamedTuple, Sequence
 
 from reply import Reply
 from script import HELPERS, Mismatch, Script
 
-HOSTS = ("h1", "h2", "h3")
-FAR = "far"  # the second site, and its only host
-VOLUMES = ("fast", "slow")
 STATE = Path(os.environ.get("LAB_DIR", "/run/botella-lab-model"))
 DATA = Path(os.environ.get("LAB_DATA", "/var/tmp/botella-lab-model"))
 TARGET = str(DATA / "backup")
 TIMEOUT_S = 180
+
+
+class Site(NamedTuple):
+    """A cluster of the lab, as helpers.sh sets it up."""
+    name: str  # also what the other site calls it
+    hosts: tuple[str, ...]
+    volumes: tuple[str, str]  # volumes= maps each to the other site's in the same position
+    network: str  # networks= maps it to the other site's
+    target: str  # of its backups
+
+
+MAIN = Site("lab", ("h1", "h2", "h3"), ("fast", "slow"), "br0", TARGET)
+FAR = Site("far", ("f1", "f2"), ("near", "deep"), "br1", f"{TARGET}-far")
 
 
 class Lab:
@@ -72,6 +82,6 @@ class Lab:
         return replies
 
     def save_logs(self, directory: Path) -> None:
-        for host in (*HOSTS, FAR):
+        for host in MAIN.hosts + FAR.hosts:
             if (STATE / host / "log").is_dir():
                 shutil.copytree(STATE / host / "log", directory / host)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
-"""Drives a lab of three hosts with random commands, and compares it with a model after each step.
+"""Drives a lab of two sites with random commands, and compares it with a model after each step.
 A failing sequence is printed as a shell script.  See docs/internals/model-test.md."""
 import argparse
 import math
@@ -11,13 +11,14 @@ import tempfile
 import time
 from pathlib import Path
 
-from checks import CHECKS
+import checks
 from lab import Lab
 from operations import OPERATIONS
 from script import HELPERS, Mismatch
 from sequence import Sequence, Totals
 
 STEPS = 400
+CHECKS = [*checks.CHECKS, *checks.SITE_CHECKS]
 
 
 def positive(text: str) -> int:
@@ -37,6 +38,11 @@ def names(text: str) -> set[str]:
             raise argparse.ArgumentTypeError(f"{name} is neither an operation nor a check")
         found |= {name} if name in OPERATIONS or name in CHECKS else family(name)
     return found
+
+
+def weights(text: str) -> dict[str, int]:
+    pairs = [item.partition("=") for item in text.split(",")]
+    return {name: positive(number) for key, _, number in pairs for name in names(key)}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -60,6 +66,8 @@ def parse_arguments() -> argparse.Namespace:
              "site stands for all of site-*")
     add("--only", type=names, metavar="NAME,...", default=set(OPERATIONS),
         help="use only these operations")
+    add("--weights", type=weights, metavar="NAME=N,...", default={},
+        help="have these operations N times in the deck")
     add("--keep-going", action="store_true", help="with --minutes: continue after a failure")
     add("--only-check", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
@@ -93,9 +101,7 @@ def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals
         without = options.without | (set(OPERATIONS) - options.only)
         if lab.query("h1", "site", "sync", "--help").status:  # a release before 0.3.0
             without |= family("site") | family("file") | {"cluster-config"}
-        if family("site") - without:
-            lab.helper("far_up")
-        sequence = Sequence(lab, seed, without, totals)
+        sequence = Sequence(lab, seed, options.weights, without, totals)
         sequence.step()
         while sequence.steps < options.steps and time.monotonic() < deadline:
             sequence.step()
@@ -113,9 +119,9 @@ def run_sequence(options: argparse.Namespace, seed: int, deadline: float, totals
 
 def check_totals(totals: Totals) -> bool:
     """Refusals alone prove nothing, so an operation that is tried ten times must succeed once."""
-    print(f"{'OPERATION':16} {'SUCCEEDED':>9} {'REFUSED':>8}")
+    print(f"{'OPERATION':20} {'SUCCEEDED':>9} {'REFUSED':>8}")
     for name in OPERATIONS:
-        print(f"{name:16} {totals[name, True]:9} {totals[name, False]:8}")
+        print(f"{name:20} {totals[name, True]:9} {totals[name, False]:8}")
     futile = [name for name in OPERATIONS if totals[name, False] >= 10 and not totals[name, True]]
     if futile:
         say(f"FAILED: always refused: {', '.join(futile)}")

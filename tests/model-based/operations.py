@@ -6,8 +6,10 @@ import ops_backup
 import ops_balance
 import ops_bin
 import ops_disk
+import ops_file
 import ops_guest
 import ops_hosts
+import ops_media
 import ops_memory
 import ops_site
 import ops_provision
@@ -37,7 +39,7 @@ OPERATIONS = {
     "rename": Operation(4, ops_guest.Rename),
     "template": Operation(2, ops_guest.Template),
     "deploy": Operation(1, ops_guest.Deploy),
-    "start": Operation(5, ops_guest.Start),
+    "start": Operation(6, ops_guest.Start),
     "stop": Operation(4, ops_guest.Stop),
     "migrate": Operation(3, ops_guest.Migrate),
     "balance-repair": Operation(1, scenario=ops_balance.repair),
@@ -45,10 +47,11 @@ OPERATIONS = {
     "snapshot": Operation(4, ops_snapshot.Snapshot),
     "snapshot-delete": Operation(3, ops_snapshot.SnapshotDelete),
     "rollback": Operation(4, ops_snapshot.Rollback),
-    "suspend": Operation(2, scenario=ops_memory.suspend),
+    "suspend": Operation(2, ops_memory.Suspend, concurrent=False),
     "snapshot-memory": Operation(2, scenario=ops_memory.memory_snapshot),
     "clone": Operation(2, ops_snapshot.Clone),
     "disk-add": Operation(3, ops_disk.DiskAdd),
+    "disk-exclude": Operation(2, ops_disk.DiskExclude),
     "disk-grow": Operation(2, ops_disk.DiskGrow),
     "disk-remove": Operation(3, ops_disk.DiskRemove),
     "disk-move": Operation(2, ops_disk.DiskMove, interruptible=True),
@@ -59,6 +62,10 @@ OPERATIONS = {
     "spread-clone": Operation(1, ops_tiers.SpreadClone),
     "history-disk-move": Operation(2, ops_tiers.HistoryDiskMove, interruptible=True),
     "history-move": Operation(1, ops_tiers.HistoryMove, interruptible=True),
+    "iso-add": Operation(1, ops_media.IsoAdd, concurrent=False),
+    "iso-rm": Operation(1, ops_media.IsoRemove, concurrent=False),
+    "cdrom-insert": Operation(2, ops_media.Insert, concurrent=False),
+    "cdrom-eject": Operation(1, ops_media.Eject, concurrent=False),
     "backup": Operation(7, ops_backup.Backup),
     "prune": Operation(2, ops_backup.Prune),
     "restore": Operation(2, ops_backup.Restore),
@@ -83,13 +90,20 @@ OPERATIONS = {
     "host-facts": Operation(1, scenario=ops_hosts.facts),
     "site-sync": Operation(7, ops_site.Sync),
     "site-test": Operation(1, scenario=ops_site.rehearse),
-    "site-switchover": Operation(2, scenario=ops_site.switch_over),
-    "site-failover": Operation(1, scenario=ops_site.fail_over),
-    "site-demote": Operation(1, scenario=ops_site.undo_failover),
-    "site-remove": Operation(1, scenario=ops_site.remove),
-    "file-snapshot": Operation(1, scenario=ops_site.file_from_snapshot),
-    "file-backup": Operation(1, scenario=ops_site.file_from_backup),
-    "cluster-config": Operation(1, scenario=ops_site.cluster_config),
+    "site-protect": Operation(2, ops_site.Protect, concurrent=False),
+    "site-unprotect": Operation(1, ops_site.Unprotect, concurrent=False),
+    "site-switchover": Operation(7, scenario=ops_site.switch_over),
+    "site-failback": Operation(2, scenario=ops_site.fail_back),
+    "site-failover": Operation(4, scenario=ops_site.fail_over),
+    "site-failover-all": Operation(1, scenario=ops_site.fail_over_all),
+    "site-demote": Operation(1, scenario=ops_site.demote),
+    "site-remove": Operation(2, scenario=ops_site.remove),
+    "site-remove-snapshot": Operation(1, scenario=ops_site.remove_snapshot),
+    "site-link-down": Operation(1, scenario=ops_site.link_down),
+    "site-link-up": Operation(4, scenario=ops_site.link_up),
+    "file-snapshot": Operation(1, scenario=ops_file.file_from_snapshot),
+    "file-backup": Operation(1, scenario=ops_file.file_from_backup),
+    "cluster-config": Operation(1, scenario=ops_file.cluster_config),
     "kill-host": Operation(1, scenario=scenarios.kill_host),
     "crash": Operation(1),  # the same during an interruptible command
     # Three of the commands above, one on each host: see Sequence.choose_group().

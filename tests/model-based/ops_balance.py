@@ -4,23 +4,27 @@ that it may have placed: then a seed still takes the same course."""
 import time
 
 from dice import Dice, NotApplicable
-from lab import HOSTS, Lab
+from lab import MAIN, Lab
 from model import Guest, Model
 from reply import EACH, JsonPath, Reply
 from script import Mismatch
 
-ZONE, STANDBY = "intranet", HOSTS[-1]
+ZONE, STANDBY = "intranet", MAIN.hosts[-1]  # the second site has no standby
 PLAN: JsonPath = ["zones", {"zone": ZONE}]
 SETTLE_S = 30
 
 
+def is_ready(model: Model, guest: Guest) -> bool:
+    return not (guest.is_template or guest.memory or model.lacks_file(guest.machine))
+
+
 def unruled(model: Model, lab: Lab) -> list[Guest]:
     """The guests that can run anywhere."""
-    if lab.query(HOSTS[0], "balance", "plan", "--help").status:
+    if lab.query(model.site.hosts[0], "balance", "plan", "--help").status:
         raise NotApplicable  # an older release
     named = {uuid for guest in model.guests.values() for uuid in guest.apart}
     return [guest for _, guest in sorted(model.guests.items())
-            if not guest.is_template and not guest.apart and guest.uuid not in named]
+            if is_ready(model, guest) and not guest.apart and guest.uuid not in named]
 
 
 def set_mode(dice: Dice, lab: Lab, mode: str) -> None:
@@ -36,7 +40,7 @@ def await_plan(model: Model, lab: Lab, host: str) -> Reply:
         reply = lab.query(host, "balance", "plan", ZONE).exited(0)
         try:
             reply.expect([*PLAN, "waits_for"], [None])
-            for name in HOSTS:
+            for name in model.site.hosts:
                 reply.expect([*PLAN, "hosts", {"host": name}, "guests"],
                              [sum(guest.host == name for guest in model.guests.values())])
             return reply
@@ -61,7 +65,7 @@ def repair(model: Model, dice: Dice, lab: Lab) -> None:
         if guest.host != shared:
             words = ["migrate", guest.name] if guest.host else ["start", guest.name, "--on"]
             lab.botella(host, *words, shared).exited(0)
-            guest.host = shared
+            guest.run_on(shared)
     lab.botella(host, "set", pair[0].name, f"apart={pair[1].name}").exited(0)
     pair[0].apart = frozenset([pair[1].uuid])
     broken = [guest for _, guest in sorted(model.guests.items())
@@ -87,13 +91,13 @@ def repair(model: Model, dice: Dice, lab: Lab) -> None:
 def place(model: Model, dice: Dice, lab: Lab) -> None:
     """In automatic mode, a start without --on obeys the rules and avoids the standby."""
     unruled(model, lab)
-    guest = dice.guest(model, lambda guest: not guest.host and not guest.is_template and
-                       set(HOSTS) - model.forbidden_hosts(guest) - {STANDBY})
+    guest = dice.guest(model, lambda guest: not guest.host and is_ready(model, guest) and
+                       set(model.site.hosts) - model.forbidden_hosts(guest) - {STANDBY})
     host = dice.host()
     await_plan(model, lab, host)
     set_mode(dice, lab, "automatic")
     reply = lab.botella(host, "start", guest.name).exited(0)
-    guest.host, = reply.pick(["host"])
+    guest.run_on(*reply.pick(["host"]))
     reply.require(guest.host not in {STANDBY, *model.forbidden_hosts(guest)},
                   f"it must not start on {guest.host}", f'.host != "{guest.host}"')
     set_mode(dice, lab, "off")

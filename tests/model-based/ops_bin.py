@@ -7,6 +7,7 @@ from dice import Dice, NotApplicable
 from lab import Lab
 from model import Model
 from reply import Reply
+from settle import revived
 
 
 class Delete(Command):
@@ -22,6 +23,8 @@ class Delete(Command):
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         guest = model.guests.pop(self.name)
         reply.expect(["left"], [[]])
+        model.deleted.add(guest.uuid)
+        model.sent.pop(guest.uuid, None)
         if model.has_bin and not self.purge:
             model.bin[reply.learn("entry", ["bin"])] = guest
 
@@ -56,6 +59,14 @@ class Undelete(Command):
             yield "it is not in the recycle bin"
         elif model.by_uuid(model.bin[self.entry].uuid):
             yield "a guest has its UUID"
+        elif self.uuid in model.replicas:
+            yield "a replica has its UUID"
+
+    def is_alone(self, model: Model) -> bool:
+        return model.is_elsewhere(self.uuid)
+
+    def follow_up(self, model: Model, lab: Lab) -> None:
+        revived(model, lab, model.guests[self.new_name])
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         guest = model.guests[self.new_name] = model.bin.pop(self.entry)

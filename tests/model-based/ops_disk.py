@@ -5,7 +5,7 @@ from typing import Iterator
 
 from command import Command
 from dice import MIB, Dice
-from lab import VOLUMES, Lab
+from lab import Lab
 from model import Guest, Image, Model
 from reply import Reply
 
@@ -22,9 +22,11 @@ def check_copied(reply: Reply, contents: list[bytes]) -> None:
 
 
 class DiskAdd(Command):
+    changes_device = True
+
     def __init__(self, model: Model, dice: Dice) -> None:
         self.name = dice.guest(model, lambda guest: len(guest.machine.disks) < 3).name
-        self.volume = dice.one(VOLUMES) if dice.chance(0.5) else ""
+        self.volume = dice.volume() if dice.chance(0.5) else ""
         self.words = ["disk", "add", self.name, MIB] + ["--on", self.volume] * bool(self.volume)
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
@@ -51,7 +53,24 @@ class DiskCommand(Command):
             yield "there is no such disk"
 
 
+class DiskExclude(DiskCommand):
+    """Mostly of a disk on another volume, which then stays behind when its guest leaves."""
+
+    def __init__(self, model: Model, dice: Dice) -> None:
+        guest = dice.guest(model, lambda guest: guest.machine.spans_volumes())
+        self.name, anywhere = guest.name, dice.chance(0.2)
+        self.number = dice.one(number for number, image in sorted(guest.machine.disks.items())
+                               if image.volume or anywhere)
+        self.value = "" if guest.machine.is_excluded(self.number) and dice.chance(0.3) else "no"
+        self.words = ["set", self.name, f"disk.{self.number}.backup={self.value}"]
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        self.guest(model).machine.keys[f"disk.{self.number}.backup"] = self.value
+
+
 class DiskGrow(DiskCommand):
+    changes_device = True
+
     def __init__(self, model: Model, dice: Dice) -> None:
         self.choose_disk(dice.guest(model), dice)
         self.growth = dice.one((4096, 65536, 200 * 1024))
@@ -63,6 +82,7 @@ class DiskGrow(DiskCommand):
 
 class DiskRemove(DiskCommand):
     """Of stopped guests only: without an operating system, a guest never releases a disk."""
+    changes_device = True
 
     def __init__(self, model: Model, dice: Dice) -> None:
         self.choose_disk(dice.guest(model, lambda g: not g.host and len(g.machine.disks) > 1), dice)
@@ -76,7 +96,7 @@ class DiskRemove(DiskCommand):
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         machine = self.guest(model).machine
-        image = machine.disks.pop(self.number)
+        image = machine.detach(self.number)
         if self.delete:
             del machine.images[image]
 
@@ -84,7 +104,7 @@ class DiskRemove(DiskCommand):
 class DiskMove(DiskCommand):
     def __init__(self, model: Model, dice: Dice) -> None:
         self.choose_disk(dice.guest(model), dice)
-        self.volume = dice.one(VOLUMES)
+        self.volume = dice.volume()
         self.words = ["disk", "move", self.name, self.number, self.volume]
 
     def destination(self, model: Model) -> Image:
@@ -105,7 +125,7 @@ class DiskMove(DiskCommand):
 
 class Move(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
-        self.name, self.volume = dice.guest(model).name, dice.one(VOLUMES)
+        self.name, self.volume = dice.guest(model).name, dice.volume()
         self.words = ["move", self.name, self.volume]
 
     def obstacles(self, model: Model) -> Iterator[str]:
@@ -119,7 +139,7 @@ class Move(Command):
 
     def apply_unanswered(self, model: Model, lab: Lab) -> None:
         guest = self.guest(model)
-        for image in list(guest.machine.images):
+        for image in [*guest.machine.images, *guest.aside()]:
             if image in guest.machine.disks.values() or guest.in_snapshot(image):
                 guest.relocate(image, Image("", image.file))
         guest.volume = self.volume

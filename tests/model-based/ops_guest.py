@@ -4,29 +4,32 @@ from typing import Iterator
 
 from command import Command
 from dice import MIB, TAGS, Dice
-from lab import VOLUMES, Lab
-from model import Guest, Image, Machine, Model
+from lab import Lab
+from model import Guest, Image, Machine, Memory, Model
 from reply import EACH, Reply
 
 # The firmware finds nothing to boot and halts.  guest_io in helpers.sh uses the monitor.
-FIXED_KEYS = ["display=none", "boot.order=disk", "failover.limit=0",
-              "qemu.args=-qmp tcp:127.0.0.1:7000,to=7099,server=on,wait=off"]
+MONITOR = "qemu.args=-qmp tcp:127.0.0.1:7000,to=7099,server=on,wait=off"
+FIXED_KEYS = ["display=none", "boot.order=disk", "failover.limit=0", "shutdown.timeout=1s", MONITOR]
 MACHINE_KEYS = {"memory": ["16M", "24M", "32M"], "rtc": ["utc", "local", ""],
-                "rng": ["yes", "no", ""], "nic.0.network": ["br0", ""]}
+                "rng": ["yes", "no", ""], "nic.0.network": []}  # the site's
 ADMIN_KEYS = {"tags": [*TAGS, ",".join(TAGS), ""], "owner": ["staff", "users", ""],
               "failover.priority": ["7", "500", ""]}
 
 
 class Create(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
-        self.volume, self.tag, self.size = dice.one(VOLUMES), dice.one(TAGS), MIB
+        self.volume, self.tag, self.size = dice.volume(), dice.one(TAGS), MIB
         self.new_name = dice.new_guest(model, self.volume)
         self.words = ["create", self.new_name, "--volume", self.volume, "--disk", self.size,
                       "memory=16M", f"tags={self.tag}", *FIXED_KEYS]
+        self.network = model.site.network * dice.chance(0.5)
+        self.words += [f"nic.0.network={self.network}"] * bool(self.network)
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         image = Image("", "disk0.img")
-        machine = Machine({"memory": "16M"}, {0: image}, {image: bytes(self.size)})
+        machine = Machine({"memory": "16M", "nic.0.network": self.network}, {0: image},
+                          {image: bytes(self.size)})
         self.add_guest(model, reply, Guest(self.new_name, reply.learn("uuid", ["uuid"]),
                                            self.volume, machine, {"tags": self.tag}))
 
@@ -35,7 +38,8 @@ class Set(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
         guest = dice.guest(model)
         self.name, now = guest.name, guest.machine.keys | guest.admin
-        keys = dice.sample(sorted((MACHINE_KEYS | ADMIN_KEYS).items()), dice.randint(1, 3))
+        choices = MACHINE_KEYS | ADMIN_KEYS | {"nic.0.network": [model.site.network, ""]}
+        keys = dice.sample(sorted(choices.items()), dice.randint(1, 3))
         self.values = {key: dice.one(value for value in values if value != now.get(key, ""))
                        for key, values in keys}
         self.words = ["set", self.name, *(f"{key}={value}" for key, value in self.values.items())]
@@ -91,7 +95,7 @@ class Template(Command):
 class Deploy(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
         self.name = dice.guest(model, lambda guest: guest.is_template).name
-        self.volume = dice.one(VOLUMES)
+        self.volume = dice.volume()
         self.new_name = dice.new_guest(model, self.volume)
         self.words = ["create", self.new_name, "--from", self.name, "--volume", self.volume]
         self.words += ["--full"] * dice.chance(0.3)
@@ -111,20 +115,38 @@ class Deploy(Command):
 
 class Start(Command):
     needs_stopped = True
+    discards = False
 
     def __init__(self, model: Model, dice: Dice) -> None:
         guest = dice.guest(model)
         self.name, self.host = guest.name, dice.host(other_than=guest.host)
-        self.words = ["start", self.name, "--on", self.host]
+        self.discards = bool(guest.memory) and dice.chance(0.3)
+        self.words = ["start", self.name, "--on", self.host] + ["--discard-memory"] * self.discards
+
+    def resumed(self, model: Model) -> Memory | None:
+        return None if self.discards else self.guest(model).memory
+
+    def may_fail(self, model: Model) -> bool:
+        memory = self.resumed(model)
+        return bool(memory and (memory.written or self.guest(model).has_pending_device()))
 
     def obstacles(self, model: Model) -> Iterator[str]:
+        machine, memory = self.guest(model).machine, self.resumed(model)
+        if memory and memory.contents != machine.contents():
+            yield "a disk has changed since it was suspended"
+        if model.lacks_file(machine):
+            yield "a disk or its CD image is missing"
         if self.guest(model).is_template:
             yield "it is a template"
         if self.host in model.forbidden_hosts(self.guest(model)):
             yield f"it must be apart from a guest on {self.host}"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
-        self.guest(model).host = self.host
+        guest = self.guest(model)
+        guest.memory = self.resumed(model)
+        if not guest.host:
+            reply.expect(["resumed"], [True if guest.memory else None])
+        guest.run_on(self.host)
 
 
 class Migrate(Start):
@@ -143,8 +165,9 @@ class Migrate(Start):
 
 class Stop(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
-        self.name = dice.guest(model, lambda guest: guest.host).name
+        self.name = dice.guest(model, lambda guest: guest.host
+                               or (guest.memory and model.has_census)).name
         self.words = ["stop", self.name]
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
-        self.guest(model).host = None
+        self.guest(model).host = self.guest(model).memory = None

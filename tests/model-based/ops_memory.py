@@ -1,55 +1,68 @@
-# SPDX-License-Identifier: GPL-2.0-or-later
-"""Suspending, and snapshots with memory.  Each scenario removes the snapshot that it has made."""
+"""Suspending, and snapshots with memory."""
+import os
+from typing import Iterator
+
+from command import Command
 from dice import Dice
-from lab import HOSTS, Lab
-from model import Guest, Model
-from reply import EACH
-from scenarios import write, write_running
+from lab import Lab
+from model import Guest, Memory, Model
+from reply import EACH, Reply
+from scenarios import has_monitor, write_running
 
 NAME = "with-memory"
 
 
-def running_guest(model: Model, dice: Dice) -> tuple[Guest, str]:
-    """Returns a guest, to which the dice are then confined, and a host that may run it."""
-    guest = dice.guest(model, lambda guest: guest.host and not guest.machine.spans_volumes())
-    host = dice.one(host for host in HOSTS if host not in model.forbidden_hosts(guest))
-    dice.focus = guest.name
-    return guest, host
+class Suspend(Command):
+    """Start resumes it."""
+
+    def __init__(self, model: Model, dice: Dice) -> None:
+        self.name = dice.guest(model, lambda guest: guest.host).name
+        self.words = ["suspend", self.name]
+
+    def obstacles(self, model: Model) -> Iterator[str]:
+        if not self.guest(model).host:
+            yield "it is not running"
+
+    def may_fail(self, model: Model) -> bool:
+        return self.guest(model).has_pending_device()
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        guest = self.guest(model)
+        guest.host, guest.memory = None, Memory(guest.machine.contents())
 
 
-def suspend(model: Model, dice: Dice, lab: Lab) -> None:
-    """It continues on any host, unless a disk has been written meanwhile."""
-    guest, host = running_guest(model, dice)
-    lab.botella(dice.host(), "suspend", guest.name).exited(0)
-    guest.host = None
-    lab.query(dice.host(), "list").expect([{"name": guest.name}, "suspended"], [True])
-    before = dict(guest.machine.images)
-    if dice.chance(0.3):
-        write(model, dice, lab)
-        reply = lab.botella(dice.host(), "resume", guest.name, "--on", host)
-        if guest.machine.images != before:
-            reply.refused("a disk has changed")
-        if reply.status:
-            lab.botella(dice.host(), "start", guest.name, "--on", host,
-                        "--discard-memory").exited(0).expect(["resumed"], [None])
-    else:
-        lab.botella(dice.host(), "resume", guest.name, "--on", host).exited(0).expect(
-            ["resumed"], [True])
-    guest.host = host
+def lose_iso(model: Model, dice: Dice, lab: Lab, guest: Guest) -> bool:
+    """Removes the image in its drive from the library, unless another guest has it too."""
+    path = guest.machine.iso()
+    if not path or sum(other.machine.iso() == path for other in model.owners()) > 1:
+        return False
+    lab.botella(dice.host(), "cdrom", "eject", guest.name).exited(0)
+    lab.botella(dice.host(), "iso", "rm", os.path.basename(path)).exited(0)
+    guest.machine.keys["cdrom.0.media"] = "ejected"
+    model.isos.remove(path)
+    return True
 
 
 def memory_snapshot(model: Model, dice: Dice, lab: Lab) -> None:
-    guest, host = running_guest(model, dice)
-    then = guest.machine.copy()
+    """It continues on any host, or nothing changes.  The snapshot is then deleted."""
+    guest = dice.guest(model, lambda guest: guest.host and guest.machine.disks
+                       and not guest.has_pending_device() and has_monitor(lab, guest))
+    host = dice.one(host for host in model.site.hosts if host not in model.forbidden_hosts(guest))
+    dice.focus, then = guest.name, guest.machine.copy()
     lab.botella(dice.host(), "snapshot", "create", guest.name, NAME, "--memory").exited(0)
     lab.botella(dice.host(), "snapshot", "set", guest.name, NAME, "--description", "d").exited(0)
     write_running(model, dice, lab)
     lab.botella(dice.host(), "stop", guest.name).exited(0)
-    lab.botella(dice.host(), "rollback", guest.name, NAME, "--yes", "--on", host).exited(0).expect(
-        ["resumed_on"], [host])
-    guest.machine, guest.host = then, host
+    guest.host = None
+    is_lost = dice.chance(0.5) and lose_iso(model, dice, lab, guest)
+    reply = lab.botella(dice.host(), "rollback", guest.name, NAME, "--yes", "--on", host)
+    if is_lost:
+        reply.refused("its CD image is missing")
+    else:
+        reply.exited(0).expect(["resumed_on"], [host])
+        guest.machine, guest.host = then, host
     reply = lab.query(dice.host(), "snapshot", "ls", guest.name)
     reply.expect([{"current": True, "memory": True, "description": "d"}, "snapshot"], [NAME])
     reply.require("botella-suspended" not in reply.pick([EACH, "snapshot"]),
-                  "it still counts as suspended", 'all(.snapshot != "botella-suspended")')
+                  "it counts as suspended", 'all(.snapshot != "botella-suspended")')
     lab.botella(dice.host(), "snapshot", "delete", guest.name, NAME).exited(0)

@@ -13,7 +13,7 @@ class Provision(Create):
     def __init__(self, model: Model, dice: Dice) -> None:
         super().__init__(model, dice)
         self.mistyped = dice.chance(0.4)
-        self.words += ["--start"] + ["nic.0.network=br9"] * self.mistyped
+        self.words += ["--start"] + ["nic.1.network=br9"] * self.mistyped
 
     def obstacles(self, model: Model) -> Iterator[str]:
         if self.mistyped:
@@ -22,4 +22,4 @@ class Provision(Create):
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         super().apply(model, reply, lab)
         reply.expect(["state"], ["running"])
-        model.guests[self.new_name].host = reply.pick(["host"])[0]
+        model.guests[self.new_name].run_on(*reply.pick(["host"]))

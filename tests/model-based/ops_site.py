@@ -1,149 +1,302 @@
-# SPDX-License-Identifier: GPL-2.0-or-later
-"""Replication to a second cluster, single files, and the backup of the configuration.
-
-No guest stays protected, and none at the other site: cycles in the background would make the
-replicas depend on timing."""
-import os
-from dataclasses import replace
+"""Replication, and the commands by which a guest changes sites.  Each runs at either site."""
+import json
 from typing import Iterator
 
-from checks import check_definition, check_folder, check_image
+from checks import check_folder
 from command import Command
-from dice import Dice, NotApplicable
-from lab import DATA, FAR, STATE, TARGET, Lab
-from model import Guest, Image, Machine, Model
-from reply import EACH, Reply
+from dice import NAMES, Dice, NotApplicable
+from lab import Lab
+from model import Guest, Model, Replica, SitePoint, is_site_point
+from ops_guest import MONITOR
+from reply import EACH, JsonPath, Reply
+from settle import leave, listed_points, record_of, settle, site_words, sync
+from travel import arrival, as_received, is_replicable, note_cycle, replica_volume, stayed
 
-FAR_GUESTS = "/vmfs/far/vms"
-STAND_IN_BYTES = 1 << 20  # of its file /disk, which is the first disk
-
-
-def is_replicable(guest: Guest) -> bool:
-    return not guest.machine.spans_volumes()
+POINTS_KEPT = 2  # of the snapshots "replica-..." with which a guest arrives
 
 
-def note_cycle(model: Model, guest: Guest) -> None:
-    model.replicas[guest.uuid] = replace(guest, machine=guest.machine.local(),
-                                         admin=dict(guest.admin), snapshots={})
+def why_no_cycle(model: Model, guest: Guest) -> str | None:
+    if not model.link.is_up:
+        return "the link is down"
+    if not is_replicable(model, guest):
+        return f"{guest.name} has a disk on another volume"
+    return None
 
 
 class Sync(Command):
     def __init__(self, model: Model, dice: Dice) -> None:
         self.name = dice.guest(model).name
-        self.words = ["site", "sync", FAR, self.name] + ["--compare"] * dice.chance(0.2)
+        self.words = site_words(model, "sync", self.name, *["--compare"] * dice.chance(0.2))
 
     def obstacles(self, model: Model) -> Iterator[str]:
-        if not is_replicable(self.guest(model)):
-            yield "it has a disk on another volume"
+        yield from filter(None, [why_no_cycle(model, self.guest(model))])
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
-        note_cycle(model, self.guest(model))
+        note_cycle(model, self.guest(model), reply.learn("point", ["point"]))
 
 
-def remove(model: Model, dice: Dice, lab: Lab) -> None:
-    uuid = dice.one(model.replicas)
-    lab.botella(FAR, "site", "remove", "lab", uuid, "--yes").exited(0)
-    del model.replicas[uuid]
+class Protect(Command):
+    def __init__(self, model: Model, dice: Dice) -> None:
+        self.name = dice.guest(model, lambda guest: guest.uuid not in model.protected).name
+        self.words = site_words(model, "protect", self.name, "--rpo", "24h")
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        model.protected.add(self.guest(model).uuid)
+        model.sent.pop(self.guest(model).uuid, None)
 
 
-def rehearse(model: Model, dice: Dice, lab: Lab) -> None:
-    """The clone has the replica's disks.  It has no operating system, so the test must fail."""
-    replica = dice.one(guest for guest in model.replicas.values() if guest.machine.disks)
-    clone = f"{replica.name}-test"
-    reply = lab.botella(FAR, "site", "test", "lab", replica.uuid, "--timeout", "1s", "--keep")
-    reply.refused("the clone does not boot")
-    reply.expect(["guests", {"guest": clone}, "started"], [True])
-    check_folder(lab, FAR, f"{FAR_GUESTS}/{clone}", replica.machine)
-    lab.botella(FAR, "stop", clone).exited(0)
-    lab.botella(FAR, "delete", clone, "--all", "--yes", "--purge").exited(0)
+class Unprotect(Command):
+    def __init__(self, model: Model, dice: Dice) -> None:
+        guest = dice.guest(model, lambda guest: guest.uuid in model.protected)
+        self.name = guest.name
+        self.words = site_words(model, "unprotect", self.name)
+
+    def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
+        model.protected.remove(self.guest(model).uuid)
 
 
-def write_at_far(lab: Lab, dice: Dice, name: str, machine: Machine) -> None:
-    check_folder(lab, FAR, f"{FAR_GUESTS}/{name}", machine)
-    _, image = dice.one(sorted(machine.disks.items()))
-    command, machine.images[image] = dice.write(machine.images[image])
-    lab.run(FAR, "qemu-io", "-f", "raw", "-t", "none", "-d", "unmap", "-c", command, "-c", "flush",
-            f"{FAR_GUESTS}/{name}/{image.file}").exited(0)
+# --- Arriving ---
+
+def adopt_points(model: Model, lab: Lab, guest: Guest, replica: Replica) -> None:
+    """Its points are now snapshots.  Which ones exist depends on the clock, so most are deleted."""
+    host = model.site.hosts[0]
+    reply = lab.query(host, "snapshot", "ls", guest.name).exited(0)
+    names = [name for name in reply.pick([EACH, "snapshot"]) if is_site_point(name)]
+    guest.snapshots = {name: then for name, then in guest.snapshots.items()
+                       if not name.startswith("replica-")}
+    recent = list(replica.points)[-POINTS_KEPT:]
+    for point_id, point in replica.points.items():
+        name = f"{'kept' if point.is_own else 'replica'}-{point_id}"
+        if name in names and (point.is_own or point_id in recent):
+            guest.snapshots[name] = point.guest.machine.copy()
+            if point.guest.is_template:
+                guest.template_snapshots.add(name)
+    guest.set_aside()
+    if set(names) - set(guest.snapshots):
+        lab.helper("delete_points", host, guest.name, *filter(is_site_point, guest.snapshots))
 
 
-def undo_failover(model: Model, dice: Dice, lab: Lab) -> None:
-    """A failover of any replica, whatever has become of its guest.  The next cycle undoes it."""
-    replica = dice.one(guest for guest in model.replicas.values() if guest.machine.disks)
-    lab.botella(FAR, "site", "failover", "lab", replica.uuid, "--force", "--no-start",
-                "--yes").exited(0)
-    check_definition(lab, FAR, replica, f"{FAR_GUESTS}/{replica.name}/guest.conf")
-    write_at_far(lab, dice, replica.name, replica.machine)
-    lab.botella(FAR, "site", "demote", "lab", replica.name, "--yes").exited(0)
+def arrive(model: Model, lab: Lab, point: SitePoint, name: str, starts: bool) -> None:
+    replica, host = model.replicas.pop(point.guest.uuid), model.site.hosts[0]
+    guest = model.guests[name] = arrival(replica, point, name)
+    model.sent.pop(guest.uuid, None)
+    reply = lab.query(host, "list").exited(0)
+    entry: JsonPath = [{"uuid": guest.uuid, "name": name}]
+    reply.expect([*entry, "state"], ["running" if starts else "stopped"])
+    if starts:
+        guest.run_on(*reply.pick([*entry, "host"]))
+    adopt_points(model, lab, guest, replica)
+    lab.botella(host, "set", name, MONITOR).exited(0)  # the other site may not set it
+    if name in lab.query(host, "site", "ls").pick(["sites", EACH, "rules", EACH, "name"]):
+        model.protected.add(guest.uuid)
 
 
-def choose_traveller(model: Model, dice: Dice) -> Guest:
-    return dice.guest(model, lambda guest: not guest.host and is_replicable(guest)
-                      and guest.machine.disks)
+def name_is_taken(model: Model, name: str, volume: str) -> bool:
+    if name in model.guests and model.guests[name].volume != volume:
+        raise NotApplicable  # two volumes may each have a guest of that name; the model may not
+    return name in model.guests
 
 
-def come_back(model: Model, dice: Dice, lab: Lab, guest: Guest, kept: Machine | None) -> None:
-    """The guest is written to at the other site, and fails back."""
-    write_at_far(lab, dice, guest.name, guest.machine)
-    lab.botella(FAR, "site", "failback", "lab", "--yes").exited(0).expect(
-        ["guests", EACH, "uuid"], [guest.uuid])
-    note_cycle(model, guest)
-    host = dice.host()
-    names = sorted(os.listdir(lab.path(host, f"{guest.directory}/.snapshots")))
-    if kept:
-        found = next((name for name in names if name.startswith("kept-")), "kept-missing")
-        check_folder(lab, host, f"{guest.directory}/.snapshots/{found}", kept)
-    lab.helper("delete_points", host, guest.name)
+def require_room(model: Model, arriving: list[Guest]) -> None:
+    """Whether rules leave a host for each would depend on the order of the starts."""
+    running = arriving + [guest for guest in model.guests.values() if guest.host]
+    if any(sum(guest.uuid in other.apart or other.uuid in guest.apart for other in running) > 1
+           for guest in arriving):
+        raise NotApplicable
+
+
+# --- Switchover and failback ---
+
+def why_it_stays(model: Model, guest: Guest, force: bool) -> str | None:
+    there = model.other
+    if why := why_no_cycle(model, guest):
+        return why
+    if guest.memory and not force:
+        return f"{guest.name} is suspended"
+    if name_is_taken(there, guest.name, replica_volume(model, guest)):
+        return f"the other site has a guest {guest.name}"
+    replica = there.replicas.get(guest.uuid)
+    if guest.host and replica and there.lacks_file(
+            arrival(replica, as_received(model, guest), guest.name).machine):
+        return f"{guest.name} could not start there"
+    return None
+
+
+def hand_over(model: Model, dice: Dice, lab: Lab, guests: list[Guest], *words: object) -> None:
+    """All go, or none.  A guest without an operating system never shuts down, hence --force."""
+    running = [guest for guest in guests if guest.host]
+    force = bool(running) or dice.chance(0.3)
+    reasons = [why for guest in guests if (why := why_it_stays(model, guest, force))]
+    require_room(model.other, running)
+    if model.link.is_up:  # so that a refusal leaves known replicas
+        for guest in guests:
+            if reasons and is_replicable(model, guest):
+                sync(model, lab, guest)
+    words += ("--force",) * force
+    runs: list[list[str]] = [["--dry-run"]] * (model.has_census and dice.chance(0.3))
+    for option in runs + [["--yes"]]:
+        reply = lab.botella(dice.host(), *words, *option)
+        if reasons:
+            reply.refused(reasons[0])
+        else:
+            reply.exited(0).expect(["guests", EACH, "uuid"], [guest.uuid for guest in guests])
+    for guest in [] if reasons else guests:
+        starts, guest.host = bool(guest.host), None
+        note_cycle(model, guest, reply.learn("point", ["guests", {"uuid": guest.uuid}, "point"]))
+        leave(model, lab, guest)
+        arrive(model.other, lab, model.other.replicas[guest.uuid].newest, guest.name, starts)
+        reply.require(guest.uuid in model.other.protected or guest.uuid not in model.protected,
+                      f"{guest.name} is not replicated back", "false")
 
 
 def switch_over(model: Model, dice: Dice, lab: Lab) -> None:
-    guest = choose_traveller(model, dice)
-    lab.botella(dice.host(), "site", "switchover", FAR, guest.name, "--yes").exited(0)
-    lab.query(dice.host(), "list").expect([{"uuid": guest.uuid}], [])
-    come_back(model, dice, lab, guest, None)
+    chosen = [dice.guest(model) for _ in range(dice.one((1, 1, 1, 2)))]
+    guests = {guest.name: guest for guest in chosen}
+    hand_over(model, dice, lab, list(guests.values()), *site_words(model, "switchover", *guests))
+
+
+def fail_back(model: Model, dice: Dice, lab: Lab) -> None:
+    records = {name: record_of(model, lab, guest.uuid) for name, guest in model.guests.items()}
+    visitors = [model.guests[name] for name, record in records.items()
+                if record.get("generation") and not record.get("home")]
+    if not visitors:
+        raise NotApplicable
+    hand_over(model, dice, lab, visitors, *site_words(model, "failback"))
+
+
+# --- Failover, and the other commands for replicas ---
+
+def choose_point(model: Model, dice: Dice, lab: Lab, uuid: str) -> tuple[SitePoint, list[str]]:
+    """Mostly the newest.  Returns it with the option that selects it."""
+    replica = model.replicas[uuid]
+    if dice.chance(0.3):
+        point_id = dice.one(list(replica.points)[-POINTS_KEPT:])
+        if point_id in listed_points(model, lab, uuid).pick(
+                ["replicas", EACH, "points", EACH, "point"]):
+            return replica.points[point_id], ["--at", point_id]
+    return replica.newest, []
+
+
+def take_over(model: Model, dice: Dice, lab: Lab, points: dict[str, SitePoint],
+              *words: object) -> None:
+    """'points' are by the names that the guests will have."""
+    can_start = not any(point.guest.is_template for point in points.values())
+    mode = dice.one([[], [], ["--no-start"]] + [["--start-all"]] * can_start)
+    starts = {name for name, point in points.items()
+              if mode == ["--start-all"] or (point.running and not mode)}
+    require_room(model, [points[name].guest for name in starts])
+    taken = {name for name, point in points.items()
+             if name_is_taken(model, name, point.guest.volume)}
+    broken = {name for name in starts if model.lacks_file(
+        arrival(model.replicas[points[name].guest.uuid], points[name], name).machine)}
+    twins = [model.other.by_uuid(point.guest.uuid) for point in points.values()]
+    still_runs = model.link.is_up and any(twin and twin.host for twin in twins)
+    runs: list[list[str]] = [["--dry-run"]] * (model.has_census and dice.chance(0.3))
+    for option in runs + [["--yes"]]:
+        reply = lab.botella(dice.host(), *site_words(model, "failover", *words, *mode, *option))
+        if still_runs:
+            reply.refused("it runs at the other site")
+            continue
+        reply.exited(1 if taken or broken else 0)
+        reply.expect(["guests", {"ok": True}, "uuid"],
+                     [p.guest.uuid for name, p in points.items() if name not in taken | broken])
+    for name, point in points.items():
+        if not still_runs and name not in taken:
+            arrive(model, lab, point, name, name in starts - broken)
+    settle(model, lab)
+    if not still_runs:
+        reply.require(points.keys() <= model.guests.keys(), "the failover was outranked", "false")
 
 
 def fail_over(model: Model, dice: Dice, lab: Lab) -> None:
-    """The guest gives way, and what it had written since its last cycle is kept."""
-    guest = choose_traveller(model, dice)
-    lab.botella(dice.host(), "site", "sync", FAR, guest.name).exited(0)
-    diverged = guest.machine.local()
-    _, image = dice.one(sorted(diverged.disks.items()))
-    command, diverged.images[image] = dice.write(diverged.images[image])
-    lab.run(dice.host(), "qemu-io", "-f", "raw", "-t", "none", "-d", "unmap", "-c", command,
-            "-c", "flush", guest.path(image)).exited(0)
-    lab.botella(FAR, "site", "failover", "lab", guest.uuid, "--no-start", "--yes").exited(0)
-    lab.botella("h1", "site", "protect", FAR, guest.name, "--rpo", "24h").exited(0)
-    lab.helper("await_demotion", guest.name)
-    lab.botella("h1", "site", "unprotect", FAR, guest.uuid).exited(0)
-    come_back(model, dice, lab, guest, diverged)
+    """Of any replica, whatever has become of its guest."""
+    uuid = dice.one(model.replicas)
+    point, words = choose_point(model, dice, lab, uuid)
+    name = point.guest.name
+    if name in model.guests and dice.chance(0.8):
+        name = dice.one(name for name in NAMES if name not in model.guests)
+        words += ["--as", name]
+    take_over(model, dice, lab, {name: point}, uuid, *words)
 
 
-def get_file(lab: Lab, host: str, machine: Machine, *source: object) -> None:
-    copy = str(STATE / "file")
-    if not os.path.exists(DATA / "tree") or not machine.disks:
+def deleted_replicas(model: Model, lab: Lab) -> set[str]:
+    """Waits until they are marked.  Where the model cannot tell, the mark counts."""
+    marks = {uuid: not model.is_elsewhere(uuid) for uuid in model.replicas
+             if model.link.is_up and uuid not in model.other.replicas
+             and (model.is_elsewhere(uuid) or uuid in model.other.deleted)}
+    if marks and model.has_census:
+        lab.helper("await_marks", model.site.hosts[0], model.other.site.name, json.dumps(marks))
+    listed = lab.query(model.site.hosts[0], *site_words(model, "replicas")).exited(0)
+    return {replica["uuid"] for replica in listed.pick(["replicas", EACH])
+            if marks.get(replica["uuid"], "deleted_ms" in replica)}
+
+
+def fail_over_all(model: Model, dice: Dice, lab: Lab) -> None:
+    """It leaves out the replicas of deleted guests."""
+    deleted = deleted_replicas(model, lab)
+    living = [replica for uuid, replica in model.replicas.items() if uuid not in deleted]
+    points = {replica.newest.guest.name: replica.newest for replica in living}
+    if not living or len(points) < len(living):
         raise NotApplicable
-    lab.botella(host, "file", "ls", *source[:1], "/", *source[1:]).exited(0)
-    disk = machine.disks[min(machine.disks)]
-    lab.botella(host, "file", "get", source[0], f"/{disk.file}:1/disk", *source[1:], "--to", copy,
-                "--force").exited(0)
-    check_image(lab, host, copy, machine.images[Image("", disk.file)][:STAND_IN_BYTES])
+    take_over(model, dice, lab, points, "--all")
 
 
-def file_from_snapshot(model: Model, dice: Dice, lab: Lab) -> None:
-    guest = dice.guest(model, lambda guest: guest.snapshots)
-    name = dice.one(sorted(n for n, then in guest.snapshots.items() if not then.spans_volumes()))
-    get_file(lab, dice.host(), guest.snapshots[name], guest.name, "--snapshot", name)
+def demote(model: Model, dice: Dice, lab: Lab) -> None:
+    """It undoes a failover, or leaves a guest that is a replica at both sites."""
+    guest = dice.guest(model, lambda guest: is_replicable(model, guest) and model.peer and (
+        model.is_elsewhere(guest.uuid) or guest.uuid in model.other.replicas))
+    reply = lab.botella(dice.host(), *site_words(model, "demote", guest.name, "--yes"))
+    if guest.host:
+        reply.refused("it is running")
+    else:
+        reply.exited(0)
+        leave(model, lab, guest)
 
 
-def file_from_backup(model: Model, dice: Dice, lab: Lab) -> None:
-    point = dice.one(point for point in model.points.values() if not model.is_damaged(point))
-    get_file(lab, dice.host(), point.guest.machine, point.guest.uuid, "--from", TARGET, "--at",
-             point.id)
+def remove(model: Model, dice: Dice, lab: Lab) -> None:
+    uuid = dice.one(uuid for uuid, replica in model.replicas.items() if not stayed(replica))
+    lab.botella(dice.host(), *site_words(model, "remove", uuid, "--yes")).exited(0)
+    del model.replicas[uuid]
+    model.other.sent.pop(uuid, None)
 
 
-def cluster_config(model: Model, dice: Dice, lab: Lab) -> None:
-    key = ["--key-file", DATA / "backup.key"]
-    lab.botella(dice.host(), "backup", "run", "--cluster-config", "--to", DATA / "config", *key,
-                "--keep", 1).exited(0)
-    lab.botella(dice.host(), "cluster", "restore", "--from", DATA / "config", *key,
-                "--dry-run").exited(0).expect(["former_hosts", EACH, "host"], ["h1", "h2", "h3"])
+def remove_snapshot(model: Model, dice: Dice, lab: Lab) -> None:
+    """One that the guest has left here."""
+    stay = dice.one(guest for guest in model.away() if not all(map(is_site_point, guest.snapshots)))
+    name = dice.one(name for name in stay.snapshots if not is_site_point(name))
+    words = site_words(model, "remove", stay.uuid, "--at", name, "--yes")
+    lab.botella(dice.host(), *words).exited(0)
+    del stay.snapshots[name]
+
+
+def rehearse(model: Model, dice: Dice, lab: Lab) -> None:
+    """The clone has the point's disks.  It has no operating system, so the test must fail."""
+    uuid = dice.one(model.replicas)
+    point, at = choose_point(model, dice, lab, uuid)
+    clone, host = f"{model.replicas[uuid].name}-test", dice.host()
+    reply = lab.botella(host, *site_words(model, "test", uuid, *at, "--timeout", "1s", "--keep"))
+    reply.refused("the clone does not boot")
+    reply.expect(["guests", {"guest": clone}, "started"], [True])
+    machine = point.guest.machine
+    check_folder(lab, host, f"/vmfs/{point.guest.volume}/vms/{clone}", machine)
+    lab.botella(host, "stop", clone).exited(0)
+    lab.botella(host, "delete", clone, "--all", "--yes", "--purge").exited(0)
+
+
+# --- The link ---
+
+def link_down(model: Model, dice: Dice, lab: Lab) -> None:
+    if not model.peer or not model.link.is_up:
+        raise NotApplicable
+    for each in model.sites():
+        deleted_replicas(each, lab)
+    lab.helper("link_down")
+    model.link.is_up = False
+
+
+def link_up(model: Model, dice: Dice, lab: Lab) -> None:
+    if model.link.is_up:
+        raise NotApplicable
+    lab.helper("link_up")
+    model.link.is_up = True
+    settle(model, lab)

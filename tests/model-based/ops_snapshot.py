@@ -5,8 +5,9 @@ from typing import Iterator
 from command import Command
 from dice import Dice
 from lab import Lab
-from model import Guest, Machine, Model
+from model import Guest, Machine, Model, is_site_point
 from reply import Reply
+from travel import rejoin
 
 
 class Snapshot(Command):
@@ -39,10 +40,12 @@ class SnapshotCommand(Command):
 
     def choose_snapshot(self, model: Model, dice: Dice) -> None:
         guest = dice.guest(model, lambda guest: guest.snapshots)
-        self.name, self.snapshot = guest.name, dice.one(sorted(guest.snapshots))
+        self.name, self.snapshot = guest.name, dice.one(guest.snapshots)
 
     def source(self, model: Model) -> Machine:
         guest = self.guest(model)
+        if self.snapshot.startswith("replica-"):
+            return rejoin(guest.snapshots[self.snapshot], guest.machine, is_snapshot=True)
         return guest.snapshots[self.snapshot] if self.snapshot else guest.machine.whole()
 
     def obstacles(self, model: Model) -> Iterator[str]:
@@ -69,19 +72,30 @@ class Rollback(SnapshotCommand):
         self.choose_snapshot(model, dice)
         self.words = ["rollback", self.name, self.snapshot, "--yes"]
 
+    def obstacles(self, model: Model) -> Iterator[str]:
+        yield from super().obstacles(model)
+        names = {image.file for image in self.guest(model).machine.images}
+        for image in self.source(model).images:
+            if image != image.revived() and image.revived().file in names:
+                yield "another file has the name of one that was set aside"
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         self.apply_unanswered(model, lab)
 
     def apply_unanswered(self, model: Model, lab: Lab) -> None:
-        guest, then = self.guest(model), self.source(model).copy()
+        guest = self.guest(model)
+        for image in list(self.source(model).images):
+            guest.relocate(image, image.revived())
+        then = self.source(model).copy()
         present = {image.file: image for image in guest.machine.disks.values()}
         for number, image in list(then.disks.items()):
             if image not in then.images:  # left out: it may have been moved or deleted
                 then.disks[number] = present.get(image.file, image)
                 if then.disks[number] not in guest.machine.images:
-                    del then.disks[number]
+                    then.detach(number)
         then.images = guest.machine.images | then.images  # later disks stay, detached
-        guest.machine = then
+        then.keep_exclusions(guest.machine)
+        guest.machine, guest.memory = then, None
 
 
 class Clone(SnapshotCommand):
@@ -96,15 +110,24 @@ class Clone(SnapshotCommand):
 
     def obstacles(self, model: Model) -> Iterator[str]:
         yield from super().obstacles(model)
-        source = self.source(model)
-        if any(image not in source.images for image in source.disks.values()):
+        if self.left_out(model) and not is_site_point(self.snapshot):
             yield "the snapshot has left out a disk"
 
+    def left_out(self, model: Model) -> list[int]:
+        return [number for number, data in self.source(model).contents().items() if data is None]
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
-        origin, reply = self.guest(model), lab.query("h1", "show", self.new_name).exited(0)
+        origin = self.guest(model)
+        reply = lab.query(model.site.hosts[0], "show", self.new_name).exited(0)
         admin = dict(origin.admin)
         if self.snapshot and self.snapshot not in origin.template_snapshots:
             admin["template"] = ""
+        machine = self.source(model).copy()
+        machine.keep_exclusions(origin.machine)
+        for image in list(machine.images):
+            machine.relocate(image, image.revived())
+        for number in self.left_out(model):
+            machine.detach(number)
         self.add_guest(model, reply, Guest(
-            self.new_name, reply.learn("uuid", ["uuid"]), origin.volume,
-            self.source(model).copy(), admin, origin.apart))
+            self.new_name, reply.learn("uuid", ["uuid"]), origin.volume, machine, admin,
+            origin.apart))

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """Commands for guests whose files are on both volumes, and moves of disks that have snapshots."""
 from dice import Dice, NotApplicable
-from lab import VOLUMES
 from model import Model
 from ops_disk import DiskMove, Move
 from ops_snapshot import Clone, Rollback, Snapshot, SnapshotCommand, SnapshotDelete
@@ -42,13 +41,12 @@ class HistoryDiskMove(DiskMove):
         self.name = guest.name
         self.number = dice.one(n for n, image in sorted(guest.machine.disks.items())
                                if guest.in_snapshot(image))
-        self.volume = dice.one(v for v in VOLUMES
-                               if v != (self.image(model).volume or guest.volume))
+        self.volume = dice.volume(other_than=self.image(model).volume or guest.volume)
         self.words = ["disk", "move", self.name, self.number, self.volume]
 
 
 class HistoryMove(Move):
     def __init__(self, model: Model, dice: Dice) -> None:
         guest = dice.guest(model, lambda guest: guest.snapshots)
-        self.name, self.volume = guest.name, dice.one(v for v in VOLUMES if v != guest.volume)
+        self.name, self.volume = guest.name, dice.volume(other_than=guest.volume)
         self.words = ["move", self.name, self.volume]

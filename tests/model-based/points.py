@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """How backups add restore points to the model, and which ones retention may remove."""
+from copy import deepcopy
+from dataclasses import replace
 from pathlib import Path
 
-from lab import TARGET
 from model import Guest, Image, Model, Point
 from reply import EACH, JsonPath, Reply, to_jq
 
 
-def objects_of(uuid: str, point: str) -> frozenset[str]:
+def objects_of(model: Model, uuid: str, point: str) -> frozenset[str]:
     """The files that a new point needs, by docs/reference/backup-format.md."""
     found = []
-    for catalog in Path(TARGET).glob(f"default/*.{uuid}/{point}/catalog"):
+    for catalog in Path(model.site.target).glob(f"default/*.{uuid}/{point}/catalog"):
         found += [catalog, catalog.with_name("manifest.json")]
         found += [catalog.parents[1] / "data" / f"{line.split()[1]}.pack"
                   for line in catalog.read_text().splitlines() if line.startswith("pack ")]
@@ -18,12 +19,30 @@ def objects_of(uuid: str, point: str) -> frozenset[str]:
 
 
 def as_backed_up(guest: Guest) -> Guest:
-    """A point has the guest's directory, and in it the attached disks of other volumes."""
+    """A point has the guest's directory, and in it the attached disks of other volumes.  An
+    excluded disk is empty, or missing if it is on another volume."""
     machine = guest.machine.local()
     for number, image in guest.machine.disks.items():
         home = Image("", image.file)
-        machine.disks[number], machine.images[home] = home, guest.machine.images[image]
+        if not machine.is_excluded(number):
+            machine.disks[number], machine.images[home] = home, guest.machine.images[image]
+        elif not image.volume:
+            machine.images[home] = bytes(len(machine.images[home]))
     return Guest(guest.name, guest.uuid, guest.volume, machine, dict(guest.admin), guest.apart)
+
+
+def empty_files(guest: Guest) -> frozenset[Image]:
+    return frozenset(image for number, image in guest.machine.disks.items()
+                     if guest.machine.is_excluded(number))
+
+
+def as_restored(point: Point, name: str, volume: str, uuid: str) -> Guest:
+    """With a new UUID, it does not get the excluded disks of other volumes."""
+    guest = replace(deepcopy(point.guest), name=name, volume=volume, uuid=uuid)
+    for number, image in point.guest.machine.disks.items():
+        if image.volume and uuid != point.guest.uuid:
+            guest.machine.detach(number)
+    return guest
 
 
 def add_failed_attempt(model: Model, guest: Guest, after: str, before: str,
@@ -31,11 +50,13 @@ def add_failed_attempt(model: Model, guest: Guest, after: str, before: str,
     """A backup whose prune finds damage in data that it has reused is repeated.  Its first point
     stays as a damaged one, unless the repetition has pruned it."""
     damage = frozenset(path for path in model.damaged if guest.uuid in path)
-    stored = [path.parent.name for path in Path(TARGET).glob(f"default/*.{guest.uuid}/*/catalog")]
+    stored = [path.parent.name
+              for path in Path(model.site.target).glob(f"default/*.{guest.uuid}/*/catalog")]
     for point in stored + pruned:
-        objects = objects_of(guest.uuid, point) or damage
+        objects = objects_of(model, guest.uuid, point) or damage
         if after < point < before and objects & damage:
-            model.points[point] = Point(point, as_backed_up(guest), objects, verified_damaged=True)
+            model.points[point] = Point(point, as_backed_up(guest), objects, empty_files(guest),
+                                        verified_damaged=True)
             return
 
 
@@ -52,7 +73,8 @@ def add_points(model: Model, reply: Reply, guests: list[Guest], keep: int,
                       f'({to_jq(entry)} | .point) > "{newest}"')
         if keep:
             add_failed_attempt(model, guest, newest, point, reply.pick([*entry, "pruned", EACH]))
-        model.points[point] = Point(point, as_backed_up(guest), objects_of(guest.uuid, point))
+        model.points[point] = Point(point, as_backed_up(guest),
+                                    objects_of(model, guest.uuid, point), empty_files(guest))
         remove_points(model, reply, [*entry, "pruned", EACH], guest.uuid, keep, unmounted)
 
 

@@ -78,12 +78,16 @@ class Reply:
         self.require(any(text in self.output for text in texts), f"it names none of {texts}",
                      f"tojson | test({json.dumps('|'.join(texts))})")
 
+    def bind(self, value: str, kind: str, jq: str) -> None:
+        """Later lines of the script take the value from this reply."""
+        if value not in self.script.variables:
+            self.script.add(*self.unrecorded)
+        self.script.bind(value, kind, self.script.quote("reply", self.number, jq))
+
     def learn(self, kind: str, path: JsonPath) -> str:
         """Returns an identifier that the cluster has chosen."""
         found = self.pick(path)
         self.require(len(found) == 1 and found[0], f"{to_jq(path)} is {found}",
                      f"[{to_jq(path)} | strings] | length == 1")
-        if found[0] not in self.script.variables:
-            self.script.add(*self.unrecorded)
-        self.script.bind(found[0], kind, self.script.quote("reply", self.number, to_jq(path)))
+        self.bind(found[0], kind, to_jq(path))
         return found[0]

@@ -4,16 +4,36 @@ import os
 
 from checks import check_image
 from dice import Dice, NotApplicable
-from lab import HOSTS, TARGET, VOLUMES, Lab
-from model import Guest, Model
+from lab import Lab
+from model import Guest, Image, Model
 from points import add_points
 from reply import EACH
+from travel import captured
+
+
+def scribble(dice: Dice, guest: Guest, image: Image) -> str:
+    command, guest.machine.images[image] = dice.write(guest.machine.images[image])
+    if guest.memory:
+        guest.memory.written = True
+    return command
+
+
+def has_monitor(lab: Lab, guest: Guest) -> bool:
+    """A guest that was started on its first arrival at a site has no qemu.args."""
+    pid, = lab.query(str(guest.host), "show", guest.name).exited(0).pick(["process", "pid"])
+    return b"tcp:127.0.0.1:7000" in lab.path(str(guest.host), f"/proc/{pid}/cmdline").read_bytes()
+
+
+def require_link(model: Model) -> None:
+    """Without it, protected guests cannot start for 30 seconds on a volume that is new."""
+    if not model.link.is_up:
+        raise NotApplicable
 
 
 def write(model: Model, dice: Dice, lab: Lab) -> None:
     guest = dice.guest(model, lambda guest: not guest.host)
     _, image = dice.one(sorted(guest.machine.disks.items()))
-    command, guest.machine.images[image] = dice.write(guest.machine.images[image])
+    command = scribble(dice, guest, image)
     lab.run(dice.host(), "qemu-io", "-f", "raw", "-t", "none", "-d", "unmap", "-c", command,
             "-c", "flush", guest.path(image)).exited(0)
 
@@ -21,26 +41,27 @@ def write(model: Model, dice: Dice, lab: Lab) -> None:
 def write_running(model: Model, dice: Dice, lab: Lab) -> None:
     guest = dice.guest(model, lambda guest: guest.host)
     number, image = dice.one(sorted(guest.machine.disks.items()))
-    command, guest.machine.images[image] = dice.write(guest.machine.images[image])
-    lab.helper("guest_io", guest.host, guest.name, number, command)
+    if not has_monitor(lab, guest):
+        raise NotApplicable
+    lab.helper("guest_io", guest.host, guest.name, number, scribble(dice, guest, image))
 
 
 def foreign_writer(model: Model, dice: Dice, lab: Lab) -> None:
     """Nothing may destroy a disk that a program outside Botella has open for writing."""
     guest = dice.guest(model, lambda guest: not guest.host)
     number, image = dice.one(sorted(guest.machine.disks.items()))
-    elsewhere = dice.one(v for v in VOLUMES if v != (image.volume or guest.volume))
+    elsewhere = dice.volume(other_than=image.volume or guest.volume)
     attempts: list[list[object]] = [
         ["delete", guest.name, "--all", "--yes"] + ["--purge"] * model.has_bin,
         ["disk", "remove", guest.name, number, "--delete"],
         ["disk", "move", guest.name, number, elsewhere],
         ["move", guest.name, elsewhere]]
     if model.points_of(guest.uuid):
-        attempts.append(["restore", guest.name, "--from", TARGET, "--replace"])
+        attempts.append(["restore", guest.name, "--from", model.site.target, "--replace"])
     rollbacks = [["rollback", what, name, "--yes"] for name, snapshot in guest.snapshots.items()
                  if image in snapshot.images for what in (guest.path(image), guest.name)]
     host = dice.host()
-    command, guest.machine.images[image] = dice.write(guest.machine.images[image])
+    command = scribble(dice, guest, image)
     lab.helper("start_writer", host, guest.path(image), command)
     for words in rollbacks[:2] + dice.sample(attempts, 2):
         lab.botella(dice.host(), *words).refused(f"a program on {host} is writing to the disk")
@@ -50,14 +71,14 @@ def foreign_writer(model: Model, dice: Dice, lab: Lab) -> None:
 def copy_directory(model: Model, dice: Dice, lab: Lab) -> None:
     """A copy made with cp -a has its original's UUID, and must not be taken for it."""
     guest = dice.guest(model, lambda guest: not guest.host and model.points_of(guest.uuid))
-    host, volume = dice.host(), dice.one(VOLUMES)
+    host, volume = dice.host(), dice.volume()
     copy = f"/vmfs/{volume}/vms/copy"
     lab.run(host, "mkdir", "-p", os.path.dirname(copy)).exited(0)
     lab.run(host, "cp", "-a", guest.directory, copy).exited(0)
     lab.run(host, "sed", "-i", "s/^name = .*/name = copy/", f"{copy}/guest.conf").exited(0)
     lab.botella(host, "list", "--refresh").exited(0)
-    lab.botella(dice.host(), "backup", "run", "copy", "--to", TARGET, "--keep", 1).refused(
-        f"it would prune the restore points of {guest.name}")
+    lab.botella(dice.host(), "backup", "run", "copy", "--to", model.site.target,
+                "--keep", 1).refused(f"it would prune the restore points of {guest.name}")
     lab.botella(dice.host(), "delete", "copy", "--all", "--yes",
                 *["--purge"] * model.has_bin).exited(0)
 
@@ -78,7 +99,8 @@ def verify(model: Model, dice: Dice, lab: Lab) -> None:
     if not model.points:
         raise NotApplicable
     damaged = [point for point in model.points.values() if model.is_damaged(point)]
-    reply = lab.botella(dice.host(), "backup", "verify", "--from", TARGET).exited(int(any(damaged)))
+    reply = lab.botella(dice.host(), "backup", "verify", "--from", model.site.target)
+    reply.exited(int(any(damaged)))
     reply.expect(["points", {"ok": False}, "point"], [point.id for point in damaged])
     for point in damaged:
         point.verified_damaged = True
@@ -88,15 +110,15 @@ def salvage(model: Model, dice: Dice, lab: Lab) -> None:
     """Every byte outside the ranges that it reports as lost must be right."""
     point = dice.one(p for p in model.points.values() if model.has_salvage and model.is_damaged(p)
                      and all(path.endswith(".pack") for path in p.objects & model.damaged))
-    host = dice.host()
-    reply = lab.botella(host, "restore", point.guest.uuid, "--from", TARGET, "--at", point.id,
-                        "--as", "salvaged", "--volume", "fast", "--salvage")
+    host, volume = dice.host(), dice.volume()
+    reply = lab.botella(host, "restore", point.guest.uuid, "--from", model.site.target, "--at",
+                        point.id, "--as", "salvaged", "--volume", volume, "--salvage")
     reply.exited(1 if reply.pick(["lost", EACH]) else 0)
     for image, data in point.guest.machine.images.items():
         wanted = bytearray(data)
         for lost in reply.pick(["lost", {"file": image.file}]):
             wanted[lost["offset"]:lost["offset"] + lost["length"]] = bytes(lost["length"])
-        check_image(lab, host, f"/vmfs/fast/vms/salvaged/{image.file}", bytes(wanted))
+        check_image(lab, host, f"/vmfs/{volume}/vms/salvaged/{image.file}", bytes(wanted))
     lab.botella(host, "delete", "salvaged", "--all", "--yes", "--purge").exited(0)
 
 
@@ -118,25 +140,33 @@ def job_with_typo(model: Model, dice: Dice, lab: Lab) -> None:
     lab.botella(host, "list", "--refresh").exited(0)
 
 
+def backed_up_volumes(guest: Guest) -> set[str]:
+    return {guest.volume} | {image.volume for image in captured(guest.machine).images} - {""}
+
+
 def job_without_volume(model: Model, dice: Dice, lab: Lab) -> None:
     """The same for guests on a volume that no host has mounted."""
+    require_link(model)
     name, job = dice.one(model.jobs.items())
     selected = model.selected_by(job)
     missing = dice.one(selected)
-    volume = dice.one(sorted(missing.volumes()))
+    volume = dice.one(sorted(backed_up_volumes(missing)))
     if any(guest.host and volume in guest.volumes() for guest in model.guests.values()):
         raise NotApplicable
     lab.helper("unmount_volume", volume)
     reply = lab.botella(dice.host(), "job", "run", name)
     reply.refused(f"{missing.name} needs {volume}, which is not mounted")
     reply.mentions(missing.name, volume)
-    add_points(model, reply, [g for g in selected if volume not in g.volumes()], job.keep, volume)
-    lab.helper("mount_volume", volume, *HOSTS)
+    add_points(model, reply, [g for g in selected if volume not in backed_up_volumes(g)],
+               job.keep, volume)
+    lab.helper("mount_volume", volume, *model.site.hosts)
 
 
 def victims_of(model: Model, host: str) -> list[Guest]:
+    require_link(model)
     victims = [guest for guest in model.guests.values() if guest.host == host]
-    if any(len(hosts) > 1 or host in hosts for hosts in map(model.forbidden_hosts, victims)):
+    if any(len(hosts) > len(model.site.hosts) - 2 or host in hosts
+           for hosts in map(model.forbidden_hosts, victims)):
         raise NotApplicable  # a rule might leave one down
     return victims
 

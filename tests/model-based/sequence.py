@@ -1,30 +1,43 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """One random sequence: chooses each step, runs it and checks the result."""
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from copy import deepcopy
-from itertools import permutations
+from itertools import permutations, product
 
-from checks import CHECKS
+from checks import CHECKS, SITE_CHECKS, Check, points
 from command import Command
 from dice import Dice, NotApplicable
-from lab import HOSTS, VOLUMES, Lab
-from model import Model
+from lab import FAR, MAIN, Lab
+from model import Link, Model
 from operations import OPERATIONS
 from scenarios import recover, victims_of
 from script import Mismatch
+from settle import settle
 
 Totals = Counter[tuple[str, bool]]  # by operation, and whether it succeeded
 TRIES = 20
+GROUPS = ("parallel", "race", "race-set")
 
 
 class Sequence:
-    def __init__(self, lab: Lab, seed: int, without: set[str], totals: Totals) -> None:
+    def __init__(self, lab: Lab, seed: int, weights: dict[str, int], without: set[str],
+                 totals: Totals) -> None:
         self.lab, self.seed, self.totals = lab, seed, totals
-        self.operations = {name: op for name, op in OPERATIONS.items() if name not in without}
+        self.operations = {name: op._replace(weight=weights.get(name, op.weight))
+                           for name, op in OPERATIONS.items() if name not in without}
         self.checks = [check for name, check in CHECKS.items() if name not in without]
-        self.model = Model(has_bin=lab.query("h1", "undelete", "--help").status == 0,
-                           has_salvage="--salvage" in lab.query("h1", "restore", "--help").output)
+        self.site_checks: list[Check] = []
+        features = (lab.query("h1", "undelete", "--help").status == 0,
+                    "--salvage" in lab.query("h1", "restore", "--help").output,
+                    {"--deleted", "--dry-run"} <= set(
+                        lab.query("h1", "site", "failover", "--help").output.split()))
+        self.model = Model(MAIN, *features, Link())  # that of the present step's site
+        if any(name.startswith("site-") for name in self.operations):
+            lab.helper("far_up")
+            self.model.peer = Model(FAR, *features, self.model.link, self.model)
+            self.site_checks = [check for name, check in SITE_CHECKS.items() if name not in without]
         self.deck: list[str] = []
         self.steps = 0
 
@@ -33,11 +46,14 @@ class Sequence:
         self.steps += 1
         self.lab.script.comment(f"step {self.steps}")
         dice = Dice(f"{self.seed}/{self.steps}")
+        sites = sorted(self.model.sites(), key=lambda model: model.site.name)
         for _ in range(TRIES):
-            for name in dict.fromkeys(self.deck):
+            dice.shuffle(sites)
+            for name, self.model in product(dict.fromkeys(self.deck), sites):
                 with suppress(NotApplicable):
-                    dice.focus = None
+                    dice.focus, dice.site, dice.touched = None, self.model.site, []
                     succeeded = self.play(name, dice)
+                    self.reconcile(name, dice)
                     self.totals[name, succeeded] += 1
                     self.deck.remove(name)
                     if not succeeded and name not in self.deck:
@@ -51,16 +67,31 @@ class Sequence:
         operation, succeeded = self.operations[name], True
         if operation.scenario:
             operation.scenario(self.model, dice, self.lab)
+            for guest in dice.touched:  # a cycle may have seen it halfway
+                self.model.sent.pop(guest.uuid, None)
         elif operation.command:
             command = self.choose(name, dice, allow_refusal=dice.chance(0.2))
             reply = self.lab.botella(dice.host(), *command.words)
             succeeded = command.judge(self.model, reply, self.lab)
+            if succeeded:
+                command.follow_up(self.model, self.lab)
         elif name == "crash":
             self.crash(dice)
         else:
             return self.run_group(self.choose_group(name, dice), dice, contended=name == "race")
-        self.check(self.model, dice.host())
+        settle(self.model, self.lab)
+        self.check(self.model, dice.host(), self.checks + self.site_checks)
         return succeeded
+
+    def reconcile(self, name: str, dice: Dice) -> None:
+        """The other site is checked after the steps that can change its guests."""
+        if self.model.peer:
+            settle(self.model, self.lab)
+            if name in GROUPS:
+                self.check(self.model, dice.host(), self.site_checks)
+            if name.startswith("site-") or name in ("undelete", "restore"):
+                self.check(self.model.peer, dice.choice(self.model.peer.site.hosts),
+                           self.checks + self.site_checks)
 
     def choose(self, name: str, dice: Dice, allow_refusal: bool = False) -> Command:
         for _ in range(TRIES):
@@ -80,9 +111,10 @@ class Sequence:
             with suppress(NotApplicable):
                 name = group[0][0] if group and dice.chance(0.2) else dice.one(names)
                 command = self.choose(name, dice)
-                if all(self.can_combine(kind, (name, command), other) for other in group):
+                if not command.is_alone(self.model) and all(
+                        self.can_combine(kind, (name, command), other) for other in group):
                     group.append((name, command))
-            if len(group) == len(HOSTS):
+            if len(group) == len(dice.site.hosts):
                 return group
         raise NotApplicable
 
@@ -94,12 +126,14 @@ class Sequence:
             return one.subjects(self.model).isdisjoint(other.subjects(self.model))
         if kind == "race-set":
             return set(one.values).isdisjoint(other.values)  # so that no lost update is hidden
+        if set(names) == {"disk-exclude", "disk-remove"}:
+            return False  # the key could be set for a disk that is gone
         return set(names) != {"start", "disk-remove"}  # the removal could stay pending
 
     def run_group(self, group: list[tuple[str, Command]], dice: Dice, contended: bool) -> bool:
         """The result must be that of the commands in some order.  If they are contended, any of
         them may be refused instead."""
-        hosts = dice.sample(HOSTS, len(HOSTS))
+        hosts = dice.sample(dice.site.hosts, len(dice.site.hosts))
         replies = self.lab.at_once([(host, c.words) for host, (_, c) in zip(hosts, group)])
         mismatches = []
         for order in permutations(zip(group, replies)):
@@ -128,7 +162,7 @@ class Sequence:
         victims_of(self.model, dead)
         self.lab.helper("kill_host_during", dead, dice.randint(2, 30) / 100, *command.words)
         recover(self.model, dice, self.lab, dead)
-        self.lab.helper("await_moves")
+        self.lab.helper("await_moves", dead)
         self.lab.botella(dead, "list", "--refresh").exited(0)
         try:
             self.check(self.model, dead)
@@ -136,23 +170,33 @@ class Sequence:
             self.lab.script.comment(f"It has had some effect: {mismatch}")
             command.apply_unanswered(self.model, self.lab)
 
-    def check(self, model: Model, host: str) -> None:
-        for check in self.checks:
-            try:
-                check(model, self.lab, host)
-            except OSError as error:
-                raise Mismatch(f"{host}: {error}") from error
+    def check(self, model: Model, host: str, checks: list[Check] | None = None) -> None:
+        """All at once, but for the trial restores, whose guest the others must not see."""
+        checks = self.checks if checks is None else checks
+        try:
+            with ThreadPoolExecutor() as pool:
+                list(pool.map(lambda check: check(model, self.lab, host),
+                              [check for check in checks if check is not points]))
+            if points in checks:
+                points(model, self.lab, host)
+        except OSError as error:
+            raise Mismatch(f"{host}: {error}") from error
 
     def finish(self) -> None:
         """Restores every point once more, and checks the file systems."""
         self.lab.script.comment("the end")
-        for point in self.model.points.values():
-            point.restored_from = None
-        for guest in self.model.guests.values():
-            if guest.host:
-                self.lab.botella(guest.host, "stop", guest.name).exited(0)
-                guest.host = None
-        for host in HOSTS:
-            self.check(self.model, host)
-        for volume in VOLUMES:
-            self.lab.helper("check_volume", volume)
+        for model in self.model.sites():
+            for point in model.points.values():
+                point.restored_from = None
+            for guest in model.guests.values():
+                if guest.host:
+                    self.lab.botella(guest.host, "stop", guest.name).exited(0)
+                    guest.host = None
+        settle(self.model, self.lab)
+        for model in self.model.sites():
+            model.inspected.clear()
+            for host in model.site.hosts:
+                self.check(model, host, self.checks + self.site_checks)
+        for model in self.model.sites():
+            for volume in model.site.volumes:
+                self.lab.helper("check_volume", volume)
