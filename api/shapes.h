@@ -65,8 +65,8 @@ extern const struct api_shape shape_volume, shape_stored, shape_slot, shape_regi
     shape_volume_identity, shape_cleared_reservations, shape_scrubbed;
 /* shapes_backup.c */
 extern const struct api_shape shape_counted, shape_guest_backup, shape_selected_guest,
-    shape_backup_run, shape_folder, shape_restore_point, shape_restored, shape_slotted,
-    shape_job_run, shape_job, shape_left_out;
+    shape_away_guest, shape_backup_run, shape_folder, shape_restore_point, shape_restored,
+    shape_slotted, shape_job_run, shape_job, shape_left_out;
 /* shapes_notices.c */
 extern const struct api_shape shape_alarm_values, shape_cluster_event;
 /* shapes_format.c */

@@ -47,6 +47,13 @@ const struct api_shape shape_selected_guest = TYPE("SelectedGuest",
     OPT("error", "why it cannot be used", STRING),
     OPT("error_number", "negative error number", INTEGER));
 
+const struct api_shape shape_away_guest = TYPE("AwayGuest",
+    "a guest that a selector names, and that is at another site",
+    KEY("name", "its name", STRING),
+    KEY("uuid", "its UUID", STRING),
+    KEY("site", "that site", STRING),
+    KEY("backed_up", "that site has an enabled backup job for it", BOOLEAN));
+
 const struct api_shape shape_backup_run = TYPE("BackupRun", "a backup of several guests",
     INCLUDE_OPTIONAL(shape_counted),
     OPT("target", "where the backups are stored", STRING),
@@ -57,6 +64,7 @@ const struct api_shape shape_backup_run = TYPE("BackupRun", "a backup of several
     OPT("guests", "for each guest", ARRAY(&shape_guest_backup)),
     OPT("cluster_config", "the backup of the cluster's configuration", &shape_guest_backup),
     OPT("deleted", "named guests that have been deleted", ARRAY(&shape_selected_guest)),
+    OPT("away", "its guests that are at another site", ARRAY(&shape_away_guest)),
     OPT("hooks", "output of each hook", MAP(STRING)),
     OPT("warnings", "warnings", ARRAY(STRING)),
     INCLUDE(shape_tasked),
@@ -144,6 +152,7 @@ const struct api_shape shape_job = TYPE("Job", "a backup job",
         OPT("error", "why it cannot be backed up", STRING)))),
     OPT("guests_total", "number of those guests", INTEGER),
     OPT("deleted", "named guests that have been deleted", ARRAY(&shape_selected_guest)),
+    OPT("away", "its guests that are at another site", ARRAY(&shape_away_guest)),
     OPT("errors", "what cannot be selected", ARRAY(STRING)),
     INCLUDE(shape_paged),
     INCLUDE(shape_warned));

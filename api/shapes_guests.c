@@ -283,6 +283,8 @@ const struct api_shape shape_image = TYPE("Image", "a CD image in the ISO librar
     KEY("path", "its path", STRING),
     KEY("size_bytes", "its size", INTEGER),
     KEY("sha256", "its recorded checksum", NULLABLE(STRING)),
+    OPT("needed_by", "guests in the recycle bin or at another site that have it inserted",
+        ARRAY(STRING)),
     OPT("used_by", "guests that have it inserted", ARRAY(STRING)),
     INCLUDE(shape_paged));
 

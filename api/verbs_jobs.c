@@ -165,6 +165,7 @@ const struct api_verb api_jobs_verbs[] = {
         .result = OBJECT(
             KEY("guests", "the selected guests, and failures", ARRAY(&shape_selected_guest)),
             OPT("deleted", "named guests that have been deleted", ARRAY(&shape_selected_guest)),
+            OPT("away", "its guests that are at another site", ARRAY(&shape_away_guest)),
             OPT("matched", "guests that matched the tag, zone or all", INTEGER),
             OPT("more", "pass this back to get the remaining guests", STRING)),
     },

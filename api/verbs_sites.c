@@ -18,6 +18,7 @@
 #define AT_POINT                                               \
     OPTION("at", "POINT", "this point instead of the newest"), \
     SWITCH("newest", "each one's newest point, even if its group lacks that")
+#define DELETED_TOO SWITCH("deleted", "with --tag or --all: also those of deleted guests")
 
 static const struct api_shape shape_site = TYPE("Site", "a pairing with another cluster",
     KEY("site", "its name", STRING),
@@ -30,6 +31,7 @@ static const struct api_shape shape_site = TYPE("Site", "a pairing with another 
         KEY("kind", "what the rule names", ENUM("guest", "tag", "all")),
         OPT("name", "the tag, or the guest; its UUID if it is not here", STRING),
         OPT("group", "the guests with the tag share each point", BOOLEAN),
+        OPT("away", "its guests that are at that site now", ARRAY(STRING)),
         KEY("rpo_ms", "the recovery point objective", INTEGER)))),
     INCLUDE(shape_paged),
     INCLUDE(shape_warned));
@@ -52,6 +54,10 @@ static const struct api_shape shape_site_run = TYPE("SiteRun", "a site command o
     OPT("site", "the other site", STRING),
     OPT("dry_run", "nothing was changed", BOOLEAN),
     INCLUDE_OPTIONAL(shape_counted),
+    OPT("left_out", "up to 256 replicas that --tag or --all has passed over", ARRAY(OBJECT(
+        KEY("guest", "its name", STRING),
+        KEY("uuid", "its UUID", STRING),
+        KEY("why", "the reason", STRING)))),
     OPT("guests", "for each guest", ARRAY(OBJECT(
         KEY("guest", "its name", STRING),
         KEY("uuid", "its UUID", STRING),
@@ -304,6 +310,7 @@ const struct api_verb api_sites_verbs[] = {
                 KEY("tags", "the guest's tags", STRING),
                 OPT("current_ms", "up to when it has the guest's writes", INTEGER),
                 OPT("rpo_ms", "the objective", INTEGER),
+                OPT("deleted_ms", "when its guest was found to be deleted", INTEGER),
                 OPT("error", "why it cannot be read", STRING),
                 OPT("volumes", "by file: the volume of a disk that is not in its folder", MAP(STRING)),
                 INCLUDE(shape_verdict),
@@ -340,6 +347,7 @@ const struct api_verb api_sites_verbs[] = {
             SITE_ARG,
             SELECTOR("replicas"),
             AT_POINT,
+            DELETED_TOO,
             OPTION("as", "NAME", "another name; for one guest"),
             SWITCH("no_start", "start no guest"),
             SWITCH("start_all", "also start those that were stopped"),
@@ -388,6 +396,7 @@ const struct api_verb api_sites_verbs[] = {
             SITE_ARG,
             SELECTOR("replicas"),
             AT_POINT,
+            DELETED_TOO,
             OPTION("expect", "TEXT", "wait for this on the serial console; default: login:"),
             OPTION("timeout", "TIME", "for all to boot; default: 10min"),
             SWITCH("keep", "leave the clones running, until the next test"),

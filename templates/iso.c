@@ -309,13 +309,20 @@ check_removal(struct work *work, json_t *images)
     if (json_array_size(json_object_get(image, "used_by")))
         return work_fail(work, -EBUSY, "image %s is in use; eject it first from: %s", name,
                          json_list(image, "used_by", users, sizeof users));
+    if (json_array_size(json_object_get(image, "needed_by")) && !work_has(work, "force"))
+        return work_fail(work, -EBUSY,
+                         "image %s is in the drive of %s, which could not start here without it; "
+                         "--force removes it anyway",
+                         name, json_list(image, "needed_by", users, sizeof users));
     if (work->unseen[0] && !work_has(work, "force"))
         return work_fail(work, BOT_EREFUSED,
                          "guests on volume %s may use image %s, but that volume is not mounted "
                          "here; run this on a host that has it, or use --force",
                          work->unseen, name);
     json_auto_t *paths = json_pack("[O]", json_object_get(image, "path"));
-    error = survey_check_paths(work->survey, NULL, "", paths, work->why);
+    error = survey_check_paths(work->survey, NULL, "",
+                               work_has(work, "force") ? SURVEY_HERE : SURVEY_ANY, paths,
+                               work->why);
     return error ? error : file_check_unused(json_text(image, "path"), work->why, sizeof work->why);
 }
 

@@ -1,13 +1,11 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "templates/iso_users.h"
 
-#include "base/file.h"
 #include "base/scope.h"
 #include "base/table.h"
-#include "base/text.h"
+#include "hypervisor/bin/register.h"
 #include "hypervisor/guest_folder.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
@@ -40,51 +38,46 @@ has_inserted(const struct work *work, const struct guest_conf *conf, const json_
     return false;
 }
 
-static int
-look_at_guest(struct work *work, const struct work_volume *volume, const char *name, json_t *images)
+struct search {
+    struct work *work;
+    const struct work_volume *volume;
+    json_t *images;
+};
+
+/* A replica is visited with both of its definitions. */
+static void
+add_user(json_t *image, const struct registered *guest)
 {
-    char folder[WORK_PATH_SIZE / 2], path[WORK_PATH_SIZE], key[320], tail[320];
-    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    CLEANUP_FREE char *text = NULL;
-    json_t *image;
-    size_t size, i;
-    snprintf(folder, sizeof folder, "%s/vms/%s", volume->mount_point, name);
-    snprintf(path, sizeof path, "%s/" GUEST_CONF_NAME, folder);
-    int error = conf ? file_read(path, GUEST_CONF_BYTES_MAX, &text, &size) : -ENOMEM;
-    if (error)
-        return error == -ENOENT || error == -ENOTDIR ? 0 : work_fail_at(work, error, path);
-    bool valid = !guest_conf_parse(text, size, path, NULL, conf);
-    snprintf(key, sizeof key, "%s/%s", volume->uuid, name);
-    bool runs = json_object_get(work->running, key);
-    CLEANUP_FREE struct guest_conf *running = runs ? guest_folder_last_started(folder) : NULL;
-    json_array_foreach(images, i, image) {
-        snprintf(tail, sizeof tail, "/" ISO_FOLDER "/%s", json_text(image, "name"));
-        if ((valid ? has_inserted(work, conf, image, tail) : strstr(text, tail) != NULL) ||
-            has_inserted(work, running, image, tail))
-            json_array_append_new(json_object_get(image, "used_by"), json_string(name));
-    }
-    return 0;
+    bool is_here = guest->state == SURVEY_HERE;
+    json_t *users = json_object_get(image, is_here ? "used_by" : "needed_by");
+    json_auto_t *user = json_string(is_here ? guest->name : guest->title);
+    if (is_here || !json_equal(user, json_array_get(users, json_array_size(users) - 1)))
+        json_array_append(users, user);
 }
 
 static int
-look_at_volume(struct work *work, const struct work_volume *volume, json_t *images)
+look_at_guest(void *arg, const struct registered *guest)
 {
-    char path[WORK_PATH_SIZE];
-    struct dirent **entries;
-    int error = 0;
-    snprintf(path, sizeof path, "%s/vms", volume->mount_point);
-    int count = scandir(path, &entries, NULL, versionsort);
-    if (count < 0)
-        return errno == ENOENT ? 0 : work_fail_at(work, -errno, path);
-    for (int i = 0; i < count; i++) {
-        if (!error)
-            error = work_check_cancel(work);
-        if (!error && !text_check_name(entries[i]->d_name))
-            error = look_at_guest(work, volume, entries[i]->d_name, images);
-        free(entries[i]);
+    const struct search *search = arg;
+    struct work *work = search->work;
+    CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
+    char key[320], tail[320];
+    json_t *image;
+    size_t i;
+    if (guest->error || !conf)
+        return work_fail_at(work, conf ? guest->error : -ENOMEM, guest->path);
+    bool valid = !guest_conf_parse(guest->text, guest->size, guest->path, NULL, conf);
+    snprintf(key, sizeof key, "%s/%s", search->volume->uuid, guest->name);
+    bool runs = guest->state == SURVEY_HERE && json_object_get(work->running, key);
+    CLEANUP_FREE struct guest_conf *running = runs ? guest_folder_last_started(guest->folder)
+                                                   : NULL;
+    json_array_foreach(search->images, i, image) {
+        snprintf(tail, sizeof tail, "/" ISO_FOLDER "/%s", json_text(image, "name"));
+        if ((valid ? has_inserted(work, conf, image, tail) : strstr(guest->text, tail) != NULL) ||
+            has_inserted(work, running, image, tail))
+            add_user(image, guest);
     }
-    free(entries);
-    return error;
+    return work_check_cancel(work);
 }
 
 int
@@ -94,8 +87,11 @@ iso_users_find(struct work *work, json_t *images)
     size_t i;
     int error = 0;
     json_array_foreach(images, i, image)
-        json_object_set_new(image, "used_by", json_array());
-    for (unsigned n = 0; !error && json_array_size(images) && n < work->volume_count; n++)
-        error = look_at_volume(work, &work->volumes[n], images);
+        json_object_update_new(image, json_pack("{s:[], s:[]}", "used_by", "needed_by"));
+    for (unsigned n = 0; !error && json_array_size(images) && n < work->volume_count; n++) {
+        json_auto_t *volume = json_pack("{s:s}", "mount_point", work->volumes[n].mount_point);
+        error = register_on(volume, SURVEY_ANY, look_at_guest,
+                            &(struct search){ work, &work->volumes[n], images }, work->why);
+    }
     return error;
 }

@@ -127,6 +127,13 @@ report_write(FILE *out, const json_t *outcome)
                  json_text(guest, "uuid"));
         write_line(out, "Deleted:  ", text);
     }
+    json_array_foreach(json_object_get(outcome, "away"), i, guest) {
+        snprintf(text, sizeof text, "%s is at site %s%s", json_text(guest, "name"),
+                 json_text(guest, "site"),
+                 json_is_true(json_object_get(guest, "backed_up")) ? ", where a job backs it up"
+                                                                   : "");
+        write_line(out, "Away:     ", text);
+    }
     for (int ok = 0; ok <= 1; ok++) /* failures first */
         json_array_foreach(guests, i, guest)
             if (json_is_true(json_object_get(guest, "ok")) == ok)

@@ -158,13 +158,15 @@ job_take_snapshots(struct backup_job *job)
     if (error)
         return error;
     if (!job_text(settings_of(job), "guests") && !json_number(selection, "matched") &&
-        !json_array_size(json_object_get(selection, "guests")))
+        !json_array_size(json_object_get(selection, "guests")) &&
+        !json_object_get(selection, "away"))
         return backup_fail(&job->why, -ENOENT, "no guest matches, so no snapshot was taken");
     json_t *reports = json_array();
     json_array_foreach(json_object_get(selection, "guests"), i, guest)
         if (!backup_job_cancelled())
             json_array_append_new(reports, take(job, guest, name));
     json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
+    backup_note_away(job, selection);
     backup_job_summarize(job, "guests", reports, "snapshots failed");
     error = api_incomplete(job->result, &message);
     return error ? backup_fail(&job->why, error, "%s", message) : 0;

@@ -88,7 +88,8 @@ run_hook(struct backup_job *job, const char *key)
 static int
 run_backup(struct backup_job *job)
 {
-    static const char *const keys[] = { "ok", "failed", "guests", "deleted", "cluster_config" };
+    static const char *const keys[] = { "ok",      "failed", "guests",
+                                        "deleted", "away",   "cluster_config" };
     json_t *result = NULL, *guest;
     const char *message;
     json_int_t written = 0;
@@ -168,6 +169,19 @@ append_to_log(struct backup_job *job)
     }
 }
 
+static void
+warn_of_away(struct backup_job *job)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(json_object_get(job->result, "away"), i, guest)
+        if (!json_is_true(json_object_get(guest, "backed_up")))
+            json_array_append_new(json_object_get(job->result, "warnings"),
+                                  json_sprintf("guest %s is at site %s, where no job is known to "
+                                               "back it up",
+                                               json_text(guest, "name"), json_text(guest, "site")));
+}
+
 static int
 run_job(struct backup_job *job)
 {
@@ -184,6 +198,8 @@ run_job(struct backup_job *job)
         error = run_hook(job, "pre-hook");
     if (!error)
         error = job_takes_snapshots(settings_of(job)) ? job_take_snapshots(job) : run_backup(job);
+    if (!job_takes_snapshots(settings_of(job)))
+        warn_of_away(job);
     set_text(job, "state", "ok");
     note_failure(job, error);
     note_failure(job, run_hook(job, "post-hook"));

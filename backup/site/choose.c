@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/choose.h"
 
+#include "backup/site/census.h"
 #include "backup/site/cycle.h"
 #include "backup/site/role.h"
 #include "backup/site/stay.h"
@@ -8,6 +9,9 @@
 
 #include <errno.h>
 #include <string.h>
+
+#define LEFT_OUT_MAX 256 /* in a result */
+#define SILENCE_MS 1000
 
 static json_t *
 describe(const struct site_replica *replica)
@@ -41,7 +45,17 @@ describe(const struct site_replica *replica)
         json_object_set(item, "volumes", outside);
     if (json_number(replica->record, "rpo_ms"))
         json_object_set(item, "rpo_ms", json_object_get(replica->record, "rpo_ms"));
+    if (site_deleted_ms(replica->record))
+        json_object_set(item, "deleted_ms", json_object_get(replica->record, "deleted_ms"));
     return item;
+}
+
+/* Of namesakes, the one that was updated last comes first, and so gets the name in a failover. */
+static bool
+precedes(const json_t *a, const json_t *b)
+{
+    int order = strverscmp(json_text(a, "guest"), json_text(b, "guest"));
+    return order ? order < 0 : json_number(a, "current_ms") > json_number(b, "current_ms");
 }
 
 int
@@ -66,8 +80,7 @@ site_replicas(const struct site *site, json_t **ret_replicas)
         if (error)
             json_object_set_new(item, "error", rpc_json_text(site->job->why.text));
         while (at < json_array_size(*ret_replicas) &&
-               strverscmp(json_text(json_array_get(*ret_replicas, at), "guest"),
-                          json_text(item, "guest")) < 0)
+               precedes(json_array_get(*ret_replicas, at), item))
             at++;
         json_array_insert_new(*ret_replicas, at, item);
     }
@@ -93,14 +106,24 @@ is_named(const json_t *item, const json_t *word)
 {
     const char *text = json_string_value(word);
     return text &&
-           (!strcmp(json_text(item, "guest"), text) || !strcasecmp(json_text(item, "uuid"), text));
+           ((!strcmp(json_text(item, "guest"), text) && !json_object_get(item, "displaced")) ||
+            !strcasecmp(json_text(item, "uuid"), text));
 }
 
-/* 'items' have guest, uuid and tags; "optional" ones are chosen only by name. */
+/* Whether --tag or --all is given, and covers it. */
+static bool
+is_covered(const struct site *site, const json_t *item)
+{
+    const char *tag = backup_job_text(site->job, "tag");
+    return !json_array_size(names_of(site)) && (!tag || json_object_get(item, "error") ||
+                                                site_list_has(rpc_args_text(item, "tags"), tag));
+}
+
+/* 'items' have guest, uuid and tags.  "optional" ones are chosen only by name or UUID, and
+ * "displaced" ones not by name.  "warning" goes into the report. */
 static int
 choose(const struct site *site, json_t *items, const char *what, json_t *chosen)
 {
-    const char *tag = backup_job_text(site->job, "tag");
     json_t *word, *item;
     size_t i, n;
     json_array_foreach(names_of(site), i, word) {
@@ -113,16 +136,15 @@ choose(const struct site *site, json_t *items, const char *what, json_t *chosen)
                              json_string_value(word), site->name, count ? "; give its UUID" : "");
     }
     json_array_foreach(items, n, item) {
-        bool wanted = !json_array_size(names_of(site)) && !json_object_get(item, "optional") &&
-                      (!tag || json_object_get(item, "error") ||
-                       site_list_has(rpc_args_text(item, "tags"), tag));
+        bool wanted = is_covered(site, item) && !json_object_get(item, "optional");
         json_array_foreach(names_of(site), i, word)
             wanted |= is_named(item, word);
         if (wanted)
             json_array_append_new(chosen,
-                                  json_pack("{s:s, s:s, s:[], s:O*, s:O*, s:O*}", "guest",
+                                  json_pack("{s:s, s:s, s:[O*], s:O*, s:O*, s:O*}", "guest",
                                             json_text(item, "guest"), "uuid",
-                                            json_text(item, "uuid"), "warnings", "volume_uuid",
+                                            json_text(item, "uuid"), "warnings",
+                                            json_object_get(item, "warning"), "volume_uuid",
                                             json_object_get(item, "volume_uuid"), "was_running",
                                             json_object_get(item, "was_running"), "rpo_ms",
                                             json_object_get(item, "rpo_ms")));
@@ -141,15 +163,129 @@ check_none_lost(const struct site *site)
                      json_text(site->pairing, "lost"));
 }
 
+static int
+list_all(const struct site *site, json_t **ret_replicas)
+{
+    int error = check_none_lost(site);
+    return error ? error : site_replicas(site, ret_replicas);
+}
+
 int
-site_choose_replicas(const struct site *site, json_t **ret_reports)
+site_choose_stored(const struct site *site, json_t **ret_reports)
 {
     json_auto_t *replicas = NULL;
     *ret_reports = json_array();
-    int error = check_none_lost(site);
-    if (!error)
-        error = site_replicas(site, &replicas);
+    int error = list_all(site, &replicas);
     return error ? error : choose(site, replicas, "replica", *ret_reports);
+}
+
+/* --- replicas of guests that no longer exist -------------------------------------------------- */
+
+static bool
+is_deleted(const json_t *replica)
+{
+    return json_object_get(replica, "deleted_ms") != NULL;
+}
+
+/* Whether 'heir' has the name that 'replica' had.  A site may have died before it could tell of a
+ * deletion.  Guests that were replicated at the same time are namesakes on different volumes. */
+static bool
+displaces(const json_t *heir, const json_t *replica)
+{
+    const json_t *points = json_object_get(heir, "points");
+    json_int_t last_ms = json_number(replica, "current_ms");
+    if (heir == replica || strcmp(json_text(heir, "guest"), json_text(replica, "guest")) != 0)
+        return false;
+    if (is_deleted(heir) != is_deleted(replica))
+        return is_deleted(replica);
+    return last_ms &&
+           last_ms < json_number(json_array_get(points, json_array_size(points) - 1), "time_ms");
+}
+
+/* Returns whether all replicas that the selector covers are of deleted guests. */
+static bool
+count_deleted(const struct site *site, const json_t *replicas, size_t *ret_count)
+{
+    const json_t *replica;
+    size_t i, covered = 0;
+    *ret_count = 0;
+    json_array_foreach(replicas, i, replica) {
+        covered += is_covered(site, replica);
+        *ret_count += is_covered(site, replica) && is_deleted(replica);
+    }
+    return covered && *ret_count == covered;
+}
+
+/* Guests are deleted one by one, so the last watch may have seen only some of them go. */
+static int
+ask_again(const struct site *site, json_t **replicas)
+{
+    CLEANUP_CENSUS struct site_census census = { json_object(), .connect_ms = SILENCE_MS,
+                                                 .answer_ms = SITE_CONNECT_MS };
+    const json_t *replica;
+    size_t i;
+    json_array_foreach(*replicas, i, replica)
+        if (i < SITE_CENSUS_MAX)
+            json_object_set_new(census.uuids, json_text(replica, "uuid"),
+                                json_boolean(is_deleted(replica)));
+    if (json_number(site->job->args, "silent_round_trip_ms") || site_census_ask(site, &census))
+        return 0;
+    site_census_note(site, &census);
+    json_decref(*replicas);
+    return site_replicas(site, replicas);
+}
+
+static void
+set_aside(const struct site *site, json_t *replicas, bool takes_deleted, json_t *left_out)
+{
+    json_t *replica, *other;
+    size_t i, n;
+    json_array_foreach(replicas, i, replica) {
+        bool displaced = false;
+        json_array_foreach(replicas, n, other)
+            displaced |= displaces(other, replica);
+        if (!displaced && !is_deleted(replica))
+            continue;
+        json_t *why = json_sprintf(is_deleted(replica) ? "it was deleted at site %s"
+                                                       : "a newer guest of site %s has its name",
+                                   site->name);
+        json_object_set_new(replica, "warning", why);
+        json_object_set(replica, "displaced", displaced ? json_true() : NULL);
+        if (!is_covered(site, replica) || (takes_deleted && !displaced))
+            continue;
+        json_object_set_new(replica, "optional", json_true());
+        if (json_array_size(left_out) < LEFT_OUT_MAX)
+            json_array_append_new(left_out,
+                                  json_pack("{s:s, s:s, s:O}", "guest", json_text(replica, "guest"),
+                                            "uuid", json_text(replica, "uuid"), "why", why));
+    }
+}
+
+int
+site_choose_replicas(const struct site *site, json_t **ret_reports)
+{
+    json_auto_t *replicas = NULL, *left_out = json_array();
+    bool starts_all = backup_job_flag(site->job, "start_all");
+    size_t deleted;
+    *ret_reports = json_array();
+    int error = list_all(site, &replicas);
+    if (!error && starts_all && !count_deleted(site, replicas, &deleted) && deleted)
+        error = ask_again(site, &replicas);
+    if (error)
+        return error;
+    set_aside(site, replicas,
+              backup_job_flag(site->job, "deleted") ||
+                  (starts_all && count_deleted(site, replicas, &deleted)),
+              left_out);
+    error = choose(site, replicas, "replica", *ret_reports);
+    if (!json_array_size(left_out))
+        return error;
+    json_object_set(site->job->result, "left_out", left_out);
+    return error ? site_fail(site, error,
+                             "the guests of all matching replicas were deleted or replaced at site "
+                             "%s; name them, or add --deleted",
+                             site->name)
+                 : 0;
 }
 
 int

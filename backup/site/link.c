@@ -537,8 +537,9 @@ site_link_dial(const struct site *site, unsigned first, unsigned wait_ms,
             dial_next(&dialing);
             last_ms = clock_now_ms();
             until_ms = last_ms + wait_ms;
-        } else if (!has_more && (!dialing.open || clock_now_ms() >= until_ms)) {
-            break;
+        } else if (!has_more && (!dialing.open || (clock_now_ms() >= until_ms &&
+                                                   poll(dialing.fds, dialing.begun, 0) <= 0))) {
+            break; /* a process that had to wait for a CPU must still see its connection */
         } else if (!has_more && dialing.begun < TRIES_MIN && !dialing.error &&
                    clock_now_ms() >= last_ms + MIN_OF(wait_ms / TRIES_MIN, (unsigned)STAGGER_MS)) {
             dial_next(&dialing);

@@ -13,6 +13,7 @@ backup_site_libsite_a_SOURCES = \
 	backup/site/wire.c backup/site/wire.h
 
 backup_botella_backup_SOURCES += \
+	backup/site/census.c backup/site/census.h \
 	backup/site/choose.c backup/site/choose.h \
 	backup/site/cycle.h \
 	backup/site/failover.c \
@@ -38,6 +39,7 @@ backup_botella_backup_SOURCES += \
 	backup/site/watch.c
 backup_botella_backup_LDADD += backup/site/libsite.a $(BACKUP_LIBS) cluster/libcluster.a $(HYPERVISOR_LIBS)
 
+daemon_botellad_SOURCES += daemon/sites/asks.c
 daemon_botellad_SOURCES += daemon/sites/calls.c daemon/sites/private.h daemon/sites/sites.h \
 	daemon/sites/members.c daemon/sites/streams.c daemon/sites/watches.c daemon/sites/part_sites.c
 daemon_botellad_SOURCES += daemon/sites/verdicts.c

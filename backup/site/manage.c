@@ -181,7 +181,7 @@ site_remove(struct backup_job *job)
     int error = backup_job_text(job, "at") && backup_job_flag(job, "disks")
                     ? site_fail(&site, -EINVAL, "--at and --disks exclude each other")
                     : site_check_selector(&site);
-    if (error || (error = site_choose_replicas(&site, &reports)))
+    if (error || (error = site_choose_stored(&site, &reports)))
         return error;
     json_array_foreach(reports, i, report)
         backup_job_outcome(job, report, remove_replica(&site, report));

@@ -2,6 +2,7 @@
 /* The receiver's half of a cycle.  The sender is not trusted: it can add points, and no more. */
 #include "backup/site/cycle.h"
 
+#include "backup/site/census.h"
 #include "backup/site/definition.h"
 #include "backup/site/group.h"
 #include "backup/site/keep.h"
@@ -255,6 +256,7 @@ begin_point(struct receiving *it, const json_t *message)
                                      json_is_true(json_object_get(message, "running")), "raw", raw,
                                      "dropped", dropped));
     json_object_set(site_point_facts(it->point), "group", json_object_get(message, "group"));
+    json_object_set_new(it->replica.record, "left_out", site_left_out(text, dropped));
     return it->is_imagined ? 0 : prepare_folder(it);
 }
 

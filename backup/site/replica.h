@@ -12,8 +12,7 @@
 #define BOTELLA_BACKUP_SITE_REPLICA_H
 
 #include "backup/site/folder.h"
-
-#define SITE_FOLDER ".replicas"
+#include "hypervisor/bin/register.h"
 
 struct site_replica {
     struct site_folder folder;

@@ -227,7 +227,7 @@ check_demotable(const struct site_replica *replica, const struct site_folder *fo
         return site_fail(site, -ENODEV, "its volume does not respond");
     error = survey_find_uuid(survey_of(site), home, name, replica->uuid, why);
     if (!error)
-        error = survey_check_paths(survey_of(site), home, name, paths, why);
+        error = survey_check_paths(survey_of(site), home, name, SURVEY_HERE, paths, why);
     return error ? site_fail(site, error, "%s", why) : 0;
 }
 

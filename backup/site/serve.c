@@ -5,6 +5,7 @@
  */
 #include "backup/site/cycle.h"
 
+#include "backup/site/census.h"
 #include "backup/site/offer.h"
 #include "backup/site/role.h"
 #include "backup/site/switchover.h"
@@ -35,27 +36,6 @@ answer_pair(const struct site *site, struct site_link *link, const json_t *reque
                                           json_number(request, "port")),
                                 NULL);
     return error ? error : site_link_send(link, json_object(), NULL, 0);
-}
-
-/* The guests that were activated here, with their generation. */
-static int
-answer_generations(const struct site *site, struct site_link *link)
-{
-    json_auto_t *uuids = NULL, *guests = NULL, *generations = json_object();
-    const char *uuid;
-    json_t *value;
-    int error = site_replica_uuids(site, &uuids);
-    if (!error && json_object_size(uuids))
-        error = site_guests(site, &guests);
-    json_object_foreach(uuids, uuid, value) {
-        CLEANUP_REPLICA struct site_replica own = { 0 };
-        if (!error && json_object_get(guests, uuid))
-            error = site_replica_of_guest(site, uuid, NULL, &own);
-        if (json_number(own.record, "generation"))
-            json_object_set(generations, uuid, json_object_get(own.record, "generation"));
-    }
-    return error ? error
-                 : site_link_send(link, json_pack("{s:O}", "generations", generations), NULL, 0);
 }
 
 static int
@@ -102,7 +82,7 @@ converse(const struct site *site, struct site_link *link)
     if (strcmp(op, "cycle") == 0)
         return site_receive(site, link, request);
     if (strcmp(op, "generations") == 0)
-        return answer_generations(site, link);
+        return site_census_answer(site, link, request);
     if (strcmp(op, "running") == 0)
         return answer_running(site, link, request);
     if (strcmp(op, "verdicts") == 0)

@@ -416,6 +416,12 @@ claim_identity(struct restore *restore, struct uuid_lock *lock)
         error = survey_find_uuid(survey, home, restore->name, uuid, why);
     if (!error && takes_uuid)
         error = check_unseen(restore, survey, why);
+    /* That site may be dead, which is when a backup is needed. */
+    if (!error && takes_uuid && survey_check_away(survey, home, uuid, why) == -EEXIST)
+        json_array_append_new(json_object_get(restore->report, "warnings"),
+                              json_sprintf("this is a copy, and does not start while the other "
+                                           "site has the guest: %s",
+                                           why));
     return error ? backup_fail(&restore->job->why, error, "%s", why) : 0;
 }
 

@@ -142,6 +142,7 @@ follow(struct run *run, json_t *guest)
         json_object_update(guest, now);
     json_array_extend(json_object_get(run->job->result, "deleted"),
                       json_object_get(selection, "deleted"));
+    backup_note_away(run->job, selection);
     return now != NULL;
 }
 
@@ -215,6 +216,11 @@ select_guests(struct run *run, json_t *selected)
         return error;
     run->needs_each = by_name && !backup_job_text(job, "for_job");
     json_object_set(job->result, "deleted", json_object_get(selection, "deleted"));
+    backup_note_away(job, selection);
+    json_array_foreach(run->needs_each ? json_object_get(selection, "away") : NULL, i, guest)
+        add_report(run, new_report(run, json_text(guest, "name"), guest),
+                   backup_fail(&job->why, -ENOENT, "it is at site %s; back it up there",
+                               json_text(guest, "site")));
     json_array_foreach(json_object_get(selection, "guests"), i, guest) {
         error = backup_selected_error(job, guest);
         if (error)
@@ -222,7 +228,8 @@ select_guests(struct run *run, json_t *selected)
         else
             json_array_append(selected, guest);
     }
-    if (!by_name && !json_number(selection, "matched") && !json_array_size(run->reports))
+    if (!by_name && !json_number(selection, "matched") && !json_array_size(run->reports) &&
+        !(backup_job_text(job, "for_job") && json_object_get(selection, "away")))
         return backup_fail(&job->why, -ENOENT, "no guest matches, so nothing was backed up");
     return 0;
 }

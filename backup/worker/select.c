@@ -25,3 +25,11 @@ backup_selected_error(struct backup_job *job, const json_t *item)
     int error = (int)json_number(item, "error_number");
     return error ? backup_fail(&job->why, error, "%s", json_text(item, "error")) : 0;
 }
+
+void
+backup_note_away(struct backup_job *job, const json_t *selection)
+{
+    json_t *away = json_object_get(selection, "away");
+    if (away && json_array_extend(json_object_get(job->result, "away"), away))
+        json_object_set_new(job->result, "away", json_copy(away));
+}

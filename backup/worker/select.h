@@ -11,4 +11,7 @@ int backup_select(struct backup_job *job, json_t *selector,
 /* Returns 0, or why a selected item could not be evaluated, with job->why. */
 int backup_selected_error(struct backup_job *job, const json_t *item) BOT_CHECK_RESULT;
 
+/* Adds the selection's guests that are at other sites to "away" of the job's result. */
+void backup_note_away(struct backup_job *job, const json_t *selection);
+
 #endif

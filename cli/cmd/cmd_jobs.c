@@ -104,6 +104,11 @@ show_job(const json_t *job)
         printf("No guest matches this job at present.\n");
     json_array_foreach(json_object_get(job, "deleted"), i, guest)
         printf("Deleted:   %s (%s)\n", json_text(guest, "name"), json_text(guest, "uuid"));
+    json_array_foreach(json_object_get(job, "away"), i, guest)
+        printf("Away:      %s is at site %s, where %s\n", json_text(guest, "name"),
+               json_text(guest, "site"),
+               json_is_true(json_object_get(guest, "backed_up")) ? "a job backs it up"
+                                                                 : "no job is known to back it up");
     show_texts("Error:     ", json_object_get(job, "errors"));
 }
 

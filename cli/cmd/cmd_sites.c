@@ -42,11 +42,16 @@ show_site(const json_t *site)
            json_text(site, rpc_args_text(site, "error") ? "error" : "state"));
     json_object_foreach(settings, key, value)
         printf("    %s = %s\n", key, json_text(settings, key));
-    json_array_foreach(json_object_get(site, "rules"), i, value)
+    json_array_foreach(json_object_get(site, "rules"), i, value) {
+        char names[1024];
         printf("    protects %s %s, objective %s\n",
                json_object_get(value, "group") ? "group" : json_text(value, "kind"),
                rpc_args_text(value, "name") ? json_text(value, "name") : "guests of the zone",
                duration(value, "rpo_ms", rpo));
+        if (json_object_get(value, "away"))
+            printf("        now at site %s: %s\n", json_text(site, "site"),
+                   json_list(value, "away", names, sizeof names));
+    }
 }
 
 static void
@@ -171,6 +176,22 @@ show_points(const json_t *replica)
     table_print(table);
 }
 
+/* For a replica that its name alone does not explain.  The list is sorted by name. */
+static void
+show_identity(const json_t *replicas, size_t index)
+{
+    const json_t *replica = json_array_get(replicas, index);
+    const json_t *name = json_object_get(replica, "guest");
+    const char *key = json_number(replica, "deleted_ms") ? "deleted_ms" : "current_ms";
+    char date[FIELDS_DATE_SIZE];
+    if (json_number(replica, "deleted_ms") ||
+        json_equal(name, json_object_get(json_array_get(replicas, index - 1), "guest")) ||
+        json_equal(name, json_object_get(json_array_get(replicas, index + 1), "guest")))
+        printf("%s (%s): %s %s\n", json_string_value(name), json_text(replica, "uuid"),
+               json_number(replica, "deleted_ms") ? "its guest was deleted by" : "current as of",
+               json_number(replica, key) ? fields_date(json_number(replica, key), date) : "-");
+}
+
 static void
 show_stay(const json_t *replica)
 {
@@ -213,6 +234,7 @@ show_replicas(const json_t *result)
     else
         printf("No replicas of site %s.\n", json_text(result, "site"));
     json_array_foreach(replicas, i, replica) {
+        show_identity(replicas, i);
         show_problems(replica);
         json_object_foreach(json_object_get(replica, "volumes"), file, label)
             printf("%s: %s is on volume %s\n", json_text(replica, "guest"), file,
@@ -252,6 +274,9 @@ show_run(const json_t *result, const char *done)
         json_array_foreach(json_object_get(guest, "warnings"), n, warning)
             printf("    warning: %s\n", json_string_value(warning));
     }
+    json_array_foreach(json_object_get(result, "left_out"), i, guest)
+        printf("%s (%s): left out, as %s\n", json_text(guest, "guest"), json_text(guest, "uuid"),
+               json_text(guest, "why"));
 }
 
 /* A botellad of release 0.3.0 would ignore --dry-run and move the guests.  It lacks site.fit. */

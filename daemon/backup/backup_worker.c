@@ -130,7 +130,12 @@ json_t *
 backup_worker_context(struct agent *agent)
 {
     json_t *survey = bin_survey(agent);
-    json_object_del(survey, "guests"); /* they may exceed a message */
+    const char *site;
+    json_t *claims;
+    /* These may exceed a message. */
+    json_object_del(survey, "guests");
+    json_object_foreach(json_object_get(survey, "sites"), site, claims)
+        json_object_clear(claims);
     json_t *volumes = json_array();
     for (const struct volume *volume = agent->volumes ? volumes_first(agent->volumes) : NULL;
          volume; volume = volume->next)

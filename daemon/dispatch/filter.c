@@ -93,6 +93,7 @@ sees_image(const struct filter *filter, json_t *image)
     if (inventory_find_volume(filter->table, json_text(image, "volume"), uuid, why, sizeof why))
         return false;
     keep_if(filter, json_object_get(image, "used_by"), sees_named_guest);
+    json_object_del(image, "needed_by");
     return json_object_get(filter->zones, viewer_zone_of(filter->table, uuid));
 }
 

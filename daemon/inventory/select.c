@@ -12,7 +12,7 @@
 struct selecting {
     const json_t *selector, *guests;
     json_t *volumes;
-    json_t *items, *deleted;
+    json_t *items, *deleted, *away;
     json_t *holders; /* UUID: how many guests have it */
     json_t *taken;   /* the keys "VOLUME UUID/NAME" of the selected guests */
     json_t *named;   /* the keys VOLUME UUID of the items */
@@ -140,6 +140,14 @@ add_guest(struct selecting *it, const json_t *guest)
         json_array_append_new(it->items, item);
 }
 
+static void
+add_away(struct selecting *it, const char *uuid, const json_t *guest, const char *name)
+{
+    json_array_append_new(it->away, json_pack("{s:s, s:s, s:s, s:b}", "name", name, "uuid", uuid,
+                                              "site", json_text(guest, "site"), "backed_up",
+                                              flag(guest, "backed_up")));
+}
+
 /* --- by tag, zone or all ---------------------------------------------------------------------- */
 
 static void
@@ -155,6 +163,11 @@ select_many(struct selecting *it)
                 : select_matches(it->selector, "", NULL, rpc_args_text(guest, "tags"), zone))
             add_guest(it, guest);
     }
+    json_object_foreach(json_object_get(it->selector, "away"), uuid, guest)
+        if (flag(guest, "home") &&
+            select_matches(it->selector, "", NULL, rpc_args_text(guest, "tags"),
+                           rpc_args_text(guest, "zone")))
+            add_away(it, uuid, guest, json_text(guest, "name"));
     json_object_foreach(it->volumes, uuid, volume) {
         json_t *why = json_object_get(volume, "error");
         if (!why || json_object_get(it->named, uuid) ||
@@ -199,6 +212,22 @@ rank(const struct selecting *it, const json_t *guest, const char *word, const js
     return 1 + 2 * is_at(guest, place) + (flag(guest, "ran") || !available);
 }
 
+/* 'name' is the one that the selector has for it, or NULL. */
+static bool
+select_away(struct selecting *it, const char *word, const char *name)
+{
+    const char *uuid;
+    json_t *guest;
+    json_object_foreach(json_object_get(it->selector, "away"), uuid, guest) {
+        const char *known = rpc_args_text(guest, "name");
+        if (means(word, known ? known : uuid, uuid)) {
+            add_away(it, uuid, guest, known ? known : name ? name : uuid);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void
 select_word(struct selecting *it, const char *word)
 {
@@ -219,6 +248,8 @@ select_word(struct selecting *it, const char *word)
         return;
     }
     const char *slash = json_is_string(place) ? strrchr(json_string_value(place), '/') : NULL;
+    if (!found && select_away(it, word, slash ? slash + 1 : NULL))
+        return;
     json_t *item = json_pack("{s:s, s:s*}", "name", slash ? slash + 1 : word, "uuid",
                              slash ? word : NULL);
     json_t *doubt = found ? NULL : doubt_about(it, slash != NULL);
@@ -240,12 +271,14 @@ json_t *
 select_guests(const json_t *view, const json_t *selector)
 {
     json_auto_t *holders = json_object(), *taken = json_object(), *named = json_object();
+    json_auto_t *away = json_array();
     struct selecting it = {
         .selector = selector,
         .guests = json_object_get(view, "guests"),
         .volumes = json_object_get(view, "volumes"),
         .items = json_array(),
         .deleted = json_array(),
+        .away = away,
         .holders = holders,
         .taken = taken,
         .named = named,
@@ -261,6 +294,7 @@ select_guests(const json_t *view, const json_t *selector)
         select_word(&it, json_is_string(item) ? json_string_value(item) : "");
     if (!json_array_size(words))
         select_many(&it);
-    return json_pack("{s:o, s:o, s:I}", "guests", it.items, "deleted", it.deleted, "matched",
+    return json_pack("{s:o, s:o, s:O*, s:I}", "guests", it.items, "deleted", it.deleted, "away",
+                     json_array_size(away) ? away : NULL, "matched",
                      (json_int_t)json_object_size(taken));
 }

@@ -4,14 +4,16 @@
  *
  *      VIEW      { volumes: { UUID: { label, zone, error? } }, guests: [GUEST] }
  *      GUEST     { name, uuid?, tags?, volume_uuid, volume_label, ran, unread?, running? }
- *      SELECTOR  { guests: [NAME or UUID], volume_uuid?; or tag, zone or all; places?, done? }
+ *      SELECTOR  { guests: [NAME or UUID], volume_uuid?; or tag, zone or all; places?, done?,
+ *                  away?: { UUID: { site, zone, name?, tags?, home?, backed_up? } } }
  *
  * A volume with "error" cannot be read, and a guest with "unread" (the reason) has no valid
  * definition.  Their names, UUIDs and tags are the last ones known, and exclude nothing.
  *
  * "places" and "done" map UUIDs to places, "VOLUME LABEL/NAME", which tell a guest from its copies.
  * The guests in "places" have existed, so one that is provably gone was deleted.  Those in "done"
- * are left out.
+ * are left out.  Those in "away" are at other sites; a tag, zone or "all" means only the ones that
+ * have their "home" here.
  */
 #ifndef BOTELLA_DAEMON_INVENTORY_SELECT_H
 #define BOTELLA_DAEMON_INVENTORY_SELECT_H
@@ -20,8 +22,10 @@
 #include <stdbool.h>
 
 /*
- * Returns { guests: [ITEM], deleted: [{ uuid, name }], matched }.  "matched" also counts the guests
- * in "done".  An ITEM is { name, uuid?, volume_uuid?, volume_label?, shared? }; "shared" says that
+ * Returns { guests: [ITEM], deleted: [{ uuid, name }], away?: [{ uuid, name, site, backed_up }],
+ * matched }.  "matched" also counts the guests in "done".
+ *
+ * An ITEM is { name, uuid?, volume_uuid?, volume_label?, shared? }; "shared" says that
  * another guest has the same UUID.  An ITEM that also has "error" and "error_number" could not be
  * evaluated; without "volume_uuid" it stands for a volume or a word of the selector.
  */

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/inventory/selection.h"
+#include "daemon/sites/sites.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -213,6 +214,45 @@ jobs_on_test(struct rpc_request *request, json_t *args, void *data)
         begin(data, request, json_text(args, "job"), NULL, NULL);
 }
 
+struct selecting {
+    struct agent *agent;
+    struct rpc_request *request;
+    json_t *selector;
+};
+
+static void
+select_now(struct agent *agent, struct rpc_request *request, json_t *given)
+{
+    json_auto_t *selector = json_copy(given);
+    json_object_set_new(selector, "away", sites_away(agent));
+    selection_answer(agent->inventory, request, selector);
+}
+
+static void
+on_sites_asked(void *arg, int error, const char *why)
+{
+    CLEANUP_FREE struct selecting *it = arg;
+    if (error)
+        rpc_request_error(it->request, error, "%s", why);
+    else
+        select_now(it->agent, it->request, it->selector);
+    json_decref(it->selector);
+}
+
+/* A guest that has just left must not count as deleted. */
+static void
+select_for_job(struct agent *agent, struct rpc_request *request, json_t *selector)
+{
+    struct selecting *it = malloc(sizeof *it);
+    if (!it) {
+        rpc_request_error(request, -ENOMEM, "out of memory");
+        return;
+    }
+    *it = (struct selecting){ agent, request, json_incref(selector) };
+    if (!sites_ask_away(agent, on_sites_asked, it))
+        on_sites_asked(it, 0, NULL);
+}
+
 void
 jobs_on_select(struct rpc_request *request, json_t *args, void *data)
 {
@@ -223,8 +263,10 @@ jobs_on_select(struct rpc_request *request, json_t *args, void *data)
         run = run->next;
     if (name && !run)
         rpc_request_error(request, -ENOENT, "job %.64s is not running on this host", name);
+    else if (run)
+        select_for_job(jobs->agent, request, run->selector);
     else
-        selection_answer(jobs->agent->inventory, request, run ? run->selector : args);
+        select_now(jobs->agent, request, args);
 }
 
 /* The outcome is in the ledger, the task and the audit log. */

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "daemon/inventory/inventory.h"
 #include "daemon/inventory/select.h"
+#include "daemon/sites/sites.h"
 #include "daemon/zones/zones.h"
 
 #include <stdio.h>
@@ -121,12 +122,13 @@ age_limit_ms(const struct jobs *jobs, const char *name)
 }
 
 /* Returns { guests: [{ guest, uuid, volume_uuid?, last_good_ms (null: never), too_old, damaged,
- * error? }], deleted, errors: [TEXT] }.  "errors" are about what is not a known guest. */
+ * error? }], deleted, away?, errors: [TEXT] }.  "errors" are about what is not a known guest. */
 static json_t *
 coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
 {
     const json_t *job = ledger_job(&jobs->ledger, name), *item;
     json_auto_t *good = ledger_good(&jobs->ledger, name), *selector = jobs_selector(job);
+    json_object_set_new(selector, "away", sites_away(jobs->agent));
     json_auto_t *selection = select_guests(view, selector);
     json_t *guests = json_array(), *errors = json_array();
     int64_t max_age_ms = age_limit_ms(jobs, name);
@@ -151,8 +153,9 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
                                   "error", error);
         json_array_append_new(guests, guest);
     }
-    return json_pack("{s:o, s:O, s:o}", "guests", guests, "deleted",
-                     json_object_get(selection, "deleted"), "errors", errors);
+    return json_pack("{s:o, s:O, s:O*, s:o}", "guests", guests, "deleted",
+                     json_object_get(selection, "deleted"), "away",
+                     json_object_get(selection, "away"), "errors", errors);
 }
 
 json_t *
@@ -245,6 +248,27 @@ add_guest_alarms(json_t *alarms, const char *name, const json_t *guests, const c
     }
 }
 
+static void
+add_away_alarm(json_t *alarms, const char *name, const json_t *job, const json_t *away)
+{
+    json_auto_t *names = json_array();
+    const char *site = NULL;
+    const json_t *guest;
+    size_t i, count = 0;
+    json_array_foreach(away, i, guest) {
+        if (json_is_true(json_object_get(guest, "backed_up")) ||
+            (site && strcmp(site, json_text(guest, "site")) != 0))
+            continue;
+        site = json_text(guest, "site");
+        if (count++ < ALARM_NAMES_MAX)
+            json_array_append(names, json_object_get(guest, "name"));
+    }
+    if (count)
+        alarm_raise(alarms, ALARM_BACKUP_AWAY, subject_job(name, jobs_zone(job)), "job", name,
+                    "site", site, "guests", json_incref(names), "more",
+                    count - json_array_size(names));
+}
+
 void
 jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, json_t *alarms)
 {
@@ -259,6 +283,8 @@ jobs_add_alarms(const struct jobs *jobs, const char *name, const json_t *view, j
     else if (json_array_size(json_object_get(run, "warnings")))
         alarm_raise(alarms, ALARM_JOB_WARNINGS, subject_job(name, jobs_zone(job)), "job", name,
                     "snapshots", snapshots);
+    if (!snapshots && job_flag(json_object_get(job, "settings"), "enabled"))
+        add_away_alarm(alarms, name, job, json_object_get(coverage, "away"));
     int64_t max_age_ms = age_limit_ms(jobs, name);
     add_guest_alarms(alarms, name, guests, "too_old", ALARM_BACKUP_OVERDUE, max_age_ms, snapshots);
     add_guest_alarms(alarms, name, guests, "damaged", ALARM_BACKUP_DAMAGED, max_age_ms, snapshots);

@@ -10,6 +10,7 @@
 #include "daemon/inventory/inventory.h"
 #include "daemon/plan/capacity.h"
 #include "daemon/plan/newcomers.h"
+#include "daemon/sites/sites.h"
 #include "hypervisor/guest_files.h"
 #include "hypervisor/guest_rpc.h"
 #include "migrate/failover.h"
@@ -25,8 +26,8 @@ struct vetting {
     struct guests *guests;
     struct rpc_request *request;
     json_t *args, *questions;
-    json_t *hosts; /* { HOST: [reason] } */
-    bool check;
+    json_t *hosts;                /* { HOST: [reason] } */
+    bool check, has_asked;        /* the other sites */
     char warning[GUEST_WHY_SIZE]; /* for the result of a start */
 };
 
@@ -182,6 +183,31 @@ has_host(struct guests *guests, const struct volume *volume, const struct guest 
                                      inventory_table_host(table, owner)->reachable);
 }
 
+static void on_look(void *arg);
+
+static void
+look_at(struct vetting *vetting)
+{
+    const char *const names[] = { rpc_args_text(vetting->args, "guest") };
+    if (guest_host_look(vetting->guests->host, rpc_args_text(vetting->args, "volume"), names, 1,
+                        on_look, vetting))
+        pass_on(vetting);
+}
+
+static void
+on_sites_asked(void *arg, int error, const char *why)
+{
+    struct vetting *vetting = arg;
+    vetting->has_asked = true;
+    if (!error) {
+        look_at(vetting);
+        return;
+    }
+    rpc_request_error(vetting->request, error, "guest %s: %s", json_text(vetting->args, "guest"),
+                      why);
+    release(vetting);
+}
+
 static void
 on_look(void *arg)
 {
@@ -201,6 +227,9 @@ on_look(void *arg)
         pass_on(vetting);
         return;
     }
+    if (!vetting->check && !vetting->has_asked &&
+        sites_ask_start(guests->agent, volume, &look->conf, on_sites_asked, vetting))
+        return;
     capacity_warn(guests, look->conf.memory_bytes, vetting->warning, sizeof vetting->warning);
     json_t *self = json_pack("[s]", guests->agent->host.name);
     json_array_append_new(vetting->questions, fit_question(volume, &look->conf, NULL));
@@ -227,8 +256,7 @@ on_start_or_check(struct rpc_request *request, json_t *args, void *data)
     *vetting = (struct vetting){ guests, request, args, json_array(), json_object(), check };
     if (volume)
         json_object_set_new(args, "volume", json_string(volume->mount_point));
-    if (guest_host_look(guests->host, rpc_args_text(args, "volume"), names, 1, on_look, vetting))
-        pass_on(vetting);
+    look_at(vetting);
 }
 
 /* --- failover.plan ---------------------------------------------------------------------------- */

@@ -17,6 +17,7 @@
 
 #define TOKEN_MS 86400000
 #define SITES_MAX 16
+#define AWAY_MAX 256 /* names for a rule */
 #define COMMANDS_MAX 64
 #define WHY_SIZE 512
 #define KEY_SIZE 160
@@ -53,12 +54,33 @@ rule_of(const char *key, const char *site)
     return !strncmp(key, site, length) && key[length] == '/' ? key + length + 1 : NULL;
 }
 
+/* Returns the names of the guests of 'rule' that are at 'site', or NULL.  A tag or "all" does not
+ * mean the guests that have only visited this site. */
+static json_t *
+away_of(json_t *away, const char *site, const char *key, json_t *rule)
+{
+    json_auto_t *rules = json_pack("{s:O}", key, rule), *names = json_array();
+    bool by_uuid = *rule_of(key, site) == 'g';
+    const char *uuid;
+    json_t *guest;
+    json_object_foreach(away, uuid, guest)
+        if (!strcmp(json_text(guest, "site"), site) && json_array_size(names) < AWAY_MAX &&
+            (by_uuid ? !strcmp(strrchr(key, '/') + 1, uuid)
+                     : json_is_true(json_object_get(guest, "home")) &&
+                           site_rpo_of(rules, site, uuid, rpc_args_text(guest, "tags"))))
+            json_array_append_new(names, json_string(rpc_args_text(guest, "name")
+                                                         ? json_text(guest, "name")
+                                                         : uuid));
+    return json_array_size(names) ? json_incref(names) : NULL;
+}
+
 static json_t *
 describe(const struct sites *sites, const char *site)
 {
     const struct inventory_table *table = inventory_known(sites->agent->inventory);
     const json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, site);
     json_auto_t *all = settings_list(sites->agent->settings, SITE_RULE_SECTION);
+    json_auto_t *away = sites_away(sites->agent);
     const char *key, *zone = rpc_args_text(stored, "zone");
     json_t *rules = json_array(), *value;
     json_object_foreach(all, key, value) {
@@ -69,10 +91,11 @@ describe(const struct sites *sites, const char *site)
         if (name && *rule == 'g' && !inventory_find_guest(table, name, NULL, &entry, why, WHY_SIZE))
             name = entry->name;
         if (rule)
-            json_array_append_new(rules, json_pack("{s:s%, s:s*, s:I, s:O*}", "kind", rule,
+            json_array_append_new(rules, json_pack("{s:s%, s:s*, s:I, s:O*, s:o*}", "kind", rule,
                                                    strcspn(rule, "/"), "name", name, "rpo_ms",
                                                    json_number(value, "rpo_ms"), "group",
-                                                   json_object_get(value, "group")));
+                                                   json_object_get(value, "group"), "away",
+                                                   away_of(away, site, key, value)));
     }
     json_t *item = json_pack("{s:s, s:s, s:o, s:o}", "site", site, "zone", zone ? zone : "",
                              "settings", site_settings(stored), "rules", rules);

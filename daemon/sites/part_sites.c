@@ -71,6 +71,11 @@ on_progress(void *data, json_t *progress)
 {
     struct site_work *work = data;
     json_int_t total = json_number(progress, "total_bytes");
+    const json_t *activated = json_object_get(progress, "activated");
+    if (activated && !work->is_own)
+        json_object_set_new(work->state, json_text(activated, "uuid"), json_true());
+    if (rpc_args_text(progress, "changed"))
+        watches_hurry(work->sites, json_text(progress, "changed"));
     tell(work->sites->agent, progress, "activated", EVENT_SITE_ACTIVATED);
     tell(work->sites->agent, progress, "demoted", EVENT_SITE_DEMOTED);
     if (json_object_get(progress, "listening")) {
@@ -134,6 +139,15 @@ sites_cancel(struct sites *sites, const json_t *state)
     }
 }
 
+bool
+sites_is_activating(const struct sites *sites, const char *uuid)
+{
+    for (const struct site_work *work = sites->works; work; work = work->next)
+        if (json_object_get(work->state, uuid))
+            return true;
+    return false;
+}
+
 /* --- pairings --------------------------------------------------------------------------------- */
 
 int
@@ -155,6 +169,13 @@ sites_can_use(const struct inventory_host *host, const char *volume)
     const json_t *told = inventory_host_volume(host, volume);
     return host->reachable && told && !json_is_true(json_object_get(told, "lost")) &&
            !json_is_true(json_object_get(told, "read_only"));
+}
+
+bool
+sites_may_claim(const json_t *pairing, const struct volume *volume)
+{
+    return !strcmp(*volume->zone ? volume->zone : "-", json_text(pairing, "zone")) &&
+           site_allows(pairing, "takeover");
 }
 
 static bool
@@ -332,6 +353,7 @@ on_tick(void *self, const struct inventory_table *table)
 {
     update_server(self);
     watches_update(self);
+    asks_update(self);
     streams_update(self, table);
     verdicts_update(self);
 }
@@ -354,6 +376,7 @@ close_part(void *self)
     sites->agent->sites = NULL;
     settings_unwatch(sites->agent->settings, sites);
     runner_stop(&sites->runner);
+    asks_update(sites);
     send_replies(sites);
     json_decref(sites->server);
     json_decref(sites->streams);

@@ -5,6 +5,7 @@
  *      part_sites.c    the listener, and the workers
  *      streams.c       the cycles of the guests that this host sends, and their alarms
  *      watches.c       what the other sites have taken over
+ *      asks.c          the same, for a start or a job that waits for the answer
  *      verdicts.c      whether the guests could start there
  *      members.c       what a group needs from the hosts of its guests
  *      calls.c         the verbs
@@ -20,6 +21,7 @@
 
 struct site_work;
 struct site_reply;
+struct site_asker;
 
 struct sites {
     struct agent *agent;
@@ -30,6 +32,8 @@ struct sites {
     json_t *watches;            /* by SITE */
     json_t *verdicts;           /* by SITE */
     struct site_reply *replies; /* that wait for the listener */
+    struct site_asker *askers;
+    uint64_t guests_hash, hashed_changes; /* of the inventory's UUIDs */
 };
 
 /* The end of a work; not called when botellad stops.  'state' is what it was started with. */
@@ -44,6 +48,10 @@ void sites_run(struct sites *sites, const char *call, json_t *args, json_t *stat
 void sites_cancel(struct sites *sites, const json_t *state);
 /* Answers with 'result' (taken over) once this host's listener has the present pairings. */
 void sites_reply(struct sites *sites, struct rpc_request *request, json_t *result);
+/* Whether a command that is still running on this host has activated the guest. */
+bool sites_is_activating(const struct sites *sites, const char *uuid);
+/* Whether the other site of 'pairing' can take over guests of 'volume'. */
+bool sites_may_claim(const json_t *pairing, const struct volume *volume);
 /* Returns the pairing as the worker needs it (backup/site/site.h), or NULL. */
 json_t *sites_pairing(const struct sites *sites, const char *name);
 /* Returns the pairings whose token has been used, by name. */
@@ -70,11 +78,22 @@ void streams_add_alarms(const struct sites *sites, json_t *status);
 /* ---- watches.c ---- */
 
 void watches_update(struct sites *sites);
+/* Has the next tick run the watch of 'site'. */
+void watches_hurry(struct sites *sites, const char *site);
+/* Returns the arguments that every run of site.watch has. */
+json_t *watches_args(const struct sites *sites, const char *site);
+/* Takes "away" from the result of a run, which may be NULL. */
+void watches_take_away(json_t *watch, const json_t *result);
 /* Adds "state" and "error". */
 void watches_describe(const struct sites *sites, const char *name, json_t *item);
 /* If the site has left the last watch unanswered, returns the round trip that it had; else 0. */
 json_int_t watches_silent_round_trip_ms(const struct sites *sites, const char *name);
 void watches_add_alarms(const struct sites *sites, json_t *status);
+
+/* ---- asks.c ---- */
+
+/* Ends the waits that have lasted too long, or all when botellad stops. */
+void asks_update(struct sites *sites);
 
 /* ---- verdicts.c ---- */
 

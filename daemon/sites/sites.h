@@ -14,4 +14,17 @@ int sites_may_start(struct agent *agent, const struct volume *volume, const stru
 /* Returns a copy of the pairings by name, for site_arrive_snapshot() on any thread. */
 json_t *sites_copy_pairings(const struct agent *agent);
 
+/* 'error' is 0 also if a site does not answer. */
+typedef void sites_asked(void *arg, int error, const char *why);
+/* Asks the other sites whether they have the guest that is about to start; BOT_EREFUSED if so.
+ * Returns false, and does not call 'done', if there is none to ask. */
+bool sites_ask_start(struct agent *agent, const struct volume *volume,
+                     const struct guest_conf *conf, sites_asked *done, void *arg);
+/* The same, to bring sites_away() up to date. */
+bool sites_ask_away(struct agent *agent, sites_asked *done, void *arg);
+/* Returns the guests that are at other sites, as "away" of a selector (inventory/select.h). */
+json_t *sites_away(const struct agent *agent);
+/* Returns "sites" of a survey (hypervisor/bin/survey.h). */
+json_t *sites_claims(const struct agent *agent);
+
 #endif

@@ -3,7 +3,8 @@
  * Runs site.watch for each pairing (backup/site/watch.c), and holds back starts by its result.
  *
  * A watch has "mounts": for each mount of a volume, until when its protected guests wait for the
- * other site's answer.  It is 0 once that has come.
+ * other site's answer.  It is 0 once that has come.  Other guests wait only until the mount is in
+ * "tried", or they are in "started", for which asks.c has asked.
  */
 #include "daemon/sites/private.h"
 
@@ -35,6 +36,19 @@ is_waiting(const json_t *until_ms)
     return !until_ms || json_integer_value(until_ms) > (json_int_t)clock_now_ms();
 }
 
+/* While the site does not answer, its jobs are taken to be as they were. */
+void
+watches_take_away(json_t *watch, const json_t *result)
+{
+    json_t *away = json_object_get(result, "away"), *guest;
+    const char *uuid;
+    json_object_foreach(json_object_get(result, "error") ? away : NULL, uuid, guest)
+        json_object_set(guest, "backed_up",
+                        json_object_get(json_object_get(json_object_get(watch, "away"), uuid),
+                                        "backed_up"));
+    json_object_set(watch, "away", away);
+}
+
 static void
 on_watched(struct sites *sites, json_t *watch, struct rpc_request *request,
            const struct rpc_answer *answer)
@@ -45,7 +59,9 @@ on_watched(struct sites *sites, json_t *watch, struct rpc_request *request,
     (void)sites, (void)request;
     json_object_del(watch, "error");
     json_object_del(watch, "silent");
+    watches_take_away(watch, answer->error ? NULL : answer->result);
     json_object_update(watch, answer->error ? NULL : answer->result);
+    json_object_set(watch, "tried", json_object_get(watch, "asked"));
     json_object_update_new(watch,
                            json_pack("{s:I, s:I}", "due_ms", (json_int_t)clock_now_ms() + PERIOD_MS,
                                      "attempt", json_number(watch, "attempt") + (error != NULL)));
@@ -77,13 +93,51 @@ follow_mounts(const struct sites *sites, json_t *watch, const json_t *pairing)
     return waiting;
 }
 
+void
+watches_hurry(struct sites *sites, const char *site)
+{
+    json_object_set_new(json_object_get(sites->watches, site), "hurry", json_true());
+}
+
+json_t *
+watches_args(const struct sites *sites, const char *site)
+{
+    const json_t *watch = json_object_get(sites->watches, site);
+    return json_pack("{s:o?, s:O*, s:O*, s:I, s:I}", "pairing", sites_pairing(sites, site),
+                     "generations", json_object_get(watch, "generations"), "superseded",
+                     json_object_get(watch, "superseded"), "answered_ms",
+                     json_number(watch, "answered_ms"), "attempt", json_number(watch, "attempt"));
+}
+
+/* Returns whether a guest has come or gone since the last call. */
+static bool
+follow_guests(struct sites *sites)
+{
+    const struct inventory_table *table = inventory_known(sites->agent->inventory);
+    uint64_t before = sites->guests_hash;
+    if (sites->hashed_changes == table->changes)
+        return false;
+    sites->hashed_changes = table->changes;
+    sites->guests_hash = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        uint64_t hash = 0;
+        for (const char *at = json_text(table->entries[i]->facts, "uuid"); *at; at++)
+            hash = hash * 131 + (unsigned char)*at;
+        sites->guests_hash += hash;
+    }
+    return sites->guests_hash != before;
+}
+
+/* "changed" has the other site ask too, which that site's first host need not hear of. */
 static void
 update(struct sites *sites, const char *name, json_t *watch)
 {
     json_auto_t *pairing = sites_pairing(sites, name);
     const json_t *first = json_array_get(json_object_get(pairing, "hosts"), 0);
     json_t *stored = settings_get(sites->agent->settings, SITE_SECTION, name);
-    bool urgent = follow_mounts(sites, watch, pairing) ||
+    bool is_first = first && !strcmp(json_string_value(first), sites->agent->host.name);
+    bool hurries = json_object_get(watch, "hurry"), changed = json_object_get(watch, "changed");
+    bool urgent = follow_mounts(sites, watch, pairing) || hurries || changed ||
                   !json_equal(stored, json_object_get(watch, "pairing"));
     if (json_object_get(watch, "running") ||
         (!urgent && (json_int_t)clock_now_ms() < json_number(watch, "due_ms")))
@@ -93,19 +147,21 @@ update(struct sites *sites, const char *name, json_t *watch)
     json_object_set(watch, "volume",
                     json_object_get(json_array_get(json_object_get(pairing, "volumes"), 0),
                                     "uuid"));
-    sites_run(sites, "site.watch",
-              json_pack("{s:O, s:o, s:O*, s:I, s:b}", "pairing", pairing, "rules",
-                        settings_list(sites->agent->settings, SITE_RULE_SECTION), "generations",
-                        json_object_get(watch, "generations"), "attempt",
-                        json_number(watch, "attempt"), "checks_replicas",
-                        first && !strcmp(json_string_value(first), sites->agent->host.name)),
-              watch, NULL, on_watched);
+    json_object_del(watch, "hurry");
+    json_object_del(watch, "changed");
+    json_t *args = watches_args(sites, name);
+    json_object_update_new(args, json_pack("{s:o, s:b, s:b, s:b}", "rules",
+                                           settings_list(sites->agent->settings, SITE_RULE_SECTION),
+                                           "checks_replicas", is_first, "notes_replicas", hurries,
+                                           "changed", changed && is_first));
+    sites_run(sites, "site.watch", args, watch, NULL, on_watched);
 }
 
 void
 watches_update(struct sites *sites)
 {
     json_auto_t *paired = sites_paired(sites);
+    bool changed = json_object_size(paired) && follow_guests(sites);
     json_t *value;
     const char *name;
     void *next;
@@ -118,6 +174,8 @@ watches_update(struct sites *sites)
     json_object_foreach(paired, name, value) {
         if (!json_object_get(sites->watches, name))
             json_object_set_new(sites->watches, name, json_object());
+        if (changed)
+            json_object_set_new(json_object_get(sites->watches, name), "changed", json_true());
         update(sites, name, json_object_get(sites->watches, name));
     }
 }
@@ -174,6 +232,46 @@ watches_add_alarms(const struct sites *sites, json_t *status)
     }
 }
 
+json_t *
+sites_claims(const struct agent *agent)
+{
+    json_auto_t *paired = agent->sites ? sites_paired(agent->sites) : NULL;
+    json_t *claims = json_object(), *pairing;
+    const char *site;
+    json_object_foreach(paired, site, pairing) {
+        const json_t *theirs = json_object_get(json_object_get(agent->sites->watches, site),
+                                               "generations");
+        json_object_set_new(claims, site,
+                            theirs && site_allows(pairing, "takeover") ? json_deep_copy(theirs)
+                                                                       : json_object());
+    }
+    return claims;
+}
+
+json_t *
+sites_away(const struct agent *agent)
+{
+    const struct inventory_table *table = inventory_known(agent->inventory);
+    json_t *away = json_object(), *watch, *guest;
+    const char *site, *uuid;
+    char lower[37];
+    json_object_foreach(agent->sites ? agent->sites->watches : NULL, site, watch) {
+        json_auto_t *place =
+            json_pack("{s:s, s:O*}", "site", site, "zone",
+                      json_object_get(settings_get(agent->settings, SITE_SECTION, site), "zone"));
+        json_object_foreach(json_object_get(watch, "away"), uuid, guest) {
+            json_object_set_new(away, uuid, json_copy(guest));
+            json_object_update(json_object_get(away, uuid), place);
+        }
+    }
+    for (size_t i = 0; json_object_size(away) && i < table->count; i++) {
+        snprintf(lower, sizeof lower, "%s", json_text(table->entries[i]->facts, "uuid"));
+        text_lower(lower);
+        json_object_del(away, lower);
+    }
+    return away;
+}
+
 /* The same check precedes a migration or a new NIC. */
 static bool
 is_running(struct agent *agent, const struct volume *volume, const char *name)
@@ -200,18 +298,20 @@ sites_may_start(struct agent *agent, const struct volume *volume, const struct g
     text_lower(uuid);
     json_object_foreach(paired, site, pairing) {
         const json_t *watch = json_object_get(agent->sites->watches, site);
-        bool superseded = json_object_get(json_object_get(watch, "superseded"), uuid) != NULL;
-        if (strcmp(*volume->zone ? volume->zone : "-", json_text(pairing, "zone")) != 0 ||
-            !site_allows(pairing, "takeover") ||
+        const json_t *superseded = json_object_get(json_object_get(watch, "superseded"), uuid);
+        if (!sites_may_claim(pairing, volume) ||
             (!superseded && !is_waiting(json_object_get(json_object_get(watch, "mounts"),
-                                                        mount_key(volume, key)))))
+                                                        mount_key(volume, key)))) ||
+            sites_is_activating(agent->sites, uuid))
             continue;
         json_auto_t *rules = settings_list(agent->settings, SITE_RULE_SECTION);
-        if (!site_rpo_of(rules, site, uuid, conf->tags) || is_running(agent, volume, conf->name))
+        if ((!superseded && !site_rpo_of(rules, site, uuid, conf->tags) &&
+             (json_object_get(json_object_get(watch, "tried"), key) ||
+              json_object_get(json_object_get(watch, "started"), uuid))) ||
+            is_running(agent, volume, conf->name))
             continue;
         if (superseded)
-            snprintf(why, why_size, "site %s has taken it over; use botella site failback there",
-                     site);
+            snprintf(why, why_size, "site %s %s", site, json_text(superseded, "refusal"));
         else
             snprintf(why, why_size,
                      "site %s is being asked whether it has taken the guest over; try again in up "

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/inventory.h"
+#include "daemon/sites/sites.h"
 #include "hypervisor/bin/sweep.h"
 #include "migrate/volumes.h"
 
@@ -87,8 +88,8 @@ bin_survey(const struct agent *agent)
                                                     json_text(entry->facts, "uuid"), "volume",
                                                     label ? label : entry->volume));
     }
-    return json_pack("{s:o, s:o, s:o}", "volumes", list_mounted(agent), "unseen", unseen, "guests",
-                     guests);
+    return json_pack("{s:o, s:o, s:o, s:o}", "volumes", list_mounted(agent), "unseen", unseen,
+                     "guests", guests, "sites", sites_claims(agent));
 }
 
 void

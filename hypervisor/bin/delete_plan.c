@@ -146,8 +146,8 @@ plan_disks_folder(struct guest_deletion *deletion, const json_t *volume)
         return 0;
     int error = source.what == GUEST_DELETE_CONF
                     ? 0
-                    : survey_check_uuid(deletion->survey, deletion->home, deletion->name,
-                                        deletion->uuid, deletion->why);
+                    : survey_check_disks(deletion->survey, deletion->home, deletion->name,
+                                         deletion->uuid, volume, deletion->why);
     if (error && error != -EEXIST)
         return error;
     if (error) {
@@ -257,7 +257,9 @@ guest_delete_plan(struct guest_deletion *deletion)
         note_kept_name(deletion);
     for (size_t i = 0; !error && i < json_array_size(volumes); i++)
         error = plan_disks_folder(deletion, json_array_get(volumes, i));
+    /* In the bin, these files outlast the guests that are there already. */
     return error ? error
                  : survey_check_paths(deletion->survey, deletion->home, deletion->name,
+                                      deletion->purge ? SURVEY_ANY : SURVEY_LIVING,
                                       json_object_get(deletion->result, "removed"), deletion->why);
 }

@@ -5,9 +5,12 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/file_use.h"
+#include "base/log.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/register.h"
+#include "hypervisor/conf/guest_paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -388,10 +391,65 @@ remove_part(struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
     return bin_fail_at(why, error ? error : file_sync_folder_of(path), path);
 }
 
+struct lending {
+    const struct bin_entry *entry;
+    unsigned part;
+    char *why;
+};
+
+/* The replicated disks of a guest that is away are with its replica. */
+static int
+give_back(void *arg, const struct registered *guest)
+{
+    const struct lending *it = arg;
+    const struct bin_part *part = &it->entry->parts[it->part];
+    const char *uuid = json_text(it->entry->record, "uuid");
+    CLEANUP_FREE struct guest_conf *conf = NULL;
+    char disks[PATH_MAX], from[PATH_MAX], folder[PATH_MAX], to[PATH_MAX];
+    if (strcasecmp(guest->uuid, uuid) || !(conf = malloc(sizeof *conf)) ||
+        guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
+        return 0;
+    bin_path(it->entry, it->part, BIN_DISKS, disks);
+    tree_path(folder, "%s/" GUEST_DISKS_FOLDER "/%s", json_text(part->volume, "mount_point"), uuid);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const struct guest_disk *disk = &conf->disks[n];
+        if (strcmp(disk->volume, part->label) || (guest->state == SURVEY_AWAY && disk->backup) ||
+            access(tree_path(from, "%s/%s", disks, disk->file), F_OK) ||
+            !access(tree_path(to, "%s/%s", folder, disk->file), F_OK))
+            continue;
+        int error = file_make_folder(folder, 0711);
+        if (!error)
+            error = renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE)
+                        ? -errno
+                        : file_sync_folder_of(to);
+        if (error)
+            return bin_fail(it->why, error, "%s needs %s, which cannot be put back: %s",
+                            guest->title, from, bot_strerror(error));
+        log_info("%s is put back, not purged: %s needs it", to, guest->title);
+    }
+    return 0;
+}
+
+/* An earlier release, or a host that lacks a volume, may have deleted a copy together with the
+ * disks of its original. */
+static int
+return_disks(const struct bin_entry *entry, unsigned n, char why[BIN_WHY_SIZE])
+{
+    const struct bin_part *part = &entry->parts[n];
+    char path[PATH_MAX];
+    if (!exists(part) || part->state == BIN_GONE ||
+        access(bin_path(entry, n, BIN_DISKS, path), F_OK))
+        return 0;
+    return register_each(entry->survey, part->volume, SURVEY_HERE | SURVEY_MOVING | SURVEY_AWAY,
+                         give_back, &(struct lending){ entry, n, why }, why);
+}
+
 int
 bin_purge(struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
     int error = bin_check_unused(entry, why);
+    for (unsigned n = 0; !error && n < entry->count; n++)
+        error = return_disks(entry, n, why);
     for (unsigned n = 0; !error && n < entry->count; n++) {
         error = exists(&entry->parts[n]) ? bin_set_state(entry, n, BIN_GONE, why) : 0;
         error = error == -ENOENT ? 0 : error;

@@ -97,7 +97,8 @@ int bin_check_whole(const struct bin_entry *entry, uint64_t *used_bytes,
                     char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 /* Checks that no host uses a file of it. */
 int bin_check_unused(const struct bin_entry *entry, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
-/* After that check, frees the parts of a locked entry that are mounted here. */
+/* After that check, frees the parts of a locked entry that are mounted here.  A disk that another
+ * guest with its UUID names and lacks goes back to disks/UUID instead. */
 int bin_purge(struct bin_entry *entry, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
 
 #endif

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "hypervisor/bin/survey.h"
 
-#include "base/file.h"
-#include "base/read_batch.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/volume_name.h"
-#include "hypervisor/bin/tree.h"
+#include "hypervisor/bin/entry.h"
+#include "hypervisor/bin/register.h"
+#include "hypervisor/conf/guest_paths.h"
 #include "hypervisor/conf/guest_text.h"
 
 #include <errno.h>
@@ -18,7 +18,6 @@
 #include <uuid/uuid.h>
 
 #define SEPARATORS " \t\r\n,=:\"'"
-#define BATCH_GUESTS 8 /* a read batch expires */
 
 int
 bin_fail(char why[BIN_WHY_SIZE], int error, const char *format, ...)
@@ -108,113 +107,178 @@ survey_text_names(const json_t *survey, const char *text, const char *path)
     return false;
 }
 
-/* --- reading the other guests ----------------------------------------------------------------- */
+/* --- asking the register ---------------------------------------------------------------------- */
 
 struct scan {
-    const json_t *survey, *home, *paths;
+    const json_t *survey, *home;
     const char *self, *uuid;
-    int (*check)(struct scan *scan, const char *text, size_t size);
     char *why;
-    bool lenient;
-
-    const json_t *volume; /* from here on: the guest that is being read */
-    const char *name;
-    char folder[PATH_MAX];
-    unsigned count;
+    const json_t *paths, *volume;
+    const struct registered *guest; /* that is being read */
 };
 
-static int
-scan_guest(void *arg, int guests, const struct dirent *entry)
+static bool
+is_self(const struct scan *scan, const struct registered *guest)
 {
-    struct scan *scan = arg;
-    const char *mount = json_text(scan->volume, "mount_point");
-    CLEANUP_FREE char *text = NULL;
-    char path[PATH_MAX];
-    size_t size;
-    (void)guests;
-    scan->name = entry->d_name;
-    if (text_check_name(scan->name) ||
-        (scan->volume == scan->home && !strcmp(scan->name, scan->self)))
-        return 0;
-    if (scan->count++ % BATCH_GUESTS == 0)
-        read_batch_begin(mount);
-    tree_path(scan->folder, "%s/vms/%s", mount, scan->name);
-    int error = file_read(tree_path(path, "%s/" GUEST_CONF_NAME, scan->folder),
-                          GUEST_CONF_BYTES_MAX, &text, &size);
-    if (error == -ENOENT && scan->lenient)
-        error = file_read(tree_path(path, "%s/" MOVE_CONF_OLD, scan->folder), GUEST_CONF_BYTES_MAX,
-                          &text, &size);
-    if (error == -ENOENT || error == -ENOTDIR || (error && scan->lenient))
-        return 0;
-    if (error)
-        return bin_fail(scan->why, BOT_EREFUSED,
-                        "cannot tell which files guest %s uses: %s: %s; repair or remove that file",
-                        scan->name, path, bot_strerror(error));
-    return scan->check(scan, text, size);
+    return guest->volume == scan->home && !strcmp(guest->name, scan->self);
 }
 
 static int
-scan_volumes(struct scan *scan)
+refuse_unread(const struct scan *scan, const struct registered *guest)
 {
-    char path[PATH_MAX];
-    size_t i;
-    *scan->why = '\0';
-    json_array_foreach(json_object_get(scan->survey, "volumes"), i, scan->volume) {
-        const char *mount = json_text(scan->volume, "mount_point");
-        if (!survey_reaches(scan->home, scan->volume))
-            continue;
-        int error = tree_each(AT_FDCWD, tree_path(path, "%s/vms", mount), scan_guest, scan);
-        read_batch_end(mount);
-        if (error)
-            return *scan->why ? error : bin_fail_at(scan->why, error, path);
-    }
-    return 0;
+    return bin_fail(scan->why, BOT_EREFUSED,
+                    "cannot tell which files %s uses: %s: %s; repair or remove that file",
+                    guest->title, guest->path, bot_strerror(guest->error));
 }
 
 static int
-check_uuid(struct scan *scan, const char *text, size_t size)
+find_uuid(void *arg, const struct registered *guest)
 {
-    json_auto_t *values = guest_text_values(text);
-    const char *uuid = json_text(values, "uuid"), *label = json_text(scan->volume, "label");
+    const struct scan *scan = arg;
+    if (strcasecmp(guest->uuid, scan->uuid) ||
+        (guest->state == SURVEY_HERE && is_self(scan, guest)))
+        return 0;
+    return bin_fail(scan->why, -EEXIST, "%s on volume %s has the same UUID", guest->title,
+                    json_text(guest->volume, "label"));
+}
+
+static int
+check_uuid(void *arg, const struct registered *guest)
+{
+    const struct scan *scan = arg;
     uuid_t parsed;
-    (void)size;
-    if (!strcasecmp(uuid, scan->uuid))
-        return bin_fail(scan->why, -EEXIST, "guest %s on volume %s has the same UUID", scan->name,
-                        label);
-    if (!scan->lenient && uuid_parse(uuid, parsed))
+    if (is_self(scan, guest))
+        return 0;
+    if (guest->error)
+        return refuse_unread(scan, guest);
+    if (uuid_parse(guest->uuid, parsed))
         return bin_fail(scan->why, -EEXIST,
-                        "guest %s on volume %s may have the same UUID, as its " GUEST_CONF_NAME
+                        "%s on volume %s may have the same UUID, as its " GUEST_CONF_NAME
                         " has no valid one",
-                        scan->name, label);
-    return 0;
+                        guest->title, json_text(guest->volume, "label"));
+    return find_uuid(arg, guest);
+}
+
+static int
+check_here(struct scan *scan)
+{
+    const json_t *guest;
+    size_t i;
+    json_array_foreach(json_object_get(scan->survey, "guests"), i, guest) {
+        const json_t *volume = survey_volume(scan->survey, json_text(guest, "volume"));
+        if (!(volume && survey_reaches(scan->home, volume)) &&
+            !strcasecmp(json_text(guest, "uuid"), scan->uuid))
+            return bin_fail(scan->why, -EEXIST, "guest %s on volume %s has the same UUID",
+                            json_text(guest, "name"), json_text(guest, "volume"));
+    }
+    return register_each(scan->survey, scan->home, SURVEY_HERE, check_uuid, scan, scan->why);
+}
+
+/* No command could remove the replica of a site that is no longer paired. */
+static int
+find_paired(void *arg, const struct registered *guest)
+{
+    const struct scan *scan = arg;
+    if (strcasecmp(guest->uuid, scan->uuid) ||
+        !json_object_get(json_object_get(scan->survey, "sites"), guest->site))
+        return 0;
+    return bin_fail(scan->why, -EEXIST,
+                    "a guest of site %s has the same UUID, and its replica is here; see botella "
+                    "site replicas %s %s",
+                    guest->site, guest->site, guest->uuid);
+}
+
+int
+survey_check_away(const json_t *survey, const json_t *home, const char *uuid,
+                  char why[BIN_WHY_SIZE])
+{
+    return register_each(survey, home, SURVEY_AWAY, find_paired,
+                         &(struct scan){ survey, home, "", uuid, why }, why);
 }
 
 int
 survey_check_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                   char why[BIN_WHY_SIZE])
 {
-    const json_t *guest;
-    size_t i;
-    json_array_foreach(json_object_get(survey, "guests"), i, guest) {
-        const json_t *volume = survey_volume(survey, json_text(guest, "volume"));
-        if (!(volume && survey_reaches(home, volume)) &&
-            !strcasecmp(json_text(guest, "uuid"), uuid))
-            return bin_fail(why, -EEXIST, "guest %s on volume %s has the same UUID",
-                            json_text(guest, "name"), json_text(guest, "volume"));
-    }
-    return scan_volumes(&(struct scan){ survey, home, NULL, name, uuid, check_uuid, why });
+    int error = check_here(&(struct scan){ survey, home, name, uuid, why });
+    return error ? error : survey_check_away(survey, home, uuid, why);
 }
 
 int
 survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                  char why[BIN_WHY_SIZE])
 {
-    struct scan scan = { survey, home, NULL, name, uuid, check_uuid, why, true };
+    struct scan scan = { survey, home, name, uuid, why };
     /* A folder that changes its place can escape one pass. */
     for (int pass = 0; pass < 2; pass++)
-        if (scan_volumes(&scan) == -EEXIST)
+        if (register_each(survey, home, SURVEY_HERE | SURVEY_MOVING, find_uuid, &scan, why) ==
+            -EEXIST)
             return -EEXIST;
     return 0;
+}
+
+static int
+find_left_disk(void *arg, const struct registered *guest)
+{
+    const struct scan *scan = arg;
+    const char *mount = json_text(scan->volume, "mount_point");
+    CLEANUP_FREE struct guest_conf *conf = NULL;
+    char path[PATH_MAX];
+    if (strcasecmp(guest->uuid, scan->uuid))
+        return 0;
+    if (!(conf = malloc(sizeof *conf)) ||
+        guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
+        return find_uuid(arg, guest);
+    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        const char *file = conf->disks[n].file;
+        if (!strcmp(conf->disks[n].volume, json_text(scan->volume, "label")) &&
+            access(tree_path(path, "%s/" RECYCLE_FOLDER "/%s" BIN_DISKS "/%s", mount, guest->entry,
+                             file),
+                   F_OK) &&
+            !access(tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", mount, scan->uuid, file),
+                    F_OK))
+            return find_uuid(arg, guest);
+    }
+    return 0;
+}
+
+/* A claim is as old as the last watch, and the guest may have returned since. */
+static int
+check_claims(const struct scan *scan)
+{
+    const char *site;
+    json_t *claims;
+    json_object_foreach(json_object_get(scan->survey, "sites"), site, claims) {
+        json_int_t theirs = json_number(claims, scan->uuid);
+        json_auto_t *record = theirs ? register_record(scan->survey, site, scan->uuid) : NULL;
+        if (theirs > json_number(record, "generation"))
+            return bin_fail(scan->why, -EEXIST, "a guest at site %s has the same UUID", site);
+    }
+    return 0;
+}
+
+int
+survey_check_disks(const json_t *survey, const json_t *home, const char *name, const char *uuid,
+                   const json_t *volume, char why[BIN_WHY_SIZE])
+{
+    char lower[UUID_STR_LEN];
+    struct scan scan = { survey, home, name, lower, why, .volume = volume };
+    snprintf(lower, sizeof lower, "%s", uuid);
+    text_lower(lower);
+    int error = check_here(&scan);
+    if (!error)
+        error = register_each(survey, home, SURVEY_AWAY, find_uuid, &scan, why);
+    if (!error && volume)
+        error = register_each(survey, home, SURVEY_BINNED, find_left_disk, &scan, why);
+    return error ? error : check_claims(&scan);
+}
+
+const char *
+survey_remedy(enum survey_state state)
+{
+    return state == SURVEY_BINNED ? "purge that guest first"
+           : state == SURVEY_AWAY ? "bring that guest back or remove its replica first"
+                                  : "change that first";
 }
 
 static int
@@ -224,11 +288,12 @@ check_text(const struct scan *scan, const char *text, const char *where)
     size_t i;
     json_array_foreach(scan->paths, i, path)
         if (*text && survey_text_names(scan->survey, text, json_string_value(path)))
-            return bin_fail(scan->why, -EBUSY, "guest %s uses %s (%s); change that first",
-                            scan->name, json_string_value(path), where);
+            return bin_fail(scan->why, -EBUSY, "%s uses %s (%s); %s", scan->guest->title,
+                            json_string_value(path), where, survey_remedy(scan->guest->state));
     return 0;
 }
 
+/* A relative link is followed from where the guest will be when it is here again. */
 static int
 check_link(void *arg, int folder, const struct dirent *entry)
 {
@@ -238,19 +303,29 @@ check_link(void *arg, int folder, const struct dirent *entry)
         return 0;
     if (readlinkat(folder, entry->d_name, target, sizeof target - 1) < 0)
         return errno == ENOENT ? 0 : -errno;
-    return check_text(scan, tree_path(path, "%s/%s", *target == '/' ? "" : scan->folder, target),
-                      "a symbolic link in its folder");
+    tree_path(path, "%s/vms/%s/%s", json_text(scan->guest->volume, "mount_point"),
+              scan->guest->name, target);
+    return check_text(scan, *target == '/' ? target : path, "a symbolic link in its folder");
 }
 
+/* An earlier guest of the same name has its own files with it, so it is passed over too. */
 static int
-check_paths(struct scan *scan, const char *text, size_t size)
+check_paths(void *arg, const struct registered *guest)
 {
+    struct scan *scan = arg;
+    if (is_self(scan, guest))
+        return 0;
+    if (guest->error)
+        return refuse_unread(scan, guest);
+    if (!guest->size && guest->state != SURVEY_HERE)
+        return 0;
     CLEANUP_FREE struct guest_conf *conf = malloc(sizeof *conf);
-    int error = tree_each(AT_FDCWD, scan->folder, check_link, scan);
+    scan->guest = guest;
+    int error = tree_each(AT_FDCWD, guest->folder, check_link, scan);
     if (error && error != -ENOTDIR)
         return error;
-    if (!conf || guest_conf_parse(text, size, GUEST_CONF_NAME, NULL, conf))
-        return check_text(scan, text, "in its invalid " GUEST_CONF_NAME);
+    if (!conf || guest_conf_parse(guest->text, guest->size, GUEST_CONF_NAME, NULL, conf))
+        return check_text(scan, guest->text, "in its invalid " GUEST_CONF_NAME);
     error = check_text(scan, conf->boot_kernel, "boot.kernel");
     if (!error)
         error = check_text(scan, conf->boot_initrd, "boot.initrd");
@@ -265,8 +340,9 @@ check_paths(struct scan *scan, const char *text, size_t size)
 }
 
 int
-survey_check_paths(const json_t *survey, const json_t *home, const char *name, const json_t *paths,
-                   char why[BIN_WHY_SIZE])
+survey_check_paths(const json_t *survey, const json_t *home, const char *name, unsigned states,
+                   const json_t *paths, char why[BIN_WHY_SIZE])
 {
-    return scan_volumes(&(struct scan){ survey, home, paths, name, NULL, check_paths, why });
+    return register_each(survey, home, states, check_paths,
+                         &(struct scan){ survey, home, name, NULL, why, paths }, why);
 }

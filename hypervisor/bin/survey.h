@@ -5,9 +5,11 @@
  *
  *      { volumes: [{label, zone, mount_point}],    those that respond on this host
  *        unseen: [{label, zone}],                  the other volumes of the cluster
- *        guests: [{name, uuid, volume}] }          the inventory; "volume" is a label
+ *        guests: [{name, uuid, volume}],           the inventory; "volume" is a label
+ *        sites: {SITE: {UUID: generation}} }       the pairings, and what each has activated
  *
- * The functions that take 'why' read the definitions on those volumes: not for the loop.
+ * The functions that take 'why' ask the register (register.h) about those volumes: not for the
+ * loop.
  */
 #ifndef BOTELLA_HYPERVISOR_BIN_SURVEY_H
 #define BOTELLA_HYPERVISOR_BIN_SURVEY_H
@@ -19,6 +21,17 @@
 
 #define BIN_WHY_SIZE 1024
 #define MOVE_CONF_OLD ".guest.conf.moved" /* the definition during the switch of a move */
+
+/* Where a guest is.  In each state it keeps its UUID and all that its definition names. */
+enum survey_state {
+    SURVEY_HERE = 1,
+    SURVEY_BINNED = 2,
+    SURVEY_AWAY = 4,    /* it is a replica, with the definition that it last had here, if any */
+    SURVEY_POINT = 8,   /* the same, with the definition of its newest received point */
+    SURVEY_MOVING = 16, /* with SURVEY_HERE: also at its old place during the switch of a move */
+    SURVEY_LIVING = SURVEY_HERE | SURVEY_AWAY | SURVEY_POINT,
+    SURVEY_ANY = SURVEY_LIVING | SURVEY_BINNED,
+};
 
 /* Writes the message into 'why' and returns 'error'. */
 int bin_fail(char why[BIN_WHY_SIZE], int error, const char *format, ...)
@@ -34,17 +47,28 @@ bool survey_reaches(const json_t *volume, const json_t *other);
 /* In the following, guest 'name' on 'home' is the one that asks, and is not counted.  Any error
  * other than the one named means that there is no proof. */
 
-/* -EEXIST: another guest has 'uuid', or may have it. */
+/* -EEXIST: another guest here has 'uuid', or may have it, or survey_check_away() fails. */
 int survey_check_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                       char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
-/* The same, but passes over definitions that are unreadable or have no valid UUID, and also
- * finds a guest that is being moved or renamed. */
+/* -EEXIST: another guest here has it.  Passes over definitions that are unreadable or have no
+ * valid UUID, and also finds a guest that is being moved or renamed. */
 int survey_find_uuid(const json_t *survey, const json_t *home, const char *name, const char *uuid,
                      char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
-/* -EBUSY: the definition of another guest, or a symbolic link in its folder, leads to or below one
- * of 'paths'.  An ejected CD does not count. */
-int survey_check_paths(const json_t *survey, const json_t *home, const char *name,
+/* -EEXIST: it is the UUID of a replica of a paired site. */
+int survey_check_away(const json_t *survey, const json_t *home, const char *uuid,
+                      char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+/* -EEXIST: another guest may need disks/UUID.  That is any with this UUID that is here or away,
+ * or that another site has taken over.  One in the recycle bin counts if it has left a disk on
+ * 'volume' (may be NULL). */
+int survey_check_disks(const json_t *survey, const json_t *home, const char *name, const char *uuid,
+                       const json_t *volume, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+/* -EBUSY: the definition of another guest in one of 'states', or a symbolic link in its folder,
+ * leads to or below one of 'paths'.  An ejected CD does not count. */
+int survey_check_paths(const json_t *survey, const json_t *home, const char *name, unsigned states,
                        const json_t *paths, char why[BIN_WHY_SIZE]) BOT_CHECK_RESULT;
+
+/* What to do about a guest in this state that needs something. */
+const char *survey_remedy(enum survey_state state);
 
 /* Whether 'text' names 'path' or something below it, also as a host would that mounts the volume
  * elsewhere.  No I/O. */

@@ -274,8 +274,12 @@ close_again(struct bin_entry *entry, enum bin_state state)
 static int
 check_uuid(const struct bin_entry *entry, char why[BIN_WHY_SIZE])
 {
-    int error = survey_check_uuid(entry->survey, entry->parts[0].volume, "",
+    int error = survey_check_away(entry->survey, entry->parts[0].volume,
                                   json_text(entry->record, "uuid"), why);
+    if (error)
+        return error;
+    error = survey_check_uuid(entry->survey, entry->parts[0].volume, "",
+                              json_text(entry->record, "uuid"), why);
     if (!error)
         error = survey_find_uuid(entry->survey, entry->parts[0].volume, "",
                                  json_text(entry->record, "uuid"), why);

@@ -8,7 +8,7 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
-#include "hypervisor/bin/survey.h"
+#include "hypervisor/bin/register.h"
 #include "hypervisor/conf/guest_key.h"
 #include "hypervisor/guest_aside.h"
 #include "hypervisor/guest_folder.h"
@@ -82,14 +82,30 @@ mark_used(const char *path)
 
 /* --- adding ----------------------------------------------------------------------------------- */
 
+/* 'left' is from register_left_out(), here and below. */
+static bool
+is_left_file(json_t *left, const char *file)
+{
+    const char *number;
+    json_t *name;
+    json_object_foreach(left, number, name)
+        if (json_is_string(name) && !strcmp(json_string_value(name), file))
+            return true;
+    return false;
+}
+
 static int
-choose_number(struct change *change, unsigned *ret_number)
+choose_number(struct change *change, const json_t *left, unsigned *ret_number)
 {
     const json_t *given = json_object_get(change->args, "number");
     for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
+        char number[12];
+        snprintf(number, sizeof number, "%u", n);
         if ((given && json_integer_value(given) != n) || change->conf.disks[n].present ||
-            runs_with(change, n))
+            runs_with(change, n) || (!given && json_object_get(left, number)))
             continue;
+        if (json_object_get(left, number))
+            return change_fail(change, -EEXIST, "disk.%u has stayed at the other site", n);
         *ret_number = n;
         return 0;
     }
@@ -116,14 +132,15 @@ has_file_on(struct change *change, unsigned n, const char *volume, const char *f
 /* A name that no disk or detached image of the guest has on any volume: a move and a backup put
  * them all into one folder. */
 static void
-choose_file(struct change *change, unsigned n, const char *volume, char to[CHANGE_ID_SIZE])
+choose_file(struct change *change, json_t *left, unsigned n, const char *volume,
+            char to[CHANGE_ID_SIZE])
 {
     struct guest_disk *disk = &change->conf.disks[n];
     const json_t *mounted;
     size_t i;
     snprintf(to, CHANGE_ID_SIZE, "disk%u.img", n);
     for (unsigned turn = 2; turn < NAME_TRIES; turn++) {
-        bool used = has_file_on(change, n, "", to);
+        bool used = has_file_on(change, n, "", to) || is_left_file(left, to);
         for (i = 0; i < GUEST_DISKS_MAX; i++)
             used = used || (i != n && strcmp(change->conf.disks[i].file, to) == 0);
         json_array_foreach(change->volumes, i, mounted)
@@ -169,7 +186,7 @@ wwn_step(struct change *change, void *settings)
 }
 
 static int
-describe_new(struct change *change, unsigned n, json_t *settings)
+describe_new(struct change *change, json_t *left, unsigned n, json_t *settings)
 {
     const char *file = rpc_args_text(change->args, "file"), *on = rpc_args_text(change->args, "on");
     const char *bus = rpc_args_text(change->args, "bus");
@@ -180,7 +197,10 @@ describe_new(struct change *change, unsigned n, json_t *settings)
         return error;
     on = on && volume != change_volume(change, change->volume) ? json_text(volume, "label") : NULL;
     if (!file)
-        choose_file(change, n, on, name);
+        choose_file(change, left, n, on, name);
+    else if (is_left_file(left, file))
+        return change_fail(change, -EEXIST,
+                           "a disk that has stayed at the other site is called %s too", file);
     change_setting(settings, "disk", n, "file", file ? file : name);
     change_setting(settings, "disk", n, "volume", on);
     change_setting(settings, "disk", n, "bus", bus ? bus : default_bus(&change->conf, first_bus));
@@ -292,10 +312,12 @@ change_disk_add(struct change *change)
     int error = size ? read_size(change, size, &bytes) : 0;
     if (!error)
         error = change_open(change);
+    CLEANUP_JSON json_t *survey = error ? NULL : change_survey(change);
+    CLEANUP_JSON json_t *left = register_left_out(survey, change->conf.uuid);
     if (!error)
-        error = choose_number(change, &n);
+        error = choose_number(change, left, &n);
     if (!error)
-        error = describe_new(change, n, settings);
+        error = describe_new(change, left, n, settings);
     if (!error)
         error = change_disk_path(change, &change->conf, n, path);
     if (!error)

@@ -144,9 +144,9 @@ change_check_others(struct change *change, const char *except, const json_t *pat
     const json_t *home = survey_volume(survey, change->volume);
     if (!home)
         return bin_fail(why, -ENODEV, "its volume does not respond");
-    int error = survey_check_paths(survey, home, except, paths, why);
+    int error = survey_check_paths(survey, home, except, SURVEY_LIVING, paths, why);
     if (!error && is_foreign)
-        error = survey_check_uuid(survey, home, change->name, change->conf.uuid, why);
+        error = survey_check_disks(survey, home, change->name, change->conf.uuid, NULL, why);
     return error == -EEXIST ? BOT_EREFUSED : error;
 }
 

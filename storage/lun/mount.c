@@ -210,7 +210,7 @@ step_unmount(struct step *step)
     CLEANUP_CLOSE int exit_file = open(tree_path(path, "%s.exit", json_text(volume, "socket")),
                                        O_RDONLY | O_CLOEXEC);
     for (;; clock_sleep_ms(POLL_MS)) {
-        if (!step_check_contents(step))
+        if (!step_check_contents(step) || !step_save_records(step))
             return false;
         if (umount2(dir, UMOUNT_NOFOLLOW) == 0)
             break;

@@ -61,6 +61,7 @@ bool step_read(struct step *step);     /* offset -> offset, up to which it has o
 bool step_check_guests(struct step *step);   /* uuids: no guest on these volumes has the LUN */
 bool step_check_needs(struct step *step);    /* uuid, label, keep_files -> files, directory */
 bool step_check_contents(struct step *step); /* the same, without reading other volumes */
+bool step_save_records(struct step *step);   /* uuid: those of guests that have left the volume */
 
 /* mount.c */
 bool step_check(struct step *step);   /* empty -> source: this host could format or mount it */

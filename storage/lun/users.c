@@ -2,12 +2,11 @@
 /* The steps that prove that nothing needs a LUN or a volume.  They read the volumes themselves. */
 #include "storage/lun/step.h"
 
-#include "base/file.h"
 #include "base/recycle.h"
 #include "base/scope.h"
-#include "hypervisor/bin/survey.h"
+#include "hypervisor/bin/register.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/conf/guest_text.h"
+#include "hypervisor/conf/guest_paths.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -28,61 +27,52 @@ struct walk {
 
 /* --- the definitions on a volume -------------------------------------------------------------- */
 
-/* Returns 0, -ENOENT if the folder has no definition, or another error. */
 static int
-read_definition(const json_t *volume, const char *name, char **ret_text)
-{
-    const char *mount = json_text(volume, "mount_point");
-    char path[PATH_MAX];
-    size_t size;
-    int error = file_read(tree_path(path, "%s/vms/%s/" GUEST_CONF_NAME, mount, name),
-                          GUEST_CONF_BYTES_MAX, ret_text, &size);
-    if (error == -ENOENT)
-        error = file_read(tree_path(path, "%s/vms/%s/" MOVE_CONF_OLD, mount, name),
-                          GUEST_CONF_BYTES_MAX, ret_text, &size);
-    return error == -ENOTDIR ? -ENOENT : error;
-}
-
-static int
-check_definition(void *arg, int folder, const struct dirent *entry)
+check_definition(void *arg, const struct registered *guest)
 {
     const struct walk *walk = arg;
     const char *label = json_text(walk->volume, "label"), *key;
-    CLEANUP_FREE char *text = NULL;
     json_t *value;
-    (void)folder;
-    int error = read_definition(walk->volume, entry->d_name, &text);
-    if (error == -ENOENT)
-        return 0;
-    json_auto_t *values = error ? NULL : guest_text_values(text);
-    if (!values) {
-        step_note(walk->step, "refused", "cannot tell whether guest %s on volume %s uses %s: %s",
-                  entry->d_name, label, walk->what, bot_strerror(error ? error : -ENOMEM));
+    if (guest->error) {
+        step_note(walk->step, "refused", "cannot tell whether %s on volume %s uses %s: %s",
+                  guest->title, label, walk->what, bot_strerror(guest->error));
         return STOP;
     }
-    json_object_foreach(values, key, value) {
+    json_object_foreach(guest->values, key, value) {
         if (fnmatch(walk->pattern, key, 0) || !walk->matches(walk->step, json_string_value(value)))
             continue;
-        step_note(walk->step, "refused", "guest %s on volume %s uses %s (%s)", entry->d_name, label,
-                  walk->what, key);
+        step_note(walk->step, "refused", "%s on volume %s uses %s (%s); %s", guest->title, label,
+                  walk->what, key, survey_remedy(guest->state));
         return STOP;
     }
     return 0;
 }
 
+/* After an unmount, the mount point is an empty folder. */
+static bool
+was_read(const struct walk *walk, int error, const char *why)
+{
+    const char *mount = json_text(walk->volume, "mount_point");
+    struct statfs fs;
+    if (error)
+        return error != STOP && step_error(walk->step, "cannot read %.800s", why);
+    return (!statfs(mount, &fs) && fs.f_type == FUSE_SUPER_MAGIC) ||
+           step_error(walk->step, "cannot read %s: %s", mount, bot_strerror(-ENODEV));
+}
+
+static bool
+each_guest(struct walk *walk, unsigned states, register_visitor *visit)
+{
+    char why[BIN_WHY_SIZE];
+    return was_read(walk, register_on(walk->volume, states | SURVEY_MOVING, visit, walk, why), why);
+}
+
 static bool
 each(struct walk *walk, const char *folder, tree_visitor *visit)
 {
-    const char *mount = json_text(walk->volume, "mount_point");
-    char path[PATH_MAX];
-    struct statfs fs;
-    int error = tree_each(AT_FDCWD, tree_path(path, "%s/%s", mount, folder), visit, walk);
-    /* After an unmount, the mount point is an empty folder. */
-    if (!error && (statfs(mount, &fs) || fs.f_type != FUSE_SUPER_MAGIC))
-        error = -ENODEV;
-    if (error && error != STOP)
-        return step_error(walk->step, "cannot read %s: %s", path, bot_strerror(error));
-    return !error;
+    char path[PATH_MAX], why[BIN_WHY_SIZE];
+    tree_path(path, "%s/%s", json_text(walk->volume, "mount_point"), folder);
+    return was_read(walk, bin_fail_at(why, tree_each(AT_FDCWD, path, visit, walk), path), why);
 }
 
 /* --- raw LUNs of guests ----------------------------------------------------------------------- */
@@ -116,7 +106,7 @@ step_check_guests(struct step *step)
         walk.volume = step_volume(step, text);
         if (!walk.volume)
             return step_error(step, "cannot read the guests of volume %s", text);
-        if (!each(&walk, "vms", check_definition))
+        if (!each_guest(&walk, SURVEY_HERE | SURVEY_BINNED | SURVEY_AWAY, check_definition))
             return false;
     }
     return true;
@@ -125,14 +115,10 @@ step_check_guests(struct step *step)
 /* --- what is on a volume ---------------------------------------------------------------------- */
 
 static int
-refuse_guest(void *arg, int folder, const struct dirent *entry)
+refuse_guest(void *arg, const struct registered *guest)
 {
     const struct walk *walk = arg;
-    CLEANUP_FREE char *text = NULL;
-    (void)folder;
-    if (read_definition(walk->volume, entry->d_name, &text) == -ENOENT)
-        return 0;
-    step_note(walk->step, "refused", "it holds guest %s: move or delete that first", entry->d_name);
+    step_note(walk->step, "refused", "it holds %s: move or delete that first", guest->title);
     return STOP;
 }
 
@@ -159,9 +145,9 @@ check_top(void *arg, int folder, const struct dirent *entry)
         { ".backup-locks", NULL },
         { ".reservations", NULL },
         { RECYCLE_FOLDER, NULL },
+        { SITE_FOLDER, NULL },
         { "disks", "disks of guests on other volumes: move them with botella disk move" },
         { ".moves", "the journal of an unfinished move" },
-        { ".replicas", "replicas of another site's guests" },
         { ".staging", "a guest that is being deployed, imported or restored" },
         { ".warm", "the copy of a warm import: finish or abandon that first" },
     };
@@ -192,6 +178,17 @@ check_top(void *arg, int folder, const struct dirent *entry)
     return STOP;
 }
 
+static bool
+has_no_replicas(const struct walk *walk)
+{
+    char why[BIN_WHY_SIZE];
+    bool has = false;
+    return was_read(walk, register_has_replicas(walk->volume, &has, why), why) &&
+           (!has ||
+            step_refuse(walk->step, "it holds replicas of another site's guests (in " SITE_FOLDER
+                                    "); see botella site replicas and site remove"));
+}
+
 bool
 step_check_contents(struct step *step)
 {
@@ -199,7 +196,8 @@ step_check_contents(struct step *step)
     if (!walk.volume)
         return step_error(step, "the volume does not respond");
     json_object_set_new(step->result, "files", json_array());
-    return each(&walk, "vms", refuse_guest) && each(&walk, RECYCLE_FOLDER, refuse_deleted) &&
+    return each_guest(&walk, SURVEY_HERE, refuse_guest) &&
+           each(&walk, RECYCLE_FOLDER, refuse_deleted) && has_no_replicas(&walk) &&
            each(&walk, "", check_top);
 }
 
@@ -209,21 +207,50 @@ is_the_volume(struct step *step, const char *label)
     return strcmp(label, json_text(step->args, "label")) == 0;
 }
 
+/* The definition of a guest that is away may name a disk that it has lost there. */
+static int
+check_absent(void *arg, const struct registered *guest)
+{
+    const struct walk *walk = arg;
+    const json_t *home = step_volume(walk->step, json_text(walk->step->args, "uuid"));
+    struct tree_size size = { 0 };
+    char path[PATH_MAX];
+    tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s", json_text(home, "mount_point"), guest->uuid);
+    return tree_measure(path, &size) || size.files ? check_definition(arg, guest) : 0;
+}
+
+static bool
+each_neighbour(struct walk *walk, const json_t *home, unsigned states, register_visitor *visit)
+{
+    size_t i;
+    json_array_foreach(json_object_get(walk->step->args, "volumes"), i, walk->volume)
+        if (survey_reaches(home, walk->volume) && !each_guest(walk, states, visit))
+            return false;
+    return true;
+}
+
 bool
 step_check_needs(struct step *step)
 {
     const json_t *home = step_volume(step, json_text(step->args, "uuid"));
     struct walk walk = { step, NULL, "disk.*.volume", is_the_volume, "it" };
     char why[BIN_WHY_SIZE];
-    size_t i;
-    if (!step_check_contents(step))
+    if ((home && !each_neighbour(&walk, home, SURVEY_BINNED | SURVEY_AWAY, check_absent)) ||
+        !step_check_contents(step) || !each_neighbour(&walk, home, SURVEY_HERE, check_definition))
         return false;
-    json_array_foreach(json_object_get(step->args, "volumes"), i, walk.volume)
-        if (survey_reaches(home, walk.volume) && !each(&walk, "vms", check_definition))
-            return false;
     json_auto_t *paths = json_pack("[s]", json_text(home, "mount_point"));
-    if (survey_check_paths(step->args, home, "", paths, why))
+    if (survey_check_paths(step->args, home, "", SURVEY_ANY, paths, why))
         return step_refuse(step, "%.800s", why);
     step_note(step, "directory", "%s", json_text(home, "mount_point"));
     return true;
+}
+
+bool
+step_save_records(struct step *step)
+{
+    char why[BIN_WHY_SIZE];
+    return !register_save_records(step->args, step_volume(step, json_text(step->args, "uuid")),
+                                  why) ||
+           step_error(step, "its replication records cannot be moved to another volume: %.800s",
+                      why);
 }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* A selection from a partly unreadable cluster, against the truth that it cannot see. */
+#include "base/scope.h"
 #include "base/table.h"
 #include "daemon/inventory/select.h"
 
@@ -87,6 +88,36 @@ selected(const json_t *view, const char *text, bool *ret_fails)
 }
 
 static void
+test_away_is_not_deleted(void **state)
+{
+    static const char *const cases[][2] = {
+        { "{\"guests\": [\"u0\"], \"places\": {\"u0\": \"v/old\"}}", "web" },
+        { "{\"guests\": [\"u2\"], \"places\": {\"u2\": \"v/old\"}}", "old" },
+        { "{\"guests\": [\"visitor\"]}", "visitor" },
+        { "{\"tag\": \"prod\"}", "web" },
+        { "{\"all\": true}", "web" },
+        { "{\"tag\": \"test\"}", NULL },
+        { "{\"zone\": \"inner\"}", NULL },
+    };
+    json_auto_t *view = json_pack("{s:{}, s:[]}", "volumes", "guests");
+    json_auto_t *away = json_pack("{s:{s:s, s:s, s:s, s:b}, s:{s:s, s:s}, s:{}}", "u0", "name",
+                                  "web", "tags", "prod", "zone", "outer", "home", true, "u1",
+                                  "name", "visitor", "tags", "prod", "u2");
+    (void)state;
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        json_auto_t *selector = json_loads(cases[i][0], 0, NULL);
+        json_object_set(selector, "away", away);
+        json_auto_t *result = select_guests(view, selector);
+        const json_t *found = json_object_get(result, "away");
+        assert_int_equal(json_array_size(json_object_get(result, "deleted")), 0);
+        assert_int_equal(json_array_size(json_object_get(result, "guests")), 0);
+        assert_int_equal(json_array_size(found), cases[i][1] != NULL);
+        if (cases[i][1])
+            assert_string_equal(json_text(json_array_get(found, 0), "name"), cases[i][1]);
+    }
+}
+
+static void
 test_success_means_all(void **state)
 {
     static const char *const selectors[] = {
@@ -142,6 +173,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_success_means_all),
+        cmocka_unit_test(test_away_is_not_deleted),
         cmocka_unit_test(test_a_copy_is_not_its_original),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

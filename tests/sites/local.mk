@@ -13,6 +13,7 @@ tests_sites_fuzz_wire_LDADD = backup/site/libsite.a $(BACKUP_LIBS) $(HYPERVISOR_
 
 site_scripts = tests/sites/test-sites.sh tests/sites/test-site-failover.sh \
 	tests/sites/test-site-faults.sh tests/sites/test-site-groups.sh tests/sites/test-site-handover.sh \
+	tests/sites/test-site-register.sh \
 	tests/sites/test-site-return.sh \
 	tests/sites/test-site-volumes.sh tests/sites/test-site-releases.sh \
 	tests/sites/test-demo-sites.sh

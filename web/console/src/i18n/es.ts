@@ -79,6 +79,9 @@ export const es = {
   'Enter this token at the other site. It works once.':
     'Introduzca este token en el otro sitio. Sirve una sola vez.',
   'Fail back': 'Devolver',
+  'Also the replicas of deleted guests': 'También las réplicas de máquinas eliminadas',
+  'At the other site': 'En el otro sitio',
+  '{guest} was left out: {why}': 'Se omitió {guest}: {why}',
   'Also start the guests that were stopped': 'Arrancar también las máquinas que estaban paradas',
   'Booted after': 'Arrancó tras',
   'Compare all data at both sites': 'Comparar todos los datos en ambos sitios',

@@ -59,6 +59,11 @@ function Report({ id }: { id: string }) {
           )}
           {task.error && <Notice title={stateLabel(task.state)}>{task.error.message}</Notice>}
           <Guests run={(task.result as SiteRun | undefined) ?? {}} />
+          {(task.result as SiteRun | undefined)?.left_out?.map(({ guest, uuid, why }) => (
+            <Text key={uuid} size="sm">
+              {t('{guest} was left out: {why}', { guest, why })}
+            </Text>
+          ))}
         </div>
       )}
     </Loaded>

@@ -106,6 +106,7 @@ const failOver = (site: string) =>
     fields: [
       ...selector(),
       ...atPoint(),
+      { key: 'deleted', label: t('Also the replicas of deleted guests'), kind: 'switch' },
       { key: 'as', label: t('New name') },
       { key: 'start_all', label: t('Also start the guests that were stopped'), kind: 'switch' },
       { key: 'no_start', label: t('Start no guest'), kind: 'switch' },
@@ -117,6 +118,7 @@ const failOver = (site: string) =>
         ...selected(values),
         at: values.at,
         newest: !!values.newest,
+        deleted: values.deleted ? true : undefined,
         as: values.as,
         start_all: !!values.start_all,
         no_start: !!values.no_start,
@@ -131,6 +133,7 @@ const test = (site: string) =>
     fields: [
       ...selector(),
       ...atPoint(),
+      { key: 'deleted', label: t('Also the replicas of deleted guests'), kind: 'switch' },
       { key: 'expect', label: t('Text on the console'), initial: 'login:', half: true },
       { key: 'timeout', label: t('Time limit'), initial: '10min', half: true },
       { key: 'keep', label: t('Leave the clones running'), kind: 'switch' },
@@ -141,6 +144,7 @@ const test = (site: string) =>
         ...selected(values),
         at: values.at,
         newest: !!values.newest,
+        deleted: values.deleted ? true : undefined,
         expect: values.expect === 'login:' ? undefined : values.expect,
         timeout: values.timeout,
         keep: !!values.keep,
@@ -224,6 +228,7 @@ function Rules({ site: { site, rules }, inventory }: { site: Site; inventory: In
       columns={(column) => [
         column.text(t('Rule'), ruleLabel),
         column.number(t('Objective'), (rule) => rule.rpo_ms, duration),
+        column.text(t('At the other site'), (rule) => rule.away?.join(', ')),
       ]}
     />
   );
@@ -320,6 +325,7 @@ function Replicas({ site }: { site: string }) {
             column.text(t('Volume'), (replica) => replica.volume),
             column.time(t('Current as of'), (replica) => replica.current_ms),
             column.number(t('Points'), (replica) => replica.point_count, number),
+            column.time(t('Deleted'), (replica) => replica.deleted_ms),
             column.text(t('Can start here'), canStart),
             column.text(t('Details'), (replica) => replica.error ?? replica.obstacle),
           ]}
