@@ -312,7 +312,8 @@ const struct api_verb api_sites_verbs[] = {
                 OPT("rpo_ms", "the objective", INTEGER),
                 OPT("deleted_ms", "when its guest was found to be deleted", INTEGER),
                 OPT("error", "why it cannot be read", STRING),
-                OPT("volumes", "by file: the volume of a disk that is not in its folder", MAP(STRING)),
+                OPT("volumes", "by file: the volume of a disk that is not in its folder",
+                    MAP(STRING)),
                 INCLUDE(shape_verdict),
                 KEY("point_count", "number of complete points", INTEGER),
                 OPT("points", "of a named replica, newest first", ARRAY(OBJECT(

@@ -10,9 +10,12 @@
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move_journal.h"
 #include "hypervisor/conf/guest_identity.h"
+#include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/conf/guest_text.h"
 #include "hypervisor/guest_snapshot.h"
 #include "hypervisor/guest_stage.h"
 #include "hypervisor/host/disk_format.h"
+#include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -429,6 +432,31 @@ site_point_time_ms(const struct site_replica *replica, const json_t *point)
                : time_ms;
 }
 
+/* For site_place().  Without its kernel QEMU would start, but not the guest's system. */
+static json_t *
+describe_machine(const struct site_replica *replica, const struct site_activation *how)
+{
+    const struct site *site = replica->folder.site;
+    json_t *files = json_copy(how->arrival.files), *rename;
+    char path[PATH_MAX];
+    size_t i;
+    json_array_foreach(how->arrival.renames, i, rename) {
+        const json_t *volume = site_volume(site, json_text(rename, "volume"));
+        tree_path(path, "%s/" GUEST_DISKS_FOLDER "/%s/%s", json_text(volume, "mount_point"),
+                  replica->uuid, json_text(rename, "from"));
+        if (access(path, F_OK) == 0)
+            json_array_append(files, json_object_get(rename, "to"));
+    }
+    bool lacks_kernel =
+        json_array_has_text(json_object_get(site_point_facts(how->point), "dropped"),
+                            "boot.kernel") &&
+        !guest_text_has(how->arrival.text, "boot.kernel");
+    return json_pack("{s:s, s:o, s:s*}", "conf", how->arrival.text, "files", files, "why",
+                     lacks_kernel ? "its boot.kernel is not taken from the other site; allow its "
+                                    "directory with botella site set SITE paths=DIR"
+                                  : NULL);
+}
+
 static int
 define(struct site_replica *replica, struct site_activation *how, json_t *report)
 {
@@ -455,10 +483,7 @@ define(struct site_replica *replica, struct site_activation *how, json_t *report
     site_describe(report, *text);
     text_copy(name, json_text(report, "guest"));
     name_guest(replica, name, report);
-    json_t *files = json_copy(how->arrival.files);
-    for (size_t i = 0; i < json_array_size(how->arrival.renames); i++)
-        json_array_append(files, json_object_get(json_array_get(how->arrival.renames, i), "to"));
-    json_object_set_new(report, "machine", json_pack("{s:s, s:o}", "conf", *text, "files", files));
+    json_object_set_new(report, "machine", describe_machine(replica, how));
     return 0;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/verdict.h"
 
+#include "backup/site/census.h"
 #include "backup/site/role.h"
 #include "base/scope.h"
 
@@ -10,8 +11,8 @@
 #define BATCH_GUESTS 256
 #define BATCH_BYTES (RPC_LINE_MAX / 2)
 #define ANSWER_MS 120000
-#define OBSTACLE_MAX 400 /* bytes of one in an answer; of all together: */
-#define OBSTACLES_MAX (SITE_TEXT_MAX / 4)
+#define OBSTACLE_MAX 400                  /* bytes of one in an answer */
+#define OBSTACLES_MAX (SITE_TEXT_MAX / 4) /* of all together */
 
 static bool
 has(const json_t *object, const char *flag)
@@ -54,7 +55,9 @@ site_place(const struct site *site, json_t *reports)
     int error = 0;
     json_array_foreach(reports, i, report) {
         json_t *item = has(report, "ok") ? json_object_get(report, "machine") : NULL;
-        if (!item || error)
+        if (json_object_get(item, "why"))
+            json_object_set(placed, json_text(report, "uuid"), item);
+        if (!item || json_object_get(item, "why") || error)
             continue;
         json_object_update_new(item, json_pack("{s:s, s:s, s:b}", "uuid", json_text(report, "uuid"),
                                                "volume", json_text(report, "volume_uuid"), "start",
@@ -134,7 +137,7 @@ examine(const struct site *site, const char *uuid, const json_t *guests)
     if (site_replica_find(site, uuid, NULL, &replica) || !json_array_size(replica.points))
         return NULL;
     json_t *report = json_pack("{s:s, s:[]}", "uuid", uuid, "warnings");
-    bool is_deleted = json_number(replica.record, "deleted_ms") != 0;
+    bool is_deleted = site_deleted_ms(replica.record) != 0;
     how.point = json_array_get(replica.points, 0);
     int error = site_foresee_activation(&replica, &how, report);
     if (!error && json_object_get(guests, uuid))

@@ -13,6 +13,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define SIZE_RANKS ((uint64_t)1 << 20) /* of 16 MiB each */
+
 /* Questions, answers and specs go by UUID, since newcomers may share a name. */
 struct newcomers {
     struct guests *guests;
@@ -67,6 +69,10 @@ add(struct newcomers *it, const json_t *item, struct guest_conf *conf)
     json_t *spec = placing_spec(conf, volume->uuid, volume->claimed_zone);
     json_object_update_new(spec, json_pack("{s:s, s:b}", "uuid", uuid, "restart", true));
     json_object_del(spec, "hosts"); /* a start ignores failover.hosts */
+    /* Among equals the largest comes first, or small ones could leave no host with room for it. */
+    uint64_t size = MIN_OF(conf->memory_bytes >> 24, SIZE_RANKS - 1);
+    json_object_set_new(spec, "priority",
+                        json_integer((json_int_t)(conf->failover_priority * SIZE_RANKS + size)));
     json_array_append_new(it->specs, spec);
 }
 

@@ -19,6 +19,7 @@ refused() {
     [[ $(qemus || true) == "$before" ]] || fail "a guest was shut down: ${*:3}"
 }
 verdict_is() {
+    # shellcheck disable=SC2016 # variables of jq
     local query='any(.guest == $name and .startable == $is and (.obstacle // "" | contains($why)))'
     local args=(-e --arg name "$1" --arg is "$2" --arg why "${3-}")
     a site status --json | jq "${args[@]}" ".guests | $query" &&
@@ -96,4 +97,23 @@ done
 expect 0 "" b disk add ledger 1M # the disk at home then gets another name
 expect 0 "" b site failback east --force --yes
 check state_is a ledger running
+
+echo "# a kernel that is not taken along"
+expect 0 "" a set portal "boot.kernel=$dir/cd.iso"
+wait_until verdict_is portal no "paths=DIR"
+expect 0 "" a set portal boot.kernel=
+
+echo "# on several hosts, each guest starts where it was found to fit"
+mkdir -m 755 b2
+on b2 join "$(b join --token --zone dmz 2>/dev/null)" --name b2 --address 127.0.87.2 \
+    --listen 127.0.87.2 >/dev/null
+power_on b2 far
+expect 0 "" b host capacity b 80M
+expect 0 "" b host capacity b2 40M
+expect 0 "" a set portal memory=64M nic.0.network=
+expect 0 "" a start portal
+wait_until a site switchover west ledger portal --dry-run
+expect 0 "" a site switchover west ledger portal --force --yes
+expect 0 "" b list --json
+is 'map([.name, .host]) | sort' '[["ledger","b2"],["portal","b"]]'
 echo ok
