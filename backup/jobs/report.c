@@ -106,7 +106,10 @@ report_write(FILE *out, const json_t *outcome)
     if (json_object_get(outcome, "message"))
         write_line(out, "Error:    ", json_text(outcome, "message"));
     write_lines(out, "Warning:  ", json_object_get(outcome, "warnings"));
-    if (!are_snapshots) {
+    /* A run whose guests are all away has written to no target. */
+    bool is_idle = run_is(outcome, "ok") && json_object_get(outcome, "away") &&
+                   !json_array_size(guests) && !json_object_get(outcome, "cluster_config");
+    if (!are_snapshots && !is_idle) {
         write_line(out, "Target:   ", json_text(outcome, "target"));
         write_line(out, "Session:  ", json_text(outcome, "session"));
     }
@@ -120,7 +123,7 @@ report_write(FILE *out, const json_t *outcome)
                     ? "only the guests that had failed before"
                     : "the one before was interrupted");
     write_line(out, "Duration: ", text_duration(ms > 0 ? (uint64_t)ms : 0, text, sizeof text));
-    if (!are_snapshots)
+    if (!are_snapshots && !is_idle)
         write_line(out, "Written:  ", size_of(outcome, "written_bytes", text));
     json_array_foreach(json_object_get(outcome, "deleted"), i, guest) {
         snprintf(text, sizeof text, "%s (%s) no longer exists", json_text(guest, "name"),

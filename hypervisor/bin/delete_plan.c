@@ -151,7 +151,7 @@ plan_disks_folder(struct guest_deletion *deletion, const json_t *volume)
     if (error && error != -EEXIST)
         return error;
     if (error) {
-        bin_fail(note, 0, "%s is kept: %s", source.folder, deletion->why);
+        bin_fail(note, 0, "%s is kept: %s; do not remove it", source.folder, deletion->why);
         report(deletion, "notes", note);
         source.what = GUEST_DELETE_CONF;
     }
