@@ -431,10 +431,10 @@ int
 site_sync(struct backup_job *job)
 {
     const struct site site = site_of(job);
-    const struct site_order order = { json_text(job->args, "guest"),
-                                      (uint64_t)json_number(job->args, "rpo_ms"),
-                                      backup_job_flag(job, "compare"),
-                                      (unsigned)json_number(job->args, "attempt") };
+    struct site_order order = { json_text(job->args, "guest"),
+                                (uint64_t)json_number(job->args, "rpo_ms"),
+                                backup_job_flag(job, "compare"),
+                                (unsigned)json_number(job->args, "attempt") };
     const json_t *volume = site_volume(&site, json_text(job->args, "volume"));
     uint64_t began_ms = clock_now_ms();
     if (!volume)
@@ -443,6 +443,9 @@ site_sync(struct backup_job *job)
     const json_t *members = json_object_get(job->args, "members");
     int error = members ? site_send_group(&site, members, &order, job->result)
                         : send_alone(&site, volume, &order);
+    /* A replica may have lost files of an idle group's point; a second attempt takes a new one. */
+    if (members && error == -EAGAIN && !order.attempt++)
+        error = site_send_group(&site, members, &order, job->result);
     json_object_update_new(job->result,
                            json_pack("{s:s, s:s, s:I}", "site", site.name, "guest", order.guest,
                                      "duration_ms", (json_int_t)(clock_now_ms() - began_ms)));

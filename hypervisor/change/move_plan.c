@@ -119,13 +119,14 @@ add_detached(struct change *change, struct move *move)
     error = spread_scan(&spread);
     json_array_foreach(spread.list, i, snapshot) {
         json_array_foreach(json_object_get(snapshot, "files"), n, file) {
+            const char *name = json_text(file, json_object_get(file, "aside") ? "aside" : "file");
             bool is_listed = !*spread_volume_of(file) ||
                              guest_snapshot_is_backup_base(json_text(snapshot, "snapshot"));
             for (unsigned at = 0; at < move->count; at++)
-                is_listed |= strcmp(move->items[at].file, json_text(file, "file")) == 0 &&
+                is_listed |= strcmp(move->items[at].file, name) == 0 &&
                              strcmp(move->items[at].volume, spread_volume_of(file)) == 0;
             if (!error && !is_listed)
-                error = add_item(change, move, json_text(file, "file"), spread_volume_of(file), -1);
+                error = add_item(change, move, name, spread_volume_of(file), -1);
         }
     }
     return error;

@@ -211,9 +211,16 @@ expect 0 "" b site set east volumes=
 expect 0 "" a site switchover west db --yes
 disks_are b db "-/disk0.img -/disk2.img cold/disk5.img"
 same b/far/vms/db/disk2.img excluded.img
-expect 0 "" b site failback east --yes
-disks_are a db "-/disk0.img slow/disk1.img slow/disk2.img -/disk5.img"
+expect 0 "" b set db disk.5.backup=no
+expect 0 "disk.5 is not taken" b site failback east --yes
+disks_are a db "-/disk0.img slow/disk1.img slow/disk2.img"
 same "$home/disk1.img" later.img
+expect 0 "" a site switchover west db --yes
+disks_are b db "-/disk0.img -/disk2.img cold/disk5.img"
+same "$away/disk5.img" added.img
+expect 0 "" b set db disk.5.backup=yes
+expect 0 "" b site failback east --yes
+same a/fast/vms/db/disk5.img added.img
 
 echo "# a removed replica leaves nothing"
 expect 0 "" b site remove east db --yes
@@ -233,6 +240,21 @@ expect 0 "" a move archive slow
 expect 0 "" a site sync west archive
 expect 0 "" b site replicas east archive --json
 is .replicas[0].volume '"cold"'
+
+echo "# a disk that only earlier points have moves with its guest"
+new_guest old 8M
+expect 0 "" a disk add old 4M --on slow
+scribble "a/slow/disks/$(uuid_of a old)/disk1.img" 0 64
+cp "a/slow/disks/$(uuid_of a old)/disk1.img" good.img
+expect 0 "" a site sync west old
+earlier=$(point old)
+expect 0 "" a disk remove old 1 --delete
+expect 0 "" a site switchover west old --yes
+disks_are b old -/disk0.img
+expect 0 "" b move old cold
+expect 0 "" b rollback old "$earlier" --yes
+disks_are b old "-/disk0.img -/disk1.img"
+same b/cold/vms/old/disk1.img good.img
 
 echo "# seeding"
 new_guest shop 8M tags=app
@@ -269,3 +291,12 @@ snapshots=("$(dirname "a2/${shop#a/}")"/.snapshots/*)
 ((${#snapshots[@]} <= 2)) || fail "snapshots pile up: ${snapshots[*]}" # with that of the backup
 expect 0 "" a site sync west front --json
 is .idle true
+
+echo "# a lost volume"
+umount b/cold
+wait "${running[mount-b-cold]}"
+wait_until b volume forget cold --yes
+expect 0 "" b site set east volumes=
+has_synced() { a site sync west front >last.out 2>&1; }
+wait_until has_synced
+same "$(newest b shop disk1.img)" "a2/${shop#a/}"

@@ -322,7 +322,9 @@ function Replicas({ site }: { site: string }) {
           empty={<Empty title={t('This site has sent no replicas')} />}
           columns={(column) => [
             column.text(t('Replica'), (replica) => replica.guest),
-            column.text(t('Volume'), (replica) => replica.volume),
+            column.text(t('Volume'), (replica) =>
+              [...new Set([replica.volume, ...Object.values(replica.volumes ?? {})])].join(', '),
+            ),
             column.time(t('Current as of'), (replica) => replica.current_ms),
             column.number(t('Points'), (replica) => replica.point_count, number),
             column.time(t('Deleted'), (replica) => replica.deleted_ms),
