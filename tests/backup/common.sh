@@ -13,7 +13,8 @@ a() { on a "$@"; }
 b() { on b "$@"; }
 
 start_daemon() {
-    "$builddir/daemon/botellad" --root "$dir/$1" --stderr >>"$dir/$1.log" 2>&1 &
+    env ${own_cgroup:+"BOTELLA_CGROUP=$own_cgroup/$1"} \
+        "$builddir/daemon/botellad" --root "$dir/$1" --stderr >>"$dir/$1.log" 2>&1 &
     running[$1]=$!
     wait_until on "$1" list
 }

@@ -6,6 +6,7 @@
 # shellcheck source=tests/backup/common.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../backup/common.sh"
 need qemu-system-x86_64 pgrep
+own_cgroup=botella-test-$$ # tests that run at the same time have guests of the same name
 
 kill_qemus() {
     local file pid
@@ -15,10 +16,16 @@ kill_qemus() {
     done
 }
 at_end() {
-    local host
+    local host group
     for host in a a2 b b2; do
         kill -9 "${running[$host]-}" 2>/dev/null
         kill_qemus "$host"
+    done
+    for group in /sys/fs/cgroup{,/*}/"$own_cgroup"; do
+        for _ in {1..50}; do
+            [[ -d $group ]] || break
+            find "$group" -depth -type d -delete 2>/dev/null || sleep 0.1
+        done
     done
 }
 
