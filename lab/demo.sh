@@ -8,7 +8,7 @@ set -euo pipefail
 demo_here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 . "$demo_here/lab.sh"
 
-readonly GUEST=web VOLUME=/vmfs/fast RECORDS=200 RECORDS_COPYING=20
+readonly GUEST=web VOLUME=/vmfs/fast RECORDS=200 RECORDS_COPYING=20 BOOT_SECONDS=180
 keep='' profile=fast array=lio sabotage='' order=cut lab_options=() hosts=(h1 h2 h3)
 . "$demo_here/demo-evidence.sh"
 . "$demo_here/demo-sabotage.sh"
@@ -150,23 +150,48 @@ demo_guest() {
     guest_image_make "$LAB_DIR/guest"
     # qemu.args: a monitor for the witness of when its CPUs run.
     typed h1 botella create $GUEST memory=192M boot.kernel=vmlinuz boot.initrd=initrd.gz \
-        "boot.append=console=ttyS0 quiet panic=-1 mitigations=off guest.ip=$GUEST_ADDRESS" nic.0.network=br0 \
+        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off guest.ip=$GUEST_ADDRESS" nic.0.network=br0 \
         migrate.bandwidth=96M "qemu.args=-chardev pipe,id=witness,path=$WITNESS_PATH -mon chardev=witness,mode=control" \
         --disk 1G || demo_failed "botella create"
     typed h1 cp "$LAB_DIR/guest/vmlinuz" "$LAB_DIR/guest/initrd.gz" "$VOLUME/vms/$GUEST/" || demo_failed "copying the kernel"
     typed h1 botella start $GUEST || demo_failed "botella start"
-    wait_records h1 $RECORDS 60
+    wait_records h1 $RECORDS $BOOT_SECONDS
+}
+
+# On a busy machine the guest may write slowly, and its memory would be copied before it has written enough records.  So h1 sends
+# no more than the first part of the memory until it has.  A kernel that cannot do that leaves it to the guest's speed.
+copy_hold() {
+    lab_net_on h1 nft -f - 2>/dev/null <<RULES || :
+table inet demo {
+    chain output { type filter hook output priority filter; tcp dport 7422-7453 quota over 16 mbytes drop; }
+}
+RULES
+}
+copy_begun() { [[ -n $(event h1 'select(.event == "migrate.copying")') ]]; }
+# copy_release PID: of the command that migrates.
+copy_release() {
+    until copy_begun; do
+        kill -0 "$1" 2>/dev/null || return 0
+        sleep 0.05
+    done
+    # The next record may have been written before the copy began.
+    wait_records h1 $(($(printed h1) + 1 + RECORDS_COPYING)) 60
+    lab_net_on h1 nft delete table inet demo 2>/dev/null || :
 }
 
 demo_migrate() {
-    local stop_ns resume_ns pinger
+    local stop_ns resume_ns pinger migration
     say "live migration to h2, while it writes and is pinged"
     # In the subshell's place, so that the signal comes to ping itself.
     (exec nsenter -t "$(lab_pid net)" -n -- ping -n -i 0.1 -w 120 "$GUEST_ADDRESS") >"$LAB_DIR/ping.log" 2>&1 &
     pinger=$!
     sleep 1
     printf 'h1# botella migrate %s h2\n' $GUEST
-    lab_on h1 timeout 120 botella migrate $GUEST h2 --json >"$LAB_DIR/migrate.json" || demo_failed "botella migrate"
+    copy_hold
+    lab_on h1 timeout 120 botella migrate $GUEST h2 --json >"$LAB_DIR/migrate.json" &
+    migration=$!
+    copy_release "$migration"
+    wait "$migration" || demo_failed "botella migrate"
     sleep 1
     kill -INT "$pinger"
     wait "$pinger" || :
@@ -198,7 +223,7 @@ demo_kill() {
     fi
     lab_wait 20 "the end of h2's processes" demo_h2_empty || demo_failed "h2's processes do not end"
     echo "   no operator action from here on"
-    wait_records h3 $RECORDS 120
+    wait_records h3 $RECORDS $BOOT_SECONDS
     [[ $sabotage != double ]] || sabotage_second_start
 }
 demo_h2_empty() { grep -qx 'populated 0' "$(lab_cgroup_root)/h2/cgroup.events"; }
