@@ -80,7 +80,7 @@ enter() {
     cp --remove-destination /etc/{resolv.conf,hosts} "$root/etc/"
     ! command -v micromamba >/dev/null || cp -u "$(command -v micromamba)" "$root/usr/bin/"
     # shellcheck disable=SC2016 # the inner shell expands them
-    shared=$(shared_directories) exec unshare --mount --propagation private sh -ec '
+    shared=$(shared_directories) unshare --mount --propagation private sh -ec '
         mount --bind "$1" "$1"
         cd "$1"
         for dir in proc sys dev; do mount --rbind "/$dir" "$dir"; done
@@ -96,6 +96,10 @@ enter() {
         "LAB_TEST_NAME=${LAB_TEST_NAME:-t}13" ${CFLAGS:+"CFLAGS=$CFLAGS"} ./setup "$@"
 }
 
+# A test that kills botellad leaves its table in this machine's network namespace, and Debian 12's
+# nft crashes on a table that Debian 13's has made.
+lease_table() { chroot "$root" nft "$1" table bridge botella &>/dev/null; }
+
 case ${1:-} in
 --help | -h) usage; exit ;;
 --root) ;;
@@ -105,4 +109,5 @@ mkdir -p "$LAB_CACHE"
 [[ -d $root ]] || bootstrap
 [[ $1 != --root ]] || { echo "$root"; exit; }
 copy_source
+lease_table list || trap 'lease_table delete || :' EXIT
 enter "$@"
