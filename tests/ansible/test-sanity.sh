@@ -35,8 +35,13 @@ prints() {
     fi
 }
 validate=(validate-modules/validate.py --arg-spec --collection "$collection")
-prints '' "${validate[@]}" plugins/modules/*.py
-prints '' "${validate[@]}" --plugin-type inventory plugins/inventory/*.py
+if grep -qs antsibull-docs-parser "$root/_data/requirements/sanity.validate-modules.in" &&
+    ! python3 -c 'import antsibull_docs_parser' 2>/dev/null; then
+    echo "Not running validate-modules: it needs antsibull-docs-parser, which Debian 13 lacks"
+else
+    prints '' "${validate[@]}" plugins/modules/*.py
+    prints '' "${validate[@]}" --plugin-type inventory plugins/inventory/*.py
+fi
 prints '' code-smell/runtime-metadata.py meta/runtime.yml
 prints '{"messages":[]}' yamllint/yamllinter.py meta/*.yml plugins/*/*.py
 mapfile -t modules < <(basename -s .py plugins/modules/*.py)

@@ -63,6 +63,7 @@ case_no_network_driver() {
     stand_in 'supports virtio-blk rtl8139'
     imports .virtio $a --virtio
     has_keys a "disk.0.bus = virtio-blk" "nic.0.model = e1000"
+    expect 0 "" botella snapshot delete a before-virtio
     rm -r "${vms:?}/a"
 }
 
