@@ -26,7 +26,7 @@ failover_setup() {
     mkdir -p "$LAB_DIR/guest"
     guest_image_make "$LAB_DIR/guest"
     lab_on h1 botella create $failover_guest memory=128M "boot.kernel=$LAB_DIR/guest/vmlinuz" "boot.initrd=$LAB_DIR/guest/initrd.gz" \
-        "boot.append=console=ttyS0 quiet panic=-1 mitigations=off" failover.limit=0 --disk 256M >"$work/create.log"
+        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" failover.limit=0 --disk 256M >"$work/create.log"
     lab_on h1 botella start $failover_guest >"$work/start.log"
     failover_on=h1
     failover_records 60

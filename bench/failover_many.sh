@@ -38,7 +38,7 @@ many_setup() {
     local host
     # shellcheck source=/dev/null
     . "$top/lab/lab.sh"
-    many_append="console=ttyS0 quiet panic=-1 $GUEST_FRUGAL guest.pause_ms=3000"
+    many_append="console=ttyS0 quiet no_timer_check panic=-1 $GUEST_FRUGAL guest.pause_ms=3000"
     mapfile -t failover_hosts < <(seq -f 'h%.0f' "$many_hosts")
     say "failover: bringing up $many_hosts hosts (profile $profile)"
     # shellcheck disable=SC2034 # for bench/lib.sh

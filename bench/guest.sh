@@ -95,7 +95,7 @@ guest_run() {
     spawn qemu qemu-system-x86_64 -name bench "$@" -smp 2 -m 1024 -nodefaults -no-user-config -display none -no-reboot \
         -object memory-backend-memfd,id=memory,share=on,size=1024M -machine q35,memory-backend=memory \
         -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$(kernel_version)" -initrd "$work/initrd.gz" \
-        -append "console=ttyS0 quiet panic=-1 mitigations=off" "${guest_arguments[@]}" -serial "file:$work/console.log"
+        -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" "${guest_arguments[@]}" -serial "file:$work/console.log"
 }
 
 guest_is_up() { grep -q BENCH-UP "$work/console.log"; }

@@ -13,7 +13,7 @@
 
 export LAB_DIR=/run/botella-bench LAB_DATA=$BENCH_DATA/botella-bench-lab LAB_BUILD=$BENCH_BUILD
 export LAB_QUIET=yes
-migration_append="console=ttyS0 quiet panic=-1 mitigations=off"
+migration_append="console=ttyS0 quiet no_timer_check panic=-1 mitigations=off"
 
 migration_sees() { [[ $(lab_on "$1" botella volume ls --json 2>/dev/null | jq length) == 1 ]]; }
 migration_writes() { grep -aq '^record 20 ' "$1" 2>/dev/null; }

@@ -137,7 +137,7 @@ array_lio_start() {
     lab_spawn array "$dir/qemu.log" qemu-system-x86_64 -name lab-array -machine q35 -accel tcg,thread=multi -cpu qemu64 \
         -smp 1,maxcpus=2 -m 256 -nodefaults -no-user-config -display none -no-reboot \
         -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$kver" -initrd "$dir/initramfs.gz" \
-        -append "console=ttyS0 quiet panic=-1 mitigations=off init_on_alloc=0 hardened_usercopy=off \
+        -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off init_on_alloc=0 hardened_usercopy=off \
 tsc=reliable psi=0 nowatchdog preempt=none nosmp array.ip=$ARRAY_ADDRESS/24 $(array_options)" \
         "${drives[@]}" \
         -netdev tap,id=n0,ifname=tap0,script=no,downscript=no -device virtio-net-pci,netdev=n0,romfile= \

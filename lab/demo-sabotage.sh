@@ -33,7 +33,7 @@ sabotage_second_start() {
     : >"$(second_console)"
     lab_spawn h1 "$LAB_DIR/h1/log/second.log" env TMPDIR="$LAB_DIR/h1" qemu-system-x86_64 -name lab-second -S -nodefaults \
         -no-user-config -display none -machine q35 -accel tcg -m 192 -kernel "$dir/vmlinuz" -initrd "$dir/initrd.gz" \
-        -append "console=ttyS0 quiet panic=-1 mitigations=off" \
+        -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" \
         -drive "file=$dir/disk0.img,format=raw,if=virtio,snapshot=on,file.locking=off" \
         -serial "file:$(second_console)" -chardev "pipe,id=witness,path=$WITNESS_PATH" -mon chardev=witness,mode=control
     lab_wait 20 "the second QEMU" second_runs QEMU || demo_failed "the second QEMU does not start"

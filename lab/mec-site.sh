@@ -92,7 +92,8 @@ site_deploy() {
     host=$(first_host "$zone")
     typed "$host" create "$zone-template" memory=128M display=none nic.0.network=br0 \
         "boot.kernel=$LAB_DIR/guest/vmlinuz" "boot.initrd=$LAB_DIR/guest/initrd.gz" --disk 64M \
-        "boot.append=console=ttyS0 quiet panic=-1 $GUEST_FRUGAL guest.pause_ms=$RECORD_PAUSE_MS"
+        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 $GUEST_FRUGAL \
+guest.pause_ms=$RECORD_PAUSE_MS"
     typed "$host" template "$zone-template"
     typed "$host" create "$zone-##" --from "$zone-template" --count "${guest_count[$zone]}" \
         2>&1 | sed -n '1p;$p'

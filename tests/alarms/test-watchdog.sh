@@ -32,7 +32,7 @@ install -m 755 "$here/watchdog-init.sh" "$root/init"
 qemu-system-x86_64 -machine q35 -accel tcg -icount shift=1,sleep=off -rtc clock=vm -cpu max \
     -m 1024 -nodefaults -no-user-config -display none -no-reboot -initrd "$dir/machine.cpio" \
     -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$(kernel_version)" -serial "file:$dir/serial.log" \
-    -append "console=ttyS0 quiet panic=-1 mitigations=off" </dev/null &
+    -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" </dev/null &
 running[qemu]=$!
 wait "${running[qemu]}"
 unset 'running[qemu]'

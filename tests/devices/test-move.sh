@@ -45,7 +45,7 @@ move_until() {
 }
 
 expect 0 "" a create web --volume one memory=128M boot.kernel=vmlinuz boot.initrd=initrd.gz \
-    "boot.append=console=ttyS0 quiet panic=-1 guest.pause_ms=20" failover.limit=0 \
+    "boot.append=console=ttyS0 quiet no_timer_check panic=-1 guest.pause_ms=20" failover.limit=0 \
     nic.0.network=br0 "${DISK_KEY:-disk.0.iops=100000}" --disk 256M
 guest_image_make "$dir/a-one/vms/web"
 expect 0 "" a start web

@@ -41,7 +41,8 @@ is_complete() {
 }
 
 expect 0 "" a create web --volume one memory=128M boot.kernel=vmlinuz boot.initrd=initrd.gz \
-    "boot.append=console=ttyS0 quiet panic=-1 guest.pause_ms=5 guest.second=/dev/vdb" \
+    "boot.append=console=ttyS0 quiet no_timer_check panic=-1 guest.pause_ms=5 \
+guest.second=/dev/vdb" \
     failover.limit=0 disk.0.backend=file --disk 256M
 expect 0 "" a disk add web 256M --on two
 expect 0 "" a set web disk.1.backend=vhost-user

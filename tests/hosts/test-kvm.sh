@@ -11,7 +11,7 @@
 
 machine_cpu=(-cpu 'EPYC,+svm,+npt,+vgif')
 home=$VOLUME/vms/web
-kernel_options="console=ttyS0 quiet panic=-1 no_timer_check norandmaps $GUEST_FRUGAL"
+kernel_options="console=ttyS0 quiet no_timer_check panic=-1 no_timer_check norandmaps $GUEST_FRUGAL"
 
 last_of_all() { records "$(console m1)" "$(console m2)" | sort -n | awk 'END { print $1 + 0 }'; }
 slowly() { "$@" || { sleep 1 && false; }; }

@@ -27,7 +27,7 @@ has() {
 expect 0 "" a create web memory=256M firmware=uefi tpm=yes display=none boot.order=disk \
     disk.0.bus=pvscsi nic.0.network=lan nic.0.model=vmxnet3 --disk 32M
 disk=$dir/a/here/vms/web/disk0.img
-printf 'fs0:\\vmlinuz.efi initrd=initrd console=ttyS0 quiet\r\n' >"$dir/startup.nsh"
+printf 'fs0:\\vmlinuz.efi initrd=initrd console=ttyS0 quiet no_timer_check\r\n' >"$dir/startup.nsh"
 mformat -i "$dir/fat" -C -T 65536 ::
 mcopy -i "$dir/fat" "$dir/startup.nsh" "$dir/initrd" ::
 mcopy -i "$dir/fat" "$dir/vmlinuz" ::vmlinuz.efi

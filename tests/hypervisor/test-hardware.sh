@@ -8,7 +8,8 @@ source "$(dirname "$0")/two-hosts.sh"
 ulimit -Sn 1024 # as under systemd
 two_hosts hardware
 make_guest
-direct=("boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet")
+direct=("boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd"
+    "boot.append=console=ttyS0 quiet no_timer_check")
 buses=(virtio-blk virtio-blk scsi pvscsi)
 keys=(--disk 1M disk.0.volume=cold disk.0.serial=cold balloon=yes memory.share=yes)
 for n in {0..59}; do keys+=("disk.$n.bus=${buses[n % 4]}"); done

@@ -20,7 +20,8 @@ lun=iscsi://127.0.0.1/iqn.2026-11.lab:raw/1
 
 define() {
     expect 0 "" b create "$1" memory=128M display=none "boot.kernel=$dir/vmlinuz" \
-        "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet" disk.0.on-error=report "${@:2}"
+        "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet no_timer_check" \
+        disk.0.on-error=report "${@:2}"
 }
 # writes RESULT HOST GUEST WORD
 writes() {

@@ -14,8 +14,8 @@ truncate -s 64M "$lun"
 
 define() {
     expect 0 "" b create "$1" memory=128M display=none "boot.kernel=$dir/vmlinuz" \
-        "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet" "disk.0.lun=$lun" \
-        disk.0.shared=yes disk.0.bus=scsi "${@:2}"
+        "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet no_timer_check" \
+        "disk.0.lun=$lun" disk.0.shared=yes disk.0.bus=scsi "${@:2}"
 }
 has_disk() { booted "$@" && says there "$@" 'until [ -b /dev/sda ]; do sleep 1; done; echo there'; }
 # writes RESULT HOST GUEST WORD

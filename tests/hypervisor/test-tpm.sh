@@ -50,7 +50,7 @@ starts() {
 }
 
 expect 0 "" a create web memory=128M tpm=yes display=none "boot.kernel=$dir/vmlinuz" \
-    "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet" --disk 16M
+    "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet no_timer_check" --disk 16M
 starts a
 store_key a 1
 signature=$(tpm a "$tpm_use_key")

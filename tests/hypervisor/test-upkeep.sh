@@ -26,7 +26,7 @@ is_on_time() {
 }
 
 expect 0 "" a create win os=windows agent=yes memory=192M "boot.kernel=$dir/vmlinuz" \
-    "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet" --disk 4M
+    "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet no_timer_check" --disk 4M
 expect 0 "" a start win
 booted a win
 says ok a win "mkdir /mnt; mke2fs /dev/vda; mount -t ext4 /dev/vda /mnt && echo ok"

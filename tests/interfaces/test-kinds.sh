@@ -43,6 +43,6 @@ install "$here/tests/interfaces/kinds-init.sh" "$root/init"
 timeout --foreground 1500 qemu-system-x86_64 -machine q35 -accel tcg -icount shift=1,sleep=off \
     -rtc clock=vm -cpu max -m 512 -nodefaults -no-user-config -display none -no-reboot \
     -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$(kernel_version)" -initrd "$dir/machine.cpio" \
-    -append "console=ttyS0 quiet panic=-1 mitigations=off" -serial stdio </dev/null |
+    -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" -serial stdio </dev/null |
     tee "$dir/machine.log"
 grep -q KINDS-PASSED "$dir/machine.log"

@@ -18,7 +18,7 @@ make_volume h1 h2 h3
 make_guest h1
 boot=$(boot_id h1)
 on h1 60 botella create idle memory=64M boot.kernel=vmlinuz boot.initrd=initrd.gz \
-    "boot.append=console=ttyS0 quiet panic=-1 mitigations=off guest.pause_ms=1000" migrate.bandwidth=96M \
+    "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off guest.pause_ms=1000" migrate.bandwidth=96M \
     failover.hosts=h1,h2 failover.limit=0 --disk 64M
 on h1 60 cp "$LAB_DIR/guest/vmlinuz" "$LAB_DIR/guest/initrd.gz" "$VOLUME/vms/idle/"
 on h1 60 botella start idle

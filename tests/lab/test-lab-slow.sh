@@ -29,8 +29,8 @@ make_slow_volume() {
 live_and_fail_over() {
     local boot last
     step h1 create "$GUEST" memory=192M boot.kernel=vmlinuz boot.initrd=initrd.gz --disk 256M \
-        "boot.append=console=ttyS0 quiet panic=-1 mitigations=off guest.ip=$GUEST_IP" \
-        nic.0.network=br0
+        "boot.append=console=ttyS0 quiet no_timer_check panic=-1 mitigations=off \
+guest.ip=$GUEST_IP" nic.0.network=br0
     mkdir -p "$LAB_DIR/guest" "$LAB_DATA/backup"
     guest_image_make "$LAB_DIR/guest"
     on h1 600 cp "$LAB_DIR"/guest/{vmlinuz,initrd.gz} "$VOLUME/vms/$GUEST/"

@@ -36,7 +36,7 @@ chmod +x "$root/init"
 (cd "$root" && find . | cpio --quiet -o -H newc -R 0:0 | gzip -1) >"$dir/block.gz"
 qemu-system-x86_64 -name test-block -machine q35 -accel tcg,thread=multi -cpu max -smp 2 -m 512 -nodefaults \
     -no-user-config -display none -no-reboot -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$(kernel_version)" -initrd "$dir/block.gz" \
-    -append "console=ttyS0 quiet panic=-1 mitigations=off" \
+    -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" \
     -netdev user,id=n0,net=10.0.2.0/24 -device virtio-net-pci,netdev=n0,romfile= \
     -netdev user,id=n1,net=10.0.3.0/24 -device virtio-net-pci,netdev=n1,romfile= \
     -serial "file:$dir/block.log" </dev/null >"$dir/block-qemu.log" 2>&1 &

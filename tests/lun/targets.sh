@@ -97,7 +97,7 @@ target_lio() {
     # maxcpus=2: see lab/array.sh
     qemu-system-x86_64 -name test-array -machine q35 -accel tcg,thread=multi -cpu max -smp 1,maxcpus=2 -m 256 -nodefaults \
         -no-user-config -display none -no-reboot -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$kver" -initrd "$dir/initramfs.gz" \
-        -append "console=ttyS0 quiet panic=-1 mitigations=off array.ip=10.0.2.15/24 ${lio_options-}" \
+        -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off array.ip=10.0.2.15/24 ${lio_options-}" \
         -drive "file=$dir/lio.img,format=raw,if=virtio,cache=unsafe,discard=unmap" "${more[@]}" \
         -netdev "user,id=n0,restrict=on,hostfwd=tcp:127.0.0.1:$port-:3260,hostfwd=tcp:127.0.0.1:$((port + 1))-:3261" \
         -device virtio-net-pci,netdev=n0,romfile= -serial "file:$dir/console.log" \

@@ -67,7 +67,7 @@ make_guests() {
     for backend in vhost-user file; do
         make_guest h1 linux-$backend memory=192M disk.0.backend=$backend nic.0.network=lan \
             "boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd.gz" \
-            "boot.append=console=ttyS0 quiet $GUEST_FRUGAL guest.pause_ms=500"
+            "boot.append=console=ttyS0 quiet no_timer_check $GUEST_FRUGAL guest.pause_ms=500"
         keeps_writing h1 linux-$backend
     done
     # These stay in their firmware.

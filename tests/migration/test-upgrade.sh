@@ -89,8 +89,8 @@ umount -l "$dir/h1/dirty"
 sha256sum "$dir"/h?/etc/botella/{botella.conf,cluster.key,pki/*} >"$dir/files"
 
 expect 0 "" on h1 create web memory=128M display=none "boot.kernel=$dir/guest/vmlinuz" \
-    "boot.initrd=$dir/guest/initrd.gz" "boot.append=console=ttyS0 quiet" failover.hosts=h1,h2 \
-    --disk 4M --volume here
+    "boot.initrd=$dir/guest/initrd.gz" "boot.append=console=ttyS0 quiet no_timer_check" \
+    failover.hosts=h1,h2 --disk 4M --volume here
 expect 0 "" on h1 start web
 keeps_writing h1
 

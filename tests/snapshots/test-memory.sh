@@ -17,7 +17,7 @@ counter='n=0; while :; do for d in /dev/vd?; do
 boot() {
     [[ -e $dir/initrd ]] || make_guest
     expect 0 "" a create "$@" memory=192M "boot.kernel=$dir/vmlinuz" "boot.initrd=$dir/initrd" \
-        "boot.append=console=ttyS0 quiet" --disk 4M --volume here
+        "boot.append=console=ttyS0 quiet no_timer_check" --disk 4M --volume here
     [[ -z ${second:-} ]] || expect 0 "" a disk add "$1" 4M --on "$second"
     expect 0 "" a start "$1" --on alpha
     booted a "$1"

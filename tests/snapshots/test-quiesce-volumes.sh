@@ -23,7 +23,8 @@ HOOK
     chmod +x "$dir/root/hook"
     make_guest qemu-ga
     expect 0 "" a create db agent=yes memory=192M "boot.kernel=$dir/vmlinuz" \
-        "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet" --disk 4M --volume here
+        "boot.initrd=$dir/initrd" "boot.append=console=ttyS0 quiet no_timer_check" \
+        --disk 4M --volume here
     expect 0 "" a disk add db 4M --on cold
     expect 0 "" a start db --on alpha
     booted a db

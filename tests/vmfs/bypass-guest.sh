@@ -40,7 +40,7 @@ rm -rf "$root"
 # -icount: its clocks go by the instructions that it has carried out.  So no lease of its ends because this machine has much to do.
 qemu-system-x86_64 -name test-bypass -machine q35 -accel tcg -icount shift=1,sleep=off -rtc clock=vm -cpu max -smp 1,maxcpus=2 -m 1536 \
     -nodefaults -no-user-config -display none -no-reboot -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$(kernel_version)" \
-    -initrd "$dir/machine.cpio" -append "console=ttyS0 quiet panic=-1 mitigations=off" -serial "file:$dir/machine.log" </dev/null \
+    -initrd "$dir/machine.cpio" -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" -serial "file:$dir/machine.log" </dev/null \
     >"$dir/qemu.log" 2>&1 &
 target_pids+=($!)
 is_through() { grep -qs BYPASS-DONE "$dir/machine.log" || ! kill -0 "${target_pids[0]}" 2>/dev/null; }

@@ -36,8 +36,8 @@ install "$here/tests/zones/uplinks-init.sh" "$root/init"
 timeout 1500 qemu-system-x86_64 -machine q35 -accel tcg -icount shift=1,sleep=off -rtc clock=vm \
     -cpu max -smp 1,maxcpus=2 -m 1024 -nodefaults -no-user-config -display none -no-reboot \
     -kernel "$LAB_CACHE/kernel/boot/vmlinuz-$(kernel_version)" -initrd "$dir/machine.cpio" \
-    -append "console=ttyS0 quiet panic=-1 mitigations=off" -serial "file:$dir/machine.log" \
-    </dev/null &
+    -append "console=ttyS0 quiet no_timer_check panic=-1 mitigations=off" \
+    -serial "file:$dir/machine.log" </dev/null &
 target_pids+=($!)
 wait $!
 tr -d '\r' <"$dir/machine.log" | tail -n 200
