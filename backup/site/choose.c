@@ -84,6 +84,8 @@ site_replicas(const struct site *site, json_t **ret_replicas)
             at++;
         json_array_insert_new(*ret_replicas, at, item);
     }
+    if (json_object_get(site->pairing, "former") && !json_array_size(*ret_replicas))
+        return site_fail(site, -ENOENT, "there is no site %s; see botella site ls", site->name);
     return 0;
 }
 

@@ -102,7 +102,7 @@ site_list_replicas(struct backup_job *job)
             json_array_append(listed, replica);
         }
     }
-    if (json_array_size(listed))
+    if (json_array_size(listed) && !json_object_get(site.pairing, "former"))
         site_describe_verdicts(&site, listed);
     if (!error && only && !json_array_size(listed))
         error = site_fail(&site, -ENOENT, "there is no replica %.64s for site %s", only, site.name);

@@ -19,7 +19,8 @@
 struct site {
     struct backup_job *job;
     /* As stored, and what botellad adds: "name"; "volumes", those of its zone that are mounted
-     * here; "elsewhere" and "lost", the label of one that only other hosts have, or none has. */
+     * here; "elsewhere" and "lost", the label of one that only other hosts have, or none has;
+     * "former": it is no longer stored, and has only its zone. */
     const json_t *pairing;
     const char *name;
     bool starts_here; /* load balancing does not choose the hosts of its guests */

@@ -100,7 +100,8 @@ show_paired(const json_t *site)
 static void
 show_unpaired(const json_t *result)
 {
-    printf("Site %s is no longer paired.\n", json_text(result, "site"));
+    printf("Site %s is no longer paired.  Its replicas stay until botella site remove.\n",
+           json_text(result, "site"));
 }
 
 /* A botellad of release 0.3.0 reports none. */

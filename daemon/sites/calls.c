@@ -555,9 +555,12 @@ on_work(struct rpc_request *request, json_t *given, void *data)
     char why[WHY_SIZE];
     json_t *stored;
     int error = find(sites, site, &stored, why);
+    bool is_former = error == -ENOENT && site_list_has("site.replicas,site.remove", call);
+    if (!json_object_set_new(args, "pairing",
+                             (is_former ? sites_former_pairing : sites_pairing)(sites, site)))
+        error = 0;
     if (!error && sites->runner.count >= COMMANDS_MAX)
         error = FAIL(-EBUSY, "too many site commands are running on this host; try again");
-    json_object_set_new(args, "pairing", sites_pairing(sites, site));
     json_object_set_new(args, "rules", settings_list(sites->agent->settings, SITE_RULE_SECTION));
     json_object_set_new(args, "silent_round_trip_ms",
                         json_integer(watches_silent_round_trip_ms(sites, site)));

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/table.h"
+#include "base/text.h"
 #include "daemon/backup/backup_worker.h"
 #include "daemon/dispatch/viewer.h"
 #include "daemon/inventory/catalog.h"
@@ -245,6 +246,25 @@ sites_pairing(const struct sites *sites, const char *name)
     json_object_set_new(pairing, "name", json_string(name));
     add_volumes(sites, pairing);
     add_hosts(sites, pairing);
+    return pairing;
+}
+
+json_t *
+sites_former_pairing(const struct sites *sites, const char *name)
+{
+    struct volumes *volumes = sites->agent->volumes;
+    const char *zone = NULL;
+    for (const struct volume *at = volumes ? volumes_first(volumes) : NULL; at; at = at->next) {
+        if (!is_mounted(sites->agent, at->uuid))
+            continue;
+        if (zone && strcmp(zone, at->zone) != 0)
+            return NULL;
+        zone = at->zone;
+    }
+    if (!zone || text_check_name(name))
+        return NULL;
+    json_t *pairing = json_pack("{s:s, s:s, s:b}", "name", name, "zone", zone, "former", true);
+    add_volumes(sites, pairing);
     return pairing;
 }
 

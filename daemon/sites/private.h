@@ -54,6 +54,9 @@ bool sites_is_activating(const struct sites *sites, const char *uuid);
 bool sites_may_claim(const json_t *pairing, const struct volume *volume);
 /* Returns the pairing as the worker needs it (backup/site/site.h), or NULL. */
 json_t *sites_pairing(const struct sites *sites, const char *name);
+/* The same, with "former", to reach the replicas of a site that is no longer paired.  NULL unless
+ * this host's volumes are of one zone. */
+json_t *sites_former_pairing(const struct sites *sites, const char *name);
 /* Returns the pairings whose token has been used, by name. */
 json_t *sites_paired(const struct sites *sites);
 int sites_port(const struct agent *agent);

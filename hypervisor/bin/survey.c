@@ -174,7 +174,7 @@ check_here(struct scan *scan)
     return register_each(scan->survey, scan->home, SURVEY_HERE, check_uuid, scan, scan->why);
 }
 
-/* No command could remove the replica of a site that is no longer paired. */
+/* The replica of a site that is no longer paired cannot become a guest. */
 static int
 find_paired(void *arg, const struct registered *guest)
 {

@@ -159,3 +159,12 @@ new_guest gold 4M
 expect 0 "" a template gold
 expect 0 "" a site sync west gold
 expect 0 "booted" b site test east gold
+
+echo "replicas can be listed and freed after the pairing has ended"
+expect 0 "" b site unpair east --yes
+expect 0 "gold" b site replicas east
+expect 1 "there is no site" b site failover east gold --yes
+expect 1 "there is no site" b site replicas north
+expect 0 "" b site remove east --all --yes
+expect 1 "there is no site" b site replicas east
+[[ -z $(find b/far/.replicas -name '*.img') ]] || fail "a replica is left"
