@@ -8,6 +8,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_paths.h"
+#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -103,7 +104,8 @@ sort_file(void *arg, int folder, const struct dirent *entry)
         (source->is_home && !strcmp(name, BIN_RUN_RECORD)))
         return 0;
     if (source->what == GUEST_DELETE_ALL ||
-        (source->what == GUEST_DELETE_DISKS && source->is_home && goes_with_disks(name)))
+        (source->what == GUEST_DELETE_DISKS &&
+         (guest_aside_file(name) || (source->is_home && goes_with_disks(name)))))
         return take(source, name);
     report(source->deletion, "left", path);
     return 0;

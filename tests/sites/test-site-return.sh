@@ -79,6 +79,17 @@ check has_aside $there/last
 expect 0 "" b snapshot delete last "$(points b last replica- | sed -n 1p)"
 check none_aside $there/last
 
+echo "or with its guest"
+new_guest gone 4M
+expect 0 "" a disk add gone 4M
+expect 0 "" a site sync west gone
+expect 0 "" a disk remove gone 1 --delete
+leave gone
+expect 0 "" b delete gone --yes
+check test ! -e $there/gone
+expect 0 "" b undelete gone
+check has_aside $there/gone
+
 echo "the other site takes the number and the name of a disk that stayed"
 new_guest both 4M
 exclude both
