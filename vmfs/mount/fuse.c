@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/scope.h"
+#include "base/volume_name.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -402,8 +403,11 @@ static int
 make_options(const struct vmfs_volume *vol, const struct vmfs_fuse_options *options, char *to, size_t size)
 {
     char source[1024];
-    size_t at = 0;
-    for (const char *c = options->source; *c && at + 2 < sizeof source; c++) {
+    /* libfuse 3.17 hands the source to mount(8), which fails unless it finds LABEL= or UUID= among the block devices. */
+    bool is_uuid;
+    const char *tag = volume_name_tag(options->source, &is_uuid);
+    size_t at = tag ? (size_t)snprintf(source, sizeof source, "%s:", is_uuid ? "uuid" : "label") : 0;
+    for (const char *c = tag ? tag : options->source; *c && at + 2 < sizeof source; c++) {
         if (*c == ',' || *c == '\\')
             source[at++] = '\\';
         source[at++] = *c;
