@@ -271,9 +271,8 @@ def replicas(model: Model, lab: Lab, host: str) -> None:
         newest = lab.query(host, "site", "replicas", peer, uuid).exited(0).pick(
             ["replicas", EACH, "points", EACH, "snapshot"])[0]
         for image, data in point.guest.machine.images.items():
-            folder = f"{image.volume or replica.volume}/.replicas/{peer}/{uuid}"
-            folder += ".disks" * bool(image.volume)
-            check_image(lab, host, f"/vmfs/{folder}/.snapshots/{newest}/{image.file}", data)
+            folder = os.path.dirname(replica.path(peer, image))
+            check_image(lab, host, f"{folder}/.snapshots/{newest}/{image.file}", data)
         model.inspected.add(f"{uuid}/{point_id}")
 
 

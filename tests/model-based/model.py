@@ -67,7 +67,7 @@ class Machine:
 
     def devices(self) -> set[str]:
         """Those that 'set' or 'cdrom insert' add only at the next boot."""
-        return {key for key in ("nic.0.network", "cdrom.0.file") if self.keys.get(key)}
+        return {key for key in ("nic.0.network", "cdrom.0.file", "qemu.args") if self.keys.get(key)}
 
     def iso(self) -> str:
         """The path of the image in its drive."""
@@ -180,6 +180,10 @@ class Replica:
     points: dict[str, SitePoint] = field(default_factory=dict)  # by ID, oldest first
     stay: Guest | None = None  # as it was when it last left this site
     places: dict[str, Image] = field(default_factory=dict)  # of the files that it has had
+
+    def path(self, sender: str, image: Image) -> str:
+        folder = f"/vmfs/{image.volume or self.volume}/.replicas/{sender}/{self.newest.guest.uuid}"
+        return f"{folder}{'.disks' * bool(image.volume)}/{image.file}"
 
     @property
     def newest(self) -> SitePoint:

@@ -9,8 +9,9 @@ from model import Guest, Image, Machine, Memory, Model
 from reply import EACH, Reply
 
 # The firmware finds nothing to boot and halts.  guest_io in helpers.sh uses the monitor.
-MONITOR = "qemu.args=-qmp tcp:127.0.0.1:7000,to=7099,server=on,wait=off"
-FIXED_KEYS = ["display=none", "boot.order=disk", "failover.limit=0", "shutdown.timeout=1s", MONITOR]
+MONITOR = "-qmp tcp:127.0.0.1:7000,to=7099,server=on,wait=off"
+FIXED_KEYS = ["display=none", "boot.order=disk", "failover.limit=0", "shutdown.timeout=1s",
+              f"qemu.args={MONITOR}"]
 MACHINE_KEYS = {"memory": ["16M", "24M", "32M"], "rtc": ["utc", "local", ""],
                 "rng": ["yes", "no", ""], "nic.0.network": []}  # the site's
 ADMIN_KEYS = {"tags": [*TAGS, ",".join(TAGS), ""], "owner": ["staff", "users", ""],
@@ -28,8 +29,8 @@ class Create(Command):
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         image = Image("", "disk0.img")
-        machine = Machine({"memory": "16M", "nic.0.network": self.network}, {0: image},
-                          {image: bytes(self.size)})
+        machine = Machine({"memory": "16M", "nic.0.network": self.network, "qemu.args": MONITOR},
+                          {0: image}, {image: bytes(self.size)})
         self.add_guest(model, reply, Guest(self.new_name, reply.learn("uuid", ["uuid"]),
                                            self.volume, machine, {"tags": self.tag}))
 

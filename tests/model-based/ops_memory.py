@@ -45,8 +45,8 @@ def lose_iso(model: Model, dice: Dice, lab: Lab, guest: Guest) -> bool:
 
 def memory_snapshot(model: Model, dice: Dice, lab: Lab) -> None:
     """It continues on any host, or nothing changes.  The snapshot is then deleted."""
-    guest = dice.guest(model, lambda guest: guest.host and guest.machine.disks
-                       and not guest.has_pending_device() and has_monitor(lab, guest))
+    guest = dice.guest(model, lambda guest: has_monitor(guest) and guest.machine.disks
+                       and not guest.has_pending_device())
     host = dice.one(host for host in model.site.hosts if host not in model.forbidden_hosts(guest))
     dice.focus, then = guest.name, guest.machine.copy()
     lab.botella(dice.host(), "snapshot", "create", guest.name, NAME, "--memory").exited(0)
@@ -62,7 +62,9 @@ def memory_snapshot(model: Model, dice: Dice, lab: Lab) -> None:
         reply.exited(0).expect(["resumed_on"], [host])
         guest.machine, guest.host = then, host
     reply = lab.query(dice.host(), "snapshot", "ls", guest.name)
-    reply.expect([{"current": True, "memory": True, "description": "d"}, "snapshot"], [NAME])
+    reply.expect([{"memory": True, "description": "d"}, "snapshot"], [NAME])
+    if guest.uuid not in model.protected:  # or else a cycle may have taken a newer one
+        reply.expect([{"current": True}, "snapshot"], [NAME])
     reply.require("botella-suspended" not in reply.pick([EACH, "snapshot"]),
                   "it counts as suspended", 'all(.snapshot != "botella-suspended")')
     lab.botella(dice.host(), "snapshot", "delete", guest.name, NAME).exited(0)

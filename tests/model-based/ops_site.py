@@ -86,7 +86,9 @@ def arrive(model: Model, lab: Lab, point: SitePoint, name: str, starts: bool) ->
     if starts:
         guest.run_on(*reply.pick([*entry, "host"]))
     adopt_points(model, lab, guest, replica)
-    lab.botella(host, "set", name, MONITOR).exited(0)  # the other site may not set it
+    if not guest.machine.keys.get("qemu.args"):
+        lab.botella(host, "set", name, f"qemu.args={MONITOR}").exited(0)
+        guest.machine.keys["qemu.args"] = MONITOR
     if name in lab.query(host, "site", "ls").pick(["sites", EACH, "rules", EACH, "name"]):
         model.protected.add(guest.uuid)
 

@@ -18,10 +18,9 @@ def scribble(dice: Dice, guest: Guest, image: Image) -> str:
     return command
 
 
-def has_monitor(lab: Lab, guest: Guest) -> bool:
-    """A guest that was started on its first arrival at a site has no qemu.args."""
-    pid, = lab.query(str(guest.host), "show", guest.name).exited(0).pick(["process", "pid"])
-    return b"tcp:127.0.0.1:7000" in lab.path(str(guest.host), f"/proc/{pid}/cmdline").read_bytes()
+def has_monitor(guest: Guest) -> bool:
+    """A guest that was started on its first arrival at a site runs without qemu.args."""
+    return bool(guest.host) and "qemu.args" in guest.booted
 
 
 def require_link(model: Model) -> None:
@@ -39,10 +38,8 @@ def write(model: Model, dice: Dice, lab: Lab) -> None:
 
 
 def write_running(model: Model, dice: Dice, lab: Lab) -> None:
-    guest = dice.guest(model, lambda guest: guest.host)
+    guest = dice.guest(model, has_monitor)
     number, image = dice.one(sorted(guest.machine.disks.items()))
-    if not has_monitor(lab, guest):
-        raise NotApplicable
     lab.helper("guest_io", guest.host, guest.name, number, scribble(dice, guest, image))
 
 

@@ -58,7 +58,7 @@ def give_way(model: Model, lab: Lab, guest: Guest, is_superseded: bool) -> None:
     """A protected guest does so by itself, once it is stopped."""
     host = model.site.hosts[0]
     by_itself = is_superseded and guest.uuid in model.protected and is_replicable(model, guest)
-    if is_superseded:
+    if is_superseded or record_of(model, lab, guest.uuid).get("generation"):  # or in a tie
         try_second_start(model, lab, guest)
     if guest.host:
         if by_itself:
@@ -77,6 +77,15 @@ def give_way(model: Model, lab: Lab, guest: Guest, is_superseded: bool) -> None:
     leave(model, lab, guest, kept=by_itself)
 
 
+def forget_files(model: Model, lab: Lab) -> None:
+    """A deleted disk leaves a replica with its last point, which depends on the clock."""
+    for replica in model.replicas.values():
+        for image in set(replica.places.values()) - replica.newest.guest.machine.images.keys():
+            path = lab.path(model.site.hosts[0], replica.path(model.other.site.name, image))
+            if not path.exists() and not any(path.parent.glob(f".aside-*-{image.file}")):
+                del replica.places[image.file]
+
+
 def settle(model: Model, lab: Lab) -> None:
     if not model.peer or not model.link.is_up:
         return
@@ -89,6 +98,7 @@ def settle(model: Model, lab: Lab) -> None:
             if (guest.uuid in each.protected and each.sent.get(guest.uuid) != state_of(guest)
                     and is_replicable(each, guest)):
                 sync(each, lab, guest)
+        forget_files(each.other, lab)
 
 
 def revived(model: Model, lab: Lab, guest: Guest) -> None:

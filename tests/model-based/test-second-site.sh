@@ -8,6 +8,7 @@ test_requires
 for program in python3 tgtd qemu-io; do
     command -v $program >/dev/null || test_skip "needs $program"
 done
-operations=site,file,cluster-config,create,set,write,snapshot,rollback,rename,backup
-exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 2 --steps 30 \
-    --only $operations --without site-failover-all
+operations=site,file,cluster-config,create,start,stop,suspend,migrate,write,write-running,snapshot
+operations+=,rollback,rename,move,disk-add,disk-exclude,disk-remove,backup
+exec python3 -B "$srcdir/tests/model-based/main.py" --build "$LAB_BUILD" --seed 2 --steps 70 \
+    --only $operations

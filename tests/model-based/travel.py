@@ -6,7 +6,7 @@ from itertools import count
 from lab import Site
 from model import Guest, Image, Machine, Model, Replica, SitePoint
 
-LOCAL_KEYS = ("cdrom.0.file", "cdrom.0.media")  # a path outside the folder stays at its site
+LOCAL_KEYS = ("cdrom.0.file", "cdrom.0.media", "qemu.args")  # the other site does not take them
 
 
 def counterpart(volume: str, theirs: Site, ours: Site) -> str:
