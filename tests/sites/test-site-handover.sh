@@ -121,7 +121,7 @@ running[squatter]=$!
 groups=()
 for root in /sys/fs/cgroup /sys/fs/cgroup/{cpu,memory,pids,unified}; do
     [[ -e $root/cgroup.procs ]] || continue
-    groups+=("$root/${BOTELLA_CGROUP:-botella/b}/twin")
+    groups+=("$root/$own_cgroup/b/twin")
     mkdir -p "${groups[-1]}"
     echo "${running[squatter]}" >"${groups[-1]}/cgroup.procs"
 done

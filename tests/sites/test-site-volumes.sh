@@ -133,7 +133,7 @@ expect 0 "" a stop db
 
 echo "# a volume that is not mounted"
 sync_db
-umount b/cold
+wait_until umount b/cold # a watch or a cycle may have a file open
 wait "${running[mount-b-cold]}"
 is_refused() { ! "$@" >last.out 2>&1 && grep -q "volume cold" last.out; }
 wait_until is_refused a site sync west db
@@ -293,7 +293,7 @@ expect 0 "" a site sync west front --json
 is .idle true
 
 echo "# a lost volume"
-umount b/cold
+wait_until umount b/cold # a watch or a cycle may have a file open
 wait "${running[mount-b-cold]}"
 wait_until b volume forget cold --yes
 expect 0 "" b site set east volumes=
