@@ -102,7 +102,8 @@ test_memory_stays_only_with_its_disks(void **unused)
         json_auto_t *point = point_of(is_received ? "received" : "kept", CONF, NULL);
         CLEANUP_ARRIVAL struct site_arrival arrival = { 0 };
         arrive(SITE_TO_ACTIVATE, point, pairing,
-               &(struct site_stay){ CONF, NULL, NULL, is_suspended, is_newest }, &arrival);
+               &(struct site_stay){ CONF, .is_suspended = is_suspended, .is_newest = is_newest },
+               &arrival);
         assert_int_equal(arrival.drops_memory, bits == 2 || bits == 3 || bits == 7);
         assert_int_equal(json_array_size(arrival.warnings), arrival.drops_memory);
     }
