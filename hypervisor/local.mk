@@ -32,7 +32,6 @@ hypervisor_libhypervisor_a_SOURCES = \
 	hypervisor/guest_rpc_define.c \
 	hypervisor/guest_rpc_priv.h \
 	hypervisor/guest_save.c \
-	hypervisor/guest_aside.c hypervisor/guest_aside.h \
 	hypervisor/guest_snapshot.c hypervisor/guest_snapshot.h \
 	hypervisor/guest_state.c hypervisor/guest_state.h \
 	hypervisor/guest_state_look.c \

@@ -7,9 +7,9 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "base/volume_name.h"
+#include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_aside.h"
 #include "hypervisor/snapshot_journal.h"
 
 #include <errno.h>

@@ -6,8 +6,8 @@
 #include "base/file.h"
 #include "base/scope.h"
 #include "base/text.h"
+#include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -254,7 +254,7 @@ site_replica_note_outside(struct site_replica *replica, const struct site_folder
 {
     json_auto_t *outside = NULL;
     int error = folder ? list_outside(folder, &outside) : 0;
-    if (folder == &replica->folder) /* those that were not fetched yet */
+    if (folder && folder == &replica->folder) /* those that were not fetched yet */
         json_object_update_missing(outside, json_object_get(replica->record, "outside"));
     if (error || json_object_size(outside))
         return error ? error : site_replica_note(replica, json_pack("{s:O}", "outside", outside));

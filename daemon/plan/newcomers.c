@@ -70,9 +70,10 @@ add(struct newcomers *it, const json_t *item, struct guest_conf *conf)
     json_object_update_new(spec, json_pack("{s:s, s:b}", "uuid", uuid, "restart", true));
     json_object_del(spec, "hosts"); /* a start ignores failover.hosts */
     /* Among equals the largest comes first, or small ones could leave no host with room for it. */
-    uint64_t size = MIN_OF(conf->memory_bytes >> 24, SIZE_RANKS - 1);
+    json_int_t size = (json_int_t)MIN_OF(conf->memory_bytes >> 24, SIZE_RANKS - 1);
     json_object_set_new(spec, "priority",
-                        json_integer((json_int_t)(conf->failover_priority * SIZE_RANKS + size)));
+                        json_integer((json_int_t)conf->failover_priority * (json_int_t)SIZE_RANKS +
+                                     size));
     json_array_append_new(it->specs, spec);
 }
 

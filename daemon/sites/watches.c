@@ -235,7 +235,9 @@ watches_add_alarms(const struct sites *sites, json_t *status)
 json_t *
 sites_claims(const struct agent *agent)
 {
-    json_auto_t *paired = agent->sites ? sites_paired(agent->sites) : NULL;
+    if (!agent->sites)
+        return json_object();
+    json_auto_t *paired = sites_paired(agent->sites);
     json_t *claims = json_object(), *pairing;
     const char *site;
     json_object_foreach(paired, site, pairing) {

@@ -7,8 +7,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/conf/guest_paths.h"
-#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>

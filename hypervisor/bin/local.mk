@@ -5,6 +5,7 @@ hypervisor_libhypervisor_a_SOURCES += \
 	hypervisor/bin/delete.c hypervisor/bin/delete.h \
 	hypervisor/bin/delete_plan.c \
 	hypervisor/bin/entry.c hypervisor/bin/entry.h \
+	hypervisor/bin/guest_aside.c hypervisor/bin/guest_aside.h \
 	hypervisor/bin/register.c hypervisor/bin/register.h \
 	hypervisor/bin/survey.c hypervisor/bin/survey.h \
 	hypervisor/bin/sweep.c hypervisor/bin/sweep.h \

@@ -8,9 +8,9 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/tree.h"
 #include "hypervisor/change/move.h"
-#include "hypervisor/guest_aside.h"
 #include "hypervisor/guest_memory.h"
 #include "hypervisor/snapshot_tree.h"
 

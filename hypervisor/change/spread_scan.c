@@ -6,8 +6,8 @@
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
+#include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/bin/tree.h"
-#include "hypervisor/guest_aside.h"
 
 #include <errno.h>
 #include <fcntl.h>

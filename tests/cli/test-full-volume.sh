@@ -34,7 +34,8 @@ running[mount]=$!
 wait_until says events volume.mounted
 
 echo "# the volume becomes full while a guest runs"
-wait_until botella create web memory=192M boot.kernel=vmlinuz boot.initrd=initrd.gz "boot.append=console=ttyS0 quiet no_timer_check panic=-1" --disk 64M
+wait_until botella create web memory=192M boot.kernel=vmlinuz boot.initrd=initrd.gz \
+    "boot.append=console=ttyS0 quiet no_timer_check panic=-1" --disk 64M
 cp "$dir/guest/vmlinuz" "$dir/guest/initrd.gz" "$volume/vms/web/"
 # The guest writes "beat N" to block N of its disk, and so needs a new cluster after 128 of them.
 block() { dd if="$volume/vms/web/disk0.img" bs=512 skip="$1" count=1 status=none | tr -d '\0\n'; }

@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
 """Commands for the ISO library and the CD drive."""
 import os
 from typing import Iterator

@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
 """Suspending, and snapshots with memory."""
 import os
 from typing import Iterator

@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
 """Replication, and the commands by which a guest changes sites.  Each runs at either site."""
 import json
 from typing import Iterator

@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
 """botellad runs cycles of protected guests when it sees fit, and makes a superseded guest a
 replica.  So that a seed takes the same course, settle() completes both after each step."""
 import json

@@ -1,3 +1,4 @@
+# SPDX-License-Identifier: GPL-2.0-or-later
 """What becomes of a guest on its way to the other site, by docs/guide/sites.md.  Pure steps."""
 from copy import deepcopy
 from dataclasses import replace

@@ -6,8 +6,8 @@
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
+#include "hypervisor/bin/guest_aside.h"
 #include "hypervisor/conf/guest_text.h"
-#include "hypervisor/guest_aside.h"
 #include "hypervisor/snapshot_journal.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-#include "hypervisor/guest_aside.h"
+#include "hypervisor/bin/guest_aside.h"
 
 #include "base/file.h"
 #include "hypervisor/bin/tree.h"

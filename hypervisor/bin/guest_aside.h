@@ -6,8 +6,8 @@
  *
  * File I/O on a volume: not for the thread of a loop.  These return 0 or a negative errno.
  */
-#ifndef BOTELLA_HYPERVISOR_GUEST_ASIDE_H
-#define BOTELLA_HYPERVISOR_GUEST_ASIDE_H
+#ifndef BOTELLA_HYPERVISOR_BIN_GUEST_ASIDE_H
+#define BOTELLA_HYPERVISOR_BIN_GUEST_ASIDE_H
 
 #include "base/err.h"
 
