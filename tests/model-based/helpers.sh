@@ -157,7 +157,7 @@ has_marks() {
         'all(.replicas[]; $marks[.uuid] != (.deleted_ms == null))' >/dev/null
 }
 
-# await_marks HOST SITE JSON: by UUID, whether the replica must be marked as that of a deleted guest.
+# await_marks HOST SITE JSON: by UUID, whether the replica must be marked as deleted.
 await_marks() {
     has_marks "$@" || { ask_now "$1" "$2" && lab_wait 60 "the marks of replicas" has_marks "$@"; }
 }

@@ -162,7 +162,8 @@ wait_until replica_has b east "$second" .current_ms
 expect 3 "more than one" b site remove east web --yes
 power_off a fast
 record=b/far/.replicas/east/$first.json
-jq 'del(.deleted_ms)' "$record" >record && cp record "$record"
+jq 'del(.deleted_ms)' "$record" >edited.json
+cp edited.json "$record"
 expect 0 "" b site failover east web --yes
 check test "$(uuid_of b web)" = "$new"
 expect 0 "" b site failover east --all --yes --json

@@ -102,7 +102,8 @@ done
 kill_hard turns
 sync_db
 expect 0 "" b site replicas east db --json
-is '[.replicas[0].points[].snapshot] | sort' "$(cd "$stored/.snapshots" && jq -cn '$ARGS.positional' --args -- *)"
+is '[.replicas[0].points[].snapshot] | sort' \
+    "$(cd "$stored/.snapshots" && jq -cn '$ARGS.positional' --args -- *)"
 is '.replicas[0].point_count < 9' true
 [[ $(find "$home/.snapshots" -type f | wc -l) == 1 ]] || fail "slow has: $(ls "$home/.snapshots")"
 
@@ -195,7 +196,8 @@ same "a/slow/disks/$(uuid_of a look)/disk3.img" kept.img
 expect 0 "" a delete look --all --purge --yes
 expect 0 "" a site switchover west db --yes
 expect 0 "" a site remove west db --at "$kept" --yes
-[[ -z $(find a/slow -name '*disk3.img') ]] || fail "it holds space: $(find a/slow -name '*disk3.img')"
+[[ -z $(find a/slow -name '*disk3.img') ]] ||
+    fail "it holds space: $(find a/slow -name '*disk3.img')"
 
 echo "# disks that are added, moved and excluded"
 expect 0 "" b disk add db 4M --on cold --number 5

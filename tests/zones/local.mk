@@ -34,3 +34,4 @@ EXTRA_DIST += tests/zones/corpus tests/zones/hosts.sh tests/zones/uplinks-init.s
 check_PROGRAMS += tests/zones/test-logs
 TESTS += tests/zones/test-logs
 tests_zones_test_logs_LDADD = $(HYPERVISOR_LIBS) $(BASE_LIBS) $(TEST_LIBS)
+tests/zones/test-uplinks.log: tests/zones/test-nic$(EXEEXT)
