@@ -62,11 +62,7 @@ const settingFields = (inventory: Inventory): Field[] => [
     help: t('Bytes per second, such as 50M'),
     half: true,
   },
-  {
-    key: 'volumes',
-    label: t('Volume mapping'),
-    help: t('THEIRS:OURS, separated by commas'),
-  },
+  { key: 'volumes', label: t('Volume mapping'), help: t('THEIRS:OURS, separated by commas') },
   {
     key: 'networks',
     label: t('Network mapping'),
