@@ -44,9 +44,12 @@ def record_of(model: Model, lab: Lab, uuid: str) -> dict[str, Any]:
 
 
 def lead(model: Model, lab: Lab, uuid: str) -> int:
-    """Negative if the other site has taken the guest over."""
+    """Negative if the other site has taken the guest over.  A site that has already given way in
+    the background has a replica, and then adopts the other's generation."""
     ours, theirs = (record_of(each, lab, uuid).get("generation", 0) for each in model.sites())
-    return ours - theirs
+    here, there = (any(lab.path(each.site.hosts[0], "/vmfs").glob(f"*/.replicas/*/{uuid}"))
+                   for each in model.sites())
+    return ours - theirs or there - here
 
 
 def try_second_start(model: Model, lab: Lab, guest: Guest) -> None:
