@@ -250,16 +250,22 @@ list_outside(const struct site_folder *folder, json_t **ret_outside)
 }
 
 int
+site_replica_forget_outside(struct site_replica *replica)
+{
+    return json_object_del(replica->record, "outside") ? 0
+                                                       : site_replica_note(replica, json_object());
+}
+
+int
 site_replica_note_outside(struct site_replica *replica, const struct site_folder *folder)
 {
     json_auto_t *outside = NULL;
-    int error = folder ? list_outside(folder, &outside) : 0;
-    if (folder && folder == &replica->folder) /* those that were not fetched yet */
+    int error = list_outside(folder, &outside);
+    if (folder == &replica->folder) /* those that were not fetched yet */
         json_object_update_missing(outside, json_object_get(replica->record, "outside"));
     if (error || json_object_size(outside))
         return error ? error : site_replica_note(replica, json_pack("{s:O}", "outside", outside));
-    return json_object_del(replica->record, "outside") ? 0
-                                                       : site_replica_note(replica, json_object());
+    return site_replica_forget_outside(replica);
 }
 
 /* A file's place in both roles. */
@@ -327,7 +333,7 @@ site_replica_gather(struct site_replica *replica)
                  (error = move_file(&places.as_guest, &places.as_replica, file)))
             return error;
     }
-    return is_complete ? site_replica_note_outside(replica, NULL) : 0;
+    return is_complete ? site_replica_forget_outside(replica) : 0;
 }
 
 int

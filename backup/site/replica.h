@@ -46,9 +46,10 @@ int site_replica_note(struct site_replica *replica, json_t *changes) BOT_CHECK_R
  * before the folder is renamed to vms/, and come back after it has left.  Meanwhile the record's
  * "outside" names them, and whoever locks the replica fetches them back.
  */
-/* Notes the files of 'folder' that are about to change places; NULL: that none is. */
+/* Notes the files of 'folder' that are about to change places; the second, that none is. */
 int site_replica_note_outside(struct site_replica *replica,
                               const struct site_folder *folder) BOT_CHECK_RESULT;
+int site_replica_forget_outside(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Loads it again, and fetches those files. */
 int site_replica_gather(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Moves its files to disks/UUID, where it replaces none. */

@@ -124,7 +124,7 @@ publish(struct site_replica *replica, const struct site_folder *to, struct guest
     replica->exists = false;
     if (!guest_lock_bar_starts(lock))
         guest_lock_allow_starts(lock);
-    (void)!site_replica_note_outside(replica, NULL); /* a demotion replaces it */
+    (void)!site_replica_forget_outside(replica); /* a demotion replaces it */
     return 0;
 }
 
