@@ -294,6 +294,8 @@ done(void *data, const struct rpc_answer *answer)
     else if (answer->error == -EBUSY)
         REFUSE(ask, -EBUSY, "guest %s: a disk of it is open, is being rolled back, or an earlier rollback was interrupted: %s", ask->guest,
                answer->message);
+    else if (answer->error == -ENOENT && is(ask, "snapshot.create"))
+        REFUSE(ask, -ENOENT, "guest %s: %s; a snapshot or suspend needs at least one disk image", ask->guest, answer->message);
     else if (answer->error == -E2BIG)
         REFUSE(ask, -E2BIG, "guest %s: there are more than 64 files in %s/vms/%s", ask->guest, ask->mount_point, ask->guest);
     else if (answer->error == -EEXIST && is(ask, "snapshot.clone"))

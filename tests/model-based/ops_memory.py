@@ -23,6 +23,8 @@ class Suspend(Command):
     def obstacles(self, model: Model) -> Iterator[str]:
         if not self.guest(model).host:
             yield "it is not running"
+        if not self.guest(model).machine.images:
+            yield "it has no disk image"
 
     def may_fail(self, model: Model) -> bool:
         return self.guest(model).has_pending_device()

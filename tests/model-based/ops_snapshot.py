@@ -21,6 +21,8 @@ class Snapshot(Command):
             yield "the snapshot exists"
         if self.partial and not self.guest(model).machine.local().images:
             yield "it has no file in its own directory"
+        if not self.guest(model).machine.images:
+            yield "it has no disk image"
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         self.apply_unanswered(model, lab)
