@@ -14,7 +14,7 @@
  * read before waits in 'in' (at most one line and one chunk).  A TLS transport may hold bytes that poll does not
  * show, so resuming reads soon, from the loop, instead of waiting for POLLIN.
  */
-#include "base/rpc_message.h"
+#include "base/rpc_parts.h"
 #include "base/rpc_private.h"
 
 #include "base/clock.h"
@@ -41,6 +41,7 @@ struct pending {
     qb_loop_timer_handle timer;
     bool timed;
     struct rpc_deadline deadline;
+    struct rpc_buffer parts;
 };
 
 struct rpc_conn {
@@ -49,6 +50,7 @@ struct rpc_conn {
     struct rpc_conn_config config;
     int fd;                     /* transport of ops == NULL */
     struct rpc_buffer in, out;
+    size_t allowance;           /* of 'out' beyond RPC_OUT_MAX, until it is empty: results in parts */
     size_t scanned;             /* bytes of 'in' from its front known to hold no newline */
     struct pending *pending;
     struct rpc_request *requests;
@@ -92,6 +94,7 @@ pending_finish(struct pending *pending, const struct rpc_answer *answer)
     if (pending->timed)
         qb_loop_timer_del(pending->conn->config.loop, pending->timer);
     pending->callback.done(pending->callback.data, answer);
+    rpc_buffer_free(&pending->parts);
     free(pending);
 }
 
@@ -181,7 +184,7 @@ conn_send_line(struct rpc_conn *conn, char *line, size_t size)
 {
     char *room = NULL;
     int error = conn->ended || conn->broken ? -ENOTCONN : 0;
-    if (!error && rpc_buffer_pending(&conn->out) + size > RPC_OUT_MAX)
+    if (!error && rpc_buffer_pending(&conn->out) + size > RPC_OUT_MAX + conn->allowance)
         error = -ENOBUFS;
     if (!error && !(room = rpc_buffer_room(&conn->out, size)))
         error = -ENOMEM;
@@ -196,14 +199,22 @@ conn_send_line(struct rpc_conn *conn, char *line, size_t size)
 
 /* Sends an answer; if it cannot be sent, the connection ends, for the peer would wait for ever. */
 static void
-conn_send_answer(struct rpc_conn *conn, enum rpc_kind kind, json_int_t id, json_t *body)
+conn_send_answer(struct rpc_conn *conn, enum rpc_kind kind, json_int_t id, json_t *body, bool in_parts)
 {
+    json_auto_t *whole = json_incref(body);
+    const char *why = "the answer exceeds the message limit of 1 MiB";
     char *line;
     size_t size;
     int error = rpc_message_line(kind, id, NULL, body, &line, &size);
+    if (error == -EMSGSIZE && in_parts) {
+        bool is_behind = rpc_buffer_pending(&conn->out) > RPC_RESULT_MAX;
+        why = is_behind ? "too many large answers are unread" : RPC_RESULT_TOO_LARGE;
+        error = is_behind ? -EMSGSIZE : rpc_parts_make(id, whole, &line, &size);
+        if (!error)
+            conn->allowance = rpc_buffer_pending(&conn->out) + size;
+    }
     if (error == -EMSGSIZE)
-        error = rpc_message_line(RPC_ERROR, id, NULL, rpc_error_body(error, "the answer exceeds the message limit of 1 MiB"),
-                                 &line, &size);
+        error = rpc_message_line(RPC_ERROR, id, NULL, rpc_error_body(error, why), &line, &size);
     if (!error)
         error = conn_send_line(conn, line, size);
     if (error && error != -ENOTCONN && !conn->ended && !conn->broken) {
@@ -229,6 +240,7 @@ conn_flush(struct rpc_conn *conn)
         assert((size_t)n <= rpc_buffer_pending(&conn->out));
         rpc_buffer_take(&conn->out, (size_t)n);
     }
+    conn->allowance = 0;
     if (conn->missed) {
         unsigned missed = conn->missed;
         conn->missed = 0;
@@ -279,7 +291,8 @@ rpc_request_result(struct rpc_request *request, json_t *result)
 {
     if (request->conn)
         conn_send_answer(request->conn, RPC_RESULT, request->message.id,
-                         request->filter ? request->filter(request, result, request->filter_data) : json_incref(result));
+                         request->filter ? request->filter(request, result, request->filter_data) : json_incref(result),
+                         request->from != RPC_PEER_STRANGER && json_is_true(json_object_get(request->message.root, "parts")));
     else if (request->local.done)
         request->local.done(request->local.data, &(struct rpc_answer){ 0, "", result ? result : json_null() });
     json_decref(result);
@@ -296,7 +309,7 @@ rpc_request_error(struct rpc_request *request, int error, const char *format, ..
     va_end(list);
     assert(error < 0);
     if (request->conn)
-        conn_send_answer(request->conn, RPC_ERROR, request->message.id, rpc_error_body(error, text));
+        conn_send_answer(request->conn, RPC_ERROR, request->message.id, rpc_error_body(error, text), false);
     else if (request->local.done)
         request->local.done(request->local.data, &(struct rpc_answer){ error, text, NULL });
     request_free(request);
@@ -404,22 +417,25 @@ conn_serve(struct rpc_conn *conn, struct rpc_message *message)
 
 /* Ends or continues the call of ours that 'message' answers.  An answer nobody waits for (any more) is dropped. */
 static void
-conn_answered(struct rpc_conn *conn, const struct rpc_message *message)
+conn_answered(struct rpc_conn *conn, struct rpc_message *message)
 {
     struct pending **at = &conn->pending;
     while (*at && (*at)->id != message->id)
         at = &(*at)->next;
     struct pending *pending = *at;
-    if (!pending)
+    int taken = pending ? rpc_parts_take(&pending->parts, message) : 0;
+    if (!pending || taken > 0)
         return;
-    if (message->kind == RPC_PROGRESS) {
+    if (!taken && message->kind == RPC_PROGRESS) {
         if (pending->callback.progress)
             pending->callback.progress(pending->callback.data, message->body);
         return;
     }
     *at = pending->next;
     struct rpc_answer answer = { 0, "", message->body };
-    if (message->kind == RPC_ERROR) {
+    if (taken) {
+        answer = (struct rpc_answer){ BOT_EUNKNOWN, "the parts of the answer cannot be joined", NULL };
+    } else if (message->kind == RPC_ERROR) {
         answer.result = NULL;
         answer.error = rpc_error_read(message->body, &answer.message);
     }
@@ -430,7 +446,7 @@ conn_answered(struct rpc_conn *conn, const struct rpc_message *message)
 static void
 conn_refuse(struct rpc_conn *conn, const char *why)
 {
-    conn_send_answer(conn, RPC_ERROR, -1, rpc_error_body(BOT_EPROTO, why));
+    conn_send_answer(conn, RPC_ERROR, -1, rpc_error_body(BOT_EPROTO, why), false);
     conn->closing = true;
     conn_kick(conn);
 }

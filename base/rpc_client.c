@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /* Clients of a UNIX socket: on a loop, and a small blocking one for tools. */
-#include "base/rpc_message.h"
+#include "base/rpc_parts.h"
 #include "base/rpc_private.h"
 
 #include "base/clock.h"
@@ -17,7 +17,7 @@
 
 struct rpc_client {
     int fd;
-    struct rpc_buffer in;
+    struct rpc_buffer in, parts;
     size_t scanned;             /* bytes of 'in' known to hold no newline */
     json_int_t next_id;
     bool lost;                  /* the connection is of no use any more */
@@ -217,6 +217,11 @@ take_answer(struct rpc_client *client, json_int_t id, struct rpc_message *messag
     }
     if (message->kind == RPC_CALL || message->id != id)
         return false;
+    int taken = rpc_parts_take(&client->parts, message);
+    if (taken) {
+        *ret_error = taken < 0 ? lose(client, BOT_EUNKNOWN, "the parts of the answer cannot be joined") : 0;
+        return taken < 0;
+    }
     if (message->kind == RPC_PROGRESS) {
         if (hooks && hooks->progress)
             hooks->progress(hooks->data, message->body);
@@ -260,6 +265,7 @@ rpc_client_call(struct rpc_client *client, const char *verb, json_t *args, uint6
     struct rpc_deadline deadline = rpc_deadline_new(timeout_ms, clock_now_ms());
     error = send_line(client, line, size, timeout_ms ? deadline.until_ms : 0);
     free(line);
+    rpc_buffer_free(&client->parts);            /* of a call that has timed out */
     bool answered = false;
     while (!error && !answered) {
         struct rpc_message message;
@@ -313,6 +319,7 @@ rpc_client_close(struct rpc_client *client)
         return;
     close(client->fd);
     rpc_buffer_free(&client->in);
+    rpc_buffer_free(&client->parts);
     json_decref(client->auth);
     free(client);
 }

@@ -117,7 +117,7 @@ build(enum rpc_kind kind, json_int_t id, const char *name, json_t *body)
     const char *body_key = "args";
     if (kind == RPC_CALL || kind == RPC_EVENT) {
         good = good && put(root, kind == RPC_CALL ? "call" : "event", json_string(name));
-        good = good && (kind != RPC_CALL || put(root, "patient", json_true()));
+        good = good && (kind != RPC_CALL || (put(root, "patient", json_true()) && put(root, "parts", json_true())));
         body_key = kind == RPC_CALL ? "args" : "data";
     } else {
         body_key = keys[kind].key;

@@ -6,7 +6,7 @@
 #include "tests/fuzz.h"
 
 #include "base/rpc.h"
-#include "base/rpc_message.h"
+#include "base/rpc_parts.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,7 +14,7 @@
 #include <string.h>
 
 static void
-run_line(const char *line, size_t size)
+run_line(const char *line, size_t size, struct rpc_buffer *parts)
 {
     struct rpc_message message, again;
     const char *why = NULL, *text = NULL;
@@ -39,13 +39,15 @@ run_line(const char *line, size_t size)
         rpc_message_clear(&again);
         free(written);
     }
+    error = rpc_parts_take(parts, &message);
+    assert(error == 0 || error == 1 || error == BOT_EPROTO);
     rpc_message_clear(&message);
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct rpc_buffer buffer = { .data = NULL };
+    struct rpc_buffer buffer = { .data = NULL }, parts = { .data = NULL };
     size_t taken = 0;
     for (size_t at = 0, piece = 1; at < size; at += piece, piece = piece * 3 % 4093 + 1) {
         if (piece > size - at)
@@ -59,13 +61,14 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
                (end = memchr(buffer.data + buffer.at, '\n', rpc_buffer_pending(&buffer))) != NULL) {
             size_t length = (size_t)(end - (buffer.data + buffer.at));
             assert(memcmp(buffer.data + buffer.at, data + taken, length) == 0);
-            run_line(buffer.data + buffer.at, length);
+            run_line(buffer.data + buffer.at, length, &parts);
             rpc_buffer_take(&buffer, length + 1);
             taken += length + 1;
         }
     }
     assert(rpc_buffer_pending(&buffer) == size - taken);
     rpc_buffer_free(&buffer);
+    rpc_buffer_free(&parts);
     return 0;
 }
 

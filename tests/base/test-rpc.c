@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/rpc.h"
+#include "base/rpc_parts.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -319,11 +320,55 @@ calls_and_answers(void **state)
     assert_int_equal(json_array_size(seen.result), 8);
     call(conn, "big", json_pack("{s:i}", "size", 1000000));
     assert_int_equal(json_string_length(seen.result), 1000000);
-    call(conn, "big", json_pack("{s:i}", "size", 2000000));
-    assert_int_equal(seen.error, -EMSGSIZE);
+    call(conn, "big", json_pack("{s:i}", "size", (int)RPC_OUT_MAX + 1));
+    assert_int_equal(json_string_length(seen.result), RPC_OUT_MAX + 1);
     assert_int_equal(seen.closed, 0);
     rpc_conn_close(conn);
     seen_clear();
+}
+
+static void
+parts_only_for_who_asks(void **state)
+{
+    (void)state;
+    static const char text[] = "{\"id\":3,\"call\":\"big\",\"args\":{\"size\":2000000}}\n";
+    char answer[4096];
+    bool closed;
+    int fd = raw_connect();
+    raw_write(fd, text, sizeof text - 1);
+    raw_read(fd, answer, sizeof answer, &closed);
+    assert_non_null(strstr(answer, "EMSGSIZE"));
+    assert_false(closed);
+    close(fd);
+}
+
+static void
+parts_are_joined_up_to_a_limit(void **state)
+{
+    (void)state;
+    json_auto_t *result = json_array();
+    struct rpc_buffer parts = { 0 };
+    struct rpc_message message;
+    const char *why;
+    char *lines;
+    size_t size;
+    for (int n = 0; n < 40000; n++)
+        json_array_append_new(result, json_string("\"\\\u00e4\n"));
+    assert_int_equal(rpc_parts_make(7, result, &lines, &size), 0);
+    for (char *line = lines, *end; line < lines + size; line = end + 1) {
+        end = memchr(line, '\n', (size_t)(lines + size - line));
+        assert_true(end - line < RPC_LINE_MAX);
+        assert_int_equal(rpc_message_parse(line, (size_t)(end - line), &message, &why), 0);
+        if (line == lines) {
+            struct rpc_buffer full = { .end = RPC_RESULT_MAX };
+            assert_int_equal(rpc_parts_take(&full, &message), -EMSGSIZE);
+        }
+        bool is_last = end + 1 == lines + size;
+        assert_int_equal(rpc_parts_take(&parts, &message), !is_last);
+        assert_int_equal(json_equal(message.body, result), is_last);
+        rpc_message_clear(&message);
+    }
+    free(lines);
 }
 
 static void
@@ -880,6 +925,8 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_and_answers), cmocka_unit_test(a_call_too_long_is_refused_here),
+        cmocka_unit_test(calls_and_answers), cmocka_unit_test(parts_only_for_who_asks),
+        cmocka_unit_test(calls_and_answers), cmocka_unit_test(parts_are_joined_up_to_a_limit),
         cmocka_unit_test(an_answer_may_come_later), cmocka_unit_test(a_lost_connection_leaves_the_outcome_unknown),
         cmocka_unit_test(a_call_times_out), cmocka_unit_test(closing_in_a_callback),
         cmocka_unit_test(garbage_is_refused), cmocka_unit_test(answers_nobody_asked_for),
