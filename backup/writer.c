@@ -19,6 +19,10 @@
 /* A pack of which less than 1/7 is in use is retired.  Over time, that reads 1/6 more than what has
  * changed, at most. */
 #define SPARSE_PACK 7
+/* Pages share a pack with data only if they are less than 1/16 of it, or a few KiB: they are
+ * garbage once their point is pruned, while the data may be used for years. */
+#define INDEX_PARTS 16
+#define INDEX_SMALL_BYTES 4096
 /* Reads fail for a moment while the guest's host changes its snapshots, or is being recovered. */
 #define READ_RETRY_MS 60000
 #define READ_PAUSE_MS 100
@@ -36,6 +40,8 @@ struct writer {
     bool pack_open;
     uint8_t *spare; /* the pages again, as stored */
     size_t spare_size;
+    uint8_t *pending; /* the same of those from 'pages_placed' on, which are in no pack yet */
+    size_t pending_size, pages_placed;
 
     /* The page in progress; constant while the pool has items. */
     const struct backup_source *source;
@@ -178,6 +184,16 @@ seek(const struct writer *writer, int fd, uint64_t offset, int whence, uint64_t 
     }
 }
 
+/* Looking for a hole may read the map of the whole file, which pays only if much has changed. */
+static bool
+has_many(const uint8_t *changed, uint64_t blocks)
+{
+    uint64_t count = 0;
+    for (uint64_t i = 0; i < blocks / 8; i++)
+        count += (unsigned)__builtin_popcount(changed[i]);
+    return count > blocks / 64;
+}
+
 /* Finds the blocks of file 'index' that are mapped, and are among 'changed' unless that is NULL. */
 static int
 find_wanted(struct writer *writer, unsigned index, const uint8_t *changed, struct target_error *why)
@@ -186,6 +202,7 @@ find_wanted(struct writer *writer, unsigned index, const uint8_t *changed, struc
     uint64_t size = size_of(source), blocks = blocks_in(size), mapped_until = 0;
     if (!(writer->wanted[index] = backup_bitmap_new(size)))
         return backup_fail(why, -ENOMEM, "out of memory");
+    bool seeks_holes = !changed || has_many(changed, blocks);
     for (uint64_t block = 0; block < blocks; block++) {
         if (changed && !has_bit(changed, block))
             continue;
@@ -193,7 +210,9 @@ find_wanted(struct writer *writer, unsigned index, const uint8_t *changed, struc
             int64_t data = seek(writer, source->fd, block * BACKUP_BLOCK_BYTES, SEEK_DATA, size);
             if (data >= (int64_t)size)
                 break;
-            int64_t hole = data < 0 ? data : seek(writer, source->fd, data, SEEK_HOLE, size);
+            int64_t hole = data;
+            if (data >= 0 && seeks_holes)
+                hole = seek(writer, source->fd, data, SEEK_HOLE, size);
             if (hole < 0)
                 return source_failed(source, (int)hole, why);
             mapped_until = blocks_in((uint64_t)MAX_OF(hole, data + 1));
@@ -310,19 +329,44 @@ plan_whole_page(struct writer *writer)
         writer->to_read[i] = writer->page_offset + (uint64_t)i * BACKUP_BLOCK_BYTES < writer->size;
 }
 
-/* A page follows its data, so a truncated pack loses it first.  Returns false without memory. */
+/* Adds the frame in writer->stored to a buffer.  Returns false without memory. */
 static bool
-keep_spare(struct writer *writer, const struct backup_frame *frame)
+keep_frame(const struct writer *writer, const struct backup_frame *frame, uint8_t **buffer,
+           size_t *size)
 {
-    if (writer->spare_size + sizeof writer->stored > BACKUP_SPARE_MAX)
-        return true;
-    uint8_t *spare = realloc(writer->spare, writer->spare_size + frame->stored);
-    if (!spare)
+    uint8_t *larger = realloc(*buffer, *size + frame->stored);
+    if (!larger)
         return false;
-    memcpy(spare + writer->spare_size, writer->stored, frame->stored);
-    writer->spare = spare;
-    writer->spare_size += frame->stored;
+    memcpy(larger + *size, writer->stored, frame->stored);
+    *buffer = larger;
+    *size += frame->stored;
     return true;
+}
+
+/* A page follows its data, so a truncated pack loses it first: hence the spare copy. */
+static bool
+keep_page(struct writer *writer, const struct backup_frame *frame)
+{
+    return keep_frame(writer, frame, &writer->pending, &writer->pending_size) &&
+           (writer->spare_size + sizeof writer->stored > BACKUP_SPARE_MAX ||
+            keep_frame(writer, frame, &writer->spare, &writer->spare_size));
+}
+
+/* Appends the pending pages, and closes their pack. */
+static int
+place_pages(struct writer *writer, struct target_error *why)
+{
+    struct backup_point *point = &writer->point;
+    size_t data = writer->pack_open ? point->packs[point->pack_count - 1].size : 0;
+    bool shares = writer->pending_size <= MAX_OF(data / INDEX_PARTS, (size_t)INDEX_SMALL_BYTES);
+    int error = shares ? 0 : flush_pack(writer, why);
+    for (size_t at = 0; !error && writer->pages_placed < point->page_count;) {
+        struct backup_frame *frame = &point->pages[writer->pages_placed++].frame;
+        error = append(writer, writer->pending + at, frame, why);
+        at += frame->stored;
+    }
+    writer->pending_size = 0;
+    return error ? error : flush_pack(writer, why);
 }
 
 static int
@@ -342,11 +386,10 @@ store_page(struct writer *writer, unsigned file, struct target_error *why)
     if (pages)
         point->pages = pages;
     if (!pages || backup_frame_encode(writer->codec, writer->text, writer->stored, &ref.frame) ||
-        !keep_spare(writer, &ref.frame))
+        !keep_page(writer, &ref.frame))
         return backup_fail(why, -ENOMEM, "out of memory");
-    int error = append(writer, writer->stored, &ref.frame, why);
     point->pages[point->page_count++] = ref;
-    return error;
+    return writer->pending_size > writer->pack_limit / 2 ? place_pages(writer, why) : 0;
 }
 
 static int
@@ -569,7 +612,7 @@ backup_write(struct backup_store *store, const struct backup_plan *plan, struct 
         error = write_file(writer, i, why);
     backup_pool_free(writer->pool);
     if (!error)
-        error = flush_pack(writer, why);
+        error = place_pages(writer, why);
     if (!error)
         error = commit(writer, why);
     for (unsigned i = 0; i < plan->source_count; i++)
@@ -579,6 +622,7 @@ backup_write(struct backup_store *store, const struct backup_plan *plan, struct 
     free(writer->point.pages);
     free(writer->retired);
     free(writer->spare);
+    free(writer->pending);
     explicit_bzero(&writer->point.key, sizeof writer->point.key);
     return error;
 }

@@ -153,6 +153,20 @@ pace(struct change *change, const struct move *move, struct move_meter *meter, u
     return error;
 }
 
+/* Returns a position up to which data that begins at 'from' may go, at most 'end'; or -1.  Looking
+ * for the hole may read the map of the whole file, which pays only for a long range. */
+static off_t
+end_of_data(int fd, off_t from, off_t end)
+{
+    if (end - from <= CHUNK_BYTES)
+        return end;
+    off_t size = lseek(fd, 0, SEEK_END);
+    if (end < size && end - from < size / 64)
+        return from + CHUNK_BYTES;
+    off_t hole = lseek(fd, from, SEEK_HOLE);
+    return MIN_OF(hole, end);
+}
+
 /* Finds the next data in [at, end) of the original, as [*ret_from, *ret_to). */
 static int
 find_data(const struct pair *pair, off_t at, off_t end, off_t *ret_from, off_t *ret_to)
@@ -161,11 +175,9 @@ find_data(const struct pair *pair, off_t at, off_t end, off_t *ret_from, off_t *
     *ret_from = *ret_to = end;
     if (from < 0 || from >= end)
         return from < 0 && errno != ENXIO ? -1 : 0;
-    /* Looking for the hole may read the map of the whole file. */
-    off_t to = end - from <= CHUNK_BYTES ? end : lseek(pair->in, from, SEEK_HOLE);
     *ret_from = from;
-    *ret_to = MIN_OF(to, end);
-    return to < 0 ? -1 : 0;
+    *ret_to = end_of_data(pair->in, from, end);
+    return *ret_to < 0 ? -1 : 0;
 }
 
 /* Not st_blocks: that leaves out what a linked clone shares, and counts snapshots and unwritten
@@ -181,11 +193,10 @@ measure_range(struct change *change, int fd, const json_t *range, uint64_t clust
         off_t from = lseek(fd, (off_t)at, SEEK_DATA);
         if (from < 0 || (uint64_t)from >= end)
             return from >= 0 || errno == ENXIO ? 0 : -errno;
-        /* Looking for the hole may read the map of the whole file. */
-        off_t to = end - (uint64_t)from <= CHUNK_BYTES ? (off_t)end : lseek(fd, from, SEEK_HOLE);
+        off_t to = end_of_data(fd, from, (off_t)end);
         if (to < 0)
             return -errno;
-        at = ROUND_UP(MIN_OF((uint64_t)to, end), cluster);
+        at = ROUND_UP((uint64_t)to, cluster);
         *bytes += at - (uint64_t)from / cluster * cluster;
     }
     return 0;
