@@ -25,7 +25,7 @@ time_limit_volume_call_ms(const char *call, const json_t *args, uint64_t usual_m
 {
     static const char *const growing[] = {
         "snapshot.clone",    "snapshot.create", "snapshot.delete", "snapshot.diff", "snapshot.hold",
-        "snapshot.rollback", "volume.grow",     "volume.scrub",    "volume.usage",
+        "snapshot.rollback", "snapshot.room",   "volume.grow",     "volume.scrub",  "volume.usage",
     };
     for (size_t i = 0; i < ARRAY_SIZE(growing); i++)
         if (strcmp(call, growing[i]) == 0)

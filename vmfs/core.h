@@ -300,7 +300,10 @@ struct vmfs_goal {              /* where we would like the clusters to be */
     uint64_t physical;          /* at this cluster, if free; 0: anywhere */
     uint64_t inode;             /* of the file: neighbours in one MiB of the file come from one MiB of the volume */
     uint64_t logical;           /* cluster of the file */
+    bool is_large;              /* the file exceeds VMFS_SMALL_BYTES, so it does not get the last clusters */
 };
+
+#define VMFS_SMALL_BYTES (256u << 10)
 
 /* Allocates up to 'want' contiguous clusters in 'tx' (from this host's groups; takes another group if they are full).
  * '*ret_got' >= 1.  -ENOSPC: the volume is full but for the reserve ('tx' of a deletion may use that: 'reserve'). */

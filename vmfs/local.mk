@@ -120,6 +120,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/snapshot/snapspace.c vmfs/snapshot/snapspace.h \
 	vmfs/snapshot/snapview.c \
 	vmfs/space/alloc.c \
+	vmfs/space/changes.c \
 	vmfs/space/chunk.c vmfs/space/chunk.h \
 	vmfs/space/freeq.c vmfs/space/freeq.h \
 	vmfs/space/freeq_adopt.c \

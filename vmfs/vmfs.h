@@ -415,7 +415,9 @@ int vmfs_snapshot_diff(struct vmfs_inode *inode, uint32_t from, uint32_t to, uin
  * permissions and extended attributes, which no snapshot has; only set-id bits and capabilities are taken away.  If that is
  * interrupted the file cannot be opened until it was done again.  -EBUSY: it is open here, or in use on another host (unused.h). */
 int vmfs_rollback(struct vmfs_inode *inode, const char *snapshot) BOT_CHECK_RESULT;
-/* The same for several files.  If one is refused, none is changed. */
+/* How much space that takes, or frees if it is negative. */
+int vmfs_rollback_space(struct vmfs_inode *inode, const char *snapshot, int64_t *ret_bytes) BOT_CHECK_RESULT;
+/* vmfs_rollback() for several files.  If one is refused, none is changed. */
 int vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot) BOT_CHECK_RESULT;
 /* Brings what is known of a file home, so that other hosts can read its snapshots while this one keeps it. */
 int vmfs_snapshot_settle(struct vmfs_inode *inode) BOT_CHECK_RESULT;

@@ -3,6 +3,7 @@
 vmfs_file_tests = tests/vmfs/test-bypass tests/vmfs/test-clone tests/vmfs/test-damage tests/vmfs/test-data tests/vmfs/test-first tests/vmfs/test-flock tests/vmfs/test-flush tests/vmfs/test-fuse-scan tests/vmfs/test-fuse \
 	tests/vmfs/test-flock-image tests/vmfs/test-fuse-data tests/vmfs/test-unheld tests/vmfs/test-first-cost \
 	tests/vmfs/test-fuse-flock tests/vmfs/test-fuse-hurry tests/vmfs/test-fuse-relay tests/vmfs/test-grow tests/vmfs/test-guest tests/vmfs/test-io-errors \
+	tests/vmfs/test-ageing \
 	tests/vmfs/test-many tests/vmfs/test-mode tests/vmfs/test-names tests/vmfs/test-places tests/vmfs/test-punch tests/vmfs/test-readcache \
 	tests/vmfs/test-orphan tests/vmfs/test-partial tests/vmfs/test-relay tests/vmfs/test-resign tests/vmfs/test-snapshot tests/vmfs/test-snapshot-crash tests/vmfs/test-spans tests/vmfs/test-together tests/vmfs/test-unmount tests/vmfs/test-vhost tests/vmfs/test-vhost-dirty tests/vmfs/test-xattr
 vmfs_mount_fixture = tests/vmfs/mount_fixture.c tests/vmfs/mount_fixture.h \
@@ -10,7 +11,7 @@ vmfs_mount_fixture = tests/vmfs/mount_fixture.c tests/vmfs/mount_fixture.h \
 check_PROGRAMS += $(vmfs_file_tests) tests/vmfs/exercise tests/vmfs/posix
 TESTS += $(vmfs_file_tests)
 # Those that mount hundreds of times run for minutes under the thread sanitizer.
-THREAD_TESTS += $(filter-out %/test-clone %/test-first-cost %/test-io-errors %/test-resign %/test-snapshot-crash,$(vmfs_file_tests))
+THREAD_TESTS += $(filter-out %/test-ageing %/test-clone %/test-first-cost %/test-io-errors %/test-resign %/test-snapshot-crash,$(vmfs_file_tests))
 SYSTEM_TESTS += tests/vmfs/test-bad-input.sh tests/vmfs/test-growing.sh tests/vmfs/test-mount.sh tests/vmfs/test-pause.sh tests/vmfs/test-posix.sh tests/vmfs/test-snapshots.sh \
 	tests/vmfs/test-unmap.sh tests/vmfs/test-unmap-lio.sh
 EXTRA_DIST += tests/vmfs/test-bad-input.sh tests/vmfs/test-growing.sh tests/vmfs/test-mount.sh tests/vmfs/test-pause.sh tests/vmfs/test-posix.sh tests/vmfs/test-snapshots.sh \
@@ -61,6 +62,8 @@ tests_vmfs_test_fuse_scan_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_fuse_relay_SOURCES = tests/vmfs/test-fuse-relay.c tests/vmfs/ram_lun.c tests/vmfs/ram_lun.h vmfs/mount/fuse_nodes.c \
 	vmfs/mount/fuse_request.c
 tests_vmfs_test_fuse_relay_LDADD = $(VMFS_TEST_LIBS) $(FUSE_LIBS)
+tests_vmfs_test_ageing_SOURCES = tests/vmfs/test-ageing.c $(vmfs_mount_fixture)
+tests_vmfs_test_ageing_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_grow_SOURCES = tests/vmfs/test-grow.c $(vmfs_mount_fixture)
 tests_vmfs_test_grow_LDADD = $(VMFS_TEST_LIBS)
 tests_vmfs_test_guest_SOURCES = tests/vmfs/test-guest.c vmfs/mount/ctl_disks.c $(vmfs_mount_fixture)

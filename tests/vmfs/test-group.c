@@ -853,8 +853,6 @@ test_space_with_an_unreadable_group(void **state)
     unscanned_host_up(&world, &host);
     world.array.ram->unreadable = vmfs_group_lock_address(&host.vol.super, 0);
     assert_int_equal(vmfs_groups_space(&host.vol, &space), BOT_EMEDIUM);
-    while (host.vol.groups->looked < host.vol.groups->begun)
-        assert_int_equal(vmfs_groups_space(&host.vol, &space), BOT_EMEDIUM);
     assert_int_equal(vmfs_groups_space(&host.vol, &space), 0);
     assert_in_range(space.clusters_free, 1, space.clusters - (host.vol.super.group_clusters - 1));
     world.array.ram->unreadable = 0;

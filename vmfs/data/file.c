@@ -24,6 +24,7 @@
 #include <string.h>
 
 #define UNIT VMFS_UNIT_BYTES
+#define SEEK_STEP 256u              /* extents looked at before others get the map again */
 #define ALLOCATE_STEP 16384u        /* clusters mapped before others get the map again */
 
 /* --- taking away ---------------------------------------------------------------------------------------------------------------- */
@@ -333,6 +334,7 @@ struct seek {
     uint64_t offset;
     bool data;
     uint64_t found;
+    bool is_partial;            /* 'found' is only where to go on */
 };
 
 /* Finds the first unit from seek->offset on in [cluster, + length) that is written, or that is not; UINT64_MAX if none. */
@@ -365,8 +367,14 @@ seek_in(const struct vmfs_tree *tree, void *arg)
     if (seek->offset >= size)
         return -ENXIO;
     uint64_t end = ((size - 1) >> shift) + 1;
-    for (uint64_t at = seek->offset >> shift; at < end;) {
+    seek->is_partial = false;
+    for (uint64_t at = seek->offset >> shift, steps = 0; at < end; steps++) {
         struct vmfs_extent extent;
+        if (steps == SEEK_STEP) {
+            seek->is_partial = true;
+            seek->found = at << shift;
+            return 0;
+        }
         err = seek->snapshot ? vmfs_snap_lookup(tree, &snapshot, at, end - at, &extent)
                              : vmfs_extents_lookup(tree, at, end - at, &extent);
         if (err)
@@ -394,7 +402,13 @@ vmfs_snapshot_seek(struct vmfs_inode *inode, uint32_t epoch, uint64_t offset, in
     struct seek seek = { .snapshot = epoch, .offset = offset, .data = whence == SEEK_DATA };
     if (whence != SEEK_DATA && whence != SEEK_HOLE)
         return -EINVAL;
-    int err = vmfs_inode_read(inode, seek_in, &seek);
+    int err;
+    while (!(err = vmfs_inode_read(inode, seek_in, &seek)) && seek.is_partial)
+        seek.offset = seek.found;
+    if (err == -ENXIO && !seek.data && seek.offset > offset) {          /* it was truncated meanwhile */
+        seek.found = seek.offset;
+        err = 0;
+    }
     if (!err)
         *ret_offset = seek.found;
     return err;

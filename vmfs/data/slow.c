@@ -30,12 +30,19 @@ struct chunk {
 
 /* --- mapping ------------------------------------------------------------------------------------------------------------------- */
 
+static struct vmfs_goal
+goal_of(const struct vmfs_access *access, uint64_t logical, uint64_t length)
+{
+    uint64_t end = MAX_OF((logical + length) << access->inode->vol->super.cluster_shift, le64toh(access->tree.inode->inode->size));
+    return (struct vmfs_goal){ .inode = access->inode->number, .logical = logical, .is_large = end > VMFS_SMALL_BYTES };
+}
+
 /* Maps up to 'length' clusters from 'logical' on, a hole, under the map lock. */
 static int
 allocate(const struct vmfs_access *access, uint64_t logical, uint64_t length)
 {
     struct vmfs_volume *vol = access->inode->vol;
-    struct vmfs_goal goal = { .inode = access->inode->number, .logical = logical };
+    struct vmfs_goal goal = goal_of(access, logical, length);
     struct vmfs_extent before, extent = { .logical = logical };
     struct vmfs_tx *tx;
     if (logical > 0 && vmfs_extents_lookup(&access->tree, logical - 1, 1, &before) == 0 && before.physical)
@@ -77,7 +84,7 @@ copy_shared(const struct vmfs_access *access, const struct vmfs_extent *old)
     uint32_t size = vmfs_cluster_bytes(vol), got;
     CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, size);
     struct vmfs_extent new = { .logical = old->logical, .length = 1, .mask = old->mask, .base = old->base };
-    struct vmfs_goal goal = { .inode = access->inode->number, .logical = old->logical };
+    struct vmfs_goal goal = goal_of(access, old->logical, 1);
     struct vmfs_tx *tx;
     int err = data ? 0 : -ENOMEM;
     if (!err && old->mask)

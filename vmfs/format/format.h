@@ -43,6 +43,7 @@
 #define VMFS_STATE_OFFSET       (2ull * VMFS_MIB)
 #define VMFS_BEAT_OFFSET        (3ull * VMFS_MIB)
 #define VMFS_SLOT_OFFSET        (4ull * VMFS_MIB)       /* slot roots */
+#define VMFS_CHANGES_OFFSET     (VMFS_SLOT_OFFSET + VMFS_MIB / 4)      /* which groups hosts have changed */
 #define VMFS_KNOWN_OFFSET       (VMFS_SLOT_OFFSET + VMFS_MIB / 2)      /* what hosts know of the volume's size */
 #define VMFS_SCRATCH_OFFSET     (5ull * VMFS_MIB)       /* for probes; never holds anything */
 #define VMFS_SUPER1_OFFSET      (6ull * VMFS_MIB)

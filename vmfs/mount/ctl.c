@@ -289,6 +289,7 @@ VOLUME_CALL(run_snapshot_list, vmfs_ctl_snapshot_list)
 VOLUME_CALL(run_snapshot_delete, vmfs_ctl_snapshot_delete)
 VOLUME_CALL(run_snapshot_diff, vmfs_ctl_snapshot_diff)
 VOLUME_CALL(run_snapshot_clone, vmfs_ctl_snapshot_clone)
+VOLUME_CALL(run_snapshot_room, vmfs_ctl_snapshot_room)
 VOLUME_CALL(run_snapshot_rollback, vmfs_ctl_snapshot_rollback)
 #define DISKS ctl->options.vol, ctl->disks
 CALL(run_disk_serve, vmfs_ctl_disk_serve, DISKS)
@@ -346,6 +347,7 @@ static const struct verb verbs[] = {
     { "snapshot.delete", run_snapshot_delete },
     { "snapshot.diff", run_snapshot_diff },
     { "snapshot.clone", run_snapshot_clone },
+    { "snapshot.room", run_snapshot_room },
     { "snapshot.rollback", run_snapshot_rollback },
     { "disk.serve", run_disk_serve },
     { "disk.list", run_disk_list, .no_io = true },

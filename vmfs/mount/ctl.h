@@ -71,6 +71,7 @@ int vmfs_ctl_snapshot_list(struct vmfs_volume *vol, const json_t *args, json_t *
 int vmfs_ctl_snapshot_delete(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_snapshot_diff(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_snapshot_clone(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
+int vmfs_ctl_snapshot_room(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 int vmfs_ctl_snapshot_rollback(struct vmfs_volume *vol, const json_t *args, json_t **ret_result) BOT_CHECK_RESULT;
 
 /* --- ctl_bypass.c: the same --------------------------------------------------------------------------------------------- */

@@ -14,6 +14,7 @@
 #include "vmfs/snapshot/snapset.h"
 #include "vmfs/snapshot/snapspace.h"
 #include "vmfs/snapshot/unused.h"
+#include "vmfs/volume/recycle.h"
 
 #include <errno.h>
 #include <string.h>
@@ -375,6 +376,46 @@ describe_use(struct vmfs_files *files, const char *snapshot)
     return NULL;
 }
 
+/* Leaves only the files that have the snapshot.  With -ENOSPC, '*ret_message' says what is missing.
+ * 'in_turn': each file is rolled back by itself, so the space that later ones free does not count. */
+static int
+check_room(struct vmfs_volume *vol, struct vmfs_files *files, const char *snapshot, bool in_turn, json_t **ret_message)
+{
+    uint64_t available = 0;
+    int64_t sum = 0, peak = 0, bytes;
+    int err = vmfs_files_with(files, snapshot);
+    for (unsigned i = 0; !err && i < files->count; i++) {
+        err = vmfs_rollback_space(files->inodes[i], snapshot, &bytes);
+        sum += bytes;
+        peak = MAX_OF(peak, sum);
+    }
+    sum = in_turn ? peak : sum;
+    if (!err && sum > 0)
+        err = vmfs_is_read_only(vol) ? -EROFS : vmfs_recycle_check_room(vol, (uint64_t)sum, &available);
+    if (err == -ENOSPC)
+        *ret_message = json_sprintf("the rollback needs %llu MiB on volume %s, which has %llu MiB available, so it was not begun; "
+                                    "free space, or use botella clone --snapshot, which needs none",
+                                    ((unsigned long long)sum + VMFS_MIB - 1) / VMFS_MIB, vmfs_super(vol)->label,
+                                    (unsigned long long)available / VMFS_MIB);
+    return err;
+}
+
+int
+vmfs_ctl_snapshot_room(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
+{
+    const json_t *paths = json_object_get(args, "paths");
+    struct vmfs_files files;
+    const char *name;
+    int err = arg_snapshot(args, &name);
+    if (!err)
+        err = paths ? listed_files(vol, paths, &files) : files_of(vol, args, &files);
+    if (err)
+        return err;
+    err = check_room(vol, &files, name, paths != NULL, ret_result);
+    vmfs_files_put(&files);
+    return err;
+}
+
 int
 vmfs_ctl_snapshot_rollback(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
@@ -385,7 +426,12 @@ vmfs_ctl_snapshot_rollback(struct vmfs_volume *vol, const json_t *args, json_t *
         err = guest ? vmfs_guest_files(vol, guest, &files) : files_of(vol, args, &files);
     if (err)
         return err;
-    err = guest ? vmfs_guest_rollback(vol, guest, name) : vmfs_rollback(files.inodes[0], name);
+    err = check_room(vol, &files, name, false, ret_result);
+    if (!err)
+        err = guest ? vmfs_guest_rollback(vol, guest, name) : vmfs_rollback(files.inodes[0], name);
+    if (err == -ENOSPC && !*ret_result)
+        *ret_result = json_sprintf("volume %s became full during the rollback; free space, and repeat the rollback to complete it",
+                                   vmfs_super(vol)->label);
     if (err == -EBUSY)
         *ret_result = describe_use(&files, name);
     vmfs_files_put(&files);

@@ -24,6 +24,7 @@ struct fuse_nodes {
     struct vmfs_baselines *baselines;   /* of the pages that it caches; NULL: none are kept */
     const char *exit_file;              /* as in vmfs_fuse_options */
     struct stat root;                   /* as last answered; with the mutex */
+    atomic_uint sets;                   /* fuse_view.c: how many snapshots' directories the kernel was told of */
     struct fuse_batches batches;
     struct fuse_scans scans;
     bool keeps_spans;                   /* F_SETLK of fcntl(2) comes to us */

@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "base/scope.h"
 #include "base/siphash.h"
-#include "vmfs/core.h"
+#include "vmfs/tree.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,7 +13,8 @@
 #include <string.h>
 
 #define VIEW_BIT     (1ull << 63)
-#define KIND_SHIFT   61
+#define KIND_SHIFT   VMFS_NODE_ID_BITS
+#define TURN_SETS    32u                /* so many new nodes of VIEW_SET give those of VIEW_ALL other ids */
 #define COOKIE_FIRST 256u               /* lower ones are those of "." and "..", as in real directories */
 
 enum kind { VIEW_ALL, VIEW_SET, VIEW_FILE };
@@ -22,7 +23,7 @@ enum kind { VIEW_ALL, VIEW_SET, VIEW_FILE };
 struct view {
     enum kind kind;
     uint64_t number;                    /* DIR's or FILE's */
-    uint64_t rest;                      /* hash of a name, or epoch */
+    uint64_t rest;                      /* the turn, the hash of a name, or an epoch */
 };
 
 /* --- node ids ---------------------------------------------------------------------------------------------------------------- */
@@ -43,9 +44,9 @@ static int
 encode(const struct vmfs_volume *vol, const struct view *view, fuse_ino_t *ret_node)
 {
     unsigned bits = rest_bits(vol);
-    if (view->rest >> bits || view->number >> vmfs_number_bits(vol))       /* the latter: until it is mounted again */
+    if (view->number >> vmfs_number_bits(vol))          /* until it is mounted again */
         return -EOVERFLOW;
-    *ret_node = VIEW_BIT | (uint64_t)view->kind << KIND_SHIFT | view->number << bits | view->rest;
+    *ret_node = VIEW_BIT | (uint64_t)view->kind << KIND_SHIFT | view->number << bits | (view->rest & ((1ull << bits) - 1));
     return 0;
 }
 
@@ -57,12 +58,35 @@ decode(const struct vmfs_volume *vol, fuse_ino_t node)
                           .rest = node & ((1ull << bits) - 1) };
 }
 
+/* What the table of nodes keeps in place of the inode's generation. */
+static uint32_t
+tag_of(struct vmfs_inode *inode, const struct view *view)
+{
+    uint32_t upper = view->kind == VIEW_FILE ? (uint32_t)view->rest & ~vmfs_epoch_mask(vmfs_inode_volume(inode)) : 0;
+    return vmfs_inode_generation(inode) ^ upper;
+}
+
 static int
 inode_of(fuse_req_t req, fuse_ino_t node, struct view *ret_view, struct vmfs_inode **ret_inode)
 {
     struct vmfs_volume *vol = vmfs_fuse_volume(req);
+    uint32_t tag = vmfs_fuse_generation(vmfs_fuse_nodes(req), node);
     *ret_view = decode(vol, node);
-    return vmfs_inode_get(vol, ret_view->number, vmfs_fuse_generation(vmfs_fuse_nodes(req), node), ret_inode);
+    if (ret_view->kind != VIEW_FILE)
+        return vmfs_inode_get(vol, ret_view->number, tag, ret_inode);
+    struct stat st;
+    int err = vmfs_inode_get(vol, ret_view->number, 0, ret_inode);
+    if (err)
+        return err;
+    if (!vmfs_inode_generation(*ret_inode))             /* it was not read yet */
+        err = vmfs_stat(*ret_inode, &st);
+    uint32_t upper = tag ^ vmfs_inode_generation(*ret_inode);
+    ret_view->rest |= upper;
+    if (!err && upper & vmfs_epoch_mask(vol))
+        err = -ESTALE;
+    if (err)
+        vmfs_inode_put(*ret_inode);
+    return err;
 }
 
 int
@@ -87,6 +111,8 @@ find(struct vmfs_inode *inode, uint64_t hash, struct vmfs_snapshot_info *ret_inf
             *ret_info = infos[i];
             found++;
         }
+    for (unsigned i = 0; found == 1 && i < count; i++)          /* after the volume has grown, or taken by a version before 0.4.0 */
+        found += infos[i].epoch != ret_info->epoch && !((infos[i].epoch ^ ret_info->epoch) & vmfs_epoch_mask(vol));
     return err ? err : found == 1 ? 0 : found ? -ENOTUNIQ : -ENOENT;
 }
 
@@ -209,7 +235,8 @@ attributes(struct vmfs_inode *inode, fuse_ino_t node, const struct vmfs_snapshot
     int err = vmfs_stat(inode, &st);
     if (err)
         return err;
-    st.st_ino = node;
+    bool turns = (node >> KIND_SHIFT & 3) == VIEW_ALL;
+    st.st_ino = turns ? node >> rest_bits(vmfs_inode_volume(inode)) << rest_bits(vmfs_inode_volume(inode)) : node;
     st.st_mode &= ~(mode_t)0222;
     st.st_nlink = info ? 1 : 2;
     if (info) {
@@ -232,9 +259,11 @@ reply_entry(fuse_req_t req, struct vmfs_inode *inode, const struct view *view, c
     int err = encode(vmfs_fuse_volume(req), view, &entry.ino);
     if (!err)
         err = attributes(inode, entry.ino, info, &entry.attr);
-    entry.generation = vmfs_inode_generation(inode);
+    entry.generation = tag_of(inode, view);
+    if (!err && view->kind == VIEW_SET && !vmfs_fuse_generation(nodes, entry.ino))
+        nodes->sets++;
     if (!err)
-        err = vmfs_fuse_remember(nodes, entry.ino, vmfs_inode_generation(inode), entry.attr.st_mode);
+        err = vmfs_fuse_remember(nodes, entry.ino, tag_of(inode, view), entry.attr.st_mode);
     if (err)
         fuse_reply_err(req, vmfs_errno(err));
     else if (fuse_reply_entry(req, &entry))
@@ -244,7 +273,7 @@ reply_entry(fuse_req_t req, struct vmfs_inode *inode, const struct view *view, c
 void
 vmfs_view_begin(fuse_req_t req, struct vmfs_inode *dir)
 {
-    const struct view view = { .kind = VIEW_ALL, .number = vmfs_inode_number(dir) };
+    const struct view view = { .kind = VIEW_ALL, .number = vmfs_inode_number(dir), .rest = vmfs_fuse_nodes(req)->sets / TURN_SETS };
     reply_entry(req, dir, &view, NULL);
 }
 

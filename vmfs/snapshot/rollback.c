@@ -3,11 +3,12 @@
  * Going back to a snapshot.  What differs between it and the file is written over, or punched out; all snapshots stay, younger ones too,
  * and the present state is lost unless one was taken of it.
  *
- *      rollback_epoch = its epoch -> durable -> size -> { a range that differs: holes are punched, data is copied } ... -> durable -> 0
+ *      rollback_epoch = its epoch -> durable -> size -> holes are punched -> data is copied -> durable -> 0
  *
  * Owner, permissions and extended attributes are no part of a snapshot: they stay as they are, but for the rights of programs.
  *
- * What the file has written since its last snapshot is overwritten in place, so in the usual case no space is needed.
+ * What the file has written since its last snapshot is overwritten in place, so in the usual case no space is needed.  What it has
+ * discarded, or shares with a newer snapshot, does need space: callers ask vmfs_rollback_space() first.
  *
  * Failure modes: interrupted anywhere (crash, no space), the file is a mixture.  Its rollback_epoch says so, and it cannot be opened, nor a
  * snapshot taken of it; to do it again finishes it.
@@ -99,24 +100,70 @@ copy(struct back *back, uint64_t from, uint64_t to)
     return 0;
 }
 
+/* Either the holes or the data. */
 static int
-restore(struct back *back)
+restore(struct back *back, bool holes)
 {
     unsigned shift = back->inode->vol->super.cluster_shift;
     uint64_t size = le64toh(back->snapshot.size);
-    int err = vmfs_truncate(back->inode, size);
+    int err = 0;
+    back->at = 0;
     while (!err && back->at << shift < size) {
         err = vmfs_inode_read(back->inode, find_next, back);
         uint64_t from = back->at << shift, to = MIN_OF((back->at + back->length) << shift, size);
         if (err == -ENOENT || from >= size)
             return err == -ENOENT ? 0 : err;
-        if (!err && back->hole)
+        if (!err && back->hole && holes)
             err = vmfs_fallocate(back->inode, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, ROUND_UP(to, 1ull << shift) - from);
-        else if (!err)
+        else if (!err && !back->hole && !holes)
             err = copy(back, from, to);
         back->at += back->length;
     }
     return err;
+}
+
+struct step {
+    struct back back;
+    uint64_t length;            /* of this step, in clusters */
+    int64_t bytes;              /* that it takes or frees */
+};
+
+static int
+measure_next(const struct vmfs_tree *tree, void *arg)
+{
+    struct step *step = arg;
+    struct back *back = &step->back;
+    struct vmfs_extent now;
+    int err = vmfs_snap_find(tree, back->name, 0, &back->snapshot);
+    if (!err)
+        err = find_next(tree, back);
+    if (!err)
+        err = vmfs_extents_lookup(tree, back->at, back->length, &now);
+    if (err)
+        return err;
+    bool is_own = now.physical && now.in_place;
+    int64_t bytes = (int64_t)(now.length << tree->vol->super.cluster_shift);
+    step->length = now.length;
+    step->bytes = back->hole ? (is_own ? -bytes : 0) : (is_own ? 0 : bytes);
+    if (!is_own && (now.physical || !back->hole))
+        step->bytes += VMFS_BLOCK_BYTES;        /* a node of the map may be copied */
+    return 0;
+}
+
+int
+vmfs_rollback_space(struct vmfs_inode *inode, const char *snapshot, int64_t *ret_bytes)
+{
+    struct step step = { .back = { .inode = inode, .name = snapshot } };
+    struct vmfs_snapshot_info info;
+    int err = vmfs_snapshot_find(inode, snapshot, 0, &info);
+    *ret_bytes = 0;
+    if (err)
+        return err;
+    while (!(err = vmfs_inode_read(inode, measure_next, &step))) {
+        *ret_bytes += step.bytes;
+        step.back.at += step.length;
+    }
+    return err == -ENOENT ? 0 : err;
 }
 
 /* Marks all files, or none if one is in use.  Marked first: who opens it from now on is refused, who did before is seen. */
@@ -143,13 +190,20 @@ mark_all(struct back *backs, unsigned count)
     return err;
 }
 
+/* What is written in place must not be there before the mark is. */
+static int
+free_space(struct back *back)
+{
+    int err = vmfs_sync(back->inode->vol, 0);
+    if (!err)
+        err = vmfs_truncate(back->inode, le64toh(back->snapshot.size));
+    return err ? err : restore(back, true);
+}
+
 static int
 roll_back(struct back *back)
 {
-    /* What is written in place must not be there before the mark is. */
-    int err = vmfs_sync(back->inode->vol, 0);
-    if (!err)
-        err = restore(back);
+    int err = restore(back, false);
     if (!err)
         err = vmfs_fsync(back->inode, false);
     if (!err)
@@ -182,6 +236,8 @@ vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *
         backs[locked++] = (struct back){ .inode = inode, .name = snapshot, .data = data };
     }
     int err = mark_all(backs, locked);
+    for (unsigned i = 0; !err && i < locked; i++)
+        err = free_space(&backs[i]);
     for (unsigned i = 0; !err && i < locked; i++)
         err = roll_back(&backs[i]);
     while (locked)

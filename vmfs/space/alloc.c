@@ -17,7 +17,8 @@
  *
  * So is a place whose first write was lost, whoever wrote it: what lands there later must not meet anything.
  *
- * The last clusters of the owned groups are not for data: metadata must be able to grow so that things can be deleted.
+ * The last clusters of the owned groups are not for data: metadata must be able to grow so that things can be deleted.  Those before
+ * them are only for small files: starting, moving or failing over a guest writes definitions and records.
  */
 #include "vmfs/space/group_private.h"
 
@@ -84,6 +85,7 @@ vmfs_group_mark(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uin
     for (uint32_t n = from; n < from + count; n++)
         bits_set(bits, n, true);
     vmfs_tx_set_counter(tx, group->summary, summary->clusters_free, htole32(vmfs_group_free(group) - count));
+    vmfs_groups_changed(vmfs_tx_volume(tx)->groups, group->number, count);
     return 0;
 }
 
@@ -282,9 +284,8 @@ vmfs_group_find_chunk_place(const struct vmfs_groups *groups, const struct vmfs_
 
 /* Sees to it that the owned groups have clusters to give; returns how many, or -ENOSPC. */
 static int
-find_room(struct vmfs_groups *groups, bool reserve, uint64_t *ret_room)
+find_room(struct vmfs_groups *groups, uint64_t floor, uint64_t *ret_room)
 {
-    uint64_t floor = reserve ? 0 : GROUPS_FLOOR_CLUSTERS;
     int err = 0;
     while (vmfs_groups_owned_free(groups) <= floor && !err)
         err = vmfs_groups_try_more(groups);
@@ -332,13 +333,13 @@ vmfs_alloc_clusters(struct vmfs_tx *tx, const struct vmfs_goal *goal, uint32_t w
                     uint32_t *ret_got)
 {
     struct vmfs_groups *groups = vmfs_tx_volume(tx)->groups;
-    uint64_t room;
+    uint64_t room, floor = reserve ? 0 : goal && goal->is_large ? vmfs_groups_large_floor(groups) : GROUPS_FLOOR_CLUSTERS;
     assert(want > 0);
-    int err = find_room(groups, reserve, &room);
+    int err = find_room(groups, floor, &room);
     if (err == -ENOSPC && reserve)
         return vmfs_reserve_take(tx, want, ret_start, ret_got);
     if (err) {
-        vmfs_groups_kick(groups, true);
+        vmfs_groups_starve(groups, floor);
         return err;
     }
     want = (uint32_t)MIN_OF((uint64_t)want, room);
@@ -389,7 +390,7 @@ vmfs_alloc_promise(struct vmfs_tx *tx, const struct vmfs_goal *goal, uint32_t wa
     assert(want > 0 && goal->inode);
     if (left < vmfs_groups_low_clusters(groups))
         vmfs_groups_kick(groups, false);
-    if (left < want + GROUPS_FLOOR_CLUSTERS)
+    if (left < want + vmfs_groups_large_floor(groups))
         return -EAGAIN;
     struct place place = place_reserved(groups, goal);
     if (!place.group)

@@ -188,9 +188,10 @@ push_limit(struct vmfs_freeq *freeq)
     return err ? err : move_limit(freeq);
 }
 
-/* Works off what may be freed; unless it is 'urgent' only as much as does the array good.  BOT_ELOCKED: some of it cannot be, now. */
+/* Works off what may be freed; unless it is 'urgent' only as much as does the array good.  BOT_ELOCKED: some of it cannot be, now.
+ * No batch but the first is begun after 'until_ms'. */
 static int
-work_off(struct vmfs_freeq *freeq, uint64_t timeout_ms, bool urgent)
+work_off(struct vmfs_freeq *freeq, uint64_t timeout_ms, bool urgent, uint64_t until_ms)
 {
     struct vmfs_groups *groups = freeq->vol->groups;
     unsigned count = 1, locked = 0;
@@ -205,6 +206,10 @@ work_off(struct vmfs_freeq *freeq, uint64_t timeout_ms, bool urgent)
         err = vmfs_groups_give(groups);
         if (err)
             return err;
+        if (count && clock_now_ms() >= until_ms) {
+            freeq->has_more = true;
+            break;
+        }
     }
     return locked ? BOT_ELOCKED : 0;
 }
@@ -250,7 +255,10 @@ owned_free(struct vmfs_groups *groups)
 static int
 stock_items(struct vmfs_volume *vol, uint32_t kind, uint32_t low)
 {
+    uint64_t left = owned_free(vol->groups);
     int err = 0;
+    if (left > GROUPS_FLOOR_CLUSTERS && left <= vmfs_groups_large_floor(vol->groups))
+        return 0;               /* these are for small files, and a chunk can still be made when it is needed */
     while (!err && owned_items(vol->groups, kind) < low) {
         err = make_chunk(vol, kind);
         if (err == -ENOSPC)
@@ -267,7 +275,7 @@ stock_clusters(struct vmfs_volume *vol, bool ask)
     uint64_t low = vmfs_groups_low_clusters(groups);
     int err = 0;
     while (!err && owned_free(groups) < low)
-        err = vmfs_groups_gain(groups, ask && owned_free(groups) <= GROUPS_FLOOR_CLUSTERS);
+        err = vmfs_groups_gain(groups, ask && owned_free(groups) <= vmfs_groups_large_floor(groups));
     return err;
 }
 
@@ -321,7 +329,7 @@ round_of_work(struct vmfs_freeq *freeq, bool hungry)
     bool needed = hungry || is_short(groups);
     if (freeq->pending && (needed || overdue))
         keep(&first, push_limit(freeq));
-    keep(&first, work_off(freeq, GROUPS_ASK_MS, needed || !freeq->may_rest));
+    keep(&first, work_off(freeq, GROUPS_ASK_MS, needed || !freeq->may_rest, freeq->may_rest ? clock_now_ms() + ROUND_MS : UINT64_MAX));
     if (needed && freeq->popped != popped)
         keep(&first, vmfs_checkpoint(vol, NULL));       /* so that others see it */
     keep(&first, stock_clusters(vol, hungry));
@@ -346,6 +354,7 @@ vmfs_freeq_step(struct vmfs_volume *vol)
     pthread_mutex_unlock(&groups->mutex);
     pthread_mutex_lock(&freeq->mutex);
     int err = atomic_load(&vol->failed);
+    freeq->has_more = false;
     if (!err)
         err = round_of_work(freeq, hungry);
     pthread_mutex_unlock(&freeq->mutex);
@@ -375,7 +384,7 @@ vmfs_freeq_drain(struct vmfs_volume *vol, uint64_t timeout_ms)
             err = push_limit(freeq);
         uint64_t now_ms = clock_now_ms();
         if (!err)
-            err = work_off(freeq, now_ms < until_ms ? until_ms - now_ms : 0, true);
+            err = work_off(freeq, now_ms < until_ms ? until_ms - now_ms : 0, true, until_ms);
         if (err == BOT_ELOCKED)
             err = 0;
         if (!err)
@@ -401,7 +410,7 @@ sleep_a_round(struct vmfs_freeq *freeq)
     bool soon = (freeq->pending || freeq->rests) && !atomic_load(&freeq->vol->failed);
     struct timespec until = clock_monotonic_after_ms(soon ? PENDING_MS : ROUND_MS);
     SCOPED_LOCK(&groups->mutex);
-    while (!freeq->quit && !groups->kicked)
+    while (!freeq->quit && !groups->kicked && !freeq->has_more)
         if (pthread_cond_timedwait(&groups->work, &groups->mutex, &until))
             break;
 }
@@ -414,6 +423,8 @@ run(void *arg)
     int told = 0;
     while (!freeq->quit) {
         int err = vmfs_freeq_step(vol);
+        if (!atomic_load(&vol->failed))
+            keep(&err, vmfs_groups_announce(vol, false));
         if (err && err != told && !atomic_load(&vol->failed))
             log_warn("volume %s: reclaiming free space: %s", vol->super.label, bot_strerror(err));
         told = err;

@@ -154,6 +154,7 @@ mark_clusters(struct vmfs_tx *tx, struct target *target, uint64_t group, const s
     for (uint32_t n = from; n < from + count; n++)
         bits_set(bits, n, used);
     vmfs_tx_set_counter(tx, target->summary, summary->clusters_free, htole32(used ? free_clusters - count : free_clusters + count));
+    vmfs_groups_changed(vmfs_tx_volume(tx)->groups, group, count);
     return 0;
 }
 

@@ -32,6 +32,7 @@ struct vmfs_freeq {
     bool may_rest;                  /* false: no thread comes back to what is left */
     bool unmap_lost;                /* of what the first entries have: they are not unmapped once more */
     uint64_t owed_until_ms;         /* for what was unmapped: freeq_unmap.c */
+    _Atomic bool has_more;          /* the last round has left work for lack of time */
     _Atomic bool rests;             /* it was much, so nothing more is for a while */
 };
 

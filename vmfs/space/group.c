@@ -5,7 +5,7 @@
  *      table[number] -> struct vmfs_group      made when first looked at
  *      owned list                              lock begun, bitmap, summary and chunk map referenced
  *
- * A group stays owned until another host wants it, or the volume is closed: taking a group costs I/O, so hosts keep to
+ * A group stays owned until another host wants it, or this one has too many: taking a group costs I/O, so hosts keep to
  * different ones.  Failure modes: a group whose blocks cannot be read or are damaged is never used again by this host (fsck
  * tells more); all others go on.
  */
@@ -26,6 +26,8 @@
 #define SPACE_PATIENCE_MS   5000u       /* how long a write waits for what hosts are freeing */
 #define SPACE_FULL_MS       1000u       /* ... and when none is seen to: their queues may not be at home yet */
 #define SPACE_LOOK_MS       100u
+
+static _Thread_local uint64_t floor_met;        /* vmfs_groups_starve() */
 
 struct vmfs_group *
 vmfs_group_find(struct vmfs_groups *groups, uint64_t number)
@@ -190,11 +192,17 @@ vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind)
 }
 
 uint64_t
+vmfs_groups_large_floor(const struct vmfs_groups *groups)
+{
+    return GROUPS_FLOOR_CLUSTERS + groups->small_clusters;
+}
+
+uint64_t
 vmfs_groups_low_clusters(const struct vmfs_groups *groups)
 {
     const struct vmfs_super *super = &groups->vol->super;
     uint64_t low = GROUPS_LOW_BYTES >> super->cluster_shift, half = super->group_clusters / 2;
-    return MIN_OF(low, half) + GROUPS_FLOOR_CLUSTERS;
+    return MIN_OF(low, half) + vmfs_groups_large_floor(groups);
 }
 
 /* --- giving up -------------------------------------------------------------------------------------------------------------- */
@@ -255,16 +263,33 @@ vmfs_groups_give(struct vmfs_groups *groups)
     return 0;
 }
 
-/* The owned group with the most free clusters, if the others have plenty without it; in an open transaction. */
+/* Free clusters count first, then free items of metadata. */
+static uint64_t
+worth_of(const struct vmfs_group *group)
+{
+    uint32_t items = vmfs_group_items_free(group, VMFS_CHUNK_INODES) + vmfs_group_items_free(group, VMFS_CHUNK_NODES);
+    return (uint64_t)vmfs_group_free(group) << 32 | items;
+}
+
+/* The fullest owned group if there are too many, else the emptiest if the others have plenty; in an open transaction. */
 static struct vmfs_group *
 find_surplus(struct vmfs_groups *groups)
 {
-    uint64_t plenty = GROUPS_PLENTY * vmfs_groups_low_clusters(groups), all = vmfs_groups_owned_free(groups);
-    struct vmfs_group *group, *best = NULL;
-    TAILQ_FOREACH(group, &groups->owned, link)
-        if (!group->promised_count && (!best || vmfs_group_free(group) > vmfs_group_free(best)))
+    uint64_t low = vmfs_groups_low_clusters(groups), all = vmfs_groups_owned_free(groups);
+    struct vmfs_group *group, *best = NULL, *fullest = NULL;
+    TAILQ_FOREACH(group, &groups->owned, link) {
+        if (group->promised_count)
+            continue;
+        if (!best || vmfs_group_free(group) > vmfs_group_free(best))
             best = group;
-    return best && all - vmfs_group_free(best) >= plenty ? best : NULL;
+        if (!fullest || worth_of(group) < worth_of(fullest))
+            fullest = group;
+    }
+    if (!best)
+        return NULL;
+    if (groups->owned_count > GROUPS_OWNED_MAX && (!vmfs_group_free(fullest) || all - vmfs_group_free(fullest) >= low))
+        return fullest;
+    return all - vmfs_group_free(best) >= GROUPS_PLENTY * low ? best : NULL;
 }
 
 int
@@ -323,6 +348,13 @@ vmfs_groups_kick(struct vmfs_groups *groups, bool hungry)
     pthread_cond_broadcast(&groups->work);
 }
 
+void
+vmfs_groups_starve(struct vmfs_groups *groups, uint64_t floor)
+{
+    floor_met = floor;
+    vmfs_groups_kick(groups, true);
+}
+
 /* Whether a host that is there, we included, has something in its free queue, or files to destroy. */
 static bool
 somebody_is_freeing(struct vmfs_volume *vol)
@@ -346,7 +378,7 @@ somebody_is_freeing(struct vmfs_volume *vol)
 /* Waits for two rounds of the thread (the one under way may have begun before what we would like it to see), or until the
  * owned groups have plenty.  Returns whether there is something now that was not there before. */
 static bool
-wait_for_rounds(struct vmfs_groups *groups)
+wait_for_rounds(struct vmfs_groups *groups, uint64_t floor)
 {
     SCOPED_LOCK(&groups->mutex);
     uint64_t until = groups->rounds + 2;
@@ -359,7 +391,7 @@ wait_for_rounds(struct vmfs_groups *groups)
         if (vmfs_groups_owned_free(groups) >= vmfs_groups_low_clusters(groups))
             break;
     }
-    return vmfs_groups_owned_free(groups) > GROUPS_FLOOR_CLUSTERS
+    return vmfs_groups_owned_free(groups) > floor
         || (nodes == 0 && vmfs_groups_owned_items(groups, VMFS_CHUNK_NODES) > 0)
         || (inodes == 0 && vmfs_groups_owned_items(groups, VMFS_CHUNK_INODES) > 0);
 }
@@ -367,17 +399,18 @@ wait_for_rounds(struct vmfs_groups *groups)
 bool
 vmfs_space_look(struct vmfs_volume *vol)
 {
-    return wait_for_rounds(vol->groups);
+    return wait_for_rounds(vol->groups, vmfs_groups_large_floor(vol->groups));
 }
 
 int
 vmfs_space_wait(struct vmfs_volume *vol)
 {
-    uint64_t began_ms = clock_now_ms();
+    uint64_t began_ms = clock_now_ms(), floor = MAX_OF(floor_met, (uint64_t)GROUPS_FLOOR_CLUSTERS);
     bool freeing = false;
+    floor_met = 0;
     for (;;) {
         freeing = freeing || somebody_is_freeing(vol);
-        bool better = wait_for_rounds(vol->groups);
+        bool better = wait_for_rounds(vol->groups, floor);
         int failed = atomic_load(&vol->failed);
         if (failed || better)
             return failed;
@@ -395,14 +428,7 @@ vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
     struct vmfs_groups *groups = vol->groups;
     const struct vmfs_super *super = &vol->super;
     uint64_t usable = super->group_clusters - 1;
-    /* Those never looked at: all of them at the first call, later ones as the thread goes round. */
-    pthread_mutex_lock(&groups->mutex);
-    bool all = groups->looked >= groups->begun;
-    uint64_t begun = groups->begun;
-    pthread_mutex_unlock(&groups->mutex);
-    int err = all ? 0 : vmfs_groups_look(groups, (unsigned)MIN_OF(begun, (uint64_t)4096));
-    if (!err)
-        err = vmfs_groups_look_unseen(groups, 4096);        /* 'looked' also counts reads in progress */
+    int err = vmfs_groups_look_unseen(groups, GROUPS_LOOK_MAX, false);
     if (err)
         return err;
     SCOPED_LOCK(&groups->mutex);
@@ -423,7 +449,7 @@ vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
             chunks += group->seen_chunks;
         }
     }
-    space.clusters_for_data = space.clusters_free - MIN_OF(space.clusters_free, (uint64_t)GROUPS_FLOOR_CLUSTERS);
+    space.clusters_for_data = space.clusters_free - MIN_OF(space.clusters_free, vmfs_groups_large_floor(groups));
     uint64_t inodes = chunks * vmfs_chunk_items(super, VMFS_CHUNK_INODES);
     space.inodes_used = inodes > space.inodes_free ? inodes - space.inodes_free : 0;        /* others change them meanwhile */
     *ret_space = space;
@@ -432,9 +458,8 @@ vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
 
 /* --- opening and closing ---------------------------------------------------------------------------------------------------- */
 
-/* How many groups are begun, as the LUN says without locking; the volume block may be a little old. */
-static int
-read_begun(struct vmfs_volume *vol, uint64_t *ret_begun)
+int
+vmfs_groups_read_begun(struct vmfs_volume *vol, uint64_t *ret_begun)
 {
     CLEANUP_FREE struct vmfs_disk_volume *volume = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
     uint64_t block = (VMFS_VOLUME_OFFSET >> VMFS_BLOCK_SHIFT) + 1;
@@ -459,8 +484,10 @@ vmfs_groups_open(struct vmfs_volume *vol)
         return -ENOMEM;
     groups->vol = vol;
     groups->usable = vmfs_groups_usable(&vol->super);
+    groups->small_clusters = MIN_OF(groups->usable * vol->super.group_clusters / GROUPS_SMALL_PARTS,
+                                    GROUPS_SMALL_BYTES >> vol->super.cluster_shift);
     groups->table = calloc(vol->super.group_count, sizeof *groups->table);
-    int err = groups->table ? read_begun(vol, &groups->begun) : -ENOMEM;
+    int err = groups->table ? vmfs_groups_read_begun(vol, &groups->begun) : -ENOMEM;
     if (err) {
         free(groups->table);
         free(groups);
@@ -473,6 +500,7 @@ vmfs_groups_open(struct vmfs_volume *vol)
     pthread_condattr_destroy(&attr);
     pthread_cond_init(&groups->progress, NULL);
     pthread_mutex_init(&groups->mutex, NULL);
+    pthread_mutex_init(&groups->announcing, NULL);
     TAILQ_INIT(&groups->owned);
     /* Hosts begin to look at different places, so that they do not all try the same groups. */
     if (vol->ls && !vol->read_only)
@@ -530,6 +558,7 @@ vmfs_groups_close(struct vmfs_volume *vol)
     pthread_cond_destroy(&groups->work);
     pthread_cond_destroy(&groups->progress);
     pthread_mutex_destroy(&groups->mutex);
+    pthread_mutex_destroy(&groups->announcing);
     free(groups->table);
     free(groups);
 }

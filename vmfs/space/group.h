@@ -10,6 +10,7 @@
  *      chunk.c      metadata items: nodes and inodes
  *      group.c      which groups are ours; counters
  *      group_take.c getting more of them; beginning those that were never used
+ *      changes.c    how hosts learn which groups have changed
  *      journal_place.c  room for the journal of a slot, before there is a journal
  */
 #ifndef BOTELLA_VMFS_SPACE_GROUP_H
@@ -44,12 +45,16 @@ bool vmfs_space_look(struct vmfs_volume *vol);
 /* Counters for statfs: of the whole volume, as far as this host knows; other hosts' groups are looked at without locking. */
 struct vmfs_space {
     uint64_t clusters, clusters_free;
-    uint64_t clusters_for_data;     /* of those free: the last ones are for metadata */
+    uint64_t clusters_for_data;     /* of those free: the last ones are for metadata and small files */
     uint64_t inodes_free;           /* places that exist; more are made from clusters */
     uint64_t inodes_used;           /* 0 on a volume from before VMFS_INCOMPAT_INODE_COUNT */
     uint64_t groups, groups_begun, groups_owned;
 };
 int vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space) BOT_CHECK_RESULT;
+/* Tells all hosts which groups this one has changed, if that is due or 'now'.  Outside of transactions. */
+int vmfs_groups_announce(struct vmfs_volume *vol, bool now) BOT_CHECK_RESULT;
+/* Reads the groups that hosts have announced or begun since the last call. */
+int vmfs_groups_refresh(struct vmfs_volume *vol) BOT_CHECK_RESULT;
 
 /*
  * Finds room for this host's journal (super.journal_bytes, in one group) and notes it in our STATE; for a slot that has

@@ -18,6 +18,8 @@
 #include <sys/queue.h>
 
 #define GROUPS_FLOOR_CLUSTERS   16u     /* of the owned groups, that data leaves alone: for metadata */
+#define GROUPS_SMALL_PARTS      128u    /* large files also leave this part of the volume to small ones, ... */
+#define GROUPS_SMALL_BYTES      (32ull * VMFS_MIB)      /* ... up to this */
 #define GROUPS_LOW_BYTES        (64ull * VMFS_MIB)      /* the thread gets more when owned groups have less */
 #define GROUPS_PLENTY           4u      /* it releases groups when there is more than so many times that */
 #define GROUPS_NODES_LOW        32u     /* it makes chunks when there are fewer items */
@@ -26,6 +28,9 @@
 #define GROUPS_LEFT             4u      /* so many groups are left to other hosts unless there is nothing else */
 #define GROUPS_ASK_MS           3000u   /* how long another host is asked for a group ... */
 #define GROUPS_ASK_SLICE_MS     100u    /* ... and how often we look meanwhile what it wants of us */
+#define GROUPS_OWNED_MAX        16u     /* beyond these, the fullest are released */
+#define GROUPS_LOOK_MAX         4096u   /* groups read in one call */
+#define GROUPS_COUNTERS         2048u   /* changes.c */
 
 #define RESERVATION_SETS 256u
 #define RESERVATION_WAYS 4u
@@ -47,6 +52,7 @@ struct vmfs_group {
     /* under the mutex: */
     bool wanted;                        /* by another host */
     bool damaged;                       /* cannot be used: fsck's */
+    bool stale;                         /* a host has changed it since it was seen */
     bool seen;                          /* looked at without the lock: */
     bool seen_taken;                    /* a live host held it */
     uint32_t seen_free, seen_inodes, seen_chunks;
@@ -61,18 +67,27 @@ struct vmfs_reservation {
     uint64_t used;                      /* the clock when it was used last */
 };
 
+/* What this host has changed and not yet announced. */
+struct vmfs_group_changes {
+    uint64_t clusters, since_ms;
+    uint8_t counters[GROUPS_COUNTERS / 8];
+};
+
 struct vmfs_groups {
     struct vmfs_volume *vol;
     pthread_mutex_t mutex;
+    pthread_mutex_t announcing;         /* changes.c; before a transaction */
     pthread_cond_t work;                /* for the thread: something to do */
     pthread_cond_t progress;            /* a round of the thread has ended */
     struct vmfs_group **table;          /* by number; made when first asked for */
     uint64_t usable;                    /* groups that may be begun: vmfs_groups_usable() */
     TAILQ_HEAD(vmfs_group_list, vmfs_group) owned;      /* the first is allocated from first */
     unsigned owned_count;
+    uint64_t small_clusters;            /* kept for small files; fixed while it is mounted */
     uint64_t begun;                     /* groups begun, as far as known */
     uint64_t cursor;                    /* where looking goes on */
-    uint64_t looked;                    /* groups looked at since all were */
+    struct vmfs_group_changes changes;
+    uint16_t sums[GROUPS_COUNTERS];     /* of all slots' change counters, as last read */
     bool kicked;                        /* the thread shall look what there is to do */
     bool hungry;                        /* somebody waits for space */
     uint64_t asked_ms;                  /* when another host last wanted a group of ours: it may be hungry */
@@ -141,12 +156,24 @@ uint64_t vmfs_groups_owned_free(const struct vmfs_groups *groups);
 uint64_t vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind);
 /* Wakes the thread; 'hungry': somebody has got -ENOSPC. */
 void vmfs_groups_kick(struct vmfs_groups *groups, bool hungry);
+/* How many clusters of the owned groups large files leave alone. */
+uint64_t vmfs_groups_large_floor(const struct vmfs_groups *groups);
+/* An allocation of this thread has failed at 'floor': wakes the thread, and tells vmfs_space_wait() what to wait for. */
+void vmfs_groups_starve(struct vmfs_groups *groups, uint64_t floor);
 /* How many clusters the owned groups should have together. */
 uint64_t vmfs_groups_low_clusters(const struct vmfs_groups *groups);
-/* Releases groups as long as those that are left have plenty; for the thread. */
+/* Releases groups as long as those that are left have plenty, or are too many; for the thread. */
 int vmfs_groups_shed(struct vmfs_groups *groups) BOT_CHECK_RESULT;
 /* Gives up the groups that other hosts want; for the thread. */
 int vmfs_groups_give(struct vmfs_groups *groups) BOT_CHECK_RESULT;
+
+/* How many groups are begun, as the LUN says without locking; the volume block may be a little old. */
+int vmfs_groups_read_begun(struct vmfs_volume *vol, uint64_t *ret_begun) BOT_CHECK_RESULT;
+
+/* --- changes.c --- */
+
+/* Notes that 'clusters' of group 'number' were allocated or freed.  Takes the mutex. */
+void vmfs_groups_changed(struct vmfs_groups *groups, uint64_t number, uint32_t clusters);
 
 /* --- group_take.c --- */
 
@@ -158,8 +185,8 @@ bool vmfs_groups_are_left(struct vmfs_groups *groups);
 int vmfs_groups_gain(struct vmfs_groups *groups, bool ask) BOT_CHECK_RESULT;
 /* Looks at up to 'count' groups without locking them, going round. */
 int vmfs_groups_look(struct vmfs_groups *groups, unsigned count) BOT_CHECK_RESULT;
-/* The same for groups whose counters are unknown, even if another thread is reading them. */
-int vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count) BOT_CHECK_RESULT;
+/* The same for groups whose counters are unknown, even if another thread is reading them; or 'stale'. */
+int vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count, bool stale) BOT_CHECK_RESULT;
 /* Fills in the first cluster of group 'number' at 'to' (VMFS_GROUP_HEAD_BYTES, zeroed): lock place, bitmap, summary, chunk map of
  * a group that was never used. */
 #define VMFS_GROUP_HEAD_BYTES (4u * VMFS_BLOCK_BYTES)

@@ -29,6 +29,8 @@
 #include <string.h>
 
 #define LOOK_BYTES (3u * VMFS_BLOCK_BYTES)
+#define LOOK_FIRST 8u           /* known groups that are read again before a new one is begun */
+#define LOOK_MORE  64u
 
 /* --- looking ------------------------------------------------------------------------------------------------------------------ */
 
@@ -52,6 +54,9 @@ look_at(struct vmfs_groups *groups, uint64_t number, uint8_t *data)
     struct vmfs_group *group = vmfs_group_find(groups, number);
     if (!group)
         return -ENOMEM;
+    pthread_mutex_lock(&groups->mutex);
+    group->stale = false;
+    pthread_mutex_unlock(&groups->mutex);
     if (group->owned)
         return 0;
     int err = lun_read(vol->queue, address, data, LOOK_BYTES);
@@ -83,8 +88,6 @@ vmfs_groups_look(struct vmfs_groups *groups, unsigned count)
         pthread_mutex_lock(&groups->mutex);
         uint64_t number = groups->cursor < groups->begun ? groups->cursor : 0;
         groups->cursor = number + 1;
-        if (groups->looked < groups->begun)
-            groups->looked++;
         pthread_mutex_unlock(&groups->mutex);
         err = look_at(groups, number, data);
     }
@@ -92,14 +95,14 @@ vmfs_groups_look(struct vmfs_groups *groups, unsigned count)
 }
 
 int
-vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count)
+vmfs_groups_look_unseen(struct vmfs_groups *groups, unsigned count, bool stale)
 {
     CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, LOOK_BYTES);
     int err = data ? 0 : -ENOMEM;
     pthread_mutex_lock(&groups->mutex);
     for (uint64_t n = 0; n < groups->begun && count && !err; n++) {
         const struct vmfs_group *group = groups->table[n];
-        if (group && (group->owned || group->seen))
+        if (group && (group->owned || (group->seen && !(stale && group->stale))))
             continue;
         count--;
         pthread_mutex_unlock(&groups->mutex);
@@ -357,10 +360,39 @@ static int
 gain_looking(struct vmfs_groups *groups, enum choice choice)
 {
     int err = gain_begun(groups, choice);
-    for (uint64_t done = 0; err == -ENOSPC && done < groups->begun; done += 64) {
-        err = vmfs_groups_look(groups, (unsigned)MIN_OF(groups->begun, (uint64_t)64));
+    for (uint64_t done = 0; err == -ENOSPC && done < groups->begun; done += LOOK_MORE) {
+        err = vmfs_groups_look(groups, (unsigned)MIN_OF(groups->begun, (uint64_t)LOOK_MORE));
         if (!err)
             err = gain_begun(groups, choice);
+    }
+    return err;
+}
+
+static uint64_t
+count_unknown(struct vmfs_groups *groups)
+{
+    uint64_t count = 0;
+    SCOPED_LOCK(&groups->mutex);
+    for (uint64_t n = 0; n < groups->begun; n++)
+        count += !groups->table[n] || !groups->table[n]->seen || groups->table[n]->stale;
+    return count;
+}
+
+/* Like gain_looking(), but a volume that is being filled is not read again for each new group. */
+static int
+gain_roomy(struct vmfs_groups *groups)
+{
+    int err = gain_begun(groups, CHOOSE_ROOMY);
+    if (err != -ENOSPC)
+        return err;
+    err = vmfs_groups_look(groups, (unsigned)MIN_OF(groups->begun, (uint64_t)LOOK_FIRST));
+    for (uint64_t left = count_unknown(groups); !err; left -= LOOK_MORE) {
+        err = vmfs_groups_look_unseen(groups, LOOK_MORE, true);
+        if (!err)
+            err = gain_begun(groups, CHOOSE_ROOMY);
+        if (err != -ENOSPC || left <= LOOK_MORE)
+            break;
+        err = 0;
     }
     return err;
 }
@@ -370,7 +402,7 @@ vmfs_groups_gain(struct vmfs_groups *groups, bool ask)
 {
     int err = -ENOSPC;
     for (unsigned round = 0; round < 3 && err == -ENOSPC; round++) {
-        err = gain_looking(groups, CHOOSE_ROOMY);
+        err = gain_roomy(groups);
         if (err != -ENOSPC)
             return err;
         err = begin_new(groups);

@@ -235,6 +235,38 @@ await_space(struct vmfs_volume *vol)
 }
 
 static int
+measure_room(struct vmfs_volume *vol, uint64_t *ret_bytes)
+{
+    struct vmfs_recycle_usage usage;
+    struct statvfs st;
+    int err = vmfs_groups_announce(vol, true);
+    if (!err)
+        err = vmfs_groups_refresh(vol);
+    if (!err)
+        err = vmfs_statfs(vol, &st);
+    if (err)
+        return err;
+    *ret_bytes = (uint64_t)st.f_bavail * st.f_frsize;
+    *ret_bytes += vmfs_recycle_usage(vol, &usage) ? 0 : usage.reclaimable_bytes;
+    return 0;
+}
+
+int
+vmfs_recycle_check_room(struct vmfs_volume *vol, uint64_t bytes, uint64_t *ret_available_bytes)
+{
+    uint64_t until_ms = array_time_ms() + FREEING_MS;
+    for (bool is_last = false;;) {
+        int err = measure_room(vol, ret_available_bytes);
+        if (err || *ret_available_bytes >= bytes || is_last)
+            return err ? err : *ret_available_bytes >= bytes ? 0 : -ENOSPC;
+        bool destroying = vmfs_orphans_are_busy(vol);
+        bool queued = vmfs_freeq_drain(vol, DRAIN_MS) == -ETIMEDOUT;
+        is_last = !(destroying || queued) || array_time_ms() > until_ms || vol->leave_ms;
+        clock_sleep_ms(POLL_MS);
+    }
+}
+
+static int
 check_file(struct vmfs_inode *inode, struct vmfs_recycle_usage *usage)
 {
     struct vmfs_user user;

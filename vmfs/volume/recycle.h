@@ -14,6 +14,9 @@ struct vmfs_recycle_usage {
 
 int vmfs_recycle_usage(struct vmfs_volume *vol,
                        struct vmfs_recycle_usage *ret_usage) BOT_CHECK_RESULT;
+/* -ENOSPC unless 'bytes' are free or reclaimable, once this host's pending frees are done. */
+int vmfs_recycle_check_room(struct vmfs_volume *vol, uint64_t bytes,
+                            uint64_t *ret_available_bytes) BOT_CHECK_RESULT;
 /* For vmfs_volume.make_room. */
 enum vmfs_room vmfs_recycle_make_room(struct vmfs_volume *vol, uint64_t need_bytes);
 

@@ -203,7 +203,7 @@ static void
 look_at_space(struct vmfs_mounted *m)
 {
     struct vmfs_space space;
-    if (vmfs_check(&m->vol) || vmfs_groups_space(&m->vol, &space))
+    if (vmfs_check(&m->vol) || vmfs_groups_refresh(&m->vol) || m->vol.read_only || vmfs_groups_space(&m->vol, &space))
         return;
     bool low = space.clusters_free < space.clusters / LOW_SPACE_PARTS;
     if (low != m->space_low && m->watch.space)
@@ -241,8 +241,7 @@ keeper(void *arg)
         struct timespec until;
         pthread_mutex_unlock(&m->mutex);
         follow(m);
-        if (!m->vol.read_only)
-            look_at_space(m);
+        look_at_space(m);
         look_at_damage(m);
         pthread_mutex_lock(&m->mutex);
         clock_gettime(CLOCK_REALTIME, &until);
@@ -540,6 +539,8 @@ vmfs_unmount(struct vmfs_volume *vol)
     vmfs_folds_close(vol);
     vmfs_watchers_close(vol);
     vmfs_freeq_close(vol);
+    if (!vmfs_check(vol) && vmfs_groups_announce(vol, true))
+        log_info("volume %s: other hosts may show its free space late", vol->super.label);
     vmfs_groups_close(vol);
     vmfs_flocks_end(vol);
     if (vol->journal)
