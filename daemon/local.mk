@@ -49,6 +49,7 @@ daemon_botellad_SOURCES = \
 	daemon/storage/part_outage.c \
 	daemon/hosts/part_roster.c \
 	daemon/guests/part_snapshots.c \
+	daemon/guests/snapshot_args.c daemon/guests/snapshot_args.h \
 	daemon/guests/snapshot_point.c daemon/guests/snapshot_point.h \
 	daemon/snapshots/calls.c \
 	daemon/snapshots/foresee.c \

@@ -21,6 +21,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/time_limit.h"
+#include "daemon/guests/snapshot_args.h"
 #include "daemon/guests/snapshot_call.h"
 #include "daemon/guests/snapshot_point.h"
 #include "daemon/inventory/inventory.h"
@@ -234,9 +235,11 @@ define(void *data)
         int error = guest_snapshot_save(&snapshot, json_object_get(ask->result, "files"));
         ask->has_definition = !error;
         ask->was_active = ask->was_active || guest_memory_is_suspended(ask->folder) > 0;
-        if (error)
+        if (error) {
             log_warn("guest %s: snapshot %s holds its disks, but not its guest.conf: %s", ask->guest, ask->snapshot,
                      bot_strerror(error));
+            json_object_set_new(ask->result, "warning", json_sprintf("it has the disks, but not guest.conf: %s", bot_strerror(error)));
+        }
     } else if (is(ask, "snapshot.rollback")) {
         char why[512] = "";
         ask->error = guest_snapshot_restore(ask->lock, ask->text, why, sizeof why);
@@ -427,6 +430,25 @@ act_or_tell(struct ask *ask)
     ask_free(ask);
 }
 
+/* Other errors are for the rollback itself to find. */
+static void
+room_checked(void *data, const struct rpc_answer *answer)
+{
+    struct ask *ask = data;
+    if (answer->error == -ENOSPC)
+        REFUSE(ask, -ENOSPC, "guest %s: %s", ask->guest, answer->message);
+    else
+        act_or_tell(ask);
+}
+
+static bool
+check_room(struct ask *ask)
+{
+    struct volume *volume = volumes_find(ask->agent->volumes, ask->uuid);
+    return volume && is(ask, "snapshot.rollback") && json_is_true(json_object_get(ask->args, "dry_run")) &&
+           !snapshot_call(ask->agent, volume, "snapshot.room", json_copy(ask->args), &(struct rpc_callback){ .done = room_checked, .data = ask });
+}
+
 static void
 prepared(void *data)
 {
@@ -437,7 +459,7 @@ prepared(void *data)
         REFUSE(ask, ask->error, "guest %s: %s; to take a snapshot of its other disks, use --skip-luns or --partial", ask->guest, ask->why);
     else if (ask->error)
         REFUSE(ask, ask->error, "guest %s cannot be %s: %s", ask->guest, is(ask, "snapshot.clone") ? "cloned" : "rolled back", ask->why);
-    else
+    else if (!check_room(ask))
         act_or_tell(ask);
 }
 
@@ -639,25 +661,10 @@ look(struct ask *ask)
         REFUSE(ask, -ENOENT, "there is no guest %s on %s", ask->guest, only ? "that volume" : "any volume");
 }
 
-/* Returns what is wrong with the arguments, or NULL. */
-static const char *
-check(const char *verb, const json_t *args)
-{
-    const char *guest = rpc_args_text(args, "guest"), *snapshot = rpc_args_text(args, "snapshot"), *to = rpc_args_text(args, "to");
-    bool optional = !strcmp(verb, "snapshot.create") || !strcmp(verb, "snapshot.clone") || !strcmp(verb, "snapshot.list");
-    if (!guest || text_check_name(guest))
-        return "a valid guest name is required";
-    if (snapshot ? text_check_name(snapshot) : !optional)
-        return "a snapshot has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no dot or dash";
-    if (!strcmp(verb, "snapshot.clone") && (!to || text_check_name(to)))
-        return "a guest has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no dot or dash";
-    return NULL;
-}
-
 void
 snapshots_call(struct snapshots *part, struct rpc_request *request, json_t *args, struct snapshot_loan *loan)
 {
-    const char *wrong = check(rpc_request_verb(request), args), *snapshot = rpc_args_text(args, "snapshot");
+    const char *wrong = snapshot_args_check(rpc_request_verb(request), args), *snapshot = rpc_args_text(args, "snapshot");
     struct ask *ask = wrong ? NULL : calloc(1, sizeof *ask);
     if (!ask) {
         rpc_request_error(request, wrong ? -EINVAL : -ENOMEM, "%s", wrong ? wrong : "out of memory");

@@ -369,6 +369,7 @@ changes_snapshot(struct changes *changes, const char *verb, const json_t *args,
         { .call = "snapshot.delete", .run = call_delete, .is_snapshot = true },
         { .call = "snapshot.diff", .run = call_diff, .is_snapshot = true },
         { .call = "snapshot.clone", .run = spread_call_clone, .is_snapshot = true },
+        { .call = "snapshot.room", .run = spread_call_room, .is_snapshot = true },
         { .call = "snapshot.rollback", .run = spread_call_rollback, .is_snapshot = true },
     };
     size_t n = 0;

@@ -35,6 +35,7 @@ void spread_clear(struct spread *spread);
 
 /* spread_clone.c, spread_rollback.c: calls of changes_snapshot() */
 int spread_call_clone(struct change *change);
+int spread_call_room(struct change *change) BOT_CHECK_RESULT;
 int spread_call_rollback(struct change *change);
 
 /* spread_scan.c */

@@ -50,6 +50,49 @@ check_names(struct change *change, const json_t *files)
     return 0;
 }
 
+/* Each volume is asked once, about all its files.  A mount of version 0.3.0 cannot tell. */
+static int
+check_room(struct change *change, const char *snapshot, const json_t *files)
+{
+    CLEANUP_JSON json_t *volumes = json_object();
+    const json_t *file;
+    const char *label;
+    json_t *paths;
+    size_t i;
+    json_array_foreach(files, i, file) {
+        if (!json_object_get(volumes, spread_volume_of(file)))
+            json_object_set_new(volumes, spread_volume_of(file), json_array());
+        if (json_array_append_new(json_object_get(volumes, spread_volume_of(file)),
+                                  spread_path(change, file)))
+            return -ENOMEM;
+    }
+    json_object_foreach(volumes, label, paths) {
+        const char *mount = spread_need_mount(change, label);
+        int error = mount ? change_volume_call(
+                                change, mount, "snapshot.room",
+                                json_pack("{s:O, s:s}", "paths", paths, "snapshot", snapshot), NULL)
+                          : -ENODEV;
+        if (error == -ENOSPC || !mount)
+            return error;
+        change->why[0] = '\0';
+    }
+    return 0;
+}
+
+int
+spread_call_room(struct change *change)
+{
+    SPREAD(spread, change);
+    const char *name = json_text(change->args, "snapshot");
+    int error = spread_open(&spread);
+    if (!error && spread.index)
+        error = spread_scan(&spread);
+    const json_t *files = json_object_get(change_find(spread.list, "snapshot", name), "files");
+    if (error || !files)
+        return error ? error : spread_pass(change);
+    return spread_is_plain(files) ? spread_pass(change) : check_room(change, name, files);
+}
+
 static int
 bring_back(struct change *change, const json_t *file)
 {
@@ -108,6 +151,8 @@ spread_call_rollback(struct change *change)
         error = check_unused(change, files);
     if (!error)
         error = check_names(change, files);
+    if (!error)
+        error = check_room(change, name, files);
     json_object_set(spread.journal, "conf", json_object_get(change->args, "point_conf"));
     if (!error && !repeats)
         error = spread_write_journal(&spread);
