@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/group.h"
 
+#include "backup/site/census.h"
 #include "backup/site/definition.h"
 #include "backup/site/instant.h"
 #include "backup/site/role.h"
@@ -280,15 +281,8 @@ group_of(const json_t *point)
 static bool
 replica_has(const struct site *site, const json_t *uuid, const char *name)
 {
-    const json_t *volume;
-    char path[PATH_MAX];
-    size_t i;
-    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
-        if (!access(tree_path(path, "%s/" SITE_FOLDER "/%s/%s/%s", json_text(volume, "mount_point"),
-                              site->name, json_string_value(uuid), name),
-                    F_OK))
-            return true;
-    return false;
+    char suffix[PATH_MAX];
+    return site_stores(site, json_string_value(uuid), tree_path(suffix, "/%s", name));
 }
 
 static bool

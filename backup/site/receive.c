@@ -11,6 +11,7 @@
 #include "backup/site/stay.h"
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/recycle.h"
 #include "base/scope.h"
 #include "hypervisor/snapshot_journal.h"
 
@@ -19,8 +20,11 @@
 #include <fcntl.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 
 #define FOLDER_FILES_MAX 256
+#define ROOM_STEP_BYTES (8ULL << 20) /* the free space is checked after so much data */
+#define ROOM_MAX_BYTES (8ULL << 30)
 #define AGE_MAX_MS (365 * 86400000LL)
 
 struct receiving {
@@ -29,6 +33,9 @@ struct receiving {
     struct site_replica replica;
     struct backup_codec *codec;
     json_t *request, *files, *point;
+    json_t *created;         /* paths of the files that this cycle has created */
+    uint64_t written;        /* bytes, in this cycle */
+    bool is_committing;      /* all data has arrived */
     bool is_imagined;        /* nothing is locked or changed */
     json_t *outside;         /* {FILE: LABEL}, also of new files */
     const json_t *base;      /* in replica.points; may be NULL */
@@ -114,8 +121,9 @@ open_file(struct receiving *it, const json_t *message)
         return error;
     bool based = json_is_true(json_object_get(message, "based")) &&
                  site_point_is_in(folder, it->base, name);
-    int fd = open(site_folder_path(folder, name, path), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC,
-                  0640);
+    if (lstat(site_folder_path(folder, name, path), &status) && errno == ENOENT)
+        json_array_append_new(it->created, json_string(path));
+    int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0640);
     it->changes = (struct site_changes){
         folder, name, based ? json_text(it->base, "snapshot") : NULL, NULL, fd, size
     };
@@ -125,6 +133,25 @@ open_file(struct receiving *it, const json_t *message)
         ((uint64_t)status.st_size != size && ftruncate(fd, (off_t)size)))
         return site_fail_at(it->site, -errno, path);
     return send_sums(it);
+}
+
+/* A large cycle leaves 1 % of the volume to the small ones, and to the guests that run there. */
+static int
+check_room(struct receiving *it, size_t length)
+{
+    const char *mount_point = json_text(it->part.volume, "mount_point");
+    struct statvfs status;
+    uint64_t before = it->written, available;
+    it->written += length;
+    if (it->written / ROOM_STEP_BYTES == before / ROOM_STEP_BYTES || statvfs(mount_point, &status))
+        return 0;
+    uint64_t spare = MIN_OF((uint64_t)status.f_blocks * status.f_frsize / 100, ROOM_MAX_BYTES);
+    if ((uint64_t)status.f_bavail * status.f_frsize >= spare + ROOM_STEP_BYTES ||
+        recycle_available_bytes(mount_point, &available) || available >= spare + ROOM_STEP_BYTES)
+        return 0;
+    return site_fail(it->site, -ENOSPC, "volume %s: %s; this cycle needs more than %llu MiB",
+                     json_text(it->part.volume, "label"), bot_strerror(-ENOSPC),
+                     (unsigned long long)before >> 20);
 }
 
 static int
@@ -144,6 +171,9 @@ write_range(struct receiving *it, const json_t *message)
                    : 0;
     if ((wrong = site_wire_data(it->codec, message, stored, size, it->raw, length)))
         return malformed(it, wrong);
+    int error = check_room(it, length);
+    if (error)
+        return error;
     for (size_t done = 0; done < length;) {
         ssize_t written = pwrite(changes->fd, it->raw + done, length - done,
                                  (off_t)(offset + done));
@@ -285,11 +315,31 @@ prune(struct receiving *it)
     return error ? error : site_folder_sweep(folder, json_array_get(it->replica.points, 0));
 }
 
+/* After a cycle that did not fit.  Old points may be what fills the volume, too. */
+static void
+give_space_back(struct receiving *it)
+{
+    const json_t *newest = json_array_get(it->replica.points, 0), *path;
+    struct target_error cause = it->site->job->why;
+    size_t i;
+    /* The point may be stored although its commit has failed. */
+    if (!it->is_committing) {
+        json_array_foreach(it->created, i, path)
+            (void)!file_remove(json_string_value(path));
+        if (newest && it->written)
+            (void)!site_roll_back(&it->replica, newest);
+    }
+    if (newest)
+        (void)!prune(it);
+    it->site->job->why = cause;
+}
+
 static int
 commit(struct receiving *it)
 {
     const struct site_folder *folder = &it->replica.folder;
     int error = close_file(it);
+    it->is_committing = !error;
     if (!error && it->begun != json_array_size(it->files))
         error = malformed(it, "a file is missing");
     json_object_set_new(site_point_facts(it->point), "time_ms", json_integer(it->instant_ms));
@@ -433,17 +483,15 @@ site_receive(const struct site *site, struct site_link *link, const json_t *requ
     it->site = site;
     it->link = link;
     it->changes.fd = -1;
+    it->created = json_array();
     it->request = json_incref((json_t *)request);
     int error = run(it);
     site_link_watch(link, NULL, NULL);
     scope_close(&it->changes.fd);
     site_changes_clear(&it->changes);
-    /* Old points may be what fills the volume. */
-    if (error == -ENOSPC && json_array_size(it->replica.points)) {
-        struct target_error cause = site->job->why;
-        (void)!prune(it);
-        site->job->why = cause;
-    }
+    if (error == -ENOSPC)
+        give_space_back(it);
+    json_decref(it->created);
     site_replica_clear(&it->replica);
     backup_codec_free(it->codec);
     json_decref(it->request);

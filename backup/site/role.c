@@ -69,6 +69,16 @@ site_check_no_guest(const struct site *site, const char *uuid)
 }
 
 int
+site_check_unnamed(const struct site *site, const json_t *volume, const json_t *paths)
+{
+    const json_t *home = home_of(site, volume);
+    char why[BIN_WHY_SIZE] = "its volume does not respond";
+    int error = home ? survey_check_paths(survey_of(site), home, "", SURVEY_HERE, paths, why)
+                     : -ENODEV;
+    return error ? site_fail(site, error, "%s", why) : 0;
+}
+
+int
 site_guests(const struct site *site, json_t **ret_guests)
 {
     json_auto_t *all = NULL;
@@ -365,6 +375,43 @@ site_finish_rollback(struct site_replica *replica)
     return error || !point ? error : roll_back(replica, point);
 }
 
+/* A rollback that has begun blocks the replica's files and cycles until it is finished. */
+static int
+check_room(const struct site_replica *replica, const json_t *point)
+{
+    struct site_folder part, home;
+    const json_t *name;
+    size_t i;
+    for (size_t n = 0; site_folder_part_at(&replica->folder, n, &part); n++) {
+        json_auto_t *paths = json_array();
+        json_array_foreach(json_object_get(point, "files"), i, name) {
+            const char *file = json_string_value(name);
+            int error = site_point_locate(&replica->folder, point, file, &home);
+            if (error)
+                return error;
+            if (strcmp(home.path, part.path) == 0)
+                json_array_append_new(paths, json_sprintf("%s/%s", part.place, file));
+        }
+        if (json_array_size(paths) &&
+            site_volume_call(&part, "snapshot.room",
+                             json_pack("{s:O, s:s}", "paths", paths, "snapshot",
+                                       json_text(point, "snapshot")),
+                             NULL) == -ENOSPC)
+            return -ENOSPC;
+    }
+    return 0;
+}
+
+int
+site_roll_back(struct site_replica *replica, const json_t *point)
+{
+    int error = check_room(replica, point);
+    if (!error)
+        error = site_replica_note(replica,
+                                  json_pack("{s:s}", "rollback", json_text(point, "snapshot")));
+    return error ? error : roll_back(replica, point);
+}
+
 static int
 restore_files(struct site_replica *replica, const json_t *point, const struct site_arrival *arrival)
 {
@@ -381,10 +428,7 @@ restore_files(struct site_replica *replica, const json_t *point, const struct si
     if (!error)
         error = site_point_is_current(folder, point, &current);
     if (!error && !current)
-        error = site_replica_note(replica,
-                                  json_pack("{s:s}", "rollback", json_text(point, "snapshot")));
-    if (!error && !current)
-        error = roll_back(replica, point);
+        error = site_roll_back(replica, point);
     /* Whatever header the guest has written to its disk, it stays a raw image. */
     json_array_foreach(json_object_get(site_point_facts(point), "raw"), i, name) {
         struct site_folder part;

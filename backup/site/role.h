@@ -20,6 +20,9 @@ int site_guest_lock(const struct site_folder *folder, const char *name,
                     struct guest_lock **ret_lock, char **ret_conf) BOT_CHECK_RESULT;
 /* -EEXIST if a guest in the pairing's zone has this UUID. */
 int site_check_no_guest(const struct site *site, const char *uuid) BOT_CHECK_RESULT;
+/* -EBUSY: a guest here, in the zone of 'volume', names one of 'paths'. */
+int site_check_unnamed(const struct site *site, const json_t *volume,
+                       const json_t *paths) BOT_CHECK_RESULT;
 /* Returns the guests of the pairing's zone, as guest.list does, by their UUID in lower case. */
 int site_guests(const struct site *site, json_t **ret_guests) BOT_CHECK_RESULT;
 
@@ -67,6 +70,9 @@ int site_activate(struct site_replica *replica, const struct site_activation *ho
                   const json_t *report) BOT_CHECK_RESULT;
 /* Also after an error. */
 void site_activation_clear(struct site_activation *how);
+/* Makes the locked replica's files those of 'point'.  -ENOSPC, if that can be foreseen, changes
+ * nothing. */
+int site_roll_back(struct site_replica *replica, const json_t *point) BOT_CHECK_RESULT;
 /* The files of an interrupted activation cannot be opened before this. */
 int site_finish_rollback(struct site_replica *replica) BOT_CHECK_RESULT;
 /* Tells botellad of a change of role, which is "activated" or "demoted". */

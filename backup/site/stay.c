@@ -407,7 +407,12 @@ site_stay_delete_disks(const struct site_replica *replica, const json_t *disks)
     const json_t *disk;
     char path[PATH_MAX];
     size_t i;
+    json_auto_t *paths = json_array();
+    json_array_foreach(disks, i, disk)
+        json_array_append_new(paths, json_string(disk_path(replica, disk, "file", path)));
     int error = json_array_size(disks) ? site_check_no_guest(site, replica->uuid) : 0;
+    if (!error && json_array_size(disks))
+        error = site_check_unnamed(site, replica->folder.volume, paths);
     json_array_foreach(disks, i, disk)
         if (!error)
             error = file_check_unused(disk_path(replica, disk, "file", path), site->job->why.text,

@@ -121,6 +121,10 @@ check test -e "$apart/.snapshots/after/disk2.img"
 expect 0 "snapshot after" a site replicas west
 is_listed() { a site replicas west | grep "$1"; }
 ! is_listed before || fail "the snapshot is still listed"
+new_guest borrower 4M
+ln -s "$(realpath "$apart/disk2.img")" a/fast/vms/borrower/link
+expect 1 "guest borrower uses" a site remove west both --disks --yes
+rm a/fast/vms/borrower/link
 expect 0 "" a site remove west both --disks --yes
 check test ! -e "$apart"
 new_guest kept 4M
