@@ -124,7 +124,7 @@ SYSTEM_TESTS += tests/vmfs/bypass-guest.sh
 EXTRA_DIST += tests/vmfs/bypass-guest.sh tests/vmfs/bypass-init.sh
 
 TESTS += tests/vmfs/test-partial-crash.sh
-LONG_TESTS += tests/vmfs/test-partial-crash.sh
+LONG_TESTS += tests/vmfs/test-partial-crash.sh tests/vmfs/test-ageing
 EXTRA_DIST += tests/vmfs/test-partial-crash.sh
 tests/vmfs/test-partial-crash.log: tests/vmfs/test-snapshot-crash$(EXEEXT) tests/vmfs/test-clone$(EXEEXT)
 

@@ -53,18 +53,18 @@ static void
 hosts_agree_on_free_space(void **state)
 {
     (void)state;
-    struct ram_lun *ram = mount_lun(16ULL << 30, false);
+    struct ram_lun *ram = mount_lun(400ULL << 30, false);
     struct mount_host writer, reader;
     mount_up(&writer, ram, 0);
     mount_up(&reader, ram, 1);
     mount_without_timers(&reader);
-    uint64_t before = available(&reader), bytes = 15ULL << 30;
+    uint64_t before = available(&reader), bytes = 360ULL << 30;
     struct vmfs_inode *file = mount_make(writer.root, "large", S_IFREG | 0600);
     ram->direct = true;
     assert_int_equal(vmfs_fallocate(file, 0, 0, bytes), 0);
     mount_without_timers(&writer);
     const struct vmfs_groups *groups = writer.vol->groups;
-    assert_true(groups->begun > 3ULL * GROUPS_OWNED_MAX);
+    assert_true(groups->begun > 8ULL * GROUPS_OWNED_MAX);
     assert_in_range(groups->owned_count, 1, GROUPS_OWNED_MAX);
     agree(&writer, &reader);
     assert_true(available(&reader) <= before - bytes);
@@ -77,7 +77,7 @@ hosts_agree_on_free_space(void **state)
     assert_int_equal(vmfs_groups_refresh(reader.vol), 0);
     assert_int_equal(ram_lun_thread_reads() - reads, 2);
 
-    punch_mib(file, 2 << 10, 1 << 10);
+    punch_mib(file, 100 << 10, 1 << 10);
     assert_int_equal(vmfs_freeq_drain(writer.vol, 60000), 0);
     agree(&writer, &reader);
     assert_true(available(&reader) > before - bytes + 900 * MIB);

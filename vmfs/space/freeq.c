@@ -39,6 +39,7 @@
 #define ASKED_MS        2000u       /* so long after a host has asked for a group it is thought to be short of space */
 #define LOOK_GROUPS     4u          /* groups of others looked at in a round */
 #define TX_BLOCKS       16u
+#define BATCHES_MIN     8u
 #define READS_MS        100u        /* so long reads are waited for when somebody is short of space */
 #define BATCH_BYTES     (64ull * VMFS_MIB)      /* of clusters that are freed at once */
 
@@ -189,12 +190,12 @@ push_limit(struct vmfs_freeq *freeq)
 }
 
 /* Works off what may be freed; unless it is 'urgent' only as much as does the array good.  BOT_ELOCKED: some of it cannot be, now.
- * No batch but the first is begun after 'until_ms'. */
+ * Beyond the first few, no batch is begun after 'until_ms'. */
 static int
 work_off(struct vmfs_freeq *freeq, uint64_t timeout_ms, bool urgent, uint64_t until_ms)
 {
     struct vmfs_groups *groups = freeq->vol->groups;
-    unsigned count = 1, locked = 0;
+    unsigned count = 1, locked = 0, batches = 0;
     while (count && locked < 4 && !freeq->quit && (urgent || !vmfs_freeq_rests(freeq))) {
         int err = vmfs_freeq_apply(freeq, timeout_ms, &count);
         if (err == BOT_ELOCKED) {
@@ -206,7 +207,7 @@ work_off(struct vmfs_freeq *freeq, uint64_t timeout_ms, bool urgent, uint64_t un
         err = vmfs_groups_give(groups);
         if (err)
             return err;
-        if (count && clock_now_ms() >= until_ms) {
+        if (count && ++batches >= BATCHES_MIN && clock_now_ms() >= until_ms) {
             freeq->has_more = true;
             break;
         }

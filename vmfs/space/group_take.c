@@ -378,14 +378,16 @@ count_unknown(struct vmfs_groups *groups)
     return count;
 }
 
-/* Like gain_looking(), but a volume that is being filled is not read again for each new group. */
+/* Like gain_looking(), but a large volume that is being filled is not read again for each new group. */
 static int
 gain_roomy(struct vmfs_groups *groups)
 {
+    if (groups->begun <= LOOK_MORE)
+        return gain_looking(groups, CHOOSE_ROOMY);
     int err = gain_begun(groups, CHOOSE_ROOMY);
     if (err != -ENOSPC)
         return err;
-    err = vmfs_groups_look(groups, (unsigned)MIN_OF(groups->begun, (uint64_t)LOOK_FIRST));
+    err = vmfs_groups_look(groups, LOOK_FIRST);
     for (uint64_t left = count_unknown(groups); !err; left -= LOOK_MORE) {
         err = vmfs_groups_look_unseen(groups, LOOK_MORE, true);
         if (!err)

@@ -539,7 +539,7 @@ vmfs_unmount(struct vmfs_volume *vol)
     vmfs_folds_close(vol);
     vmfs_watchers_close(vol);
     vmfs_freeq_close(vol);
-    if (!vmfs_check(vol) && vmfs_groups_announce(vol, true))
+    if (vol->groups && !vmfs_check(vol) && vmfs_groups_announce(vol, true))
         log_info("volume %s: other hosts may show its free space late", vol->super.label);
     vmfs_groups_close(vol);
     vmfs_flocks_end(vol);
