@@ -204,6 +204,22 @@ set_key_ids(gnutls_x509_crt_t crt, gnutls_x509_crt_t issuer)
     return 0;
 }
 
+/* Makes work->crt the CA's certificate, signed by itself. */
+static int
+sign_ca(struct pki_work *work, char **ret_pem)
+{
+    gnutls_datum_t pem;
+    if (gnutls_x509_crt_set_key(work->crt, work->ca_key) || gnutls_x509_crt_set_basic_constraints(work->crt, 1, 0) ||
+        gnutls_x509_crt_set_key_usage(work->crt, GNUTLS_KEY_KEY_CERT_SIGN | GNUTLS_KEY_CRL_SIGN) ||
+        set_key_ids(work->crt, work->crt) ||
+        gnutls_x509_crt_sign2(work->crt, work->crt, work->ca_key, GNUTLS_DIG_SHA256, 0) ||
+        gnutls_x509_crt_export2(work->crt, GNUTLS_X509_FMT_PEM, &pem))
+        return -EIO;
+    *ret_pem = strndup((char *)pem.data, pem.size);
+    gnutls_free(pem.data);
+    return *ret_pem ? 0 : -ENOMEM;
+}
+
 int
 pki_ca_create(const char *folder, const char *cluster)
 {
@@ -219,19 +235,36 @@ pki_ca_create(const char *folder, const char *cluster)
     error = start_crt(name, now - PKI_DAY_S, now + (time_t)PKI_CA_DAYS * PKI_DAY_S, &work.crt);
     if (!error)
         error = make_key(folder, "ca.key", &work.ca_key);
+    CLEANUP_FREE char *pem = NULL;
+    if (!error)
+        error = sign_ca(&work, &pem);
+    return error ? error : file_replace(path_of(folder, "ca.crt", path), pem, strlen(pem), 0644);
+}
+
+int
+pki_ca_lasting(const char *folder, time_t until, char **ret_pem)
+{
+    CLEANUP_WORK struct pki_work work = { 0 };
+    char path[PATH_SIZE], name[256];
+    size_t size = sizeof name;
+    int error = read_crt(folder, "ca.crt", &work.ca);
     if (error)
         return error;
-    if (gnutls_x509_crt_set_key(work.crt, work.ca_key) || gnutls_x509_crt_set_basic_constraints(work.crt, 1, 0) ||
-        gnutls_x509_crt_set_key_usage(work.crt, GNUTLS_KEY_KEY_CERT_SIGN | GNUTLS_KEY_CRL_SIGN) ||
-        set_key_ids(work.crt, work.crt) ||
-        gnutls_x509_crt_sign2(work.crt, work.crt, work.ca_key, GNUTLS_DIG_SHA256, 0))
-        return -EIO;
-    gnutls_datum_t pem;
-    if (gnutls_x509_crt_export2(work.crt, GNUTLS_X509_FMT_PEM, &pem))
-        return -EIO;
-    error = file_replace(path_of(folder, "ca.crt", path), pem.data, pem.size, 0644);
-    gnutls_free(pem.data);
-    return error;
+    if (gnutls_x509_crt_get_expiration_time(work.ca) >= until)
+        return mirror_read(path_of(folder, "ca.crt", path), PKI_TEXT_MAX, ret_pem, &size);
+    if (gnutls_x509_crt_get_dn_by_oid(work.ca, GNUTLS_OID_X520_COMMON_NAME, 0, 0, name, &size))
+        return BOT_EAUTH;
+    error = read_key(folder, "ca.key", &work.ca_key);
+    if (!error)
+        error = start_crt(name, gnutls_x509_crt_get_activation_time(work.ca), time(NULL) + (time_t)PKI_CA_DAYS * PKI_DAY_S, &work.crt);
+    return error ? error : sign_ca(&work, ret_pem);
+}
+
+time_t
+pki_ca_until(const char *folder)
+{
+    CLEANUP_WORK struct pki_work work = { 0 };
+    return read_crt(folder, "ca.crt", &work.ca) ? 0 : gnutls_x509_crt_get_expiration_time(work.ca);
 }
 
 int

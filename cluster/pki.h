@@ -35,6 +35,12 @@ struct pki_identity {
 /* Makes a CA called 'cluster' in 'folder' (made, mode 0700).  Returns 0, -EEXIST if ca.key or ca.crt is there. */
 int pki_ca_create(const char *folder, const char *cluster) BOT_CHECK_RESULT;
 
+/* Returns ca.crt if it is valid until 'until', or else a new certificate of the CA with the same name and key, which needs ca.key.
+ * Either one verifies all that the CA has signed.  Stores nothing. */
+int pki_ca_lasting(const char *folder, time_t until, char **ret_pem) BOT_CHECK_RESULT;
+/* Returns when ca.crt expires; 0 if it cannot be read. */
+time_t pki_ca_until(const char *folder);
+
 /* Makes host.key if it is not there, and a request for a certificate for 'name' signed by it, in PEM. */
 int pki_request(const char *folder, const char *name, char **ret_pem) BOT_CHECK_RESULT;
 

@@ -29,17 +29,25 @@ read_expiry(struct certificate *certificate)
 {
     struct pki_identity identity;
     int error = pki_host_identity(certificate->folder, &identity);
-    certificate->until = error ? 0 : identity.until;
+    time_t ca_until = pki_ca_until(certificate->folder);
+    certificate->until = error ? 0 : MIN_OF(identity.until, ca_until);
     return error;
 }
 
+/* Returns the answer to roster.renew. */
 static int
 sign(const struct certificate *certificate, const struct roster_host *host, const char *request,
-     char **ret_pem)
+     json_t **ret_signed)
 {
-    time_t now = time(NULL);
-    return pki_sign(certificate->folder, request, host->name, host->uuid, now - PKI_DAY_S,
-                    now + (time_t)PKI_HOST_DAYS * PKI_DAY_S, ret_pem);
+    CLEANUP_FREE char *pem = NULL, *ca = NULL;
+    time_t now = time(NULL), until = now + (time_t)PKI_HOST_DAYS * PKI_DAY_S;
+    int error = pki_sign(certificate->folder, request, host->name, host->uuid, now - PKI_DAY_S,
+                         until, &pem);
+    if (!error)
+        error = pki_ca_lasting(certificate->folder, until, &ca);
+    if (!error)
+        *ret_signed = json_pack("{s:s, s:s}", "certificate", pem, "ca", ca);
+    return error;
 }
 
 static void
@@ -49,15 +57,15 @@ on_sign(struct rpc_request *request, json_t *args, void *data)
     const struct rpc_peer *peer = rpc_request_peer(request);
     const struct roster_host *host = roster_find(certificate->agent->host.roster, peer->host);
     const char *pem = rpc_args_text(args, "request");
-    CLEANUP_FREE char *signed_pem = NULL;
+    json_t *result = NULL;
     int error = host && pem && strcmp(host->uuid, peer->host_uuid) == 0
-                    ? sign(certificate, host, pem, &signed_pem)
+                    ? sign(certificate, host, pem, &result)
                     : BOT_EAUTH;
     if (error)
         rpc_request_error(request, error, "it cannot sign with %s/ca.key: %s", certificate->folder,
                           bot_strerror(error));
     else
-        rpc_request_result(request, json_pack("{s:s}", "certificate", signed_pem));
+        rpc_request_result(request, result);
 }
 
 /* 'why' may be NULL. */
@@ -91,12 +99,19 @@ on_installed(void *data, int error, const char *why)
     (void)why;
     if (!error && certificate->agent->channel)
         error = channel_reload_certificate(certificate->agent->channel, certificate->folder);
-    finish(certificate, error ? error : read_expiry(certificate), NULL);
+    if (!error)
+        error = read_expiry(certificate);
+    if (!error && days_left(certificate) < PKI_RENEW_DAYS)
+        finish(certificate, BOT_EVERSION, "it has not renewed the CA's certificate; upgrade it");
+    else
+        finish(certificate, error, NULL);
 }
 
+/* A host before 0.4.0 sends no "ca". */
 static void
-install(struct certificate *certificate, const char *pem)
+install(struct certificate *certificate, const json_t *answer)
 {
+    const char *pem = rpc_args_text(answer, "certificate"), *renewed = rpc_args_text(answer, "ca");
     char path[sizeof certificate->folder + 16];
     CLEANUP_FREE char *ca = NULL;
     uint64_t mark = writer_mark();
@@ -104,7 +119,7 @@ install(struct certificate *certificate, const char *pem)
     int error = mirror_read(host_path(certificate->folder, "ca.crt", path, sizeof path),
                             PKI_TEXT_MAX, &ca, &size);
     if (!error)
-        error = pem ? pki_install(certificate->folder, ca, pem) : BOT_EPROTO;
+        error = pem ? pki_install(certificate->folder, renewed ? renewed : ca, pem) : BOT_EPROTO;
     if (error)
         finish(certificate, error, NULL);
     else
@@ -117,7 +132,7 @@ on_signed(void *data, const struct rpc_answer *answer)
     if (answer->error)
         finish(data, answer->error, answer->message);
     else
-        install(data, rpc_args_text(answer->result, "certificate"));
+        install(data, answer->result);
 }
 
 static void
@@ -125,18 +140,19 @@ renew(struct certificate *certificate, struct rpc_request *for_request)
 {
     struct agent *agent = certificate->agent;
     const char *ca_host = agent->host.roster->ca_host;
-    CLEANUP_FREE char *request = NULL, *pem = NULL;
+    CLEANUP_FREE char *request = NULL;
+    json_auto_t *answer = NULL;
     certificate->request = for_request;
     certificate->busy = true;
     certificate->next_try_ms = clock_now_ms() + RETRY_MS;
     int error = agent->host.self ? pki_request(certificate->folder, agent->host.name, &request)
                                  : BOT_EAUTH;
     if (!error && strcmp(ca_host, agent->host.name) == 0) {
-        error = sign(certificate, agent->host.self, request, &pem);
+        error = sign(certificate, agent->host.self, request, &answer);
         if (error)
             finish(certificate, error, NULL);
         else
-            install(certificate, pem);
+            install(certificate, answer);
         return;
     }
     if (!error)

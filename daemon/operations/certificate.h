@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 /*
- * Keeps this host's certificate valid.  The key stays; only the dates change.
+ * Keeps this host's certificate valid, and its copy of the CA's.  The keys stay; only the dates
+ * change.
  *
- *      this host --roster.renew {request}--> the host with the CA: {certificate}
+ *      this host --roster.renew {request}--> the host with the CA: {certificate, ca}
  *
  * The CA signs for the name and UUID in the caller's present certificate.
  */
@@ -14,7 +15,7 @@
 struct certificate {
     struct agent *agent;
     char folder[HOST_PATH_SIZE + 16];
-    time_t until;                /* 0: unknown */
+    time_t until;                /* of the one that expires first; 0: unknown */
     uint64_t next_try_ms;        /* of the automatic renewal */
     bool busy;                   /* the CA is being asked ... */
     struct rpc_request *request; /* ... for this call; NULL: automatically */

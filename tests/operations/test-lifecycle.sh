@@ -26,6 +26,18 @@ start_host a
 for host in a b; do wait_until lasts_a_year $host; done
 wait_until has_no_alarm b certificate
 
+echo "# the CA's certificate ends soon: the same"
+ca_lasts_a_year() { openssl x509 -in "$(pki "$1")/ca.crt" -noout -checkend $((365 * 86400)); }
+kill_hard a
+kill_hard b
+openssl x509 -in "$(pki a)/ca.crt" -key "$(pki a)/ca.key" -days 30 -out "$dir/short.crt"
+for host in a b; do cp "$dir/short.crt" "$(pki $host)/ca.crt"; done
+start_host b
+wait_until has_alarm b "the certificate of this host expires on"
+start_host a
+for host in a b; do wait_until ca_lasts_a_year $host; done
+wait_until has_no_alarm b certificate
+
 echo "# a renewal by hand; the next connection uses it"
 before=$(<"$(pki b)/host.crt")
 wait_until a host renew beta
