@@ -79,8 +79,8 @@ vhost_user() {
 new_files() {
     fill_bin
     mkdir b-one/many
-    touch b-one/many/{1..1000}
-    is "$(in_bin)" "g2 g3" "after 1000 new files"
+    touch b-one/many/{1..2000} # more than the space that is kept for small files
+    is "$(in_bin)" "g2 g3" "after 2000 new files"
     rm -r b-one/many
 }
 

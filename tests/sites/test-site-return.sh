@@ -123,7 +123,7 @@ is_listed() { a site replicas west | grep "$1"; }
 ! is_listed before || fail "the snapshot is still listed"
 new_guest borrower 4M
 ln -s "$(realpath "$apart/disk2.img")" a/fast/vms/borrower/link
-expect 1 "guest borrower uses" a site remove west both --disks --yes
+expect 3 "guest borrower uses" a site remove west both --disks --yes
 rm a/fast/vms/borrower/link
 expect 0 "" a site remove west both --disks --yes
 check test ! -e "$apart"

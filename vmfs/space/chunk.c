@@ -232,6 +232,7 @@ vmfs_alloc_inode(struct vmfs_tx *tx, uint64_t near, uint64_t *ret_inode)
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     uint64_t address;
+    vol->groups->took_inode = true;
     while (vmfs_lock_first_ready(vol, &address)) {
         int err = take_place(tx, address >> VMFS_BLOCK_SHIFT, ret_inode);
         if (!err && vmfs_locks_ready(vol) < vol->groups->ahead / 2)

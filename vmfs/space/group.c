@@ -263,12 +263,12 @@ vmfs_groups_give(struct vmfs_groups *groups)
     return 0;
 }
 
-/* Free clusters count first, then free items of metadata. */
+/* Free items of metadata count too: they would have to be made again elsewhere. */
 static uint64_t
 worth_of(const struct vmfs_group *group)
 {
-    uint32_t items = vmfs_group_items_free(group, VMFS_CHUNK_INODES) + vmfs_group_items_free(group, VMFS_CHUNK_NODES);
-    return (uint64_t)vmfs_group_free(group) << 32 | items;
+    return (uint64_t)vmfs_group_free(group) + vmfs_group_items_free(group, VMFS_CHUNK_INODES)
+        + vmfs_group_items_free(group, VMFS_CHUNK_NODES);
 }
 
 /* The fullest owned group if there are too many, else the emptiest if the others have plenty; in an open transaction. */
@@ -306,8 +306,10 @@ vmfs_groups_shed(struct vmfs_groups *groups)
         if (group) {
             err = vmfs_lock_get(vol, vmfs_group_lock_address(&vol->super, group->number), &lock);
             if (!err) {
+                bool is_roomy = vmfs_group_free(group) >= vol->super.group_clusters / 8;
                 vmfs_group_disown(groups, group);
-                leave_alone(groups, group);
+                if (is_roomy)           /* the rest of a full one may be needed at once, when nothing else is left */
+                    leave_alone(groups, group);
             }
         }
         (void)vmfs_tx_commit(tx);

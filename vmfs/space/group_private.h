@@ -92,6 +92,7 @@ struct vmfs_groups {
     bool hungry;                        /* somebody waits for space */
     uint64_t asked_ms;                  /* when another host last wanted a group of ours: it may be hungry */
     _Atomic unsigned ahead;             /* so many places for inodes shall be ready: places.c */
+    _Atomic bool took_inode;            /* since that was last judged */
     bool active;                        /* something was allocated since the volume was opened */
     _Atomic bool lost;                  /* some group has such clusters */
     bool head_lost;                     /* the same of a group that was to be begun; the thread's */

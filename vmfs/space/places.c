@@ -216,7 +216,8 @@ vmfs_places_stock(struct vmfs_volume *vol)
 {
     struct vmfs_groups *groups = vol->groups;
     unsigned ready = vmfs_locks_ready(vol), ahead = groups->ahead;
-    ahead = ready <= ahead / 4 ? ahead * 4 : ready >= ahead ? ahead / 2 : ahead;
+    bool were_used = atomic_exchange(&groups->took_inode, false);       /* else they went with their group, or there was no room */
+    ahead = were_used && ready <= ahead / 4 ? ahead * 4 : ready >= ahead ? ahead / 2 : ahead;
     ahead = MIN_OF(ahead, AHEAD_MAX);
     groups->ahead = ahead = MAX_OF(ahead, VMFS_PLACES_LOW);
     int err = is_in_need(vol, ready, ahead) ? make_chunks(vol, ahead - ready) : 0;
