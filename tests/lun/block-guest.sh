@@ -10,7 +10,8 @@ need dmsetup
 targets_begin
 target_lio 320M
 root=$dir/block
-tools=$(tool_fetch open-iscsi libisns0 libopeniscsiusr) || skip "Debian's package open-iscsi cannot be had"
+isns=$(apt-cache depends open-iscsi | grep -o -m 1 'libisns0[a-z0-9]*') || isns=libisns0 # libisns0t64 on Debian 13
+tools=$(tool_fetch open-iscsi "$isns" libopeniscsiusr) || skip "Debian's package open-iscsi cannot be had"
 mkdir -p "$root"/{bin,sbin,modules,t,lib,lib64}
 cp "$(command -v busybox)" "$root/bin/busybox"
 ln -s busybox "$root/bin/sh"
@@ -23,7 +24,7 @@ done
 for program in tests/lun/conform tests/lun/probe tests/lun/block-left tests/lun/block-paths mkfs.botella fsck.botella; do
     cp "$builddir/$program" "$root/t/"
 done
-cp "$tools/sbin/iscsistart" "$(command -v dmsetup)" "$root/sbin/"
+cp "$(find "$tools" -type f -name iscsistart)" "$(command -v dmsetup)" "$root/sbin/"
 # Their libraries.
 for program in "$root"/t/* "$root/sbin/iscsistart" "$root/sbin/dmsetup"; do
     LD_LIBRARY_PATH=$tools/usr/lib/x86_64-linux-gnu ldd "$program"

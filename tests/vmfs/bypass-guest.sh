@@ -25,7 +25,8 @@ for program in mkfs.botella mount.botella tests/vmfs/bypass-use; do
     cp "$builddir/$program" "$root/t/"
 done
 cp "$(command -v dmsetup)" "$(command -v losetup)" "$(command -v qemu-system-x86_64)" "$root/sbin/"
-cp -L /usr/share/seabios/bios-256k.bin /usr/share/qemu/kvmvapic.bin /usr/lib/x86_64-linux-gnu/qemu/accel-tcg-x86_64.so "$root/qemu/"
+cp -L /usr/share/seabios/bios-256k.bin /usr/share/qemu/kvmvapic.bin "$root/qemu/"
+find /usr/lib/x86_64-linux-gnu/qemu -name accel-tcg-x86_64.so -exec cp -L {} "$root/qemu/" \; # QEMU 10 has it built in
 # Their libraries.
 for program in "$root"/t/* "$root"/sbin/*; do
     ldd "$program"
