@@ -138,26 +138,12 @@ start_tpm(struct guest *guest, struct qemu_place *place, int log, char *why, siz
     return error;
 }
 
-static void
-ready_disks(struct guest *guest, struct qemu_place *place)
-{
-    struct guest_host *host = guest->host;
-    for (unsigned n = 0; n < GUEST_DISKS_MAX; n++) {
-        const struct bypass *bypass = &place->bypasses[n];
-        /* QEMU 9.1 and later take a descriptor from a set only if its O_DIRECT is as they want. */
-        if (bypass->writes >= 0 &&
-            (fcntl(bypass->writes, F_SETFL, O_DIRECT) || fcntl(bypass->reads, F_SETFL, O_DIRECT)))
-            log_warn("guest %s: disk.%u cannot be set to O_DIRECT: %m", guest->name, n);
-    }
-    place->reconnect_ms = host->facts.reconnect_ms;
-}
-
 int
 guest_hardware_open(struct guest *guest, struct qemu_place *place, int log)
 {
     const struct guest_conf *conf = &guest->resolved->conf;
     char why[GUEST_WHY_SIZE] = "", path[GUEST_PATH_SIZE];
-    ready_disks(guest, place);
+    place->reconnect_ms = guest->host->facts.reconnect_ms;
     for (unsigned n = 0; n < GUEST_NICS_MAX; n++)
         if (conf->nics[n].present)
             guest_open_vhost_net(guest, &conf->nics[n], place->vhost_fds[n]);

@@ -504,10 +504,10 @@ make_disk(int control, const char *id, unsigned number, struct bypass *bypass)
         err = load(control, id, &place, 1);
     if (!err)
         err = run(control, DM_DEV_SUSPEND, id, 0, NULL);
+    if (!err)           /* QEMU 9.1 and later take only descriptors whose O_DIRECT is as it wants */
+        bypass->writes = open_number("dm-", minor(decode_device(dm.dev)), O_RDWR | O_DIRECT);
     if (!err)
-        bypass->writes = open_number("dm-", minor(decode_device(dm.dev)), O_RDWR);
-    if (!err)
-        bypass->reads = open_number("dm-", minor(decode_device(dm.dev)), O_RDONLY);
+        bypass->reads = open_number("dm-", minor(decode_device(dm.dev)), O_RDONLY | O_DIRECT);
     if (!err)
         err = bypass->writes < 0 ? bypass->writes : bypass->reads < 0 ? bypass->reads : 0;
     int removed = run(control, DM_DEV_REMOVE, id, DM_DEFERRED_REMOVE, NULL);

@@ -202,8 +202,9 @@ result "who was fenced while it stood still writes nothing more" frozen
 
 # Nobody is left who would switch it off; the host is fenced, and comes back over the same session of the kernel.
 fenced() {
+    until_true 10 nothing_left || return 1      # or is_on may mean the disk of the last case
     begin insist
-    until_true 30 is_on || return 1
+    until_true 30 is_on && until_true 30 leads_to $past || return 1
     killall -9 botella-keeper mount.botella
     sleep 1
     leads_to $past && bypass-use shut-out /dev/sdb || return 1
