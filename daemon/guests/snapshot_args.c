@@ -6,8 +6,8 @@
 
 #include <string.h>
 
-#define NAME_RULE                                                                                  \
-    " has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no "   \
+#define NAME_RULE                                                                                \
+    " has a name of 1 to 63 letters, digits, dots, dashes and underscores, that begins with no " \
     "dot or dash"
 
 const char *

@@ -68,9 +68,10 @@ check_room(struct change *change, const char *snapshot, const json_t *files)
     }
     json_object_foreach(volumes, label, paths) {
         const char *mount = spread_need_mount(change, label);
-        int error = mount ? change_volume_call(
-                                change, mount, "snapshot.room",
-                                json_pack("{s:O, s:s}", "paths", paths, "snapshot", snapshot), NULL)
+        int error = mount ? change_volume_call(change, mount, "snapshot.room",
+                                               json_pack("{s:O, s:s}", "paths", paths, "snapshot",
+                                                         snapshot),
+                                               NULL)
                           : -ENODEV;
         if (error == -ENOSPC || !mount)
             return error;
