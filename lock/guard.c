@@ -407,6 +407,18 @@ guard_done(struct lun_io *lower, int result)
     guard_finish(io, result);
 }
 
+static bool
+guard_changes_something(enum lun_op op)
+{
+    switch (op) {
+    case LUN_READ: case LUN_CHECK: case LUN_NOTHING:
+    case LUN_PR_READ_KEYS: case LUN_PR_READ_RESERVATION: case LUN_PR_CAPABILITIES:
+        return false;
+    default:
+        return true;
+    }
+}
+
 /* Sends 'io', which is counted, down; or refuses it. */
 static void
 guard_send(struct guard_io *io)
@@ -425,6 +437,13 @@ guard_send(struct guard_io *io)
         guard_refuse(io, r);
         return;
     }
+    if (!guard->reserve6 && !guard_changes_something(io->lower.op)) {
+        pthread_mutex_lock(&guard->mutex);
+        guard->in_flight--;             /* a read that had to wait: held writes must not wait for it */
+        pthread_mutex_unlock(&guard->mutex);
+        guard_read(io);
+        return;
+    }
     io->outages = guard->ls->outage.count;
     if (io->stray_ns)
         io->lower.timeout_ms = guard_stray_timeout_ms(io);
@@ -435,18 +454,6 @@ guard_send(struct guard_io *io)
     if (guard_is_harmless(io->lower.op))
         atomic_fetch_add(&guard->harmless, 1);
     lun_submit(guard->lower, &io->lower);
-}
-
-static bool
-guard_changes_something(enum lun_op op)
-{
-    switch (op) {
-    case LUN_READ: case LUN_CHECK: case LUN_NOTHING:
-    case LUN_PR_READ_KEYS: case LUN_PR_READ_RESERVATION: case LUN_PR_CAPABILITIES:
-        return false;
-    default:
-        return true;
-    }
 }
 
 static void

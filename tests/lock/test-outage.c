@@ -136,15 +136,20 @@ count_keys(struct filter *filter, struct filter_io *io)
 
 /* A LUN whose old session stays open at the array. */
 static struct lun *
-open_with_doubts(struct lun *lower)
+with_doubts(struct lun *lun)
 {
-    static const struct filter_ops filter_ops = { .name = "doubts", .submit = count_keys };
     static struct lun_ops ops;
-    struct lun *lun = hosts_filter(&filter_ops, lower);
     ops = *lun->ops;
     ops.has_doubts = has_doubts;
     lun->ops = &ops;
     return lun;
+}
+
+static struct lun *
+open_with_doubts(struct lun *lower)
+{
+    static const struct filter_ops filter_ops = { .name = "doubts", .submit = count_keys };
+    return with_doubts(hosts_filter(&filter_ops, lower));
 }
 
 static void
@@ -163,6 +168,51 @@ test_write_in_doubt_is_shut_out_before_it_is_resent(void **unused)
     mend(a);
     assert_int_equal(result_of(&write), 0);
     assert_true(other_keys > 0);
+    hosts_close(&hosts);
+}
+
+static struct filter_io *_Atomic slow_read;
+static _Atomic unsigned slow_reads;
+
+static void
+keep_read(struct filter *filter, struct filter_io *io)
+{
+    if (io->lower.op != LUN_READ || io->lower.offset != HOSTS_DATA_AT) {
+        count_keys(filter, io);
+        return;
+    }
+    slow_read = io;
+    slow_reads++;
+}
+
+static struct lun *
+open_with_slow_reads(struct lun *lower)
+{
+    static const struct filter_ops filter_ops = { .name = "slow", .submit = keep_read };
+    return with_doubts(hosts_filter(&filter_ops, lower));
+}
+
+/* Writes are held while the key changes.  That must not wait for a read from the outage. */
+static void
+test_slow_read_does_not_hold_writes(void **unused)
+{
+    static struct request read, write;
+    (void)unused;
+    hosts_open(&hosts, LOCK_BY_CAW, 1);
+    hosts.wrap = open_with_slow_reads;
+    struct host *a = join(0, LOCKSPACE_FOREVER);
+    usual_key = a->ls->key;
+    other_keys = 0;
+    cut(a, BOT_EUNKNOWN);
+    submit(a, &write, LUN_WRITE, 1);
+    wait_suspended(a);
+    submit(a, &read, LUN_READ, 0);
+    mend(a);
+    wait_for(&slow_reads, 1);
+    assert_int_equal(result_of(&write), 0);
+    assert_true(other_keys > 0);
+    filter_pass(slow_read);
+    assert_int_equal(result_of(&read), 0);
     hosts_close(&hosts);
 }
 
@@ -272,6 +322,7 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests_wait_and_nobody_is_fenced),
         cmocka_unit_test(test_write_in_doubt_is_shut_out_before_it_is_resent),
+        cmocka_unit_test(test_slow_read_does_not_hold_writes),
         cmocka_unit_test(test_host_that_is_away_alone_is_fenced),
         cmocka_unit_test(test_power_loss_ends_who_had_not_flushed),
         cmocka_unit_test(test_waiting_ends),
