@@ -135,6 +135,11 @@ int vmfs_snap_lookup(const struct vmfs_tree *tree, const struct vmfs_disk_snapsh
 int vmfs_snap_diff(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *older,
                    const struct vmfs_disk_snapshot *newer, uint64_t logical, uint64_t *ret_logical,
                    uint64_t *ret_length) BOT_CHECK_RESULT;
+/* The same in at most '*steps' comparisons, which it subtracts.  With a length of 0, nothing differs before '*ret_logical'. */
+int vmfs_snap_diff_some(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *older, const struct vmfs_disk_snapshot *newer,
+                        uint64_t logical, uint64_t *steps, uint64_t *ret_logical, uint64_t *ret_length) BOT_CHECK_RESULT;
+/* If '*logical' is in a subtree of the head that was born up to 'epoch', moves it to the end of that subtree, which is not read. */
+int vmfs_snap_skip_older(const struct vmfs_tree *tree, uint32_t epoch, uint64_t *logical) BOT_CHECK_RESULT;
 
 /* --- directories (dir.c) ------------------------------------------------------------------------------------------ */
 

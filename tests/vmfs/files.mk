@@ -134,3 +134,8 @@ TESTS += tests/vmfs/test-array-errors
 SYSTEM_TESTS += tests/vmfs/test-array-errors-all.sh
 EXTRA_DIST += tests/vmfs/test-array-errors-all.sh
 tests_vmfs_test_array_errors_LDADD = $(VMFS_TEST_LIBS)
+
+check_PROGRAMS += tests/vmfs/test-cost
+TESTS += tests/vmfs/test-cost
+tests_vmfs_test_cost_SOURCES = tests/vmfs/test-cost.c $(vmfs_mount_fixture)
+tests_vmfs_test_cost_LDADD = $(VMFS_TEST_LIBS)

@@ -24,6 +24,7 @@
 struct fold {
     uint64_t inode, cluster, due_ms;
     uint32_t generation;
+    uint32_t epoch; /* of a sweep from cluster 0 that has begun: the newest snapshot's then */
 };
 
 /* A search of a file's map for bases, from 'at.cluster' on. */
@@ -218,7 +219,7 @@ vmfs_fold_from_outside(struct vmfs_inode *inode, uint64_t cluster)
 
 /* Moves '*cluster' on towards the next base, or to UINT64_MAX behind the file's end. */
 static int
-seek_base(struct vmfs_inode *inode, uint64_t *cluster, bool *ret_found)
+seek_base(struct vmfs_inode *inode, uint64_t *cluster, uint32_t *epoch, bool *ret_found)
 {
     struct vmfs_access access;
     int err = vmfs_access_map(&access, inode, false);
@@ -226,9 +227,18 @@ seek_base(struct vmfs_inode *inode, uint64_t *cluster, bool *ret_found)
         return err;
     const struct vmfs_disk_inode *disk = access.tree.inode->inode;
     uint64_t end = (le64toh(disk->size) >> inode->vol->super.cluster_shift) + 1;
+    uint32_t shared = le32toh(disk->shared_epoch), swept = inode->swept_epoch;
+    uint32_t skipped = MAX_OF(swept <= shared ? swept : shared, le32toh(disk->origin_epoch));
+    if (*cluster == 0)
+        *epoch = shared;
     for (unsigned i = 0; i < SWEEP_EXTENTS && *cluster < end && !*ret_found; i++) {
         struct vmfs_extent extent;
-        err = vmfs_extents_lookup(&access.tree, *cluster, end - *cluster, &extent);
+        uint64_t from = *cluster;
+        err = vmfs_snap_skip_older(&access.tree, skipped, cluster);
+        if (*cluster != from)
+            continue;
+        if (!err)
+            err = vmfs_extents_lookup(&access.tree, *cluster, end - *cluster, &extent);
         if (err)
             break;
         *ret_found = extent.base && extent.birth > le32toh(disk->origin_epoch);
@@ -236,17 +246,19 @@ seek_base(struct vmfs_inode *inode, uint64_t *cluster, bool *ret_found)
     }
     if (*cluster >= end)
         *cluster = UINT64_MAX;
+    if (*cluster >= end && *epoch)
+        inode->swept_epoch = *epoch;
     vmfs_access_unmap(&access);
     return err;
 }
 
-static int
-sweep_step(struct vmfs_inode *inode, uint64_t *cluster)
+int
+vmfs_fold_sweep_step(struct vmfs_inode *inode, uint64_t *cluster, uint32_t *epoch)
 {
     bool found = false;
     if (!enter(inode))
         return BOT_ELOCKED;
-    int err = seek_base(inode, cluster, &found);
+    int err = seek_base(inode, cluster, epoch, &found);
     leave(inode);
     if (err || !found)
         return err;
@@ -255,14 +267,15 @@ sweep_step(struct vmfs_inode *inode, uint64_t *cluster)
     return err == BOT_EMEDIUM ? 0 : err; /* it must not hold up those behind it */
 }
 
-/* A file has one sweep at most, which covers the earlier of the two starting points. */
+/* Sweeps of a file are merged, but one that has begun is not set back: it might never end. */
 static void
 add_sweep(struct vmfs_folds *folds, const struct fold *at)
 {
     struct sweep *sweep;
     SCOPED_LOCK(&folds->mutex);
     STAILQ_FOREACH(sweep, &folds->sweeps, link)
-    if (sweep->at.inode == at->inode && sweep->at.generation == at->generation) {
+    if (sweep->at.inode == at->inode && sweep->at.generation == at->generation &&
+        sweep->at.epoch == at->epoch) {
         sweep->at.cluster = MIN_OF(sweep->at.cluster, at->cluster);
         return;
     }
@@ -275,6 +288,13 @@ add_sweep(struct vmfs_folds *folds, const struct fold *at)
     else
         STAILQ_INSERT_TAIL(&folds->sweeps, sweep, link);
     pthread_cond_signal(&folds->changed);
+}
+
+static void
+forget_sweeps(struct vmfs_inode *inode)
+{
+    inode->swept_epoch = 0;
+    inode->is_swept = false;
 }
 
 void
@@ -297,11 +317,11 @@ work(struct vmfs_folds *folds, struct fold *fold, bool sweeps)
     struct vmfs_inode *inode;
     if (vmfs_inode_get(vol, fold->inode, fold->generation, &inode))
         return;
-    int err = sweeps ? sweep_step(inode, &fold->cluster)
+    int err = sweeps ? vmfs_fold_sweep_step(inode, &fold->cluster, &fold->epoch)
                      : vmfs_fold_from_outside(inode, fold->cluster);
     if (err != BOT_ELOCKED) {
         if (err)
-            inode->is_swept = false;
+            forget_sweeps(inode);
         else if (sweeps && fold->cluster != UINT64_MAX)
             add_sweep(folds, fold);
     } else if (vmfs_inode_is_open(inode)) {
@@ -380,7 +400,7 @@ vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster)
     struct vmfs_folds *folds = inode->vol->folds;
     SCOPED_LOCK(&folds->mutex);
     if (folds->count == QUEUE_MAX) {
-        inode->is_swept = false;
+        forget_sweeps(inode);
         return;
     }
     folds->queue[(folds->first + folds->count) % QUEUE_MAX] =

@@ -5,7 +5,10 @@
  *
  * A thread folds one cluster at a time, from a queue in memory.  What was left in a queue at an
  * unmount, crash or migration is found by a sweep of the file's map, after its next write or
- * deletion of a snapshot.
+ * deletion of a snapshot.  While the inode stays in memory, later sweeps skip the nodes that a
+ * snapshot had when the last one began: they are copied before they change.  (Not so once the
+ * newest snapshot is deleted.  What another host then leaves there waits for the next copy or
+ * mount.)
  */
 #ifndef BOTELLA_VMFS_DATA_FOLD_H
 #define BOTELLA_VMFS_DATA_FOLD_H
@@ -22,6 +25,10 @@ bool vmfs_folds_have_room(struct vmfs_volume *vol);
 void vmfs_fold_later(struct vmfs_inode *inode, uint64_t cluster);
 /* Schedules a sweep, once until the file is next closed. */
 void vmfs_fold_sweep_once(struct vmfs_inode *inode);
+/* One step of a sweep, from a 'cluster' of 0 until it is UINT64_MAX; for the thread.  The first
+ * step sets '*epoch' for the last. */
+int vmfs_fold_sweep_step(struct vmfs_inode *inode, uint64_t *cluster,
+                         uint32_t *epoch) BOT_CHECK_RESULT;
 
 /* Folds a cluster of the file, if it has a base; one of a clone's origin only with 'unshare', which
  * first moves it.  Only then does it wait for space, or purge the recycle bin for it.  The gate is

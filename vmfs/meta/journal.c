@@ -228,15 +228,19 @@ vmfs_journal_enter(struct vmfs_volume *vol, unsigned blocks)
 {
     struct vmfs_journal *journal = vol->journal;
     uint32_t more = blocks * RECORD_BYTES_MAX;
+    bool has_waited = false;
     int r;
 
     assert(blocks <= journal->tx_blocks_max);
     SCOPED_LOCK(&journal->mutex);
     for (;;) {
         r = vmfs_locks_rights(vol);
-        if (r < 0)
+        if (r < 0) {
+            pthread_cond_broadcast(&journal->changed);      /* others may have left the turn to this thread */
             return r;
-        if (!journal->tx_open && journal_has_room(journal, more))
+        }
+        bool yields = journal->tx_waiters && journal->tx_overtakes >= JOURNAL_OVERTAKES_MAX && !has_waited && !vmfs_in_hurry();
+        if (!journal->tx_open && !yields && journal_has_room(journal, more))
             break;
         if (vmfs_in_hurry())
             return -EAGAIN;
@@ -245,7 +249,7 @@ vmfs_journal_enter(struct vmfs_volume *vol, unsigned blocks)
             pthread_mutex_unlock(&journal->mutex);
             sched_yield();
             pthread_mutex_lock(&journal->mutex);
-        } else if (!journal->tx_open) {
+        } else if (!journal->tx_open && !yields) {
             /* Room comes from the flusher (memory) or the writer (ring). */
             journal->space_waiters++;
             pthread_cond_signal(&journal->flush_work);
@@ -253,9 +257,13 @@ vmfs_journal_enter(struct vmfs_volume *vol, unsigned blocks)
             pthread_cond_wait(&journal->changed, &journal->mutex);
             journal->space_waiters--;
         } else {
+            journal->tx_waiters++;
             pthread_cond_wait(&journal->changed, &journal->mutex);
+            journal->tx_waiters--;
+            has_waited = true;
         }
     }
+    journal->tx_overtakes = journal->tx_waiters && !has_waited ? journal->tx_overtakes + 1 : 0;
     journal->tx_open = true;
     return 0;
 }

@@ -35,6 +35,9 @@ struct journal_index {
     uint64_t position, last_lsn;
 };
 
+/* A deletion begins its next transaction before a writer has woken up, and would keep it waiting until its last. */
+#define JOURNAL_OVERTAKES_MAX 4u
+
 struct vmfs_journal {
     struct vmfs_volume *vol;
     struct journal_relay *relay;        /* both streams lie there; NULL: they are our own */
@@ -51,6 +54,8 @@ struct vmfs_journal {
 
     bool tx_open;
     bool tx_brief;                      /* by vmfs_journal_try(): for a few microseconds */
+    unsigned tx_waiters;                /* threads that sleep until it is their turn */
+    unsigned tx_overtakes;              /* transactions in a row that began before theirs */
     struct journal_fill fill, flushing;
     uint32_t fill_room;                 /* bytes of each stream */
     uint64_t due_ms;                    /* when 'fill' is committed at the latest; 0: not set yet */

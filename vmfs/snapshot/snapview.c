@@ -8,11 +8,16 @@
 #include "vmfs/inode/inode.h"
 
 #include "base/scope.h"
+#include "vmfs/meta/vlock.h"
 #include "vmfs/tree/snaptable.h"
 
 #include <endian.h>
 #include <errno.h>
 #include <string.h>
+
+/* Comparisons under one hold of the map lock.  Writers wait for it; without the file's lock there are none, and each hold costs reads. */
+#define DIFF_STEPS        128
+#define DIFF_STEPS_UNHELD 8192
 
 _Static_assert(sizeof((struct vmfs_disk_snapshot){ 0 }.name) == VMFS_SNAPSHOT_NAME_MAX + 1, "names of snapshots end with a zero");
 
@@ -101,23 +106,31 @@ vmfs_snapshot_list(struct vmfs_inode *inode, struct vmfs_snapshot_info **ret_inf
 
 struct diff {
     uint32_t from, to;
-    uint64_t offset;
     struct vmfs_range_bytes *ranges;
-    unsigned max, count;
-    uint64_t next;
+    unsigned max;
+    struct {
+        uint64_t next;
+        unsigned count;
+        struct vmfs_range_bytes last;   /* is not in 'ranges' yet */
+        bool is_full;
+    } before, now;                      /* a step that is repeated begins at 'before' again */
 };
 
 /* Adds [begin, end), or makes the last range longer; false: there is no room. */
 static bool
 diff_add(struct diff *diff, uint64_t begin, uint64_t end)
 {
-    struct vmfs_range_bytes *last = diff->count ? &diff->ranges[diff->count - 1] : NULL;
-    if (last && last->offset + last->length == begin)
+    struct vmfs_range_bytes *last = &diff->now.last;
+    if (diff->now.count && last->offset + last->length == begin) {
         last->length += end - begin;
-    else if (diff->count == diff->max)
+        return true;
+    }
+    if (diff->now.count == diff->max)
         return false;
-    else
-        diff->ranges[diff->count++] = (struct vmfs_range_bytes){ .offset = begin, .length = end - begin };
+    if (diff->now.count)
+        diff->ranges[diff->now.count - 1] = *last;
+    diff->now.count++;
+    *last = (struct vmfs_range_bytes){ .offset = begin, .length = end - begin };
     return true;
 }
 
@@ -127,22 +140,25 @@ diff(const struct vmfs_tree *tree, void *arg)
     struct diff *diff = arg;
     struct vmfs_disk_snapshot from, to;
     unsigned shift = tree->vol->super.cluster_shift;
-    uint64_t at = diff->offset >> shift, length;
+    uint64_t at = diff->before.next >> shift, length;
+    uint64_t steps = vmfs_lock_is_held(tree->vol, tree->lock) ? DIFF_STEPS : DIFF_STEPS_UNHELD;
     int err = vmfs_snap_find(tree, NULL, diff->from, &from);
     if (!err && diff->to)
         err = vmfs_snap_find(tree, NULL, diff->to, &to);
     if (err)
         return err;
     uint64_t size = le64toh(diff->to ? to.size : tree->inode->inode->size);
-    diff->count = 0;
-    diff->next = UINT64_MAX;
-    while (at < ROUND_UP(size, 1ull << shift) >> shift) {
-        err = vmfs_snap_diff(tree, &from, diff->to ? &to : NULL, at, &at, &length);
-        if (err || at << shift >= size)
+    uint64_t clusters = ROUND_UP(size, 1ull << shift) >> shift;
+    diff->now = diff->before;
+    diff->now.next = UINT64_MAX;
+    while (at < clusters) {
+        err = vmfs_snap_diff_some(tree, &from, diff->to ? &to : NULL, at, &steps, &at, &length);
+        if (err || at >= clusters)
             return err == -ENOENT ? 0 : err;
-        uint64_t end = MIN_OF(at + length, (size >> shift) + 1) << shift;
-        if (!diff_add(diff, at << shift, MIN_OF(end, size))) {
-            diff->next = at << shift;
+        uint64_t end = MIN_OF(at + length, clusters) << shift;
+        if (!length || !diff_add(diff, at << shift, MIN_OF(end, size))) {
+            diff->now.next = at << shift;
+            diff->now.is_full = length != 0;
             return 0;
         }
         at += length;
@@ -154,13 +170,18 @@ int
 vmfs_snapshot_diff(struct vmfs_inode *inode, uint32_t from, uint32_t to, uint64_t offset, struct vmfs_range_bytes *ranges,
                    unsigned max, unsigned *ret_count, uint64_t *ret_next)
 {
-    struct diff args = { .from = from, .to = to, .offset = offset, .ranges = ranges, .max = max };
+    struct diff args = { .from = from, .to = to, .now.next = offset, .ranges = ranges, .max = max };
     if (max == 0 || (to && to <= from))
         return -EINVAL;
-    int err = vmfs_inode_read(inode, diff, &args);
-    if (err)
-        return err;
-    *ret_count = args.count;
-    *ret_next = args.next;
+    do {
+        args.before = args.now;
+        int err = vmfs_inode_read(inode, diff, &args);
+        if (err)
+            return err;
+    } while (args.now.next != UINT64_MAX && !args.now.is_full);
+    if (args.now.count)
+        ranges[args.now.count - 1] = args.now.last;
+    *ret_count = args.now.count;
+    *ret_next = args.now.next;
     return 0;
 }

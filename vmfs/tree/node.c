@@ -183,6 +183,13 @@ int
 vmfs_path_find(const struct vmfs_tree *tree, const struct vmfs_node_kind *kind, const struct vmfs_disk_root *root,
                uint64_t key, uint32_t foreign, struct vmfs_path *path)
 {
+    return vmfs_path_find_above(tree, kind, root, key, foreign, 0, path);
+}
+
+int
+vmfs_path_find_above(const struct vmfs_tree *tree, const struct vmfs_node_kind *kind, const struct vmfs_disk_root *root,
+                     uint64_t key, uint32_t foreign, unsigned bottom, struct vmfs_path *path)
+{
     uint64_t block = le64toh(root->block);
     uint32_t birth = le32toh(root->birth);
 
@@ -192,7 +199,7 @@ vmfs_path_find(const struct vmfs_tree *tree, const struct vmfs_node_kind *kind, 
     path->limit = UINT64_MAX;
     if (path->depth > VMFS_DEPTH_MAX)
         return BOT_ECORRUPT;
-    while (path->bottom > 0) {
+    while (path->bottom > bottom) {
         unsigned level = path->bottom - 1;
         if (kind->births && foreign && birth <= foreign)
             return 0;
@@ -224,17 +231,6 @@ vmfs_path_find(const struct vmfs_tree *tree, const struct vmfs_node_kind *kind, 
         birth = branch.birth;
     }
     return 0;
-}
-
-uint64_t
-vmfs_path_limit(const struct vmfs_path *path, unsigned level)
-{
-    for (; level < path->depth; level++) {
-        const struct vmfs_disk_node *node = path->buf[level]->node;
-        if (path->index[level] + 1 < le16toh(node->count))
-            return vmfs_node_branch(path->kind, node, path->index[level] + 1).key;
-    }
-    return UINT64_MAX;
 }
 
 void

@@ -45,8 +45,9 @@ struct vmfs_path {
  * above them, in the extreme with bottom = depth.  To be dropped by vmfs_path_put(). */
 int vmfs_path_find(const struct vmfs_tree *tree, const struct vmfs_node_kind *kind, const struct vmfs_disk_root *root,
                    uint64_t key, uint32_t foreign, struct vmfs_path *path) BOT_CHECK_RESULT;
-/* Where the keys below the branch taken at 'level' (> 0; depth: all) end. */
-uint64_t vmfs_path_limit(const struct vmfs_path *path, unsigned level);
+/* The same, but nodes below level 'bottom' are not read either. */
+int vmfs_path_find_above(const struct vmfs_tree *tree, const struct vmfs_node_kind *kind, const struct vmfs_disk_root *root,
+                         uint64_t key, uint32_t foreign, unsigned bottom, struct vmfs_path *path) BOT_CHECK_RESULT;
 void vmfs_path_put(const struct vmfs_tree *tree, struct vmfs_path *path);
 
 /* Makes the path's nodes from the root down to 'level' ones that may be changed: copies those that are shared. */

@@ -53,70 +53,81 @@ diff_leaf(const struct diff *diff, const struct vmfs_disk_root *root, const stru
     ret_extent->base = vmfs_base_of(&diff->tree->vol->super, extent);
 }
 
-/* Whether the subtree where 'new' ends, born up to the older one's epoch, is at the same place in the older tree. */
-static bool
-diff_shared(const struct vmfs_path *old, const struct vmfs_path *new, const struct diff *diff, uint64_t *ret_end)
+/* The node above which 'path' ends. */
+static uint64_t
+diff_below(const struct vmfs_disk_root *root, const struct vmfs_path *path)
 {
-    unsigned level = new->bottom;
-    uint64_t block = le64toh(diff->new_root->block);
+    unsigned level = path->bottom;
 
-    if (level == 0 || level > old->depth)
-        return false;
-    if (level < new->depth)
-        block = vmfs_node_branch(new->kind, new->buf[level]->node, new->index[level]).block;
-    if (old->buf[level - 1]->block != block)
-        return false;
-    *ret_end = MIN_OF(new->limit, vmfs_path_limit(old, level));
-    return true;
+    return level < path->depth ? vmfs_node_branch(path->kind, path->buf[level]->node, path->index[level]).block : le64toh(root->block);
 }
 
-/* Compares at 'at', with the older tree's path there. */
+/* Compares at 'at', without reading the newer tree's nodes born up to 'skipped', or the older tree below their level.
+ * Returns 1 if the trees have different nodes there. */
 static int BOT_CHECK_RESULT
-diff_compare(const struct diff *diff, const struct vmfs_path *old, uint64_t at, struct diff_piece *ret_piece)
+diff_compare(const struct diff *diff, uint64_t at, uint32_t skipped, struct diff_piece *ret_piece)
 {
     struct vmfs_extent old_extent, new_extent;
     uint64_t old_end, new_end;
-    struct vmfs_path new;
+    struct vmfs_path old, new;
 
-    int ret = vmfs_path_find(diff->tree, &vmfs_node_extents, diff->new_root, at, diff->epoch, &new);
+    int ret = vmfs_path_find(diff->tree, &vmfs_node_extents, diff->new_root, at, skipped, &new);
     if (ret < 0)
         return ret;
-    ret_piece->differs = false;
-    if (new.bottom > 0 && diff_shared(old, &new, diff, &ret_piece->end)) {
+    ret = vmfs_path_find_above(diff->tree, &vmfs_node_extents, diff->old_root, at, 0, new.bottom, &old);
+    if (ret < 0) {
         vmfs_path_put(diff->tree, &new);
-        return 0;
+        return ret;
     }
     if (new.bottom > 0) {
-        vmfs_path_put(diff->tree, &new);
-        ret = vmfs_path_find(diff->tree, &vmfs_node_extents, diff->new_root, at, 0, &new);
-        if (ret < 0)
-            return ret;
+        *ret_piece = (struct diff_piece){ .end = MIN_OF(old.limit, new.limit) };
+        ret = old.bottom != new.bottom || diff_below(diff->old_root, &old) != diff_below(diff->new_root, &new);
+    } else {
+        diff_leaf(diff, diff->old_root, &old, at, &old_extent, &old_end);
+        diff_leaf(diff, diff->new_root, &new, at, &new_extent, &new_end);
+        bool folded = old_extent.base && new_extent.mask == vmfs_mask_full(diff->tree->vol);
+        ret_piece->end = MIN_OF(old_end, new_end);
+        ret_piece->differs = old_extent.physical != new_extent.physical || (old_extent.mask != new_extent.mask && !folded);
     }
-    diff_leaf(diff, diff->old_root, old, at, &old_extent, &old_end);
-    diff_leaf(diff, diff->new_root, &new, at, &new_extent, &new_end);
+    vmfs_path_put(diff->tree, &old);
     vmfs_path_put(diff->tree, &new);
-    ret_piece->end = MIN_OF(old_end, new_end);
-    bool folded = old_extent.base && new_extent.mask == vmfs_mask_full(diff->tree->vol);
-    ret_piece->differs = old_extent.physical != new_extent.physical || (old_extent.mask != new_extent.mask && !folded);
-    return 0;
+    return ret;
 }
 
 static int BOT_CHECK_RESULT
 diff_step(const struct diff *diff, uint64_t at, struct diff_piece *ret_piece)
 {
-    struct vmfs_path old;
+    int ret = diff_compare(diff, at, diff->epoch, ret_piece);
 
-    int ret = vmfs_path_find(diff->tree, &vmfs_node_extents, diff->old_root, at, 0, &old);
+    if (ret > 0)
+        ret = diff_compare(diff, at, 0, ret_piece);
+    return ret == 0 && ret_piece->end <= at ? BOT_ECORRUPT : ret;
+}
+
+int
+vmfs_snap_skip_older(const struct vmfs_tree *tree, uint32_t epoch, uint64_t *logical)
+{
+    struct vmfs_path path;
+
+    int ret = vmfs_path_find(tree, &vmfs_node_extents, &tree->inode->inode->root, *logical, epoch, &path);
     if (ret < 0)
         return ret;
-    ret = diff_compare(diff, &old, at, ret_piece);
-    vmfs_path_put(diff->tree, &old);
-    return ret == 0 && ret_piece->end <= at ? BOT_ECORRUPT : ret;
+    if (path.bottom > 0)
+        *logical = path.limit;
+    vmfs_path_put(tree, &path);
+    return 0;
 }
 
 int
 vmfs_snap_diff(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *older,
                const struct vmfs_disk_snapshot *newer, uint64_t logical, uint64_t *ret_logical, uint64_t *ret_length)
+{
+    return vmfs_snap_diff_some(tree, older, newer, logical, &(uint64_t){ UINT64_MAX }, ret_logical, ret_length);
+}
+
+int
+vmfs_snap_diff_some(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *older, const struct vmfs_disk_snapshot *newer,
+                    uint64_t logical, uint64_t *steps, uint64_t *ret_logical, uint64_t *ret_length)
 {
     const struct diff diff = {
         .tree = tree,
@@ -127,8 +138,8 @@ vmfs_snap_diff(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *ol
     uint64_t begin = 0, at = logical;
     unsigned pieces = 0;
 
-    while (at < UINT64_MAX && pieces < DIFF_PIECES_MAX) {
-        struct diff_piece piece;
+    for (; at < UINT64_MAX && pieces < DIFF_PIECES_MAX && *steps; --*steps) {
+        struct diff_piece piece = { 0 };
         int ret = diff_step(&diff, at, &piece);
         if (ret < 0)
             return ret;
@@ -138,9 +149,9 @@ vmfs_snap_diff(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *ol
             break;
         at = piece.end;
     }
-    if (pieces == 0)
+    if (pieces == 0 && at == UINT64_MAX)
         return -ENOENT;
-    *ret_logical = begin;
-    *ret_length = at - begin;
+    *ret_logical = pieces ? begin : at;
+    *ret_length = at - *ret_logical;
     return 0;
 }
