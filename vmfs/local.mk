@@ -105,6 +105,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/meta/journal_relay.c vmfs/meta/journal_relay.h \
 	vmfs/meta/journal_scan.c vmfs/meta/journal_scan.h \
 	vmfs/meta/replay.c vmfs/meta/replay.h \
+	vmfs/meta/slab.c vmfs/meta/slab.h \
 	vmfs/meta/tx.c vmfs/meta/tx.h \
 	vmfs/meta/vlock.c vmfs/meta/vlock.h \
 	vmfs/meta/vlock_list.c \

@@ -9,6 +9,9 @@
 #include "vmfs/data/fold.h"
 #include "vmfs/inode/inode.h"
 #include "vmfs/meta/journal_private.h"
+#include "vmfs/meta/slab.h"
+#include "vmfs/meta/vlock_private.h"
+#include "vmfs/space/group_private.h"
 
 #define CLUSTER (64ULL << 10)
 #define EXTENTS 1000ULL
@@ -141,6 +144,49 @@ cost_follows_the_change(void **state)
     assert_in_range(large.fsck, 1, 10 * small.fsck);
 }
 
+/* --- memory ----------------------------------------------------------------------------------- */
+
+static void
+released_groups_leave_the_memory(void **state)
+{
+    (void)state;
+    struct ram_lun *ram = mount_lun(600ULL << 30, false);
+    struct mount_host host;
+    unsigned kept = 0;
+    ram->direct = true;
+    mount_up(&host, ram, 0);
+    mount_without_timers(&host);
+    while (host.vol->groups->begun < 300)
+        assert_int_equal(vmfs_groups_gain(host.vol->groups, false), 0);
+    assert_int_equal(vmfs_groups_shed(host.vol->groups), 0);
+    pthread_mutex_lock(&host.vol->locks->mutex);
+    for (uint64_t n = 0; n < 300; n++)
+        kept += !!vmfs_vlock_find(host.vol->locks, vmfs_group_lock_address(&host.vol->super, n));
+    pthread_mutex_unlock(&host.vol->locks->mutex);
+    assert_in_range(kept, 1, 128 + GROUPS_OWNED_MAX);
+    mount_down(&host);
+    (void)mount_lun_check_and_free(ram);
+}
+
+static void
+cached_blocks_are_adjacent(void **state)
+{
+    (void)state;
+    struct vmfs_slabs slabs = VMFS_SLABS_EMPTY;
+    void *last = NULL;
+    unsigned gaps = 0;
+    for (unsigned n = 0; n < 1000; n++) {
+        void *block = vmfs_slabs_get(&slabs);
+        assert_int_equal((uintptr_t)block % VMFS_BLOCK_BYTES, 0);
+        gaps += (uintptr_t)last - (uintptr_t)block != VMFS_BLOCK_BYTES;
+        last = block;
+    }
+    assert_in_range(gaps, 1, 20);
+    vmfs_slabs_put(&slabs, last);
+    assert_ptr_equal(vmfs_slabs_get(&slabs), last);
+    vmfs_slabs_free(&slabs);
+}
+
 /* --- waiting writers -------------------------------------------------------------------------- */
 
 struct writer {
@@ -237,6 +283,8 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(cost_follows_the_change),
+        cmocka_unit_test(released_groups_leave_the_memory),
+        cmocka_unit_test(cached_blocks_are_adjacent),
         cmocka_unit_test(a_diff_lets_a_writer_in),
         cmocka_unit_test(a_series_of_transactions_lets_a_writer_in),
     };

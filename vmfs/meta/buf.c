@@ -17,6 +17,7 @@
 #include "base/clock.h"
 #include "base/crc32c.h"
 #include "base/scope.h"
+#include "vmfs/meta/slab.h"
 #include "vmfs/meta/vlock_private.h"
 
 #include <assert.h>
@@ -38,6 +39,7 @@ struct vmfs_cache {
     struct cached_tailq dirty;      /* by first_lsn */
     unsigned blocks, blocks_max, dirty_count;
     uint64_t hits, misses, evictions;
+    struct vmfs_slabs slabs;
 };
 
 static struct cached_list *
@@ -75,6 +77,7 @@ vmfs_cache_open(struct vmfs_volume *vol, uint64_t limit_bytes)
         return -ENOMEM;
     }
     cache->bucket_mask = buckets - 1;
+    cache->slabs = VMFS_SLABS_EMPTY;
     TAILQ_INIT(&cache->idle);
     TAILQ_INIT(&cache->dirty);
     pthread_mutex_init(&cache->mutex, NULL);
@@ -87,11 +90,11 @@ vmfs_cache_open(struct vmfs_volume *vol, uint64_t limit_bytes)
 }
 
 static void
-cached_free(struct vmfs_cached *cached)
+cached_free(struct vmfs_cache *cache, struct vmfs_cached *cached)
 {
     assert(cached->refs == 0 && !cached->hashed && !cached->idle && !cached->in_tx && !cached->writing);
     cached->magic = 0;
-    free(cached->buf.data);
+    vmfs_slabs_put(&cache->slabs, cached->buf.data);
     free(cached);
 }
 
@@ -199,7 +202,7 @@ cached_discard(struct vmfs_cache *cache, struct vmfs_cached *cached)
         cached_set_clean(cache, cached);
     if (cached->hashed)
         cached_unhash(cache, cached);
-    cached_free(cached);
+    cached_free(cache, cached);
 }
 
 static void
@@ -244,7 +247,7 @@ cached_unref(struct vmfs_cache *cache, struct vmfs_cached *cached)
     else if (cached->first_lsn)
         cached_discard(cache, cached);      /* dropped while dirty: the volume has failed */
     else
-        cached_free(cached);
+        cached_free(cache, cached);
 }
 
 /* Takes a block out of the way; one that is being read is referenced by its reader. */
@@ -270,6 +273,7 @@ vmfs_cache_close(struct vmfs_volume *vol)
     assert(cache->blocks == 0 && TAILQ_EMPTY(&cache->dirty) && TAILQ_EMPTY(&cache->idle));
     pthread_cond_destroy(&cache->cond);
     pthread_mutex_destroy(&cache->mutex);
+    vmfs_slabs_free(&cache->slabs);
     free(cache->buckets);
     free(cache);
     vol->cache = NULL;
@@ -278,13 +282,13 @@ vmfs_cache_close(struct vmfs_volume *vol)
 /* --- getting -------------------------------------------------------------------------------------------------------------------- */
 
 static struct vmfs_cached *
-cached_alloc(struct vmfs_lock *lock, uint64_t block)
+cached_alloc(struct vmfs_cache *cache, struct vmfs_lock *lock, uint64_t block)
 {
     struct vmfs_cached *cached = calloc(1, sizeof(*cached));
 
     if (!cached)
         return NULL;
-    cached->buf.data = aligned_alloc(VMFS_BLOCK_BYTES, VMFS_BLOCK_BYTES);
+    cached->buf.data = vmfs_slabs_get(&cache->slabs);
     if (!cached->buf.data) {
         free(cached);
         return NULL;
@@ -367,7 +371,7 @@ cache_load(struct vmfs_volume *vol, struct vmfs_vlock *vlock, struct vmfs_lock *
            struct vmfs_cached **ret_cached)
 {
     struct vmfs_cache *cache = vol->cache;
-    struct vmfs_cached *cached = cached_alloc(lock, block);
+    struct vmfs_cached *cached = cached_alloc(cache, lock, block);
     int r;
 
     if (!cached)
@@ -513,7 +517,7 @@ vmfs_cache_new(struct vmfs_volume *vol, struct vmfs_lock *lock, uint64_t block, 
 {
     struct vmfs_cache *cache = vol->cache;
     struct vmfs_vlock *vlock = vmfs_vlock_of(vol, lock);
-    struct vmfs_cached *cached = cached_alloc(lock, block);
+    struct vmfs_cached *cached = cached_alloc(cache, lock, block);
     uint64_t sequence = 0;
 
     if (!cached)
@@ -521,7 +525,7 @@ vmfs_cache_new(struct vmfs_volume *vol, struct vmfs_lock *lock, uint64_t block, 
     SCOPED_LOCK(&cache->mutex);
     if (!cache_clear_block(cache, block, &sequence)) {
         cached->refs = 0;
-        cached_free(cached);
+        cached_free(cache, cached);
         return BOT_ECORRUPT;
     }
     vmfs_block_init(&vol->super, cached->buf.data, block, type, owner);

@@ -28,7 +28,7 @@
 struct vmfs_vlock;
 
 #define VMFS_BUF_MAGIC 0x66754276u
-#define VMFS_CACHE_BYTES (64ull << 20)  /* default limit */
+#define VMFS_CACHE_BYTES (56ull << 20)  /* default limit */
 
 enum vmfs_buf_state { VMFS_BUF_READING, VMFS_BUF_VALID, VMFS_BUF_FAILED };
 

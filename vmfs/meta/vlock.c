@@ -7,6 +7,7 @@
 #include "base/array_time.h"
 #include "base/clock.h"
 #include "base/scope.h"
+#include "vmfs/format/geometry.h"
 #include "vmfs/as_of.h"
 #include "vmfs/meta/vlock_private.h"
 
@@ -17,6 +18,7 @@
 #include <time.h>
 
 #define VLOCK_GRACE_MS 50       /* a lock that another host wants may be begun for so long; then the one who waits comes first */
+#define VLOCK_FEW       128u    /* with more locks in memory, those of released groups are not kept */
 #define VLOCK_OFTEN     32u     /* so many reads ... */
 #define VLOCK_OFTEN_MS  1000    /* ... in this time are worth taking a lock */
 #define VLOCK_TORN      2u      /* who met changes of others so often when he read ... */
@@ -311,6 +313,18 @@ vmfs_lock_get(struct vmfs_volume *vol, uint64_t address, struct vmfs_lock **ret_
     return 0;
 }
 
+/* Whether it is a group's that was released, and only the caller has it.  Filling a volume would else fill the cache with their blocks. */
+static bool
+vlock_is_spent(const struct vmfs_locks *locks, const struct vmfs_vlock *vlock)
+{
+    const struct vmfs_super *super = &locks->vol->super;
+
+    if (locks->count <= VLOCK_FEW || vlock->special || vlock->refs > 1 || vlock->lock.held || vlock->busy || vlock->yield_ms > clock_now_ms())
+        return false;
+    uint64_t group = vmfs_group_of_cluster(super, vlock->lock.address >> super->cluster_shift);
+    return group != VMFS_GROUP_NONE && vmfs_group_lock_address(super, group) == vlock->lock.address;
+}
+
 void
 vmfs_lock_put(struct vmfs_volume *vol, struct vmfs_lock *lock)
 {
@@ -324,7 +338,10 @@ vmfs_lock_put(struct vmfs_volume *vol, struct vmfs_lock *lock)
     if (vlock->special && vmfs_checkpoint(vol, lock) < 0)
         assert(atomic_load(&vol->failed));
     SCOPED_LOCK(&vol->locks->mutex);
+    bool is_spent = vlock_is_spent(vol->locks, vlock);
     vmfs_vlock_put(vol->locks, vlock);
+    if (is_spent)
+        vlock_forget(vol->locks, vlock);
 }
 
 bool

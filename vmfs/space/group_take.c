@@ -31,6 +31,7 @@
 #define LOOK_BYTES (3u * VMFS_BLOCK_BYTES)
 #define LOOK_FIRST 8u           /* known groups that are read again before a new one is begun */
 #define LOOK_MORE  64u
+#define CHOOSE_NEAR 256u        /* groups that an allocation chooses among; the thread that it then waits for considers all */
 
 /* --- looking ------------------------------------------------------------------------------------------------------------------ */
 
@@ -135,14 +136,14 @@ fits(const struct vmfs_groups *groups, const struct vmfs_group *group, enum choi
     return choice != CHOOSE_ROOMY || group->seen_free >= groups->vol->super.group_clusters / 8;
 }
 
-/* The best group for 'choice' of those that were looked at: the first from the cursor on; of held ones that with most free. */
+/* The best group for 'choice' of those that were looked at, among 'count' from the cursor on: the first; of held ones that with most free. */
 static struct vmfs_group *
-choose(struct vmfs_groups *groups, enum choice choice)
+choose(struct vmfs_groups *groups, enum choice choice, uint64_t count)
 {
     uint64_t now_ms = clock_now_ms();
     struct vmfs_group *best = NULL;
     SCOPED_LOCK(&groups->mutex);
-    for (uint64_t n = 0; n < groups->begun; n++) {
+    for (uint64_t n = 0; n < groups->begun && n < count; n++) {
         struct vmfs_group *group = groups->table[(groups->cursor + n) % groups->begun];
         if (!fits(groups, group, choice, now_ms))
             continue;
@@ -160,8 +161,8 @@ vmfs_groups_are_left(struct vmfs_groups *groups)
     uint64_t now_ms = clock_now_ms();
     SCOPED_LOCK(&groups->mutex);
     uint64_t left = groups->usable - MIN_OF(groups->begun, groups->usable);
-    for (uint64_t n = 0; n < groups->begun && left <= GROUPS_LEFT; n++)
-        left += fits(groups, groups->table[n], CHOOSE_ROOMY, now_ms);
+    for (uint64_t n = 0; n < groups->begun && n < CHOOSE_NEAR && left <= GROUPS_LEFT; n++)
+        left += fits(groups, groups->table[(groups->cursor + n) % groups->begun], CHOOSE_ROOMY, now_ms);
     return left > GROUPS_LEFT;
 }
 
@@ -224,9 +225,9 @@ vmfs_groups_try_more(struct vmfs_groups *groups)
     if (vmfs_in_hurry())
         return -EAGAIN;
     for (unsigned tries = 0; tries < 4; tries++) {
-        group = choose(groups, CHOOSE_ROOMY);
+        group = choose(groups, CHOOSE_ROOMY, CHOOSE_NEAR);
         if (!group)
-            group = choose(groups, CHOOSE_FREE);
+            group = choose(groups, CHOOSE_FREE, CHOOSE_NEAR);
         if (!group)
             break;
         struct vmfs_lock *lock;
@@ -330,7 +331,8 @@ begin_new(struct vmfs_groups *groups)
     if (err)
         return err;
     struct vmfs_group *group = vmfs_group_find(groups, number);
-    return group ? take(groups, group, 0) : -ENOMEM;
+    err = group ? take(groups, group, 0) : -ENOMEM;
+    return err == -EALREADY ? 0 : err;          /* an allocation has taken it first */
 }
 
 /* --- all together --------------------------------------------------------------------------------------------------------------- */
@@ -341,7 +343,7 @@ gain_begun(struct vmfs_groups *groups, enum choice choice)
 {
     struct vmfs_group *group;
     bool held = choice == CHOOSE_HELD || choice == CHOOSE_HELD_FULL;
-    for (unsigned tries = choice == CHOOSE_HELD_FULL ? 7 : 0; tries < 8 && (group = choose(groups, choice)); tries++) {
+    for (unsigned tries = choice == CHOOSE_HELD_FULL ? 7 : 0; tries < 8 && (group = choose(groups, choice, UINT64_MAX)); tries++) {
         int err = take(groups, group, held ? GROUPS_ASK_MS : 0);
         if (err == 1 || (err < 0 && is_of_group(groups->vol, err))) {
             if (held) {
