@@ -136,24 +136,30 @@ knows_0_4(struct agent *agent, const char *name)
            (host && json_object_get(host->report, "reads_days"));
 }
 
+const char *
+protocol_host_before_0_4(struct agent *agent)
+{
+    const struct roster *roster = agent->host.roster;
+    for (unsigned i = 0; i < roster->host_count; i++)
+        if (!knows_0_4(agent, roster->hosts[i].name))
+            return roster->hosts[i].name;
+    return NULL;
+}
+
 /* Botella 0.3.0 would ignore the setting or refuse the guest.conf. */
 static int
 check_days(struct agent *agent, const struct api_verb *verb, const json_t *args, char *why,
            size_t why_size)
 {
-    const struct roster *roster = agent->host.roster;
     json_auto_t *key = quantities_stored_in_days(verb, args);
-    for (unsigned i = 0; key && i < roster->host_count; i++) {
-        const char *name = roster->hosts[i].name;
-        if (knows_0_4(agent, name))
-            continue;
-        snprintf(why, why_size,
-                 "%s in days or weeks needs Botella 0.4.0 on every host, but host %s is older or "
-                 "has not reported yet: give it in hours, such as 48h",
-                 json_string_value(key), name);
-        return BOT_EREFUSED;
-    }
-    return 0;
+    const char *name = key ? protocol_host_before_0_4(agent) : NULL;
+    if (!name)
+        return 0;
+    snprintf(why, why_size,
+             "%s in days or weeks needs Botella 0.4.0 on every host, but host %s is older or "
+             "has not reported yet: give it in hours, such as 48h",
+             json_string_value(key), name);
+    return BOT_EREFUSED;
 }
 
 /* Botella 0.3.0 would ignore the switch, and move the guests. */

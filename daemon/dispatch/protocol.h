@@ -18,6 +18,8 @@ unsigned protocol_of(struct agent *agent, const char *host);
 void protocol_remember(struct agent *agent);
 /* The lowest version of any host; a host whose version is unknown counts as 1. */
 unsigned protocol_of_cluster(struct agent *agent);
+/* A host that runs a release before 0.4.0 or has not reported yet; NULL if there is none. */
+const char *protocol_host_before_0_4(struct agent *agent);
 /* Returns 0, or BOT_EREFUSED with 'why'. */
 int protocol_check_call(struct agent *agent, const struct api_verb *verb, json_t *args, char *why,
                         size_t why_size) BOT_CHECK_RESULT;

@@ -13,6 +13,7 @@
 #include "base/table.h"
 #include "base/text.h"
 #include "base/volume_name.h"
+#include "daemon/dispatch/protocol.h"
 #include "daemon/inventory/catalog.h"
 #include "daemon/settings/confirm.h"
 #include "daemon/settings/settings.h"
@@ -215,6 +216,17 @@ tell_created(struct run *run, void *arg)
     return 0;
 }
 
+/* Every host must be able to mount the volume. */
+static int
+choose_features(struct run *run, void *arg)
+{
+    const struct volume_job *job = arg;
+    (void)run;
+    if (protocol_host_before_0_4(job->fanout.agent))
+        json_object_set_new(job->common, "no_wide_epochs", json_true());
+    return 0;
+}
+
 static int
 format(struct volume_job *job)
 {
@@ -222,6 +234,8 @@ format(struct volume_job *job)
     size_t slots = MAX_OF(2 * hosts, (size_t)SLOTS_MIN);
     json_auto_t *told = NULL;
     int error = volume_job_announce(job, "probing and formatting the LUN");
+    if (!error)
+        error = run_on_loop(choose_features, job);
     if (!error)
         error = volume_job_step(job, common(job, "by"), "format",
                                 json_pack("{s:i, s:s*}", "slots",

@@ -119,6 +119,8 @@ run_mkfs(struct step *step)
         *next++ = "--no-probe";
     if (step_flag(step, "no_xcopy"))
         *next++ = "--no-xcopy";
+    if (step_flag(step, "no_wide_epochs"))
+        *next++ = "--disable=wide-epochs";
     *next = step->source;
     CLEANUP_FREE char *text = run(argv, MKFS_MS, &failed);
     const char *start = text ? strstr(text, "{ ") : NULL; /* after any warnings */

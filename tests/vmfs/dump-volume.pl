@@ -116,7 +116,8 @@ sub read_super {
     $super{made_as} = $incompat & 8 ? substr($data, 416, 16) : $super{uuid};
     $super{counts_inodes} = $incompat & 16;
     $super{partial} = $incompat & 32;
-    ($incompat & ~56) == 0 or wrong("the volume has features that are not known");
+    $super{wide} = $incompat & 64;
+    ($incompat & ~120) == 0 or wrong("the volume has features that are not known");
     $super{super2} == $super{size} - $MIB or wrong("superblock copy 2 is not at the end");
     zero($data, $incompat & 8 ? 432 : 408, 'superblock');
     for my $offset (6 * $MIB, $super{super2}) {
@@ -301,6 +302,7 @@ sub file_content {
         my ($body, $count, undef, $low, $high) = @_;
         for my $n (0 .. $count - 1) {
             my ($logical, $physical, $length, undef, $mask) = unpack('Q< Q< V V Q<', substr($body, 32 * $n, 32));
+            $physical &= (1 << 48) - 1 if $super{wide} && $mask >> 32;
             $logical >= $low && (!defined $high || $logical + $length <= $high)
                 or wrong("inode %d: extent at %d is outside of its node",
                                                                                          $inode->{number}, $logical);

@@ -48,9 +48,18 @@ put(struct world *w, uint64_t at, size_t size)
     assert_int_equal(vmfs_write(w->file, at, buffer, size), size);
 }
 
+static int
+set_epoch(struct vmfs_tx *tx, const struct vmfs_tree *tree, void *epoch)
+{
+    vmfs_tx_set(tx, tree->inode, inode->epoch, htole32(*(uint32_t *)epoch));
+    return 0;
+}
+
+/* The seed chooses the file's age: the low half of its epoch is zero, or soon will be. */
 static struct world *
 world_new(unsigned seed)
 {
+    uint32_t epochs[] = { 1, 0x7850000, UINT16_MAX - 5, 0xfffefffa };
     struct world *w = calloc(1, sizeof *w);
     assert_int_equal(setenv("BOTELLA_TEST_PARTIAL_COW", "1", 1), 0);
     w->ram = mount_lun(256 << 20, true);
@@ -58,6 +67,7 @@ world_new(unsigned seed)
     mount_up(&w->host, w->ram, 0);
     w->file = mount_make(w->host.root, "disk", S_IFREG | 0600);
     assert_int_equal(vmfs_truncate(w->file, SIZE), 0);
+    assert_int_equal(vmfs_inode_change(w->file, set_epoch, &epochs[seed % ARRAY_SIZE(epochs)]), 0);
     put(w, 0, USED);
     return w;
 }
@@ -250,6 +260,22 @@ test_the_copy_comes_later(void **state)
     assert_int_equal(vmfs_stat(w->file, &st), 0);
     assert_int_equal(st.st_blocks * 512, USED);
     expect(w->file, 0, w->now);
+    world_free(w);
+}
+
+static void
+test_an_old_disk_needs_wide_epochs(void **state)
+{
+    struct world *w = world_new(1);
+    (void)state;
+    struct vmfs_super narrow = w->host.vol->super;
+    narrow.incompat &= ~VMFS_INCOMPAT_WIDE_EPOCHS;
+    assert_int_equal(vmfs_base_make(&narrow, 9, UINT16_MAX + 1), 0);
+    struct vmfs_disk_extent extent;
+    vmfs_extent_store(&extent, 7, 1, vmfs_base_make(&narrow, 9, UINT16_MAX));
+    assert_int_equal(le64toh(extent.physical), 7); /* as release 0.3.0 stores it */
+    assert_int_equal(le64toh(extent.mask), 0x9ffff0001);
+    assert_int_equal(vmfs_base_of(&w->host.vol->super, &extent), vmfs_base_of(&narrow, &extent));
     world_free(w);
 }
 
@@ -676,6 +702,7 @@ main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_copy_comes_later),
+        cmocka_unit_test(test_an_old_disk_needs_wide_epochs),
         cmocka_unit_test(test_a_lost_queue_is_made_up_for),
         cmocka_unit_test(test_a_shared_cluster_is_folded),
         cmocka_unit_test(test_a_discard_needs_no_cluster),

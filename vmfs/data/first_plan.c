@@ -113,7 +113,7 @@ plan_shared(struct vmfs_first *first, struct first_run *run, const struct vmfs_e
     struct vmfs_volume *vol = first->io->inode->vol;
     uint64_t full = vmfs_mask_full(vol);
     if (extent->mask == full && 2 * __builtin_popcountll(run->units) <= __builtin_popcountll(full) && vmfs_folds_have_room(vol))
-        run->base = vmfs_base_make(extent->physical, extent->birth);
+        run->base = vmfs_base_make(&vol->super, extent->physical, extent->birth);
     if (run->base) {
         run->mask = run->units;
         return 0;

@@ -188,12 +188,12 @@ check_extents(struct check *c, const struct vmfs_disk_extent *extent, unsigned c
     uint64_t full = mask_full(c->super), end = 0, limit = (uint64_t)INT64_MAX >> c->super->cluster_shift;
     for (unsigned i = 0; i < count; i++) {
         uint64_t base = vmfs_base_of(c->super, &extent[i]);
-        uint64_t logical = le64toh(extent[i].logical), mask = le64toh(extent[i].mask) & ~base;
+        uint64_t logical = le64toh(extent[i].logical), mask = vmfs_units_of(c->super, &extent[i]);
         uint32_t length = le32toh(extent[i].length);
         REQUIRE(c, length > 0, "extent of length 0");
         REQUIRE(c, logical <= limit && length <= limit - logical, "extent beyond the largest file");
         REQUIRE(c, i == 0 || logical >= end, "extents not sorted or overlapping");
-        REQUIRE(c, vmfs_clusters_are_valid(c->super, le64toh(extent[i].physical), length), "extent's place on the volume");
+        REQUIRE(c, vmfs_clusters_are_valid(c->super, vmfs_physical_of(c->super, &extent[i]), length), "extent's place on the volume");
         REQUIRE(c, (mask & ~full) == 0, "extent's mask is too long");
         REQUIRE(c, length == 1 || mask == 0 || mask == full, "mask of an extent longer than a cluster");
         REQUIRE(c, !base || (mask != 0 && mask != full && vmfs_base_birth(base) &&

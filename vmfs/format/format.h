@@ -52,6 +52,7 @@
 #define VMFS_REPAIR_BLOCKS      32u
 #define VMFS_GROUPS_OFFSET      (8ull * VMFS_MIB)
 #define VMFS_SIZE_MIN           (256ull * VMFS_MIB)
+#define VMFS_SIZE_MAX           (1ull << 62)
 
 #define VMFS_CLUSTER_SHIFT_MIN  14
 #define VMFS_CLUSTER_SHIFT_MAX  18
@@ -104,8 +105,9 @@ _Static_assert(sizeof(struct vmfs_disk_header) == 64, "header is 64 bytes");
 #define VMFS_INCOMPAT_MADE_AS 0x8ull    /* it has another uuid than when it was made: that one is 'made_as' */
 #define VMFS_INCOMPAT_INODE_COUNT 0x10ull   /* groups say how many inodes they have; volumes that were made before do not */
 #define VMFS_INCOMPAT_PARTIAL_COW 0x20ull   /* extents may have a base: partial.h */
+#define VMFS_INCOMPAT_WIDE_EPOCHS 0x40ull   /* the birth of a base has 32 bits instead of 16 */
 #define VMFS_INCOMPAT_KNOWN  (VMFS_INCOMPAT_REPAIR | VMFS_INCOMPAT_GROWING | VMFS_INCOMPAT_RESIGN | VMFS_INCOMPAT_MADE_AS | \
-                              VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW)
+                              VMFS_INCOMPAT_INODE_COUNT | VMFS_INCOMPAT_PARTIAL_COW | VMFS_INCOMPAT_WIDE_EPOCHS)
 #define VMFS_RO_COMPAT_KNOWN 0ull
 #define VMFS_COMPAT_KNOWN    0ull
 

@@ -4,6 +4,7 @@
 
 #include "base/scope.h"
 #include "lock/slot.h"
+#include "vmfs/format/partial.h"
 #include "vmfs/format/geometry.h"
 #include "vmfs/format/super.h"
 
@@ -62,7 +63,7 @@ extents(const struct vmfs_disk_extent *disk, unsigned count)
         json_t *object = json_object();
         char mask[24];
         put(object, "logical", le64toh(disk[i].logical));
-        put(object, "physical", le64toh(disk[i].physical));
+        put(object, "physical", le64toh(disk[i].physical) & ((1ull << VMFS_PHYSICAL_BITS) - 1));
         put(object, "length", le32toh(disk[i].length));
         put(object, "birth", le32toh(disk[i].birth));
         snprintf(mask, sizeof mask, "%#llx", (unsigned long long)le64toh(disk[i].mask));

@@ -107,7 +107,7 @@ check_extent(struct walk *walk, const struct vmfs_disk_extent *extent, uint64_t 
 {
     struct fsck *fsck = walk->fsck;
     uint64_t errors = fsck->result->errors;
-    struct fsck_claim claim = { .start = le64toh(extent->physical), .length = le32toh(extent->length),
+    struct fsck_claim claim = { .start = vmfs_physical_of(&fsck->super, extent), .length = le32toh(extent->length),
                                 .logical = le64toh(extent->logical), .inode = walk->inode->number,
                                 .family = walk->inode->family, .node = node, .birth = le32toh(extent->birth),
                                 .kind = FSCK_CLAIM_EXTENT };

@@ -36,7 +36,7 @@ struct settings {
     const char *initiator, *secret;
     char host_name[LUN_HOST_NAME_SIZE], host_id[LUN_HOST_ID_SIZE];
     bool json, quiet, force, verbose;
-    bool partial_cow;           /* --enable */
+    const char *feature;        /* --enable */
     bool progress;              /* on a terminal */
     json_t *findings, *changes;
     unsigned pass;
@@ -54,7 +54,7 @@ static const char usage_text[] =
     "  -q          print the result only\n"
     "  -v          verbose output\n"
     "  --json      print what was found and changed as JSON\n"
-    "  --enable partial-cow   with -p or -y: turn on this feature of a sound volume; older releases cannot mount it then\n"
+    "  --enable FEATURE       with -p or -y: turn on partial-cow or wide-epochs; older releases cannot mount it then\n"
     "  --initiator NAME   iSCSI initiator name\n"
     "  --secret-file FILE CHAP: file (mode 0600) with user:password\n"
     "  --help, --version\n"
@@ -131,11 +131,11 @@ parse(int argc, char **argv, struct settings *settings)
         fputs(usage_text, stderr);
         return -EINVAL;
     }
-    if (feature && (strcmp(feature, "partial-cow") || settings->mode < MODE_SAFE || settings->force)) {
-        fputs("fsck.botella: --enable takes partial-cow, needs -p or -y, and excludes -f\n", stderr);
+    if (feature && ((strcmp(feature, "partial-cow") && strcmp(feature, "wide-epochs")) || settings->mode < MODE_SAFE || settings->force)) {
+        fputs("fsck.botella: --enable takes partial-cow or wide-epochs, needs -p or -y, and excludes -f\n", stderr);
         return -EINVAL;
     }
-    settings->partial_cow = feature;
+    settings->feature = feature;
     settings->source = argv[optind];
     return 0;
 }
@@ -249,19 +249,20 @@ open_lun(const struct settings *settings, bool writes, struct lun **ret_lun, str
 
 /* No host has it mounted: the repair has seen to that. */
 static int
-enable_partial_cow(const struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_result *state)
+enable_feature(const struct settings *settings, struct lun *lun, struct lun_queue *queue, const struct fsck_result *state)
 {
     struct vmfs_super super;
     int error = vmfs_super_find(queue, lun_size(lun), &super, NULL, NULL, 0);
     if (!error && (state->errors || super.cluster_shift > VMFS_PARTIAL_SHIFT_MAX)) {
-        fprintf(stderr, "fsck.botella: %s: partial-cow needs a volume without errors, and clusters of at most 64K\n", settings->source);
+        fprintf(stderr, "fsck.botella: %s: %s needs a volume without errors, and clusters of at most 64K\n", settings->source,
+                settings->feature);
         return BOT_EREFUSED;
     }
-    super.incompat |= VMFS_INCOMPAT_PARTIAL_COW;
+    super.incompat |= VMFS_INCOMPAT_PARTIAL_COW | (strcmp(settings->feature, "wide-epochs") ? 0 : VMFS_INCOMPAT_WIDE_EPOCHS);
     if (!error)
         error = vmfs_super_write(queue, &super);
     if (!error && !settings->json)
-        puts("partial-cow is enabled");
+        printf("%s is enabled\n", settings->feature);
     return error;
 }
 
@@ -286,8 +287,8 @@ repair(const struct settings *settings, struct lun *lun, struct lun_queue *queue
     }
     error = vmfs_repair(lun, queue, &options, ret_result);
     ret_result->done = ret_result->done || (!error && (host.left_out || host.cut_short));
-    if (!error && settings->partial_cow)
-        error = enable_partial_cow(settings, lun, queue, ret_result->done ? &ret_result->after : &ret_result->before);
+    if (!error && settings->feature)
+        error = enable_feature(settings, lun, queue, ret_result->done ? &ret_result->after : &ret_result->before);
     fsck_host_leave(&host);
     return error;
 }

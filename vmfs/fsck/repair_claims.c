@@ -68,7 +68,7 @@ open_leaf(struct repair *r, const struct fsck_claim *claim, struct leaf *leaf)
     leaf->most = leaf->is_inline ? VMFS_INLINE_EXTENTS_MAX : VMFS_EXTENTS_MAX;
     for (unsigned i = 0; i < le16toh(*leaf->count); i++)
         if (le64toh(leaf->extents[i].logical) == claim->logical &&
-            (le64toh(leaf->extents[i].physical) == claim->start ||
+            (vmfs_physical_of(&r->fsck->super, &leaf->extents[i]) == claim->start ||
              vmfs_base_cluster(vmfs_base_of(&r->fsck->super, &leaf->extents[i])) == claim->start))
             return &leaf->extents[i];
     return NULL;
@@ -81,7 +81,7 @@ move_base(struct repair *r, const struct fsck_claim *claim, struct vmfs_disk_ext
     uint64_t base = vmfs_base_of(&r->fsck->super, extent);
     if (vmfs_base_cluster(base) != claim->start)
         return false;
-    extent->mask = htole64((le64toh(extent->mask) & ~base) | (to ? vmfs_base_make(to, vmfs_base_birth(base)) : 0));
+    vmfs_extent_set_base(&r->fsck->super, extent, to ? vmfs_base_make(&r->fsck->super, to, vmfs_base_birth(base)) : 0);
     return true;
 }
 
@@ -122,7 +122,7 @@ copy_claim(struct repair *r, const struct fsck_claim *claim, uint64_t to)
     if (!extent || !copy_clusters(r, claim->start, to, claim->length, &lost))
         return;
     if (!move_base(r, claim, extent, to))
-        extent->physical = htole64(to);
+        vmfs_extent_store(extent, to, vmfs_units_of(&r->fsck->super, extent), vmfs_base_of(&r->fsck->super, extent));
     else if (!vmfs_base_of(&r->fsck->super, extent))
         lost = true;
     repair_put(r, claim->node, leaf.data);

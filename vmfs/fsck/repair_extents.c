@@ -228,13 +228,13 @@ keep_extent(struct repair *r, const struct fsck_broken *broken, struct vmfs_disk
 {
     uint64_t logical = le64toh(extent->logical), length = le32toh(extent->length);
     if (logical < broken->low || logical + length > broken->high ||
-        !fsck_clusters_in_range(r->fsck, le64toh(extent->physical), length))
+        !fsck_clusters_in_range(r->fsck, vmfs_physical_of(&r->fsck->super, extent), length))
         return false;
     uint64_t base = vmfs_base_of(&r->fsck->super, extent);
     if (base && !fsck_clusters_in_range(r->fsck, vmfs_base_cluster(base), 1))
         return false;
     if (broken->epoch_max && vmfs_base_birth(base) > broken->epoch_max)
-        extent->mask = htole64((le64toh(extent->mask) & ~base) | vmfs_base_make(vmfs_base_cluster(base), broken->epoch_max));
+        vmfs_extent_set_base(&r->fsck->super, extent, vmfs_base_make(&r->fsck->super, vmfs_base_cluster(base), broken->epoch_max));
     if (broken->epoch_max && (!extent->birth || le32toh(extent->birth) > broken->epoch_max)) {
         extent->birth = htole32(broken->birth && broken->birth <= broken->epoch_max ? broken->birth : broken->epoch_max);
         repair_did(r, false, "extent-birth", broken->inode, "inode %llu: its clusters from %llu on were born in epoch %u",

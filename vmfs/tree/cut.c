@@ -18,11 +18,11 @@
 static int BOT_CHECK_RESULT
 extents_release(struct vmfs_tx *tx, const struct vmfs_tree *tree, const struct vmfs_disk_extent *part, uint64_t kept)
 {
-    uint64_t base = vmfs_base_of(&tree->vol->super, part);
+    uint64_t base = vmfs_base_of(&tree->vol->super, part), physical = vmfs_physical_of(&tree->vol->super, part);
     int ret = 0;
 
-    if (vmfs_base_cluster(kept) != le64toh(part->physical))
-        ret = vmfs_dead_release(tx, tree, VMFS_RUN_CLUSTERS, le64toh(part->physical), le32toh(part->length), le32toh(part->birth));
+    if (vmfs_base_cluster(kept) != physical)
+        ret = vmfs_dead_release(tx, tree, VMFS_RUN_CLUSTERS, physical, le32toh(part->length), le32toh(part->birth));
     return ret < 0 || base == kept ? ret : vmfs_extents_release_base(tx, tree, base);
 }
 
@@ -126,9 +126,8 @@ extents_replace_within(struct vmfs_tx *tx, const struct vmfs_tree *tree, const s
     *ret_done = n > 0 && end <= vmfs_extent_end(&leaf.extent[n - 1]);
     if (*ret_done) {
         struct vmfs_disk_extent old = vmfs_extent_part(&leaf.extent[n - 1], extent->logical, end), new = old;
-        new.physical = htole64(extent->physical);
         new.birth = tree->inode->inode->epoch;
-        new.mask = htole64(extent->mask | extent->base);
+        vmfs_extent_store(&new, extent->physical, extent->mask, extent->base);
         ret = vmfs_extents_set(tx, tree, &path, n - 1, &new);
         if (ret == 0)
             ret = extents_release(tx, tree, &old, extent->base);

@@ -42,9 +42,9 @@ extent_fill(const struct vmfs_tree *tree, const struct vmfs_disk_extent *disk, u
     *ret_extent = (struct vmfs_extent){
         .logical = logical,
         .length = MIN_OF(length, vmfs_extent_end(disk) - logical),
-        .physical = le64toh(disk->physical) + (logical - vmfs_extent_begin(disk)),
+        .physical = vmfs_physical_of(&tree->vol->super, disk) + (logical - vmfs_extent_begin(disk)),
         .birth = birth,
-        .mask = le64toh(disk->mask) & ~base,
+        .mask = vmfs_units_of(&tree->vol->super, disk),
         .base = base,
         .in_place = vmfs_extent_in_place(tree, birth),
     };
@@ -165,11 +165,10 @@ extents_insert_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, const str
         struct vmfs_leaf_edit edit = { .first = n, .last = n, .count = 1 };
         edit.extent[0] = (struct vmfs_disk_extent){
             .logical = htole64(extent->logical),
-            .physical = htole64(extent->physical),
             .length = htole32((uint32_t)length),
             .birth = htole32(extent->birth),
-            .mask = htole64(extent->mask | extent->base),
         };
+        vmfs_extent_store(&edit.extent[0], extent->physical, extent->mask, extent->base);
         ret = vmfs_leaf_change(tx, tree, &path, &edit);
         *ret_done = length;
     }
@@ -232,18 +231,14 @@ extents_mask_piece(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t lo
         vmfs_path_put(tree, &path);
         return -EINVAL;
     }
-    uint64_t mask = (le64toh(old->mask) & keep) | set;
+    uint64_t units = vmfs_units_of(&tree->vol->super, old), mask = (units & keep) | set;
     uint64_t end = MIN_OF(logical + length, vmfs_extent_end(old));
-    bool folded = base && mask == (base | full);
-    if (folded) {
-        mask = full;
-        end = logical + 1;
-    }
-    if (mask != le64toh(old->mask)) {
+    bool folded = base && mask == full;
+    if (mask != units) {
         if (mask != 0 && mask != full)
             end = logical + 1;
         struct vmfs_disk_extent new = vmfs_extent_part(old, logical, end);
-        new.mask = htole64(mask);
+        vmfs_extent_store(&new, vmfs_physical_of(&tree->vol->super, &new), mask, folded ? 0 : base);
         ret = vmfs_extents_set(tx, tree, &path, n - 1, &new);
     }
     vmfs_path_put(tree, &path);
@@ -278,7 +273,7 @@ vmfs_extents_folded(struct vmfs_tx *tx, const struct vmfs_tree *tree, uint64_t l
     unsigned n = vmfs_leaf_upper(&leaf, logical);
     struct vmfs_disk_extent new = n ? leaf.extent[n - 1] : (struct vmfs_disk_extent){ 0 };
     uint64_t base = vmfs_base_of(&tree->vol->super, &new);
-    new.mask = htole64(vmfs_mask_full(tree->vol));
+    vmfs_extent_store(&new, vmfs_physical_of(&tree->vol->super, &new), vmfs_mask_full(tree->vol), 0);
     if (base && vmfs_extent_begin(&new) == logical && le32toh(new.birth) > le32toh(tree->inode->inode->origin_epoch))
         ret = vmfs_extents_set(tx, tree, &path, n - 1, &new);
     else

@@ -49,7 +49,7 @@ diff_leaf(const struct diff *diff, const struct vmfs_disk_root *root, const stru
         return;
     *ret_end = end;
     ret_extent->mask = le64toh(extent->mask);
-    ret_extent->physical = ret_extent->mask ? le64toh(extent->physical) + (at - begin) : 0;
+    ret_extent->physical = ret_extent->mask ? vmfs_physical_of(&diff->tree->vol->super, extent) + (at - begin) : 0;
     ret_extent->base = vmfs_base_of(&diff->tree->vol->super, extent);
 }
 

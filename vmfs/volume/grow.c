@@ -58,6 +58,10 @@ vmfs_grow_plan(struct vmfs_super *super, uint64_t lun_bytes, char *why, size_t w
                  super->label, text_format_size(super->size_bytes, need, sizeof need));
         return BOT_ESHRUNK;
     }
+    if (size > VMFS_SIZE_MAX) {
+        snprintf(why, why_size, "the LUN is too large for volume %s: a volume can have at most 4 EiB", super->label);
+        return BOT_EREFUSED;
+    }
     uint64_t count = (size - VMFS_GROUPS_OFFSET - VMFS_MIB) / group_bytes(super);
     if (count <= super->group_count) {
         uint64_t next = VMFS_GROUPS_OFFSET + VMFS_MIB + (super->group_count + 1) * group_bytes(super);

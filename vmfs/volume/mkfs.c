@@ -171,6 +171,8 @@ plan_layout(const struct vmfs_mkfs_options *options, const struct lun_info *info
         return fail(-EINVAL, why, why_size, "the cluster size must be 16K, 32K, 64K, 128K or 256K");
     if (size > info->size_bytes)
         return fail(-EINVAL, why, why_size, "the LUN has only %s", text_format_size(info->size_bytes, text, sizeof text));
+    if (size > VMFS_SIZE_MAX)
+        return fail(-EINVAL, why, why_size, "a volume can have at most 4 EiB: use a smaller LUN");
     if (size < VMFS_SIZE_MIN)
         return fail(-ENOSPC, why, why_size, "%s is too small for a volume: at least %s are needed",
                     text_format_size(size, text, sizeof text), text_format_size(VMFS_SIZE_MIN, least, sizeof least));
@@ -241,6 +243,8 @@ vmfs_mkfs_plan(const struct vmfs_mkfs_options *options, const struct lun_info *i
 {
     struct vmfs_super super = { .slot_count = (uint16_t)(options->slots ? options->slots : MKFS_SLOTS),
                                 .incompat = VMFS_INCOMPAT_INODE_COUNT | (options->partial_cow ? VMFS_INCOMPAT_PARTIAL_COW : 0) };
+    if (options->partial_cow && !options->no_wide_epochs)
+        super.incompat |= VMFS_INCOMPAT_WIDE_EPOCHS;
     if (options->partial_cow && options->cluster_bytes > 1u << VMFS_PARTIAL_SHIFT_MAX)
         return fail(-EINVAL, why, why_size, "partial-cow needs clusters of at most 64K");
     if (options->slots > VMFS_SLOTS_MAX)

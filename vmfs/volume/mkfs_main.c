@@ -68,6 +68,7 @@ static const char usage[] =
     "  -c, --cluster SIZE      unit of allocation and copy-on-write, 16K to 256K (64K)\n"
     "      --enable partial-cow   fast first writes after a snapshot (the default with clusters of at most 64K)\n"
     "      --disable partial-cow  make a volume that release 0.1.0 can mount\n"
+    "      --disable wide-epochs  make a volume that releases 0.2.0 and 0.3.0 can mount\n"
     "  -s, --slots N           how many hosts may have it mounted at once, 1 to 64 (16)\n"
     "      --lockop caw|reserve6   how locks change (what the LUN can do best)\n"
     "      --fence pr|time     how dead hosts are fenced (what the LUN can do best)\n"
@@ -154,10 +155,15 @@ read_lease(const char *value, uint32_t *ret_ms)
 static int
 read_feature(const char *value, bool enable, struct mkfs_arguments *a)
 {
+    bool is_wide = strcmp(value, "wide-epochs") == 0;
+    if (is_wide)
+        a->options.no_wide_epochs = !enable;
+    if (is_wide && !enable)
+        return 0;
     a->options.partial_cow = enable;
-    a->names_feature = strcmp(value, "partial-cow") == 0;
+    a->names_feature = is_wide || strcmp(value, "partial-cow") == 0;
     if (!a->names_feature)
-        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow\n", enable ? "--enable" : "--disable", value);
+        fprintf(stderr, "mkfs.botella: %s: '%s' is not partial-cow or wide-epochs\n", enable ? "--enable" : "--disable", value);
     return a->names_feature ? 0 : -EINVAL;
 }
 
@@ -279,6 +285,7 @@ put_plan(json_t *root, const struct mkfs_outcome *outcome)
     if (!plan)
         return;
     json_object_set_new(plan, "partial_cow", json_boolean(vmfs_has_partial_cow(super)));
+    json_object_set_new(plan, "wide_epochs", json_boolean(super->incompat & VMFS_INCOMPAT_WIDE_EPOCHS));
     json_object_set_new(plan, "xcopy", json_boolean(super->compat & VMFS_COMPAT_XCOPY));
     json_object_set_new(root, "volume", plan);
 }
