@@ -194,6 +194,7 @@ mount_botella_SOURCES = \
 	vmfs/mount/fuse_data.c vmfs/mount/fuse_data.h \
 	vmfs/mount/fuse_flock.c \
 	vmfs/mount/fuse_nodes.c \
+	vmfs/mount/shrink.c vmfs/mount/shrink.h \
 	vmfs/mount/fuse_op.c \
 	vmfs/mount/fuse_private.h \
 	vmfs/mount/fuse_request.c vmfs/mount/fuse_request.h \

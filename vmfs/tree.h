@@ -45,14 +45,6 @@ struct vmfs_extent {
     bool in_place;              /* no snapshot and no clone's origin shares it: may be overwritten where it is */
 };
 
-/* The bits of an epoch that a node ID has room for (vmfs/mount/fuse_view.h).  The snapshots of a file differ in them. */
-#define VMFS_NODE_ID_BITS 61
-static inline uint32_t
-vmfs_epoch_mask(const struct vmfs_volume *vol)
-{
-    return (uint32_t)((1ull << (VMFS_NODE_ID_BITS - vol->number_bits)) - 1);
-}
-
 /* All bits of a mask for this volume's clusters. */
 uint64_t vmfs_mask_full(const struct vmfs_volume *vol);
 

@@ -149,28 +149,6 @@ a_rollback_knows_its_space(void **state)
     (void)mount_lun_check_and_free(ram);
 }
 
-/* As on a volume whose node IDs have room for three bits of an epoch. */
-static void
-epochs_differ_in_their_lower_bits(void **state)
-{
-    (void)state;
-    struct ram_lun *ram = mount_lun(256 * MIB, false);
-    struct mount_host host;
-    uint32_t kept, epoch = 0;
-    mount_up(&host, ram, 0);
-    host.vol->number_bits = VMFS_NODE_ID_BITS - 3;
-    struct vmfs_inode *file = mount_make(host.root, "disk", S_IFREG | 0600);
-    assert_int_equal(vmfs_snapshot_take(file, "kept", &kept), 0);
-    while (epoch < 40) {
-        assert_int_equal(vmfs_snapshot_take(file, "cycle", &epoch), 0);
-        assert_int_not_equal(epoch % 8, kept % 8);
-        assert_int_equal(vmfs_snapshot_delete(file, "cycle"), 0);
-    }
-    vmfs_inode_put(file);
-    mount_down(&host);
-    (void)mount_lun_check_and_free(ram);
-}
-
 static void
 a_seek_crosses_many_extents(void **state)
 {
@@ -203,7 +181,6 @@ main(void)
         cmocka_unit_test(hosts_agree_on_free_space),
         cmocka_unit_test(small_files_fit_on_a_full_volume),
         cmocka_unit_test(a_rollback_knows_its_space),
-        cmocka_unit_test(epochs_differ_in_their_lower_bits),
         cmocka_unit_test(a_seek_crosses_many_extents),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

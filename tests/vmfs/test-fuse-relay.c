@@ -443,6 +443,31 @@ place_is_used_anew(void **state)
     relay_close(relay);
 }
 
+/* The next daemon knows what a node below .snapshots shows, and both of its entries become free again. */
+static void
+views_are_left_to_the_next(void **state)
+{
+    struct fuse_nodes nodes = { .free = 0 }, next = { .free = 0 };
+    struct fuse_view view = { .kind = VIEW_FILE, .number = 1ull << 49, .generation = UINT32_MAX, .rest = UINT32_MAX - 1 }, found;
+    struct relay *relay;
+    (void)state;
+    assert_int_equal(relay_create(&relay), 0);
+    assert_int_equal(vmfs_fuse_nodes_init(&nodes, NULL, relay), 0);
+    assert_int_equal(vmfs_fuse_remember_view(&nodes, FUSE_VIEW_IDS, &view), 0);
+    assert_int_equal(vmfs_fuse_nodes_init(&next, NULL, relay), 0);
+    assert_int_equal(vmfs_fuse_remember(&next, 5, FIRST, S_IFREG), 0);
+    assert_true(vmfs_fuse_view(&next, FUSE_VIEW_IDS, &found));
+    assert_memory_equal(&found, &view, sizeof view);
+    view.rest--;
+    assert_int_equal(vmfs_fuse_remember_view(&next, FUSE_VIEW_IDS, &view), -ENOTUNIQ);
+    vmfs_fuse_forget(&next, FUSE_VIEW_IDS, 1);
+    assert_false(vmfs_fuse_view(&next, FUSE_VIEW_IDS, &found));
+    assert_int_equal(next.growth, 1);
+    vmfs_fuse_nodes_free(&next);
+    vmfs_fuse_nodes_free(&nodes);
+    relay_close(relay);
+}
+
 /* Killed anywhere: after the next daemon has served what was begun again, the counts are the kernel's. */
 static void
 counts_are_those_of_the_kernel(void **state)
@@ -506,6 +531,7 @@ main(void)
         cmocka_unit_test(memory_is_there_before),
         cmocka_unit_test(ended_requests_stay_undone),
         cmocka_unit_test(place_is_used_anew),
+        cmocka_unit_test(views_are_left_to_the_next),
         cmocka_unit_test(counts_are_those_of_the_kernel),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

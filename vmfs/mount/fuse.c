@@ -445,6 +445,7 @@ vmfs_fuse_new(struct vmfs_volume *vol, const struct vmfs_fuse_options *options, 
     pthread_mutex_init(&fuse->nodes.batches.mutex, NULL);
     pthread_mutex_init(&fuse->nodes.scans.mutex, NULL);
     fuse->nodes.exit_file = options->exit_file;
+    fuse->nodes.crowded = options->crowded;
     fuse->nodes.keeps_spans = options->keeps_spans;
     fuse->nodes.baselines = fuse->requests.baselines = vmfs_baselines_new();
     if (!err && !fuse->nodes.baselines)
@@ -476,6 +477,7 @@ vmfs_fuse_mount(struct vmfs_fuse *fuse, const char *mount_point)
     if (given < 0 && fuse_session_mount(fuse->session, mount_point))
         return -EIO;
     fuse->mounted = true;
+    fuse->nodes.mount_point = mount_point;
     err = take_device(fuse, given < 0 ? fuse_session_fd(fuse->session) : given);
     return err || given < 0 ? err : greet_again(fuse);
 }

@@ -25,6 +25,8 @@ struct vmfs_fuse_options {
     const char *exit_file;      /* the value of VMFS_XATTR_EXIT_FILE, or NULL */
     bool keeps_spans;           /* the kernel leaves the locks of fcntl(2) to us */
     bool debug;                 /* print every request */
+    /* Called when the kernel caches too many inodes; must not wait for the volume.  May be NULL. */
+    void (*crowded)(const char *mount_point);
     /* For the daemon after this one, and of the one before if 'device' (its /dev/fuse; becomes ours) is not -1.  NULL: there is none. */
     struct relay *relay;
     int device;
@@ -33,7 +35,7 @@ struct vmfs_fuse_options {
 /* Makes one for 'vol'; the texts of 'options' must stay.  With 'device' everything that the kernel has open is open for the volume again:
  * this is then called from within vmfs_mount() (vmfs_mount_options.reopen). */
 int vmfs_fuse_new(struct vmfs_volume *vol, const struct vmfs_fuse_options *options, struct vmfs_fuse **ret_fuse) BOT_CHECK_RESULT;
-/* Mounts its volume on directory 'mount_point', or goes on where it is mounted.  After an error it can only be closed. */
+/* Mounts its volume on directory 'mount_point' (must stay), or goes on where it is mounted.  After an error it can only be closed. */
 int vmfs_fuse_mount(struct vmfs_fuse *fuse, const char *mount_point) BOT_CHECK_RESULT;
 /* The descriptor of /dev/fuse; stays ours. */
 int vmfs_fuse_device(const struct vmfs_fuse *fuse);

@@ -14,6 +14,8 @@
  *
  *      heads[hash] --> node --next--> node --> 0       all in one piece of memory, that of the relay if there is one
  *
+ * The 'generation' of a node below .snapshots is the index of a second entry, which is in no list and holds its struct fuse_view.
+ *
  * The daemon may die between any two stores.  A node is in the table or not by one store of an index.  And a request that changes counts says
  * in its buffer how many changes it has made, and with which counts it begins the next one: so the daemon that serves it again leaves out
  * what was done, and the counts stay those of the kernel.
@@ -29,6 +31,7 @@
 #include <sys/stat.h>
 
 #define HEADS       65536u
+#define GROWTH_MAX  131072u            /* entries; then the kernel is asked to drop the unused ones */
 #define NODES_BYTES (256ull << 20)     /* without a relay; untouched memory takes no room */
 
 struct fuse_node {
@@ -38,6 +41,8 @@ struct fuse_node {
     bool has_data;
     bool nameless;                      /* the volume waits for it to be forgotten */
 };
+
+_Static_assert(sizeof(struct fuse_view) <= sizeof(struct fuse_node), "a view fits into an entry");
 
 struct fuse_node_table {
     uint32_t heads[HEADS];
@@ -76,6 +81,8 @@ set_right(const struct fuse_nodes *nodes, uint32_t *at, bool *used)
             continue;
         }
         used[*at] = true;
+        if (node->number >= FUSE_VIEW_IDS)
+            used[node->generation] = true;
         at = &node->next;
     }
 }
@@ -94,6 +101,8 @@ find_free(struct fuse_nodes *nodes)
         if (!used[i]) {
             table->nodes[i].next = nodes->free;
             nodes->free = i;
+        } else {
+            nodes->growth++;
         }
     return 0;
 }
@@ -153,23 +162,60 @@ vmfs_fuse_nodes_free(struct fuse_nodes *nodes)
     pthread_mutex_destroy(&nodes->mutex);
 }
 
+/* Returns 0 if the table is full. */
+static uint32_t
+entry_get(struct fuse_nodes *nodes)
+{
+    struct fuse_node_table *table = nodes->table;
+    uint32_t new = nodes->free;
+    if (!new && sizeof *table + (table->begun + 2ull) * sizeof *table->nodes > nodes->bytes)
+        return 0;
+    if (new)
+        nodes->free = table->nodes[new].next;
+    else
+        new = ++table->begun;
+    nodes->growth++;
+    return new;
+}
+
+static void
+entry_put(struct fuse_nodes *nodes, uint32_t old)
+{
+    nodes->table->nodes[old].next = nodes->free;
+    nodes->free = old;
+    nodes->growth -= nodes->growth > 0;
+}
+
 /* Puts 'node' before what is at 'at'. */
 static int
 add(struct fuse_nodes *nodes, uint32_t *at, const struct fuse_node *node)
 {
     struct fuse_node_table *table = nodes->table;
-    uint32_t new = nodes->free;
-    if (!new && sizeof *table + (table->begun + 2ull) * sizeof *table->nodes > nodes->bytes)
+    uint32_t new = entry_get(nodes);
+    if (!new)
         return -ENOMEM;
-    if (new)
-        nodes->free = table->nodes[new].next;
-    else
-        new = ++table->begun;
     table->nodes[new] = *node;
     table->nodes[new].next = *at;
     atomic_signal_fence(memory_order_seq_cst);
     *at = new;
     return 0;
+}
+
+static int
+add_view(struct fuse_nodes *nodes, uint64_t number, const struct fuse_view *view)
+{
+    struct fuse_node *all = nodes->table->nodes;
+    uint32_t *at = find(nodes, number, 0, 0);
+    if (*at)
+        return memcmp(&all[all[*at].generation], view, sizeof *view) ? -ENOTUNIQ : 0;
+    uint32_t second = entry_get(nodes);
+    if (!second)
+        return -ENOMEM;
+    memcpy(&all[second], view, sizeof *view);
+    int err = add(nodes, at, &(struct fuse_node){ .number = number, .generation = second });
+    if (err)
+        entry_put(nodes, second);
+    return err;
 }
 
 /* From now on the kernel means the file of 'generation' by 'number'. */
@@ -201,8 +247,10 @@ drop_unused(struct fuse_nodes *nodes, uint32_t *at)
     if (node->lookups || node->opens)
         return false;
     *at = node->next;
-    node->next = nodes->free;
-    nodes->free = old;
+    atomic_signal_fence(memory_order_seq_cst);
+    if (node->number >= FUSE_VIEW_IDS)
+        entry_put(nodes, node->generation);
+    entry_put(nodes, old);
     return node->nameless;
 }
 
@@ -214,6 +262,7 @@ struct change {
     int64_t lookups;                    /* either these ... */
     int opens;                          /* ... or these */
     bool writes, has_data;
+    const struct fuse_view *view;
     bool *ret_forgotten;                /* vmfs_forgotten() is to be said, without the mutex */
 };
 
@@ -240,7 +289,8 @@ count_of(const struct fuse_nodes *nodes, uint64_t number, uint32_t generation)
 static int
 apply(struct fuse_nodes *nodes, const struct change *change)
 {
-    int err = change->lookups > 0 ? turn_to(nodes, change->number, change->generation) : 0;
+    int err = change->view ? add_view(nodes, change->number, change->view)
+              : change->lookups > 0 ? turn_to(nodes, change->number, change->generation) : 0;
     uint32_t *at = find(nodes, change->number, change->opens ? change->generation : 0, change->opens < 0);
     if (!err && !*at && change->opens > 0)
         err = add(nodes, at, &(struct fuse_node){ .number = change->number, .generation = change->generation });
@@ -296,10 +346,40 @@ vmfs_fuse_nodes_settle(const struct fuse_nodes *nodes, struct fuse_left *left)
     return left->steps && left->steps == left->next_steps ? left->opened : 0;
 }
 
+static int
+remember(struct fuse_nodes *nodes, const struct change *change)
+{
+    pthread_mutex_lock(&nodes->mutex);
+    bool is_crowded = nodes->growth >= GROWTH_MAX;
+    if (is_crowded)
+        nodes->growth = 0;
+    pthread_mutex_unlock(&nodes->mutex);
+    if (is_crowded && nodes->crowded)
+        nodes->crowded(nodes->mount_point);
+    return count(nodes, change);
+}
+
+int
+vmfs_fuse_remember_view(struct fuse_nodes *nodes, uint64_t number, const struct fuse_view *view)
+{
+    return remember(nodes, &(struct change){ .number = number, .lookups = 1, .view = view });
+}
+
+bool
+vmfs_fuse_view(struct fuse_nodes *nodes, uint64_t number, struct fuse_view *ret_view)
+{
+    SCOPED_LOCK(&nodes->mutex);
+    const struct fuse_node *all = nodes->table->nodes;
+    uint32_t at = number >= FUSE_VIEW_IDS ? *find(nodes, number, 0, 0) : 0;
+    if (at)
+        memcpy(ret_view, &all[all[at].generation], sizeof *ret_view);
+    return at;
+}
+
 int
 vmfs_fuse_remember(struct fuse_nodes *nodes, uint64_t number, uint32_t generation, mode_t type)
 {
-    return count(nodes, &(struct change){ .number = number, .generation = generation, .lookups = 1, .has_data = S_ISREG(type) });
+    return remember(nodes, &(struct change){ .number = number, .generation = generation, .lookups = 1, .has_data = S_ISREG(type) });
 }
 
 void

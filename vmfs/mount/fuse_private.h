@@ -21,6 +21,9 @@ struct fuse_nodes {
     uint64_t bytes;
     bool is_left;                       /* the table lies in a relay */
     uint32_t free;                      /* list of nodes that are in no other */
+    uint32_t growth;                    /* of the table since it was smallest, or since 'crowded' was called */
+    void (*crowded)(const char *mount_point);           /* as in vmfs_fuse_options */
+    const char *mount_point;
     struct vmfs_baselines *baselines;   /* of the pages that it caches; NULL: none are kept */
     const char *exit_file;              /* as in vmfs_fuse_options */
     struct stat root;                   /* as last answered; with the mutex */
@@ -29,6 +32,15 @@ struct fuse_nodes {
     struct fuse_scans scans;
     bool keeps_spans;                   /* F_SETLK of fcntl(2) comes to us */
 };
+
+/* What a node below .snapshots shows: fuse_view.h.  The ids of such nodes begin with FUSE_VIEW_IDS. */
+struct fuse_view {
+    uint64_t number;                    /* of DIR or FILE */
+    uint64_t rest;                      /* the turn, the hash of a name, or an epoch */
+    uint32_t generation;
+    enum { VIEW_ALL, VIEW_SET, VIEW_FILE } kind;
+};
+#define FUSE_VIEW_IDS (7ull << 61)
 
 struct fuse_left;
 struct fuse_request;
@@ -50,6 +62,9 @@ int vmfs_fuse_nodes_settle(const struct fuse_nodes *nodes, struct fuse_left *lef
 int vmfs_fuse_remember(struct fuse_nodes *nodes, uint64_t node, uint32_t generation, mode_t type) BOT_CHECK_RESULT;
 void vmfs_fuse_forget(struct fuse_nodes *nodes, uint64_t node, uint64_t lookups);
 uint32_t vmfs_fuse_generation(struct fuse_nodes *nodes, uint64_t node);
+/* The same for a node below .snapshots.  -ENOTUNIQ: another view has that id. */
+int vmfs_fuse_remember_view(struct fuse_nodes *nodes, uint64_t node, const struct fuse_view *view) BOT_CHECK_RESULT;
+bool vmfs_fuse_view(struct fuse_nodes *nodes, uint64_t node, struct fuse_view *ret_view);
 /* For one more open file: what its handle is.  The lower half is the inode's generation; no two that are open at the same time have the
  * same upper half. */
 uint64_t vmfs_fuse_handle(struct fuse_nodes *nodes, uint32_t generation);

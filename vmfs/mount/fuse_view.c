@@ -1,10 +1,9 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "vmfs/mount/fuse_view.h"
 
-#include "base/log.h"
 #include "base/scope.h"
 #include "base/siphash.h"
-#include "vmfs/tree.h"
+#include "vmfs/core.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -12,87 +11,55 @@
 #include <stdio.h>
 #include <string.h>
 
-#define VIEW_BIT     (1ull << 63)
-#define KIND_SHIFT   VMFS_NODE_ID_BITS
+#define KIND_SHIFT   61
 #define TURN_SETS    32u                /* so many new nodes of VIEW_SET give those of VIEW_ALL other ids */
 #define COOKIE_FIRST 256u               /* lower ones are those of "." and "..", as in real directories */
 
-enum kind { VIEW_ALL, VIEW_SET, VIEW_FILE };
-
-/* What a node id says. */
-struct view {
-    enum kind kind;
-    uint64_t number;                    /* DIR's or FILE's */
-    uint64_t rest;                      /* the turn, the hash of a name, or an epoch */
-};
-
 /* --- node ids ---------------------------------------------------------------------------------------------------------------- */
 
-static unsigned
-rest_bits(const struct vmfs_volume *vol)
-{
-    return KIND_SHIFT - vmfs_number_bits(vol);
-}
-
+/* It is also a cookie, which must be positive. */
 static uint64_t
 hash_of(const struct vmfs_volume *vol, const char *name)
 {
-    return siphash24(vmfs_super(vol)->hash_key, name, strlen(name)) & ((1ull << rest_bits(vol)) - 1);
+    return siphash24(vmfs_super(vol)->hash_key, name, strlen(name)) >> 2;
+}
+
+static struct fuse_view
+view_of(struct vmfs_inode *inode, unsigned kind, uint64_t rest)
+{
+    return (struct fuse_view){ .kind = kind, .number = vmfs_inode_number(inode), .generation = vmfs_inode_generation(inode), .rest = rest };
+}
+
+static fuse_ino_t
+id_of(struct vmfs_inode *inode, unsigned kind, uint64_t rest)
+{
+    const struct fuse_view view = view_of(inode, kind, rest);
+    return FUSE_VIEW_IDS | siphash24(vmfs_super(vmfs_inode_volume(inode))->hash_key, &view, sizeof view);
+}
+
+/* A file that was opened before the daemon was upgraded from 0.3.0 has the id | 1 | kind 2 | inode number | epoch |. */
+static bool
+decode_old(struct fuse_nodes *nodes, fuse_ino_t node, struct fuse_view *ret_view)
+{
+    unsigned bits = KIND_SHIFT - vmfs_number_bits(nodes->vol);
+    *ret_view = (struct fuse_view){ .kind = VIEW_FILE, .number = (node & ~FUSE_VIEW_IDS) >> bits, .rest = node & ((1ull << bits) - 1),
+                                    .generation = vmfs_fuse_generation(nodes, node) };
+    return (node >> KIND_SHIFT & 3) == VIEW_FILE;
 }
 
 static int
-encode(const struct vmfs_volume *vol, const struct view *view, fuse_ino_t *ret_node)
+inode_of(fuse_req_t req, fuse_ino_t node, struct fuse_view *ret_view, struct vmfs_inode **ret_inode)
 {
-    unsigned bits = rest_bits(vol);
-    if (view->number >> vmfs_number_bits(vol))          /* until it is mounted again */
-        return -EOVERFLOW;
-    *ret_node = VIEW_BIT | (uint64_t)view->kind << KIND_SHIFT | view->number << bits | (view->rest & ((1ull << bits) - 1));
-    return 0;
-}
-
-static struct view
-decode(const struct vmfs_volume *vol, fuse_ino_t node)
-{
-    unsigned bits = rest_bits(vol);
-    return (struct view){ .kind = node >> KIND_SHIFT & 3, .number = (node & ((1ull << KIND_SHIFT) - 1)) >> bits,
-                          .rest = node & ((1ull << bits) - 1) };
-}
-
-/* What the table of nodes keeps in place of the inode's generation. */
-static uint32_t
-tag_of(struct vmfs_inode *inode, const struct view *view)
-{
-    uint32_t upper = view->kind == VIEW_FILE ? (uint32_t)view->rest & ~vmfs_epoch_mask(vmfs_inode_volume(inode)) : 0;
-    return vmfs_inode_generation(inode) ^ upper;
-}
-
-static int
-inode_of(fuse_req_t req, fuse_ino_t node, struct view *ret_view, struct vmfs_inode **ret_inode)
-{
-    struct vmfs_volume *vol = vmfs_fuse_volume(req);
-    uint32_t tag = vmfs_fuse_generation(vmfs_fuse_nodes(req), node);
-    *ret_view = decode(vol, node);
-    if (ret_view->kind != VIEW_FILE)
-        return vmfs_inode_get(vol, ret_view->number, tag, ret_inode);
-    struct stat st;
-    int err = vmfs_inode_get(vol, ret_view->number, 0, ret_inode);
-    if (err)
-        return err;
-    if (!vmfs_inode_generation(*ret_inode))             /* it was not read yet */
-        err = vmfs_stat(*ret_inode, &st);
-    uint32_t upper = tag ^ vmfs_inode_generation(*ret_inode);
-    ret_view->rest |= upper;
-    if (!err && upper & vmfs_epoch_mask(vol))
-        err = -ESTALE;
-    if (err)
-        vmfs_inode_put(*ret_inode);
-    return err;
+    struct fuse_nodes *nodes = vmfs_fuse_nodes(req);
+    if (!vmfs_fuse_view(nodes, node, ret_view) && !decode_old(nodes, node, ret_view))
+        return -ESTALE;
+    return vmfs_inode_get(nodes->vol, ret_view->number, ret_view->generation, ret_inode);
 }
 
 int
 vmfs_view_inode(fuse_req_t req, fuse_ino_t node, struct vmfs_inode **ret_inode)
 {
-    struct view view;
+    struct fuse_view view;
     return inode_of(req, node, &view, ret_inode);
 }
 
@@ -111,8 +78,6 @@ find(struct vmfs_inode *inode, uint64_t hash, struct vmfs_snapshot_info *ret_inf
             *ret_info = infos[i];
             found++;
         }
-    for (unsigned i = 0; found == 1 && i < count; i++)          /* after the volume has grown, or taken by a version before 0.4.0 */
-        found += infos[i].epoch != ret_info->epoch && !((infos[i].epoch ^ ret_info->epoch) & vmfs_epoch_mask(vol));
     return err ? err : found == 1 ? 0 : found ? -ENOTUNIQ : -ENOENT;
 }
 
@@ -166,10 +131,16 @@ struct names {
 static int
 names_add(struct names *names, uint64_t hash, const char *name)
 {
-    size_t at = names->count;
-    for (size_t i = 0; i < names->count; i++)
-        if (names->list[i].hash == hash && strcmp(names->list[i].name, name) == 0)
+    size_t at = 0;
+    for (size_t end = names->count; at < end;) {
+        size_t middle = (at + end) / 2;
+        if (names->list[middle].hash == hash)
             return 0;
+        if (names->list[middle].hash < hash)
+            at = middle + 1;
+        else
+            end = middle;
+    }
     if (names->count == names->room) {
         size_t room = names->room ? 2 * names->room : 16;
         void *list = reallocarray(names->list, room, sizeof *names->list);
@@ -178,8 +149,7 @@ names_add(struct names *names, uint64_t hash, const char *name)
         names->list = list;
         names->room = room;
     }
-    for (; at > 0 && names->list[at - 1].hash > hash; at--)
-        names->list[at] = names->list[at - 1];
+    memmove(&names->list[at + 1], &names->list[at], (names->count - at) * sizeof *names->list);
     names->list[at].hash = hash;
     snprintf(names->list[at].name, sizeof names->list[at].name, "%s", name);
     names->count++;
@@ -207,36 +177,36 @@ names_of(struct vmfs_inode *dir, struct names *names)
     return scan(&args);
 }
 
-/* Is there a snapshot 'name' of a file in 'dir', and no other name with its hash? */
-static int
-check_name(struct vmfs_inode *dir, const char *name, uint64_t hash)
+static bool
+lacks_name(struct scan *scan, const char *name, struct vmfs_inode *file)
 {
-    struct names names = { 0 };
-    bool found = false, other = false;
-    int err = names_of(dir, &names);
-    for (size_t i = 0; !err && i < names.count; i++) {
-        bool same = strcmp(names.list[i].name, name) == 0;
-        found = found || same;
-        other = other || (!same && names.list[i].hash == hash);
-    }
-    free(names.list);
-    if (!err && found && other)
-        log_warn("snapshot %s cannot be shown in " VMFS_VIEW_NAME ": another one of this directory has the same hash", name);
-    return err ? err : !found ? -ENOENT : other ? -ENOTUNIQ : 0;
+    struct vmfs_snapshot_info info;
+    (void)name;
+    int err = find(file, *(uint64_t *)scan->arg, &info);
+    scan->err = err == -ENOENT ? 0 : err;
+    return err;
+}
+
+/* Does a file in 'dir' have a snapshot whose name has 'hash'? */
+static int
+check_name(struct vmfs_inode *dir, uint64_t hash)
+{
+    struct scan args = { .dir = dir, .each = lacks_name, .arg = &hash };
+    int err = scan(&args);
+    return err ? err : args.stopped ? 0 : -ENOENT;
 }
 
 /* --- attributes ------------------------------------------------------------------------------------------------------------------ */
 
 /* 'info' NULL: a directory of the view.  Owner and permissions are those of the real directory or file as they are now. */
 static int
-attributes(struct vmfs_inode *inode, fuse_ino_t node, const struct vmfs_snapshot_info *info, struct stat *ret_stat)
+attributes(struct vmfs_inode *inode, const struct fuse_view *view, const struct vmfs_snapshot_info *info, struct stat *ret_stat)
 {
     struct stat st;
     int err = vmfs_stat(inode, &st);
     if (err)
         return err;
-    bool turns = (node >> KIND_SHIFT & 3) == VIEW_ALL;
-    st.st_ino = turns ? node >> rest_bits(vmfs_inode_volume(inode)) << rest_bits(vmfs_inode_volume(inode)) : node;
+    st.st_ino = id_of(inode, view->kind, view->kind == VIEW_ALL ? 0 : view->rest);
     st.st_mode &= ~(mode_t)0222;
     st.st_nlink = info ? 1 : 2;
     if (info) {
@@ -252,18 +222,16 @@ attributes(struct vmfs_inode *inode, fuse_ino_t node, const struct vmfs_snapshot
 
 /* Answers with an entry. */
 static void
-reply_entry(fuse_req_t req, struct vmfs_inode *inode, const struct view *view, const struct vmfs_snapshot_info *info)
+reply_entry(fuse_req_t req, struct vmfs_inode *inode, unsigned kind, uint64_t rest, const struct vmfs_snapshot_info *info)
 {
     struct fuse_nodes *nodes = vmfs_fuse_nodes(req);
-    struct fuse_entry_param entry = { 0 };
-    int err = encode(vmfs_fuse_volume(req), view, &entry.ino);
-    if (!err)
-        err = attributes(inode, entry.ino, info, &entry.attr);
-    entry.generation = tag_of(inode, view);
-    if (!err && view->kind == VIEW_SET && !vmfs_fuse_generation(nodes, entry.ino))
+    struct fuse_view view = view_of(inode, kind, rest), known;
+    struct fuse_entry_param entry = { .ino = id_of(inode, kind, rest), .generation = view.generation };
+    int err = attributes(inode, &view, info, &entry.attr);
+    if (!err && kind == VIEW_SET && !vmfs_fuse_view(nodes, entry.ino, &known))
         nodes->sets++;
     if (!err)
-        err = vmfs_fuse_remember(nodes, entry.ino, tag_of(inode, view), entry.attr.st_mode);
+        err = vmfs_fuse_remember_view(nodes, entry.ino, &view);
     if (err)
         fuse_reply_err(req, vmfs_errno(err));
     else if (fuse_reply_entry(req, &entry))
@@ -273,8 +241,7 @@ reply_entry(fuse_req_t req, struct vmfs_inode *inode, const struct view *view, c
 void
 vmfs_view_begin(fuse_req_t req, struct vmfs_inode *dir)
 {
-    const struct view view = { .kind = VIEW_ALL, .number = vmfs_inode_number(dir), .rest = vmfs_fuse_nodes(req)->sets / TURN_SETS };
-    reply_entry(req, dir, &view, NULL);
+    reply_entry(req, dir, VIEW_ALL, vmfs_fuse_nodes(req)->sets / TURN_SETS, NULL);
 }
 
 /* FILE in DIR/.snapshots/NAME. */
@@ -287,10 +254,8 @@ lookup_file(fuse_req_t req, struct vmfs_inode *dir, uint64_t hash, const char *n
     if (err)
         return err;
     err = find(file, hash, &info);
-    if (!err) {
-        const struct view view = { .kind = VIEW_FILE, .number = vmfs_inode_number(file), .rest = info.epoch };
-        reply_entry(req, file, &view, &info);
-    }
+    if (!err)
+        reply_entry(req, file, VIEW_FILE, info.epoch, &info);
     vmfs_inode_put(file);
     return err;
 }
@@ -299,7 +264,7 @@ void
 vmfs_view_lookup(fuse_req_t req, fuse_ino_t node, const char *name)
 {
     struct vmfs_inode *dir;
-    struct view view;
+    struct fuse_view view;
     int err = inode_of(req, node, &view, &dir);
     if (!err) {
         if (view.kind == VIEW_FILE)
@@ -307,10 +272,10 @@ vmfs_view_lookup(fuse_req_t req, fuse_ino_t node, const char *name)
         else if (view.kind == VIEW_SET) {
             err = lookup_file(req, dir, view.rest, name);
         } else {
-            view = (struct view){ .kind = VIEW_SET, .number = view.number, .rest = hash_of(vmfs_fuse_volume(req), name) };
-            err = check_name(dir, name, view.rest);
+            uint64_t hash = hash_of(vmfs_fuse_volume(req), name);
+            err = check_name(dir, hash);
             if (!err)
-                reply_entry(req, dir, &view, NULL);
+                reply_entry(req, dir, VIEW_SET, hash, NULL);
         }
         vmfs_inode_put(dir);
     }
@@ -323,14 +288,14 @@ vmfs_view_getattr(fuse_req_t req, fuse_ino_t node)
 {
     struct vmfs_snapshot_info info;
     struct vmfs_inode *inode;
-    struct view view;
+    struct fuse_view view;
     struct stat st;
     int err = inode_of(req, node, &view, &inode);
     if (!err) {
         if (view.kind == VIEW_FILE)
             err = vmfs_snapshot_find(inode, NULL, (uint32_t)view.rest, &info);
         if (!err)
-            err = attributes(inode, node, view.kind == VIEW_FILE ? &info : NULL, &st);
+            err = attributes(inode, &view, view.kind == VIEW_FILE ? &info : NULL, &st);
         vmfs_inode_put(inode);
     }
     if (err)
@@ -346,7 +311,7 @@ vmfs_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 {
     struct vmfs_snapshot_info info;
     struct vmfs_inode *inode;
-    struct view view;
+    struct fuse_view view;
     int err = (fi->flags & O_ACCMODE) == O_RDONLY ? inode_of(req, node, &view, &inode) : -EROFS;
     if (!err) {
         if (view.kind == VIEW_FILE)
@@ -367,7 +332,7 @@ vmfs_view_open(fuse_req_t req, fuse_ino_t node, struct fuse_file_info *fi)
 int
 vmfs_view_file(fuse_req_t req, fuse_ino_t node, struct vmfs_inode **ret_inode, uint32_t *ret_epoch)
 {
-    struct view view;
+    struct fuse_view view;
     int err = inode_of(req, node, &view, ret_inode);
     if (!err)
         *ret_epoch = (uint32_t)view.rest;
@@ -419,15 +384,12 @@ list_file(struct scan *scan, const char *name, struct vmfs_inode *file)
 {
     struct listing *list = scan->arg;
     struct vmfs_snapshot_info info;
-    fuse_ino_t node;
     int err = find(file, list->hash, &info);
     if (err) {
         scan->err = err == -ENOENT || err == -ENOTUNIQ ? 0 : err;
         return true;
     }
-    const struct view view = { .kind = VIEW_FILE, .number = vmfs_inode_number(file), .rest = info.epoch };
-    scan->err = encode(vmfs_inode_volume(file), &view, &node);
-    return scan->err || list_add(list, name, node, S_IFREG, scan->cookie);
+    return list_add(list, name, id_of(file, VIEW_FILE, info.epoch), S_IFREG, scan->cookie);
 }
 
 static int
@@ -436,13 +398,8 @@ list_sets(struct listing *list, struct vmfs_inode *dir, uint64_t after)
     struct names names = { 0 };
     int err = names_of(dir, &names);
     for (size_t i = 0; !err && i < names.count; i++) {
-        const struct view view = { .kind = VIEW_SET, .number = vmfs_inode_number(dir), .rest = names.list[i].hash };
-        uint64_t cookie = names.list[i].hash + COOKIE_FIRST;
-        fuse_ino_t node;
-        if (cookie <= after)
-            continue;
-        err = encode(vmfs_inode_volume(dir), &view, &node);
-        if (!err && !list_add(list, names.list[i].name, node, S_IFDIR, cookie))
+        uint64_t hash = names.list[i].hash, cookie = hash + COOKIE_FIRST;
+        if (cookie > after && !list_add(list, names.list[i].name, id_of(dir, VIEW_SET, hash), S_IFDIR, cookie))
             break;
     }
     free(names.list);
@@ -456,7 +413,7 @@ vmfs_view_readdir(fuse_req_t req, fuse_ino_t node, size_t size, off_t offset)
     struct listing list = { .req = req, .data = data, .size = size };
     uint64_t after = (uint64_t)offset;
     struct vmfs_inode *dir;
-    struct view view;
+    struct fuse_view view;
     int err = data ? inode_of(req, node, &view, &dir) : -ENOMEM;
     if (!err) {
         list.hash = view.rest;

@@ -6,13 +6,8 @@
  *      DIR/.snapshots/NAME         the files that have a snapshot NAME
  *      DIR/.snapshots/NAME/FILE    FILE in that snapshot
  *
- * Node ids and the table of nodes say all, so that a restarted daemon can answer:
- *
- *      | 1 | kind 2 | inode number of DIR or FILE | a turn, the hash of NAME, or the lower bits of the snapshot's epoch |
- *
- * The number takes as many bits as the volume's size needs; 21 are left on 256 TiB.  The upper bits of an epoch are in the table, XORed
- * with the file's generation.  Two names with one hash in a directory are told apart by nobody: then neither is found (ENOTUNIQ), and
- * one has to be deleted.
+ * A node id is a hash of what the node shows (struct fuse_view).  The table of nodes has the view itself, so that a restarted daemon can
+ * answer, and no size of the volume or age of a file exhausts the id's bits.
  *
  * The kernel would cache the nodes of deleted snapshots until memory is short.  So .snapshots gets another id now and then, which makes
  * the kernel drop all unused nodes below it.  An invalidation request is no alternative: it can block a daemon that is being killed.

@@ -28,6 +28,7 @@
 #include "vmfs/mount/mount_options.h"
 #include "vmfs/mount/rejoin.h"
 #include "vmfs/mount/remount.h"
+#include "vmfs/mount/shrink.h"
 #include "vmfs/mount/standalone.h"
 #include "vmfs/mount/supervisor.h"
 #include "vmfs/mount/umount.h"
@@ -334,6 +335,7 @@ make_fuse(void *arg, struct vmfs_volume *vol)
 {
     struct daemon *d = arg;
     const struct vmfs_fuse_options options = {
+        .crowded = shrink_start,
         .source = d->options.shown ? d->options.shown : d->options.source,
         .debug = d->options.debug && d->options.verbose, .keeps_spans = !d->options.local_locks,
         .mount_options = d->options.kernel[0] ? d->options.kernel : NULL, .relay = d->relay, .device = d->device,
@@ -679,6 +681,8 @@ main(int argc, char **argv)
     int code = MOUNT_FAILED;
     if (argc > 0 && vmfs_is_umount_helper(argv[0]))
         return vmfs_umount_main(argc, argv);
+    if (argc == 3 && strcmp(argv[1], SHRINK_OPTION) == 0)
+        return shrink_main(argv[2]);
     if (mount_options_parse(argc, argv, &d.options, why, sizeof why)) {
         complain(why, "");
         return MOUNT_USAGE;

@@ -143,33 +143,12 @@ vmfs_snap_lookup(const struct vmfs_tree *tree, const struct vmfs_disk_snapshot *
 
 /* --- taking, deleting, cloning ------------------------------------------------------------------------------------ */
 
-/* The first epoch after 'newest' that no snapshot has in the bits of vmfs_epoch_mask(); if there is none, the one after 'newest'. */
-static int BOT_CHECK_RESULT
-snap_next_epoch(const struct vmfs_tree *tree, uint32_t newest, uint32_t *ret_epoch)
-{
-    uint32_t mask = vmfs_epoch_mask(tree->vol);
-    struct vmfs_snap_place place;
-
-    *ret_epoch = newest + 1;
-    for (uint32_t epoch = newest + 1; epoch > mask && epoch - newest <= mask && epoch < UINT32_MAX; epoch++) {
-        int ret = vmfs_snaptable_begin(tree, &place);
-        while (ret == 0 && place.buf && (snap_is_deleted(vmfs_snap_entry(&place)) || (le32toh(vmfs_snap_entry(&place)->epoch) ^ epoch) & mask))
-            ret = vmfs_snaptable_advance(tree, &place);
-        if (ret < 0 || !place.buf) {
-            *ret_epoch = epoch;
-            return ret;
-        }
-        vmfs_snaptable_put(tree, &place);
-    }
-    return 0;
-}
-
 int
 vmfs_snap_take(struct vmfs_tx *tx, const struct vmfs_tree *tree, const char *name, int64_t now_ns, uint32_t *ret_epoch)
 {
     struct vmfs_disk_inode *inode = tree->inode->inode;
     struct vmfs_disk_snapshot snapshot = { .created_ns = htole64((uint64_t)now_ns) };
-    uint32_t epoch = le32toh(inode->epoch), next;
+    uint32_t epoch = le32toh(inode->epoch);
     size_t length = strlen(name);
 
     if (length == 0 || length >= sizeof(snapshot.name) || strchr(name, '/'))
@@ -179,9 +158,7 @@ vmfs_snap_take(struct vmfs_tx *tx, const struct vmfs_tree *tree, const char *nam
     int ret = vmfs_snap_find(tree, name, 0, &snapshot);
     if (ret != -ENOENT)
         return ret == 0 ? -EEXIST : ret;
-    ret = snap_next_epoch(tree, epoch, &next);
-    if (ret == 0)
-        ret = vmfs_extents_outgrow(tx, tree);
+    ret = vmfs_extents_outgrow(tx, tree);
     if (ret < 0)
         return ret;
     snapshot.epoch = htole32(epoch);
@@ -194,7 +171,7 @@ vmfs_snap_take(struct vmfs_tx *tx, const struct vmfs_tree *tree, const char *nam
         return ret;
     vmfs_tx_set(tx, tree->inode, inode->dead, (struct vmfs_disk_list_ref){ 0 });
     vmfs_tx_set(tx, tree->inode, inode->shared_epoch, htole32(epoch));
-    vmfs_tx_set(tx, tree->inode, inode->epoch, htole32(next));
+    vmfs_tx_set(tx, tree->inode, inode->epoch, htole32(epoch + 1));
     *ret_epoch = epoch;
     return 0;
 }

@@ -357,7 +357,7 @@ join(struct vmfs_mounted *m, const struct vmfs_mount_options *options, char *why
     return vmfs_follow(vol, why, why_size);
 }
 
-/* For node ids that the kernel keeps while the volume grows. */
+/* For node ids that the kernel has from a daemon of release 0.3.0. */
 static void
 set_number_bits(struct vmfs_volume *vol)
 {
