@@ -407,13 +407,11 @@ iscsi_queue_close(struct lun_queue *queue)
 static int
 wait_settled(struct iscsi_queue *q)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += SETTLE_TIMEOUT_NS / NS_PER_S;
+    struct timespec until = clock_monotonic_after_ms(SETTLE_TIMEOUT_NS / NS_PER_MS);
     pthread_mutex_lock(&q->mutex);
     int error = 0;
     while (!q->settled && error == 0)
-        error = pthread_cond_timedwait(&q->settled_cond, &q->mutex, &until);
+        error = pthread_cond_clockwait(&q->settled_cond, &q->mutex, CLOCK_MONOTONIC, &until);
     q->settled = true;
     pthread_mutex_unlock(&q->mutex);
     for (unsigned n = 0; n < q->path_count; n++)

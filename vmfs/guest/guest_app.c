@@ -4,6 +4,7 @@
 #include "base/clock.h"
 #include "base/wire.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define APP_VERSION 1
@@ -41,6 +42,6 @@ vmfs_guest_app_encode(const struct vmfs_guest_app *app, uint8_t to[VMFS_LOCK_APP
 uint8_t
 vmfs_guest_app_deaths_next(const struct vmfs_guest_app *app)
 {
-    bool soon = clock_wall_ns() - app->since_ns < VMFS_GUEST_DEATHS_NS;
+    bool soon = llabs(clock_wall_ns() - app->since_ns) < VMFS_GUEST_DEATHS_NS;
     return !soon ? 1 : app->deaths < UINT8_MAX ? (uint8_t)(app->deaths + 1) : UINT8_MAX;
 }

@@ -312,19 +312,12 @@ run(void *arg)
     while (!all->quit) {
         pthread_mutex_unlock(&all->mutex);
         uint64_t sleep_ms = tend_all(all);
-        struct timespec until;
-        clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_sec += (time_t)(sleep_ms / 1000);
-        until.tv_nsec += (long)(sleep_ms % 1000 * NS_PER_MS);
-        if (until.tv_nsec >= (long)NS_PER_S) {
-            until.tv_nsec -= (long)NS_PER_S;
-            until.tv_sec++;
-        }
+        struct timespec until = clock_monotonic_after_ms(sleep_ms);
         pthread_mutex_lock(&all->mutex);
         if (!all->quit && !all->known)
             pthread_cond_wait(&all->changed, &all->mutex);
         else if (!all->quit && sleep_ms)
-            pthread_cond_timedwait(&all->changed, &all->mutex, &until);
+            pthread_cond_clockwait(&all->changed, &all->mutex, CLOCK_MONOTONIC, &until);
     }
     pthread_mutex_unlock(&all->mutex);
     return NULL;

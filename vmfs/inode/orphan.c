@@ -351,12 +351,8 @@ next_ready(struct vmfs_orphans *orphans, uint64_t *wait_ms)
 static void
 wait_for_work(struct vmfs_orphans *orphans, uint64_t ms)
 {
-    struct timespec until;
-    clock_gettime(CLOCK_REALTIME, &until);
-    uint64_t ns = (uint64_t)until.tv_nsec + ms * NS_PER_MS;
-    until.tv_sec += (time_t)(ns / NS_PER_S);
-    until.tv_nsec = (long)(ns % NS_PER_S);
-    pthread_cond_timedwait(&orphans->changed, &orphans->mutex, &until);
+    struct timespec until = clock_monotonic_after_ms(ms);
+    pthread_cond_clockwait(&orphans->changed, &orphans->mutex, CLOCK_MONOTONIC, &until);
 }
 
 static void *

@@ -244,10 +244,9 @@ keeper(void *arg)
         look_at_space(m);
         look_at_damage(m);
         pthread_mutex_lock(&m->mutex);
-        clock_gettime(CLOCK_REALTIME, &until);
-        until.tv_sec += KEEPER_MS / 1000;
+        until = clock_monotonic_after_ms(KEEPER_MS);
         if (!m->quit)
-            pthread_cond_timedwait(&m->changed, &m->mutex, &until);
+            pthread_cond_clockwait(&m->changed, &m->mutex, CLOCK_MONOTONIC, &until);
     }
     pthread_mutex_unlock(&m->mutex);
     return NULL;
