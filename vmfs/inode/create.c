@@ -17,6 +17,14 @@
 #include <errno.h>
 #include <string.h>
 
+/* The sequence has more bits, and no generation is 0. */
+static uint32_t
+generation_of(const struct vmfs_lock *lock)
+{
+    uint32_t low = (uint32_t)lock->record.sequence;
+    return low ? low : 1u << 31;
+}
+
 /* Makes sure that there is a lock at 'address'; '*ret_sequence' is its. */
 static int
 place_lock(struct vmfs_volume *vol, uint64_t address, uint64_t *ret_sequence)
@@ -109,7 +117,7 @@ begin_place(struct vmfs_volume *vol, uint64_t number, struct vmfs_inode **ret_in
     if (!err) {
         err = clear_app(vol, lock);
         if (!err)
-            err = vmfs_inode_get(vol, number, (uint32_t)lock->record.sequence, ret_inode);
+            err = vmfs_inode_get(vol, number, generation_of(lock), ret_inode);
         if (err)
             vmfs_lock_close(vol, lock, VMFS_LOCK_WRITE);
     }
@@ -144,7 +152,7 @@ vmfs_inode_create(struct vmfs_tx *tx, uint64_t near, const struct vmfs_new *what
         vmfs_inode_put(inode);
         return err;
     }
-    inode->generation = (uint32_t)inode->lock->record.sequence;
+    inode->generation = generation_of(inode->lock);
     fill_inode(tx, access.tree.inode, what, inode->generation);
     *ret_access = access;
     return 0;

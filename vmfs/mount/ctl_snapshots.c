@@ -124,6 +124,8 @@ vmfs_ctl_snapshot_create_held(struct vmfs_volume *vol, const json_t *args, vmfs_
     int err = arg_snapshot(args, &name);
     if (!err)
         err = take(vol, args, name, held, arg, &files, &held_ns);
+    if (err == -EOVERFLOW)
+        *ret_result = json_string("a disk has had the maximum of 4294967294 snapshots; delete its snapshots and move it to another volume");
     if (err)
         return err;
     for (unsigned i = 0; !err && i < files.count; i++)
