@@ -9,6 +9,8 @@
 #include <time.h>
 
 #define COUNT_MAX 100000
+#define DAY_MS 86400000LL
+#define SETBACKS_MAX 4 /* hosts whose clocks disagree must not keep every point */
 
 static const char *const names[BACKUP_RULES] = { "last", "daily", "weekly", "monthly", "yearly" };
 
@@ -77,19 +79,50 @@ period_of(enum backup_rule rule, int64_t time_ms)
     }
 }
 
+/* Returns the first point behind a gap that looks like a jump of the clock, or 0.  Only the finest
+ * rule can tell, since the others leave such gaps themselves. */
+static size_t
+find_jump(const struct backup_keep *keep, const int64_t *times_ms, size_t count)
+{
+    static const int64_t days[BACKUP_RULES] = { 0, 15, 15, 62, 732 };
+    enum backup_rule rule = BACKUP_DAILY;
+    while (rule < BACKUP_YEARLY && !keep->count[rule])
+        rule++;
+    for (size_t i = 1, left = keep->count[rule]; left && i < count; i++) {
+        left -= period_of(rule, times_ms[i]) != period_of(rule, times_ms[i - 1]);
+        if ((left || i == 1) && times_ms[i - 1] - times_ms[i] > days[rule] * DAY_MS)
+            return i;
+    }
+    return 0;
+}
+
+static void
+apply(enum backup_rule rule, unsigned left, const int64_t *times_ms, size_t count, size_t jump,
+      bool *kept)
+{
+    unsigned setbacks = 0, undone = 0;
+    for (size_t i = 0; i < count; i++) {
+        long step = i ? period_of(rule, times_ms[i - 1]) - period_of(rule, times_ms[i]) : 1;
+        if (!step)
+            continue;
+        if (step < 0 && setbacks++ < SETBACKS_MAX)
+            undone++;
+        else if (undone)
+            undone--;
+        else if ((!i || i != jump) && !left--)
+            return;
+        kept[i] = true;
+    }
+}
+
 void
 backup_keep_select(const struct backup_keep *keep, const int64_t *times_ms, size_t count,
                    bool *ret_kept)
 {
+    size_t jump = find_jump(keep, times_ms, count);
     for (size_t i = 0; i < count; i++)
         ret_kept[i] = i < keep->count[BACKUP_LAST];
-    for (enum backup_rule rule = BACKUP_DAILY; rule < BACKUP_RULES; rule++) {
-        unsigned left = keep->count[rule];
-        for (size_t i = 0; left && i < count; i++) {
-            if (i && period_of(rule, times_ms[i]) == period_of(rule, times_ms[i - 1]))
-                continue;
-            ret_kept[i] = true;
-            left--;
-        }
-    }
+    for (enum backup_rule rule = BACKUP_DAILY; rule < BACKUP_RULES; rule++)
+        if (keep->count[rule])
+            apply(rule, keep->count[rule], times_ms, count, jump, ret_kept);
 }

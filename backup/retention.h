@@ -27,7 +27,8 @@ int backup_keep_parse(const char *text, struct backup_keep *ret_keep, char *why,
                       size_t why_size) BOT_CHECK_RESULT;
 
 /* Sets ret_kept[i] for the points with the times 'times_ms', newest first.  Each rule keeps the
- * newest point of so many periods that have one, in local time; rules overlap. */
+ * newest point of so many periods that have one, in local time; rules overlap.  A period that
+ * a jump of the clock has begun, forwards or back, is not counted. */
 void backup_keep_select(const struct backup_keep *keep, const int64_t *times_ms, size_t count,
                         bool *ret_kept);
 

@@ -2,6 +2,7 @@
 /* Stores, expires and finds records and figures. */
 #include "history/sql.h"
 
+#include "base/scope.h"
 #include "base/table.h"
 #include "history/metrics.h"
 #include "history/record.h"
@@ -10,6 +11,8 @@
 
 #define PRUNE_EVERY_S 3600
 #define DAY_S 86400LL
+#define JUMP_S 600
+#define DOUBT_MAX_S (30 * DAY_S)
 
 /* Each sample goes into every resolution, so nothing is left to roll up later. */
 static void
@@ -59,15 +62,56 @@ prune_records(struct history_store *store, const char *kind, int64_t oldest_s)
                           "most", HISTORY_RECORDS_MAX - 1));
 }
 
+static int64_t
+state_of(struct history_store *store, const char *name)
+{
+    json_auto_t *values = json_pack("{s:s}", "name", name);
+    return sql_run(store, "SELECT value FROM state WHERE name = :name", values);
+}
+
+/* A gap since the last write may be a jump of the clock.  It counts once the clock has run on for
+ * as long, or for DOUBT_MAX_S.  Returns the time by which the rows before '*ret_gap_end_s' expire.
+ */
+static int64_t
+trusted_time(struct history_store *store, int64_t now_s, int64_t *ret_gap_end_s)
+{
+    int64_t last_s = state_of(store, "clock_s"), from_s = state_of(store, "gap_from_s"),
+            to_s = state_of(store, "gap_to_s");
+    if (to_s && (now_s < to_s - JUMP_S || now_s - to_s >= MIN_OF(to_s - from_s, DOUBT_MAX_S)))
+        store->pruned_s = to_s = 0;
+    if (!to_s && last_s && now_s - last_s > JUMP_S) {
+        from_s = last_s;
+        to_s = now_s;
+    }
+    sql_run_new(store,
+                "INSERT INTO state VALUES ('clock_s', :now_s), ('gap_from_s', :from_s),"
+                " ('gap_to_s', :to_s) ON CONFLICT DO UPDATE SET value = excluded.value",
+                json_pack("{s:I, s:I, s:I}", "now_s", (json_int_t)now_s, "from_s",
+                          (json_int_t)from_s, "to_s", (json_int_t)to_s));
+    *ret_gap_end_s = to_s;
+    return to_s ? from_s + now_s - to_s : now_s;
+}
+
+static void
+prune_samples(struct history_store *store, int64_t from_s, int64_t now_s)
+{
+    for (size_t i = 0; i < HISTORY_RANGES; i++)
+        sql_run_new(store,
+                    "DELETE FROM samples WHERE step_s = :step_s AND time_s >= :from_s"
+                    " AND time_s < :start_s",
+                    json_pack("{s:I, s:I, s:I}", "step_s", (json_int_t)history_ranges[i].step_s,
+                              "from_s", (json_int_t)from_s, "start_s",
+                              (json_int_t)history_range_start(&history_ranges[i], now_s)));
+}
+
 static void
 prune(struct history_store *store, int64_t now_s)
 {
-    json_int_t oldest_s = now_s - HISTORY_KEEP_DAYS * DAY_S;
-    for (size_t i = 0; i < HISTORY_RANGES; i++)
-        sql_run_new(store, "DELETE FROM samples WHERE step_s = :step_s AND time_s < :start_s",
-                    json_pack("{s:I, s:I}", "step_s", (json_int_t)history_ranges[i].step_s,
-                              "start_s",
-                              (json_int_t)history_range_start(&history_ranges[i], now_s)));
+    int64_t gap_end_s, trusted_s = trusted_time(store, now_s, &gap_end_s);
+    json_int_t oldest_s = trusted_s - HISTORY_KEEP_DAYS * DAY_S;
+    prune_samples(store, 0, trusted_s);
+    if (gap_end_s)
+        prune_samples(store, gap_end_s, now_s);
     if (llabs(now_s - store->pruned_s) < PRUNE_EVERY_S)
         return;
     store->pruned_s = now_s;

@@ -166,12 +166,20 @@ expiry_of(const struct certificate *certificate)
     return time_of(X509_get0_notAfter(SSL_CTX_get0_certificate(certificate->loaded)));
 }
 
+static bool
+is_current(const struct certificate *certificate)
+{
+    const X509 *leaf = SSL_CTX_get0_certificate(certificate->loaded);
+    return time_of(X509_get0_notBefore(leaf)) <= time(NULL) &&
+           expiry_of(certificate) >= time(NULL) + RENEW_DAYS * DAY_S;
+}
+
 static int
 load_or_renew(struct certificate *certificate, struct conf_error *why)
 {
     int error = load(certificate, why);
     if (!certificate->is_self_signed ||
-        (!error && expiry_of(certificate) >= time(NULL) + RENEW_DAYS * DAY_S))
+        (!error && is_current(certificate)))
         return error;
     error = create(certificate->config);
     if (error)

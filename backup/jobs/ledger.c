@@ -15,6 +15,7 @@ void
 ledger_init(struct ledger *ledger, const char *self)
 {
     replica_init(&ledger->map, self);
+    ledger->now_ms = 0;
 }
 
 void
@@ -125,6 +126,13 @@ history_at(const struct ledger *ledger, const char *key, const char *name)
                                                                                        : NULL;
 }
 
+/* What a wrong clock has dated in the future must not hide what has happened since. */
+static bool
+is_future(const struct ledger *ledger, int64_t time_ms)
+{
+    return ledger->now_ms && time_ms > ledger->now_ms + LEDGER_SKEW_MS;
+}
+
 static bool
 run_less(const json_t *a, const json_t *b)
 {
@@ -136,6 +144,7 @@ run_less(const json_t *a, const json_t *b)
 json_t *
 ledger_runs(const struct ledger *ledger, const char *name)
 {
+    json_auto_t *past = json_array();
     json_t *runs = json_array(), *entry, *run;
     const char *key;
     size_t i;
@@ -143,8 +152,10 @@ ledger_runs(const struct ledger *ledger, const char *name)
         const json_t *own = json_object_get(history_at(ledger, key, name), "runs");
         json_array_foreach(own, i, run)
             if (json_is_object(run))
-                insert_sorted(runs, run, run_less);
+                insert_sorted(is_future(ledger, json_number(run, "started_ms")) ? runs : past, run,
+                              run_less);
     }
+    json_array_extend(runs, past);
     return runs;
 }
 
@@ -173,7 +184,8 @@ ledger_good(const struct ledger *ledger, const char *name)
         const json_t *history = history_at(ledger, key, name);
         const json_t *places = json_object_get(history, "places");
         json_object_foreach(json_object_get(history, "good"), uuid, time)
-            if (json_integer_value(time) > json_number(json_object_get(good, uuid), "ms"))
+            if (!is_future(ledger, json_integer_value(time)) &&
+                json_integer_value(time) > json_number(json_object_get(good, uuid), "ms"))
                 json_object_set_new(good, uuid,
                                     json_pack("{s:O, s:O*}", "ms", time, "place",
                                               json_object_get(places, uuid)));

@@ -20,10 +20,12 @@
 #include "base/replica.h"
 
 #define LEDGER_JOBS_MAX 100
-#define LEDGER_RUNS_KEPT 50 /* per job and host */
+#define LEDGER_RUNS_KEPT 50      /* per job and host */
+#define LEDGER_SKEW_MS 3600000LL /* a time further in the future is from a wrong clock */
 
 struct ledger {
     struct replica map;
+    int64_t now_ms; /* the owner keeps it current; 0: unknown */
 };
 
 void ledger_init(struct ledger *ledger, const char *self);

@@ -38,7 +38,8 @@ may_retry(const json_t *settings, const json_t *last, int failures, int64_t now_
         return false;
     while (--failures)
         delay_ms *= PLAN_BACKOFF_FACTOR;
-    return json_number(last, "ended_ms") <= now_ms - delay_ms;
+    int64_t ended_ms = json_number(last, "ended_ms");
+    return ended_ms <= now_ms - delay_ms || ended_ms > now_ms + LEDGER_SKEW_MS;
 }
 
 struct job_plan
@@ -53,12 +54,14 @@ plan_job(const json_t *job, const json_t *runs, const json_t *absent, int64_t no
     int failures = 0;
     bool settled = false;
     size_t i;
-    if (!job_flag(settings, "enabled") || slot_ms <= json_number(job, "since_ms"))
+    int64_t since_ms = json_number(job, "since_ms");
+    if (!job_flag(settings, "enabled") || !slot_ms ||
+        (slot_ms <= since_ms && since_ms < now_ms + LEDGER_SKEW_MS))
         return nothing;
     json_array_foreach(runs, i, run) {
         long long its_slot_ms = json_number(run, "slot_ms");
         /* A host whose clock is ahead has run the next slot; one that was far off is ignored. */
-        bool ahead = its_slot_ms > slot_ms && its_slot_ms < now_ms + 3600 * 1000LL;
+        bool ahead = its_slot_ms > slot_ms && its_slot_ms < now_ms + LEDGER_SKEW_MS;
         if (plan_is_active(job, run, absent) || ahead)
             return nothing;
         settled |= failed && run_is(run, "ok"); /* also one that was started by hand */

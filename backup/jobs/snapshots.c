@@ -65,19 +65,40 @@ create(const struct taking *it)
     return error == -EEXIST ? 0 : error;
 }
 
+/* A snapshot is younger than its ancestors, whatever the clock said. */
+static json_int_t
+order_of(const json_t *by_name, const json_t *snapshot)
+{
+    json_int_t order = 0, most = (json_int_t)json_object_size(by_name);
+    for (json_int_t depth = 0; snapshot && depth < most; depth++) {
+        if (json_object_get(snapshot, "order"))
+            return MAX_OF(order, json_number(snapshot, "order") + depth);
+        order = MAX_OF(order, json_number(snapshot, "created_ns") + depth);
+        snapshot = json_object_get(by_name, json_text(snapshot, "parent"));
+    }
+    return order;
+}
+
 /* Returns this job's snapshots, newest first; NULL if the new one is not among them. */
 static json_t *
 own_snapshots(const struct taking *it, const json_t *list)
 {
-    json_auto_t *own = json_array();
+    json_auto_t *own = json_array(), *by_name = json_object();
     bool has_new = false;
-    for (size_t i = json_array_size(list); i-- > 0;) {
-        json_t *snapshot = json_array_get(list, i);
+    json_t *snapshot;
+    size_t i;
+    json_array_foreach(list, i, snapshot)
+        json_object_set(by_name, json_text(snapshot, "snapshot"), snapshot);
+    json_array_foreach(list, i, snapshot) {
         if (!json_equal(json_object_get(snapshot, "job"), json_object_get(it->job->args, "job")))
             continue;
-        bool is_new = strcmp(json_text(snapshot, "snapshot"), it->name) == 0;
-        has_new = has_new || is_new;
-        json_array_append(own, snapshot);
+        has_new = has_new || strcmp(json_text(snapshot, "snapshot"), it->name) == 0;
+        json_int_t order = order_of(by_name, snapshot);
+        size_t at = 0;
+        json_object_set_new(snapshot, "order", json_integer(order));
+        while (json_number(json_array_get(own, at), "order") > order)
+            at++;
+        json_array_insert(own, at, snapshot);
     }
     return has_new ? json_incref(own) : NULL;
 }

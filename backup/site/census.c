@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* A later cycle or activation shows that the guest exists, whichever release has noted it. */
 json_int_t
@@ -55,6 +56,26 @@ site_stores(const struct site *site, const char *uuid, const char *suffix)
                     F_OK))
             return true;
     return false;
+}
+
+int
+site_census_check_room(const struct site *site)
+{
+    const json_t *volume;
+    char path[PATH_MAX];
+    struct stat st;
+    size_t i, folders = 0;
+    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
+        if (!stat(tree_path(path, "%s/" SITE_FOLDER "/%s", json_text(volume, "mount_point"),
+                            site->name),
+                  &st) &&
+            st.st_nlink > 2)
+            folders += st.st_nlink - 2;
+    if (folders < SITE_CENSUS_MAX)
+        return 0;
+    return site_fail(site, BOT_EREFUSED,
+                     "a pairing can have at most %d replicas: delete some with botella site remove",
+                     SITE_CENSUS_MAX);
 }
 
 /* --- asking ----------------------------------------------------------------------------------- */

@@ -37,5 +37,7 @@ json_int_t site_deleted_ms(const json_t *record);
 json_t *site_left_out(const char *conf, const json_t *dropped);
 /* Whether a volume has .replicas/SITE/UUID followed by 'suffix'. */
 bool site_stores(const struct site *site, const char *uuid, const char *suffix);
+/* Refuses one more replica if a census could not cover it. */
+int site_census_check_room(const struct site *site) BOT_CHECK_RESULT;
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "backup/site/folder.h"
 
+#include "backup/site/keep.h"
 #include "backup/site/placement.h"
 #include "base/file.h"
 #include "base/file_use.h"
@@ -470,6 +471,24 @@ describe_file(const char *path)
                      (json_int_t)status.st_size);
 }
 
+int64_t
+site_point_clock_ms(const json_t *point)
+{
+    const json_t *facts = site_point_facts(point);
+    return json_number(facts, json_object_get(facts, "clock_ms") ? "clock_ms" : "stored_ms");
+}
+
+int64_t
+site_sending_ms(const struct site *site, const json_t *points)
+{
+    const json_t *newest = json_array_get(points, 0);
+    if (!newest || site_point_kind(newest) != SITE_SENT)
+        return 0;
+    return json_number(site_point_facts(newest), "sending_ms") +
+           site_time_passed(site_point_clock_ms(newest), backup_wall_ms(),
+                            (int64_t)site_keep_ms(site->pairing));
+}
+
 int
 site_point_save(const struct site_folder *folder, json_t *point, const json_t *points)
 {
@@ -479,6 +498,10 @@ site_point_save(const struct site_folder *folder, json_t *point, const json_t *p
     size_t i;
     json_object_update_new(facts, json_pack("{s:{}, s:I}", "contents", "stored_ms",
                                             MAX_OF(newest_ms + 1, (json_int_t)backup_wall_ms())));
+    json_object_set_new(facts, "clock_ms", json_integer(backup_wall_ms()));
+    if (site_point_kind(point) == SITE_SENT)
+        json_object_set_new(facts, "sending_ms",
+                            json_integer(site_sending_ms(folder->site, points)));
     json_array_foreach(json_object_get(point, "files"), i, name) {
         struct site_folder part;
         int error = site_folder_part(folder, noted_label(point, json_string_value(name)), &part);

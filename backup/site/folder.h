@@ -97,6 +97,10 @@ int site_point_place(const struct site_folder *folder, json_t *point) BOT_CHECK_
 json_t *site_point_paths(const struct site_folder *part, const json_t *point);
 int site_snapshot(const struct site_folder *folder, const char *snapshot,
                   json_t *paths) BOT_CHECK_RESULT;
+/* What this site's clock showed when the point was completed. */
+int64_t site_point_clock_ms(const json_t *point);
+/* For how long the guest with these 'points' has been sent from here, whatever the clock did. */
+int64_t site_sending_ms(const struct site *site, const json_t *points);
 /* Completes it, as newer than all 'points'. */
 int site_point_save(const struct site_folder *folder, json_t *point,
                     const json_t *points) BOT_CHECK_RESULT;

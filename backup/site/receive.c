@@ -306,7 +306,7 @@ prune(struct receiving *it)
     CLEANUP_FREE int64_t *times_ms = calloc(count + 1, sizeof *times_ms);
     int error = times_ms ? 0 : site_fail(it->site, -ENOMEM, "out of memory");
     for (i = 0; times_ms && i < count; i++)
-        times_ms[i] = json_number(site_point_facts(json_array_get(expiring, i)), "stored_ms");
+        times_ms[i] = site_point_clock_ms(json_array_get(expiring, i));
     json_array_foreach(expiring, i, point)
         if (!error && point != shared &&
             !site_keeps(times_ms, count, i, backup_wall_ms(),
@@ -409,6 +409,8 @@ open_replica(struct receiving *it)
     int error = site_replica_find(site, rpc_args_text(it->request, "uuid"), volume, &it->replica);
     if (!error && it->replica.folder.volume && !it->is_imagined)
         error = site_replica_lock(&it->replica, SITE_LOCK_WAIT_MS);
+    if (!error && !it->replica.exists)
+        error = site_census_check_room(site);
     if (!error && !it->replica.exists)
         error = check_new(it, label, it->replica.folder.volume == volume ? volume : NULL);
     if (!error && it->link)

@@ -243,8 +243,7 @@ check_receiver(const struct sending *it)
 static int
 prune(struct sending *it, const json_t *base)
 {
-    bool expired = backup_wall_ms() - json_number(it->own->record, "activated_ms") >
-                   (int64_t)site_keep_ms(it->site->pairing);
+    bool expired = site_sending_ms(it->site, it->points) > (int64_t)site_keep_ms(it->site->pairing);
     const json_t *point;
     size_t i;
     json_array_foreach(it->points, i, point) {

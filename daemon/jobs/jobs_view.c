@@ -143,7 +143,7 @@ coverage_of(const struct jobs *jobs, const char *name, const json_t *view)
         }
         const json_t *last = last_backup(good, item);
         int64_t since_ms = last ? json_number(last, "ms") : json_number(job, "created_ms");
-        bool too_old = max_age_ms && since_ms < jobs_now_ms() - max_age_ms;
+        bool too_old = max_age_ms && llabs(jobs_now_ms() - since_ms) > max_age_ms;
         if (error && ++failures > ERRORS_SHOWN_MAX)
             error = "unavailable";
         json_t *guest = json_pack("{s:s, s:s?, s:s*, s:O?, s:b, s:b, s:s*}", "guest",

@@ -221,6 +221,7 @@ on_tick(void *self, const struct inventory_table *table)
     const json_t *name;
     size_t i;
     (void)table;
+    jobs->ledger.now_ms = jobs_now_ms();
     if (!jobs->agent->host.self || !jobs->settled_ms || clock_now_ms() < jobs->settled_ms)
         return;
     json_t *names = ledger_names(&jobs->ledger), *absent = jobs_absent(jobs);

@@ -41,8 +41,11 @@ sign(const struct certificate *certificate, const struct roster_host *host, cons
 {
     CLEANUP_FREE char *pem = NULL, *ca = NULL;
     time_t now = time(NULL), until = now + (time_t)PKI_HOST_DAYS * PKI_DAY_S;
-    int error = pki_sign(certificate->folder, request, host->name, host->uuid, now - PKI_DAY_S,
-                         until, &pem);
+    struct pki_identity own;
+    /* If a clock far ahead has caused the renewal, the result is still valid when it returns. */
+    time_t from = pki_host_identity(certificate->folder, &own) ? now : own.from;
+    int error = pki_sign(certificate->folder, request, host->name, host->uuid,
+                         MIN_OF(from, now - PKI_DAY_S), until, &pem);
     if (!error)
         error = pki_ca_lasting(certificate->folder, until, &ca);
     if (!error)

@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <string.h>
 #include <time.h>
 
 #define HOUR_MS 3600000LL
@@ -62,6 +63,56 @@ test_select(void **unused)
     check("UTC0", "last=2,weekly=2,yearly=2", (int[]){ 0, 1, 6, 126, -1 });
 }
 
+/* A backup and its prune.  Returns how many points stay. */
+static size_t
+back_up(int64_t *times, size_t count, int64_t now_ms)
+{
+    const struct backup_keep keep = { { 0, 7, 4, 3, 0 } };
+    bool kept[COUNT];
+    size_t left = 0;
+    memmove(times + 1, times, count++ * sizeof *times);
+    times[0] = now_ms;
+    backup_keep_select(&keep, times, count, kept);
+    for (size_t i = 0; i < count; i++)
+        if (kept[i])
+            times[left++] = times[i];
+    return left;
+}
+
+static void
+test_a_jump_of_the_clock_displaces_nothing(void **unused)
+{
+    static const int64_t jumps[] = { 20, 365, 3650, -2, -365 }, day_ms = 24 * HOUR_MS;
+    (void)unused;
+    for (size_t j = 0; j < ARRAY_SIZE(jumps); j++) {
+        int64_t right[COUNT], wrong[COUNT];
+        size_t rights = 0, wrongs = 0;
+        for (int64_t day = 0; day < 300; day++) {
+            rights = back_up(right, rights, NEWEST_MS + day * day_ms);
+            wrongs = back_up(wrong, wrongs, NEWEST_MS + day * day_ms);
+            if (day == 150)
+                wrongs = back_up(wrong, wrongs, NEWEST_MS + (day + jumps[j]) * day_ms);
+            for (size_t i = 0; i < rights; i++)
+                assert_non_null(memmem(wrong, wrongs * sizeof *wrong, &right[i], sizeof *right));
+            assert_true(wrongs <= rights + 6); /* two for each rule */
+        }
+        assert_int_equal(wrongs, rights);
+    }
+}
+
+static void
+test_the_most_points(void **unused)
+{
+    static int64_t times[100001];
+    static bool kept[100001];
+    struct backup_keep keep;
+    char why[300];
+    (void)unused;
+    assert_int_equal(backup_keep_parse("100000", &keep, why, sizeof why), 0);
+    backup_keep_select(&keep, times, ARRAY_SIZE(times), kept);
+    assert_ptr_equal(memchr(kept, false, sizeof kept), &kept[100000]);
+}
+
 static void
 test_ids_grow_when_the_clock_goes_back(void **unused)
 {
@@ -80,6 +131,8 @@ main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_parse),
         cmocka_unit_test(test_select),
+        cmocka_unit_test(test_a_jump_of_the_clock_displaces_nothing),
+        cmocka_unit_test(test_the_most_points),
         cmocka_unit_test(test_ids_grow_when_the_clock_goes_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -145,7 +145,13 @@ test_expiry(void **state)
         run(store, history_write,
             with_event(with_sample(write_input(START_S, NULL), 1), 1, START_S * 1000, "x")));
     for (size_t gone = 0; gone < ARRAY_SIZE(ages_s); gone++) {
-        json_decref(run(store, history_write, write_input(START_S + ages_s[gone], NULL)));
+        /* The clock jumps ten years and returns.  Then it runs on until a gap counts. */
+        int64_t last_s = gone ? ages_s[gone - 1] : 0, age_s = ages_s[gone];
+        int64_t times_s[] = { 3650 * DAY_S, 3650 * DAY_S + 20,
+                              last_s,       age_s - MIN_OF((age_s - last_s) / 2, 30LL * DAY_S) - 1,
+                              age_s - 10,   age_s };
+        for (size_t i = 0; i < ARRAY_SIZE(times_s); i++)
+            json_decref(run(store, history_write, write_input(START_S + times_s[i], NULL)));
         for (size_t r = 0; r < HISTORY_RANGES; r++)
             assert_int_equal(count_of(store, history_points,
                                       json_pack("{s:s, s:I, s:I}", "uuid", "u1", "step_s",

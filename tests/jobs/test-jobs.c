@@ -179,6 +179,24 @@ plan_at(const struct ledger *ledger, int64_t now_ms, int64_t absent_ms)
     return plan;
 }
 
+/* The job was set up and run on a host whose clock was a year ahead. */
+static void
+test_plan_after_a_wrong_clock(void **state)
+{
+    const int64_t ahead_ms = 8760 * HOUR_MS;
+    struct ledger ledger;
+    (void)state;
+    ledger_init(&ledger, "a");
+    ledger_set_job(&ledger, "job", new_job(ahead_ms - 1), 1);
+    record(&ledger, plan_at(&ledger, ahead_ms, 0), "ok", ahead_ms);
+    ledger.now_ms = 5 * HOUR_MS;
+    struct job_plan plan = plan_at(&ledger, 5 * HOUR_MS, 0);
+    assert_int_equal(plan.slot_ms, 5 * HOUR_MS);
+    record(&ledger, plan, "failed", 5 * HOUR_MS);
+    assert_int_equal(plan_at(&ledger, 6 * HOUR_MS - 1, 0).attempt, 2);
+    ledger_clear(&ledger);
+}
+
 static void
 test_plan(void **state)
 {
@@ -347,6 +365,7 @@ main(void)
         cmocka_unit_test(test_bad_settings_are_refused),
         cmocka_unit_test(test_default_max_age),
         cmocka_unit_test(test_plan),
+        cmocka_unit_test(test_plan_after_a_wrong_clock),
         cmocka_unit_test(test_failed_runs_are_retried),
         cmocka_unit_test(test_damage_concerns_the_last_backup),
         cmocka_unit_test(test_ledgers_converge),

@@ -145,8 +145,38 @@ test_a_flood_displaces_nothing(void **unused)
     for (int64_t now_ms = flood_ms; now_ms < flood_ms + 23 * HOUR_MS; now_ms += 5000)
         receive(&history, now_ms, DAY_MS);
     assert_int_equal(state_at(&history, flood_ms), good_ms);
-    receive(&history, flood_ms + 26 * HOUR_MS, DAY_MS);
+    for (int64_t hour = 23; hour <= 26; hour++)
+        receive(&history, flood_ms + hour * HOUR_MS, DAY_MS);
     assert_int_equal(state_at(&history, flood_ms), 0);
+}
+
+/* Cycles of a minute, of which twenty have a wrong clock, against a replica with the right one. */
+static void
+test_a_jump_of_the_clock_deletes_nothing(void **unused)
+{
+    static const int64_t hours[] = { 2, 30, 8760, -2, -30, -8760 };
+    const int64_t start_ms = 1000 * DAY_MS + 1, jump_ms = start_ms + 4 * DAY_MS + 7 * HOUR_MS;
+    (void)unused;
+    for (size_t j = 0; j < ARRAY_SIZE(hours); j++) {
+        struct history right = { { 0 } }, wrong = { { 0 } };
+        for (int64_t now_ms = start_ms; now_ms < jump_ms + 5 * DAY_MS; now_ms += MINUTE_MS) {
+            bool is_off = now_ms > jump_ms && now_ms <= jump_ms + 20 * MINUTE_MS;
+            receive(&right, now_ms, 3 * DAY_MS);
+            receive(&wrong, now_ms + (is_off ? hours[j] * HOUR_MS : 0), 3 * DAY_MS);
+            for (size_t i = 0; i < right.count && right.times_ms[i] > now_ms - 3 * DAY_MS; i++) {
+                int64_t time_ms = right.times_ms[i];
+                if ((time_ms <= jump_ms || time_ms > jump_ms + 20 * MINUTE_MS) &&
+                    !memmem(wrong.times_ms, wrong.count * sizeof time_ms, &time_ms, sizeof time_ms))
+                    fail_msg("jump %zu: minute %lld is lost in minute %lld", j,
+                             (long long)(time_ms - jump_ms) / MINUTE_MS, (long long)(now_ms - jump_ms) / MINUTE_MS);
+            }
+            assert_true(wrong.count <= 2 * right.count);
+        }
+        assert_true(wrong.count <= right.count + 1); /* the oldest one stays every other day */
+    }
+    assert_int_equal(site_time_passed(0, HOUR_MS, DAY_MS), HOUR_MS);
+    assert_int_equal(site_time_passed(0, 365 * DAY_MS, DAY_MS), 3 * HOUR_MS);
+    assert_int_equal(site_time_passed(365 * DAY_MS, 0, DAY_MS), 0);
 }
 
 static void
@@ -255,6 +285,7 @@ main(void)
         cmocka_unit_test(test_settings),
         cmocka_unit_test(test_rules),
         cmocka_unit_test(test_retention),
+        cmocka_unit_test(test_a_jump_of_the_clock_deletes_nothing),
         cmocka_unit_test(test_a_flood_displaces_nothing),
         cmocka_unit_test(test_local_keys_stay_at_their_site),
         cmocka_unit_test(test_a_clone_stays_off_live_networks),
