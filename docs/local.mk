@@ -12,7 +12,7 @@ MAN_PODS = \
 EXTRA_DIST += $(MAN_PODS) docs/design.md docs/reference/faults.md docs/models/README \
 	docs/models/family.pml docs/models/handover.pml docs/models/heir.pml docs/models/outage.pml \
 	docs/models/recovery.pml docs/models/reserve6.pml
-EXTRA_DIST += docs/reference/bench.md docs/internals/fuzzing.md
+EXTRA_DIST += docs/reference/maximums.md docs/reference/bench.md docs/internals/fuzzing.md
 # What the manuals send people to has to be on the host, as the network may be what is broken.
 dist_doc_DATA = NEWS docs/guide/install.md docs/guide/lab.md docs/guide/outages.md \
 	docs/guide/repair.md docs/guide/runbooks.md docs/guide/planning.md docs/guide/san.md docs/guide/arrays.md \

@@ -3,6 +3,7 @@
 
 #include "base/conf.h"
 #include "base/file.h"
+#include "base/maximums.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -46,6 +47,8 @@ read_disk(const json_t *disk, unsigned n, uint64_t *ret_size, char file[GUEST_PA
         bytes = 0;
     if (!bytes || bytes % 4096 || bytes > INT64_MAX)
         return complain(-EINVAL, why, why_size, "disk %u needs a size, a multiple of 4096 bytes such as 10G", n);
+    if (bytes > GUEST_DISK_BYTES_MAX)
+        return complain(-EINVAL, why, why_size, "disk %u: " GUEST_DISK_REFUSAL, n);
     *ret_size = bytes;
     if (name)
         snprintf(file, GUEST_PATH_SIZE, "%s", name);

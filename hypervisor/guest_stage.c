@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/maximums.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
@@ -254,6 +255,15 @@ guest_stage_check_name(const char *volume, const char *name, char *why, size_t w
     return errno == ENOENT ? 0 : complain(-errno, path, why, why_size);
 }
 
+static nlink_t
+count_folders(const char *parent, const char *name)
+{
+    char path[PATH_SIZE];
+    struct stat st;
+    snprintf(path, sizeof path, "%s/%s", parent, name);
+    return stat(path, &st) || st.st_nlink < 2 ? 0 : st.st_nlink - 2;
+}
+
 int
 guest_stage_add(struct guest_stage *stage, const char *name, char ret_folder[GUEST_STAGE_PATH_SIZE],
                 char *why, size_t why_size)
@@ -261,6 +271,10 @@ guest_stage_add(struct guest_stage *stage, const char *name, char ret_folder[GUE
     int error = guest_stage_check_name(stage->volume, name, why, why_size);
     if (error)
         return error;
+    if (count_folders(stage->volume, "vms") + count_folders(stage->path, "") >= VOLUME_GUESTS_MAX) {
+        snprintf(why, why_size, VOLUME_GUESTS_REFUSAL);
+        return BOT_EREFUSED;
+    }
     snprintf(ret_folder, GUEST_STAGE_PATH_SIZE, "%s/%s", stage->path, name);
     return mkdir(ret_folder, 0750) ? complain(-errno, ret_folder, why, why_size) : 0;
 }

@@ -3,6 +3,7 @@
 
 #include "api/args.h"
 #include "api/notice.h"
+#include "base/maximums.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -160,6 +161,8 @@ check_growth(struct deployment *job, const char *disk)
         job->disk_bytes > INT64_MAX)
         return work_fail(job->work, -EINVAL,
                          "--disk needs a size, a multiple of 4096 bytes such as 10G");
+    if (job->disk_bytes > GUEST_DISK_BYTES_MAX)
+        return work_fail(job->work, -EINVAL, "--disk: " GUEST_DISK_REFUSAL);
     if (!disk)
         return work_fail(job->work, -EINVAL, "--disk: template %s has no disk", job->template);
     text_copy(job->disk, disk);

@@ -334,6 +334,19 @@ run_now(struct call *call)
     run_handler(call, false);
 }
 
+static const char *
+refuse_more_guests(const struct call *call)
+{
+    static const char *const calls[] = { "guest.create", "guest.import", "template.deploy",
+                                         "snapshot.clone" };
+    size_t count = (size_t)MAX_OF(json_number(call->args, "count"), 1LL);
+    for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
+        if (strcmp(call->verb->call, calls[i]) == 0)
+            return inventory_table_refusal(inventory_known(call->dispatcher->agent->inventory),
+                                           NULL, count);
+    return NULL;
+}
+
 static void
 on_zones_checked(void *data, const struct rpc_answer *outcome)
 {
@@ -347,8 +360,10 @@ on_zones_checked(void *data, const struct rpc_answer *outcome)
         fail(call, outcome->error, outcome->message);
         return;
     }
-    if (protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
-        fail(call, BOT_EREFUSED, why);
+    const char *refusal = refuse_more_guests(call);
+    if (refusal ||
+        protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
+        fail(call, BOT_EREFUSED, refusal ? refusal : why);
         return;
     }
     if (!call->task && api_is_task(call->verb, call->args)) {

@@ -15,6 +15,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "base/maximums.h"
 #include "base/read_batch.h"
 #include "base/runner.h"
 #include "base/scope.h"
@@ -506,6 +507,19 @@ name_snapshot(struct ask *ask)
     json_object_set_new(ask->args, "snapshot", json_string(ask->snapshot));
 }
 
+/* Backups and suspending go on at the limit. */
+static bool
+refuse_beyond_limits(struct ask *ask)
+{
+    const char *refusal = is(ask, "snapshot.clone") ? inventory_table_refusal(inventory_known(ask->agent->inventory), ask->uuid, 1) : NULL;
+    bool is_full = is(ask, "snapshot.create") && json_array_size(ask->list) >= GUEST_SNAPSHOTS_MAX && !snapshot_delete_cost(ask->snapshot);
+    if (refusal)
+        REFUSE(ask, BOT_EREFUSED, "%s", refusal);
+    else if (is_full)
+        REFUSE(ask, BOT_EREFUSED, "guest %s can have at most %d snapshots: delete some first", ask->guest, GUEST_SNAPSHOTS_MAX);
+    return refusal || is_full;
+}
+
 /* The guest's volume and snapshots are known. */
 static void
 proceed(struct ask *ask)
@@ -516,6 +530,8 @@ proceed(struct ask *ask)
         ask_free(ask);
         return;
     }
+    if (refuse_beyond_limits(ask))
+        return;
     if (is(ask, "snapshot.create")) {
         if (!ask->snapshot[0])
             name_snapshot(ask);

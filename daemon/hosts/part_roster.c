@@ -340,6 +340,7 @@ admit(struct agent *agent, const struct roster_host *host, const char *secret, c
     struct roster *roster = roster_copy(agent->host.roster);
     int error = roster ? roster_add(roster, host) : -ENOMEM;
     *ret_what = error == -EEXIST ? "a host of that name or address is in the cluster already; choose others with --name and --address" :
+                error == -ENOSPC ? "a cluster can have at most 64 hosts; remove one with botella host remove" :
                 error == -EINVAL ? "name or address cannot be used" : "the roster cannot be changed";
     if (!error) {
         *ret_what = "the certificate cannot be signed";

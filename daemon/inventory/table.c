@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "daemon/inventory/table.h"
 
+#include "base/maximums.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/table.h"
@@ -66,6 +67,21 @@ inventory_table_find(const struct inventory_table *table, const char *volume, co
     bool found;
     size_t at = locate(table, volume, name, &found);
     return found ? table->entries[at] : NULL;
+}
+
+const char *
+inventory_table_refusal(const struct inventory_table *table, const char *volume, size_t more)
+{
+    size_t all = more, there = more;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct inventory_entry *entry = table->entries[i];
+        bool exists = entry->facts || entry->unread;
+        all += exists;
+        there += exists && volume && strcmp(entry->volume, volume) == 0;
+    }
+    if (all > INVENTORY_ENTRIES_MAX)
+        return "a cluster can have at most 16384 guests: delete some first";
+    return there > VOLUME_GUESTS_MAX ? VOLUME_GUESTS_REFUSAL : NULL;
 }
 
 struct inventory_entry *

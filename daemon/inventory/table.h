@@ -80,6 +80,9 @@ struct inventory_entry *inventory_table_find(const struct inventory_table *table
 /* The same, but creates it; NULL if a name is invalid or the table is full. */
 struct inventory_entry *inventory_table_get(struct inventory_table *table, const char *volume,
                                             const char *name);
+/* Returns why the cluster or 'volume' (may be NULL) cannot take 'more' guests, or NULL. */
+const char *inventory_table_refusal(const struct inventory_table *table, const char *volume,
+                                    size_t more);
 /* Writes the key of 'entry' in a report's "guests" into 'to'; returns 'to'. */
 const char *inventory_key(const struct inventory_entry *entry, char to[INVENTORY_KEY_SIZE]);
 

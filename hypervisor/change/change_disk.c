@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/file_use.h"
 #include "base/log.h"
+#include "base/maximums.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -69,7 +70,7 @@ read_size(struct change *change, const char *text, uint64_t *ret_bytes)
         return change_fail(change, -EINVAL,
                            "\"%.40s\" is not a size: give a multiple of 4096 bytes, such as 10G",
                            text);
-    return 0;
+    return *ret_bytes > GUEST_DISK_BYTES_MAX ? change_fail(change, -EINVAL, GUEST_DISK_REFUSAL) : 0;
 }
 
 static void

@@ -407,6 +407,21 @@ a_suspended_mount_is_marked(void **state)
     assert_true(json_equal(json_object_get(json_array_get(volumes, 0), "suspended_on"), suspended));
 }
 
+static void
+guests_beyond_the_maximum_are_refused(void **state)
+{
+    char name[16];
+    (void)state;
+    for (unsigned n = 0; n < 16383; n++) {
+        snprintf(name, sizeof name, "g%05u", n);
+        define(n < 4095 ? FAST : SLOW, name, "");
+    }
+    assert_null(inventory_table_refusal(&table, FAST, 1));
+    assert_non_null(strstr(inventory_table_refusal(&table, SLOW, 1), "at most 4096 guests"));
+    define(FAST, "last", "");
+    assert_non_null(strstr(inventory_table_refusal(&table, NULL, 1), "at most 16384 guests"));
+}
+
 int
 main(void)
 {
@@ -421,6 +436,7 @@ main(void)
         TEST(a_crashed_guest_that_was_deleted_is_gone),
         TEST(names_are_resolved_or_refused),
         TEST(the_least_loaded_fit_host_is_picked),
+        TEST(guests_beyond_the_maximum_are_refused),
         TEST(a_suspended_mount_is_marked),
         cmocka_unit_test(copies_converge_on_the_volume),
     };

@@ -18,6 +18,7 @@ site_scripts = tests/sites/test-sites.sh tests/sites/test-site-failover.sh \
 	tests/sites/test-site-volumes.sh tests/sites/test-site-releases.sh \
 	tests/sites/test-demo-sites.sh
 site_scripts += tests/sites/test-site-checks.sh tests/sites/test-full-and-old.sh
+site_scripts += tests/sites/test-maximums.sh tests/sites/test-clock-jumps.sh
 SYSTEM_TESTS += $(site_scripts)
 dist_check_SCRIPTS += $(site_scripts)
 EXTRA_DIST += tests/sites/common.sh tests/sites/corpus

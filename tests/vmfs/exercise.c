@@ -8,6 +8,7 @@
  *      exercise log DIR LOG SEED                   writes and syncs for ever; what was synced is noted in LOG, elsewhere
  *      exercise check DIR LOG                      everything noted is there
  *      exercise super LUN version|incompat|ro_compat|crc       changes all copies of the superblock
+ *      exercise epoch LUN INODE NUMBER             presets the number of the file's next snapshot; not while it is mounted
  *      exercise pieces FILE COUNT BYTE [check]     writes a block full of BYTE into every other cluster, or looks whether it is there
  *      exercise attribute FILE NAME [set]          prints an extended attribute, or sets it to what comes in
  *      exercise hold FILE                          opens FILE, unlinks it, says "held", waits for a line, checks it
@@ -297,6 +298,18 @@ run_check(const char *dir, const char *log)
 /* --- superblocks, open files --------------------------------------------------------------------------------------------------- */
 
 static void
+run_epoch(const char *lun, off_t number, uint32_t epoch)
+{
+    CLEANUP_CLOSE int fd = open(lun, O_RDWR);
+    struct vmfs_disk_inode inode;
+    MUST(fd >= 0 && pread(fd, &inode, sizeof inode, (number + 1) * VMFS_BLOCK_BYTES) == sizeof inode);
+    inode.epoch = htole32(epoch);
+    inode.header.crc = 0;
+    inode.header.crc = htole32(crc32c(&inode, sizeof inode));
+    MUST(pwrite(fd, &inode, sizeof inode, (number + 1) * VMFS_BLOCK_BYTES) == sizeof inode);
+}
+
+static void
 run_super(const char *lun, const char *what)
 {
     int fd = open(lun, O_RDWR);
@@ -389,6 +402,8 @@ main(int argc, char **argv)
         run_check(argv[2], argv[3]);
     } else if (strcmp(what, "super") == 0 && argc == 4) {
         run_super(argv[2], argv[3]);
+    } else if (strcmp(what, "epoch") == 0 && argc == 5) {
+        run_epoch(argv[2], atoll(argv[3]), (uint32_t)atoll(argv[4]));
     } else if (strcmp(what, "pieces") == 0 && argc >= 5) {
         run_pieces(argv[2], (unsigned)atoi(argv[3]), argv[4][0], argc > 5);
     } else if (strcmp(what, "attribute") == 0 && argc >= 4) {

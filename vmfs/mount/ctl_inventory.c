@@ -2,6 +2,7 @@
 /* The calls guest.list, guest.names and guest.describe, for botellad's inventory. */
 #include "vmfs/mount/ctl.h"
 
+#include "base/maximums.h"
 #include "base/recycle.h"
 #include "base/rpc.h"
 #include "base/scope.h"
@@ -20,7 +21,6 @@
 #define CONF_NAME "guest.conf"
 #define SUSPENDED_NAME ".snapshot-botella-suspended.memory" /* hypervisor/guest_memory.h */
 #define CONF_BYTES_MAX (256 * 1024)
-#define NAMES_MAX 4096
 #define STAMP_SIZE 80
 
 struct names {
@@ -40,7 +40,7 @@ add_name(void *arg, const char *name, uint64_t inode, uint32_t generation, uint8
     names->seen++;
     if (type != DT_DIR || text_check_name(name))
         return true;
-    names->more = json_array_size(names->list) == NAMES_MAX;
+    names->more = json_array_size(names->list) == VOLUME_GUESTS_MAX;
     if (!names->more)
         json_array_append_new(names->list, json_string(name));
     return !names->more;
