@@ -42,22 +42,25 @@ same_end() { same <(tail -c 1M "$1") <(tail -c 1M "$2"); }
 folders() { seq -f "$1" "$2" | xargs mkdir; }
 
 volume_size() {
-    expect 1 "at most 4 EiB" format over $(((1 << 62) + (1 << 20)))
+    expect 1 "at most 1 EiB" format over $(((1 << 60) + (1 << 20)))
     set_up vast 256T 16M
     scribble "$disk" 0 1024
     expect 0 "" a snapshot create vast first
     exec {held}<a/vast/vms/vast/.snapshots/first/disk0.img
-    truncate -s 4E memory/vast.lun
+    truncate -s 16P memory/vast.lun
     expect 0 "" a volume grow vast
-    (($(stat -f -c '%b * %S' a/vast) > (1 << 62) - (1 << 52))) || fail "it has not grown"
+    (($(stat -f -c '%b * %S' a/vast) > 15 << 50)) || fail "it has not grown"
     same - "$disk" <&"$held"
     exec {held}<&-
     expect 0 "" a backup run vast --to "$dir/target"
-    truncate -s +1T memory/vast.lun
-    expect 3 "at most 4 EiB" a volume grow vast
+    truncate -s 1025P memory/vast.lun
+    expect 3 "at most 1 EiB" a volume grow vast
     unmount vast
-    mount_volume a vast dmz
-    restores_as vast "$disk" --from "$dir/target" --volume fast
+    set_up utmost 1E 16M --cluster 256K
+    scribble "$disk" 0 1024
+    expect 0 "" a backup run utmost --to "$dir/target"
+    restores_as utmost "$disk" --from "$dir/target" --volume fast
+    unmount utmost
 }
 
 disk_size() {

@@ -52,7 +52,7 @@
 #define VMFS_REPAIR_BLOCKS      32u
 #define VMFS_GROUPS_OFFSET      (8ull * VMFS_MIB)
 #define VMFS_SIZE_MIN           (256ull * VMFS_MIB)
-#define VMFS_SIZE_MAX           (1ull << 62)
+#define VMFS_SIZE_MAX           (1ull << 60)
 
 #define VMFS_CLUSTER_SHIFT_MIN  14
 #define VMFS_CLUSTER_SHIFT_MAX  18

@@ -59,7 +59,7 @@ vmfs_grow_plan(struct vmfs_super *super, uint64_t lun_bytes, char *why, size_t w
         return BOT_ESHRUNK;
     }
     if (size > VMFS_SIZE_MAX) {
-        snprintf(why, why_size, "the LUN is too large for volume %s: a volume can have at most 4 EiB", super->label);
+        snprintf(why, why_size, "the LUN is too large for volume %s: a volume can have at most 1 EiB", super->label);
         return BOT_EREFUSED;
     }
     uint64_t count = (size - VMFS_GROUPS_OFFSET - VMFS_MIB) / group_bytes(super);

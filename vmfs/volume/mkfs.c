@@ -172,7 +172,7 @@ plan_layout(const struct vmfs_mkfs_options *options, const struct lun_info *info
     if (size > info->size_bytes)
         return fail(-EINVAL, why, why_size, "the LUN has only %s", text_format_size(info->size_bytes, text, sizeof text));
     if (size > VMFS_SIZE_MAX)
-        return fail(-EINVAL, why, why_size, "a volume can have at most 4 EiB: use a smaller LUN");
+        return fail(-EINVAL, why, why_size, "a volume can have at most 1 EiB: use a smaller LUN");
     if (size < VMFS_SIZE_MIN)
         return fail(-ENOSPC, why, why_size, "%s is too small for a volume: at least %s are needed",
                     text_format_size(size, text, sizeof text), text_format_size(VMFS_SIZE_MIN, least, sizeof least));
