@@ -73,6 +73,7 @@ daemon_botellad_SOURCES = \
 	daemon/dispatch/dispatch.c daemon/dispatch/dispatch.h \
 	daemon/dispatch/gather.c daemon/dispatch/gather.h \
 	daemon/dispatch/conf_args.c daemon/dispatch/conf_args.h \
+	daemon/dispatch/maximums.c daemon/dispatch/maximums.h \
 	daemon/dispatch/protocol.c daemon/dispatch/protocol.h \
 	daemon/dispatch/names.c \
 	daemon/dispatch/route.c daemon/dispatch/route.h \

@@ -178,8 +178,7 @@ static int
 load_or_renew(struct certificate *certificate, struct conf_error *why)
 {
     int error = load(certificate, why);
-    if (!certificate->is_self_signed ||
-        (!error && is_current(certificate)))
+    if (!certificate->is_self_signed || (!error && is_current(certificate)))
         return error;
     error = create(certificate->config);
     if (error)

@@ -14,6 +14,7 @@
 #include "daemon/dispatch/call.h"
 #include "daemon/dispatch/definition.h"
 #include "daemon/dispatch/gather.h"
+#include "daemon/dispatch/maximums.h"
 #include "daemon/dispatch/protocol.h"
 #include "daemon/dispatch/rules.h"
 #include "daemon/dispatch/subscribers.h"
@@ -334,19 +335,6 @@ run_now(struct call *call)
     run_handler(call, false);
 }
 
-static const char *
-refuse_more_guests(const struct call *call)
-{
-    static const char *const calls[] = { "guest.create", "guest.import", "template.deploy",
-                                         "snapshot.clone" };
-    size_t count = (size_t)MAX_OF(json_number(call->args, "count"), 1LL);
-    for (size_t i = 0; i < ARRAY_SIZE(calls); i++)
-        if (strcmp(call->verb->call, calls[i]) == 0)
-            return inventory_table_refusal(inventory_known(call->dispatcher->agent->inventory),
-                                           NULL, count);
-    return NULL;
-}
-
 static void
 on_zones_checked(void *data, const struct rpc_answer *outcome)
 {
@@ -360,7 +348,7 @@ on_zones_checked(void *data, const struct rpc_answer *outcome)
         fail(call, outcome->error, outcome->message);
         return;
     }
-    const char *refusal = refuse_more_guests(call);
+    const char *refusal = maximums_of_cluster(call->dispatcher->agent, call->verb, call->args);
     if (refusal ||
         protocol_check_call(call->dispatcher->agent, call->verb, call->args, why, sizeof why)) {
         fail(call, BOT_EREFUSED, refusal ? refusal : why);

@@ -15,13 +15,13 @@
 
 #include "base/file.h"
 #include "base/log.h"
-#include "base/maximums.h"
 #include "base/read_batch.h"
 #include "base/runner.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
 #include "base/time_limit.h"
+#include "daemon/dispatch/maximums.h"
 #include "daemon/guests/snapshot_args.h"
 #include "daemon/guests/snapshot_call.h"
 #include "daemon/guests/snapshot_point.h"
@@ -507,19 +507,6 @@ name_snapshot(struct ask *ask)
     json_object_set_new(ask->args, "snapshot", json_string(ask->snapshot));
 }
 
-/* Backups and suspending go on at the limit. */
-static bool
-refuse_beyond_limits(struct ask *ask)
-{
-    const char *refusal = is(ask, "snapshot.clone") ? inventory_table_refusal(inventory_known(ask->agent->inventory), ask->uuid, 1) : NULL;
-    bool is_full = is(ask, "snapshot.create") && json_array_size(ask->list) >= GUEST_SNAPSHOTS_MAX && !snapshot_delete_cost(ask->snapshot);
-    if (refusal)
-        REFUSE(ask, BOT_EREFUSED, "%s", refusal);
-    else if (is_full)
-        REFUSE(ask, BOT_EREFUSED, "guest %s can have at most %d snapshots: delete some first", ask->guest, GUEST_SNAPSHOTS_MAX);
-    return refusal || is_full;
-}
-
 /* The guest's volume and snapshots are known. */
 static void
 proceed(struct ask *ask)
@@ -530,8 +517,6 @@ proceed(struct ask *ask)
         ask_free(ask);
         return;
     }
-    if (refuse_beyond_limits(ask))
-        return;
     if (is(ask, "snapshot.create")) {
         if (!ask->snapshot[0])
             name_snapshot(ask);
@@ -547,7 +532,10 @@ proceed(struct ask *ask)
     const struct inventory_table *table = inventory_table(ask->agent->inventory);
     const struct inventory_entry *entry = inventory_table_find(table, ask->uuid, ask->guest);
     bool whole = is(ask, "snapshot.create") && !json_is_true(json_object_get(ask->args, "partial"));
-    if (is(ask, "snapshot.rollback") && entry && inventory_holds(table, entry, table->self)) {
+    const char *refusal = maximums_of_snapshots(ask->agent, ask->verb, ask->uuid, ask->snapshot, json_array_size(ask->list));
+    if (refusal) {
+        REFUSE(ask, BOT_EREFUSED, "%s", refusal);
+    } else if (is(ask, "snapshot.rollback") && entry && inventory_holds(table, entry, table->self)) {
         REFUSE(ask, BOT_ERUNNING, "guest %s runs on host %s: shut it down first", ask->guest, table->self);
     } else if (!whole && !is(ask, "snapshot.clone") && !is(ask, "snapshot.rollback")) {
         act_or_tell(ask);

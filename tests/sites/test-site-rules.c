@@ -168,7 +168,8 @@ test_a_jump_of_the_clock_deletes_nothing(void **unused)
                 if ((time_ms <= jump_ms || time_ms > jump_ms + 20 * MINUTE_MS) &&
                     !memmem(wrong.times_ms, wrong.count * sizeof time_ms, &time_ms, sizeof time_ms))
                     fail_msg("jump %zu: minute %lld is lost in minute %lld", j,
-                             (long long)(time_ms - jump_ms) / MINUTE_MS, (long long)(now_ms - jump_ms) / MINUTE_MS);
+                             (long long)(time_ms - jump_ms) / MINUTE_MS,
+                             (long long)(now_ms - jump_ms) / MINUTE_MS);
             }
             assert_true(wrong.count <= 2 * right.count);
         }

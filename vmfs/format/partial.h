@@ -24,7 +24,7 @@
 
 #define VMFS_PARTIAL_SHIFT_MAX 16 /* larger clusters need more bits for their units */
 #define VMFS_PARTIAL_UNITS 0xffffULL
-#define VMFS_PHYSICAL_BITS 48 /* enough for VMFS_SIZE_MAX in the smallest clusters */
+#define VMFS_PHYSICAL_BITS 48    /* enough for VMFS_SIZE_MAX in the smallest clusters */
 #define VMFS_COMPAT_XCOPY 0x1ULL /* the probe has found that the array can copy bases */
 
 static inline bool
