@@ -19,6 +19,7 @@ base_libbase_a_SOURCES = \
 	base/quantity.c base/quantity.h \
 	base/read_batch.h \
 	base/redact.c base/redact.h \
+	base/room.c base/room.h \
 	base/rpc.c base/rpc.h base/rpc_private.h \
 	base/rpc_client.c \
 	base/rpc_local.c \

@@ -180,6 +180,7 @@ struct vmfs_lock {
     bool held;                  /* exclusively, by us */
     bool pinned;                /* a run record of a running guest: not given away on request */
     uint64_t cached_sequence;   /* what the cached blocks under this lock belong to; 0 = none are cached */
+    _Atomic bool may_use_reserve;       /* its inode is known to be a record (inode/record.c) */
     void *priv;                 /* vlock.c's */
 };
 
@@ -300,10 +301,18 @@ struct vmfs_goal {              /* where we would like the clusters to be */
     uint64_t physical;          /* at this cluster, if free; 0: anywhere */
     uint64_t inode;             /* of the file: neighbours in one MiB of the file come from one MiB of the volume */
     uint64_t logical;           /* cluster of the file */
-    bool is_large;              /* the file exceeds VMFS_SMALL_BYTES, so it does not get the last clusters */
 };
 
 #define VMFS_SMALL_BYTES (256u << 10)
+
+/* What a transaction allocates for.  Each use leaves some of the last clusters to those before it. */
+enum vmfs_use {
+    VMFS_USE_RECORD,            /* the default: the filesystem's own work, and small records (inode/record.c) */
+    VMFS_USE_SMALL,             /* other files of up to VMFS_SMALL_BYTES */
+    VMFS_USE_LARGE,
+};
+void vmfs_tx_set_use(struct vmfs_tx *tx, enum vmfs_use use);
+enum vmfs_use vmfs_tx_use(const struct vmfs_tx *tx);
 
 /* Allocates up to 'want' contiguous clusters in 'tx' (from this host's groups; takes another group if they are full).
  * '*ret_got' >= 1.  -ENOSPC: the volume is full but for the reserve ('tx' of a deletion may use that: 'reserve'). */

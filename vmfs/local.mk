@@ -92,6 +92,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/inode/orphan_private.h \
 	vmfs/inode/read_ahead.c vmfs/inode/read_ahead.h \
 	vmfs/inode/reclaim.c vmfs/inode/reclaim.h \
+	vmfs/inode/record.c \
 	vmfs/inode/rename.c \
 	vmfs/inode/writers.c vmfs/inode/writers.h \
 	vmfs/inode/xattr.c vmfs/inode/xattr.h \
@@ -143,6 +144,7 @@ vmfs_libvmfs_a_SOURCES = \
 	vmfs/tree/extents.c vmfs/tree/extents.h \
 	vmfs/tree/leaf.c vmfs/tree/leaf.h \
 	vmfs/tree/node.c vmfs/tree/node.h \
+	vmfs/tree/rewind.c vmfs/tree/rewind.h \
 	vmfs/tree/snap.c \
 	vmfs/tree/snapdiff.c \
 	vmfs/tree/snaptable.c vmfs/tree/snaptable.h \

@@ -61,11 +61,15 @@ cp "$disk" then.img
 expect 0 "" a snapshot create back first
 fallocate -p -l 120M "$disk"
 cp "$disk" now.img
+expect 0 "" a snapshot create back second
 expect 1 "needs 121 MiB on volume tight" a rollback back first --dry-run
 expect 1 "needs 121 MiB on volume tight" a rollback back first --yes
 same "$disk" now.img
 expect 0 "" a clone back saved --snapshot first
 same a/tight/vms/saved/disk0.img then.img
+expect 0 "" a snapshot delete back second
+expect 0 "" a rollback back first --yes # the newest snapshot needs no room
+same "$disk" then.img
 
 echo "a full volume still stores definitions, and lets a guest move away"
 guest_on tight small 4M
@@ -95,9 +99,10 @@ for name in quiet busy; do
 done
 before=$(available_mib b/brim)
 stripes "$disk" 64 280
+fallocate -p -l 1M "$disk"
 expect 1 "volume brim: No space left" a site sync west busy
 expect 0 "" a site unprotect west busy
-wait_until has_mib b/brim $((before - 8))
+wait_until has_mib b/brim $((before - 2))
 scribble a/fast/vms/quiet/disk0.img 8192 64
 cp a/fast/vms/quiet/disk0.img quiet.img
 expect 0 "" a site sync west quiet

@@ -486,6 +486,13 @@ vmfs_tx_check(struct vmfs_tx *tx)
 }
 
 void
+vmfs_tx_set_use(struct vmfs_tx *tx, enum vmfs_use use)
+{
+    (void)tx;
+    (void)use;
+}
+
+void
 vmfs_tx_once(struct vmfs_tx *tx)
 {
     (void)tx;

@@ -133,6 +133,7 @@ a_rollback_knows_its_space(void **state)
     struct vmfs_inode *file = mount_make(host.root, "disk", S_IFREG | 0600);
     write_mib(file, 0, 12);
     assert_int_equal(vmfs_snapshot_take(file, "old", &epoch), 0);
+    assert_int_equal(vmfs_snapshot_take(file, "between", &epoch), 0); /* so it must copy */
     needs_mib(file, "old", 0);
     write_mib(file, 0, 2); /* is overwritten in place */
     needs_mib(file, "old", 0);

@@ -82,6 +82,7 @@ map_some(struct vmfs_first *list, bool one, struct vmfs_first **ret_rest)
         return err;
     }
     struct vmfs_first *first = list;
+    vmfs_tx_set_use(tx, VMFS_USE_LARGE);
     while (!err && first && !first->io->error && (first == list || (!one && vmfs_tx_room(tx) >= VMFS_OP_BLOCKS))) {
         err = map_one(tx, &access.tree, first);
         first = first->next;

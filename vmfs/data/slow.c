@@ -30,24 +30,27 @@ struct chunk {
 
 /* --- mapping ------------------------------------------------------------------------------------------------------------------- */
 
-static struct vmfs_goal
-goal_of(const struct vmfs_access *access, uint64_t logical, uint64_t length)
+/* Begins a transaction for a write to 'length' clusters from 'logical' on. */
+static int
+begin_write(const struct vmfs_access *access, uint64_t logical, uint64_t length, struct vmfs_tx **ret_tx)
 {
     uint64_t end = MAX_OF((logical + length) << access->inode->vol->super.cluster_shift, le64toh(access->tree.inode->inode->size));
-    return (struct vmfs_goal){ .inode = access->inode->number, .logical = logical, .is_large = end > VMFS_SMALL_BYTES };
+    int err = vmfs_tx_begin(access->inode->vol, VMFS_OP_BLOCKS, ret_tx);
+    if (!err && (end > VMFS_SMALL_BYTES || !access->inode->lock->may_use_reserve))
+        vmfs_tx_set_use(*ret_tx, end > VMFS_SMALL_BYTES ? VMFS_USE_LARGE : VMFS_USE_SMALL);
+    return err;
 }
 
 /* Maps up to 'length' clusters from 'logical' on, a hole, under the map lock. */
 static int
 allocate(const struct vmfs_access *access, uint64_t logical, uint64_t length)
 {
-    struct vmfs_volume *vol = access->inode->vol;
-    struct vmfs_goal goal = goal_of(access, logical, length);
+    struct vmfs_goal goal = { .inode = access->inode->number, .logical = logical };
     struct vmfs_extent before, extent = { .logical = logical };
     struct vmfs_tx *tx;
     if (logical > 0 && vmfs_extents_lookup(&access->tree, logical - 1, 1, &before) == 0 && before.physical)
         goal.physical = before.physical + 1;
-    int err = vmfs_tx_begin(vol, VMFS_OP_BLOCKS, &tx);
+    int err = begin_write(access, logical, length, &tx);
     if (err)
         return err;
     uint32_t want = (uint32_t)MIN_OF(length, (uint64_t)UINT32_MAX), got = 0;
@@ -84,13 +87,13 @@ copy_shared(const struct vmfs_access *access, const struct vmfs_extent *old)
     uint32_t size = vmfs_cluster_bytes(vol), got;
     CLEANUP_FREE uint8_t *data = aligned_alloc(UNIT, size);
     struct vmfs_extent new = { .logical = old->logical, .length = 1, .mask = old->mask, .base = old->base };
-    struct vmfs_goal goal = goal_of(access, old->logical, 1);
+    struct vmfs_goal goal = { .inode = access->inode->number, .logical = old->logical };
     struct vmfs_tx *tx;
     int err = data ? 0 : -ENOMEM;
     if (!err && old->mask)
         err = lun_read(vol->queue, old->physical << vol->super.cluster_shift, data, size);
     if (!err)
-        err = vmfs_tx_begin(vol, VMFS_OP_BLOCKS, &tx);
+        err = begin_write(access, old->logical, 1, &tx);
     if (err)
         return err;
     err = vmfs_alloc_clusters(tx, &goal, 1, false, &new.physical, &got);
@@ -197,7 +200,7 @@ mark(const struct chunk *chunk)
         return err;
     err = is_marked(chunk, &access.tree, &marked);
     if (!err && !marked) {
-        err = vmfs_tx_begin(chunk->inode->vol, VMFS_OP_BLOCKS, &tx);
+        err = begin_write(&access, 0, 0, &tx);
         if (!err) {
             err = write_marks(chunk, tx, &access.tree);
             if (err)

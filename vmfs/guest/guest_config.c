@@ -41,6 +41,7 @@ has_text(struct vmfs_inode *run, const char *text, size_t size)
 static int
 replace_text(struct vmfs_inode *run, const char *text, size_t size)
 {
+    run->lock->may_use_reserve = true;
     int err = vmfs_truncate(run, 0);
     ssize_t written = err ? err : vmfs_write(run, 0, text, size);
     return written < 0 ? (int)written : (size_t)written < size ? -ENOSPC : 0;

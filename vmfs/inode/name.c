@@ -298,7 +298,7 @@ make(struct vmfs_tx *tx, struct vmfs_access *dir, const char *name, const struct
 
 /* One try; the locks of 'dir' and a clone's origin are begun and ended here. */
 static int
-make_once(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what, struct vmfs_inode **ret_inode)
+make_once(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what, enum vmfs_use use, struct vmfs_inode **ret_inode)
 {
     struct vmfs_access access[2] = { { .inode = dir }, { .inode = what->origin } }, made = { 0 };
     const unsigned count = what->origin ? 2 : 1;
@@ -314,6 +314,7 @@ make_once(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what,
     if (!err)
         err = vmfs_tx_begin(dir->vol, VMFS_OP_BLOCKS, &tx);
     if (!err) {
+        vmfs_tx_set_use(tx, use);
         err = make(tx, access, name, what, &made);
         if (!err)
             err = vmfs_tx_check(tx);
@@ -327,6 +328,7 @@ make_once(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what,
             for (unsigned i = 0; i < count; i++)
                 vmfs_inode_changed(access[i].inode, lsn);
             made.inode->lsn = lsn;
+            made.inode->lock->may_use_reserve = use == VMFS_USE_RECORD;
             vmfs_access_close(&made);
             *ret_inode = made.inode;
         }
@@ -347,8 +349,14 @@ vmfs_make(struct vmfs_inode *dir, const char *name, const struct vmfs_new *what,
         err = -EROFS;
     if (err)
         return err;
+    err = make_once(dir, name, what, VMFS_USE_LARGE, ret_inode);
+    if (err != -ENOSPC)
+        return err;
+    int is_record = what->origin ? 0 : vmfs_name_is_record(dir, name, S_ISDIR(what->mode));     /* it matters only now */
+    if (is_record < 0)
+        return is_record;
     do
-        err = make_once(dir, name, what, ret_inode);
+        err = make_once(dir, name, what, is_record ? VMFS_USE_RECORD : VMFS_USE_SMALL, ret_inode);
     while (vmfs_space_again(dir->vol, err, &tries));
     return err;
 }

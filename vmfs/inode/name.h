@@ -15,6 +15,9 @@ int vmfs_name_find_within(struct vmfs_inode *dir, const char *name, uint32_t tim
 /* Under the directory's access: 0 if 'name' still points to 'expected' (NULL: still is not there), else BOT_ESTALE. */
 int vmfs_name_still(const struct vmfs_tree *tree, const char *name, const struct vmfs_dirent *expected) BOT_CHECK_RESULT;
 
+/* record.c: 1 if a new file 'name' in 'dir', which nobody has begun, may use the volume's reserve; else 0 or an error. */
+int vmfs_name_is_record(struct vmfs_inode *dir, const char *name, bool is_dir) BOT_CHECK_RESULT;
+
 bool vmfs_tree_is_dir(const struct vmfs_tree *tree);
 /* 0, -ENOTDIR, or -ENOENT for a directory that was removed. */
 int vmfs_dir_check(const struct vmfs_tree *tree) BOT_CHECK_RESULT;

@@ -29,6 +29,7 @@ struct vmfs_tx {
     struct vmfs_volume *vol;
     bool open;
     bool once;                          /* vmfs_tx_once() */
+    enum vmfs_use use;
     unsigned blocks_max;                /* asked for */
     unsigned count;
     struct vmfs_cached *blocks[VMFS_TX_BLOCKS_MAX];
@@ -49,6 +50,18 @@ void
 vmfs_tx_once(struct vmfs_tx *tx)
 {
     tx->once = true;
+}
+
+void
+vmfs_tx_set_use(struct vmfs_tx *tx, enum vmfs_use use)
+{
+    tx->use = use;
+}
+
+enum vmfs_use
+vmfs_tx_use(const struct vmfs_tx *tx)
+{
+    return tx->use;
 }
 
 int
@@ -94,6 +107,7 @@ tx_open(struct vmfs_tx *tx, unsigned blocks, struct vmfs_tx **ret_tx)
 {
     assert(!tx->open && tx->count == 0);
     tx->open = true;
+    tx->use = VMFS_USE_RECORD;
     tx->blocks_max = blocks;
     *ret_tx = tx;
 }

@@ -7,6 +7,7 @@
 #include "vmfs/mount/ctl.h"
 
 #include "base/file_use.h"
+#include "base/room.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -109,6 +110,22 @@ take(struct vmfs_volume *vol, const json_t *args, const char *name, vmfs_snapsho
     return err;
 }
 
+/* A guest's new snapshot or clone comes with records, which must not use up the reserve for getting out of a full volume. */
+static int
+check_room_for_files(struct vmfs_volume *vol, json_t **ret_message)
+{
+    char needed[32], left[32];
+    uint64_t available = 0;
+    struct statvfs st;
+    if (vmfs_is_read_only(vol) || vmfs_statfs(vol, &st) || st.f_ffree >= ROOM_FILES)
+        return 0;
+    int err = vmfs_recycle_check_room(vol, ROOM_FILES_BYTES, &available);
+    if (err == -ENOSPC)
+        *ret_message = json_sprintf(ROOM_MESSAGE, vmfs_super(vol)->label, text_format_size(ROOM_FILES_BYTES, needed, sizeof needed),
+                                    text_format_size(available, left, sizeof left));
+    return err;
+}
+
 int
 vmfs_ctl_snapshot_create(struct vmfs_volume *vol, const json_t *args, json_t **ret_result)
 {
@@ -122,6 +139,8 @@ vmfs_ctl_snapshot_create_held(struct vmfs_volume *vol, const json_t *args, vmfs_
     const char *name;
     uint64_t held_ns = 0;
     int err = arg_snapshot(args, &name);
+    if (!err && rpc_args_text(args, "guest") && strncmp(name, "backup-", strlen("backup-")))        /* each replaces the last */
+        err = check_room_for_files(vol, ret_result);
     if (!err)
         err = take(vol, args, name, held, arg, &files, &held_ns);
     if (err == -EOVERFLOW)
@@ -358,10 +377,11 @@ vmfs_ctl_snapshot_clone(struct vmfs_volume *vol, const json_t *args, json_t **re
 {
     const char *guest = rpc_args_text(args, "guest"), *path = rpc_args_text(args, "path"), *to = rpc_args_text(args, "to");
     const char *snapshot = rpc_args_text(args, "snapshot");
-    (void)ret_result;
     if (!guest == !path || !to || (snapshot && text_check_name(snapshot)))
         return -EINVAL;
-    int err = guest ? vmfs_guest_clone(vol, guest, snapshot, to) : clone_file(vol, path, snapshot, to);
+    int err = check_room_for_files(vol, ret_result);
+    if (!err)
+        err = guest ? vmfs_guest_clone(vol, guest, snapshot, to) : clone_file(vol, path, snapshot, to);
     return err ? err : vmfs_sync_all(vol);
 }
 
@@ -396,7 +416,7 @@ check_room(struct vmfs_volume *vol, struct vmfs_files *files, const char *snapsh
         err = vmfs_is_read_only(vol) ? -EROFS : vmfs_recycle_check_room(vol, (uint64_t)sum, &available);
     if (err == -ENOSPC)
         *ret_message = json_sprintf("the rollback needs %llu MiB on volume %s, which has %llu MiB available, so it was not begun; "
-                                    "free space, or use botella clone --snapshot, which needs none",
+                                    "free space, delete the newer snapshots, or use botella clone --snapshot, which needs none",
                                     ((unsigned long long)sum + VMFS_MIB - 1) / VMFS_MIB, vmfs_super(vol)->label,
                                     (unsigned long long)available / VMFS_MIB);
     return err;

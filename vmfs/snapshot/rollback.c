@@ -7,8 +7,8 @@
  *
  * Owner, permissions and extended attributes are no part of a snapshot: they stay as they are, but for the rights of programs.
  *
- * What the file has written since its last snapshot is overwritten in place, so in the usual case no space is needed.  What it has
- * discarded, or shares with a newer snapshot, does need space: callers ask vmfs_rollback_space() first.
+ * For the newest snapshot, the file first takes that one's map (tree/rewind.h), which frees space and leaves nothing to write.  Otherwise
+ * what it has discarded, or shares with a newer snapshot, needs space: callers ask vmfs_rollback_space() first.
  *
  * Failure modes: interrupted anywhere (crash, no space), the file is a mixture.  Its rollback_epoch says so, and it cannot be opened, nor a
  * snapshot taken of it; to do it again finishes it.
@@ -16,7 +16,10 @@
 #include "vmfs/inode/xattr.h"
 
 #include "base/scope.h"
+#include "vmfs/inode/bypass.h"
+#include "vmfs/meta/journal.h"
 #include "vmfs/snapshot/unused.h"
+#include "vmfs/tree/rewind.h"
 
 #include <endian.h>
 #include <errno.h>
@@ -32,6 +35,7 @@ struct back {
     uint64_t at;                /* cluster: before it all is done */
     uint64_t length;            /* what comes next */
     bool hole;
+    uint64_t own_clusters;      /* that rewinding frees */
     uint8_t *data;
 };
 
@@ -122,6 +126,101 @@ restore(struct back *back, bool holes)
     return err;
 }
 
+static int
+check_rewind(const struct vmfs_tree *tree, void *arg)
+{
+    struct back *back = arg;
+    int err = vmfs_snap_find(tree, back->name, 0, &back->snapshot);
+    return err ? err : vmfs_rewind_check(tree, &back->snapshot, vmfs_journal_tx_blocks_max(tree->vol), &back->own_clusters);
+}
+
+/* A newer snapshot is in the way until it is reaped, and may have been deleted for that reason. */
+static int
+may_rewind(struct back *back)
+{
+    if (back->inode->vol->read_only)
+        return -EOPNOTSUPP;
+    int err = vmfs_inode_read(back->inode, check_rewind, back);
+    if (err == -EOPNOTSUPP && vmfs_snapshot_reap(back->inode) == 0)
+        err = vmfs_inode_read(back->inode, check_rewind, back);
+    return err;
+}
+
+struct own {
+    uint64_t from;
+    struct vmfs_extent extent;
+};
+
+static int
+find_own(const struct vmfs_tree *tree, void *arg)
+{
+    struct own *own = arg;
+    return vmfs_rewind_next(tree, own->from, &own->extent);
+}
+
+static int
+punch_own(struct vmfs_inode *inode)
+{
+    unsigned shift = inode->vol->super.cluster_shift;
+    for (struct own own = { 0 };; own.from = own.extent.logical) {
+        int err = vmfs_inode_read(inode, find_own, &own);
+        if (err)
+            return err == -ENOENT ? 0 : err;
+        err = vmfs_fallocate(inode, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, own.extent.logical << shift, own.extent.length << shift);
+        if (err)
+            return err;
+    }
+}
+
+/* The lock is begun, and the gate closed. */
+static int
+take_map(struct back *back)
+{
+    struct vmfs_volume *vol = back->inode->vol;
+    struct vmfs_access access;
+    struct vmfs_tx *tx;
+    int err = vmfs_access_map(&access, back->inode, true);
+    if (err)
+        return err;
+    err = vmfs_snap_find(&access.tree, NULL, le32toh(back->snapshot.epoch), &back->snapshot);
+    if (!err)
+        err = vmfs_tx_begin(vol, vmfs_journal_tx_blocks_max(vol), &tx);
+    if (!err) {
+        err = vmfs_rewind(tx, &access.tree, &back->snapshot);
+        if (!err)
+            err = vmfs_tx_check(tx);
+        if (err)
+            vmfs_tx_abort(tx);
+        else
+            vmfs_inode_changed(back->inode, vmfs_tx_commit(tx));
+    }
+    vmfs_access_unmap(&access);
+    return err;
+}
+
+/* -EOPNOTSUPP: it must be done by writing. */
+static int
+rewind_file(struct back *back)
+{
+    struct vmfs_inode *inode = back->inode;
+    unsigned tries = 0;
+    int err = may_rewind(back);
+    if (!err)
+        err = punch_own(inode);
+    if (!err)
+        err = vmfs_lock_begin(inode->vol, inode->lock, VMFS_LOCK_WRITE, vmfs_inodes_lock_timeout(inode->vol));
+    if (err)
+        return err;
+    vmfs_inode_close_gate(inode);
+    do
+        err = take_map(back);
+    while (vmfs_space_again(inode->vol, err, &tries));
+    inode->swept_epoch = 0;     /* bases that were folded since are back */
+    vmfs_gate_open(&inode->gate);
+    vmfs_lock_close(inode->vol, inode->lock, VMFS_LOCK_WRITE);
+    return err;
+}
+
 struct step {
     struct back back;
     uint64_t length;            /* of this step, in clusters */
@@ -157,7 +256,11 @@ vmfs_rollback_space(struct vmfs_inode *inode, const char *snapshot, int64_t *ret
     struct vmfs_snapshot_info info;
     int err = vmfs_snapshot_find(inode, snapshot, 0, &info);
     *ret_bytes = 0;
-    if (err)
+    if (!err)
+        err = may_rewind(&step.back);
+    if (!err)
+        *ret_bytes = -(int64_t)(step.back.own_clusters << inode->vol->super.cluster_shift);
+    if (err != -EOPNOTSUPP)
         return err;
     while (!(err = vmfs_inode_read(inode, measure_next, &step))) {
         *ret_bytes += step.bytes;
@@ -196,6 +299,8 @@ free_space(struct back *back)
 {
     int err = vmfs_sync(back->inode->vol, 0);
     if (!err)
+        err = rewind_file(back);
+    if (err == -EOPNOTSUPP)
         err = vmfs_truncate(back->inode, le64toh(back->snapshot.size));
     return err ? err : restore(back, true);
 }

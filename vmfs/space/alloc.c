@@ -18,7 +18,7 @@
  * So is a place whose first write was lost, whoever wrote it: what lands there later must not meet anything.
  *
  * The last clusters of the owned groups are not for data: metadata must be able to grow so that things can be deleted.  Those before
- * them are only for small files: starting, moving or failing over a guest writes definitions and records.
+ * them are only for the records that starting, moving or failing over a guest writes, and those before these for small files (enum vmfs_use).
  */
 #include "vmfs/space/group_private.h"
 
@@ -297,6 +297,16 @@ find_room(struct vmfs_groups *groups, uint64_t floor, uint64_t *ret_room)
     return 0;
 }
 
+int
+vmfs_groups_admit(struct vmfs_groups *groups, enum vmfs_use use)
+{
+    uint64_t room, floor = vmfs_groups_floor(groups, use);
+    int err = find_room(groups, floor, &room);
+    if (err)
+        vmfs_groups_starve(groups, floor);
+    return err;
+}
+
 static struct place
 find_place(struct vmfs_groups *groups, const struct vmfs_goal *goal, uint32_t want)
 {
@@ -333,7 +343,7 @@ vmfs_alloc_clusters(struct vmfs_tx *tx, const struct vmfs_goal *goal, uint32_t w
                     uint32_t *ret_got)
 {
     struct vmfs_groups *groups = vmfs_tx_volume(tx)->groups;
-    uint64_t room, floor = reserve ? 0 : goal && goal->is_large ? vmfs_groups_large_floor(groups) : GROUPS_FLOOR_CLUSTERS;
+    uint64_t room, floor = reserve ? 0 : vmfs_groups_floor(groups, vmfs_tx_use(tx));
     assert(want > 0);
     int err = find_room(groups, floor, &room);
     if (err == -ENOSPC && reserve)
@@ -390,7 +400,7 @@ vmfs_alloc_promise(struct vmfs_tx *tx, const struct vmfs_goal *goal, uint32_t wa
     assert(want > 0 && goal->inode);
     if (left < vmfs_groups_low_clusters(groups))
         vmfs_groups_kick(groups, false);
-    if (left < want + vmfs_groups_large_floor(groups))
+    if (left < want + vmfs_groups_floor(groups, VMFS_USE_LARGE))
         return -EAGAIN;
     struct place place = place_reserved(groups, goal);
     if (!place.group)

@@ -17,7 +17,8 @@
 #include <string.h>
 
 #define GROUPS_PER_COUNTER 8u
-#define LARGE_PARTS 1024u /* a change of this part of the volume is announced soon */
+#define LATE_PARTS 128u /* all hosts together announce at most this part of the volume late */
+#define HOSTS_MIN 8u
 #define LARGE_MS 2000u
 #define SMALL_MS 30000u
 
@@ -44,7 +45,9 @@ static bool
 take_if_due(struct vmfs_groups *groups, bool now, struct vmfs_group_changes *ret_changes)
 {
     SCOPED_LOCK(&groups->mutex);
-    uint64_t large = groups->usable * groups->vol->super.group_clusters / LARGE_PARTS;
+    const struct vmfs_super *super = &groups->vol->super;
+    uint64_t large = groups->usable * super->group_clusters / LATE_PARTS /
+                     MAX_OF((unsigned)super->slot_count, HOSTS_MIN);
     uint64_t delay_ms = groups->changes.clusters >= large ? LARGE_MS : SMALL_MS;
     if (!groups->changes.clusters || (!now && clock_now_ms() - groups->changes.since_ms < delay_ms))
         return false;

@@ -171,7 +171,11 @@ make_somewhere(struct vmfs_tx *tx, struct vmfs_group *near, uint32_t kind)
 {
     struct vmfs_groups *groups = vmfs_tx_volume(tx)->groups;
     struct vmfs_group *group;
-    int err = near ? vmfs_chunk_make(tx, near, kind) : -ENOSPC;
+    /* The map of a preallocated disk grows on a full volume too, but not into the space for records. */
+    int err = vmfs_tx_use(tx) == VMFS_USE_RECORD ? 0 : vmfs_groups_admit(groups, VMFS_USE_SMALL);
+    if (err)
+        return err;
+    err = near ? vmfs_chunk_make(tx, near, kind) : -ENOSPC;
     if (err != -ENOSPC)
         return err;
     do {
@@ -181,7 +185,7 @@ make_somewhere(struct vmfs_tx *tx, struct vmfs_group *near, uint32_t kind)
                 return err;
         }
     } while (vmfs_groups_try_more(groups) == 0);
-    vmfs_groups_kick(groups, true);
+    vmfs_groups_starve(groups, 0);
     return -ENOSPC;
 }
 
@@ -232,6 +236,9 @@ vmfs_alloc_inode(struct vmfs_tx *tx, uint64_t near, uint64_t *ret_inode)
 {
     struct vmfs_volume *vol = vmfs_tx_volume(tx);
     uint64_t address;
+    int refused = vmfs_tx_use(tx) == VMFS_USE_RECORD ? 0 : vmfs_groups_admit(vol->groups, vmfs_tx_use(tx));
+    if (refused)
+        return refused;
     vol->groups->took_inode = true;
     while (vmfs_lock_first_ready(vol, &address)) {
         int err = take_place(tx, address >> VMFS_BLOCK_SHIFT, ret_inode);

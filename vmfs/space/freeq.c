@@ -258,7 +258,7 @@ stock_items(struct vmfs_volume *vol, uint32_t kind, uint32_t low)
 {
     uint64_t left = owned_free(vol->groups);
     int err = 0;
-    if (left > GROUPS_FLOOR_CLUSTERS && left <= vmfs_groups_large_floor(vol->groups))
+    if (left > GROUPS_FLOOR_CLUSTERS && left <= vmfs_groups_floor(vol->groups, VMFS_USE_LARGE))
         return 0;               /* these are for small files, and a chunk can still be made when it is needed */
     while (!err && owned_items(vol->groups, kind) < low) {
         err = make_chunk(vol, kind);
@@ -276,7 +276,7 @@ stock_clusters(struct vmfs_volume *vol, bool ask)
     uint64_t low = vmfs_groups_low_clusters(groups);
     int err = 0;
     while (!err && owned_free(groups) < low)
-        err = vmfs_groups_gain(groups, ask && owned_free(groups) <= vmfs_groups_large_floor(groups));
+        err = vmfs_groups_gain(groups, ask && owned_free(groups) <= vmfs_groups_floor(groups, VMFS_USE_LARGE));
     return err;
 }
 

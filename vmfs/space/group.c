@@ -192,9 +192,9 @@ vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind)
 }
 
 uint64_t
-vmfs_groups_large_floor(const struct vmfs_groups *groups)
+vmfs_groups_floor(const struct vmfs_groups *groups, enum vmfs_use use)
 {
-    return GROUPS_FLOOR_CLUSTERS + groups->small_clusters;
+    return GROUPS_FLOOR_CLUSTERS + use * groups->small_clusters;
 }
 
 uint64_t
@@ -202,7 +202,7 @@ vmfs_groups_low_clusters(const struct vmfs_groups *groups)
 {
     const struct vmfs_super *super = &groups->vol->super;
     uint64_t low = GROUPS_LOW_BYTES >> super->cluster_shift, half = super->group_clusters / 2;
-    return MIN_OF(low, half) + vmfs_groups_large_floor(groups);
+    return MIN_OF(low, half) + vmfs_groups_floor(groups, VMFS_USE_LARGE);
 }
 
 /* --- giving up -------------------------------------------------------------------------------------------------------------- */
@@ -401,7 +401,7 @@ wait_for_rounds(struct vmfs_groups *groups, uint64_t floor)
 bool
 vmfs_space_look(struct vmfs_volume *vol)
 {
-    return wait_for_rounds(vol->groups, vmfs_groups_large_floor(vol->groups));
+    return wait_for_rounds(vol->groups, vmfs_groups_floor(vol->groups, VMFS_USE_LARGE));
 }
 
 int
@@ -451,7 +451,8 @@ vmfs_groups_space(struct vmfs_volume *vol, struct vmfs_space *ret_space)
             chunks += group->seen_chunks;
         }
     }
-    space.clusters_for_data = space.clusters_free - MIN_OF(space.clusters_free, vmfs_groups_large_floor(groups));
+    space.clusters_for_data = space.clusters_free - MIN_OF(space.clusters_free, vmfs_groups_floor(groups, VMFS_USE_LARGE));
+    space.clusters_for_small = space.clusters_free - MIN_OF(space.clusters_free, vmfs_groups_floor(groups, VMFS_USE_SMALL));
     uint64_t inodes = chunks * vmfs_chunk_items(super, VMFS_CHUNK_INODES);
     space.inodes_used = inodes > space.inodes_free ? inodes - space.inodes_free : 0;        /* others change them meanwhile */
     *ret_space = space;
@@ -478,6 +479,14 @@ vmfs_groups_read_begun(struct vmfs_volume *vol, uint64_t *ret_begun)
     return err;
 }
 
+static void
+set_usable(struct vmfs_groups *groups, uint64_t usable)
+{
+    const struct vmfs_super *super = &groups->vol->super;
+    groups->usable = usable;
+    groups->small_clusters = MIN_OF(usable * super->group_clusters / GROUPS_SMALL_PARTS, GROUPS_SMALL_BYTES >> super->cluster_shift);
+}
+
 int
 vmfs_groups_open(struct vmfs_volume *vol)
 {
@@ -485,9 +494,7 @@ vmfs_groups_open(struct vmfs_volume *vol)
     if (!groups)
         return -ENOMEM;
     groups->vol = vol;
-    groups->usable = vmfs_groups_usable(&vol->super);
-    groups->small_clusters = MIN_OF(groups->usable * vol->super.group_clusters / GROUPS_SMALL_PARTS,
-                                    GROUPS_SMALL_BYTES >> vol->super.cluster_shift);
+    set_usable(groups, vmfs_groups_usable(&vol->super));
     groups->table = calloc(vol->super.group_count, sizeof *groups->table);
     int err = groups->table ? vmfs_groups_read_begun(vol, &groups->begun) : -ENOMEM;
     if (err) {
@@ -540,7 +547,7 @@ vmfs_groups_follow(struct vmfs_volume *vol, const struct vmfs_super *super)
     vol->super.groups_closed = super->groups_closed;
     if (groups) {
         SCOPED_LOCK(&groups->mutex);
-        groups->usable = usable;
+        set_usable(groups, usable);
     }
     return 0;
 }

@@ -45,7 +45,8 @@ bool vmfs_space_look(struct vmfs_volume *vol);
 /* Counters for statfs: of the whole volume, as far as this host knows; other hosts' groups are looked at without locking. */
 struct vmfs_space {
     uint64_t clusters, clusters_free;
-    uint64_t clusters_for_data;     /* of those free: the last ones are for metadata and small files */
+    uint64_t clusters_for_data;     /* of those free: the last ones are for metadata, records and small files */
+    uint64_t clusters_for_small;    /* the same with those for small files */
     uint64_t inodes_free;           /* places that exist; more are made from clusters */
     uint64_t inodes_used;           /* 0 on a volume from before VMFS_INCOMPAT_INODE_COUNT */
     uint64_t groups, groups_begun, groups_owned;

@@ -18,8 +18,8 @@
 #include <sys/queue.h>
 
 #define GROUPS_FLOOR_CLUSTERS   16u     /* of the owned groups, that data leaves alone: for metadata */
-#define GROUPS_SMALL_PARTS      128u    /* large files also leave this part of the volume to small ones, ... */
-#define GROUPS_SMALL_BYTES      (32ull * VMFS_MIB)      /* ... up to this */
+#define GROUPS_SMALL_PARTS      128u    /* this part of the volume is kept for small files, and as much again for records, ... */
+#define GROUPS_SMALL_BYTES      (32ull * VMFS_MIB)      /* ... each up to this */
 #define GROUPS_LOW_BYTES        (64ull * VMFS_MIB)      /* the thread gets more when owned groups have less */
 #define GROUPS_PLENTY           4u      /* it releases groups when there is more than so many times that */
 #define GROUPS_NODES_LOW        32u     /* it makes chunks when there are fewer items */
@@ -83,7 +83,7 @@ struct vmfs_groups {
     uint64_t usable;                    /* groups that may be begun: vmfs_groups_usable() */
     TAILQ_HEAD(vmfs_group_list, vmfs_group) owned;      /* the first is allocated from first */
     unsigned owned_count;
-    uint64_t small_clusters;            /* kept for small files; fixed while it is mounted */
+    _Atomic uint64_t small_clusters;    /* GROUPS_SMALL_PARTS */
     uint64_t begun;                     /* groups begun, as far as known */
     uint64_t cursor;                    /* where looking goes on */
     struct vmfs_group_changes changes;
@@ -157,8 +157,8 @@ uint64_t vmfs_groups_owned_free(const struct vmfs_groups *groups);
 uint64_t vmfs_groups_owned_items(const struct vmfs_groups *groups, uint32_t kind);
 /* Wakes the thread; 'hungry': somebody has got -ENOSPC. */
 void vmfs_groups_kick(struct vmfs_groups *groups, bool hungry);
-/* How many clusters of the owned groups large files leave alone. */
-uint64_t vmfs_groups_large_floor(const struct vmfs_groups *groups);
+/* How many clusters of the owned groups that use leaves alone. */
+uint64_t vmfs_groups_floor(const struct vmfs_groups *groups, enum vmfs_use use);
 /* An allocation of this thread has failed at 'floor': wakes the thread, and tells vmfs_space_wait() what to wait for. */
 void vmfs_groups_starve(struct vmfs_groups *groups, uint64_t floor);
 /* How many clusters the owned groups should have together. */
@@ -195,6 +195,8 @@ void vmfs_group_format(const struct vmfs_super *super, uint64_t number, uint8_t 
 
 /* --- alloc.c --- */
 
+/* Sees to it that the owned groups have more clusters than 'use' leaves alone; in an open transaction.  -ENOSPC. */
+int vmfs_groups_admit(struct vmfs_groups *groups, enum vmfs_use use) BOT_CHECK_RESULT;
 /* Marks 'count' clusters from 'from' on (in the group) as used in 'tx'; BOT_ECORRUPT if one is already. */
 int vmfs_group_mark(struct vmfs_tx *tx, struct vmfs_group *group, uint32_t from, uint32_t count) BOT_CHECK_RESULT;
 /* A free cluster of the group for a chunk: where a MiB is broken already, if possible.  0: none. */

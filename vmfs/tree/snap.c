@@ -44,8 +44,8 @@
  * home on the LUN, not in the origin's journal alone, for the clone's lock may go to another host without the origin's:
  * whoever clones calls vmfs_checkpoint() for the origin's lock before, and vmfs_snap_clone() refuses if that was forgotten.
  *
- * Going back to a snapshot is done by writing (rollback.c): by 3 and 4 the head could take only the youngest one's tree again, and only
- * once Dh's entries are forgotten.
+ * Going back to a snapshot: by 3 and 4 the head can take only the youngest one's tree again (rewind.c).  For the others it is done by
+ * writing (rollback.c).
  *
  * What can fail: reading blocks; allocating in take, and when a dead list grows.  Reaping allocates nothing.
  */

@@ -618,7 +618,7 @@ vmfs_statfs(struct vmfs_volume *vol, struct statvfs *ret_statvfs)
     int err = vmfs_groups_space(vol, &space);
     if (err)
         return err;
-    uint64_t inodes = space.inodes_free + space.clusters_free;      /* a chunk of inodes for every free cluster, at least one */
+    uint64_t inodes = space.clusters_for_small;     /* a small file takes one cluster */
     *ret_statvfs = (struct statvfs){
         .f_bsize = vmfs_cluster_bytes(vol), .f_frsize = vmfs_cluster_bytes(vol), .f_blocks = space.clusters,
         .f_bfree = space.clusters_free, .f_bavail = space.clusters_for_data, .f_files = space.inodes_used + inodes, .f_ffree = inodes,
