@@ -30,6 +30,10 @@ class Command:
         """Whether both outcomes are right, as with a backup that is damaged somewhere."""
         return False
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        """Whether it may be refused, without any effect, while that volume is full."""
+        return False
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         """Changes the model after a success."""
         raise NotImplementedError

@@ -208,6 +208,25 @@ check_volume() {
 
 # --- Writes and faults ---
 
+# fill_volume HOST VOLUME data|files: with "files", small files take what is kept for them too.
+fill_volume() {
+    # shellcheck disable=SC2016 # for the host's shell
+    on "$1" bash -c 'mkdir -p "$0" && cd "$0" && ! fallocate -l 4G large || exit 1
+        [[ $1 == data ]] || while echo text >"$SRANDOM"; do :; done' "/vmfs/$2/fill" "$3"
+}
+
+sees_room() { (($(on "$1" stat -f -c '%a * 2 > %b' "/vmfs/$2"))); }
+
+# free_volume HOST VOLUME
+free_volume() {
+    local host hosts volumes
+    site_of "$1"
+    on "$1" rm -rf "/vmfs/$2/fill"
+    for host in "${hosts[@]}"; do
+        lab_wait 60 "$host to see the free space" sees_room "$host" "$2" || return
+    done
+}
+
 kill_host() { "$lab_sh" kill "$1"; }
 
 # kill_host_during HOST SECONDS ARGUMENT...: that long after starting a botella command there.

@@ -2,7 +2,7 @@
 dist_check_SCRIPTS += tests/model-based/test-fixed-seed.sh tests/model-based/test-second-site.sh
 SYSTEM_TESTS += tests/model-based/test-fixed-seed.sh tests/model-based/test-second-site.sh
 QUICK_SYSTEM_TESTS += tests/model-based/test-fixed-seed.sh
-dist_check_SCRIPTS += tests/model-based/test-balance.sh
-SYSTEM_TESTS += tests/model-based/test-balance.sh
+dist_check_SCRIPTS += tests/model-based/test-balance.sh tests/model-based/test-full-volumes.sh
+SYSTEM_TESTS += tests/model-based/test-balance.sh tests/model-based/test-full-volumes.sh
 EXTRA_DIST += docs/internals/model-test.md tests/model-based/helpers.sh \
 	$(wildcard $(srcdir)/tests/model-based/*.py)

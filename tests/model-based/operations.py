@@ -106,6 +106,7 @@ OPERATIONS = {
     "cluster-config": Operation(1, scenario=ops_file.cluster_config),
     "kill-host": Operation(1, scenario=scenarios.kill_host),
     "crash": Operation(1),  # the same during an interruptible command
+    "full": Operation(2),  # some commands while a volume is full: see Sequence.while_full()
     # Three of the commands above, one on each host: see Sequence.choose_group().
     "parallel": Operation(4),
     "race": Operation(6),

@@ -104,6 +104,9 @@ class Restore(RestoreCommand):
         if self.keep_identity and model.by_uuid(self.uuid):
             yield "a guest has that UUID"
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume == self.volume
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         uuid = self.uuid if self.keep_identity else reply.learn("uuid", ["uuid"])
         guest = as_restored(self.point, self.new_name, self.volume, uuid)
@@ -134,6 +137,9 @@ class Replace(RestoreCommand):
         if any(Image("", image.file) not in saved
                for image in self.guest(model).machine.disks.values()):
             yield "it has a disk that the restore point lacks"
+
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume == self.volume
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         reply.expect(["replaced"], [self.name in model.guests])

@@ -29,6 +29,9 @@ class DiskAdd(Command):
         self.volume = dice.volume() if dice.chance(0.5) else ""
         self.words = ["disk", "add", self.name, MIB] + ["--on", self.volume] * bool(self.volume)
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume == (self.volume or self.guest(model).volume)
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         guest, device, path = self.guest(model), reply.json["device"], reply.json["path"]
         number = int(device.removeprefix("disk."))
@@ -115,6 +118,9 @@ class DiskMove(DiskCommand):
         if self.destination(model) in self.guest(model).machine.images:
             yield "the destination exists"
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume == self.volume
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         check_copied(reply, [self.guest(model).machine.images[self.image(model)]])
         self.apply_unanswered(model, lab)
@@ -132,6 +138,9 @@ class Move(Command):
         guest = self.guest(model)
         if guest.volume == self.volume:
             yield "it is on that volume"
+
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume == self.volume
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         check_copied(reply, list(self.guest(model).machine.local().images.values()))

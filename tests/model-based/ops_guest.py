@@ -27,6 +27,9 @@ class Create(Command):
         self.network = model.site.network * dice.chance(0.5)
         self.words += [f"nic.0.network={self.network}"] * bool(self.network)
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume == self.volume
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         image = Image("", "disk0.img")
         machine = Machine({"memory": "16M", "nic.0.network": self.network, "qemu.args": MONITOR},
@@ -106,6 +109,9 @@ class Deploy(Command):
             yield "it is not a template"
         if self.guest(model).machine.spans_volumes():
             yield "it has a disk on another volume"
+
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume in (self.volume, self.guest(model).volume)
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         template = self.guest(model)

@@ -20,6 +20,9 @@ class IsoAdd(Command):
         if self.path in model.isos:
             yield "the image exists"
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return self.path.startswith(f"/vmfs/{volume}/")
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         model.isos.add(self.path)
 

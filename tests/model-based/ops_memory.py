@@ -29,6 +29,9 @@ class Suspend(Command):
     def may_fail(self, model: Model) -> bool:
         return self.guest(model).has_pending_device()
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume in self.guest(model).volumes()
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         guest = self.guest(model)
         guest.host, guest.memory = None, Memory(guest.machine.contents())

@@ -24,6 +24,9 @@ class Snapshot(Command):
         if not self.guest(model).machine.images:
             yield "it has no disk image"
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume in self.guest(model).volumes()
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         self.apply_unanswered(model, lab)
 
@@ -81,6 +84,9 @@ class Rollback(SnapshotCommand):
             if image != image.revived() and image.revived().file in names:
                 yield "another file has the name of one that was set aside"
 
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume in self.guest(model).volumes()
+
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         self.apply_unanswered(model, lab)
 
@@ -117,6 +123,9 @@ class Clone(SnapshotCommand):
 
     def left_out(self, model: Model) -> list[int]:
         return [number for number, data in self.source(model).contents().items() if data is None]
+
+    def needs_room(self, model: Model, volume: str) -> bool:
+        return volume in self.guest(model).volumes()
 
     def apply(self, model: Model, reply: Reply, lab: Lab) -> None:
         origin = self.guest(model)

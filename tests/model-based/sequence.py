@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 """One random sequence: chooses each step, runs it and checks the result."""
+import re
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -19,6 +20,8 @@ from settle import settle
 Totals = Counter[tuple[str, bool]]  # by operation, and whether it succeeded
 TRIES = 20
 GROUPS = ("parallel", "race", "race-set")
+COMMANDS_WHILE_FULL = 4
+NO_ROOM = re.compile(r"[Nn]o space left|needed|needs \d")
 
 
 class Sequence:
@@ -76,6 +79,8 @@ class Sequence:
                 command.follow_up(self.model, self.lab)
         elif name == "crash":
             self.crash(dice)
+        elif name == "full":
+            self.while_full(dice)
         else:
             return self.run_group(self.choose_group(name, dice), dice, contended=name == "race")
         settle(self.model, self.lab)
@@ -168,6 +173,35 @@ class Sequence:
         except Mismatch as mismatch:
             self.lab.script.comment(f"It has had some effect: {mismatch}")
             command.apply_unanswered(self.model, self.lab)
+
+    def while_full(self, dice: Dice) -> None:
+        """A command has its whole effect, or none if it adds something to the full volume."""
+        model, lab, volume = self.model, self.lab, dice.guest(self.model).volume
+        names = [name for name, op in self.operations.items()
+                 if op.command and not name.startswith(("site-", "job-"))]
+        kind, played = dice.one(("data", "files")), 0
+        for name in dice.sample(names, len(names)):
+            if model.bin:  # the model cannot tell how much of it would give way
+                lab.botella(dice.host(), "bin", "purge", "--all", "--yes").exited(0)
+                model.bin.clear()
+            try:
+                command = self.choose(name, dice)
+            except NotApplicable:
+                continue
+            if command.is_alone(model):
+                continue
+            lab.helper("fill_volume", dice.host(), volume, kind)
+            reply = lab.botella(dice.host(), *command.words)
+            if (reply.status and command.needs_room(model, volume)
+                    and NO_ROOM.search(reply.output + reply.errors)):
+                reply.refused("the volume is full")
+            else:
+                command.judge(model, reply, lab)
+            self.totals[name, not reply.status] += 1
+            self.check(model, dice.host(), [check for check in self.checks if check is not points])
+            if (played := played + 1) == COMMANDS_WHILE_FULL:
+                break
+        lab.helper("free_volume", dice.host(), volume)
 
     def check(self, model: Model, host: str, checks: list[Check] | None = None) -> None:
         """All at once, but for the trial restores, whose guest the others must not see."""
