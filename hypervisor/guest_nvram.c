@@ -2,6 +2,7 @@
 #include "hypervisor/guest_nvram.h"
 
 #include "base/file.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "hypervisor/guest_folder.h"
 #include "hypervisor/host/secure_boot.h"
@@ -9,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -54,7 +56,8 @@ make_vars(const char *folder, const struct guest_conf *conf, char *why, size_t w
     if (!error)
         error = file_replace(path, bytes, size, 0600);
     if (error)
-        snprintf(why, why_size, "%s cannot be created: %s", path, bot_strerror(error));
+        snprintf(why, why_size, "%s cannot be created: %s; it needs %zu KiB", path,
+                 bot_strerror(error), size >> 10);
     return error;
 }
 
@@ -153,6 +156,12 @@ guest_nvram_enroll(const char *folder, bool dry_run, bool *ret_changed, char *wh
     }
     *ret_changed = !secure_boot_is_current(old, size);
     error = secure_boot_enroll(memcpy(new, old, size), size, why, why_size);
+    /* For the saved copy, and for what a snapshot shares. */
+    if (!error && *ret_changed) {
+        char mount[GUEST_FOLDER_PATH_SIZE];
+        snprintf(mount, sizeof mount, "%s", folder);
+        error = room_check(dirname(dirname(mount)), 2 * size + ROOM_FILES_BYTES, why, why_size);
+    }
     if (error || dry_run || !*ret_changed)
         return error;
     error = exists ? overwrite(path, saved, old, new, size) : file_replace(path, new, size, 0600);

@@ -5,6 +5,7 @@
  */
 #include "base/file.h"
 #include "base/log.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_key.h"
@@ -182,7 +183,9 @@ static void
 create_work(void *arg)
 {
     struct edit *edit = arg;
-    edit->error = guest_define(edit->volume, edit->name, edit->conf, edit->disks, &edit->saved, edit->why, sizeof edit->why);
+    edit->error = room_check(edit->volume, 0, edit->why, sizeof edit->why);
+    if (!edit->error)
+        edit->error = guest_define(edit->volume, edit->name, edit->conf, edit->disks, &edit->saved, edit->why, sizeof edit->why);
 }
 
 static void

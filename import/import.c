@@ -7,6 +7,7 @@
 #include "import/calls.h"
 
 #include "api/args.h"
+#include "base/room.h"
 #include "base/rpc.h"
 #include "base/scope.h"
 #include "base/text.h"
@@ -410,6 +411,16 @@ build(struct import *import, struct guest *guest)
     return error;
 }
 
+/* Zeros take no space, so only the copy shows how much of this is needed. */
+static const char *
+most_needed(const struct guest *guest, char to[32])
+{
+    uint64_t bytes = 0;
+    for (size_t n = 0; n < guest->fill.count; n++)
+        bytes += guest->fill.media[n].image.bytes;
+    return bytes ? text_format_size(bytes, to, 32) : NULL;
+}
+
 /* Checks the definitions with and without --virtio, now that the disks are known. */
 static int
 preview(const struct import *import, struct guest *guest)
@@ -477,8 +488,14 @@ import_guest(struct import *import, json_t *machine)
         error = fill_prepare(&guest->fill);
     if (!error)
         error = preview(import, guest);
+    struct why *why = &import->job->why;
+    char most[32];
+    if (!error && most_needed(guest, most))
+        error = room_check(import->volume, ROOM_FILES_BYTES, why->text, sizeof why->text);
     if (!error && !import->dry_run)
         error = build(import, guest);
+    if (error == -ENOSPC && most_needed(guest, most))
+        why_set(why, "%s; its disks need up to %s", why->text, most);
     if (error)
         error = datastore_explain(&import->source.datastore, error, &import->job->why);
     else
@@ -557,6 +574,8 @@ import_source(struct import *import, json_t *result)
     if (import->is_warm)
         member_set_flag(result, "warm", true);
     error = choose_guests(import);
+    if (!error && is_cold)
+        error = room_check(import->volume, 0, why->text, sizeof why->text);
     if (!error && is_cold && !import->dry_run)
         error = guest_stage_open(import->volume, &import->stage, why->text, sizeof why->text);
     return error ? error : import_chosen(import, result);

@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/recycle.h"
+#include "base/room.h"
 #include "base/rpc.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -52,8 +53,8 @@ work_check_space(struct work *work, const struct work_volume *volume, uint64_t b
         return work_fail_at(work, error, volume->mount_point);
     if (bytes <= free_bytes)
         return 0;
-    return work_fail(work, -ENOSPC, "not enough space on volume %s: %s needed, %s free",
-                     volume->label, text_format_size(bytes, needed, sizeof needed),
+    return work_fail(work, -ENOSPC, ROOM_MESSAGE, volume->label,
+                     text_format_size(bytes, needed, sizeof needed),
                      text_format_size(free_bytes, available, sizeof available));
 }
 

@@ -7,6 +7,7 @@
 #include "backup/site/role.h"
 #include "backup/worker/restore.h"
 #include "base/clock.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/bin/tree.h"
@@ -107,8 +108,10 @@ publish_clone(struct site_replica *replica, const json_t *point, json_t *report,
     const char *name = json_text(report, "guest"), *uuid = json_text(report, "uuid");
     char directory[GUEST_STAGE_PATH_SIZE];
     struct guest_stage *stage = NULL;
-    int error = guest_stage_open(json_text(replica->folder.volume, "mount_point"), &stage,
-                                 WHY(site));
+    const char *mount_point = json_text(replica->folder.volume, "mount_point");
+    int error = room_check(mount_point, 0, WHY(site));
+    if (!error)
+        error = guest_stage_open(mount_point, &stage, WHY(site));
     if (!error)
         error = guest_stage_add(stage, name, directory, WHY(site));
     if (!error && lsetxattr(directory, CLONE_MARK, uuid, strlen(uuid), 0))

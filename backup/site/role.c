@@ -582,6 +582,9 @@ int
 site_prepare_activation(struct site_replica *replica, struct site_activation *how, json_t *report)
 {
     int error = define(replica, how, report);
+    /* Other errors are for the activation to find, after it has put the files in place. */
+    if (!error && !how->is_imagined && check_room(replica, how->point) == -ENOSPC)
+        error = -ENOSPC;
     return error ? error : claim(replica, json_text(report, "guest"), &how->identity, &how->lock);
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/guest_confine.h"
@@ -30,10 +31,14 @@ make_folder(struct change *change, const char *folder, mode_t mode)
 int
 change_make_folders(struct change *change, const char *path, mode_t mode)
 {
-    char folder[CHANGE_PATH_SIZE], above[CHANGE_PATH_SIZE];
+    char folder[CHANGE_PATH_SIZE], above[CHANGE_PATH_SIZE], mount[CHANGE_PATH_SIZE];
+    char why[GUEST_WHY_SIZE];
     snprintf(folder, sizeof folder, "%s", path);
     snprintf(above, sizeof above, "%s", dirname(folder));
-    int error = make_folder(change, dirname(above), 0755);
+    snprintf(mount, sizeof mount, "%s", dirname(above));
+    if (room_check(dirname(mount), 0, why, sizeof why))
+        return change_fail(change, -ENOSPC, "%s", why);
+    int error = make_folder(change, above, 0755);
     return error ? error : make_folder(change, folder, mode);
 }
 

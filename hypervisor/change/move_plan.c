@@ -3,6 +3,7 @@
 #include "hypervisor/change/move.h"
 
 #include "base/recycle.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -209,14 +210,15 @@ check_item(struct change *change, struct move *move, unsigned i, const json_t *n
 static int
 check_space(struct change *change, const struct move *move, uint64_t bytes)
 {
-    char needed[32], left[32];
+    char needed[32], left[32], why[GUEST_WHY_SIZE];
     uint64_t free_bytes = 0;
     const char *mount = move_mount(change, move->to);
     int error = mount ? recycle_available_bytes(mount, &free_bytes) : -ENODEV;
     if (error)
         return change_fail(change, error, "%s: %s", move->to, bot_strerror(error));
     if (bytes <= free_bytes)
-        return 0;
+        return room_check(mount, 0, why, sizeof why) ? change_fail(change, BOT_EREFUSED, "%s", why)
+                                                     : 0;
     return change_fail(change, BOT_EREFUSED, "volume %s has %s free, but %s are needed", move->to,
                        text_format_size(free_bytes, left, sizeof left),
                        text_format_size(bytes, needed, sizeof needed));

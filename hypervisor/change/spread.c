@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/read_batch.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "hypervisor/change/move.h"
@@ -243,6 +244,9 @@ call_create(struct change *change)
     CLEANUP_JSON json_t *disks = spread_disks(&spread), *taken = json_array();
     if (!json_array_size(disks))
         return disks ? spread_pass(change) : -ENOMEM;
+    char why[GUEST_WHY_SIZE]; /* before the guest is paused */
+    if (!guest_snapshot_is_backup_base(name) && room_check(change->volume, 0, why, sizeof why))
+        return change_fail(change, -ENOSPC, "%s", why);
     error = spread_check_disks(&spread, disks, "; --partial leaves out other volumes");
     if (!error)
         error = spread_begin(&spread, "create", name, disks);

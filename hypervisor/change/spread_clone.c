@@ -3,6 +3,7 @@
 #include "hypervisor/change/spread.h"
 
 #include "base/file.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "base/table.h"
 #include "base/text.h"
@@ -64,7 +65,9 @@ static int
 open_stage(struct cloning *cloning)
 {
     struct change *change = cloning->spread->change;
-    int error = guest_stage_open(change->volume, &cloning->stage, cloning->why,
+    int error = room_check(change->volume, 0, cloning->why, sizeof cloning->why);
+    if (!error)
+        error = guest_stage_open(change->volume, &cloning->stage, cloning->why,
                                  sizeof cloning->why);
     if (!error)
         error = guest_stage_add(cloning->stage, cloning->name, cloning->folder, cloning->why,

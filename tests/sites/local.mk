@@ -21,4 +21,6 @@ site_scripts += tests/sites/test-site-checks.sh tests/sites/test-full-and-old.sh
 site_scripts += tests/sites/test-maximums.sh tests/sites/test-clock-jumps.sh
 SYSTEM_TESTS += $(site_scripts)
 dist_check_SCRIPTS += $(site_scripts)
+SYSTEM_TESTS += tests/sites/test-full-verbs.sh
+dist_check_SCRIPTS += tests/sites/test-full-verbs.sh
 EXTRA_DIST += tests/sites/common.sh tests/sites/corpus

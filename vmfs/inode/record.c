@@ -15,20 +15,12 @@
 static const struct {
     const char *folder; /* in the root; it is a record itself */
     unsigned depth;     /* of the directory, at most: 1 is the folder */
-    const char *name; /* a pattern; NULL: any directory */
+    const char *name;   /* a pattern; NULL: any directory */
 } records[] = {
-    { "vms", 1, NULL },
-    { "vms", 2, "guest.conf" },
-    { "vms", 2, ".guest.conf.*" },
-    { "vms", 2, "run.json" },
-    { "vms", 2, ".snapshot-*" },
-    { "disks", 1, NULL },
-    { ".locks", 1, "*" },
-    { ".backup-locks", 1, "*" },
-    { ".moves", 1, "*" },
-    { ".reservations", 1, "*" },
-    { ".recycle", DEPTH_MAX, "*" },
-    { ".replicas", DEPTH_MAX, "*" },
+    { "vms", 1, NULL },          { "vms", 2, "guest.conf" },     { "vms", 2, ".guest.conf.*" },
+    { "vms", 2, "run.json" },    { "vms", 2, ".snapshot-*" },    { "disks", 1, NULL },
+    { ".locks", 1, "*" },        { ".backup-locks", 1, "*" },    { ".moves", 1, "*" },
+    { ".reservations", 1, "*" }, { ".recycle", DEPTH_MAX, "*" }, { ".replicas", DEPTH_MAX, "*" },
 };
 
 /* The folder in the root that 'dir' lies in, unless '*ret_depth' is 0 or exceeds DEPTH_MAX. */
@@ -64,7 +56,8 @@ vmfs_name_is_record(struct vmfs_inode *dir, const char *name, bool is_dir)
     for (size_t i = 0; !result && i < ARRAY_SIZE(records); i++) {
         if (depth == 0) {
             result = strcmp(name, records[i].folder) == 0;
-        } else if (depth <= records[i].depth && (records[i].name ? fnmatch(records[i].name, name, 0) == 0 : is_dir)) {
+        } else if (depth <= records[i].depth &&
+                   (records[i].name ? fnmatch(records[i].name, name, 0) == 0 : is_dir)) {
             int err = vmfs_name_find(root, records[i].folder, &entry);
             result = err == -ENOENT ? 0 : err ? err : entry.inode == folder;
         }
