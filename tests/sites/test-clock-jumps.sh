@@ -65,7 +65,7 @@ expect 0 "" a host renew a
 back_up +2d
 still_has "$before" backups
 expect 0 "" a undelete gone
-expect 0 "guest.delete" a history tasks --limit 1000
+expect 0 "site.sync" a history tasks --limit 1000
 check openssl verify -CAfile a/etc/botella/pki/{ca,host}.crt
 for day in 3 4 5; do back_up +${day}d; done
 (($(backups | wc -l) == 3)) || fail "old backups do not expire"

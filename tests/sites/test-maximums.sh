@@ -80,7 +80,7 @@ disk_size() {
         same_end "$disk" "$(newest b large)"
     done
     expect 0 "" a start large
-    expect 0 "" a stop large --force
+    expect 0 "" a stop large
     expect 2 "at most 1 PiB" a disk grow large 0 +4K
     expect 2 "at most 1 PiB" a disk add large 1025T
     expect 2 "at most 1 PiB" a create larger memory=32M --disk 1025T --volume large
@@ -96,7 +96,7 @@ disks() {
     expect 0 "" a set wide "${keys[@]}"
     expect 0 "" a start wide
     expect 0 "" a backup run wide --to "$dir/target"
-    expect 0 "" a stop wide --force
+    expect 0 "" a stop wide
     replicate wide
     same a/wide/vms/wide/disk59.img "$(newest b wide disk59.img)"
     expect 3 "60 disks, the limit" a disk add wide 1M
