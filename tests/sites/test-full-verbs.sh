@@ -88,7 +88,7 @@ fill_up() {
 contents() {
     local places=([ab]/*/{vms,disks,iso,.staging,.moves,.recycle}/* b/brim/.replicas/*/*/)
     find "${places[@]}" a/tight/vms/*/.snapshots -type d -print -o -exec cksum {} + |
-        grep -v ' 0 .*/run.json$\|a/fast/.*/.snapshot-backup-' | sort
+        grep -v ' 0 .*/run.json$\|a/fast/.*/.snapshot-' | sort
 }
 # outcome EXPECTED COMMAND...
 outcome() {

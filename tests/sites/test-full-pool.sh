@@ -1,0 +1,70 @@
+#!/bin/bash
+# SPDX-License-Identifier: GPL-2.0-or-later
+# The pool below a thin LUN fills up during a verb.  The verb may wait for room; if it fails, the
+# guest is as before, or a repetition completes it.
+set -euo pipefail
+# shellcheck source=tests/sites/common.sh
+source "$(dirname "$0")/common.sh"
+begin full-pool
+cd "$dir"
+new_cluster a 127.0.86.1 dmz
+mkdir pool target
+mount -t tmpfs -o size=256M none pool
+ln -s pool/thin.lun thin.lun
+for volume in fast thin; do
+    new_volume $volume dmz
+    mount_volume a $volume dmz
+done
+
+refusals() { grep -c 'writes wait until its pool is extended' mount-a.log || true; }
+has_ended_or_waits() { ! kill -0 "$1" || (($(refusals) > $2)); }
+# squeezed VERB...: the pool has 1 MiB left, until the verb ends or the volume waits for room.
+squeezed() {
+    local before status=0 used
+    before=$(refusals)
+    used=$(df -k --output=used pool | tail -n 1)
+    mount -o "remount,size=$((used + 1024))k" pool
+    a "$@" >last.out 2>&1 &
+    wait_until has_ended_or_waits $! "$before"
+    mount -o remount,size=256M pool
+    wait $! || status=$?
+    echo "$*: exit code $status: $(<last.out)"
+    ((status == 0)) || grep -Eqi 'no space|full' last.out || fail "it does not name the cause"
+    return $status
+}
+
+new_guest g 16M
+scribble a/fast/vms/g/disk0.img 0 16384
+cp a/fast/vms/g/disk0.img old.img
+expect 0 "" a backup run g --to "$dir/target"
+disk=a/thin/vms/g/disk0.img
+
+if ! squeezed move g thin; then
+    same a/fast/vms/g/disk0.img old.img
+    check test ! -e a/thin/vms/g
+    expect 0 "" a move g thin
+fi
+same $disk old.img
+
+if squeezed restore g --from "$dir/target" --as copy --volume thin; then
+    same a/thin/vms/copy/disk0.img old.img
+else
+    check test ! -e a/thin/vms/copy
+fi
+
+expect 0 "" a snapshot create g old
+fallocate -p -l 16M $disk
+squeezed rollback g old --yes || fail "a rollback to the newest snapshot needs no data written"
+same $disk old.img
+
+fallocate -p -l 16M $disk
+expect 0 "" a snapshot create g empty
+squeezed rollback g old --yes || expect 0 "" a rollback g old --yes
+same $disk old.img
+
+squeezed snapshot delete g empty || fail "a snapshot cannot be deleted"
+squeezed move g fast || fail "the guest cannot leave"
+same a/fast/vms/g/disk0.img old.img
+wait_until umount a/thin
+wait "${running[mount-a-thin]}"
+expect 0 "" "$builddir/fsck.botella" -n thin.lun
