@@ -78,6 +78,8 @@ read_spare(struct backup_store *store, const struct backup_point *point, void **
                                BACKUP_SPARE_MAX, ret_data, ret_size, why);
     for (size_t i = 0, at = 0; !error && i < point->page_count && at < *ret_size; i++) {
         const struct backup_frame *frame = &point->pages[i].frame;
+        if (backup_pack_has_twin(point, frame->pack))
+            continue;
         if (frame->stored > *ret_size - at ||
             !backup_hash_matches((const char *)*ret_data + at, frame->stored, frame->hash))
             *ret_size = 0;

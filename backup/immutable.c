@@ -199,13 +199,14 @@ backup_prune_mutable(struct backup_store *store, const char *folder, struct back
     };
     if (!expired || !spared)
         return backup_fail(why, -ENOMEM, "out of memory");
-    int error = backup_prune(store, folder, &trial, why);
-    if (error)
+    __attribute__((cleanup(backup_survey_clear))) struct backup_survey survey;
+    int error = backup_survey(store, folder, &survey, why);
+    if (!error && (error = backup_prune_surveyed(store, &survey, &trial, why)))
         return error;
-    if ((error = spare_locked(store, folder, pruning, expired, spared, why)))
+    if (error || (error = spare_locked(store, folder, pruning, expired, spared, why)))
         return backup_fail(why, error, "nothing was deleted: %s", why->text);
     pruning->spared = spared;
-    error = backup_prune(store, folder, pruning, why);
+    error = backup_prune_surveyed(store, &survey, pruning, why);
     pruning->spared = given;
     return error;
 }

@@ -169,6 +169,14 @@ backup_catalog_parse(struct backup_point *point, const char *text, size_t size)
     return cursor.failed ? BOT_ECORRUPT : 0;
 }
 
+bool
+backup_pack_has_twin(const struct backup_point *point, size_t pack)
+{
+    const struct backup_pack *first = &point->packs[pack];
+    return pack + 1 < point->pack_count && !first->raw &&
+           memcmp(first[0].hash, first[1].hash, sizeof first->hash) == 0;
+}
+
 char *
 backup_catalog_format(const struct backup_point *point, size_t *ret_size)
 {
@@ -177,8 +185,11 @@ backup_catalog_format(const struct backup_point *point, size_t *ret_size)
     FILE *out = has_page ? open_memstream(&text, ret_size) : NULL;
     if (!out)
         return NULL;
-    for (size_t i = 0; i < point->page_count; i++)
-        has_page[point->pages[i].frame.pack] = true;
+    for (size_t i = 0; i < point->page_count; i++) {
+        uint32_t pack = point->pages[i].frame.pack;
+        has_page[pack] = true;
+        has_page[pack + backup_pack_has_twin(point, pack)] = true;
+    }
     for (size_t i = 0; i < point->pack_count; i++) {
         const struct backup_pack *pack = &point->packs[i];
         text_hex(pack->hash, sizeof pack->hash, line);

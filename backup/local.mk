@@ -6,6 +6,7 @@ AM_CFLAGS += $(ZSTD_CFLAGS) $(NETTLE_CFLAGS)
 
 noinst_LIBRARIES += backup/libbackup.a
 backup_libbackup_a_SOURCES = \
+	backup/bitmap.c backup/bitmap.h \
 	backup/commit.c backup/commit.h \
 	backup/copy.c \
 	backup/extract.c \
@@ -14,6 +15,7 @@ backup_libbackup_a_SOURCES = \
 	backup/ids.c backup/ids.h \
 	backup/immutable.c backup/immutable.h \
 	backup/index.c \
+	backup/inherit.c backup/inherit.h \
 	backup/lock.c backup/lock.h \
 	backup/manifest.c \
 	backup/overlay.c backup/overlay.h \

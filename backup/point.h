@@ -4,8 +4,8 @@
  *
  *      manifest.json -> catalog -> pages, one per GiB of a file -> frames of data
  *
- * Each level holds the checksums of the next.  Every point has a complete index of its own; only
- * packs of data are shared with earlier points.  No I/O.
+ * Each level holds the checksums of the next.  Every point has a complete catalog of its own, and
+ * shares packs of data and of pages with earlier points.  No I/O.
  */
 #ifndef BOTELLA_BACKUP_POINT_H
 #define BOTELLA_BACKUP_POINT_H
@@ -20,7 +20,8 @@
 #define BACKUP_PAGE_BYTES ((uint64_t)BACKUP_PAGE_BLOCKS * BACKUP_BLOCK_BYTES)
 #define BACKUP_PACK_MAX (32U << 20)
 #define BACKUP_MANIFEST_MAX (1U << 20)
-#define BACKUP_CATALOG_MAX (256U << 20)
+#define BACKUP_CATALOG_MAX (1U << 30)
+#define BACKUP_CATALOG_LINE_BYTES 140 /* about, for a pack or a page */
 #define BACKUP_FILES_MAX 256
 #define BACKUP_FILE_BYTES_MAX (1LL << 50)
 
@@ -110,6 +111,8 @@ int backup_catalog_parse(struct backup_point *point, const char *text,
 char *backup_catalog_format(const struct backup_point *point, size_t *ret_size);
 const struct backup_page_ref *backup_catalog_page(const struct backup_point *point, unsigned file,
                                                   uint64_t number);
+/* Whether the next pack is a second copy of this one, which holds only pages. */
+bool backup_pack_has_twin(const struct backup_point *point, size_t pack);
 
 int backup_page_parse(const struct backup_point *point, const struct backup_page_ref *ref,
                       const char *text, size_t size, struct backup_page *ret_page) BOT_CHECK_RESULT;

@@ -12,7 +12,7 @@
 struct prune {
     struct backup_store *store;
     struct backup_pruning *pruning;
-    struct backup_survey survey;
+    struct backup_survey *survey;
     bool *doomed; /* by entry */
 };
 
@@ -29,7 +29,7 @@ competes(const struct prune *prune, const struct backup_entry *entry, bool with_
 static void
 apply_rules(struct prune *prune, bool with_damaged, int64_t *times, bool *kept)
 {
-    const struct backup_survey *survey = &prune->survey;
+    const struct backup_survey *survey = prune->survey;
     size_t count = 0;
     for (size_t i = survey->count; i-- > 0;) {
         const struct backup_entry *entry = &survey->entries[i];
@@ -46,7 +46,7 @@ apply_rules(struct prune *prune, bool with_damaged, int64_t *times, bool *kept)
 static int
 choose(struct prune *prune, struct target_error *why)
 {
-    const struct backup_survey *survey = &prune->survey;
+    const struct backup_survey *survey = prune->survey;
     const struct backup_pruning *pruning = prune->pruning;
     CLEANUP_FREE int64_t *times = calloc(survey->count + 1, sizeof *times);
     CLEANUP_FREE bool *kept = calloc(survey->count + 1, sizeof *kept);
@@ -89,8 +89,8 @@ check_damaged(struct prune *prune, struct target_error *why)
 {
     const struct backup_entry *newest = NULL;
     size_t count = 0;
-    for (size_t i = 0; i < prune->survey.count; i++) {
-        const struct backup_entry *entry = &prune->survey.entries[i];
+    for (size_t i = 0; i < prune->survey->count; i++) {
+        const struct backup_entry *entry = &prune->survey->entries[i];
         if (prune->doomed[i] || entry->state != BACKUP_DAMAGED)
             continue;
         if (!entry->has_catalog && prune->pruning->keep)
@@ -109,49 +109,22 @@ check_damaged(struct prune *prune, struct target_error *why)
     return 0;
 }
 
-/* Adds 1 to 'users', by pack, for each pack that 'entry' uses. */
-static int
-count_use(struct prune *prune, const struct backup_entry *entry, size_t *users,
-          struct target_error *why)
-{
-    const struct backup_survey *survey = &prune->survey;
-    struct backup_point *point;
-    int error = backup_point_load(prune->store, survey->folder, entry->id, &point, why);
-    if (error)
-        return error;
-    for (size_t n = 0; n < point->pack_count; n++) {
-        const struct backup_stored_pack *pack = backup_survey_pack(survey, point->packs[n].name);
-        if (pack)
-            users[pack - survey->packs]++;
-    }
-    backup_point_free(point);
-    return 0;
-}
-
 static bool
 expires(const struct prune *prune, size_t i)
 {
-    return prune->doomed[i] && prune->survey.entries[i].state != BACKUP_INCOMPLETE;
+    return prune->doomed[i] && prune->survey->entries[i].state != BACKUP_INCOMPLETE;
 }
 
 /* Flags the packs that all expiring points use: they would be no help against damage there. */
-static int
-flag_shared(struct prune *prune, struct target_error *why)
+static void
+flag_shared(struct prune *prune)
 {
-    const struct backup_survey *survey = &prune->survey;
-    CLEANUP_FREE size_t *users = calloc(survey->pack_count + 1, sizeof *users);
-    size_t count = 0;
-    int error = 0;
-    if (!users)
-        return backup_fail(why, -ENOMEM, "out of memory");
-    for (size_t i = 0; !error && i < survey->count; i++) {
-        count += expires(prune, i);
-        if (expires(prune, i) && survey->entries[i].has_catalog)
-            error = count_use(prune, &survey->entries[i], users, why);
-    }
+    const struct backup_survey *survey = prune->survey;
     for (size_t n = 0; n < survey->pack_count; n++)
-        survey->packs[n].flag = users[n] == count;
-    return error;
+        survey->packs[n].flag = prune->pruning->skips_shared;
+    for (size_t i = 0; i < survey->count; i++)
+        for (size_t n = 0; expires(prune, i) && n < survey->pack_count; n++)
+            survey->packs[n].flag &= backup_survey_uses(&survey->entries[i], n);
 }
 
 /* Reads the points that displace older ones. */
@@ -159,14 +132,15 @@ static int
 verify_successors(struct prune *prune, struct target_error *why)
 {
     bool displaces = false;
-    int error = prune->pruning->skips_shared ? flag_shared(prune, why) : 0;
-    prune->survey.lock = prune->pruning->lock;
-    for (size_t i = 0; !error && i < prune->survey.count; i++) {
-        struct backup_entry *entry = &prune->survey.entries[i];
+    int error = 0;
+    flag_shared(prune);
+    prune->survey->lock = prune->pruning->lock;
+    for (size_t i = 0; !error && i < prune->survey->count; i++) {
+        struct backup_entry *entry = &prune->survey->entries[i];
         displaces |= expires(prune, i);
         if (!displaces || prune->doomed[i] || !competes(prune, entry, false))
             continue;
-        error = backup_verify_checksums(prune->store, &prune->survey, entry, why);
+        error = backup_verify_checksums(prune->store, prune->survey, entry, why);
         if (!error && entry->state != BACKUP_OK)
             error = backup_fail(why, BOT_ECORRUPT,
                                 "restore point %s has failed its verification: %s; back up the "
@@ -177,40 +151,37 @@ verify_successors(struct prune *prune, struct target_error *why)
 }
 
 /* Flags the packs that the remaining points use, and no others. */
-static int
-flag_used(struct prune *prune, struct target_error *why)
+static void
+flag_used(struct prune *prune)
 {
-    const struct backup_survey *survey = &prune->survey;
-    CLEANUP_FREE size_t *users = calloc(survey->pack_count + 1, sizeof *users);
-    const char *unreadable = ""; /* the newest such point; it may use any pack that is not newer */
-    int error = 0;
-    if (!users)
-        return backup_fail(why, -ENOMEM, "out of memory");
-    for (size_t i = 0; !error && i < survey->count; i++) {
-        if (prune->doomed[i])
-            continue;
-        if (survey->entries[i].has_catalog)
-            error = count_use(prune, &survey->entries[i], users, why);
-        else
-            unreadable = survey->entries[i].id;
+    const struct backup_survey *survey = prune->survey;
+    for (size_t n = 0; n < survey->pack_count; n++) {
+        struct backup_stored_pack *pack = &survey->packs[n];
+        pack->flag = false;
+        for (size_t i = 0; !pack->flag && i < survey->count; i++) {
+            const struct backup_entry *entry = &survey->entries[i];
+            /* A point without a readable catalog may use any pack that is not newer. */
+            bool uses = entry->has_catalog
+                            ? backup_survey_uses(entry, n)
+                            : strncmp(pack->name, entry->id, BACKUP_ID_SIZE - 1) <= 0;
+            pack->flag = uses && !prune->doomed[i];
+        }
     }
-    for (size_t n = 0; n < survey->pack_count; n++)
-        survey->packs[n].flag = users[n] ||
-                                strncmp(survey->packs[n].name, unreadable, BACKUP_ID_SIZE - 1) <= 0;
-    return error;
 }
 
 static int
 decide(struct prune *prune, struct target_error *why)
 {
-    int error = check_listing(&prune->survey, why);
+    int error = check_listing(prune->survey, why);
     if (!error)
         error = choose(prune, why);
     if (!error)
         error = check_damaged(prune, why);
     if (!error && prune->pruning->keep && prune->pruning->lock)
         error = verify_successors(prune, why);
-    return error ? error : flag_used(prune, why);
+    if (!error)
+        flag_used(prune);
+    return error;
 }
 
 /* --- the removal ------------------------------------------------------------------------------ */
@@ -257,7 +228,7 @@ remove_point(struct prune *prune, const char *id, struct target_error *why)
 {
     static const char *const in_order[] = { BACKUP_COMPLETE, BACKUP_MANIFEST, BACKUP_SCRIPT,
                                             BACKUP_SPARE, BACKUP_CATALOG };
-    struct backup_path path = backup_path("%s/%s", prune->survey.folder, id);
+    struct backup_path path = backup_path("%s/%s", prune->survey->folder, id);
     int error = backup_lock_renew(prune->pruning->lock, true, why);
     for (size_t i = 0; !error && i < ARRAY_SIZE(in_order); i++)
         error = remove_surely(prune, backup_path("%s/%s", path.text, in_order[i]).text, why);
@@ -268,8 +239,8 @@ static int
 remove_points(struct prune *prune, struct target_error *why)
 {
     struct backup_pruning *pruning = prune->pruning;
-    for (size_t i = 0; i < prune->survey.count; i++) {
-        const struct backup_entry *entry = &prune->survey.entries[i];
+    for (size_t i = 0; i < prune->survey->count; i++) {
+        const struct backup_entry *entry = &prune->survey->entries[i];
         pruning->kept += !prune->doomed[i];
         if (!prune->doomed[i])
             continue;
@@ -285,7 +256,7 @@ remove_points(struct prune *prune, struct target_error *why)
 static int
 remove_packs(struct prune *prune, struct target_error *why)
 {
-    const struct backup_survey *survey = &prune->survey;
+    const struct backup_survey *survey = prune->survey;
     struct backup_lock *lock = prune->pruning->lock;
     int error = lock ? backup_lock_renew(lock, true, why) : 0;
     for (size_t i = 0; !error && i < survey->pack_count; i++) {
@@ -311,7 +282,7 @@ remove_packs(struct prune *prune, struct target_error *why)
 static int
 tidy_data(struct prune *prune, struct target_error *why)
 {
-    struct backup_path data = backup_path("%s/data", prune->survey.folder);
+    struct backup_path data = backup_path("%s/data", prune->survey->folder);
     struct target_listing list;
     int error = backup_store_list(prune->store, data.text, &list, why);
     for (size_t i = 0; !error && i < list.count; i++)
@@ -327,7 +298,7 @@ tidy_data(struct prune *prune, struct target_error *why)
 static int
 tidy(struct prune *prune, struct target_error *why)
 {
-    const struct backup_survey *survey = &prune->survey;
+    const struct backup_survey *survey = prune->survey;
     json_auto_t *ids = json_array();
     int error = tidy_data(prune, why);
     for (size_t i = 0; !error && i < survey->count; i++) {
@@ -348,16 +319,25 @@ int
 backup_prune(struct backup_store *store, const char *folder, struct backup_pruning *pruning,
              struct target_error *why)
 {
-    struct prune prune = { store, pruning };
-    int error = backup_survey(store, folder, &prune.survey, why);
-    CLEANUP_FREE bool *doomed = calloc(prune.survey.count + 1, sizeof *doomed);
-    prune.doomed = doomed;
-    if (!doomed) {
-        backup_survey_clear(&prune.survey);
+    struct backup_survey survey;
+    int error = backup_survey(store, folder, &survey, why);
+    if (error)
+        backup_fail(why, error, "nothing was deleted: %s", why->text);
+    else
+        error = backup_prune_surveyed(store, &survey, pruning, why);
+    backup_survey_clear(&survey);
+    return error;
+}
+
+int
+backup_prune_surveyed(struct backup_store *store, struct backup_survey *survey,
+                      struct backup_pruning *pruning, struct target_error *why)
+{
+    CLEANUP_FREE bool *doomed = calloc(survey->count + 1, sizeof *doomed);
+    struct prune prune = { store, pruning, survey, doomed };
+    if (!doomed)
         return backup_fail(why, -ENOMEM, "out of memory");
-    }
-    if (!error)
-        error = decide(&prune, why);
+    int error = decide(&prune, why);
     if (error)
         backup_fail(why, error, "nothing was deleted: %s", why->text);
     else
@@ -366,6 +346,5 @@ backup_prune(struct backup_store *store, const char *folder, struct backup_pruni
         error = remove_packs(&prune, why);
     if (!error && pruning->lock)
         error = tidy(&prune, why);
-    backup_survey_clear(&prune.survey);
     return error;
 }

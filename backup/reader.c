@@ -110,8 +110,13 @@ fetch_page(struct backup_reader *reader, const struct backup_page_ref *ref,
     int error = fetch(reader, &ref->frame, reader->text, why);
     if (!backup_gives_up(point, error))
         return error;
+    if (backup_pack_has_twin(point, ref->frame.pack)) {
+        struct backup_frame twin = ref->frame;
+        twin.pack++;
+        return fetch(reader, &twin, reader->text, why);
+    }
     for (const struct backup_page_ref *before = point->pages; before < ref; before++)
-        at += before->frame.stored;
+        at += backup_pack_has_twin(point, before->frame.pack) ? 0 : before->frame.stored;
     error = target_get(reader->store->target,
                        backup_path("%s/%s/" BACKUP_SPARE, point->folder, point->id).text, at,
                        reader->stored, ref->frame.stored, &second);

@@ -10,6 +10,7 @@ umask 077
 
 here=$(cd -- "$(dirname -- "${BASH_SOURCE[0]}")" && pwd -P)
 key_file='' data_key='' scratch='' salvage='' fault='' losses=0
+pack_name='^[0-9a-fTZ-]+/[0-9]+$'
 
 usage() {
     cat <<'HELP'
@@ -115,10 +116,10 @@ fetch() {
     [[ $(sha <"$scratch/frame") == "$4" ]]
 }
 
-# decode PACK AT STORED RAW SHA256 OUTPUT [OFFSET_IN_PAGES]: sets $fault if a salvage gives it up.
+# decode PACK AT STORED RAW SHA256 OUTPUT [SECOND_COPY AT]: sets $fault if a salvage gives it up.
 decode() {
     local pack=$here/../data/$1.pack frame=$scratch/frame nonce
-    [[ $1 =~ ^[0-9a-fTZ-]+/[0-9]+$ ]] || die "the index is damaged"
+    [[ $1 =~ $pack_name ]] || die "the index is damaged"
     numbers "$2" "$3" "$4"
     fault=''
     if ! fetch "$pack" "$2" "$3" "$5"; then
@@ -126,7 +127,7 @@ decode() {
         fault="data/$1.pack is damaged at offset $2"
         [[ -f $pack ]] || fault="data/$1.pack is missing"
         [[ -n $salvage ]] || die "$fault; --salvage recovers the rest"
-        if [[ -z ${7-} ]] || ! fetch "$here/pages" "$7" "$3" "$5"; then return 0; fi
+        if [[ -z ${7-} ]] || ! fetch "$7" "$8" "$3" "$5"; then return 0; fi
         fault=''
     fi
     if [[ -n $data_key ]]; then
@@ -141,15 +142,27 @@ decode() {
 
 # extract_file NUMBER OUTPUT SIZE: lines "OFFSET LENGTH WHY" of what is lost go to $scratch/lost.
 extract_file() {
-    local kind file gib page offset length skip frame decoded spare=0
+    local kind file gib page offset length skip frame decoded spare=0 second last=()
+    local -A twins=()
     : >"$scratch/lost"
     while read -r kind file gib page; do
+        if [[ $kind == pack && $page == '0 '* ]]; then # it holds only pages
+            [[ $file =~ $pack_name ]] || die "the index is damaged"
+            [[ $page != "${last[1]-}" ]] || twins[${last[0]}]=$file
+            last=("$file" "$page")
+        fi
         [[ $kind == page ]] || continue
         read -ra page <<<"$page"
+        [[ ${page[0]} =~ $pack_name ]] || die "the index is damaged"
         numbers "$gib" "${page[2]}"
-        spare=$((spare + page[2])) decoded=''
+        if [[ ${twins[${page[0]}]-} ]]; then
+            second=("$here/../data/${twins[${page[0]}]}.pack" "${page[1]}")
+        else
+            second=("$here/pages" "$spare") spare=$((spare + page[2]))
+        fi
         [[ $file == "$1" ]] || continue
-        decode "${page[@]:0:5}" "$scratch/page" $((spare - page[2]))
+        decoded=''
+        decode "${page[@]:0:5}" "$scratch/page" "${second[@]}"
         if [[ -n $fault ]]; then
             offset=$((gib << 30)) length=$(($3 - (gib << 30)))
             echo "$offset $((length < 1 << 30 ? length : 1 << 30)) index" >>"$scratch/lost"

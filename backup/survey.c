@@ -146,16 +146,44 @@ confirm_pack(struct backup_store *store, struct backup_survey *survey,
     return error == -ENOENT ? 0 : error;
 }
 
-/* Catalogs are large, so only one is in memory at a time. */
 static int
-check_entry(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
-            struct target_error *why)
+note_uses(struct backup_survey *survey, struct backup_entry *entry)
+{
+    free(entry->uses);
+    if (!(entry->uses = calloc(survey->pack_count / 8 + 1, 1)))
+        return backup_fail(&entry->why, -ENOMEM, "out of memory");
+    for (size_t i = 0; i < entry->point->pack_count; i++) {
+        const struct backup_pack *pack = &entry->point->packs[i];
+        struct backup_stored_pack *stored = backup_survey_pack(survey, pack->name);
+        if (!stored)
+            continue;
+        size_t n = (size_t)(stored - survey->packs);
+        entry->uses[n / 8] |= (uint8_t)(1U << n % 8);
+        memcpy(stored->hash, pack->hash, sizeof stored->hash);
+    }
+    entry->has_catalog = true;
+    return 0;
+}
+
+bool
+backup_survey_uses(const struct backup_entry *entry, size_t pack)
+{
+    return entry->has_catalog && entry->uses[pack / 8] >> pack % 8 & 1;
+}
+
+/* Catalogs are large, so only one is in memory at a time. */
+int
+backup_survey_check(struct backup_store *store, struct backup_survey *survey,
+                    struct backup_entry *entry, struct target_error *why)
 {
     struct backup_point *point = entry->point;
+    if (!point)
+        return 0;
     int error = backup_point_catalog(store, point, &entry->why);
-    entry->has_catalog = !error;
     for (size_t i = 0; !error && i < point->pack_count; i++)
         error = confirm_pack(store, survey, &point->packs[i], &entry->why);
+    if (!error)
+        error = note_uses(survey, entry);
     for (size_t i = 0; !error && i < point->pack_count; i++) {
         const char *name = point->packs[i].name;
         const char *fault = backup_survey_fault(survey, &point->packs[i]);
@@ -178,8 +206,8 @@ check_entry(struct backup_store *store, struct backup_survey *survey, struct bac
 }
 
 int
-backup_survey(struct backup_store *store, const char *folder, struct backup_survey *ret_survey,
-              struct target_error *why)
+backup_survey_newest(struct backup_store *store, const char *folder,
+                     struct backup_survey *ret_survey, struct target_error *why)
 {
     json_auto_t *ids = json_array();
     const char *id;
@@ -190,9 +218,18 @@ backup_survey(struct backup_store *store, const char *folder, struct backup_surv
         error = list_packs_of(store, ret_survey, id, why);
     if (!error)
         error = read_manifests(store, ret_survey, ids, why);
-    for (size_t i = 0; !error && i < ret_survey->count; i++)
-        if (ret_survey->entries[i].point)
-            error = check_entry(store, ret_survey, &ret_survey->entries[i], why);
+    if (error || !ret_survey->count)
+        return error;
+    return backup_survey_check(store, ret_survey, &ret_survey->entries[ret_survey->count - 1], why);
+}
+
+int
+backup_survey(struct backup_store *store, const char *folder, struct backup_survey *ret_survey,
+              struct target_error *why)
+{
+    int error = backup_survey_newest(store, folder, ret_survey, why);
+    for (size_t i = 0; !error && i + 1 < ret_survey->count; i++)
+        error = backup_survey_check(store, ret_survey, &ret_survey->entries[i], why);
     return error;
 }
 
@@ -211,8 +248,10 @@ backup_survey_unlocked(struct backup_store *store, const char *folder,
 void
 backup_survey_clear(struct backup_survey *survey)
 {
-    for (size_t i = 0; i < survey->count; i++)
+    for (size_t i = 0; i < survey->count; i++) {
         backup_point_free(survey->entries[i].point);
+        free(survey->entries[i].uses);
+    }
     free(survey->entries);
     free(survey->packs);
     *survey = (struct backup_survey){ .count = 0 };

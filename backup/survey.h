@@ -16,14 +16,16 @@ struct backup_entry {
     enum backup_state state;
     struct backup_point *point; /* only its manifest; NULL if that cannot be read */
     bool has_catalog;           /* it is known which packs it uses */
+    uint8_t *uses;              /* for backup_survey_uses() */
     struct target_error why;
 };
 
 struct backup_stored_pack {
     char name[BACKUP_PACK_NAME_SIZE];
-    uint64_t size; /* 0: only the marker exists */
-    bool damaged;  /* a verification has left a marker */
-    bool flag;     /* for the caller; false at first */
+    uint64_t size;                   /* 0: only the marker exists */
+    uint8_t hash[BACKUP_HASH_BYTES]; /* as the catalogs have it */
+    bool damaged;                    /* a verification has left a marker */
+    bool flag;                       /* for the caller; false at first */
 };
 
 struct backup_survey {
@@ -42,6 +44,16 @@ struct backup_survey {
  * backup_survey_clear(), also after an error. */
 int backup_survey(struct backup_store *store, const char *folder, struct backup_survey *ret_survey,
                   struct target_error *why) BOT_CHECK_RESULT;
+/* The same, but it reads only the newest point's catalog, which is enough to add a point.  The
+ * others count as whole until backup_survey_check() has read theirs. */
+int backup_survey_newest(struct backup_store *store, const char *folder,
+                         struct backup_survey *ret_survey,
+                         struct target_error *why) BOT_CHECK_RESULT;
+int backup_survey_check(struct backup_store *store, struct backup_survey *survey,
+                        struct backup_entry *entry, struct target_error *why) BOT_CHECK_RESULT;
+/* Whether the catalog of 'entry' names survey->packs['pack'].  Only for a survey without a doubt,
+ * to which no pack was added. */
+bool backup_survey_uses(const struct backup_entry *entry, size_t pack);
 /* For a caller without the lock: a doubt may be due to a concurrent backup, so it looks again. */
 int backup_survey_unlocked(struct backup_store *store, const char *folder,
                            struct backup_survey *ret_survey,

@@ -31,6 +31,10 @@ struct backup_pruning {
  */
 int backup_prune(struct backup_store *store, const char *folder, struct backup_pruning *pruning,
                  struct target_error *why) BOT_CHECK_RESULT;
+/* The same with the result of backup_survey(), which only dry runs may have used before. */
+int backup_prune_surveyed(struct backup_store *store, struct backup_survey *survey,
+                          struct backup_pruning *pruning,
+                          struct target_error *why) BOT_CHECK_RESULT;
 
 /* ---- verify.c ---- */
 
@@ -43,7 +47,7 @@ int backup_prune(struct backup_store *store, const char *folder, struct backup_p
 int backup_verify(struct backup_store *store, struct backup_survey *survey,
                   struct backup_entry *entry, uint64_t *read_bytes,
                   struct target_error *why) BOT_CHECK_RESULT;
-/* The same without the key and the index. */
+/* The same for the packs alone, of a point that a survey without a doubt has found whole. */
 int backup_verify_checksums(struct backup_store *store, struct backup_survey *survey,
                             struct backup_entry *entry, struct target_error *why) BOT_CHECK_RESULT;
 

@@ -5,6 +5,7 @@
 #include "base/scope.h"
 
 #include <errno.h>
+#include <string.h>
 
 /* Reads a pack, and brings its marker up to date as far as the target allows. */
 static int
@@ -80,23 +81,10 @@ verify_index(struct backup_store *store, struct backup_point *point, struct targ
     return error;
 }
 
+/* Damage is the state of the point, not an error. */
 static int
-verify(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
-       bool decodes, uint64_t *read_bytes, struct target_error *why)
+conclude(struct backup_entry *entry, int error, const struct target_error *why)
 {
-    struct backup_point *point = NULL;
-    if (!entry->has_catalog)
-        return 0;
-    int error = backup_point_load(store, survey->folder, entry->id, &point, why);
-    if (!error && decodes && store->passphrase)
-        error = backup_point_unlock(store, point, why);
-    if (!error)
-        error = verify_packs(store, survey, point, read_bytes, why);
-    if (!error && decodes && (store->passphrase || !point->encrypted))
-        error = verify_index(store, point, why);
-    if (!error)
-        error = backup_point_check_script(store, point, why);
-    backup_point_free(point);
     if (error && !backup_is_damage(error))
         return error;
     entry->state = error ? BACKUP_DAMAGED : BACKUP_OK;
@@ -109,13 +97,39 @@ int
 backup_verify(struct backup_store *store, struct backup_survey *survey, struct backup_entry *entry,
               uint64_t *read_bytes, struct target_error *why)
 {
-    return verify(store, survey, entry, true, read_bytes, why);
+    struct backup_point *point = NULL;
+    if (!entry->has_catalog)
+        return 0;
+    int error = backup_point_load(store, survey->folder, entry->id, &point, why);
+    if (!error && store->passphrase)
+        error = backup_point_unlock(store, point, why);
+    if (!error)
+        error = verify_packs(store, survey, point, read_bytes, why);
+    if (!error && (store->passphrase || !point->encrypted))
+        error = verify_index(store, point, why);
+    if (!error)
+        error = backup_point_check_script(store, point, why);
+    backup_point_free(point);
+    return conclude(entry, error, why);
 }
 
 int
 backup_verify_checksums(struct backup_store *store, struct backup_survey *survey,
                         struct backup_entry *entry, struct target_error *why)
 {
+    CLEANUP_FREE struct backup_pack *packs = calloc(survey->pack_count + 1, sizeof *packs);
+    struct backup_point point = { .packs = packs };
     uint64_t read_bytes = 0;
-    return verify(store, survey, entry, false, &read_bytes, why);
+    if (!packs)
+        return backup_fail(why, -ENOMEM, "out of memory");
+    for (size_t n = 0; n < survey->pack_count; n++) {
+        const struct backup_stored_pack *stored = &survey->packs[n];
+        if (!backup_survey_uses(entry, n) || (stored->flag && !stored->damaged))
+            continue;
+        struct backup_pack *pack = &packs[point.pack_count++];
+        memcpy(pack->name, stored->name, sizeof pack->name);
+        memcpy(pack->hash, stored->hash, sizeof pack->hash);
+        pack->size = (uint32_t)stored->size;
+    }
+    return conclude(entry, verify_packs(store, survey, &point, &read_bytes, why), why);
 }

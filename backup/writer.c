@@ -2,6 +2,7 @@
 #include "backup/writer.h"
 
 #include "backup/commit.h"
+#include "backup/inherit.h"
 #include "backup/pool.h"
 #include "backup/reader.h"
 #include "base/array_time.h"
@@ -16,31 +17,28 @@
 
 #define KDF_ITERATIONS 600000
 #define FRAME_BLOCKS (BACKUP_DATA_FRAME_MAX / BACKUP_BLOCK_BYTES)
-/* A pack of which less than 1/7 is in use is retired.  Over time, that reads 1/6 more than what has
- * changed, at most. */
-#define SPARSE_PACK 7
-/* Pages share a pack with data only if they are less than 1/16 of it, or a few KiB: they are
- * garbage once their point is pruned, while the data may be used for years. */
-#define INDEX_PARTS 16
+/* A bandwidth limit makes packs smaller only while the point needs no more than so many. */
+#define SMALL_PACKS_MAX 65536
+/* Up to so many bytes of pages share a pack with data, and the next point stores them again. */
 #define INDEX_SMALL_BYTES 4096
+#define PACK_PENDING UINT32_MAX
 /* Reads fail for a moment while the guest's host changes its snapshots, or is being recovered. */
 #define READ_RETRY_MS 60000
 #define READ_PAUSE_MS 100
+#define TOO_LARGE "too much data for one restore point; leave a disk out with disk.N.backup = no"
 
 struct writer {
     struct backup_store *store;
     const struct backup_plan *plan;
     struct backup_point point; /* the parent's packs, then the new ones; the last is in 'pack' */
-    bool *retired;             /* of the parent's packs */
-    uint8_t *wanted[BACKUP_FILES_MAX]; /* blocks that have changed and are mapped */
+    struct backup_inheritance inherited;
+    struct backup_bitmap *wanted[BACKUP_FILES_MAX]; /* blocks that have changed and are mapped */
     uint64_t read, total, written;
     struct backup_pool *pool;
     struct backup_codec *codec;
     uint32_t pack_limit, packs_begun;
     bool pack_open;
-    uint8_t *spare; /* the pages again, as stored */
-    size_t spare_size;
-    uint8_t *pending; /* the same of those from 'pages_placed' on, which are in no pack yet */
+    uint8_t *pending; /* the new pages from 'pages_placed' on, as stored; they are in no pack yet */
     size_t pending_size, pages_placed;
 
     /* The page in progress; constant while the pool has items. */
@@ -50,7 +48,6 @@ struct writer {
     struct backup_page page;
     bool to_read[BACKUP_PAGE_BLOCKS];
     char text[BACKUP_FRAME_MAX];
-    uint8_t stored[BACKUP_STORED_MAX(BACKUP_FRAME_MAX)];
     uint8_t pack[BACKUP_PACK_MAX];
 };
 
@@ -58,29 +55,6 @@ static uint64_t
 blocks_in(uint64_t bytes)
 {
     return (bytes + BACKUP_BLOCK_BYTES - 1) / BACKUP_BLOCK_BYTES;
-}
-
-static bool
-has_bit(const uint8_t *bitmap, uint64_t block)
-{
-    return bitmap[block / 8] >> block % 8 & 1;
-}
-
-uint8_t *
-backup_bitmap_new(uint64_t size)
-{
-    /* Whole pages, so that one can be tested for zeros. */
-    return calloc(size / BACKUP_PAGE_BYTES + 1, BACKUP_PAGE_BLOCKS / 8);
-}
-
-void
-backup_bitmap_add(uint8_t *bitmap, uint64_t size, uint64_t offset, uint64_t length)
-{
-    if (offset >= size || !length)
-        return;
-    uint64_t end = blocks_in(offset + MIN_OF(length, size - offset));
-    for (uint64_t block = offset / BACKUP_BLOCK_BYTES; block < end; block++)
-        bitmap[block / 8] |= (uint8_t)(1U << block % 8);
 }
 
 static uint64_t
@@ -125,6 +99,8 @@ append(struct writer *writer, const uint8_t *stored, struct backup_frame *frame,
             return error;
     }
     if (!writer->pack_open) {
+        if (writer->packs_begun > BACKUP_CATALOG_MAX / BACKUP_CATALOG_LINE_BYTES)
+            return backup_fail(why, -EFBIG, TOO_LARGE);
         struct backup_pack *packs = reallocarray(point->packs, point->pack_count + 1,
                                                  sizeof *packs);
         if (!packs)
@@ -184,28 +160,21 @@ seek(const struct writer *writer, int fd, uint64_t offset, int whence, uint64_t 
     }
 }
 
-/* Looking for a hole may read the map of the whole file, which pays only if much has changed. */
-static bool
-has_many(const uint8_t *changed, uint64_t blocks)
-{
-    uint64_t count = 0;
-    for (uint64_t i = 0; i < blocks / 8; i++)
-        count += (unsigned)__builtin_popcount(changed[i]);
-    return count > blocks / 64;
-}
-
 /* Finds the blocks of file 'index' that are mapped, and are among 'changed' unless that is NULL. */
 static int
-find_wanted(struct writer *writer, unsigned index, const uint8_t *changed, struct target_error *why)
+find_wanted(struct writer *writer, unsigned index, const struct backup_bitmap *changed,
+            struct target_error *why)
 {
     const struct backup_source *source = &writer->plan->sources[index];
     uint64_t size = size_of(source), blocks = blocks_in(size), mapped_until = 0;
     if (!(writer->wanted[index] = backup_bitmap_new(size)))
         return backup_fail(why, -ENOMEM, "out of memory");
-    bool seeks_holes = !changed || has_many(changed, blocks);
+    /* Looking for a hole may read the map of the whole file, which pays only if much has changed.
+     */
+    bool seeks_holes = !changed || changed->count > blocks / 64;
     for (uint64_t block = 0; block < blocks; block++) {
-        if (changed && !has_bit(changed, block))
-            continue;
+        if (changed && (block = backup_bitmap_next(changed, block)) >= blocks)
+            break;
         if (block >= mapped_until) {
             int64_t data = seek(writer, source->fd, block * BACKUP_BLOCK_BYTES, SEEK_DATA, size);
             if (data >= (int64_t)size)
@@ -218,9 +187,9 @@ find_wanted(struct writer *writer, unsigned index, const uint8_t *changed, struc
             mapped_until = blocks_in((uint64_t)MAX_OF(hole, data + 1));
             block = (uint64_t)data / BACKUP_BLOCK_BYTES;
         }
-        if (changed && !has_bit(changed, block))
+        if (changed && !backup_bitmap_has(changed, block))
             continue;
-        backup_bitmap_add(writer->wanted[index], size, block * BACKUP_BLOCK_BYTES, 1);
+        backup_bitmap_add(writer->wanted[index], block * BACKUP_BLOCK_BYTES, 1);
         writer->total += MIN_OF(size - block * BACKUP_BLOCK_BYTES, (uint64_t)BACKUP_BLOCK_BYTES);
     }
     return 0;
@@ -302,18 +271,18 @@ read_blocks(struct writer *writer, struct target_error *why)
 
 /* Decides for each block of the page whether it is inherited from 'old', read, or zeros. */
 static void
-plan_page(struct writer *writer, const struct backup_page *old, const uint8_t *wanted)
+plan_page(struct writer *writer, const struct backup_page *old, const struct backup_bitmap *wanted)
 {
     uint64_t first = writer->page_offset / BACKUP_BLOCK_BYTES, blocks = blocks_in(writer->size);
     memset(&writer->page, 0, sizeof writer->page);
     for (unsigned i = 0; i < BACKUP_PAGE_BLOCKS; i++) {
         uint64_t block = first + i;
-        writer->to_read[i] = has_bit(wanted, block);
+        writer->to_read[i] = backup_bitmap_has(wanted, block);
         if (!old || !old->blocks[i].frame.raw || block >= blocks ||
-            has_bit(writer->source->changed, block))
+            backup_bitmap_has(writer->source->changed, block))
             continue;
         bool cut = block * BACKUP_BLOCK_BYTES + backup_block_length(&old->blocks[i]) > writer->size;
-        if (cut || writer->retired[old->blocks[i].frame.pack])
+        if (cut || writer->inherited.retired[old->blocks[i].frame.pack])
             writer->to_read[i] = true;
         else
             writer->page.blocks[i] = old->blocks[i];
@@ -329,44 +298,50 @@ plan_whole_page(struct writer *writer)
         writer->to_read[i] = writer->page_offset + (uint64_t)i * BACKUP_BLOCK_BYTES < writer->size;
 }
 
-/* Adds the frame in writer->stored to a buffer.  Returns false without memory. */
+/* Returns false without memory. */
 static bool
-keep_frame(const struct writer *writer, const struct backup_frame *frame, uint8_t **buffer,
-           size_t *size)
+add_page(struct backup_point *point, const struct backup_page_ref *ref)
 {
-    uint8_t *larger = realloc(*buffer, *size + frame->stored);
-    if (!larger)
+    void *pages = reallocarray(point->pages, point->page_count + 1, sizeof *ref);
+    if (!pages)
         return false;
-    memcpy(larger + *size, writer->stored, frame->stored);
-    *buffer = larger;
-    *size += frame->stored;
+    point->pages = pages;
+    point->pages[point->page_count++] = *ref;
     return true;
 }
 
-/* A page follows its data, so a truncated pack loses it first: hence the spare copy. */
-static bool
-keep_page(struct writer *writer, const struct backup_frame *frame)
+/* Appends the pending pages as one piece, and closes their pack. */
+static int
+append_pages(struct writer *writer, struct backup_frame *ret_place, struct target_error *why)
 {
-    return keep_frame(writer, frame, &writer->pending, &writer->pending_size) &&
-           (writer->spare_size + sizeof writer->stored > BACKUP_SPARE_MAX ||
-            keep_frame(writer, frame, &writer->spare, &writer->spare_size));
+    *ret_place = (struct backup_frame){ .stored = (uint32_t)writer->pending_size };
+    int error = ret_place->stored ? append(writer, writer->pending, ret_place, why) : 0;
+    return error ? error : flush_pack(writer, why);
 }
 
-/* Appends the pending pages, and closes their pack. */
+/* A lost page costs a GiB, so each is stored twice: in twin packs, or, if the last ones are small,
+ * behind the data and in the file BACKUP_SPARE.  For that, they stay pending. */
 static int
 place_pages(struct writer *writer, struct target_error *why)
 {
     struct backup_point *point = &writer->point;
-    size_t data = writer->pack_open ? point->packs[point->pack_count - 1].size : 0;
-    bool shares = writer->pending_size <= MAX_OF(data / INDEX_PARTS, (size_t)INDEX_SMALL_BYTES);
-    int error = shares ? 0 : flush_pack(writer, why);
-    for (size_t at = 0; !error && writer->pages_placed < point->page_count;) {
+    struct backup_frame place = { 0 }, twin;
+    bool is_small = writer->pending_size <= INDEX_SMALL_BYTES;
+    int error = is_small ? 0 : flush_pack(writer, why);
+    if (!error)
+        error = append_pages(writer, &place, why);
+    while (!error && writer->pages_placed < point->page_count) {
         struct backup_frame *frame = &point->pages[writer->pages_placed++].frame;
-        error = append(writer, writer->pending + at, frame, why);
-        at += frame->stored;
+        if (frame->pack != PACK_PENDING)
+            continue;
+        frame->pack = place.pack;
+        frame->at += place.at;
     }
+    if (error || is_small)
+        return error;
+    error = append_pages(writer, &twin, why);
     writer->pending_size = 0;
-    return error ? error : flush_pack(writer, why);
+    return error;
 }
 
 static int
@@ -382,13 +357,16 @@ store_page(struct writer *writer, unsigned file, struct target_error *why)
         if (block->frame.raw)
             point->packs[block->frame.pack].live += backup_block_length(block);
     }
-    void *pages = reallocarray(point->pages, point->page_count + 1, sizeof ref);
-    if (pages)
-        point->pages = pages;
-    if (!pages || backup_frame_encode(writer->codec, writer->text, writer->stored, &ref.frame) ||
-        !keep_page(writer, &ref.frame))
+    ref.frame.pack = PACK_PENDING;
+    ref.frame.at = (uint32_t)writer->pending_size;
+    uint8_t *pending = realloc(writer->pending, ref.frame.at + BACKUP_STORED_MAX(ref.frame.raw));
+    if (pending)
+        writer->pending = pending;
+    if (!pending ||
+        backup_frame_encode(writer->codec, writer->text, pending + ref.frame.at, &ref.frame) ||
+        !add_page(point, &ref))
         return backup_fail(why, -ENOMEM, "out of memory");
-    point->pages[point->page_count++] = ref;
+    writer->pending_size += ref.frame.stored;
     return writer->pending_size > writer->pack_limit / 2 ? place_pages(writer, why) : 0;
 }
 
@@ -396,7 +374,7 @@ static int
 write_page(struct writer *writer, unsigned file, struct backup_reader *base,
            struct target_error *why)
 {
-    const uint8_t *wanted = writer->wanted[file];
+    const struct backup_bitmap *wanted = writer->wanted[file];
     const struct backup_page *old = NULL;
     uint64_t number = writer->page_offset / BACKUP_PAGE_BYTES;
     int error = base ? backup_reader_page(base, number, &old, why) : 0;
@@ -404,8 +382,7 @@ write_page(struct writer *writer, unsigned file, struct backup_reader *base,
         return error;
     if (error)
         plan_whole_page(writer);
-    else if (old ||
-             !backup_is_zero(wanted + number * BACKUP_PAGE_BLOCKS / 8, BACKUP_PAGE_BLOCKS / 8))
+    else if (old || backup_bitmap_has_page(wanted, number))
         plan_page(writer, old, wanted);
     else
         return 0;
@@ -415,15 +392,6 @@ write_page(struct writer *writer, unsigned file, struct backup_reader *base,
     return error ? error : store_page(writer, file, why);
 }
 
-/* Returns the parent's file that 'source' is described against, or -1. */
-static int
-base_of(const struct writer *writer, const struct backup_source *source)
-{
-    if (!writer->plan->parent || !source->changed)
-        return -1;
-    return backup_point_file(writer->plan->parent, json_text(source->entry, "name"));
-}
-
 static int
 write_file(struct writer *writer, unsigned file, struct target_error *why)
 {
@@ -431,12 +399,19 @@ write_file(struct writer *writer, unsigned file, struct target_error *why)
     int error = 0;
     writer->source = &writer->plan->sources[file];
     writer->size = size_of(writer->source);
-    int old = base_of(writer, writer->source);
+    int old = backup_base_of(writer->plan, writer->source);
     if (old >= 0)
         error = backup_reader_open(writer->store, writer->plan->parent, (unsigned)old, &base, why);
     for (uint64_t offset = 0; !error && offset < writer->size; offset += BACKUP_PAGE_BYTES) {
+        const struct backup_point *parent = writer->plan->parent;
+        const struct backup_page_ref *ref =
+            base ? backup_catalog_page(parent, (unsigned)old, offset / BACKUP_PAGE_BYTES) : NULL;
         writer->page_offset = offset;
-        error = write_page(writer, file, base, why);
+        if (!ref || !writer->inherited.shared[ref - parent->pages])
+            error = write_page(writer, file, base, why);
+        else if (!add_page(&writer->point,
+                           &(struct backup_page_ref){ file, ref->number, ref->frame }))
+            error = backup_fail(why, -ENOMEM, "out of memory");
     }
     backup_reader_close(base);
     return error;
@@ -485,25 +460,16 @@ choose_key(struct writer *writer)
     backup_store_derive(writer->store, key);
 }
 
-static bool
-inherit_packs(struct writer *writer)
+/* A pack is sent at full speed, so a limit makes them smaller: about a second's worth. */
+static uint32_t
+choose_pack_limit(const struct writer *writer)
 {
     const struct backup_point *parent = writer->plan->parent;
-    size_t count = parent ? parent->pack_count : 0;
-    writer->point.packs = calloc(count + 1, sizeof *writer->point.packs);
-    writer->retired = calloc(count + 1, sizeof *writer->retired);
-    if (!writer->point.packs || !writer->retired)
-        return false;
-    for (size_t i = 0; i < count; i++) {
-        const struct backup_pack *pack = &parent->packs[i];
-        writer->retired[i] = backup_survey_fault(writer->plan->survey, pack) ||
-                             pack->live * SPARSE_PACK < pack->raw;
-        writer->total += writer->retired[i] ? pack->live : 0;
-        writer->point.packs[i] = *pack;
-        writer->point.packs[i].live = 0;
-    }
-    writer->point.pack_count = count;
-    return true;
+    uint64_t bwlimit = writer->store->config.bwlimit;
+    uint64_t bytes = writer->total + (parent ? backup_point_data_bytes(parent) : 0);
+    uint64_t least = MAX_OF(bytes / SMALL_PACKS_MAX, (uint64_t)2 * BACKUP_DATA_FRAME_MAX);
+    uint64_t limit = MAX_OF(bwlimit ? bwlimit : UINT64_MAX, least);
+    return (uint32_t)MIN_OF(limit, (uint64_t)BACKUP_PACK_MAX);
 }
 
 static int
@@ -511,24 +477,25 @@ prepare(struct writer *writer, struct target_error *why)
 {
     static const struct backup_pool_ops ops = { work, finish };
     const struct backup_plan *plan = writer->plan;
-    uint64_t bwlimit = writer->store->config.bwlimit;
     int error = plan->parent ? backup_point_unlock(writer->store, plan->parent, why) : 0;
     if (error)
         return error;
     if (writer->store->passphrase)
         choose_key(writer);
-    /* A pack is sent at full speed, so a limit makes them smaller: about a second's worth. */
-    bwlimit = MAX_OF(bwlimit ? bwlimit : UINT64_MAX, (uint64_t)2 * BACKUP_DATA_FRAME_MAX);
-    writer->pack_limit = (uint32_t)MIN_OF(bwlimit, (uint64_t)BACKUP_PACK_MAX);
     const struct backup_key *key = writer->point.encrypted ? &writer->point.key : NULL;
     writer->codec = backup_codec_new(key);
     writer->pool = backup_pool_new(&ops, writer, key, writer->store->config.bwlimit);
-    if (!writer->codec || !writer->pool || !inherit_packs(writer))
+    if (!writer->codec || !writer->pool)
         return backup_fail(why, -ENOMEM, "out of memory");
+    if (plan->parent)
+        error = backup_inherit(writer->store, plan, &writer->point, &writer->inherited, why);
+    writer->total = writer->inherited.retired_bytes;
     for (unsigned i = 0; !error && i < plan->source_count; i++) {
         const struct backup_source *source = &plan->sources[i];
-        error = find_wanted(writer, i, base_of(writer, source) < 0 ? NULL : source->changed, why);
+        error = find_wanted(writer, i, backup_base_of(plan, source) < 0 ? NULL : source->changed,
+                            why);
     }
+    writer->pack_limit = choose_pack_limit(writer);
     return error;
 }
 
@@ -580,18 +547,20 @@ commit(struct writer *writer, struct target_error *why)
     CLEANUP_FREE char *manifest = catalog ? complete_manifest(writer, catalog) : NULL;
     if (!manifest)
         return backup_fail(why, -ENOMEM, "out of memory");
+    if (size > BACKUP_CATALOG_MAX)
+        return backup_fail(why, -EFBIG, TOO_LARGE);
     /* Never report a point that could not be read back. */
     int error = backup_manifest_parse(manifest, strlen(manifest), &check);
     if (!error)
-        error = size > BACKUP_CATALOG_MAX ? -EFBIG : backup_catalog_parse(check, catalog, size);
+        error = backup_catalog_parse(check, catalog, size);
     backup_point_free(check);
     if (error)
         return backup_fail(why, error, "the guest does not fit the backup format: %s",
                            bot_strerror(error));
     const struct backup_plan *plan = writer->plan;
-    const struct backup_commit parts = { plan->lock,    plan->survey->folder, plan->id,
-                                         catalog,       backup_script,        manifest,
-                                         writer->spare, writer->spare_size };
+    const struct backup_commit parts = { plan->lock,      plan->survey->folder, plan->id,
+                                         catalog,         backup_script,        manifest,
+                                         writer->pending, writer->pending_size };
     return backup_point_commit(writer->store, &parts, why);
 }
 
@@ -620,8 +589,8 @@ backup_write(struct backup_store *store, const struct backup_plan *plan, struct 
     backup_codec_free(writer->codec);
     free(writer->point.packs);
     free(writer->point.pages);
-    free(writer->retired);
-    free(writer->spare);
+    free(writer->inherited.retired);
+    free(writer->inherited.shared);
     free(writer->pending);
     explicit_bzero(&writer->point.key, sizeof writer->point.key);
     return error;

@@ -24,7 +24,7 @@
 #define POLL_MS 10
 #define IMPLICIT_TLS_PORT 990
 #define NO_TLS_REUSE 522
-#define LISTING_BYTES_MAX ((size_t)128 << 20)
+#define LISTING_BYTES_MAX ((size_t)512 << 20) /* a full disk of 62 TiB has 2 million packs */
 
 struct remote {
     struct driver_config *config;

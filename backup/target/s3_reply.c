@@ -12,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-#define ENTRIES_MAX (1U << 20)
+#define ENTRIES_MAX (8U << 20) /* the packs of the largest restore point are in one directory */
 #define DATE_FORMAT "%Y-%m-%dT%H:%M:%S"
 
 static void

@@ -49,7 +49,7 @@ struct capture {
     char *conf_text;
     struct guest_conf conf;
     struct backup_source sources[BACKUP_FILES_MAX];
-    uint8_t *bitmaps[BACKUP_FILES_MAX];
+    struct backup_bitmap *bitmaps[BACKUP_FILES_MAX];
     unsigned source_count;
 };
 
@@ -141,9 +141,12 @@ find_parent(struct capture *capture)
     if (!error)
         error = foreign_list(&capture->foreign, capture->snapshots);
     for (size_t i = capture->survey.count; !error && !capture->parent && i-- > 0;) {
-        const struct backup_entry *entry = &capture->survey.entries[i];
-        if (entry->has_catalog &&
-            has_snapshot(capture, json_text(entry->point->manifest, "snapshot")))
+        struct backup_entry *entry = &capture->survey.entries[i];
+        if (!entry->point || !has_snapshot(capture, json_text(entry->point->manifest, "snapshot")))
+            continue;
+        if (!entry->has_catalog)
+            error = backup_survey_check(capture->order->store, &capture->survey, entry, &job->why);
+        if (!error && entry->has_catalog)
             error = backup_point_load(capture->order->store, capture->folder, entry->id,
                                       &capture->parent, &job->why);
     }
@@ -350,14 +353,14 @@ fetch_changes(void *arg, uint64_t offset, json_t **ret_files)
 
 static int
 read_changes(struct capture *capture, const struct foreign_disk *foreign, const char *name,
-             uint64_t size, uint8_t *bitmap)
+             struct backup_bitmap *bitmap)
 {
     struct comparison comparison = { capture, foreign, name };
     struct backup_diff diff = { 0 };
     int error;
     while (!(error = backup_diff_next(&diff, fetch_changes, &comparison, &capture->job->why)) &&
            diff.begin != UINT64_MAX)
-        backup_bitmap_add(bitmap, size, diff.begin, diff.end - diff.begin);
+        backup_bitmap_add(bitmap, diff.begin, diff.end - diff.begin);
     backup_diff_clear(&diff);
     return error;
 }
@@ -399,7 +402,7 @@ add_file(struct capture *capture, const struct foreign_disk *foreign, const char
         return 0;
     if (!(capture->bitmaps[index] = backup_bitmap_new(size)))
         return backup_fail(&capture->job->why, -ENOMEM, "out of memory");
-    if (read_changes(capture, foreign, name, size, capture->bitmaps[index]))
+    if (read_changes(capture, foreign, name, capture->bitmaps[index]))
         warn(capture, "a file is read completely, as its changes are not known");
     else
         source->changed = capture->bitmaps[index];
@@ -586,7 +589,7 @@ prepare(struct capture *capture)
 {
     struct backup_store *store = capture->order->store;
     struct target_error *why = &capture->job->why;
-    int error = backup_survey(store, capture->folder, &capture->survey, why);
+    int error = backup_survey_newest(store, capture->folder, &capture->survey, why);
     capture->origin = (struct origin){ capture->job, capture->guest, capture->uuid, capture->volume,
                                        &capture->survey };
     if (!error)

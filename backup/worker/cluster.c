@@ -92,7 +92,7 @@ save(struct saving *saving, const json_t *bundle)
     int error = backup_job_claim(job, saving->store, saving->folder, "backup", NULL,
                                  &saving->claim);
     if (!error)
-        error = backup_survey(saving->store, saving->folder, &saving->survey, &job->why);
+        error = backup_survey_newest(saving->store, saving->folder, &saving->survey, &job->why);
     if (!error)
         error = backup_check_key(saving->store, &saving->survey, &job->why);
     if (!error)

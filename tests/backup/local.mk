@@ -27,3 +27,9 @@ tests_backup_fuzz_bundle_SOURCES = tests/backup/fuzz-bundle.c backup/bundle.c $(
 tests_backup_fuzz_bundle_LDADD = backup/jobs/libjobs.a $(BACKUP_LIBS) $(CLUSTER_LIBS)
 SYSTEM_TESTS += tests/backup/test-rebuild.sh
 dist_check_SCRIPTS += tests/backup/test-rebuild.sh
+
+check_PROGRAMS += tests/backup/test-cost
+TESTS += tests/backup/test-cost
+tests_backup_test_cost_SOURCES = tests/backup/test-cost.c \
+	tests/backup/memory-target.c tests/backup/memory-target.h
+tests_backup_test_cost_LDADD = $(backup_test_libs) $(TEST_LIBS)

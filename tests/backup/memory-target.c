@@ -145,6 +145,7 @@ target_get(struct target *target, const char *path, uint64_t offset, void *data,
         return error;
     if (offset + size > object->size)
         return fail(why, -ENODATA, path);
+    object->reads++;
     memcpy(data, object->data + offset, size);
     return 0;
 }

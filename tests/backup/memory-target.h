@@ -10,6 +10,7 @@ struct memory_object {
     bool is_directory;
     uint8_t *data;
     size_t size;
+    unsigned reads;
 };
 
 /* Lets so many changes succeed; then every call fails, as if the caller had died.  -1: never. */

@@ -288,6 +288,21 @@ case_salvage() {
     salvages no-index 0 8 index
 }
 
+# The second point shares the first one's index, which is too large for the file "pages".
+case_shared_index() {
+    expect 0 "" a create wide memory=32M --disk 16M --volume fast
+    for block in {0..127}; do scribble $vms/wide/disk0.img $((block * 128)) 1; done
+    for _ in 1 2; do back_up wide; done
+    expect 0 "" a backup prune wide --from "$nas" --keep 1
+    rm "$(nth '*.pack' 2)"
+    expect 1 "--salvage" bash "$(nth restore.sh 1)" --extract twin
+    expect 0 "Done" bash "$(nth restore.sh 1)" --extract by-twin --salvage
+    same by-twin/disk0.img $vms/wide/disk0.img
+    restores_as wide $vms/wide/disk0.img --from "$nas" --salvage
+    back_up wide --keep 1
+    restores_as wide $vms/wide/disk0.img --from "$nas"
+}
+
 # It leaves the volume slow unmounted.
 case_namesake() {
     local uuid
@@ -322,7 +337,7 @@ case_absent_original() {
 
 failed=()
 for nas in ${CASES:-retention unverified unreadable copy rename reuse undo retry new_disk replace \
-    in_use crash salvage namesake absent_original}; do
+    in_use crash salvage shared_index namesake absent_original}; do
     echo "# $nas"
     mkdir "$nas"
     "case_$nas" &

@@ -162,14 +162,14 @@ take_lock(struct backup_store *store, struct backup_lock **ret_lock)
 static int
 write_point(struct backup_plan *plan)
 {
-    CLEANUP_FREE uint8_t *bitmap = backup_bitmap_new(world.now.size);
+    CLEANUP_FREE struct backup_bitmap *bitmap = backup_bitmap_new(world.now.size);
     struct backup_source source = { json_pack("{s:s, s:I}", "name", "disk", "size",
                                               (json_int_t)world.now.size),
                                     world.fd, bitmap };
     const struct state *base = plan->parent ? state_of(plan->parent->id) : NULL;
     for (unsigned block = 0; base && block < sizeof base->changed; block++)
         if (base->changed[block])
-            backup_bitmap_add(bitmap, world.now.size, WINDOW_AT + block * BACKUP_BLOCK_BYTES, 1);
+            backup_bitmap_add(bitmap, WINDOW_AT + block * BACKUP_BLOCK_BYTES, 1);
     struct state *state = world.points[world.count++] = malloc(sizeof *state);
     *state = world.now;
     backup_new_id(1000000LL * world.count, plan->survey->newest_id, state->id);
