@@ -86,6 +86,7 @@ site_list_replicas(struct backup_job *job)
     json_auto_t *replicas = NULL;
     json_t *replica, *listed = json_array();
     size_t i;
+    site_read_batch(&site, true);
     int error = site_replicas(&site, &replicas);
     json_object_update_new(job->result,
                            json_pack("{s:s, s:o, s:s*}", "site", site.name, "replicas", listed,
@@ -98,10 +99,12 @@ site_list_replicas(struct backup_job *job)
             json_object_del(replica, "points");
         if (!only || !strcmp(only, json_text(replica, "guest")) ||
             !strcasecmp(only, json_text(replica, "uuid"))) {
+            site_read_batch(&site, true);
             describe_stay(&site, replica, only != NULL);
             json_array_append(listed, replica);
         }
     }
+    site_read_batch(&site, false);
     if (json_array_size(listed) && !json_object_get(site.pairing, "former"))
         site_describe_verdicts(&site, listed);
     if (!error && only && !json_array_size(listed))

@@ -3,6 +3,7 @@
 
 #include "backup/site/census.h"
 #include "backup/site/role.h"
+#include "base/read_batch.h"
 #include "base/scope.h"
 
 #include <errno.h>
@@ -128,6 +129,15 @@ site_foresee(const struct site *site, json_t *reports)
 
 /* --- all replicas ----------------------------------------------------------------------------- */
 
+void
+site_read_batch(const struct site *site, bool begins)
+{
+    const json_t *volume;
+    size_t i;
+    json_array_foreach(json_object_get(site->pairing, "volumes"), i, volume)
+        (begins ? read_batch_begin : read_batch_end)(json_text(volume, "mount_point"));
+}
+
 /* Returns NULL for one that has no point.  It takes no lock, so that no cycle is held up. */
 static json_t *
 examine(const struct site *site, const char *uuid, const json_t *guests)
@@ -164,8 +174,11 @@ judge_all(const struct site *site, json_t **ret_verdicts)
     int error = site_replica_uuids(site, &uuids);
     if (error || !json_object_size(uuids) || (error = site_guests(site, &guests)))
         return error;
-    json_object_foreach(uuids, uuid, value)
+    json_object_foreach(uuids, uuid, value) {
+        site_read_batch(site, true);
         json_array_append_new(reports, examine(site, uuid, guests));
+    }
+    site_read_batch(site, false);
     refuse_namesakes(site, reports);
     if ((error = site_place(site, reports)))
         return error;
