@@ -33,6 +33,7 @@ fill_bin() {
 }
 
 has_no_space_alarm() { ! grep -q "% full" <(a status); }
+frees_nothing() { a volume df one --json | jq -e '.[0].freeing == 0'; }
 
 oldest_first() {
     fill_bin
@@ -44,6 +45,7 @@ oldest_first() {
     wait_until has_event "guest g1: purged from the recycle bin, as the volume needs the space"
     fallocate -l 24M a-one/new2
     is "$(in_bin)" "g3" "after a preallocation"
+    wait_until frees_nothing # although the kernel still knows the purged folders
     expect 0 "" b undelete g3
     holds_data "$near"
     expect 1 "No space" write a-one/new3 64

@@ -429,7 +429,7 @@ static bool
 is_wanted(const struct vmfs_inode *inode)
 {
     const struct vmfs_inodes *inodes = inode->vol->inodes;
-    return inode->opens > 0 || (inodes->knows && inodes->knows(inodes->knows_arg, inode->number, inode->generation));
+    return inode->opens > 0 || (!inode->purged && inodes->knows && inodes->knows(inodes->knows_arg, inode->number, inode->generation));
 }
 
 bool

@@ -65,6 +65,7 @@ struct vmfs_inode {
     unsigned opens;
     bool unlinked;                  /* no name left: destroy when closed */
     bool buried;                    /* it is being destroyed, and can no longer be opened */
+    _Atomic bool purged;            /* unlinked without the kernel, which would remember it for hours */
     bool hashed;
     bool guest_held;                /* run record of a guest that this daemon has taken; keeps a reference */
     bool guest_changing;            /* and for itself: it changes the guest's files */

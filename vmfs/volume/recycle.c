@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/recycle.h"
+#include "vmfs/inode/inode.h"
 #include "vmfs/snapshot/unused.h"
 #include "vmfs/space/freeq.h"
 #include "vmfs/space/group.h"
@@ -102,9 +103,11 @@ walk_tree(struct walk *walk, struct vmfs_inode *dir, const char *name, uint8_t t
     for (size_t i = 0; !err && i < listing.count; i++)
         err = walk_tree(walk, inode, listing.items[i].name, listing.items[i].type, depth + 1);
     free(listing.items);
-    vmfs_inode_put(inode);
-    if (!err && !walk->file)
+    if (!err && !walk->file) {
+        inode->purged = true;
         err = type == DT_DIR ? vmfs_rmdir(dir, name) : vmfs_unlink(dir, name);
+    }
+    vmfs_inode_put(inode);
     return unless_gone(err);
 }
 
