@@ -57,6 +57,7 @@ stage2_tests = $(filter-out $(STAGE1_LANE1) $(STAGE1_LANE2),$(SYSTEM_TESTS))
 STAGE2_LANE1 = $(filter tests/lab/% tests/lun/% tests/lock/% tests/vmfs/% \
 	tests/console/test-story.sh tests/console/test-first-day.sh \
 	tests/monitor/test-lab-vmware.sh tests/model-based/test-fixed-seed.sh \
+	tests/torture/test-torture.sh \
 	tests/daemon/test-cluster-view.sh tests/daemon/test-random-verbs.sh,$(stage2_tests))
 STAGE2_LANE2 = $(filter-out $(STAGE2_LANE1),$(stage2_tests))
 LANE_TESTS = $(STAGE1_LANE1) $(STAGE1_LANE2) $(STAGE2_LANE1) $(STAGE2_LANE2)
