@@ -385,6 +385,8 @@ grow(struct change *change, unsigned n, const char *path, bool relative, uint64_
         return change_fail_errno(change, path);
     if (relative)
         *bytes += (uint64_t)st.st_size;
+    if (*bytes > GUEST_DISK_BYTES_MAX)
+        return change_fail(change, -EINVAL, GUEST_DISK_REFUSAL);
     if (*bytes < (uint64_t)st.st_size)
         return change_fail(change, BOT_EREFUSED, "disk.%u has %s and cannot shrink", n,
                            text_format_size((uint64_t)st.st_size, text, sizeof text));
