@@ -110,7 +110,24 @@ half_purged() {
     is "$(field '.entries[].whole')" false "the entry"
 }
 
-run_cases oldest_first two_writers_without_botellad vhost_user new_files space_checks half_purged
+# The hosts ask each other for the groups that hold the reserve.
+both_out_of_space() {
+    local host size writers=()
+    rm -f a-one/filler-* a-one/new*
+    new_guest calm
+    fill_volume one
+    for host in a b; do
+        (for _ in 1 2 3; do write "$host-one/new-$host" 64 2>/dev/null && exit 1; done; exit 0) &
+        writers+=($!)
+    done
+    for size in 32 48 64; do
+        for host in a b; do expect 0 "" "$host" set calm "memory=${size}M" "tags=$host"; done
+    done
+    for host in "${writers[@]}"; do wait "$host" || fail "a full volume has taken 64 MiB"; done
+}
+
+run_cases oldest_first two_writers_without_botellad vhost_user new_files space_checks half_purged \
+    both_out_of_space
 
 rm -f a-one/filler-*
 new_guest last

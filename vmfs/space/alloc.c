@@ -302,7 +302,7 @@ vmfs_groups_admit(struct vmfs_groups *groups, enum vmfs_use use)
 {
     uint64_t room, floor = vmfs_groups_floor(groups, use);
     int err = find_room(groups, floor, &room);
-    if (err)
+    if (err && use != VMFS_USE_LARGE)   /* vmfs_make() tries that first, and does not wait for it */
         vmfs_groups_starve(groups, floor);
     return err;
 }

@@ -268,15 +268,18 @@ stock_items(struct vmfs_volume *vol, uint32_t kind, uint32_t low)
     return err;
 }
 
-/* Gets groups until there are enough free clusters; 'ask' other hosts as long as there is next to nothing. */
+/* Gets groups until there are enough free clusters; 'ask' other hosts as long as there is too little for those who wait.  A host
+ * that is short too takes ours meanwhile, so asking ends when it gains nothing. */
 static int
-stock_clusters(struct vmfs_volume *vol, bool ask)
+stock_clusters(struct vmfs_volume *vol, bool ask, uint64_t floor)
 {
     struct vmfs_groups *groups = vol->groups;
     uint64_t low = vmfs_groups_low_clusters(groups);
     int err = 0;
-    while (!err && owned_free(groups) < low)
-        err = vmfs_groups_gain(groups, ask && owned_free(groups) <= vmfs_groups_floor(groups, VMFS_USE_LARGE));
+    for (uint64_t before; !err && (before = owned_free(groups)) < low;) {
+        err = vmfs_groups_gain(groups, ask && before <= floor);
+        ask = ask && owned_free(groups) > before;
+    }
     return err;
 }
 
@@ -315,7 +318,7 @@ is_active(struct vmfs_groups *groups)
 }
 
 static int
-round_of_work(struct vmfs_freeq *freeq, bool hungry)
+round_of_work(struct vmfs_freeq *freeq, bool hungry, uint64_t floor)
 {
     struct vmfs_volume *vol = freeq->vol;
     struct vmfs_groups *groups = vol->groups;
@@ -333,7 +336,7 @@ round_of_work(struct vmfs_freeq *freeq, bool hungry)
     keep(&first, work_off(freeq, GROUPS_ASK_MS, needed || !freeq->may_rest, freeq->may_rest ? clock_now_ms() + ROUND_MS : UINT64_MAX));
     if (needed && freeq->popped != popped)
         keep(&first, vmfs_checkpoint(vol, NULL));       /* so that others see it */
-    keep(&first, stock_clusters(vol, hungry));
+    keep(&first, stock_clusters(vol, hungry, floor));
     keep(&first, vmfs_groups_shed(groups));
     if (hungry || is_active(groups)) {
         keep(&first, stock_items(vol, VMFS_CHUNK_NODES, GROUPS_NODES_LOW));
@@ -351,13 +354,15 @@ vmfs_freeq_step(struct vmfs_volume *vol)
     struct vmfs_groups *groups = vol->groups;
     pthread_mutex_lock(&groups->mutex);
     bool hungry = groups->hungry;
+    uint64_t floor = MAX_OF(groups->hungry_floor, (uint64_t)GROUPS_FLOOR_CLUSTERS);
     groups->hungry = groups->kicked = false;
+    groups->hungry_floor = 0;
     pthread_mutex_unlock(&groups->mutex);
     pthread_mutex_lock(&freeq->mutex);
     int err = atomic_load(&vol->failed);
     freeq->has_more = false;
     if (!err)
-        err = round_of_work(freeq, hungry);
+        err = round_of_work(freeq, hungry, floor);
     pthread_mutex_unlock(&freeq->mutex);
     SCOPED_LOCK(&groups->mutex);
     groups->rounds++;

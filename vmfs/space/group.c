@@ -388,6 +388,7 @@ wait_for_rounds(struct vmfs_groups *groups, uint64_t floor)
     uint64_t inodes = vmfs_groups_owned_items(groups, VMFS_CHUNK_INODES);
     while (groups->rounds < until && !atomic_load(&groups->vol->failed)) {
         groups->hungry = groups->kicked = true;
+        groups->hungry_floor = MAX_OF(groups->hungry_floor, floor);
         pthread_cond_broadcast(&groups->work);
         pthread_cond_wait(&groups->progress, &groups->mutex);
         if (vmfs_groups_owned_free(groups) >= vmfs_groups_low_clusters(groups))

@@ -90,6 +90,7 @@ struct vmfs_groups {
     uint16_t sums[GROUPS_COUNTERS];     /* of all slots' change counters, as last read */
     bool kicked;                        /* the thread shall look what there is to do */
     bool hungry;                        /* somebody waits for space */
+    uint64_t hungry_floor;              /* for more than so many clusters */
     uint64_t asked_ms;                  /* when another host last wanted a group of ours: it may be hungry */
     _Atomic unsigned ahead;             /* so many places for inodes shall be ready: places.c */
     _Atomic bool took_inode;            /* since that was last judged */
