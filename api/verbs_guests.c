@@ -432,6 +432,7 @@ const struct api_verb api_guest_verbs[] = {
         .route = API_ROUTE_GUEST,
         .params = {
             ARG("guest", "GUEST|FILE", "name or UUID of the guest"), VOLUME_OPTION,
+            { "no_space", API_BOOL, .help = "do not measure the space that they hold" },
             PAGE_OPTIONS,
         },
         .result = ARRAY(&shape_snapshot),

@@ -136,8 +136,9 @@ static int
 find_parent(struct capture *capture)
 {
     struct backup_job *job = capture->job;
-    int error = backup_job_insist(job, "snapshot.list", snapshot_args(capture, NULL),
-                                  &capture->snapshots);
+    json_t *args = snapshot_args(capture, NULL);
+    json_object_set_new(args, "no_space", json_true());
+    int error = backup_job_insist(job, "snapshot.list", args, &capture->snapshots);
     if (!error)
         error = foreign_list(&capture->foreign, capture->snapshots);
     for (size_t i = capture->survey.count; !error && !capture->parent && i-- > 0;) {

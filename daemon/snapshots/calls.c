@@ -36,7 +36,7 @@ list(struct snapshot_work *work)
     json_auto_t *tree = NULL;
     json_t *snapshot;
     size_t i;
-    work->loan.measures = true;
+    work->loan.measures = !json_is_true(json_object_get(work->args, "no_space"));
     int error = snapwork_read_tree(work, &tree);
     if (error)
         return error;
