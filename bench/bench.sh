@@ -27,6 +27,8 @@ the ratios are medians of ratios within a round. Run it on a machine that does n
   first     first writes beside rewrites on a fully written LUN, over iSCSI and with 0.5 ms per command; LUN commands and bytes
             per write; beside qcow2 (only when named)
   ageing    sequential reads of a disk after 1000 cycles of snapshot, random writes and deletion (only when named)
+  growth    the cost of backups, replication, writes and fsck at ten times the disk size, fragmentation, allocated space,
+            snapshots and restore points (only when named)
   snapshots taking and deleting one of 1 TiB; reads and writes with 0 to 32 of them, beside a chain of qcow2 files
   files     making, looking at and deleting files, beside fuse2fs; a second host lists them; fsck; memory
   guest     disks of a guest, through the mount and past it, beside a raw file and qcow2

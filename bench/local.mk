@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: GPL-2.0-or-later
 EXTRA_DIST += bench/headline.sh bench/copy.sh bench/memory.sh bench/remote.sh bench/handover.sh bench/handover.py
-EXTRA_DIST += bench/first.sh bench/ageing.sh
+EXTRA_DIST += bench/first.sh bench/ageing.sh bench/growth.sh bench/growth.py
 EXTRA_DIST += bench/bench.sh bench/lib.sh bench/data.sh bench/guest.sh bench/guest-init.sh bench/locks.sh bench/thin.sh \
 	bench/snapshots.sh bench/files.sh bench/scale.sh bench/format.sh bench/failover.sh bench/control.sh bench/sanlock-load.c
 EXTRA_DIST += bench/suspend.sh
