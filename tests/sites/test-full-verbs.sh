@@ -4,13 +4,13 @@
 # needs; its dry run agrees.  The table runs twice: on volumes that are full of data, and on volumes
 # where small and empty files have also taken all that they can get.
 set -euo pipefail
-# shellcheck source=tests/sites/common.sh
-source "$(dirname "$0")/common.sh"
-need fallocate qemu-img
 if [[ -z ${FULL_OF:-} ]]; then
     FULL_OF=data "$0"
     FULL_OF=files exec "$0"
 fi
+# shellcheck source=tests/sites/common.sh
+source "$(dirname "$0")/common.sh"
+need fallocate qemu-img
 two_sites full-verbs
 
 # The outcome when it is full of data and of files, the site, and the command.  After "done+", the
