@@ -122,6 +122,13 @@ place_in(struct vmfs_volume *vol, uint64_t number, uint8_t *head, uint64_t *ret_
     return err;
 }
 
+/* A lock's owner may be dead, and can be recovered only once its lease has expired. */
+static uint64_t
+patience_ms(const struct vmfs_volume *vol)
+{
+    return PLACE_TIMEOUT_MS + 2 * (uint64_t)vol->super.lease_ms;
+}
+
 /* Takes the group's lock if nobody holds it, or with 'timeout_ms' asks for it, and tries. */
 static int
 try_group(struct vmfs_volume *vol, uint64_t number, uint64_t timeout_ms, uint8_t *head, uint64_t *ret_offset)
@@ -180,14 +187,14 @@ try_new_group(struct vmfs_volume *vol, struct vmfs_disk_volume *volume, uint8_t 
 {
     struct lock_record record;
     uint64_t number;
-    int err = lockspace_take(vol->ls, VMFS_VOLUME_OFFSET, LOCK_EXCLUSIVE, NULL, PLACE_TIMEOUT_MS, &record);
+    int err = lockspace_take(vol->ls, VMFS_VOLUME_OFFSET, LOCK_EXCLUSIVE, NULL, patience_ms(vol), &record);
     if (err)
         return err;
     err = begin_group(vol, volume, head, &number);
     int end = lockspace_release(vol->ls, &record);
     if (!err)
         err = end;
-    return err ? err : try_group(vol, number, PLACE_TIMEOUT_MS, head, ret_offset);
+    return err ? err : try_group(vol, number, patience_ms(vol), head, ret_offset);
 }
 
 int
@@ -209,7 +216,7 @@ vmfs_journal_place(struct vmfs_volume *vol, uint64_t *ret_offset)
     if (err == -ENOSPC)
         err = try_new_group(vol, volume, head, ret_offset);
     for (uint64_t n = 0; n < begun && err == -ENOSPC; n++)
-        err = try_group(vol, (n + slot) % begun, PLACE_TIMEOUT_MS, head, ret_offset);
+        err = try_group(vol, (n + slot) % begun, patience_ms(vol), head, ret_offset);
     return err;
 }
 
