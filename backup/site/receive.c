@@ -12,6 +12,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/recycle.h"
+#include "base/room.h"
 #include "base/scope.h"
 #include "hypervisor/snapshot_journal.h"
 
@@ -177,6 +178,10 @@ write_range(struct receiving *it, const json_t *message)
     for (size_t done = 0; done < length;) {
         ssize_t written = pwrite(changes->fd, it->raw + done, length - done,
                                  (off_t)(offset + done));
+        if (written < 0 && errno == ENOSPC)
+            return site_fail(it->site, -ENOSPC, "volume %s: %s; this cycle needs at least %llu KiB",
+                             json_text(it->part.volume, "label"), bot_strerror(-ENOSPC),
+                             (unsigned long long)it->written >> 10);
         if (written <= 0)
             return site_fail_at(it->site, written ? -errno : -EIO, changes->file);
         done += (size_t)written;
@@ -407,6 +412,9 @@ open_replica(struct receiving *it)
     if (wrong)
         return malformed(it, wrong);
     int error = site_replica_find(site, rpc_args_text(it->request, "uuid"), volume, &it->replica);
+    if (!error && it->replica.folder.volume && !it->replica.exists) /* spare the reserve */
+        error = room_check(json_text(it->replica.folder.volume, "mount_point"), 0,
+                           site->job->why.text, sizeof site->job->why.text);
     if (!error && it->replica.folder.volume && !it->is_imagined)
         error = site_replica_lock(&it->replica, SITE_LOCK_WAIT_MS);
     if (!error && !it->replica.exists)

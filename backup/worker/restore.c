@@ -456,6 +456,11 @@ build(struct restore *restore)
         error = guest_stage_publish(restore->stage, restore->name, restore->text, why, size);
     }
     guest_stage_close(restore->stage);
+    if (error == -ENOSPC) {
+        const struct target_error cause = job->why;
+        unsigned long long mib = backup_point_data_bytes(restore->how->point) >> 20;
+        return backup_fail(&job->why, error, "%s; the restore needs %llu MiB", cause.text, mib + 1);
+    }
     return error;
 }
 

@@ -14,7 +14,7 @@ need fallocate qemu-img
 two_sites full-verbs
 
 # The outcome when it is full of data and of files, the site, and the command.  After "done+", the
-# space that has come back is filled again.  "failed" is like "refused", but without an amount.
+# space that has come back is filled again.
 table() {
     cat <<TABLE
 done    refused a create new memory=32M --disk 4M --volume tight
@@ -22,8 +22,8 @@ refused refused a create copy --from pattern --full --volume tight
 refused refused a create linked --from pattern --volume tight
 refused refused a import $dir/image.raw --name imported --volume tight
 refused refused a iso add $dir/image.iso second.iso --volume tight
-failed  failed  a restore idle --from $dir/target --as restored --volume tight
-failed  failed  a restore idle --from $dir/target --replace
+refused refused a restore idle --from $dir/target --as restored --volume tight
+refused refused a restore idle --from $dir/target --replace
 refused refused a move outside tight
 refused refused a disk move outside 0 tight
 done    refused a disk add outside 4M --on tight
@@ -62,7 +62,7 @@ done    done    a delete model --yes
 done+   done+   a bin purge model --yes
 done+   done+   a delete stray --purge --yes
 done+   done+   a iso rm first.iso
-failed  failed  a site sync west outside
+refused refused a site sync west outside
 done    refused b site test east live
 refused refused b site failover east outside --at $old_point --force --yes
 done    done    b site failover east outside --force --yes --start-all
@@ -92,12 +92,11 @@ contents() {
 }
 # outcome EXPECTED COMMAND...
 outcome() {
-    local status=0 pattern='[0-9] ?[KMG](iB)? (are )?needed|needs (more than )?[0-9]'
+    local status=0 pattern='[0-9] ?[KMG](iB)? (are )?needed|needs (more than |at least )?[0-9]'
     "${@:2}" >last.out 2>&1 </dev/null || status=$?
-    [[ $1 != failed ]] || pattern='No space left'
     case $1/$status in
     done*/0) ;;
-    refused/[13] | failed/1) [[ $(<last.out) =~ $pattern ]] ;;
+    refused/[13]) [[ $(<last.out) =~ $pattern ]] ;;
     *) false ;;
     esac || wrong "not $1, exit code $status: ${*:2}: $(<last.out)"
 }
