@@ -87,7 +87,7 @@ struct scan {
     bool (*each)(struct scan *scan, const char *name, struct vmfs_inode *file);
     uint64_t cookie;                    /* of the file that 'each' sees */
     unsigned seen;
-    bool stopped;
+    bool skips_hidden, stopped;
     int err;
     void *arg;
 };
@@ -99,7 +99,7 @@ scan_entry(void *arg, const char *name, uint64_t number, uint32_t generation, ui
     struct vmfs_inode *file;
     scan->cookie = cookie;
     scan->seen++;
-    if (type != DT_REG)
+    if (type != DT_REG || (scan->skips_hidden && name[0] == '.'))
         return true;
     scan->err = vmfs_inode_get(vmfs_inode_volume(scan->dir), number, generation, &file);
     if (scan->err)
@@ -187,12 +187,16 @@ lacks_name(struct scan *scan, const char *name, struct vmfs_inode *file)
     return err;
 }
 
-/* Does a file in 'dir' have a snapshot whose name has 'hash'? */
+/* Does a file in 'dir' have a snapshot whose name has 'hash'?  Hidden files come last: a guest has one for each snapshot. */
 static int
 check_name(struct vmfs_inode *dir, uint64_t hash)
 {
-    struct scan args = { .dir = dir, .each = lacks_name, .arg = &hash };
+    struct scan args = { .dir = dir, .each = lacks_name, .arg = &hash, .skips_hidden = true };
     int err = scan(&args);
+    if (!err && !args.stopped) {
+        args = (struct scan){ .dir = dir, .each = lacks_name, .arg = &hash };
+        err = scan(&args);
+    }
     return err ? err : args.stopped ? 0 : -ENOENT;
 }
 
