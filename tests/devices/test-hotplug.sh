@@ -24,10 +24,18 @@ make_guest() {
 mount -t sysfs sys /sys
 mount -t proc proc /proc
 for module in $(cat /modules/order); do insmod /modules/$module; done
+# Newer kernels reserve CPUs for hot-add only under a hypervisor that they know, which TCG is not.
+cpus() {
+    if grep -qx 0-3 /sys/devices/system/cpu/possible; then
+        grep -c ^processor /proc/cpuinfo
+    else
+        cat /sys/bus/acpi/devices/LNXCPU:*/status | grep -cx 15
+    fi
+}
 while sleep 0.5; do
     for cpu in /sys/devices/system/cpu/cpu*/online; do echo 1 >$cpu; done 2>/dev/null
     echo has $(cat /sys/block/[sv]d*/size | sort -n) / $(ls /sys/class/net | grep -c eth) / \
-        $(grep -c ^processor /proc/cpuinfo) / \
+        $(cpus) / \
         $(($(ls /sys/devices/system/memory | grep -c ^memory) * 128)) / \
         $(cat /proc/sys/kernel/random/boot_id).
 done
