@@ -26,7 +26,9 @@ set_clock() {
     wait_until on "$1" list
 }
 # still_has EARLIER LISTER
-still_has() { [[ -z $(comm -23 <(sort <<<"$1") <("$2" | sort)) ]] || fail "$2 has lost some of: $1"; }
+still_has() {
+    [[ -z $(comm -23 <(sort <<<"$1") <("$2" | sort)) ]] || fail "$2 has lost some of: $1"
+}
 
 echo "the points of a replica"
 points() { b site replicas east web --json | jq -r '.replicas[0].points[].snapshot'; }
