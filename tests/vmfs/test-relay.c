@@ -147,6 +147,7 @@ static void
 replace_daemon(struct mount_host *host, struct ram_lun *ram, struct relay **relay)
 {
     struct relay *left;
+    mount_without_freeq_thread(host); /* it would write to the relay during the copy */
     assert_int_equal(relay_create(&left), 0);
     for (unsigned part = 0; part < RELAY_REQUESTS; part++) {
         uint64_t size;
