@@ -30,6 +30,7 @@ SLOW_UNDER_TSAN = tests/lun/test-block tests/lun/test-probe \
 
 # Long tests that have failed on Debian 13 while they passed on Debian 12.  --full runs them there.
 TRIXIE_TESTS = tests/access/test-directory.sh tests/hypervisor/test-firmware.sh \
+	tests/console/test-pages.sh \
 	tests/ansible/test-modules.sh tests/files/test-libguestfs.sh tests/vmfs/test-libvirt.sh \
 	tests/vmfs/bypass-guest.sh tests/lun/block-guest.sh tests/devices/test-hotplug.sh \
 	tests/ansible/test-sanity.sh tests/import/test-virtio.sh tests/cli/test-copy.sh \

@@ -218,7 +218,8 @@ await runSteps({
   },
 
   async 'a task is cancelled in the task pane'() {
-    await botella('set', 'web2', 'migrate.bandwidth=1K');
+    // QEMU 10 exceeds so low a limit, and would copy a small guest in three seconds.
+    await botella('set', 'web2', 'migrate.bandwidth=1K', 'memory=2G');
     await botella('start', 'web2');
     await open(page, 'web2');
     await button(page, 'Migrate').click();
