@@ -413,12 +413,15 @@ int vmfs_snapshot_diff(struct vmfs_inode *inode, uint32_t from, uint32_t to, uin
                        unsigned max, unsigned *ret_count, uint64_t *ret_next) BOT_CHECK_RESULT;
 /* Makes the file what it was when the snapshot was taken, by writing what has changed since; the snapshots stay.  So do owner,
  * permissions and extended attributes, which no snapshot has; only set-id bits and capabilities are taken away.  If that is
- * interrupted the file cannot be opened until it was done again.  -EBUSY: it is open here, or in use on another host (unused.h). */
+ * interrupted the file cannot be opened until it was done again.  -EBUSY: it is open here, or in use on another host (unused.h).
+ * -EDQUOT: it did not get its space, and the file reads as before. */
 int vmfs_rollback(struct vmfs_inode *inode, const char *snapshot) BOT_CHECK_RESULT;
 /* How much space that takes, or frees if it is negative. */
 int vmfs_rollback_space(struct vmfs_inode *inode, const char *snapshot, int64_t *ret_bytes) BOT_CHECK_RESULT;
 /* vmfs_rollback() for several files.  If one is refused, none is changed. */
 int vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot) BOT_CHECK_RESULT;
+/* Only takes the space for that; the files read as before. */
+int vmfs_rollback_reserve(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot) BOT_CHECK_RESULT;
 /* Brings what is known of a file home, so that other hosts can read its snapshots while this one keeps it. */
 int vmfs_snapshot_settle(struct vmfs_inode *inode) BOT_CHECK_RESULT;
 /* Makes file 'name' in 'dir', which has what 'snapshot' of 'origin' has, at once and without copying; and copies of the origin's

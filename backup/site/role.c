@@ -345,6 +345,13 @@ site_undo_demotion(struct site_replica *replica, const char *name)
 /* --- from replica to guest -------------------------------------------------------------------- */
 
 static int
+end_rollback(struct site_replica *replica)
+{
+    json_object_del(replica->record, "rollback");
+    return site_replica_note(replica, json_object());
+}
+
+static int
 roll_back(struct site_replica *replica, const json_t *point)
 {
     const json_t *name;
@@ -362,8 +369,7 @@ roll_back(struct site_replica *replica, const json_t *point)
         if (error)
             return error;
     }
-    json_object_del(replica->record, "rollback");
-    return site_replica_note(replica, json_object());
+    return end_rollback(replica);
 }
 
 int
@@ -377,7 +383,7 @@ site_finish_rollback(struct site_replica *replica)
 
 /* A rollback that has begun blocks the replica's files and cycles until it is finished. */
 static int
-check_room(const struct site_replica *replica, const json_t *point)
+check_room(const struct site_replica *replica, const json_t *point, bool reserve)
 {
     struct site_folder part, home;
     const json_t *name;
@@ -394,8 +400,8 @@ check_room(const struct site_replica *replica, const json_t *point)
         }
         if (json_array_size(paths) &&
             site_volume_call(&part, "snapshot.room",
-                             json_pack("{s:O, s:s}", "paths", paths, "snapshot",
-                                       json_text(point, "snapshot")),
+                             json_pack("{s:O, s:s, s:b}", "paths", paths, "snapshot",
+                                       json_text(point, "snapshot"), "reserve", reserve),
                              NULL) == -ENOSPC)
             return -ENOSPC;
     }
@@ -405,11 +411,18 @@ check_room(const struct site_replica *replica, const json_t *point)
 int
 site_roll_back(struct site_replica *replica, const json_t *point)
 {
-    int error = check_room(replica, point);
+    bool repeats = json_object_get(replica->record, "rollback");
+    int error = check_room(replica, point, false);
     if (!error)
         error = site_replica_note(replica,
                                   json_pack("{s:s}", "rollback", json_text(point, "snapshot")));
-    return error ? error : roll_back(replica, point);
+    if (error)
+        return error;
+    /* This marks the files for a while, so a crash needs the note. */
+    if (repeats || !(error = check_room(replica, point, true)))
+        return roll_back(replica, point);
+    int ended = end_rollback(replica);
+    return ended ? ended : error;
 }
 
 static int
@@ -583,7 +596,7 @@ site_prepare_activation(struct site_replica *replica, struct site_activation *ho
 {
     int error = define(replica, how, report);
     /* Other errors are for the activation to find, after it has put the files in place. */
-    if (!error && !how->is_imagined && check_room(replica, how->point) == -ENOSPC)
+    if (!error && !how->is_imagined && check_room(replica, how->point, false) == -ENOSPC)
         error = -ENOSPC;
     return error ? error : claim(replica, json_text(report, "guest"), &how->identity, &how->lock);
 }

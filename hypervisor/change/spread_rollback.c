@@ -52,7 +52,7 @@ check_names(struct change *change, const json_t *files)
 
 /* Each volume is asked once, about all its files.  A mount of version 0.3.0 cannot tell. */
 static int
-check_room(struct change *change, const char *snapshot, const json_t *files)
+check_room(struct change *change, const char *snapshot, const json_t *files, bool reserve)
 {
     CLEANUP_JSON json_t *volumes = json_object();
     const json_t *file;
@@ -69,8 +69,8 @@ check_room(struct change *change, const char *snapshot, const json_t *files)
     json_object_foreach(volumes, label, paths) {
         const char *mount = spread_need_mount(change, label);
         int error = mount ? change_volume_call(change, mount, "snapshot.room",
-                                               json_pack("{s:O, s:s}", "paths", paths, "snapshot",
-                                                         snapshot),
+                                               json_pack("{s:O, s:s, s:b}", "paths", paths,
+                                                         "snapshot", snapshot, "reserve", reserve),
                                                NULL)
                           : -ENODEV;
         if (error == -ENOSPC || !mount)
@@ -91,7 +91,7 @@ spread_call_room(struct change *change)
     const json_t *files = json_object_get(change_find(spread.list, "snapshot", name), "files");
     if (error || !files)
         return error ? error : spread_pass(change);
-    return spread_is_plain(files) ? spread_pass(change) : check_room(change, name, files);
+    return spread_is_plain(files) ? spread_pass(change) : check_room(change, name, files, false);
 }
 
 static int
@@ -153,12 +153,15 @@ spread_call_rollback(struct change *change)
     if (!error)
         error = check_names(change, files);
     if (!error)
-        error = check_room(change, name, files);
+        error = check_room(change, name, files, false);
     json_object_set(spread.journal, "conf", json_object_get(change->args, "point_conf"));
     if (!error && !repeats)
         error = spread_write_journal(&spread);
     if (error)
         return error;
+    /* This marks the files for a while, so a crash needs the journal. */
+    if (!repeats && (error = check_room(change, name, files, true)))
+        return spread_remove_journal(&spread) ? BOT_EUNKNOWN : error;
     spread_report(change, files);
     error = roll_back(change, name, files, &count);
     if (error == -EBUSY && !count && !repeats) /* it was opened just now, and nothing has changed */

@@ -59,7 +59,10 @@ same $disk old.img
 
 fallocate -p -l 16M $disk
 expect 0 "" a snapshot create g empty
-squeezed rollback g old --yes || expect 0 "" a rollback g old --yes
+if ! squeezed rollback g old --yes; then
+    check cmp -n 16M $disk /dev/zero
+    expect 0 "" a rollback g old --yes
+fi
 same $disk old.img
 
 squeezed snapshot delete g empty || fail "a snapshot cannot be deleted"

@@ -22,7 +22,8 @@ STATE = Path(os.environ.get("LAB_DIR", "/run/botella-lab-torture"))
 DATA = Path(os.environ.get("LAB_DATA", "/var/tmp/botella-lab-torture"))
 TARGET = DATA / "backup"
 TIMEOUT_S = 180
-NO_SPACE = re.compile(r"No space left|is full|not enough (free )?space|needs .* free|free, but")
+NO_SPACE = re.compile(r"No space left|is full|not enough (free )?space|needs .* free|free, but"
+                      r"|so it was not begun")
 
 
 def retry(action: Callable[[], Any], seconds: float = 90) -> Any:

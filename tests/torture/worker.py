@@ -82,7 +82,7 @@ class Worker:
                 self.guests.remove(guest)
             elif kind == "has snapshot":
                 del guest.snapshots[argument]
-            if kind not in ("rolled back", "has point"):
+            if kind != "has point":
                 guest.doubt = None
 
     def attempt(self, guest: Guest, doubt: tuple[str, Any], *words: object) -> Any:

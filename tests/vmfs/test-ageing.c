@@ -139,8 +139,8 @@ a_rollback_knows_its_space(void **state)
     needs_mib(file, "old", 0);
     punch_mib(file, 4, 5);
     needs_mib(file, "old", 5);
-    write_mib(file, 20, 3); /* is freed */
-    needs_mib(file, "old", 2);
+    write_mib(file, 20, 3); /* is freed, but only after the space is taken */
+    needs_mib(file, "old", 5);
     assert_int_equal(vmfs_snapshot_take(file, "new", &epoch), 0); /* keeps both */
     needs_mib(file, "old", 7);
     assert_int_equal(vmfs_rollback(file, "old"), 0);

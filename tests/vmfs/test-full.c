@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
-/* The reserve of a full volume, and rollbacks that need no space. */
+/* The reserve of a full volume, and rollbacks on it. */
 #include "tests/test.h"
 
 #include "base/scope.h"
@@ -250,6 +250,52 @@ a_rollback_that_filled_the_volume_is_finished(void **state)
     (void)mount_lun_check_and_free(ram);
 }
 
+/* The check has passed, and then another writer takes the space: too early, and then too late. */
+static void
+a_rollback_that_copies_completes_or_keeps_the_present_state(void **state)
+{
+    (void)state;
+    struct ram_lun *ram = mount_lun(256 * MIB, false);
+    struct mount_host host;
+    uint8_t wanted[UNITS] = { 0 }, present[UNITS];
+    unsigned seed = 2;
+    uint64_t first_data;
+    uint32_t epoch;
+    mount_up(&host, ram, 0);
+    ram->direct = true;
+    struct vmfs_inode *file = mount_make(host.root, "disk", S_IFREG | 0600);
+    struct vmfs_inode *filler = mount_make(host.root, "filler", S_IFREG | 0600);
+    assert_int_equal(vmfs_truncate(file, UNITS * UNIT), 0);
+    scramble(file, wanted, 600, &seed);
+    assert_int_equal(vmfs_snapshot_take(file, "wanted", &epoch), 0);
+    memcpy(present, wanted, sizeof present);
+    scramble(file, present, 300, &seed);
+    assert_int_equal(vmfs_snapshot_take(file, "newer", &epoch), 0);
+    scramble(file, present, 50, &seed);
+    assert_int_equal(vmfs_fallocate(file, PUNCH, 0, 2 * MIB), 0);
+    memset(present, 0, 2 * MIB / UNIT);
+    assert_int_equal(vmfs_fallocate(filler, 0, 0, 256 * MIB), -ENOSPC);
+    assert_int_equal(vmfs_fallocate(filler, PUNCH, 0, 5 * MIB), 0);
+
+    assert_int_equal(vmfs_rollback(file, "wanted"), -EDQUOT);
+    assert_int_equal(vmfs_open(file, true), 0);
+    compare(file, present);
+    vmfs_close(file);
+    assert_int_equal(vmfs_seek(file, 0, SEEK_DATA, &first_data), 0);
+    assert_true(first_data >= 2 * MIB);
+
+    assert_int_equal(vmfs_fallocate(filler, PUNCH, 0, 40 * MIB), 0);
+    assert_int_equal(vmfs_rollback_reserve(&file, 1, "wanted"), 0);
+    compare(file, present);
+    assert_int_equal(vmfs_fallocate(filler, 0, 0, 256 * MIB), -ENOSPC);
+    assert_int_equal(vmfs_rollback(file, "wanted"), 0);
+    compare(file, wanted);
+    vmfs_inode_put(filler);
+    vmfs_inode_put(file);
+    mount_down(&host);
+    (void)mount_lun_check_and_free(ram);
+}
+
 int
 main(void)
 {
@@ -257,6 +303,7 @@ main(void)
         cmocka_unit_test(only_records_get_the_reserve),
         cmocka_unit_test(a_rollback_to_the_newest_snapshot_frees_all_that_came_after),
         cmocka_unit_test(a_rollback_that_filled_the_volume_is_finished),
+        cmocka_unit_test(a_rollback_that_copies_completes_or_keeps_the_present_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -398,20 +398,17 @@ describe_use(struct vmfs_files *files, const char *snapshot)
     return NULL;
 }
 
-/* Leaves only the files that have the snapshot.  With -ENOSPC, '*ret_message' says what is missing.
- * 'in_turn': each file is rolled back by itself, so the space that later ones free does not count. */
+/* Leaves only the files that have the snapshot.  With -ENOSPC, '*ret_message' says what is missing. */
 static int
-check_room(struct vmfs_volume *vol, struct vmfs_files *files, const char *snapshot, bool in_turn, json_t **ret_message)
+check_room(struct vmfs_volume *vol, struct vmfs_files *files, const char *snapshot, json_t **ret_message)
 {
     uint64_t available = 0;
-    int64_t sum = 0, peak = 0, bytes;
+    int64_t sum = 0, bytes;
     int err = vmfs_files_with(files, snapshot);
     for (unsigned i = 0; !err && i < files->count; i++) {
         err = vmfs_rollback_space(files->inodes[i], snapshot, &bytes);
-        sum += bytes;
-        peak = MAX_OF(peak, sum);
+        sum += MAX_OF(bytes, (int64_t)0);       /* space is taken before any is freed */
     }
-    sum = in_turn ? peak : sum;
     if (!err && sum > 0)
         err = vmfs_is_read_only(vol) ? -EROFS : vmfs_recycle_check_room(vol, (uint64_t)sum, &available);
     if (err == -ENOSPC)
@@ -420,6 +417,14 @@ check_room(struct vmfs_volume *vol, struct vmfs_files *files, const char *snapsh
                                     ((unsigned long long)sum + VMFS_MIB - 1) / VMFS_MIB, vmfs_super(vol)->label,
                                     (unsigned long long)available / VMFS_MIB);
     return err;
+}
+
+static int
+explain_lost_room(struct vmfs_volume *vol, json_t **ret_message)
+{
+    *ret_message = json_sprintf("volume %s or its pool on the array became full while the rollback took the space that it needs, so it was "
+                                "not begun; free space, and repeat it", vmfs_super(vol)->label);
+    return -ENOSPC;
 }
 
 int
@@ -433,7 +438,11 @@ vmfs_ctl_snapshot_room(struct vmfs_volume *vol, const json_t *args, json_t **ret
         err = paths ? listed_files(vol, paths, &files) : files_of(vol, args, &files);
     if (err)
         return err;
-    err = check_room(vol, &files, name, paths != NULL, ret_result);
+    err = check_room(vol, &files, name, ret_result);
+    if (!err && json_is_true(json_object_get(args, "reserve")))
+        err = vmfs_rollback_reserve(files.inodes, files.count, name);
+    if (err == -EDQUOT)
+        err = explain_lost_room(vol, ret_result);
     vmfs_files_put(&files);
     return err;
 }
@@ -448,9 +457,11 @@ vmfs_ctl_snapshot_rollback(struct vmfs_volume *vol, const json_t *args, json_t *
         err = guest ? vmfs_guest_files(vol, guest, &files) : files_of(vol, args, &files);
     if (err)
         return err;
-    err = check_room(vol, &files, name, false, ret_result);
+    err = check_room(vol, &files, name, ret_result);
     if (!err)
         err = guest ? vmfs_guest_rollback(vol, guest, name) : vmfs_rollback(files.inodes[0], name);
+    if (err == -EDQUOT)
+        err = explain_lost_room(vol, ret_result);
     if (err == -ENOSPC && !*ret_result)
         *ret_result = json_sprintf("volume %s became full during the rollback; free space, and repeat the rollback to complete it",
                                    vmfs_super(vol)->label);

@@ -3,18 +3,20 @@
  * Going back to a snapshot.  What differs between it and the file is written over, or punched out; all snapshots stay, younger ones too,
  * and the present state is lost unless one was taken of it.
  *
- *      rollback_epoch = its epoch -> durable -> size -> holes are punched -> data is copied -> durable -> 0
+ *      rollback_epoch = its epoch -> space is taken -> durable -> size -> holes are punched -> data is copied -> durable -> 0
  *
  * Owner, permissions and extended attributes are no part of a snapshot: they stay as they are, but for the rights of programs.
  *
  * For the newest snapshot, the file first takes that one's map (tree/rewind.h), which frees space and leaves nothing to write.  Otherwise
- * what it has discarded, or shares with a newer snapshot, needs space: callers ask vmfs_rollback_space() first.
+ * what it has discarded, or shares with a newer snapshot, needs space.  Other writers could take it, on the volume or in the array's pool,
+ * so those ranges are first rewritten with their present contents.  If that fails, the mark is removed and the file reads as before.
  *
- * Failure modes: interrupted anywhere (crash, no space), the file is a mixture.  Its rollback_epoch says so, and it cannot be opened, nor a
+ * Failure modes: interrupted anywhere, the file may be a mixture.  Its rollback_epoch says so, and it cannot be opened, nor a
  * snapshot taken of it; to do it again finishes it.
  */
 #include "vmfs/inode/xattr.h"
 
+#include "base/log.h"
 #include "base/scope.h"
 #include "vmfs/inode/bypass.h"
 #include "vmfs/meta/journal.h"
@@ -37,6 +39,8 @@ struct back {
     bool hole;
     uint64_t own_clusters;      /* that rewinding frees */
     uint8_t *data;
+    struct vmfs_range_bytes *filled;    /* holes that reserve() has written to */
+    size_t filled_count;
 };
 
 static int
@@ -88,12 +92,13 @@ find_next(const struct vmfs_tree *tree, void *arg)
     return 0;
 }
 
+/* Writes what the snapshot of 'epoch' has there; with 0, what the file has. */
 static int
-copy(struct back *back, uint64_t from, uint64_t to)
+copy(struct back *back, uint32_t epoch, uint64_t from, uint64_t to)
 {
     while (from < to) {
-        ssize_t size = vmfs_snapshot_read(back->inode, le32toh(back->snapshot.epoch), from, back->data,
-                                          MIN_OF(to - from, (uint64_t)COPY_BYTES));
+        size_t want = MIN_OF(to - from, (uint64_t)COPY_BYTES);
+        ssize_t size = epoch ? vmfs_snapshot_read(back->inode, epoch, from, back->data, want) : vmfs_read(back->inode, from, back->data, want);
         if (size <= 0)
             return size ? (int)size : BOT_ECORRUPT;
         ssize_t written = vmfs_write(back->inode, from, back->data, (size_t)size);
@@ -120,7 +125,7 @@ restore(struct back *back, bool holes)
         if (!err && back->hole && holes)
             err = vmfs_fallocate(back->inode, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, from, ROUND_UP(to, 1ull << shift) - from);
         else if (!err && !back->hole && !holes)
-            err = copy(back, from, to);
+            err = copy(back, le32toh(back->snapshot.epoch), from, to);
         back->at += back->length;
     }
     return err;
@@ -223,7 +228,8 @@ rewind_file(struct back *back)
 
 struct step {
     struct back back;
-    uint64_t length;            /* of this step, in clusters */
+    struct vmfs_extent now;     /* what the file has there */
+    uint64_t size;              /* of the file */
     int64_t bytes;              /* that it takes or frees */
 };
 
@@ -242,8 +248,10 @@ measure_next(const struct vmfs_tree *tree, void *arg)
         return err;
     bool is_own = now.physical && now.in_place;
     int64_t bytes = (int64_t)(now.length << tree->vol->super.cluster_shift);
-    step->length = now.length;
-    step->bytes = back->hole ? (is_own ? -bytes : 0) : (is_own ? 0 : bytes);
+    step->now = now;
+    step->size = le64toh(tree->inode->inode->size);
+    /* Only an interrupted rollback frees before it takes: it has no present state to keep. */
+    step->bytes = back->hole ? (is_own && tree->inode->inode->rollback_epoch ? -bytes : 0) : (is_own ? 0 : bytes);
     if (!is_own && (now.physical || !back->hole))
         step->bytes += VMFS_BLOCK_BYTES;        /* a node of the map may be copied */
     return 0;
@@ -264,9 +272,89 @@ vmfs_rollback_space(struct vmfs_inode *inode, const char *snapshot, int64_t *ret
         return err;
     while (!(err = vmfs_inode_read(inode, measure_next, &step))) {
         *ret_bytes += step.bytes;
-        step.back.at += step.length;
+        step.back.at += step.now.length;
     }
     return err == -ENOENT ? 0 : err;
+}
+
+static int
+note_filled(struct back *back, uint64_t from, uint64_t to)
+{
+    size_t count = back->filled_count;
+    if (!(count & (count - 1))) {
+        struct vmfs_range_bytes *more = reallocarray(back->filled, count ? 2 * count : 1, sizeof *more);
+        if (!more)
+            return -ENOMEM;
+        back->filled = more;
+    }
+    back->filled[back->filled_count++] = (struct vmfs_range_bytes){ .offset = from, .length = to - from };
+    return 0;
+}
+
+static int
+reserve_step(struct back *back, const struct step *step)
+{
+    const struct vmfs_extent *now = &step->now;
+    unsigned shift = back->inode->vol->super.cluster_shift;
+    uint64_t from = step->back.at << shift, to = from + (now->length << shift);
+    if (step->back.hole || (now->physical && now->in_place && now->mask == vmfs_mask_full(back->inode->vol)))
+        return 0;
+    int err = now->physical ? 0 : note_filled(back, from, to);
+    if (!err)
+        err = copy(back, 0, from, MIN_OF(to, step->size));
+    if (!err && to > step->size)
+        err = vmfs_fallocate(back->inode, FALLOC_FL_KEEP_SIZE, from, to - from);
+    return err;
+}
+
+/* Makes every cluster that the rollback will write the file's own.  It is marked, so nobody else writes to it. */
+static int
+reserve(struct back *back)
+{
+    struct step step = { .back = { .inode = back->inode, .name = back->name } };
+    int err = back->before ? 0 : may_rewind(back);
+    if (err != -EOPNOTSUPP)
+        return err;
+    while (!(err = vmfs_inode_read(back->inode, measure_next, &step)) && !(err = reserve_step(back, &step)))
+        step.back.at += step.now.length;
+    return err == -ENOENT ? vmfs_fsync(back->inode, true) : err;
+}
+
+/* Copies of shared clusters stay, and the next attempt uses them. */
+static int
+unreserve(struct back *back)
+{
+    int err = 0;
+    for (size_t i = 0; !err && i < back->filled_count; i++)
+        err = vmfs_fallocate(back->inode, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, back->filled[i].offset, back->filled[i].length);
+    return err;
+}
+
+static int
+unmark_all(struct back *backs, unsigned count)
+{
+    int err = 0;
+    for (unsigned i = 0; i < count; i++) {
+        int undone = vmfs_inode_change(backs[i].inode, unmark, &backs[i].before);
+        err = undone ? undone : err;
+    }
+    return err || !count ? err : vmfs_sync(backs[0].inode->vol, 0);
+}
+
+/* After an error, no file has a new mark. */
+static int
+reserve_all(struct back *backs, unsigned count)
+{
+    int err = 0;
+    for (unsigned i = 0; !err && i < count; i++)
+        err = reserve(&backs[i]);
+    if (!err)
+        return 0;
+    for (unsigned i = 0; i < count; i++)
+        if (unreserve(&backs[i]))
+            log_warn("inode %llu keeps the space of a rollback that was not begun", (unsigned long long)backs[i].inode->number);
+    int undone = unmark_all(backs, count);
+    return undone ? undone : err == -ENOSPC ? -EDQUOT : err;
 }
 
 /* Marks all files, or none if one is in use.  Marked first: who opens it from now on is refused, who did before is seen. */
@@ -286,11 +374,8 @@ mark_all(struct back *backs, unsigned count)
         marked++;
         err = vmfs_inode_is_open(back->inode) ? -EBUSY : vmfs_check_unused(back->inode, &user);
     }
-    for (unsigned i = 0; err && i < marked; i++) {
-        int undone = vmfs_inode_change(backs[i].inode, unmark, &backs[i].before);
-        err = undone ? undone : err;
-    }
-    return err;
+    int undone = err ? unmark_all(backs, marked) : 0;
+    return undone ? undone : err;
 }
 
 /* What is written in place must not be there before the mark is. */
@@ -327,8 +412,19 @@ next_inode(struct vmfs_inode *const *inodes, unsigned count, uint64_t after)
     return next;
 }
 
-int
-vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot)
+static int
+roll_back_all(struct back *backs, unsigned count)
+{
+    int err = 0;
+    for (unsigned i = 0; !err && i < count; i++)
+        err = free_space(&backs[i]);
+    for (unsigned i = 0; !err && i < count; i++)
+        err = roll_back(&backs[i]);
+    return err;
+}
+
+static int
+reserve_and(int (*then)(struct back *, unsigned), struct vmfs_inode *const *inodes, unsigned count, const char *snapshot)
 {
     CLEANUP_FREE uint8_t *data = aligned_alloc(VMFS_BLOCK_BYTES, COPY_BYTES);
     CLEANUP_FREE struct back *backs = calloc(count + 1, sizeof *backs);
@@ -341,13 +437,27 @@ vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *
         backs[locked++] = (struct back){ .inode = inode, .name = snapshot, .data = data };
     }
     int err = mark_all(backs, locked);
-    for (unsigned i = 0; !err && i < locked; i++)
-        err = free_space(&backs[i]);
-    for (unsigned i = 0; !err && i < locked; i++)
-        err = roll_back(&backs[i]);
-    while (locked)
-        pthread_mutex_unlock(&backs[--locked].inode->append);
+    if (!err)
+        err = reserve_all(backs, locked);
+    if (!err)
+        err = then(backs, locked);
+    while (locked--) {
+        pthread_mutex_unlock(&backs[locked].inode->append);
+        free(backs[locked].filled);
+    }
     return err;
+}
+
+int
+vmfs_rollback_reserve(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot)
+{
+    return reserve_and(unmark_all, inodes, count, snapshot);
+}
+
+int
+vmfs_rollback_all(struct vmfs_inode *const *inodes, unsigned count, const char *snapshot)
+{
+    return reserve_and(roll_back_all, inodes, count, snapshot);
 }
 
 int
