@@ -338,8 +338,9 @@ compare_and_write(uint8_t *at, const uint8_t *data)
 static void
 on_data(struct fake_target *t, struct session *s, const uint8_t *pdu, uint32_t size)
 {
-    for (uint32_t i = 0; i < size; i++)
-        t->strange = t->strange || pdu[HEADER_BYTES + i] != FAKE_FILL;
+    /* Under the thread sanitizer, a loop over the bytes can outlast the initiator's timeout. */
+    if (size && (pdu[HEADER_BYTES] != FAKE_FILL || memcmp(pdu + HEADER_BYTES, pdu + HEADER_BYTES + 1, size - 1) != 0))
+        t->strange = true;
     for (unsigned i = 0; i < TASKS_MAX; i++) {
         struct task *task = &s->tasks[i];
         if (!task->used || task->tag != get32(pdu + 16))
