@@ -11,6 +11,12 @@ AM_CFLAGS = -std=gnu11 -g $(WARN_CFLAGS) $(SAN_CFLAGS) \
 	$(QB_CFLAGS) $(JANSSON_CFLAGS) $(UUID_CFLAGS) $(BLKID_CFLAGS) $(ISAL_CFLAGS) $(ISCSI_CFLAGS) $(URING_CFLAGS) \
 	$(DEVMAPPER_CFLAGS) $(URCU_CFLAGS) $(FUSE_CFLAGS) $(COROSYNC_CFLAGS) $(GNUTLS_CFLAGS) $(MNL_CFLAGS) $(CMOCKA_CFLAGS)
 AM_LDFLAGS = $(SAN_CFLAGS)
+if SANITIZED
+# Tests spend little time in this code, and it compiles twice as fast without optimization.
+unoptimized = access api cli daemon history integrations migrate qualify storage templates web lab bench \
+	backup/jobs backup/site backup/worker hypervisor/bin hypervisor/change hypervisor/qemu
+$(unoptimized:=/%.o): CFLAGS += -O0
+endif
 
 BASE_LIBS = base/libbase.a $(QB_LIBS) $(JANSSON_LIBS) $(UUID_LIBS) $(ISAL_LIBS) -lm
 

@@ -64,8 +64,9 @@ AC_SUBST([WARN_CFLAGS])
 SAN_CFLAGS=
 AS_IF([test "x$with_sanitizers" != xno],
   [SAN_CFLAGS="-fsanitize=$with_sanitizers -fno-omit-frame-pointer -fno-sanitize-recover=all"])
-AS_IF([test "x$enable_coverage" = xyes], [SAN_CFLAGS="$SAN_CFLAGS --coverage -O0"])
+AS_IF([test "x$enable_coverage" = xyes], [SAN_CFLAGS="$SAN_CFLAGS --coverage -fprofile-update=atomic"])
 AC_SUBST([SAN_CFLAGS])
+AM_CONDITIONAL([SANITIZED], [test "x$with_sanitizers" != xno])
 AM_CONDITIONAL([YIELDS], [test "x$enable_yields" = xyes])
 
 dnl The simulator runs as many schedules as it can: its files are optimized as one program.

@@ -87,9 +87,10 @@ make_targets() {
 search() {
     local work=$BUILD/corpus/$1 found=$BUILD/found/$1 log=$BUILD/found/$1.log
     mkdir -p "$work" "$found"
-    "$BUILD/$(program_of "$1")" -fork="$jobs" -ignore_crashes=1 -ignore_timeouts=1 -ignore_ooms=1 -timeout=60 \
+    local TIMEFORMAT='CPU seconds: %0U + %0S'
+    { time "$BUILD/$(program_of "$1")" -fork="$jobs" -ignore_crashes=1 -ignore_timeouts=1 -ignore_ooms=1 -timeout=60 \
         -report_slow_units=60 -rss_limit_mb=4096 -max_total_time="$seconds" -artifact_prefix="$found/" \
-        "$work" "$top/$(corpus_of "$1")" >"$log" 2>&1 </dev/null || true
+        "$work" "$top/$(corpus_of "$1")"; } >"$log" 2>&1 </dev/null || true
     report "$1" "$log"
 }
 
@@ -105,7 +106,8 @@ report() {
         failed=1
         return
     fi
-    printf '%-24s %9d runs, %6d features of the code reached, %d of them new\n' "$1" "$runs" "$last" $((last - first))
+    printf '%-24s %9d runs in %4d s of CPU, %6d features of the code reached, %d of them new\n' "$1" "$runs" \
+        $(($(sed -n 's/^CPU seconds: //p' "$2"))) "$last" $((last - first))
 }
 
 merge_corpus() {

@@ -7,7 +7,7 @@ tree_tests = tests/test-style.sh tests/test-manuals.sh tests/test-lint.sh tests/
 dist_check_SCRIPTS = $(tree_tests)
 TESTS += $(tree_tests)
 EXTRA_DIST += tests/driver.sh tests/watchdog.sh tests/run.sh tests/parts.sh docs/internals/testing.md
-EXTRA_DIST += tests/fuzz.sh tests/test.h tests/yields.h tests/style.pl tests/manuals.pl
+EXTRA_DIST += tests/coverage.sh tests/fuzz.sh tests/test.h tests/yields.h tests/style.pl tests/manuals.pl
 EXTRA_DIST += tests/lint.sh tests/lint-exempt tests/.clang-tidy .clang-format .clang-tidy .shellcheckrc
 include tests/base/local.mk
 include tests/lun/local.mk
