@@ -24,6 +24,11 @@ def stop_guests(cluster: Cluster) -> None:
     for guest in cluster.botella("h1", "list"):
         if guest.get("wanted") == "running" or guest["state"] != "stopped":
             cluster.botella("h1", "stop", guest["name"])
+    # A host that is back before its recovery keeps its run records for JUDGE_ORPHANS_MS.
+    for volume in SMALL, SPARE:
+        for record in cluster.call("h1", volume, "guest.list"):
+            if (record.get("owner") or {}).get("alive"):
+                raise OSError(errno.EBUSY, f"the run record is not released: {record}")
 
 
 def settle_rollback(cluster: Cluster, guest: Guest, name: str) -> None:
